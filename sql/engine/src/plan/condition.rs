@@ -69,7 +69,7 @@ impl Condition {
 
     /// What moves in place of a condition that can fail. The subqueries of a copy run twice, so
     /// nested ones would double the work with each level.
-    fn forerunner(&self) -> Condition {
+    fn pushed_down(&self) -> Condition {
         let has_nested_runs = self.expr.any(&|part| {
             let mut found = false;
             if let ExprKind::Subquery(subquery) = &part.kind
@@ -187,7 +187,7 @@ pub(super) fn split(
         } else if condition.may_move() {
             below.push(condition.clone());
         } else {
-            below.push(condition.forerunner());
+            below.push(condition.pushed_down());
             above.push(condition.clone());
         }
     }

@@ -14,7 +14,7 @@ const TABLE_ROWS: f64 = 1e6;
 /// The rows that share one, two, three or more leading parts of a key.
 const PREFIX_ROWS: [f64; 4] = [1_000.0, 100.0, 10.0, 5.0];
 /// The share of rows that a condition keeps, unless it is a key.
-const KEPT: f64 = 0.25;
+const SELECTIVITY: f64 = 0.25;
 /// The costs of looking up the row of an index entry, and of hashing or sorting a row. Scanning a
 /// row costs 1.
 const LOOKUP: f64 = 3.0;
@@ -183,7 +183,7 @@ impl Estimate {
     }
 
     pub(super) fn filtered(self, conditions: usize) -> Estimate {
-        Estimate { rows: self.rows * KEPT.powi(conditions.min(3) as i32), ..self }
+        Estimate { rows: self.rows * SELECTIVITY.powi(conditions.min(3) as i32), ..self }
     }
 
     /// Adds the cost of sorting or hashing. `is_blocking` means that all rows are read first.

@@ -1,4 +1,11 @@
 //! Chooses the order of joins, and the side that checks each condition (O4, O11).
+//!
+//! An outer join, or a join with hints, keeps its written order. Inner joins take these steps:
+//!
+//! 1. `flatten` collects their inputs and their conditions.
+//! 2. `add_derived` adds the conditions that follow from those.
+//! 3. `join_all` starts from each of the cheapest inputs, and keeps the best plan.
+//! 4. `greedy` adds one input at a time. The file `method` chooses how it is joined.
 
 use super::condition::{Condition, runs_for_each_row, split};
 use super::derive::{equivalences, implied, shorten_chains};
@@ -49,9 +56,29 @@ impl Group<'_> {
         input.outer.iter().all(|column| joined.contains(column) || !self.columns.contains(column))
     }
 
+    /// Whether two columns belong to different inputs.
     fn are_apart(&self, left: Col, right: Col) -> bool {
         let input = |column| self.inputs.iter().position(|input| input.columns.contains(&column));
         input(left).zip(input(right)).is_some_and(|(left, right)| left != right)
+    }
+
+    /// The inputs among `rest` that may be joined next, each with its join conditions.
+    ///
+    /// A cross join is offered only if no input is connected to the joined ones.
+    fn next_inputs(
+        &self,
+        rest: &[usize],
+        joined: &BTreeSet<Col>,
+        conditions: &[Condition],
+    ) -> Vec<(usize, Vec<Condition>)> {
+        let ready = rest.iter().filter(|index| self.is_ready(&self.inputs[**index], joined));
+        let ready =
+            ready.map(|index| (*index, self.due(conditions, &self.inputs[*index], Some(joined))));
+        let (connected, unconnected): (Vec<_>, Vec<_>) = ready.partition(|(index, on)| {
+            on.iter().any(|condition| condition.uses_any(joined))
+                || self.inputs[*index].outer.iter().any(|column| joined.contains(column))
+        });
+        if connected.is_empty() { unconnected } else { connected }
     }
 
     /// The conditions that get their last column from `input`. The first input also gets those
@@ -76,6 +103,7 @@ impl Group<'_> {
 }
 
 impl Planner {
+    /// Plans the rows of a join that meet the conditions.
     pub(super) fn join(
         &mut self,
         join: &Join,
@@ -83,7 +111,7 @@ impl Planner {
         goal: Goal<'_>,
     ) -> Result<Arc<Node>> {
         self.has_choice = true;
-        let kind = self.kind_under(join, &conditions);
+        let kind = self.effective_kind(join, &conditions);
         if kind == JoinKind::Inner
             && !needs_its_left_side(join)
             && join.hints == JoinHints::default()
@@ -91,12 +119,25 @@ impl Planner {
         {
             return self.inner_joins(join, conditions, goal);
         }
+        self.join_as_written(join, kind, &conditions, goal)
+    }
+
+    /// Plans the left side, and then joins the right side to it.
+    ///
+    /// In `a LEFT JOIN b ON p WHERE q(a) AND r(b)`, `q` goes down to `a`, and `r` stays above.
+    fn join_as_written(
+        &mut self,
+        join: &Join,
+        kind: JoinKind,
+        conditions: &[Condition],
+        goal: Goal<'_>,
+    ) -> Result<Arc<Node>> {
         let right = Input::new(&join.right);
         let mut on = self.derived(&join.on)?;
         // The conditions of `WHERE` enter only a side whose rows the join never pads (O4).
         let is_left = |condition: &Condition| !condition.uses_any(&right.columns);
         let (mut below, mut above) =
-            split(&conditions, |condition| kind != JoinKind::Full && is_left(condition));
+            split(conditions, |condition| kind != JoinKind::Full && is_left(condition));
         if kind == JoinKind::Inner {
             let (for_left, rest) = split(&on, is_left);
             let (for_right, staying) = split(&above, |condition| !is_left(condition));
@@ -111,7 +152,9 @@ impl Planner {
     }
 
     /// A left join is an inner join if a condition removes the rows that it pads (O4).
-    fn kind_under(&self, join: &Join, conditions: &[Condition]) -> JoinKind {
+    ///
+    /// An example is `a LEFT JOIN b ON p WHERE b.x > 0`.
+    fn effective_kind(&self, join: &Join, conditions: &[Condition]) -> JoinKind {
         if join.kind != JoinKind::Left || conditions.is_empty() || !self.has(Rule::InnerJoin) {
             return join.kind;
         }
@@ -136,7 +179,7 @@ impl Planner {
                 Rel::Join(inner)
                     if inner.hints == JoinHints::default()
                         && !needs_its_left_side(inner)
-                        && (self.kind_under(inner, conditions) == JoinKind::Inner
+                        && (self.effective_kind(inner, conditions) == JoinKind::Inner
                             || planted(Fault::JoinOrder)) =>
                 {
                     self.flatten(inner, inputs, conditions)?;
@@ -147,6 +190,7 @@ impl Planner {
         Ok(())
     }
 
+    /// Plans nested inner joins in the cheapest order that the search finds.
     fn inner_joins(
         &mut self,
         join: &Join,
@@ -157,19 +201,7 @@ impl Planner {
         self.flatten(join, &mut inputs, &mut conditions)?;
         let columns: BTreeSet<Col> =
             inputs.iter().flat_map(|input| &input.columns).copied().collect();
-        if self.has(Rule::Equivalence) {
-            conditions.extend(equivalences(&conditions, &columns));
-        }
-        if self.is_informed() && self.has(Rule::Equivalence) {
-            let each = |input: &Input<'_>| {
-                conditions
-                    .iter()
-                    .filter_map(|condition| implied(condition, &input.columns))
-                    .collect::<Vec<_>>()
-            };
-            let implied: Vec<Condition> = inputs.iter().flat_map(each).collect();
-            conditions.extend(implied);
-        }
+        self.add_derived(&mut conditions, &inputs, &columns);
         let (mut early, last) = split(&conditions, |_| true);
         // A copy that needs all inputs would run directly before its original.
         demote(&mut early, &last, |copy| inputs.iter().all(|input| copy.uses_any(&input.columns)));
@@ -186,6 +218,30 @@ impl Planner {
             plans.push(self.filter(joined, &[late, last].concat())?);
         }
         cheapest(plans, |plan| goal.rank_of(plan))
+    }
+
+    /// Adds the conditions that follow from the others (O5): `a = 1` from `a = b AND b = 1`.
+    fn add_derived(
+        &self,
+        conditions: &mut Vec<Condition>,
+        inputs: &[Input<'_>],
+        columns: &BTreeSet<Col>,
+    ) {
+        if !self.has(Rule::Equivalence) {
+            return;
+        }
+        let hints = equivalences(conditions, columns);
+        conditions.extend(hints);
+        if self.is_informed() {
+            let implied_for = |input: &Input<'_>| -> Vec<Condition> {
+                conditions
+                    .iter()
+                    .filter_map(|condition| implied(condition, &input.columns))
+                    .collect()
+            };
+            let copies: Vec<Condition> = inputs.iter().flat_map(implied_for).collect();
+            conditions.extend(copies);
+        }
     }
 
     /// Searches greedily, once from each of the smallest inputs.
@@ -226,16 +282,8 @@ impl Planner {
                     group.are_apart(left, right)
                 });
             }
-            let ready = rest.iter().map(|index| (*index, &group.inputs[*index]));
-            let ready = ready.filter(|(_, input)| group.is_ready(input, &joined));
-            let ready =
-                ready.map(|(index, input)| (index, group.due(&conditions, input, Some(&joined))));
-            let (connected, apart): (Vec<_>, Vec<_>) = ready.partition(|(index, conditions)| {
-                conditions.iter().any(|condition| condition.uses_any(&joined))
-                    || group.inputs[*index].outer.iter().any(|column| joined.contains(column))
-            });
             let mut steps = Vec::new();
-            for (index, on) in if connected.is_empty() { apart } else { connected } {
+            for (index, on) in group.next_inputs(&rest, &joined, &conditions) {
                 if steps.is_empty() || self.may_compare() {
                     let right = &group.inputs[index];
                     let step =

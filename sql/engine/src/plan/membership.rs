@@ -47,7 +47,7 @@ impl Planner {
         if !self.trusts() || !conditions.iter().any(|condition| condition.expr.has_subquery()) {
             return Ok(all);
         }
-        let rows = rows * self.kept(&without_subqueries(conditions), is_local)?;
+        let rows = rows * self.selectivity(&without_subqueries(conditions), is_local)?;
         for condition in &mut all {
             let alternative = match self.as_lookup(condition)? {
                 None => self.as_set(condition),
@@ -73,10 +73,12 @@ impl Planner {
         conditions: &[Condition],
         is_local: &dyn Fn(Col) -> bool,
     ) -> Result<Estimate> {
-        let mut checked = Estimate { rows: input.rows * self.kept(conditions, is_local)?, ..input };
+        let mut checked =
+            Estimate { rows: input.rows * self.selectivity(conditions, is_local)?, ..input };
         for condition in conditions {
             if condition.expr.has_subquery() && !condition.is_hint() {
-                let rows = input.rows * self.kept(&without_subqueries(conditions), is_local)?;
+                let rows =
+                    input.rows * self.selectivity(&without_subqueries(conditions), is_local)?;
                 checked = checked.with(self.cost_of(&condition.expr, rows)?);
             }
         }

@@ -20,6 +20,9 @@ const LOOKUP_ROWS_MAX: f64 = 10_000.0;
 
 impl Planner {
     /// Joins a relation to a plan, by the better method.
+    ///
+    /// `posts JOIN users ON users.id = posts.author` looks each user up by its key. With
+    /// `ON users.name = posts.title` and no index, it hashes `users`.
     pub(super) fn attach(
         &mut self,
         kind: JoinKind,
@@ -53,12 +56,8 @@ impl Planner {
             return cheapest(vec![looked_up, hashed], |plan| goal.rank_of(plan));
         }
         if !lookup.sorted.is_single() && !left.sorted.is_single() {
-            // The key from the left row may narrow the scan no more than the constants do.
             let hashed = self.hash_join(kind, left.clone(), right, on)?;
-            if let Operator::HashJoin { right: table, .. } = &hashed.operator
-                && (expected.total * 2.0 > table.input.estimate.total
-                    || expected.read > LOOKUP_ROWS_MAX && !table.keys.is_empty())
-            {
+            if beats_lookup(&hashed, expected) {
                 return Ok(hashed);
             }
         }
@@ -81,6 +80,8 @@ impl Planner {
         self.plan(right.rel, on.to_vec(), Goal { order: &order, ..goal })
     }
 
+    /// Runs `node` for each left row.
+    ///
     /// `rows` is the size of the result, if another plan has estimated it.
     fn lookup_join(
         &mut self,
@@ -119,6 +120,7 @@ impl Planner {
         Ok(self.node(operator, columns, sorted, estimate))
     }
 
+    /// Joins the left side to a hash table of the right one.
     fn hash_join(
         &mut self,
         kind: JoinKind,
@@ -126,7 +128,7 @@ impl Planner {
         right: &Input<'_>,
         on: &[Condition],
     ) -> Result<Arc<Node>> {
-        let (input, shared) = self.apart_from(kind, &left, right, on)?;
+        let (input, shared) = self.plan_independently(kind, &left, right, on)?;
         self.hash_nodes(kind, left, input, &shared)
     }
 
@@ -141,7 +143,7 @@ impl Planner {
         if !self.is_informed() || is_lateral || right.is_volatile() {
             return Ok(None);
         }
-        let (input, shared) = self.apart_from(JoinKind::Inner, left, right, on)?;
+        let (input, shared) = self.plan_independently(JoinKind::Inner, left, right, on)?;
         let is_smaller = left.estimate.rows < input.estimate.rows;
         is_smaller
             .then(|| self.hash_nodes(JoinKind::Inner, input, left.clone(), &shared))
@@ -149,7 +151,7 @@ impl Planner {
     }
 
     /// Plans the right side without the left one. Also returns the conditions that the join checks.
-    fn apart_from(
+    fn plan_independently(
         &mut self,
         kind: JoinKind,
         left: &Node,
@@ -165,59 +167,100 @@ impl Planner {
         Ok((self.plan(right.rel, pushed, Goal::ALL)?, shared))
     }
 
-    /// Joins the rows of `left` to a hash table of `input`.
+    /// Joins the rows of `probe` to a hash table of `build`.
     fn hash_nodes(
         &mut self,
         kind: JoinKind,
-        left: Arc<Node>,
-        input: Arc<Node>,
-        shared: &[Condition],
+        probe: Arc<Node>,
+        build: Arc<Node>,
+        conditions: &[Condition],
     ) -> Result<Arc<Node>> {
-        let is_left = |column: Col| left.columns.contains(&column);
-        let is_right = |column: Col| input.columns.contains(&column);
-        let mut sides: (Vec<&Expr>, Vec<&Expr>) = (Vec::new(), Vec::new());
-        let mut rest = Vec::new();
-        for condition in shared {
-            match condition.equality(is_right, is_left).filter(|_| self.has(Rule::Hash)) {
-                Some(pair) => sides.extend([pair]),
-                None if planted(Fault::Hash) && !sides.0.is_empty() => {}
-                None => rest.push(condition.clone()),
-            }
-        }
-        let mut estimate = left.estimate.hashing(input.estimate, !sides.0.is_empty());
-        if self.is_informed() {
-            let values =
-                |keys, side: &Node| self.known.distinct_of(keys).unwrap_or(side.estimate.rows);
-            let values = values(&sides.0, &input).max(values(&sides.1, &left)).max(1.0);
-            let pairs = left.estimate.rows * input.estimate.rows / values;
-            let joined = left.estimate.joining(input.estimate, pairs);
-            estimate = self.estimate_filter(joined, &rest, &|data_type| {
-                is_left(data_type) || is_right(data_type)
-            })?;
-            if kind != JoinKind::Inner {
-                estimate.rows = estimate.rows.max(left.estimate.rows);
-            }
-        }
+        let keys = self.hash_keys(&probe, &build, conditions);
+        let estimate = self.estimate_hash_join(kind, &probe, &build, &keys)?;
         // One key that fails pairs its row with all others.
-        if sides.0.iter().chain(&sides.1).any(|key| key.can_fail()) {
-            rest = shared.to_vec();
-        }
-        let columns = [&left.columns[..], &input.columns].concat();
+        let can_fail = keys.build.iter().chain(&keys.probe).any(|key| key.can_fail());
+        let residual = if can_fail { conditions } else { &keys.residual[..] };
+        let columns = [&probe.columns[..], &build.columns].concat();
         let sorted = match kind {
             JoinKind::Full => Sorted::default(),
             _ => {
-                let is_unique = left.sorted.is_unique && input.sorted.is_single();
-                Sorted { is_unique, ..left.sorted.clone() }
+                let is_unique = probe.sorted.is_unique && build.sorted.is_single();
+                Sorted { is_unique, ..probe.sorted.clone() }
             }
         };
-        let keys = self.compile_keys(sides.0, &input.columns)?;
-        let right = Hashed { input, keys, probes: self.compile_keys(sides.1, &left.columns)? };
-        let condition = self.compile_conditions(&rest, &columns)?;
-        Ok(self.node(
-            Operator::HashJoin { kind, left, right, condition },
-            columns,
-            sorted,
-            estimate,
-        ))
+        let build_keys = self.compile_keys(keys.build, &build.columns)?;
+        let probes = self.compile_keys(keys.probe, &probe.columns)?;
+        let right = Hashed { input: build, keys: build_keys, probes };
+        let condition = self.compile_conditions(residual, &columns)?;
+        let operator = Operator::HashJoin { kind, left: probe, right, condition };
+        Ok(self.node(operator, columns, sorted, estimate))
     }
+
+    /// Finds the equalities between the two sides.
+    ///
+    /// `u.id = p.author AND u.born < p.created` has one pair of keys, and one residual condition.
+    fn hash_keys<'e>(
+        &self,
+        probe: &Node,
+        build: &Node,
+        conditions: &'e [Condition],
+    ) -> HashKeys<'e> {
+        let is_probe = |column: Col| probe.columns.contains(&column);
+        let is_build = |column: Col| build.columns.contains(&column);
+        let mut keys = HashKeys::default();
+        for condition in conditions {
+            match condition.equality(is_build, is_probe).filter(|_| self.has(Rule::Hash)) {
+                Some((build_key, probe_key)) => {
+                    keys.build.push(build_key);
+                    keys.probe.push(probe_key);
+                }
+                None if planted(Fault::Hash) && !keys.build.is_empty() => {}
+                None => keys.residual.push(condition.clone()),
+            }
+        }
+        keys
+    }
+
+    /// Estimates a hash join. With statistics, one in `distinct` pairs of rows has equal keys.
+    fn estimate_hash_join(
+        &mut self,
+        kind: JoinKind,
+        probe: &Node,
+        build: &Node,
+        keys: &HashKeys<'_>,
+    ) -> Result<Estimate> {
+        if !self.is_informed() {
+            return Ok(probe.estimate.hashing(build.estimate, !keys.build.is_empty()));
+        }
+        let distinct_in = |side: &Node, keys: &[&Expr]| {
+            self.known.distinct_of(keys).unwrap_or(side.estimate.rows)
+        };
+        let distinct =
+            distinct_in(build, &keys.build).max(distinct_in(probe, &keys.probe)).max(1.0);
+        let pairs = probe.estimate.rows * build.estimate.rows / distinct;
+        let joined = probe.estimate.joining(build.estimate, pairs);
+        let is_local = |column| probe.columns.contains(&column) || build.columns.contains(&column);
+        let mut estimate = self.estimate_filter(joined, &keys.residual, &is_local)?;
+        if kind != JoinKind::Inner {
+            estimate.rows = estimate.rows.max(probe.estimate.rows);
+        }
+        Ok(estimate)
+    }
+}
+
+/// The conditions of a hash join: pairs of equal keys, and the residual filter.
+#[derive(Default)]
+struct HashKeys<'e> {
+    build: Vec<&'e Expr>,
+    probe: Vec<&'e Expr>,
+    residual: Vec<Condition>,
+}
+
+/// Without statistics, whether a hash join is better than one lookup for each left row.
+///
+/// The key from the left row may narrow the scan no more than the constants do.
+fn beats_lookup(hash_join: &Node, lookup: Estimate) -> bool {
+    let Operator::HashJoin { right: build, .. } = &hash_join.operator else { return false };
+    lookup.total * 2.0 > build.input.estimate.total
+        || lookup.read > LOOKUP_ROWS_MAX && !build.keys.is_empty()
 }

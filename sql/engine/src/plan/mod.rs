@@ -97,24 +97,7 @@ impl Plan {
     /// # Errors
     /// The same as for [`new`](Self::new).
     pub fn informed(tree: &Tree, settings: Settings, statistics: Statistics) -> Result<Plan> {
-        let mut planner = Planner {
-            needed: prune::needed(tree),
-            known: Knowledge::new(statistics),
-            tables: BTreeMap::new(),
-            has_choice: false,
-            has_exclusive_scan: false,
-            sets: BTreeMap::new(),
-            settings,
-            subplans: BTreeMap::new(),
-            key_hints: BTreeMap::new(),
-            lookups: BTreeMap::new(),
-            readings: BTreeMap::new(),
-            nodes: 0,
-            cells: 0,
-            steps: 0,
-            is_repeated: false,
-            is_volatile: false,
-        };
+        let mut planner = Planner::new(tree, settings, statistics);
         let root = planner.plan(&tree.rel, Vec::new(), Goal::ALL)?;
         let readings = std::mem::take(&mut planner.readings);
         let readings = planner.compile_all(readings.values(), &[])?;
@@ -163,6 +146,7 @@ impl Plan {
     }
 }
 
+/// The state of planning one statement. Each file of this module adds its steps.
 struct Planner {
     needed: BTreeSet<Col>,
     known: Knowledge,
@@ -193,6 +177,27 @@ struct Planner {
 }
 
 impl Planner {
+    fn new(tree: &Tree, settings: Settings, statistics: Statistics) -> Planner {
+        Planner {
+            needed: prune::needed(tree),
+            known: Knowledge::new(statistics),
+            tables: BTreeMap::new(),
+            has_choice: false,
+            has_exclusive_scan: false,
+            sets: BTreeMap::new(),
+            settings,
+            subplans: BTreeMap::new(),
+            key_hints: BTreeMap::new(),
+            lookups: BTreeMap::new(),
+            readings: BTreeMap::new(),
+            nodes: 0,
+            cells: 0,
+            steps: 0,
+            is_repeated: false,
+            is_volatile: false,
+        }
+    }
+
     /// Plans the rows of `rel` that meet the conditions. The result may lack the goal's order.
     fn plan(&mut self, rel: &Rel, conditions: Vec<Condition>, goal: Goal<'_>) -> Result<Arc<Node>> {
         self.count_steps(
@@ -259,10 +264,12 @@ impl Planner {
         Err(Error::new(ErrorKind::Limit, message).with_hint("nest fewer joins and subqueries"))
     }
 
+    /// Whether steps are left for comparing alternatives (Q10).
     fn may_compare(&self) -> bool {
         self.steps < STEPS_TO_COMPARE
     }
 
+    /// Builds a node, and gives it the next id.
     fn node(
         &mut self,
         operator: Operator,
@@ -326,15 +333,16 @@ impl Planner {
                 conditions.iter().filter(|condition| !condition.is_hint()).cloned().collect();
             let conditions = self.cheapest_forms(&conditions, input.estimate.rows, &is_local)?;
             let estimate = self.estimate_filter(input.estimate, &conditions, &is_local)?;
-            return self.filter_to(input, &conditions, estimate);
+            return self.filter_estimated(input, &conditions, estimate);
         }
         let estimate = input
             .estimate
             .filtered(conditions.iter().filter(|condition| !condition.is_hint()).count());
-        self.filter_to(input, conditions, estimate)
+        self.filter_estimated(input, conditions, estimate)
     }
 
-    fn filter_to(
+    /// Like [`filter`](Self::filter), with an estimate that the caller has made.
+    fn filter_estimated(
         &mut self,
         input: Arc<Node>,
         conditions: &[Condition],
@@ -344,7 +352,7 @@ impl Planner {
         self.filter_node(input, conditions, sorted, estimate)
     }
 
-    /// `sorted` describes the rows that meet the conditions.
+    /// Builds a filter, if any condition needs a check. `sorted` describes the rows that pass it.
     fn filter_node(
         &mut self,
         input: Arc<Node>,
@@ -359,6 +367,7 @@ impl Planner {
         Ok(self.node(Operator::Filter { input, condition }, columns, sorted, estimate))
     }
 
+    /// Plans computed columns. A condition that uses none of them is checked first.
     fn map(
         &mut self,
         input: &Rel,
@@ -390,6 +399,7 @@ impl Planner {
         self.filter(mapped, &above)
     }
 
+    /// Plans `UNION ALL`. Each input gets the conditions in terms of its columns.
     fn union(
         &mut self,
         columns: &[Col],

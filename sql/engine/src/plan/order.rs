@@ -17,6 +17,7 @@ const PAGE_ROWS: f64 = 20.0;
 const EXTREMES_MAX: usize = 4;
 
 impl Planner {
+    /// Plans `ORDER BY`, `LIMIT` and `OFFSET`.
     pub(super) fn order(
         &mut self,
         input: &Rel,
@@ -86,6 +87,7 @@ impl Planner {
         self.concatenate(columns, planned)
     }
 
+    /// Sorts the rows, unless they arrive in that order.
     pub(super) fn sort(&mut self, input: Arc<Node>, keys: &[SortKey]) -> Result<Arc<Node>> {
         let presorted = if self.has(Rule::Order) { input.sorted.prefix_of(keys) } else { 0 };
         if presorted == keys.len() {
@@ -101,6 +103,7 @@ impl Planner {
         Ok(self.node(Operator::Sort(sort), columns, sorted, estimate))
     }
 
+    /// Plans `GROUP BY`. A condition on the keys alone is checked before the rows are grouped.
     pub(super) fn aggregate(
         &mut self,
         input: &Rel,
@@ -135,6 +138,7 @@ impl Planner {
         self.filter(grouped, &above)
     }
 
+    /// Builds the node that groups the rows. It streams if they arrive sorted by some of the keys.
     fn group(
         &mut self,
         input: Arc<Node>,
@@ -153,20 +157,8 @@ impl Planner {
         let rows =
             if sorted.is_single() { 1.0 } else { estimate.rows.min(values.unwrap_or(f64::MAX)) };
         let estimate = Estimate { rows, ..estimate };
-        let mut accumulations = Vec::with_capacity(calls.len());
-        for (_, call) in calls {
-            accumulations.push(Accumulation {
-                function: call.function,
-                arguments: self.compile_all(&call.arguments, &input.columns)?,
-                types: call.arguments.iter().map(|argument| argument.data_type.clone()).collect(),
-                is_distinct: call.is_distinct,
-                skips_null: call.skips_null,
-                order: with_slots(&call.order, &input)?,
-                filter: call.filter.map(|column| input.slot(column)).transpose()?,
-                extreme: with_slots(call.extreme.as_slice(), &input)?.pop(),
-                limit: call.limit.map(|column| input.slot(column)).transpose()?,
-            });
-        }
+        let accumulations = calls.iter().map(|(_, call)| self.accumulation(call, &input));
+        let accumulations = accumulations.collect::<Result<Vec<_>>>()?;
         let grouping = Grouping {
             keys: keys.iter().map(|key| input.slot(*key)).collect::<Result<_>>()?,
             presorted: sorted
@@ -179,6 +171,21 @@ impl Planner {
         };
         let columns = keys.iter().chain(calls.iter().map(|(result, _)| result)).copied().collect();
         Ok(self.node(Operator::Aggregate(grouping), columns, sorted, estimate))
+    }
+
+    /// Compiles an aggregate call for the rows of `input`.
+    fn accumulation(&mut self, call: &AggregateCall, input: &Node) -> Result<Accumulation> {
+        Ok(Accumulation {
+            function: call.function,
+            arguments: self.compile_all(&call.arguments, &input.columns)?,
+            types: call.arguments.iter().map(|argument| argument.data_type.clone()).collect(),
+            is_distinct: call.is_distinct,
+            skips_null: call.skips_null,
+            order: with_slots(&call.order, input)?,
+            filter: call.filter.map(|column| input.slot(column)).transpose()?,
+            extreme: with_slots(call.extreme.as_slice(), input)?.pop(),
+            limit: call.limit.map(|column| input.slot(column)).transpose()?,
+        })
     }
 
     /// If all calls are `MIN` or `MAX` of a column, plans the one row that decides each (O16). NaN
@@ -226,6 +233,7 @@ pub(super) fn one() -> Expr {
     Expr::literal(1, Type::Int64)
 }
 
+/// The number of rows that a limit or an offset stands for.
 fn count(expr: &Expr) -> f64 {
     if let ExprKind::Literal(Datum::Int64(rows)) = expr.kind { rows as f64 } else { PAGE_ROWS }
 }
@@ -234,6 +242,7 @@ fn with_slots(keys: &[SortKey], input: &Node) -> Result<Vec<(usize, SortKey)>> {
     keys.iter().map(|key| Ok((input.slot(key.column)?, *key))).collect()
 }
 
+/// Whether a condition may have different results for `0.0` and `-0.0`.
 pub(super) fn tells_zeros_apart(condition: &Expr) -> bool {
     condition.any(&|part| match &part.kind {
         ExprKind::Column(_) => part.data_type.is_float() || !part.data_type.has_order(),

@@ -41,17 +41,18 @@ impl Planner {
         is_useful && rel.outer_columns().is_empty()
     }
 
+    /// Hashes a relation once, by its side of the equalities with outer columns.
     pub(super) fn spool(&mut self, rel: &Rel, conditions: &[Condition]) -> Result<Arc<Node>> {
         let local = rel.columns();
         let is_local = |column: Col| local.contains(&column);
         let is_shared =
             |condition: &Condition| condition.columns.iter().all(|column| is_local(*column));
-        let (shared, each) = split(conditions, is_shared);
+        let (shared, correlated) = split(conditions, is_shared);
         let was_repeated = std::mem::replace(&mut self.is_repeated, false);
         let input = self.plan(rel, shared, Goal::ALL);
         self.is_repeated = was_repeated;
         let input = input?;
-        let equalities = each
+        let equalities = correlated
             .iter()
             .filter_map(|condition| condition.equality(is_local, |column| !is_local(column)));
         let (keys, probes): (Vec<&Expr>, Vec<&Expr>) = equalities.unzip();
@@ -59,21 +60,26 @@ impl Planner {
         let mut estimate = Estimate::in_memory(input.estimate.rows.sqrt()).after(input.estimate);
         if self.is_informed() {
             let values = self.known.distinct_of(&keys).unwrap_or(estimate.rows).max(1.0);
-            let each = Estimate::in_memory(input.estimate.rows / values);
+            let bucket = Estimate::in_memory(input.estimate.rows / values);
             let shared = estimate.shared + input.estimate.held(true).total;
-            estimate =
-                Estimate { rows: each.rows, startup: 0.0, total: each.total, shared, ..estimate };
+            estimate = Estimate {
+                rows: bucket.rows,
+                startup: 0.0,
+                total: bucket.total,
+                shared,
+                ..estimate
+            };
         }
         let keys = self.compile_keys(keys, &input.columns)?;
         let table = Hashed { input, keys, probes: self.compile_keys(probes, &[])? };
         let operator = Operator::Spool { cell: self.new_cell(), table };
         let spool = self.node(operator, columns, Sorted::default(), estimate);
-        let each: &[Condition] = if planted(Fault::Spool) { &[] } else { &each };
+        let residual: &[Condition] = if planted(Fault::Spool) { &[] } else { &correlated };
         // With statistics, the estimate has counted the equalities already.
         if self.is_informed() {
-            self.filter_to(spool, each, estimate)
+            self.filter_estimated(spool, residual, estimate)
         } else {
-            self.filter(spool, each)
+            self.filter(spool, residual)
         }
     }
 }

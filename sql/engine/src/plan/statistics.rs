@@ -15,9 +15,9 @@ use tables::internal::Result;
 
 /// The shares of rows that a condition keeps if no sample tells: one on computed values, such as
 /// that of `HAVING`, one with a subquery, and any other.
-const KEPT_COMPUTED: f64 = 0.1;
-const KEPT_SUBQUERY: f64 = 0.5;
-const KEPT: f64 = 0.25;
+const SELECTIVITY_COMPUTED: f64 = 0.1;
+const SELECTIVITY_SUBQUERY: f64 = 0.5;
+const SELECTIVITY: f64 = 0.25;
 /// The most conditions of a statement that are evaluated on samples, and the most nodes of each.
 const EVALUATIONS_MAX: usize = 64;
 const CONDITION_SIZE_MAX: usize = 256;
@@ -163,7 +163,7 @@ impl Planner {
     }
 
     /// The share of rows that meet the conditions. The rows have the columns of `is_local`.
-    pub(super) fn kept(
+    pub(super) fn selectivity(
         &mut self,
         conditions: &[Condition],
         is_local: &dyn Fn(Col) -> bool,
@@ -180,12 +180,12 @@ impl Planner {
                 // A sample says little about a rare value.
                 (None | Some((..=1.0, _)), Some(column), _) => fixed.push(column),
                 (Some(_), _, Some(scan)) => literal.entry(scan).or_default().push(expr),
-                _ => share *= self.kept_by(condition)?,
+                _ => share *= self.guessed_selectivity(condition)?,
             }
         }
         for conditions in literal.values() {
             let mut share_of = |all: &[&Expr]| {
-                self.known.matching(all).map_or(KEPT, |(count, rows)| count.max(0.5) / rows)
+                self.known.matching(all).map_or(SELECTIVITY, |(count, rows)| count.max(0.5) / rows)
             };
             let independent: f64 =
                 conditions.iter().map(|condition| share_of(&[condition])).product();
@@ -197,7 +197,7 @@ impl Planner {
     }
 
     /// The share of rows that meet a condition that no sample can answer.
-    fn kept_by(&mut self, condition: &Condition) -> Result<f64> {
+    fn guessed_selectivity(&mut self, condition: &Condition) -> Result<f64> {
         let is_computed =
             !condition.columns.iter().any(|column| self.known.origins.contains_key(column));
         // A condition that cannot move has counted already, as a copy.
@@ -209,9 +209,9 @@ impl Planner {
                 (self.elements(&pair[1])?.rows / values).min(1.0)
             }
             _ if condition.is_hint() => 1.0,
-            _ if condition.expr.has_subquery() => KEPT_SUBQUERY,
-            _ if is_computed => KEPT_COMPUTED,
-            _ => KEPT,
+            _ if condition.expr.has_subquery() => SELECTIVITY_SUBQUERY,
+            _ if is_computed => SELECTIVITY_COMPUTED,
+            _ => SELECTIVITY,
         })
     }
 }

@@ -171,7 +171,7 @@ impl Planner {
 
     /// Whether the scan would run for each outer row, although that row gives it no key (O14).
     ///
-    /// An example is `EXISTS (SELECT 1 FROM posts WHERE title = u.name)` without an index on `title`.
+    /// For example, `EXISTS (SELECT 1 FROM posts WHERE title = u.name)` has no index to use.
     fn scan_needs_spool(
         &self,
         best: &Candidate<'_>,

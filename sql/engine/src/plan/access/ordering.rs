@@ -58,7 +58,9 @@ fn forward_order(scan: &Scan, path: &Path, predicates: &[&Expr]) -> Sorted {
     sorted
 }
 
-/// The key column to which a predicate gives one value: `a` in `a = @x`, `a IS NULL`, `NOT a` or `a`.
+/// The key column to which a predicate gives one value.
+///
+/// That is `a` in `a = @x`, `a IS NULL`, `NOT a` or `a`.
 pub(super) fn fixed_column(restrictor: &Restrictor<'_>, predicate: &Expr) -> Option<Col> {
     let is_key = |expr: &&Expr| restrictor.part(expr).is_some();
     let key = match &predicate.kind {
