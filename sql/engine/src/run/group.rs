@@ -67,7 +67,8 @@ impl Run {
             let mut is_done = false;
             while !is_done {
                 let before = groups.bytes;
-                is_done = !self.take_in(&mut groups, grouping, &mut input, outer, &mut memory).await?;
+                is_done =
+                    !self.take_in(&mut groups, grouping, &mut input, outer, &mut memory).await?;
                 if is_done {
                     groups.complete = groups.index.len();
                 }
@@ -121,7 +122,9 @@ impl Run {
                 let mut memory = self.reservation();
                 while !is_done && groups.bytes < PARTIAL_BYTES_MAX {
                     match batches.try_next().await? {
-                        Some(batch) => self.feed(&mut groups, grouping, &batch, &[], &mut memory).await?,
+                        Some(batch) => {
+                            self.feed(&mut groups, grouping, &batch, &[], &mut memory).await?;
+                        }
                         None => is_done = true,
                     }
                 }

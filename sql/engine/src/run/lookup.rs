@@ -47,7 +47,8 @@ impl Run {
                 let outers = self.outers(right, &batch, outer).await?;
                 let mut shares = self.prefetch(&right.node, &outers, demand).await?.into_iter();
                 for (row, row_outer) in batch.rows().zip(&outers) {
-                    let mut rights = self.open(&right.node, row_outer, Start { demand, prefetched: shares.next() });
+                    let start = Start { demand, prefetched: shares.next() };
+                    let mut rights = self.open(&right.node, row_outer, start);
                     let mut is_alone = kind == JoinKind::Left;
                     while let Some(partners) = rights.try_next().await? {
                         is_alone |= planted(Fault::Lookup) && kind == JoinKind::Left;

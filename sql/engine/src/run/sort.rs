@@ -101,7 +101,8 @@ impl Run {
                     memory.grow(added_size(&keyed, &mut tally))?;
                     held.push(keyed);
                 }
-                let mut complete = if is_done { std::mem::take(&mut held) } else { sort.take_complete(&mut held) };
+                let mut complete =
+                    if is_done { std::mem::take(&mut held) } else { sort.take_complete(&mut held) };
                 let is_pruned = held.len() / 2 > limit.max(self.batch_rows());
                 if is_pruned {
                     self.sort_keyed(&mut held).await;

@@ -245,27 +245,27 @@ impl Expr {
     fn is_like_with(&self, other: &Expr, pairs: &mut Vec<[Col; 2]>) -> bool {
         use ExprKind as K;
         let has_same_head = match (&self.kind, &other.kind) {
-            (K::Let(left, _), K::Let(column, _)) => {
-                pairs.push([*left, *column]);
+            (K::Let(left, _), K::Let(right, _)) => {
+                pairs.push([*left, *right]);
                 true
             }
-            (K::Column(left), K::Column(column)) => {
-                left == column || pairs.contains(&[*left, *column])
+            (K::Column(left), K::Column(right)) => {
+                left == right || pairs.contains(&[*left, *right])
             }
-            (K::Call(left, _), K::Call(function, _))
-            | (K::SafeCall(left, _), K::SafeCall(function, _)) => left == function,
-            (K::Compare(left, _), K::Compare(comparison, _)) => left == comparison,
-            (left @ (K::Parameter(_) | K::Literal(_) | K::Subquery(_)), kind) => left == kind,
-            (left, kind) => std::mem::discriminant(left) == std::mem::discriminant(kind),
+            (K::Call(left, _), K::Call(right, _))
+            | (K::SafeCall(left, _), K::SafeCall(right, _)) => left == right,
+            (K::Compare(left, _), K::Compare(right, _)) => left == right,
+            (left @ (K::Parameter(_) | K::Literal(_) | K::Subquery(_)), right) => left == right,
+            (left, right) => std::mem::discriminant(left) == std::mem::discriminant(right),
         };
-        let [left_operands, operands] = [self, other].map(Expr::operands);
+        let [left_operands, right_operands] = [self, other].map(Expr::operands);
         has_same_head
             && self.data_type == other.data_type
-            && left_operands.len() == operands.len()
+            && left_operands.len() == right_operands.len()
             && left_operands
                 .iter()
-                .zip(operands)
-                .all(|(left, operand)| left.is_like_with(operand, pairs))
+                .zip(right_operands)
+                .all(|(left, right)| left.is_like_with(right, pairs))
     }
 
     /// Whether `test` holds for a column that the expression needs.

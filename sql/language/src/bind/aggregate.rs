@@ -87,7 +87,8 @@ impl<'c> Written<'c> {
     /// Whether the call is `MIN(NULL)` or `MAX(NULL)`, which takes any type.
     pub fn is_extreme_of_null(&self) -> bool {
         matches!(&self.name[..], "MIN" | "MAX")
-            && matches!(self.arguments[..], [ast::Expr::Value(literal)] if literal.value == ast::Value::Null)
+            && matches!(self.arguments[..], [ast::Expr::Value(literal)]
+                if literal.value == ast::Value::Null)
     }
 
     pub fn misplaced(&self) -> Error {

@@ -36,7 +36,7 @@ impl Binder<'_> {
         Ok(Expr::call(&CHANGE_ARRAY, arguments, old.data_type.clone()))
     }
 
-    /// Returns the verb of a statement, and its entries. `of` is the type of the elements.
+    /// Returns the verb of a statement, and its entries.
     fn action(
         &mut self,
         action: &Action<'_>,
@@ -109,7 +109,7 @@ impl Binder<'_> {
         Ok(Expr::loop_over(SubqueryKind::Array(column), rel, element_type.clone().array()))
     }
 
-    /// Binds a value that must have the type `of`. The default of an element is NULL.
+    /// Binds a value that must have the type of the elements. The default of an element is NULL.
     fn typed_value(&mut self, value: &ast::Expr, element_type: &Type) -> Result<Expr> {
         let operand = if is_default(value) { Operand::null() } else { self.expr(value)? };
         self.fitted(operand, element_type).map_err(|error| error.at(position(value.span())))

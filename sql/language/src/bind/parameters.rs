@@ -144,7 +144,8 @@ impl Shape {
             let field = declared.types.iter().find(|field| super::is_same(&field.name, name))?;
             let data_type = Type::of_field(field);
             // A STRUCT type without fields means that the fields were not declared.
-            let is_open = matches!(data_type.element().unwrap_or(&data_type), Type::Struct(all) if all.is_empty());
+            let element = data_type.element().unwrap_or(&data_type);
+            let is_open = matches!(element, Type::Struct(all) if all.is_empty());
             (!is_open).then_some(data_type)
         };
         if let Some(data_type) = declared_type().filter(|data_type| has_texts(value, data_type)) {
@@ -211,7 +212,7 @@ impl Shape {
     }
 }
 
-/// Whether a value has a string where `of` has an INTERVAL or a TIMESTAMP. A [`Value`] cannot hold
+/// Whether a value has a string where its type has an INTERVAL or a TIMESTAMP. A [`Value`] cannot hold
 /// these types exactly.
 fn has_texts(value: &Value, data_type: &Type) -> bool {
     match (value, data_type) {

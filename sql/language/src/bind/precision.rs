@@ -125,7 +125,7 @@ impl Cutter<'_> {
         self.subqueries.insert(address, [original, query.clone()]);
     }
 
-    /// Cuts the parts of `value` that are compared with a column with microseconds in `other`.
+    /// Cuts the parts of `value` that are compared with a column with microseconds in `partner`.
     fn meet(&self, value: &mut Expr, partner: &Expr) {
         match (&mut value.kind, &partner.kind) {
             (ExprKind::Call(function, fields), ExprKind::Call(partner, others))

@@ -65,7 +65,7 @@ impl Windows {
         found.map(|(_, window)| window.clone()).ok_or_else(unknown)
     }
 
-    /// Adds the clauses of the window that `own` builds on, if there is one.
+    /// Adds the clauses of the window that `spec` builds on, if there is one.
     fn extended(&self, spec: &WindowSpec) -> Result<WindowSpec> {
         let Some(name) = &spec.window_name else { return Ok(spec.clone()) };
         let mut window = self.defined(name)?;
