@@ -5,7 +5,7 @@ use crate::ballot::Position;
 use crate::lease::TimedVote;
 use crate::log::Log;
 use crate::message::{Entry, Output, Payload, Write};
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use proto::{Ballot, Slot};
 use serde::{Deserialize, Serialize};
 use truetime::{Interval, Timestamp};
@@ -119,7 +119,7 @@ impl Acceptor {
         }
         let until = now.latest().plus_micros(self.lease_us);
         self.vote.granted = self.vote.granted.max(until);
-        if planted(Plant::LeaseVoteUnsynced) {
+        if has_fault(Fault::LeaseVoteUnsynced) {
             return;
         }
         let covered =

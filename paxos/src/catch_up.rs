@@ -19,7 +19,7 @@ use crate::message::{
 };
 use crate::progress::{Mode, Sending};
 use crate::replica::{Replica, Role};
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use proto::round_trip::window_factor;
 use proto::{Ballot, NodeId};
 use std::time::Duration;
@@ -207,7 +207,7 @@ impl Replica {
         }
         let Chunk { id, index, base, data, checksum, last } = chunk;
         // P6: an older snapshot never replaces newer state.
-        let old = base.position.slot <= self.applied && !planted(Plant::OldSnapshotWins);
+        let old = base.position.slot <= self.applied && !has_fault(Fault::OldSnapshotWins);
         if old {
             return self.report_log(from, ballot, out);
         }

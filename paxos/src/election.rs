@@ -15,7 +15,7 @@ use crate::message::{Message, Output, Payload, Prepare, ReplicaId};
 use crate::own_disk::OwnDisk;
 use crate::proposer::Leading;
 use crate::replica::{Replica, Role};
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use proto::{Ballot, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 use truetime::{Interval, Timestamp};
@@ -194,7 +194,7 @@ impl Replica {
         self.acceptor.grant(now, out);
         self.reset_election_timer(now);
         let promise = Message::Promise { ballot, sent };
-        if planted(Plant::VoteUnsynced) {
+        if has_fault(Fault::VoteUnsynced) {
             return out.send.push((from, promise));
         }
         out.send_after.push((from, promise));

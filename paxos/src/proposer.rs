@@ -10,7 +10,7 @@ use crate::progress::{Mode, Progress};
 use crate::replica::{Replica, Role};
 use crate::transfer::Transfer;
 use bytes::Bytes;
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use proto::round_trip::window_factor;
 use proto::{Ballot, NodeId, Slot};
 use std::collections::BTreeMap;
@@ -147,7 +147,7 @@ impl Replica {
         let accepted = Accepted { ballot, upto, applied, asleep: false, sent };
         let accepted = Message::Accepted(accepted);
         let node = self.config.node;
-        if planted(Plant::OwnCopyUnsynced) {
+        if has_fault(Fault::OwnCopyUnsynced) {
             out.send.push((node, accepted));
             out.send.push((node, self.durable_message()));
             return;
@@ -411,7 +411,7 @@ impl Replica {
         let reached = configuration.reached(holds);
         // P3: an entry from an older ballot is not chosen just because a quorum has it, since a
         // later leader may still replace it. The quorum must also have this leader's opening no-op.
-        if reached >= leading.opening || planted(Plant::OwnBallotOff) {
+        if reached >= leading.opening || has_fault(Fault::OwnBallotOff) {
             let advanced = reached > self.chosen;
             self.chosen = self.chosen.max(reached);
             leading.own_disk.note(now, self.chosen, advanced, leading.own_accepted);

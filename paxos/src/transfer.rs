@@ -18,7 +18,7 @@
 use crate::log::Configured;
 use crate::message::{Message, Output};
 use crate::replica::{Replica, Role};
-use proto::plant::{Fault, Plant, has_fault, planted};
+use proto::plant::{Fault, has_fault};
 use proto::{Ballot, NodeId};
 use truetime::{Interval, Timestamp};
 
@@ -94,7 +94,7 @@ impl Replica {
         match &mut self.role {
             Role::Leader(leading) => leading.transfer = None,
             Role::PreVoting(..) => self.follow(now, None, out),
-            Role::Follower if planted(Plant::RetireDropsVotes) => {
+            Role::Follower if has_fault(Fault::RetireDropsVotes) => {
                 self.acceptor.release(now, self.acceptor.hard.vote, out);
             }
             // Let a candidate finish its campaign. The voters that promised its ballot are bound by

@@ -9,7 +9,7 @@ mod cluster;
 
 use cluster::disk::{Disk, Op};
 use paxos::{Accepted, Config, Configuration, Gap, Limits, Message, Output, Replica};
-use proto::plant::{Fault, Plant, plant, plant_fault};
+use proto::plant::{Fault, plant_fault};
 use proto::{Ballot, NodeId, Seat};
 use stateright::{Checker, HasDiscoveries, Model, Property};
 use std::collections::{BTreeMap, VecDeque};
@@ -259,6 +259,6 @@ fn leases_overlap_only_with_a_planted_fault() {
     plant_fault(Some(Fault::LeaseLongerThanVote));
     assert!(overlap(with_time).is_some());
     plant_fault(None);
-    plant(Some(Plant::LeaseVoteUnsynced));
+    plant_fault(Some(Fault::LeaseVoteUnsynced));
     assert!(overlap(with_crash).is_some());
 }

@@ -5,10 +5,10 @@
 #[path = "all/cluster/mod.rs"]
 mod cluster;
 
-use proto::plant::{Plant, plant};
+use proto::plant::{Fault, plant_fault};
 
 #[test]
 fn members_changed_before_the_own_ballot_is_open() {
-    plant(Some(Plant::ConfigWithoutOwnBallot));
+    plant_fault(Some(Fault::ConfigWithoutOwnBallot));
     cluster::script::run("single_step_bug");
 }

@@ -29,7 +29,7 @@ use crate::server::{Beat, BeatTaken, Message};
 use crate::settings::Settings;
 use crate::storage::WriteOp;
 use paxos::Asleep;
-use proto::plant::{Fault, Plant, has_fault, planted};
+use proto::plant::{Fault, has_fault};
 use proto::{Ballot, GroupId, NodeId, Slot};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use truetime::{Interval, Timestamp};
@@ -332,7 +332,7 @@ impl Beats {
         let between = self.between.entry(to).or_default();
         between.granted = between.granted.max(until);
         between.patience = between.patience.max(until);
-        if between.granted > between.granted_on_disk && !planted(Plant::LeaseVoteUnsynced) {
+        if between.granted > between.granted_on_disk && !has_fault(Fault::LeaseVoteUnsynced) {
             // Record a later time than necessary, so that most beats need no sync.
             between.granted_on_disk =
                 between.granted.plus_micros(self.lease_us.min(AHEAD_BEATS * self.heartbeat_us));

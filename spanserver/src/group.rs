@@ -22,7 +22,7 @@ use paxos::{
 };
 use proto::codec::{self, CodecError};
 use proto::operation::{Call, Operation};
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use proto::request::{Found, GroupStatus, Members, Reply, ReplyBody};
 use proto::universe::Descriptor;
 use proto::{Ballot, Command, Error, GroupId, NodeId, Slot};
@@ -433,8 +433,8 @@ impl Group {
             let Some((slot, head)) = self.heads.pop_front() else { break };
             let early = head.wait_for().is_some_and(|at| !now.after(at));
             let follows = self.manager.serving().is_none();
-            let rash =
-                planted(Plant::CommitWaitOff) || (planted(Plant::FollowerAppliesEarly) && follows);
+            let rash = has_fault(Fault::CommitWaitOff)
+                || (has_fault(Fault::FollowerAppliesEarly) && follows);
             if early && !rash && !self.replica.is_witness() {
                 self.heads.push_front((slot, head)); // wait until its timestamp has passed (X8)
                 break;
@@ -549,7 +549,7 @@ impl Group {
             let mut px = paxos::Output::default();
             let level = self.levels.of(&command);
             let universe = self.levels.universe;
-            let allowed = level <= universe || planted(Plant::LevelIgnored);
+            let allowed = level <= universe || has_fault(Fault::LevelIgnored);
             assert!(allowed, "E2: a command of level {level}, not {universe}");
             let bytes = Bytes::from(codec::encode(&command));
             let is_long = bytes.len() >= LONG_BYTES;

@@ -12,7 +12,7 @@
 use proto::codec::{self, CodecError};
 use proto::level::{Encoded, NEWEST, may_write};
 use proto::operation::Operation;
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use proto::{Command, Error};
 
 /// The levels of one server.
@@ -51,7 +51,7 @@ impl Levels {
     pub(crate) fn check(&self, operation: &Operation) -> Result<(), Error> {
         let retains = matches!(operation, Operation::Retain(_) | Operation::Collect);
         let needs = if retains { self.retain } else { operation.data_level() };
-        if planted(Plant::LevelIgnored) && needs <= self.program {
+        if has_fault(Fault::LevelIgnored) && needs <= self.program {
             return Ok(());
         }
         match may_write(needs, self.universe) {

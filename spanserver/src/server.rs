@@ -24,7 +24,7 @@ use paxos::{ChunkWanted, ReplicaId, SnapshotId};
 use proto::level::Encoded;
 use proto::operation::Call;
 use proto::peer::PeerMessage;
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use proto::request::{Certificate, Found, Provenance, Reply, ReplyBody};
 use proto::{Ballot, Error, GroupId, NodeId, Seat, Slot};
 use relay::Unrelayed;
@@ -506,7 +506,7 @@ impl Server {
             out.forget.extend(mine.forget.into_iter().map(|snapshot| (id, snapshot)));
             after.extend(mine.send_after.into_iter().map(|(to, message)| (to, paxos(message))));
             let on_its_way = !persisted.is_empty() || !self.held.is_empty();
-            if touched.is_empty() && (!on_its_way || planted(Plant::LogUnsynced)) {
+            if touched.is_empty() && (!on_its_way || has_fault(Fault::LogUnsynced)) {
                 let free = std::mem::take(&mut after);
                 self.release(now, free, &mut out, &mut touched);
             }

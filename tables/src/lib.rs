@@ -48,7 +48,6 @@ pub mod jobs;
 pub mod lease;
 #[cfg(test)]
 mod level_tests;
-mod plant;
 pub mod read;
 mod search;
 pub mod sequence;
@@ -78,8 +77,6 @@ pub mod internal {
     };
     pub use crate::change::plan::Plan;
     pub use crate::error::{GrpcCode, Request, Result};
-    #[cfg(feature = "plants")]
-    pub use crate::plant::{Fault, plant};
     pub use crate::read::pages::marks;
     pub use crate::search::{
         ANY as ANY_TERM, Grams, TokenList, Tokenizer, grams, key_of as term_key,

@@ -2,7 +2,7 @@
 //! fault applies to the whole process, so this test runs in its own process: `cargo test -p txn
 //! --features plants --test plants`.
 
-use proto::plant::{Plant, plant};
+use proto::plant::{Fault, plant_fault};
 use txn::client; // the included modules use the path `crate::client`
 
 #[allow(dead_code)] // the test uses only part of each module
@@ -17,9 +17,9 @@ mod world;
 
 #[test]
 fn a_commit_under_another_id_is_noticed() {
-    plant(Some(Plant::RetryNewId));
+    plant_fault(Some(Fault::RetryNewId));
     let noticed = (0..200).find_map(|seed| ledger::judge(seed, false).err());
-    plant(None);
+    plant_fault(None);
     println!("{}", noticed.expect("no seed of 200 revealed the fault"));
     for seed in 0..20 {
         ledger::judge(seed, false).unwrap_or_else(|wrong| panic!("without the fault: {wrong}"));

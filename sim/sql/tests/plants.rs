@@ -6,7 +6,7 @@ mod seeds;
 
 use meridian_sim_sql::everything::{self, Plan};
 use meridian_sim_sql::{Scenario, run};
-use proto::plant::{Fault, plant_fault};
+use proto::plant::{Fault, Suite, plant_fault};
 use sim::internal::shrink;
 
 const MODEL: &[&str] = &["model", "conservation"];
@@ -17,12 +17,11 @@ fn catch(fault: &str, scenario: Scenario, count: u64, checkers: &[&str]) {
     let shows =
         |seed| run(scenario, seed, false).is_err_and(|found| checkers.contains(&found.checker));
     let seed = seeds::search(fault, count, shows);
-    engine::plant(None);
     plant_fault(None);
     assert_eq!(run(scenario, seed, false).map(drop), Ok(()), "seed {seed} without {fault}");
 }
 
-fn catch_in_everything((fault, _, checker): (Fault, &str, &str)) {
+fn catch_in_everything((fault, checker): (Fault, &str)) {
     let run = |plan: &Plan| everything::run(plan, false).map(drop);
     plant_fault(Some(fault));
     let shows = |seed| run(&Plan::draw(seed)).is_err_and(|found| found.checker == checker);
@@ -38,16 +37,16 @@ fn catch_in_everything((fault, _, checker): (Fault, &str, &str)) {
 
 #[test]
 fn the_checkers_catch_every_planted_fault() {
-    engine::plant(Some(engine::Fault::SpanUnlocked));
+    plant_fault(Some(Fault::SpanUnlocked));
     catch("span-unlocked", Scenario::Sql, 20, MODEL);
-    for fault in Fault::OF_COLUMNS {
-        plant_fault(Some(*fault));
+    for fault in Suite::Columns.faults() {
+        plant_fault(Some(fault));
         // Clients notice this one only if a leader changes at just the right moment.
-        let checkers = if *fault == Fault::MaskedReadUnrestored { &["servers"] } else { MODEL };
+        let checkers = if fault == Fault::MaskedReadUnrestored { &["servers"] } else { MODEL };
         catch(fault.name(), Scenario::Columns, 200, checkers);
     }
-    for fault in Fault::OF_STREAMS {
-        plant_fault(Some(*fault));
+    for fault in Suite::Streams.faults() {
+        plant_fault(Some(fault));
         catch(fault.name(), Scenario::Streams, 200, &["replay", "once"]);
     }
     everything::CONTROLS.into_iter().for_each(catch_in_everything);

@@ -1,11 +1,14 @@
-//! What released programs use to drive simulated clients themselves.
+//! What released programs use to drive simulated clients themselves, and their list of faults.
 
 use crate::executor::{Answer, ClientPort, Errand, LevelsAnswer, Outbox};
 use crate::faults::Damage;
+use crate::plants::{DETECTORS, Detector};
+use crate::scenario::Scenario;
 use crate::upgrade::machines::Order;
 use futures::channel::oneshot;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use proto::plant::Plant;
 use proto::request::Request;
 use proto::{GroupId, NodeId};
 use std::sync::Arc;
@@ -60,4 +63,36 @@ impl ClientPort {
 /// Formats a client's request.
 pub fn request(request: &Request) -> String {
     crate::trace::operation(&request.body.clone().into())
+}
+
+/// A planted fault and the checker that must detect it.
+#[derive(Clone, Copy, Debug)]
+pub struct Control {
+    /// The planted fault.
+    pub plant: Plant,
+    /// The rule that the fault breaks.
+    pub rule: &'static str,
+    /// The scenario that exposes the fault.
+    pub scenario: Scenario,
+    /// The checker that must detect the fault.
+    pub checker: &'static str,
+    /// Whether to ignore all other checkers. This is needed when a checker that sees server state
+    /// would otherwise detect the fault first.
+    pub alone: bool,
+}
+
+/// The controls, one for each planted fault.
+pub const CONTROLS: [Control; Plant::ALL.len()] = {
+    let mut controls = [control(DETECTORS[0]); Plant::ALL.len()];
+    let mut index = 1;
+    while index < controls.len() {
+        controls[index] = control(DETECTORS[index]);
+        index += 1;
+    }
+    controls
+};
+
+const fn control(detector: Detector) -> Control {
+    let Detector { fault, scenario, checker, alone } = detector;
+    Control { plant: Plant::ALL[fault as usize], rule: fault.rule(), scenario, checker, alone }
 }

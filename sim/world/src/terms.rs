@@ -1,5 +1,5 @@
 //! Scenarios for requests with terms (X14), and the faults that they must expose. They are apart
-//! from [`scenario::Scenario`] and [`plants::CONTROLS`](crate::plants::CONTROLS), which are frozen.
+//! from [`scenario::Scenario`] and its list, which is frozen.
 
 use crate::history::Violation;
 use crate::run::guarded;
@@ -90,6 +90,6 @@ mod tests {
     #[test]
     fn every_fault_has_a_control() {
         let faults: Vec<Fault> = CONTROLS.iter().map(|(fault, ..)| *fault).collect();
-        assert_eq!(faults, Fault::OF_KEYS);
+        assert_eq!(faults, Vec::from_iter(proto::plant::Suite::Terms.faults()));
     }
 }

@@ -19,7 +19,7 @@ use crate::workloads::settling::Asked;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use proto::operation::{Call, Operation, TERMS_LEVEL};
-use proto::plant::{Plant, planted};
+use proto::plant::{self, has_fault};
 use proto::request::{Reply, ReplyBody};
 use proto::{Error, GroupId, NodeId, TxnId};
 use rand::rngs::SmallRng;
@@ -133,7 +133,7 @@ pub struct Handled {
 
 /// The error bound that a clock claims.
 fn claimed_ns(epsilon_ns: u64) -> u64 {
-    if planted(Plant::EpsilonZero) { 0 } else { epsilon_ns }
+    if has_fault(plant::Fault::EpsilonZero) { 0 } else { epsilon_ns }
 }
 
 /// Returns the random stream for one part of the world, such as the network or the faults.

@@ -7,17 +7,16 @@ mod seeds;
 
 use meridian_world::history::Violation;
 use meridian_world::options::Options;
-use meridian_world::plants::{CONTROLS, SEEDS};
+use meridian_world::plants::{DETECTORS, SEEDS};
 use meridian_world::scenario::{Report, Scenario};
 use meridian_world::{run, scenario, terms};
-use proto::plant::{Fault, plant, plant_fault};
+use proto::plant::{Fault, Suite, plant_fault};
 
 /// Finds a seed with which the checker notices the planted fault. Then removes the fault, and
 /// requires that the same seed passes.
 fn catch(fault: &str, checker: &str, run: impl Fn(u64) -> Result<Report, Violation>) {
     let seed =
         seeds::search(fault, SEEDS, |seed| run(seed).is_err_and(|found| found.checker == checker));
-    plant(None);
     plant_fault(None);
     assert_eq!(run(seed).map(drop), Ok(()), "seed {seed} without {fault}");
 }
@@ -46,15 +45,15 @@ fn every_planted_fault_is_caught() {
         plant_fault(Some(*fault));
         catch(fault.name(), checker, |seed| terms::run(*scenario, seed, false));
     }
-    for fault in Fault::OF_TABLES {
-        plant_fault(Some(*fault));
+    for fault in Suite::Schema.faults() {
+        plant_fault(Some(fault));
         catch(fault.name(), "index_equals_table", |seed| run::one(Scenario::Schema, seed, false));
     }
     plant_fault(Some(Fault::FarCommitUnlocked));
     catch(Fault::FarCommitUnlocked.name(), "one_schema", far_apart);
-    for control in CONTROLS {
-        plant(Some(control.plant));
-        catch(control.plant.name(), control.checker, |seed| {
+    for control in DETECTORS {
+        plant_fault(Some(control.fault));
+        catch(control.fault.name(), control.checker, |seed| {
             run::one(control.scenario, seed, false)
         });
     }

@@ -15,7 +15,7 @@ use crate::server::{Answer, Output};
 use paxos::Wanted;
 use proto::Error;
 use proto::operation::Operation;
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use proto::request::{Members, Reply, ReplyBody};
 use truetime::Interval;
 use txn::server::RequestId;
@@ -67,8 +67,8 @@ impl Group {
         }
         let passed = self.manager.bound_until().is_none_or(|bound| now.after(bound));
         let rash = match self.replica.transferring() {
-            Some(_) => planted(Plant::AbdicateEarly),
-            None => planted(Plant::RetireEarly),
+            Some(_) => has_fault(Fault::AbdicateEarly),
+            None => has_fault(Fault::RetireEarly),
         };
         if !passed && !rash {
             return;

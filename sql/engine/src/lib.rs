@@ -32,7 +32,6 @@
 mod explain;
 mod host;
 pub mod plan;
-mod plant;
 mod run;
 mod sample;
 pub mod tree;
@@ -40,8 +39,5 @@ pub mod tree;
 pub use explain::{Step, key_text};
 pub use host::Host;
 pub use plan::{Plan, Rule, Settings, Statistics};
-#[cfg(feature = "plants")]
-pub use plant::plant;
-pub use plant::{Fault, planted};
 pub use run::{Figures, Inputs, Run};
 pub use sample::Sample;

@@ -5,8 +5,8 @@
 
 use super::{Catalog, Column, Defaults, Definition, Phase, Record, Rule};
 use crate::error::Result;
-use crate::plant::{Fault, planted};
 use crate::value::{Element, Type, Value, unbounded};
+use proto::plant::{Fault, has_fault};
 use truetime::Timestamp;
 
 impl Catalog {
@@ -20,7 +20,7 @@ impl Catalog {
             self.tables().map(|table| table.definition().clone().proven()).collect();
         // An older program may have added indexes or constraints that use an unfilled column.
         super::repair::mend(tables.iter_mut().collect());
-        if planted(Fault::UnprovenDumped) {
+        if has_fault(Fault::UnprovenDumped) {
             return Ok(self.clone());
         }
         self.with_tables(tables)

@@ -12,8 +12,8 @@ use crate::catalog::{Catalog, Definition, Object, quoted_name};
 use crate::error::{Code, Error, ErrorKind, Result};
 use crate::formula::Formulas;
 use crate::jobs::pending;
-use crate::plant::{Fault, planted};
 use crate::value::Field;
+use proto::plant::{Fault, has_fault};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ impl Draft<'_> {
     pub(super) fn apply_guarded(&mut self, change: &Change, binder: &dyn Formulas) -> Result<()> {
         let refusal = self.refusal(change).filter(|_| self.all_objects().any(Object::has_text));
         let before = refusal
-            .filter(|_| !planted(Fault::DependentsIgnored))
+            .filter(|_| !has_fault(Fault::DependentsIgnored))
             .map(|refusal| (refusal, self.clone()));
         let former = change.declared_text().and_then(|name| self.object(name).cloned());
         self.apply_change(change)?;

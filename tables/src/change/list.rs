@@ -7,7 +7,7 @@ use crate::catalog::Catalog;
 use crate::error::{Error, Result};
 use crate::formula::{Formulas, NoFormulas};
 use crate::jobs::{Kind, pending};
-use crate::plant::{Fault, planted};
+use proto::plant::{Fault, has_fault};
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -79,9 +79,10 @@ impl Draft<'_> {
         let mut count = 0;
         while let Some(statement) = statements.get(count) {
             let applied = self.apply_checked(statement, formulas);
-            if applied.is_ok() && (!self.needs_jobs() || planted(Fault::JobsShared)) {
+            if applied.is_ok() && (!self.needs_jobs() || has_fault(Fault::JobsShared)) {
                 count += 1;
-            } else if count == 0 || (!self.first.is_empty() && planted(Fault::PrerequisitesShared))
+            } else if count == 0
+                || (!self.first.is_empty() && has_fault(Fault::PrerequisitesShared))
             {
                 return applied.map(|()| 1);
             } else {
@@ -91,7 +92,7 @@ impl Draft<'_> {
                 return self.apply_neighbours(&statements[..count], formulas);
             }
         }
-        if planted(Fault::LastDefaultWins) {
+        if has_fault(Fault::LastDefaultWins) {
             self.try_check_formulas(formulas)?;
         }
         Ok(count)

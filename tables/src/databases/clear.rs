@@ -13,7 +13,7 @@ use crate::read::pages;
 use crate::{Result, SqlError};
 use futures::future::BoxFuture;
 use proto::keys::key_after;
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use proto::request::LockMode;
 use proto::{Key, KeyRange, root_rows};
 use std::slice;
@@ -75,7 +75,7 @@ fn delete<'a>(
             let dropped = there.and_then(|head| head.dropped);
             let now = client.now()?;
             let is_unused = dropped.is_some_and(|from| now.after(from))
-                || (there_is_one && planted(Plant::ClearInUse));
+                || (there_is_one && has_fault(Fault::ClearInUse));
             if is_unused {
                 keys.iter().for_each(|key| txn.delete(key.clone()));
             }
@@ -93,7 +93,7 @@ fn free<'a>(client: &'a Client, named: &'a Named) -> BoxFuture<'a, Result<()>> {
             let note = leaving_key(named.prefix);
             let there = txn.get_many(slice::from_ref(&note), LockMode::Exclusive).await?.remove(0);
             let there = there.map(|row| Named::decode(&row)).transpose()?;
-            if there.as_ref() == Some(named) || planted(Plant::ClearInUse) {
+            if there.as_ref() == Some(named) || has_fault(Fault::ClearInUse) {
                 txn.delete(head_key(named.prefix));
                 txn.delete(note);
             }

@@ -6,7 +6,7 @@ use crate::catalog::store::{self, Head, head_key};
 use crate::change::Changes;
 use crate::encoding::Prefix;
 use crate::{ErrorKind, Result, SqlError};
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use proto::request::LockMode;
 use proto::{Key, KeyRange, root_rows};
 use serde::{Deserialize, Serialize};
@@ -113,7 +113,7 @@ pub(super) async fn create(
         let prefix = draw(client, prefixes);
         let write = |txn: ReadWrite| async move {
             let keys = [name_key(name), head_key(prefix)];
-            let is_unread = planted(Plant::PrefixUnread);
+            let is_unread = has_fault(Fault::PrefixUnread);
             let found = if is_unread {
                 txn.get_many(&keys[..1], LockMode::Exclusive).await?
             } else {

@@ -16,7 +16,7 @@ use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesOrdered;
 use proto::keys::key_after;
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use proto::request::LockMode;
 use proto::{Key, KeyRange};
 use std::sync::Arc;
@@ -27,7 +27,7 @@ pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> R
     let id = job.element;
     let index = table.indexes().iter().position(|index| Some(index.definition().id) == id);
     let index = index.ok_or_else(|| Error::internal("the index to fill does not exist"))?;
-    if planted(Plant::PublicTooEarly) {
+    if has_fault(Fault::PublicTooEarly) {
         return Ok(());
     }
     let sorted = sorted::Fill { schema, table, index };
@@ -71,7 +71,7 @@ fn fill<'a>(
             let pin = schema.enter().await?;
             let (table, index) = current(pin.catalog(), table, index)?;
             table.try_check_writable()?;
-            let found = if planted(Plant::FillUnlocked) {
+            let found = if has_fault(Fault::FillUnlocked) {
                 page.rows.iter().cloned().map(stored).collect()
             } else {
                 read_again(&txn, page).await?

@@ -51,7 +51,7 @@ use crate::lease::{Made, Schema};
 use claim::Claim;
 use futures::future::BoxFuture;
 use proto::keys::Write;
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
@@ -306,7 +306,7 @@ impl Schema {
     async fn do_job(self: &Arc<Self>, job: &Job, mut claim: Claim) -> Result<()> {
         // Wait until the new schema is in effect. Before that, clients may write rows that do not
         // conform to it (J2).
-        if !(job.kind == Kind::Clear && planted(Plant::ClearedTooEarly)) {
+        if !(job.kind == Kind::Clear && has_fault(Fault::ClearedTooEarly)) {
             self.client().passed(self.last().since).await?;
         }
         let result = match job.kind {

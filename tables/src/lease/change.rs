@@ -26,7 +26,6 @@ use futures::future::{BoxFuture, Either, select};
 use parking_lot::Mutex;
 use proto::keys::key_after;
 use proto::plant::{Fault, has_fault};
-use proto::plant::{Plant, planted};
 use proto::request::{LockMode, Receipt};
 use proto::{GroupId, Key, KeyRange};
 use std::collections::BTreeMap;
@@ -278,7 +277,7 @@ impl Schema {
                     self.level.fetch_max(level, Ordering::Relaxed);
                 }
                 Step::Made(from) => {
-                    if !planted(Plant::ClearedTooEarly) {
+                    if !has_fault(Fault::ClearedTooEarly) {
                         self.client.passed(from).await?;
                     }
                     return Ok(Made { from: Some(from), receipt });

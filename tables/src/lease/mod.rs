@@ -52,7 +52,7 @@ use futures::future::BoxFuture;
 use gate::Gate;
 use parking_lot::Mutex;
 use proto::Key;
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use renewal::Renewal;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -318,7 +318,7 @@ impl Schema {
 
     /// Returns the timestamp at which a catalog read at `read_at` expires.
     fn before(&self, read_at: Timestamp) -> Timestamp {
-        let factor = if planted(Plant::SchemaLeaseTooLong) { 8 } else { 1 };
+        let factor = if has_fault(Fault::SchemaLeaseTooLong) { 8 } else { 1 };
         self.settings.lease.map_or(Timestamp::MAX, |lease| plus(read_at, lease * factor))
     }
 

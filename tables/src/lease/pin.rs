@@ -5,7 +5,7 @@ use crate::SqlError;
 use crate::catalog::{Catalog, Rights, store};
 use crate::error::{Code, Error, ErrorKind, Result};
 use crate::streams::{self, Author};
-use proto::plant::{Fault, Plant, has_fault, planted};
+use proto::plant::{Fault, has_fault};
 use std::sync::Arc;
 use std::time::Duration;
 use truetime::Timestamp;
@@ -112,7 +112,7 @@ impl SchemaPin {
             Some(_) if is_long => Box::pin(self.lock(txn)).await?,
             Some(lease) => self.bound(txn, lease).await?,
         };
-        if !planted(Plant::SchemaBoundIgnored) {
+        if !has_fault(Fault::SchemaBoundIgnored) {
             txn.commit_before(before);
         }
         Ok(())

@@ -14,6 +14,7 @@
 use super::constraint::{Constraint, Constraints};
 use crate::catalog::{Path, Table, TableIndex};
 use crate::{Result, SqlError, nearest};
+use proto::plant::{Fault, has_fault};
 
 /// The name of the primary key in `FORCE_INDEX`.
 pub const BASE_TABLE: &str = "_BASE_TABLE";
@@ -116,8 +117,7 @@ fn score(path: &Path, known: &Constraints) -> Score {
 
 /// Whether an index has an entry for every row that can satisfy the constraints (A2).
 fn has_all_rows(table: &Table, index: &TableIndex, known: &Constraints) -> bool {
-    #[cfg(feature = "plants")]
-    if NULL_FILTER_IGNORED.get() {
+    if has_fault(Fault::NullFilterIgnored) {
         return true;
     }
     let excludes = |column: &usize| {
@@ -164,17 +164,10 @@ fn find(table: &Table, name: &str, known: &Constraints) -> Result<usize> {
     Ok(place)
 }
 
-#[cfg(feature = "plants")]
-thread_local! {
-    static NULL_FILTER_IGNORED: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
-}
-
 /// Plants or removes the `null-filter-ignored` fault, which uses a NULL_FILTERED index even though
 /// it lacks rows that the query needs (breaks A2).
-///
-/// This fault is defined here rather than in [`proto::plant`], because the simulator does not plan
-/// queries. It applies to this thread only, because other tests run in the same process.
+/// It applies to this thread only.
 #[cfg(feature = "plants")]
 pub fn plant_null_filter_ignored(is_planted: bool) {
-    NULL_FILTER_IGNORED.set(is_planted);
+    proto::plant::plant_in_thread(is_planted.then_some(Fault::NullFilterIgnored));
 }

@@ -16,7 +16,7 @@ use crate::value::{Row, Value};
 use futures::future::try_join_all;
 use proto::Key;
 use proto::claim::{Claim, Columns, Need};
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use std::collections::BTreeMap;
 use txn::client::ReadWrite;
 
@@ -126,7 +126,7 @@ impl<'t> Ahead<'t> {
         for constraint in table.definition().foreign_keys.iter().filter(|key| key.is_enforced()) {
             let values = values_of(table, &constraint.columns, row);
             if !values.iter().any(Value::is_null)
-                && !planted(Plant::ReferenceUnlocked)
+                && !has_fault(Fault::ReferenceUnlocked)
                 && let Some(to) = self.catalog.by_id(constraint.table)
                 && let Ok((path, key)) = referenced_key(to, constraint, &values)
             {

@@ -14,7 +14,7 @@ use crate::lease::Schema;
 use crate::value::{Row, Value};
 use futures::future::try_join_all;
 use proto::claim::{Claim, Columns};
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use proto::request::LockMode;
 use proto::{Key, KeyRange};
 use std::collections::BTreeMap;
@@ -225,7 +225,7 @@ async fn read_needed(
     let keys: Vec<Key> = needed.iter().map(|needed| needed.key.clone()).collect();
     let reader = txn.claiming(Claim::reader(needed[0].path, Columns::NONE));
     Ok(match schema {
-        Some(schema) if planted(Plant::ReferenceUnlocked) => {
+        Some(schema) if has_fault(Fault::ReferenceUnlocked) => {
             Box::pin(schema.read_unlocked(&keys)).await?
         }
         _ => Box::pin(reader.get_many(&keys, LockMode::Shared)).await?,

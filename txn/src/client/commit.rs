@@ -23,7 +23,7 @@ use proto::claim::{Change, Columns};
 use proto::command::Handover;
 use proto::keys::{Key, Write};
 use proto::operation::{Commit, Operation, Prepare, Writes, unsupported};
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use proto::request::{Age, Outcome, Receipt, ReplyBody};
 use proto::stamp::{self, Stamps};
 use proto::{Ballot, Error, GroupId, TxnId};
@@ -242,7 +242,7 @@ impl ReadWrite {
     async fn commit_wait(&self, timestamp: Timestamp) -> Result<(), Error> {
         let coordinator = self.shared.state.lock().coordinator;
         if coordinator.is_none_or(|coordinator| coordinator.answers_early)
-            && !planted(Plant::EarlyReleaseWithoutWait)
+            && !has_fault(Fault::EarlyReleaseWithoutWait)
         {
             self.shared.inner.passed(timestamp).await?;
         }
@@ -289,7 +289,7 @@ impl ReadWrite {
         let age = self.shared.age;
         let lost = AtomicBool::new(false);
         let request = Attempt { txn, age, coordinator, participants, before, parts, lost };
-        if planted(Plant::RetryNewId) {
+        if has_fault(Fault::RetryNewId) {
             return Box::pin(retry_under_new_ids(inner, request, self.shared.limits)).await;
         }
         let mut undecided = Undecided { inner, request: &request, known: false };

@@ -1,11 +1,11 @@
 //! Reads of keys under locks (X1), and the call to a group that every locking read makes.
 
+use super::Inner;
 use super::batch::{KEYS_MAX, Values};
 use super::isolation::View;
 use super::options::Limits;
 use super::read_only::unexpected;
 use super::read_write::{ReadWrite, Shared};
-use super::{Inner, Placement};
 use futures::future::try_join_all;
 use proto::claim::Claim;
 use proto::keys::Value;

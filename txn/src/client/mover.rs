@@ -21,7 +21,7 @@ use futures::future::{self, Either};
 use proto::command::{CopyPart, Handover, Progress};
 use proto::keys::{Row, Versions};
 use proto::operation::Operation;
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use proto::request::{Found, LockMode, ReadAt, ReadSet, ReplyBody};
 use proto::{Error, Fragment, GroupId, Key, KeyRange, Layout, Version, codec};
 use std::pin::pin;
@@ -289,7 +289,7 @@ impl Piece<'_> {
         self.client.tell_retention(self.to, &retention).await?;
         let began = self.client.now()?.latest();
         self.note(|done| done.step = MoveStep::Locked);
-        if !planted(Plant::SplitDropsLocks) {
+        if !has_fault(Fault::SplitDropsLocks) {
             // Lock the whole range, even if this client's layout assigns parts of it to other
             // groups.
             // The transactions that have locks in the range need round trips to end.
@@ -326,7 +326,7 @@ impl Piece<'_> {
         // writes are not among the stored versions, and the copy would miss them (X8).
         let seen = txn.newest_seen();
         self.client.passed(seen).await?;
-        if planted(Plant::MovedirSkipsTail) {
+        if has_fault(Fault::MovedirSkipsTail) {
             return Ok(self.copied().await?);
         }
         match self.copy_until(self.client.now()?.latest(), true).await {

@@ -26,7 +26,7 @@ use futures::future::try_join_all;
 use proto::keys::Versions;
 use proto::keys::{Row, Value};
 use proto::operation::{Operation, Selection, unsupported};
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use proto::ranges::RangeRead;
 use proto::request::{Found, ReadAt, ReadSet, ReplyBody};
 use proto::{Error, GroupId, Key, KeyRange, Page};
@@ -404,7 +404,7 @@ impl Snapshot {
         if let Some(at) = self.fixed() {
             return Ok(at);
         }
-        let at = if planted(Plant::OneGroupSread) {
+        let at = if has_fault(Fault::OneGroupSread) {
             shared.last_commit(&reads).await?
         } else {
             shared.safe_everywhere(reads).await?
@@ -507,7 +507,7 @@ impl TimestampBound {
     /// The oldest timestamp that the bound allows, and whether newer ones are allowed.
     fn oldest(self, now: Interval, retention: Duration) -> Result<(Timestamp, bool), Error> {
         let (at, is_open) = match self {
-            TimestampBound::Strong if planted(Plant::OneGroupSread) => (Timestamp::MIN, true),
+            TimestampBound::Strong if has_fault(Fault::OneGroupSread) => (Timestamp::MIN, true),
             TimestampBound::Strong => (now.latest(), false),
             TimestampBound::ReadTimestamp(at) => (at, false),
             TimestampBound::ExactStaleness(age) => (now.latest().minus(age), false),

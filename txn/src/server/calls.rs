@@ -6,7 +6,7 @@ use super::tally::Cause;
 use super::{Effects, Leader, Manager, RequestId, coordinator, participant};
 use proto::claim::Claim;
 use proto::operation::{Commit, Operation, Prepare, Read, Writes};
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use proto::request::ReplyBody;
 use proto::{Ballot, Error, KeyRange, TxnId};
 use truetime::{Interval, Timestamp};
@@ -115,7 +115,7 @@ impl Leader<'_> {
 
     /// Fails if an attempt took its locks under another leader (X3).
     fn check_locks_kept(&mut self, arrival: Arrival, txn: TxnId) -> Result<(), Error> {
-        if arrival.is_current() || planted(Plant::ReadLocksSurvive) {
+        if arrival.is_current() || has_fault(Fault::ReadLocksSurvive) {
             return Ok(());
         }
         self.count_abort(txn, Cause::LeaderChange);
@@ -128,7 +128,7 @@ impl Leader<'_> {
         if holds_locks {
             self.check_locks_kept(arrival, txn)?;
         }
-        if named.is_some() && !arrival.is_current() && !planted(Plant::ReadLocksSurvive) {
+        if named.is_some() && !arrival.is_current() && !has_fault(Fault::ReadLocksSurvive) {
             return Err(arrival.stale());
         }
         self.usage.note_read(&what);

@@ -9,7 +9,7 @@ use proto::claim::Change;
 use proto::command::CommitRecord;
 use proto::keys::Write;
 use proto::peer::PeerBody;
-use proto::plant::{Fault, Plant, has_fault, planted};
+use proto::plant::{Fault, has_fault};
 use proto::request::{Age, Certificate, Outcome, Provenance, Receipt, ReplyBody, Timing};
 use proto::stamp::{self, Stamps};
 use proto::{Command, Error, GroupId, Key, TxnId};
@@ -201,7 +201,7 @@ impl Leader<'_> {
             out.reply.push((id, Err(Error::StaleBallot { ballot: self.leading.ballot })));
             return;
         }
-        let lost = holds_locks && !current && !planted(Plant::ReadLocksSurvive);
+        let lost = holds_locks && !current && !has_fault(Fault::ReadLocksSurvive);
         let alive = if lost {
             Err(Error::aborted("the group changed its leader; read locks are gone"))
         } else {
@@ -372,7 +372,7 @@ impl Leader<'_> {
         let until = ready().filter_map(|ready| ready.until).min();
         // X7: the timestamp is above now().latest as of the request's arrival, and not below any
         // prepare timestamp. `assign` keeps it above `s_max` and inside the lease.
-        let arrived = if planted(Plant::SFromEarliest) {
+        let arrived = if has_fault(Fault::SFromEarliest) {
             commit.arrived.earliest()
         } else {
             commit.arrived.latest()

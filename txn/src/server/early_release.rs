@@ -31,7 +31,7 @@ use super::{Effects, Leader, Leading, Manager, RequestId};
 use proto::command::CommitRecord;
 use proto::keys::{Span, Write};
 use proto::peer::{PeerBody, PeerMessage};
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use proto::request::{Outcome, Receipt, ReplyBody};
 use proto::{Command, Error, GroupId, Key, TxnId};
 use std::collections::BTreeSet;
@@ -249,7 +249,7 @@ impl Leader<'_> {
     /// Replies to read-only commits once the timestamps of the rows they read have passed.
     pub(super) fn answer_reading(&mut self, now: Interval, out: &mut Effects) {
         let group = self.group;
-        let planted = planted(Plant::EarlyReleaseWithoutWait);
+        let planted = has_fault(Fault::EarlyReleaseWithoutWait);
         self.leading.reading.retain(|commit| {
             let passed = now.after(commit.seen) || planted;
             if passed {

@@ -21,7 +21,7 @@ use super::scans::Wanted;
 use super::{Effects, Leader, Manager, RequestId, StateChange};
 use proto::command::{CopyPart, Handover, PrepareRecord, Progress};
 use proto::keys::{Span, Write};
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use proto::request::{ReadSet, ReplyBody};
 use proto::stamp::{self, Stamps};
 use proto::{Command, Error, Fragment, GroupId, Key, KeyRange, Layout};
@@ -188,7 +188,7 @@ impl Holdings {
         keys: impl Iterator<Item = &'a Key>,
         range: Option<&KeyRange>,
     ) -> Result<(), Error> {
-        if planted(Plant::StaleGenerationAccepted) {
+        if has_fault(Fault::StaleGenerationAccepted) {
             return Ok(());
         }
         let mut keys = keys;

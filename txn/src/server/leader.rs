@@ -13,7 +13,7 @@ use proto::claim::{Change, Claim, Columns};
 use proto::command::Progress;
 use proto::keys::{Span, Write};
 use proto::peer::{PeerBody, PeerMessage};
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use proto::request::{Age, Outcome};
 use proto::stamp::{self, Stamps};
 use proto::{Ballot, Error, GroupId, Key, KeyRange, TxnId};
@@ -162,7 +162,7 @@ impl Leader<'_> {
                 active.last_seen = now.latest();
                 Ok(())
             }
-            None if held && !planted(Plant::ReadLocksSurvive) => {
+            None if held && !has_fault(Fault::ReadLocksSurvive) => {
                 Err(Error::aborted("the locks of the transaction are gone"))
             }
             None => {
@@ -383,7 +383,7 @@ pub(super) fn written(
 ) -> Vec<(Span, Mode)> {
     let lock = |span| match span {
         Span::Key(_) => (span, Mode::Exclusive),
-        Span::Range(_) if planted(Plant::AppendUnlocked) => (span, Mode::Shared),
+        Span::Range(_) if has_fault(Fault::AppendUnlocked) => (span, Mode::Shared),
         Span::Range(_) => (span, unknown),
     };
     stamp::spans(writes, stamps, from).map(lock).collect()

@@ -53,7 +53,7 @@ use locks::{Held, LockReport, LockTable, Mode};
 use proto::command::{PrepareRecord, Retention};
 use proto::keys::Span;
 use proto::peer::PeerMessage;
-use proto::plant::{Plant, planted};
+use proto::plant::{Fault, has_fault};
 use proto::request::ReplyBody;
 use proto::stamp::Stamps;
 use proto::{Ballot, Command, Error, GroupId, TxnId};
@@ -193,7 +193,7 @@ impl Manager {
             let writes = written(&record.writes, stamps, record.timestamp, Mode::Exclusive);
             let reads = record.reads.iter().map(|span| (span.clone(), Mode::Shared));
             // A prepared move keeps its range locked under the next leader too.
-            let moves = record.handover.iter().filter(|_| !planted(Plant::SplitDropsLocks));
+            let moves = record.handover.iter().filter(|_| !has_fault(Fault::SplitDropsLocks));
             let moves = moves.map(|h| (Span::Range(h.range().clone()), Mode::Exclusive));
             let spans = moves.chain(reads).chain(writes);
             locks.restore(*txn, record.age, spans, lease_start);

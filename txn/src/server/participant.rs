@@ -7,7 +7,7 @@ use proto::claim::{Change, Claim};
 use proto::command::{Handover, PrepareRecord};
 use proto::keys::{Span, Write};
 use proto::peer::PeerBody;
-use proto::plant::{Fault, Plant, has_fault, planted};
+use proto::plant::{Fault, has_fault};
 use proto::request::{Age, Outcome, ReplyBody};
 use proto::stamp::{self, Stamps};
 use proto::{Command, Error, GroupId, Key, TxnId};
@@ -62,7 +62,7 @@ pub(super) fn writes_at(
 ) -> Vec<Write> {
     let mut writes = prepared.writes.clone();
     if let Some(stamps) = stamps {
-        let at = if planted(Plant::StampOfPrepare) { prepared.timestamp } else { at };
+        let at = if has_fault(Fault::StampOfPrepare) { prepared.timestamp } else { at };
         stamp::fill(&mut writes, stamps, at);
     }
     writes
@@ -114,7 +114,7 @@ impl Leader<'_> {
             out.reply.push((id, Ok(ReplyBody::Done)));
             return;
         }
-        let lost = holds_locks && !current && !planted(Plant::ReadLocksSurvive);
+        let lost = holds_locks && !current && !has_fault(Fault::ReadLocksSurvive);
         let alive = if lost {
             self.count_abort(txn, Cause::LeaderChange);
             Err(Error::aborted("the group changed its leader; read locks are gone"))
@@ -128,7 +128,7 @@ impl Leader<'_> {
         // exclusively.
         let spans = written(&preparing.writes, &preparing.stamps, from, Mode::Exclusive);
         let mut spans = claimed(&self.leading.locks, txn, spans, &preparing.changes);
-        let moves = preparing.handover.iter().filter(|_| !planted(Plant::SplitDropsLocks));
+        let moves = preparing.handover.iter().filter(|_| !has_fault(Fault::SplitDropsLocks));
         spans.extend(moves.map(|h| (Span::Range(h.range().clone()), Claim::EXCLUSIVE)));
         let only_read = preparing.writes.is_empty() && preparing.handover.is_none();
         let locked = alive.and_then(|()| {
@@ -277,7 +277,7 @@ impl Leader<'_> {
             out.reply.push((id, Err(error)));
             return true;
         };
-        if !planted(Plant::PreparedWounded) {
+        if !has_fault(Fault::PreparedWounded) {
             self.leading.locks.make_immune(txn);
         }
         self.leading.preparing.insert(txn, vec![id]);
@@ -291,7 +291,7 @@ impl Leader<'_> {
             reads.retain(|span| *span != Span::Range(handover.range().clone()));
         }
         let record = PrepareRecord { txn, age, timestamp, coordinator, writes, reads, handover };
-        if planted(Plant::PrepareUnlogged) {
+        if has_fault(Fault::PrepareUnlogged) {
             out.send.push(self.to(coordinator, txn, PeerBody::Prepared(timestamp)));
         }
         out.propose.push(if stamps.is_empty() {

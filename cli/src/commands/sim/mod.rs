@@ -8,9 +8,9 @@ use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use meridian_command::exit::Exit;
 use meridian_sim_sql::Scenario as WithSql;
-use plants::AnyPlant;
 use print::ScenarioResult;
 use proto::TxnId;
+use proto::plant::Fault;
 use scenario::AnyScenario;
 use sim::history::Violation;
 use sim::run::{self, Summary};
@@ -154,8 +154,8 @@ pub struct Arguments {
     #[arg(long)]
     json: bool,
     /// Plant this fault, which a checker must find.
-    #[arg(long, value_name = "NAME", value_parser = AnyPlant::parse)]
-    plant: Option<AnyPlant>,
+    #[arg(long, value_name = "NAME", value_parser = plants::parse)]
+    plant: Option<Fault>,
     /// Run this many seeds at the same time, each on one thread [default: one per core].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     threads: Option<u16>,
@@ -203,7 +203,7 @@ pub fn run(command: Command) -> Result<(), Exit> {
         }
     };
     if let Some(fault) = arguments.plant {
-        fault.plant()?;
+        plants::plant(fault)?;
         if !arguments.json {
             println!("planted: {}", fault.name());
         }

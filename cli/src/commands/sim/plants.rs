@@ -2,73 +2,63 @@
 
 use meridian_command::exit::Exit;
 use meridian_sim_sql::everything;
-use proto::plant::{Fault, Plant};
-use sim::plants::{CONTROLS, SEEDS};
+use proto::plant::{Fault, Suite};
+use sim::plants::{DETECTORS, SEEDS};
 
-/// A fault of either list.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AnyPlant {
-    Plant(Plant),
-    Fault(Fault),
+pub fn parse(text: &str) -> Result<Fault, String> {
+    let found = Fault::ALL.iter().find(|fault| fault.name() == text);
+    found.copied().ok_or_else(|| "choose one of those that `meridian sim plants` lists".into())
 }
 
-impl AnyPlant {
-    fn all() -> impl Iterator<Item = AnyPlant> {
-        let faults = everything::CONTROLS.map(|(fault, ..)| AnyPlant::Fault(fault));
-        Plant::ALL.into_iter().map(AnyPlant::Plant).chain(faults)
-    }
+#[cfg(feature = "plants")]
+pub fn plant(fault: Fault) -> Result<(), Exit> {
+    proto::plant::plant_fault(Some(fault));
+    Ok(())
+}
 
-    pub fn name(self) -> &'static str {
-        match self {
-            AnyPlant::Plant(plant) => plant.name(),
-            AnyPlant::Fault(fault) => fault.name(),
-        }
-    }
-
-    pub fn parse(text: &str) -> Result<AnyPlant, String> {
-        AnyPlant::all().find(|plant| plant.name() == text).ok_or_else(|| {
-            format!(
-                "choose one of {}",
-                Vec::from_iter(AnyPlant::all().map(AnyPlant::name)).join(", ")
-            )
-        })
-    }
-
-    #[cfg(feature = "plants")]
-    pub fn plant(self) -> Result<(), Exit> {
-        match self {
-            AnyPlant::Plant(plant) => proto::plant::plant(Some(plant)),
-            AnyPlant::Fault(fault) => proto::plant::plant_fault(Some(fault)),
-        }
-        Ok(())
-    }
-
-    #[cfg(not(feature = "plants"))]
-    pub fn plant(self) -> Result<(), Exit> {
-        let name = self.name();
-        Err(Exit::Usage(format!(
-            "this build cannot plant {name}\nHint: build the program with `make build`"
-        )))
-    }
+#[cfg(not(feature = "plants"))]
+pub fn plant(fault: Fault) -> Result<(), Exit> {
+    let name = fault.name();
+    Err(Exit::Usage(format!(
+        "this build cannot plant {name}\nHint: build the program with `make build`"
+    )))
 }
 
 /// Prints each fault with the checker that must find it.
 pub fn list() {
     let line = |plant: &str, rule: &str, scenario: &str, checker: &str, within: &str| {
-        println!("{plant:26} {rule:5} {scenario:17} {checker:20} {within}");
+        println!(
+            "{}",
+            format!("{plant:26} {rule:5} {scenario:17} {checker:20} {within}").trim_end()
+        );
     };
     line("plant", "rule", "scenario", "checker", "within");
-    for control in CONTROLS {
-        line(
-            control.plant.name(),
-            control.rule,
-            control.scenario.name(),
-            control.checker,
-            &format!("{SEEDS} seeds"),
-        );
+    for fault in Fault::ALL {
+        let (scenario, checker, seeds) = detector(*fault);
+        let within = seeds.map(|seeds| format!("{seeds} seeds")).unwrap_or_default();
+        line(fault.name(), fault.rule(), scenario, checker, &within);
     }
-    for (fault, rule, checker) in everything::CONTROLS {
-        line(fault.name(), rule, "everything", checker, &format!("{} seeds", everything::SEEDS));
+}
+
+/// The scenario, the checker and the number of seeds that find a fault. For some faults, only the
+/// repository's tests do.
+fn detector(fault: Fault) -> (&'static str, &'static str, Option<u64>) {
+    if let Some(detector) = DETECTORS.iter().find(|detector| detector.fault == fault) {
+        return (detector.scenario.name(), detector.checker, Some(SEEDS));
+    }
+    if let Some((_, checker)) = everything::CONTROLS.iter().find(|(known, _)| *known == fault) {
+        return ("everything", checker, Some(everything::SEEDS));
+    }
+    match fault.suite() {
+        Suite::Schema => ("schema", "index_equals_table", Some(SEEDS)),
+        Suite::Columns => ("columns", "any", Some(SEEDS)),
+        Suite::Streams => ("streams", "any", Some(SEEDS)),
+        Suite::Kernel | Suite::Everything | Suite::Terms | Suite::Distance => {
+            ("-", "tests of sim/world", None)
+        }
+        Suite::Access => ("-", "tests of access", None),
+        Suite::Batches => ("-", "tests of batches", None),
+        Suite::Queries => ("-", "tests of queries", None),
     }
 }
 
@@ -78,9 +68,9 @@ mod tests {
 
     #[test]
     fn every_plant_can_be_named() {
-        for plant in AnyPlant::all() {
-            assert_eq!(AnyPlant::parse(plant.name()), Ok(plant));
+        for fault in Fault::ALL {
+            assert_eq!(parse(fault.name()), Ok(*fault));
         }
-        assert!(AnyPlant::parse("gremlin").is_err());
+        assert!(parse("gremlin").is_err());
     }
 }

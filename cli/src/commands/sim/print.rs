@@ -1,7 +1,7 @@
 //! Output for `meridian sim`: details for one scenario, a table for several, or JSON.
 
-use super::plants::AnyPlant;
 use super::scenario::AnyScenario;
+use proto::plant;
 use serde_json::{Map, Value, json};
 use sim::crash_points::Point;
 use sim::history::Violation;
@@ -133,7 +133,12 @@ pub fn totals(all: &[ScenarioResult]) {
 }
 
 /// Prints a violation, and the command that reproduces it.
-pub fn violation(scenario: AnyScenario, seed: u64, violation: &Violation, plant: Option<AnyPlant>) {
+pub fn violation(
+    scenario: AnyScenario,
+    seed: u64,
+    violation: &Violation,
+    plant: Option<plant::Fault>,
+) {
     let plant = plant.map(|fault| format!(" --plant {}", fault.name()));
     let (name, plant) = (scenario.name(), plant.unwrap_or_default());
     verdict(seed, violation);

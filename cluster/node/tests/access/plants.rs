@@ -3,7 +3,7 @@
 
 use crate::universe::Universe;
 use crate::{keys, lifetimes, matrix};
-use proto::plant::{Fault, plant_fault};
+use proto::plant::{Fault, Suite, plant_fault};
 use std::env;
 use std::process::Command;
 use std::time::Duration;
@@ -23,8 +23,8 @@ async fn the_tests_catch_every_planted_fault() {
     }
     let universe = Universe::with_shop().await;
     let has = |wrong: Vec<String>, words| wrong.iter().any(|line| line == words);
-    for fault in Fault::OF_ACCESS {
-        plant_fault(Some(*fault));
+    for fault in Suite::Access.faults() {
+        plant_fault(Some(fault));
         let is_caught = match fault {
             Fault::UsersUnread => lifetimes::a_lone_server_admits_strangers().await,
             Fault::RevocationIgnored => {

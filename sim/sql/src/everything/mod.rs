@@ -41,15 +41,15 @@ use sim::scenario::Report;
 use sim::world::World;
 use std::time::Duration;
 
-/// The planted faults that the scenario must find within [`SEEDS`], with their rules and checkers.
-pub const CONTROLS: [(Fault, &str, &str); 7] = [
-    (Fault::RetryWithoutSnapshot, "X29", "model"),
-    (Fault::UnprovenCascade, "J12", "model"),
-    (Fault::EarlySynonym, "J13", "model"),
-    (Fault::ShortSchemaLease, "P15", "progress"),
-    (Fault::SplitVote, "P13", "progress"),
-    (Fault::PrefetchUnlocked, "W10", "model"),
-    (Fault::PrefetchHidesOwnWrite, "W10", "model"),
+/// The planted faults that the scenario must find within [`SEEDS`], with their checkers.
+pub const CONTROLS: [(Fault, &str); 7] = [
+    (Fault::RetryWithoutSnapshot, "model"),
+    (Fault::UnprovenCascade, "model"),
+    (Fault::EarlySynonym, "model"),
+    (Fault::ShortSchemaLease, "progress"),
+    (Fault::SplitVote, "progress"),
+    (Fault::PrefetchUnlocked, "model"),
+    (Fault::PrefetchHidesOwnWrite, "model"),
 ];
 /// See [`CONTROLS`].
 pub const SEEDS: u64 = 500;

@@ -3,7 +3,6 @@
 //! its program cannot read.
 
 use crate::history::Violation;
-use proto::level::Encoded;
 use proto::operation::Call;
 use proto::{Error, NodeId};
 

@@ -10,8 +10,8 @@
 
 use super::condition::Condition;
 use super::{Planner, Rule};
-use crate::plant::{Fault, planted};
 use crate::tree::{Col, Expr, ExprKind, Rel, Subquery, SubqueryKind};
+use proto::plant::{Fault, has_fault};
 use scalar::functions::operators::STRUCT;
 use scalar::order::Comparison;
 use scalar::{Field, Type};
@@ -29,7 +29,7 @@ impl Planner {
         for expr in written {
             all.push(Condition::new(expr.clone()));
             match &expr.kind {
-                ExprKind::Not(inner) if planted(Fault::ExistsAsKeys) => {
+                ExprKind::Not(inner) if has_fault(Fault::WrongExistsAsKeys) => {
                     all.extend(self.derived(std::slice::from_ref(inner))?.drain(1..));
                 }
                 ExprKind::Or(branches) if self.has(Rule::Equivalence) => {
@@ -148,9 +148,9 @@ fn common_equalities(branches: &[Expr]) -> Vec<Condition> {
     let is_common = |expr: &&Expr| {
         matches!(expr.kind, ExprKind::Compare(Comparison::Equal, _))
             && !expr.is_volatile()
-            && branches
-                .iter()
-                .all(|branch| conjuncts(branch).contains(expr) || planted(Fault::Equivalence))
+            && branches.iter().all(|branch| {
+                conjuncts(branch).contains(expr) || has_fault(Fault::WrongEquivalence)
+            })
     };
     let common = first.unwrap_or_default().iter().filter(is_common);
     common.map(|expr| Condition::new(expr.clone()).hint()).collect()

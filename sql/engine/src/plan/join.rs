@@ -12,8 +12,8 @@ use super::derive::{equivalences, implied, shorten_chains};
 use super::estimate::Goal;
 use super::node::Node;
 use super::{Planner, Rule};
-use crate::plant::{Fault, planted};
 use crate::tree::{Col, Join, JoinHints, JoinKind, Rel};
+use proto::plant::{Fault, has_fault};
 use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -161,7 +161,7 @@ impl Planner {
         let padded = join.right.columns();
         let rejects = |condition: &Condition| {
             condition.rejects_null(&|column| padded.contains(&column))
-                || planted(Fault::InnerJoin) && condition.uses_any(&padded)
+                || has_fault(Fault::WrongInnerJoin) && condition.uses_any(&padded)
         };
         if conditions.iter().any(rejects) { JoinKind::Inner } else { JoinKind::Left }
     }
@@ -180,7 +180,7 @@ impl Planner {
                     if inner.hints == JoinHints::default()
                         && !needs_its_left_side(inner)
                         && (self.effective_kind(inner, conditions) == JoinKind::Inner
-                            || planted(Fault::JoinOrder)) =>
+                            || has_fault(Fault::WrongJoinOrder)) =>
                 {
                     self.flatten(inner, inputs, conditions)?;
                 }

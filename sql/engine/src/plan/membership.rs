@@ -14,8 +14,8 @@ use super::condition::Condition;
 use super::derive::{Uncorrelated, uncorrelated};
 use super::estimate::{Estimate, RUN};
 use super::{Planner, Rule};
-use crate::plant::{Fault, planted};
 use crate::tree::{Col, Expr, ExprKind, Subquery, SubqueryKind};
+use proto::plant::{Fault, has_fault};
 use scalar::Type;
 use scalar::order::Comparison;
 use std::sync::Arc;
@@ -115,7 +115,7 @@ impl Planner {
         if !is_negated {
             return Some(Condition::new(found));
         }
-        if planted(Fault::Statistics) {
+        if has_fault(Fault::WrongStatistics) {
             return Some(Condition::new(found.negated()));
         }
         let kind = ExprKind::Coalesce(vec![found, Expr::literal(false, Type::Bool)]);
@@ -170,7 +170,7 @@ impl Planner {
         if !is_negated {
             return Ok(Some(found));
         }
-        if planted(Fault::InAsLookup) {
+        if has_fault(Fault::WrongInAsLookup) {
             return Ok(Some(found.negated()));
         }
         let is_decided = Expr::or([value.clone().is_null().negated(), exists(vec![]).negated()]);

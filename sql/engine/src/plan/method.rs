@@ -9,8 +9,8 @@ use super::estimate::{Estimate, Goal, RUN};
 use super::join::{Input, cheapest};
 use super::node::{Dependent, Hashed, Node, Operator, Sorted};
 use super::{Planner, Rule};
-use crate::plant::{Fault, planted};
 use crate::tree::{Col, Expr, JoinKind, JoinMethod};
+use proto::plant::{Fault, has_fault};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::internal::Result;
@@ -214,7 +214,7 @@ impl Planner {
                     keys.build.push(build_key);
                     keys.probe.push(probe_key);
                 }
-                None if planted(Fault::Hash) && !keys.build.is_empty() => {}
+                None if has_fault(Fault::WrongHash) && !keys.build.is_empty() => {}
                 None => keys.residual.push(condition.clone()),
             }
         }

@@ -2,10 +2,10 @@
 
 use super::estimate::Estimate;
 use super::restriction::Restriction;
-use crate::plant::{Fault, planted};
 use crate::tree::{Col, JoinKind, ScanColumn, SortKey, Window};
 use proto::KeyRange;
 use proto::claim::{Claim, Columns, Need};
+use proto::plant::{Fault, has_fault};
 use proto::request::LockMode;
 use scalar::aggregates::Aggregate;
 use scalar::order::Comparison;
@@ -272,7 +272,7 @@ impl Sorted {
                 (actual.column, actual.is_descending) == (key.column, key.is_descending)
                     && (*actual == key
                         || self.never_null.contains(&key.column)
-                        || planted(Fault::Order))
+                        || has_fault(Fault::WrongOrder))
             };
             if !self.fixed.contains(&key.column) && keys.next_if(is_same).is_none() {
                 return index;

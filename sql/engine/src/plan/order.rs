@@ -4,8 +4,8 @@ use super::condition::{Condition, split};
 use super::estimate::{Estimate, Goal};
 use super::node::{Accumulation, Grouping, Node, Operator, Sort, Sorted};
 use super::{Planner, Rule};
-use crate::plant::{Fault, planted};
 use crate::tree::{AggregateCall, Col, Expr, ExprKind, Rel, SortKey};
+use proto::plant::{Fault, has_fault};
 use scalar::aggregates::{MAX, MIN};
 use scalar::{Datum, Type};
 use std::sync::Arc;
@@ -30,7 +30,7 @@ impl Planner {
             return self.sort(input, keys);
         }
         // No condition passes a limit (O3).
-        let below = if planted(Fault::Pushdown) { conditions.clone() } else { Vec::new() };
+        let below = if has_fault(Fault::WrongPushdown) { conditions.clone() } else { Vec::new() };
         let limited = self.first_rows(input, below, keys, offset, limit)?;
         self.filter(limited, &conditions)
     }
@@ -197,7 +197,7 @@ impl Planner {
     ) -> Result<Option<Arc<Node>>> {
         let extreme = |(_, call): &'_ &(Col, AggregateCall)| {
             let [argument] = &call.arguments[..] else { return None };
-            let is_float = argument.data_type.is_float() && !planted(Fault::Extremes);
+            let is_float = argument.data_type.is_float() && !has_fault(Fault::WrongExtremes);
             let is_extreme = [&MIN, &MAX].contains(&call.function) && !is_float;
             let key = SortKey::new(argument.as_column()?, *call.function == MAX);
             (is_extreme && call.clause_columns().next().is_none()).then(|| (key, argument.clone()))

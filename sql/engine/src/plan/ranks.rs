@@ -5,8 +5,8 @@
 //! each row of the other tables. The window then numbers the rows that are left.
 
 use super::condition::Condition;
-use crate::plant::{Fault, planted};
 use crate::tree::{Col, Expr, ExprKind, JoinHints, JoinKind, Rel, Window, WindowFunction};
+use proto::plant::{Fault, has_fault};
 use scalar::order::Comparison::{Equal, Greater, Less, LessOrEqual};
 use scalar::{Datum, Type};
 
@@ -69,7 +69,7 @@ fn limited(rel: &Rel, window: &Window, limit: Expr) -> Option<Rel> {
     };
     let is_fixed =
         |key: &Col| known.contains(key) || inside.iter().any(|condition| fixes(condition, *key));
-    if !window.partition.iter().all(is_fixed) && !planted(Fault::Ranks) {
+    if !window.partition.iter().all(is_fixed) && !has_fault(Fault::WrongRanks) {
         return None;
     }
     let exprs =

@@ -2,8 +2,8 @@
 
 use super::Run;
 use crate::plan::node::{ColumnTest, Scan};
-use crate::plant::{Fault, planted};
 use proto::filter::{Filter, TESTS_MAX, Test};
+use proto::plant::{Fault, has_fault};
 use scalar::Datum;
 use scalar::order::Comparison;
 use tables::internal::Result;
@@ -40,7 +40,7 @@ fn test(comparison: Comparison, value: &Datum) -> Option<Test> {
         Comparison::LessOrEqual => Test::Between(i128::MIN, bound),
         Comparison::Greater => Test::Between(bound + 1, i128::MAX),
         Comparison::GreaterOrEqual => {
-            Test::Between(bound + i128::from(planted(Fault::Filter)), i128::MAX)
+            Test::Between(bound + i128::from(has_fault(Fault::WrongFilter)), i128::MAX)
         }
         Comparison::Equal | Comparison::NotEqual => return None,
     })

@@ -13,8 +13,8 @@
 use super::evaluate::has_failed;
 use crate::plan::node::{Access, Scan};
 use crate::plan::restriction::Restriction;
-use crate::plant::{Fault, planted};
 use proto::keys::{Span, key_after, prefix_end};
+use proto::plant::{Fault, has_fault};
 use proto::{Key, KeyRange};
 use scalar::functions::operators::like_prefix;
 
@@ -255,9 +255,10 @@ impl Parts<'_> {
         }
         let is_included = !matches!(comparison, Comparison::Less | Comparison::Greater);
         let (low, high) = match enclosing(value, self.column(part)) {
-            Some([low, high]) => {
-                (low.map(|bound| (bound, !planted(Fault::Spans))), high.map(|bound| (bound, true)))
-            }
+            Some([low, high]) => (
+                low.map(|bound| (bound, !has_fault(Fault::WrongSpans))),
+                high.map(|bound| (bound, true)),
+            ),
             None => (Some((value.clone(), is_included)), Some((value.clone(), is_included))),
         };
         Some(match comparison {

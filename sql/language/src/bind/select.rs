@@ -14,7 +14,7 @@ use super::scope::{Level, Locals, Named};
 use super::window::Windows;
 use super::{Binder, Output, Relation, has_order, is_same, refusal, refuse_if};
 use engine::tree::{Col, Expr, Rel, SortKey, Window, WindowCall, WindowFunction};
-use engine::{Fault, planted};
+use proto::plant::{Fault, has_fault};
 use scalar::Type;
 use scalar::order::Comparison;
 use sqlparser::ast::{self, SelectItem, ValueTableMode};
@@ -143,7 +143,7 @@ impl Binder<'_> {
         let shape = Shape::of(select)?;
         let first = self.next_column();
         let source = self.from(&select.from)?;
-        let is_faulty = planted(Fault::WithIsOuter);
+        let is_faulty = has_fault(Fault::WithIsOuter);
         let locals = if is_faulty { Locals::since(first) } else { self.locals(&source.rel) };
         self.select_from(source, &locals, &shape, order)
     }

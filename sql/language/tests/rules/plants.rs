@@ -2,36 +2,37 @@
 
 use crate::answers::{Case, UNLOCKED, with_batches};
 use crate::{SEEDS, costs, windows};
-use engine::{Fault, Rule, plant};
+use engine::Rule;
+use proto::plant::{Fault, plant_in_thread};
 use std::cell::LazyCell;
 
 fn fault_of(rule: Rule) -> Fault {
     match rule {
-        Rule::Pushdown => Fault::Pushdown,
-        Rule::InnerJoin => Fault::InnerJoin,
-        Rule::Equivalence => Fault::Equivalence,
-        Rule::Spans => Fault::Spans,
-        Rule::IndexUnion => Fault::IndexUnion,
-        Rule::Lookup => Fault::Lookup,
-        Rule::Hash => Fault::Hash,
-        Rule::Prefetch => Fault::Prefetch,
-        Rule::JoinOrder => Fault::JoinOrder,
-        Rule::ExistsAsKeys => Fault::ExistsAsKeys,
-        Rule::InAsLookup => Fault::InAsLookup,
-        Rule::Spool => Fault::Spool,
-        Rule::Order => Fault::Order,
-        Rule::Extremes => Fault::Extremes,
-        Rule::Ranks => Fault::Ranks,
-        Rule::Statistics => Fault::Statistics,
-        Rule::Filter => Fault::Filter,
-        Rule::Parts => Fault::Parts,
+        Rule::Pushdown => Fault::WrongPushdown,
+        Rule::InnerJoin => Fault::WrongInnerJoin,
+        Rule::Equivalence => Fault::WrongEquivalence,
+        Rule::Spans => Fault::WrongSpans,
+        Rule::IndexUnion => Fault::WrongIndexUnion,
+        Rule::Lookup => Fault::WrongLookup,
+        Rule::Hash => Fault::WrongHash,
+        Rule::Prefetch => Fault::WrongPrefetch,
+        Rule::JoinOrder => Fault::WrongJoinOrder,
+        Rule::ExistsAsKeys => Fault::WrongExistsAsKeys,
+        Rule::InAsLookup => Fault::WrongInAsLookup,
+        Rule::Spool => Fault::WrongSpool,
+        Rule::Order => Fault::WrongOrder,
+        Rule::Extremes => Fault::WrongExtremes,
+        Rule::Ranks => Fault::WrongRanks,
+        Rule::Statistics => Fault::WrongStatistics,
+        Rule::Filter => Fault::WrongFilter,
+        Rule::Parts => Fault::WrongParts,
     }
 }
 
 fn with<T>(fault: Fault, check: impl FnOnce() -> T) -> T {
-    plant(Some(fault));
+    plant_in_thread(Some(fault));
     let result = check();
-    plant(None);
+    plant_in_thread(None);
     result
 }
 

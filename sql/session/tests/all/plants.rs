@@ -4,7 +4,7 @@ use crate::access_paths;
 use crate::ddl_batches::first_difference;
 use crate::fake_groups::{database, result_text, run_script};
 use crate::random_queries::first_disagreement;
-use tables::read::plant_null_filter_ignored;
+use proto::plant::{Fault, plant_in_thread};
 
 /// How many seeds may pass before a checker detects a fault.
 const SEEDS_MAX: u64 = 400;
@@ -25,11 +25,10 @@ async fn first_wrong(seeds: impl Iterator<Item = u64>) -> Option<u64> {
 
 #[tokio::test]
 async fn random_queries_catch_wrong_rules_of_the_planner() {
-    use engine::{Fault, plant};
-    for fault in [Fault::InnerJoin, Fault::Hash] {
-        plant(Some(fault));
+    for fault in [Fault::WrongInnerJoin, Fault::WrongHash] {
+        plant_in_thread(Some(fault));
         let seed = first_wrong(0..SEEDS_MAX).await;
-        plant(None);
+        plant_in_thread(None);
         let seed = seed.unwrap_or_else(|| panic!("no seed detects {fault:?}"));
         println!("{fault:?}: seed {seed}");
         assert_eq!(first_wrong(seed..=seed).await, None, "without {fault:?}");
@@ -38,7 +37,6 @@ async fn random_queries_catch_wrong_rules_of_the_planner() {
 
 #[tokio::test]
 async fn the_forms_of_a_query_catch_faults_of_windows_and_of_with() {
-    use engine::{Fault, plant};
     use fuzz::forms::{Failure, Symptom};
     for (fault, symptom, text) in [
         (Fault::HintFixes, Symptom::Error, "a plan wrongly claims that a column has one value"),
@@ -48,9 +46,9 @@ async fn the_forms_of_a_query_catch_faults_of_windows_and_of_with() {
     ] {
         let is_wanted =
             |found: &Failure| found.symptom == symptom && found.to_string().contains(text);
-        plant(Some(fault));
+        plant_in_thread(Some(fault));
         let failure = first_disagreement(0..SEEDS_MAX, is_wanted).await;
-        plant(None);
+        plant_in_thread(None);
         let seed = failure.unwrap_or_else(|| panic!("no seed detects {fault:?}, {symptom:?}")).seed;
         println!("{fault:?}, {symptom:?}: seed {seed}");
         let without = first_disagreement(seed..seed + 1, |_| true).await;
@@ -64,11 +62,11 @@ async fn a_run_catches_a_false_order() {
     let mut session = database().await.1.session();
     let script = "CREATE TABLE t (id INT64) PRIMARY KEY (id); INSERT INTO t VALUES (NULL), (1)";
     run_script(&mut session, script).await;
-    engine::plant(Some(engine::Fault::ScanRunsForward));
+    plant_in_thread(Some(Fault::ScanRunsForward));
     let answer =
         result_text(&mut session, "SELECT COUNT(id) FROM (SELECT id FROM t ORDER BY id DESC)")
             .await;
-    engine::plant(None);
+    plant_in_thread(None);
     assert!(answer.contains("a plan wrongly claims that rows are sorted"), "{answer}");
 }
 
@@ -77,9 +75,9 @@ async fn a_run_catches_a_false_order() {
 async fn an_ignored_null_filter_is_caught() {
     let mut compared = access_paths::Compared::default();
     for seed in 0..access_paths::SEEDS {
-        plant_null_filter_ignored(true);
+        plant_in_thread(Some(Fault::NullFilterIgnored));
         let difference = access_paths::first_difference(seed, &mut compared).await;
-        plant_null_filter_ignored(false);
+        plant_in_thread(None);
         if difference.is_some() {
             let without = access_paths::first_difference(seed, &mut compared).await;
             assert_eq!(without, None, "seed {seed} without the fault");
@@ -91,7 +89,6 @@ async fn an_ignored_null_filter_is_caught() {
 
 #[tokio::test]
 async fn the_checker_of_batches_catches_each_planted_fault() {
-    use tables::internal::{Fault, plant};
     // Each fault with a text that shows its symptom, and the seed at which the search begins.
     let symptoms = [
         (Fault::PrerequisitesShared, "would damage the catalog", 116),
@@ -105,12 +102,12 @@ async fn the_checker_of_batches_catches_each_planted_fault() {
     ];
     let mut missed = Vec::new();
     for (fault, symptom, seed) in symptoms {
-        plant(Some(fault));
+        plant_in_thread(Some(fault));
         match first_difference(seed..seed + SEEDS_MAX, symptom).await {
             Some(failure) => println!("{fault:?}, {symptom}: {failure}"),
             None => missed.push((fault, symptom)),
         }
     }
-    plant(None);
+    plant_in_thread(None);
     assert_eq!(missed, []);
 }

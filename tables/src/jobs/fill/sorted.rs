@@ -22,7 +22,7 @@ use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesOrdered;
 use proto::keys::key_after;
-use proto::plant::{Fault, Plant, has_fault, planted};
+use proto::plant::{Fault, has_fault};
 use proto::request::LockMode;
 use proto::{Key, KeyRange, Value};
 use std::collections::BTreeSet;
@@ -181,12 +181,12 @@ impl Fill<'_> {
             return Ok(Vec::new());
         };
         let range = KeyRange { start: first.clone(), end: key_after(last) };
-        if !planted(Plant::FillUnlocked) {
+        if !has_fault(Fault::FillUnlocked) {
             txn.freeze(&range).await?;
         }
         let snapshot = self.schema.client().snapshot(TimestampBound::Strong)?;
         let mut changed = snapshot.changed_keys(&range, read_at).await?;
-        if planted(Plant::FillUnlocked) || has_fault(Fault::FillIgnoresHistory) {
+        if has_fault(Fault::FillUnlocked) || has_fault(Fault::FillIgnoresHistory) {
             changed = Some(BTreeSet::new());
         }
         let is_unique = self.index().definition().unique;

@@ -7,9 +7,9 @@ use crate::plan::condition::{Condition, split};
 use crate::plan::estimate::Estimate;
 use crate::plan::node::{self, Access, Node, Operator, Sorted};
 use crate::plan::restriction::Restrictor;
-use crate::plant::{Fault, planted};
 use crate::tree::{Col, Scan, ScanColumn};
 use proto::claim::Columns;
+use proto::plant::{Fault, has_fault};
 use proto::request::LockMode;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -86,7 +86,7 @@ fn residual_conditions(
         !is_implied || !is_exact && condition.is_original()
     });
     let restrictor = Restrictor::new(scan, read.access_path.path(&scan.table));
-    let is_faulty = planted(Fault::HintFixes) || planted(Fault::HintFixesUnverified);
+    let is_faulty = has_fault(Fault::HintFixes) || has_fault(Fault::HintFixesUnverified);
     for condition in conditions.iter_mut().filter(|condition| !condition.is_original()) {
         if fixed_column(&restrictor, &condition.expr).is_some() {
             *condition = if is_faulty { condition.hint() } else { condition.copy() };

@@ -6,9 +6,9 @@
 //! Each row is added twice, however wide the frame is.
 
 use super::calls::Operands;
-use crate::plant::{Fault, planted};
 use crate::run::Run;
 use crate::run::memory::Reservation;
+use proto::plant::{Fault, has_fault};
 use scalar::Datum;
 use scalar::aggregates::{Accumulator, Aggregate};
 use scalar::order::write_key;
@@ -63,7 +63,7 @@ impl<'p> Slider<'p> {
             self.restart(new, operands, frame.clone()).await?;
         }
         self.front
-            .truncate(self.rows.start - frame.start + usize::from(planted(Fault::FrameKeepsRow)));
+            .truncate(self.rows.start - frame.start + usize::from(has_fault(Fault::FrameKeepsRow)));
         let mut back = self.back.take().unwrap_or_else(new);
         for position in self.rows.end..frame.end {
             self.add(&mut *back, operands, position).await?;
