@@ -47,7 +47,7 @@ const PURE: &[(&str, &[&str])] = &[
     ("paxos", &[]),
     ("txn", &[]),
     ("placement", &[]),
-    ("tables", &[]),
+    ("tables/relational", &[]),
     ("sql/scalar", &[]),
     ("sql/engine", &[]),
     ("spanserver", &["runtime", "storage"]),

@@ -20,7 +20,7 @@ const CORES: &[&str] = &[
     "paxos",
     "txn",
     "placement",
-    "tables",
+    "meridian-relational",
     "meridian-scalar",
     "meridian-engine",
 ];

@@ -9,7 +9,7 @@ use super::{code_of, is_test_module, read, report, sources, without_tests};
 
 /// The folders whose code can access table rows.
 const FOLDERS: &[&str] = &[
-    "tables/src",
+    "tables/relational/src",
     "sql",
     "client/src",
     "backup/src",
@@ -26,22 +26,22 @@ const FOLDERS: &[&str] = &[
 
 /// The files and folders that may write keys, each with what it writes.
 const WRITERS: &[(&str, &str)] = &[
-    ("tables/src/write/", "rows and entries: this is the row writer"),
-    ("tables/src/catalog/store.rs", "the catalog"),
+    ("tables/relational/src/write/", "rows and entries: this is the row writer"),
+    ("tables/relational/src/catalog/store.rs", "the catalog"),
     (
-        "tables/src/frozen/catalog.rs",
+        "tables/relational/src/frozen/catalog.rs",
         "the values of rows, for callers of the released `encode_row`",
     ),
-    ("tables/src/sequence.rs", "the counters of sequences"),
-    ("tables/src/batch/record.rs", "the records of batches"),
-    ("tables/src/jobs/claim.rs", "the records of jobs"),
-    ("tables/src/jobs/clear.rs", "deletions in dropped tables and indexes"),
-    ("tables/src/databases/clear.rs", "deletions in dropped databases"),
-    ("tables/src/databases/copy.rs", "rows with their entries, into a database that is not in use"),
-    ("tables/src/databases/names.rs", "the names of databases"),
-    ("tables/src/databases/restored.rs", "the catalogs and names of restored databases"),
-    ("tables/src/databases/retention.rs", "the retention periods of databases"),
-    ("tables/src/streams/", "the records and the states of change streams"),
+    ("tables/relational/src/sequence.rs", "the counters of sequences"),
+    ("tables/relational/src/batch/record.rs", "the records of batches"),
+    ("tables/relational/src/jobs/claim.rs", "the records of jobs"),
+    ("tables/relational/src/jobs/clear.rs", "deletions in dropped tables and indexes"),
+    ("tables/relational/src/databases/clear.rs", "deletions in dropped databases"),
+    ("tables/relational/src/databases/copy.rs", "rows with their entries, into a database that is not in use"),
+    ("tables/relational/src/databases/names.rs", "the names of databases"),
+    ("tables/relational/src/databases/restored.rs", "the catalogs and names of restored databases"),
+    ("tables/relational/src/databases/retention.rs", "the retention periods of databases"),
+    ("tables/relational/src/streams/", "the records and the states of change streams"),
     ("backup/src/restore.rs", "rows with their entries, into a universe that is not in use"),
     ("backup/src/source.rs", "the mark of a backup"),
     ("cluster/access/src/apply.rs", "users, their grants and the record of their changes"),

@@ -128,7 +128,7 @@ mod tests {
 
     #[test]
     fn a_stored_head_gives_the_objects_before_its_timestamp() {
-        let row = include_str!("../../../tests/levels/announced/head.txt").trim_end();
+        let row = include_str!("../../../../tests/levels/announced/head.txt").trim_end();
         let head = Head::decode(row.as_bytes()).expect("it is whole");
         let mut rewritten = head.clone();
         let former = rewritten.take_former().expect("a change is announced");

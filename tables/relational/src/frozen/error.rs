@@ -72,7 +72,7 @@ impl SqlError {
     /// Returns the message, the line with a caret below the position, and the hint.
     ///
     /// ```
-    /// use tables::{ErrorKind, Position, SqlError};
+    /// use meridian_relational::{ErrorKind, Position, SqlError};
     /// let error = SqlError::new(ErrorKind::UnknownColumn, "no column `nam`")
     ///     .at(Some(Position { line: 1, column: 8 }));
     /// assert_eq!(error.render("SELECT nam FROM t"), "no column `nam`\n  SELECT nam FROM t\n         ^");

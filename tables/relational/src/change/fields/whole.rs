@@ -120,7 +120,7 @@ mod tests {
     use crate::value::Type;
 
     /// The enum `p.Tone`, as a column keeps it.
-    const FIXTURE: &str = include_str!("../../../../tests/levels/6/whole_types.txt");
+    const FIXTURE: &str = include_str!("../../../../../tests/levels/6/whole_types.txt");
 
     #[test]
     fn only_a_new_expression_brings_the_names_of_a_type() {

@@ -427,7 +427,7 @@ mod tests {
 
     #[test]
     fn a_switch_needs_level_5_only_while_it_is_on() {
-        let mut rows = include_str!("../../../tests/levels/5/rows.txt").lines();
+        let mut rows = include_str!("../../../../tests/levels/5/rows.txt").lines();
         let plain = Head { next_id: 7, ..Head::default() };
         for switch in Switch::ALL {
             for head in [plain.clone(), plain.clone().in_zone(Some("Asia/Tokyo".into()))] {

@@ -12,8 +12,8 @@ use serde::Serialize;
 use truetime::Timestamp;
 
 /// Each line has a key in hexadecimal, and the row.
-const CATALOGS: &str = include_str!("../../tests/levels/4/rows.txt");
-const BATCHES: &str = include_str!("../../tests/levels/batches/rows.txt");
+const CATALOGS: &str = include_str!("../../../tests/levels/4/rows.txt");
+const BATCHES: &str = include_str!("../../../tests/levels/batches/rows.txt");
 
 /// The files that define the types in [`CATALOGS`].
 const CATALOG_TYPES: [&str; 10] = [

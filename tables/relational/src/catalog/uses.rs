@@ -69,7 +69,7 @@ mod tests {
 
     #[test]
     fn a_stored_view_has_its_resolved_ids() {
-        let row = include_str!("../../../tests/levels/resolved/view.txt").trim_end().as_bytes();
+        let row = include_str!("../../../../tests/levels/resolved/view.txt").trim_end().as_bytes();
         let view = Object::decode(row).expect("it is whole");
         assert_eq!(view.resolved(), Some([1, 2].into()));
         assert_eq!(view.encode(), row);

@@ -1,0 +1,97 @@
+//! # Tables
+//!
+//! Defines a database's schema, and how its rows and indexes are stored. This crate turns typed
+//! rows into keys and values for [`txn::client`], and keeps indexes and schemas consistent while
+//! clients are running. It does not parse SQL or run queries; `sql` does that.
+//!
+//! ```text
+//! value      types and values                encoding   the bytes of keys and rows
+//! catalog    the tables at a timestamp       change     applies DDL to definitions
+//! formula    expressions in the schema       sequence   numbers for new rows
+//! lease      how long a client may use a catalog; schema changes
+//! read       access paths: the primary key or an index, and key ranges
+//! write      rows, index entries, parents, children
+//! jobs       background work that adapts stored data to a new schema
+//! batch      runs a list of statements as a series of changes and jobs
+//! databases  create, drop and list the databases of a universe
+//! streams    change streams: the records of changes, and their reader
+//! search     the stored form of tokens, and the terms of a search index
+//! verify     compares indexes with tables
+//! audit      compares rows and objects with the schema
+//! ```
+//!
+//! ## Concepts
+//! - A [`catalog::Table`] has a mandatory primary key. The keys of an *interleaved* table begin
+//!   with the parent row's key, so a root row and all rows below it are adjacent. They form
+//!   a *directory*, which placement keeps together (S2).
+//! - A row is one versioned value ([`encoding::row`]), and so is an index entry
+//!   ([`catalog::TableIndex`]).
+//! - Catalog rows are versioned as well, so a read at an old timestamp uses the schema as of that
+//!   timestamp (R6). A [`lease::Schema`] keeps the current schema in memory.
+//! - Servers know nothing about schemas. They only determine which directory a key belongs to
+//!   ([`proto::directory`]).
+//!
+//! ## Not in this crate
+//! This crate uses no clocks, threads, sockets or files, so the simulator runs it unchanged.
+
+#![deny(clippy::disallowed_types, clippy::disallowed_methods)]
+mod audit;
+mod batch;
+pub mod catalog;
+pub mod change;
+pub mod databases;
+pub mod encoding;
+mod error;
+pub mod formula;
+mod frozen;
+pub mod jobs;
+pub mod lease;
+#[cfg(test)]
+mod level_tests;
+pub mod read;
+mod search;
+pub mod sequence;
+mod streams;
+mod value;
+pub mod verify;
+pub mod write;
+
+/// Items for the other crates of Meridian. They can change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::audit::{Audit, audit};
+    pub use crate::batch::{RESULT_KEPT, is_idle, run, run_once};
+    pub use crate::catalog::dump::{Broken, Dump};
+    pub use crate::catalog::extension::{
+        Extension, Function, GROUP_PREFIX, Parameter, VectorIndex,
+    };
+    pub use crate::catalog::extra::{Options, Search, TOKENLIST, options_of};
+    pub use crate::catalog::indexes::options_text;
+    pub use crate::catalog::role::{ALL_READER, ROLE_SEPARATOR};
+    pub use crate::catalog::rules::NEXT_NUMBER;
+    pub use crate::catalog::spelling::{SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
+    pub use crate::catalog::stream::{Capture, SWITCHES as STREAM_SWITCHES, Stream};
+    pub use crate::catalog::uses::Uses;
+    pub use crate::change::extended::{
+        Change, Clauses, Element, NewOptions, NewSearchIndex, Watched,
+    };
+    pub use crate::change::plan::Plan;
+    pub use crate::error::{GrpcCode, Request, Result};
+    pub use crate::read::pages::marks;
+    pub use crate::search::{
+        ANY as ANY_TERM, Grams, TokenList, Tokenizer, grams, key_of as term_key,
+    };
+    pub use crate::streams::{
+        Author, ChangeRecord, ChangedColumn, Reader, function_of_stream, stream_of_function,
+    };
+    pub use proto::ranges::RangeRead;
+}
+
+pub use encoding::Prefix;
+pub use error::{Code, Error, ErrorKind, Position, nearest};
+pub use frozen::{Result, SqlError};
+pub use streams::{ChangeBatch, ChangeKind, RowChange};
+pub use value::{
+    Element, Field, Row, Struct, Type, Value, json, kind_name, numeric, timestamp_from_text,
+    timestamp_text, unbounded, unescape_bytes,
+};
