@@ -2,10 +2,11 @@
 
 use crate::rows::{FromRow, FromValue, Record, ToRow, ToValue, records};
 use futures::future::BoxFuture;
-use sql::catalog::Table;
-use sql::{Code, Database, Error, Mutation, Params, ReadOnlyTransaction, ResultSet, Row};
+use sql::live;
+use sql::{Code, Database, Error, Mutation, Params, ReadOnlyTransaction, Row};
 use sql::{Transaction, Value};
 use std::borrow::Cow;
+use tables::convert::{Release, ToLive};
 use txn::client::TimestampBound;
 
 /// A statement with its parameters. A call that takes one accepts `"SELECT 1"`, or a pair such as
@@ -151,7 +152,7 @@ impl Executor for Database {
         convert: Convert<T>,
     ) -> Pending<'a, T> {
         Box::pin(async move {
-            let parsed = self.parse(&sql.text)?;
+            let parsed = self.live().parse(&sql.text)?;
             if !parsed.is_dml() {
                 if !parsed.only_reads() {
                     return Err(no_rows());
@@ -190,9 +191,9 @@ impl Executor for Transaction {
         convert: Convert<T>,
     ) -> Pending<'a, T> {
         Box::pin(async move {
-            let parsed = self.parse(&sql.text)?;
+            let parsed = self.live().parse(&sql.text)?;
             let before = self.inner().savepoint();
-            let result = self.run_parsed(&parsed, &sql.params).await?;
+            let result = self.live().run_parsed(&parsed, &sql.params.to_live()).await?;
             let converted = collect(result, rows_max).await.and_then(|rows| convert(&rows));
             if converted.is_err() && parsed.is_dml() {
                 self.inner().rollback_to(before);
@@ -203,8 +204,8 @@ impl Executor for Transaction {
 
     fn record<'a>(&'a self, table: &'a str, key: &'a [Value]) -> Pending<'a, Option<Record>> {
         Box::pin(async move {
-            let Some(row) = self.read_exact(table, key).await? else { return Ok(None) };
-            Ok(Some(named(&*self.try_table(table).await?, row)))
+            let Some(row) = self.live().read(table, &key.to_live()).await? else { return Ok(None) };
+            Ok(Some(named(&*self.live().table(table).await?, row)))
         })
     }
 }
@@ -212,7 +213,12 @@ impl Executor for Transaction {
 impl Writer for Transaction {
     fn change<'a>(&'a self, sql: Sql<'a>) -> Pending<'a, u64> {
         Box::pin(async move {
-            affected(self.run_parsed(&*self.parse(&sql.text)?, &sql.params).await?).await
+            affected(
+                self.live()
+                    .run_parsed(&*self.live().parse(&sql.text)?, &sql.params.to_live())
+                    .await?,
+            )
+            .await
         })
     }
 
@@ -229,22 +235,25 @@ impl Executor for ReadOnlyTransaction {
         convert: Convert<T>,
     ) -> Pending<'a, T> {
         Box::pin(async move {
-            let result = self.run_parsed(&*self.parse(&sql.text)?, &sql.params).await?;
+            let result = self
+                .live()
+                .run_parsed(&*self.live().parse(&sql.text)?, &sql.params.to_live())
+                .await?;
             convert(&collect(result, rows_max).await?)
         })
     }
 
     fn record<'a>(&'a self, table: &'a str, key: &'a [Value]) -> Pending<'a, Option<Record>> {
         Box::pin(async move {
-            let Some(row) = self.read_exact(table, key).await? else { return Ok(None) };
-            Ok(Some(named(&*self.try_table(table).await?, row)))
+            let Some(row) = self.live().read(table, &key.to_live()).await? else { return Ok(None) };
+            Ok(Some(named(&*self.live().table(table).await?, row)))
         })
     }
 }
 
 /// Runs a statement in a session of its own.
-async fn run_alone(database: &Database, sql: &Sql<'_>) -> Result<ResultSet, Error> {
-    let parsed = database.parse(&sql.text)?;
+async fn run_alone(database: &Database, sql: &Sql<'_>) -> Result<live::ResultSet, Error> {
+    let parsed = database.live().parse(&sql.text)?;
     if parsed.needs_session() {
         return Err(Error::new(
             Code::TransactionState,
@@ -252,38 +261,37 @@ async fn run_alone(database: &Database, sql: &Sql<'_>) -> Result<ResultSet, Erro
         )
         .with_hint("use transact for a transaction, or a script or a session for settings"));
     }
-    database.new_session().run_parsed(&parsed, &sql.params).await
+    database.live().new_session().run_parsed(&parsed, &sql.params.to_live()).await
 }
 
 /// Runs a statement to its end, and returns the number of changed rows.
-pub(crate) async fn affected(mut result: ResultSet) -> Result<u64, Error> {
-    while result.try_next_batch().await?.is_some() {}
+pub(crate) async fn affected(mut result: live::ResultSet) -> Result<u64, Error> {
+    while result.next_batch().await?.is_some() {}
     Ok(result.affected.unwrap_or(0))
 }
 
-async fn collect(mut result: ResultSet, rows_max: usize) -> Result<Vec<Record>, Error> {
+async fn collect(mut result: live::ResultSet, rows_max: usize) -> Result<Vec<Record>, Error> {
     if result.columns.is_empty() {
         return Err(no_rows());
     }
-    result.show_nanos();
     let mut rows = Vec::new();
-    while let Some(batch) = result.try_next_batch().await? {
+    while let Some(batch) = result.next_batch().await? {
         rows.extend(batch);
         if rows.len() > rows_max {
             let error = Error::new(Code::OutOfRange, "the result has more than one row");
             return Err(error.with_hint("add LIMIT 1, or call query_all"));
         }
     }
-    Ok(records(result.columns.iter().map(|column| &column.name), rows))
+    Ok(records(result.columns.iter().map(|column| &column.name), rows.release()))
 }
 
 /// Names the values of a row. Hidden columns come last, so that a tuple reads it like `SELECT *`.
-fn named(table: &Table, row: Row) -> Record {
+fn named(table: &live::catalog::Table, row: live::Row) -> Record {
     let mut cells: Vec<_> = table.columns().iter().zip(row).collect();
     cells.retain(|(column, _)| !column.filling);
     cells.sort_by_key(|(column, _)| column.hidden);
     let (names, values): (Vec<&String>, Row) =
-        cells.into_iter().map(|(column, value)| (&column.name, value)).unzip();
+        cells.into_iter().map(|(column, value)| (&column.name, value.release::<Value>())).unzip();
     records(names.into_iter(), vec![values]).remove(0)
 }
 

@@ -2,7 +2,7 @@
 
 use crate::migrations;
 use crate::queries::{Pending, affected};
-use sql::{Code, Database, Error, Params, Position, Session, StatementText, split};
+use sql::{Code, Database, Error, Position, Session, StatementText, split};
 use std::path::Path;
 
 /// Runs many statements on a [`Database`].
@@ -45,8 +45,7 @@ impl Scripts for Database {
 }
 
 pub(crate) async fn run(session: &mut Session, sql: &str) -> Result<(), Error> {
-    let parsed = session.database().parse(sql)?;
-    affected(session.run_parsed(&parsed, &Params::new()).await?).await.map(drop)
+    affected(session.begin().execute(sql).await?).await.map(drop)
 }
 
 pub(crate) fn unended() -> Error {

@@ -294,8 +294,9 @@ impl SimulatedUniverse {
 
     /// Like [`connect`](Self::connect). The port can kill the process.
     #[doc(hidden)]
-    pub async fn connect_mortal(&self) -> Result<(Arc<Database>, Port), SqlError> {
-        self.processes.start().await
+    pub async fn connect_mortal(&self) -> Result<(Arc<sql::live::Database>, Port), sql::Error> {
+        let (database, port) = self.processes.start().await?;
+        Ok((database.live().clone(), port))
     }
 
     /// Returns a handle for injecting faults into upcoming commits of any process.

@@ -16,6 +16,7 @@ use sql::{Database, Databases, ErrorKind, MAIN, SqlError};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
+use tables::convert::Release;
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
 use truetime::spec::{ClockChange, ClockSpec, ClockSpecs};
@@ -256,8 +257,9 @@ impl Universe {
         let folder = Arc::new(folder);
         let raise = raise(&folder, &nodes);
         let databases =
-            Databases::new(client.clone(), sql::Options::default(), Some(raise.clone()));
+            sql::live::Databases::new(client.clone(), sql::Options::default(), Some(raise.clone()));
         databases.set_user_service(crate::users::service(client.clone(), &folder, raise));
+        let databases: Arc<Databases> = databases.release();
         let database = match databases.open(MAIN).await {
             // The first read waits for an election, which can outlast a short retention period.
             Err(error) if error.kind == ErrorKind::SnapshotTooOld => databases.open(MAIN).await,
@@ -440,7 +442,7 @@ pub fn replace_client(
 
 /// Returns the function that raises a folder's level when a statement needs it, and then notifies
 /// the servers.
-fn raise(folder: &Arc<Folder>, nodes: &[Arc<Node>]) -> sql::Raise {
+fn raise(folder: &Arc<Folder>, nodes: &[Arc<Node>]) -> sql::live::Raise {
     // A database that is still in use must not keep the folder locked.
     let folder = Arc::downgrade(folder);
     let nodes: Vec<Weak<Node>> = nodes.iter().map(Arc::downgrade).collect();
@@ -451,12 +453,12 @@ fn raise(folder: &Arc<Folder>, nodes: &[Arc<Node>]) -> sql::Raise {
             if level > NEWEST {
                 let message =
                     format!("this needs level {level}, this program reads up to {NEWEST}");
-                return Err(SqlError::unsupported(message).with_hint("use the newer program"));
+                return Err(sql::Error::unsupported(message).with_hint("use the newer program"));
             }
             let folder = folder
-                .ok_or_else(|| SqlError::new(ErrorKind::Unavailable, "the universe is closed"))?;
+                .ok_or_else(|| sql::Error::new(ErrorKind::Unavailable, "the universe is closed"))?;
             let refused = |error: OpenError| {
-                SqlError::new(ErrorKind::Unavailable, error.to_string())
+                sql::Error::new(ErrorKind::Unavailable, error.to_string())
                     .with_hint("nothing was changed; try again when the folder can be written")
             };
             let level = folder.raise(level).map_err(refused)?;

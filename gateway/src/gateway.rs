@@ -48,7 +48,8 @@ pub(crate) struct Session {
 
 impl Gateway {
     /// Serves the databases of a universe.
-    pub fn new(databases: Arc<Databases>) -> Gateway {
+    #[doc(hidden)]
+    pub fn over(databases: Arc<Databases>) -> Gateway {
         let ambient = Arc::new(Ambient::new(databases.client().clone()));
         Gateway {
             registry: Arc::new(Registry::new(databases)),

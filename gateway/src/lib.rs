@@ -38,6 +38,7 @@ mod kinds;
 mod names;
 mod refused;
 mod registry;
+mod released;
 mod rest;
 mod server;
 mod services;

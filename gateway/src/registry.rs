@@ -23,7 +23,7 @@ use prost::Message;
 pub(crate) use sql::internal::REGISTRY;
 use sql::internal::{Ddl, RESOURCES as TABLE};
 use sql::{
-    Database, Databases, ErrorKind, Mutation, MutationKind, SqlError, Transaction, Value, params,
+    Database, Databases, Error, ErrorKind, Mutation, MutationKind, Transaction, Value, params,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -70,11 +70,11 @@ impl Registry {
         &self.databases
     }
 
-    async fn own(&self) -> Result<&Arc<Database>, SqlError> {
+    async fn own(&self) -> Result<&Arc<Database>, Error> {
         let open = || async {
             match self.databases.open(REGISTRY).await {
                 Ok(own) => Ok(own),
-                Err(error) if error.kind != ErrorKind::Schema => Err(error),
+                Err(error) if error.kind() != ErrorKind::Schema => Err(error),
                 // Another process may have created the registry concurrently. If so, open it.
                 Err(_) => match self.databases.create(REGISTRY, &[SCHEMA]).await {
                     Ok(own) => Ok(own),
@@ -89,7 +89,7 @@ impl Registry {
     pub async fn get(&self, name: &str) -> Result<Option<Resource>, Status> {
         let found = async {
             let reads = self.own().await?.read_only(TimestampBound::Strong).await?;
-            reads.try_read(TABLE, &[Value::from(name)]).await
+            reads.read(TABLE, &[Value::from(name)]).await
         };
         Ok(found.await.map_err(schema_status)?.map(resource))
     }
@@ -102,7 +102,7 @@ impl Registry {
             let reads = self.own().await?.read_only(TimestampBound::Strong).await?;
             let behind = format!("{prefix}{}", char::MAX);
             let params = params(&[("first", prefix.into()), ("behind", behind.into())]);
-            reads.query(sql, &params).await?.try_collect().await
+            reads.query(sql, &params).await?.collect().await
         };
         Ok(found.await.map_err(schema_status)?.into_iter().map(resource).collect())
     }
@@ -145,8 +145,7 @@ impl Registry {
     ) -> Result<bool, Status> {
         let name = &before.name[..];
         let replace = |txn: Transaction| async move {
-            let found =
-                txn.try_read_to_change(TABLE, &[&[Value::from(name)]]).await?.pop().flatten();
+            let found = txn.read_to_change(TABLE, &[&[Value::from(name)]]).await?.pop().flatten();
             let found = found.map(resource);
             // An earlier attempt may have succeeded even though its reply was lost, in which case
             // the row is already up to date.
@@ -156,7 +155,7 @@ impl Registry {
                 txn.buffer(write.unwrap_or_else(|| deletion(name))).await?;
                 return Ok(true);
             }
-            Ok::<bool, SqlError>(is_done)
+            Ok::<bool, Error>(is_done)
         };
         let replaced = async { self.own().await?.run(replace).await };
         let (done, _) = replaced.await.map_err(|error| failure::status(&error, Request::Rows))?;
@@ -167,7 +166,7 @@ impl Registry {
     pub async fn now(&self) -> Result<Timestamp, Status> {
         let now = async {
             let snapshot = self.own().await?.client().snapshot(TimestampBound::Strong)?;
-            Ok::<Timestamp, SqlError>(snapshot.timestamp())
+            Ok::<Timestamp, Error>(snapshot.timestamp())
         };
         now.await.map_err(schema_status)
     }
@@ -209,20 +208,19 @@ impl Registry {
         let row = Resource::new(name, Some(target), record);
         let row = &row.write(MutationKind::InsertOrUpdate);
         let claim = |txn: Transaction| async move {
-            let found =
-                txn.try_read_to_change(TABLE, &[&[Value::from(name)]]).await?.pop().flatten();
+            let found = txn.read_to_change(TABLE, &[&[Value::from(name)]]).await?.pop().flatten();
             // An existing row does not always mean that the name is taken. After an interrupted
             // deletion, the row refers to a database that no longer exists.
             let before = found.map(|row| resource(row).target);
             // A row without a target belongs to a database that is being restored, so the name is
             // taken.
             if before.is_some_and(|before| before.is_none_or(|before| there.contains(&before))) {
-                return Err(SqlError::new(ErrorKind::AlreadyExists, "the name is taken"));
+                return Err(Error::new(ErrorKind::AlreadyExists, "the name is taken"));
             }
             txn.buffer(row.clone()).await
         };
         let claimed = async { self.own().await?.run(claim).await };
-        let taken = |error: SqlError| match error.kind {
+        let taken = |error: Error| match error.kind() {
             ErrorKind::AlreadyExists => {
                 Status::already_exists(format!("Database already exists: {name}"))
             }
@@ -252,7 +250,7 @@ impl Registry {
             }
         };
         let opened = match self.databases.open(&target).await {
-            Err(error) if error.kind == ErrorKind::Schema => Err(failure::no_database(&text)),
+            Err(error) if error.kind() == ErrorKind::Schema => Err(failure::no_database(&text)),
             opened => opened.map_err(schema_status),
         }?;
         self.open.lock().insert(text, opened.clone());

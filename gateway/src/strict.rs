@@ -4,7 +4,7 @@ use crate::convert::failure::{self, Request};
 use prost_types::value::Kind;
 use sql::Value;
 use sql::internal::strict::{check_request, check_value, refusal};
-use tables::internal::Result;
+use tables::Result;
 use tonic::Status;
 
 /// Checks the form in which a value was sent. `value` is what the server has read from `message`.

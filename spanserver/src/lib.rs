@@ -40,9 +40,9 @@ mod level_tests;
 mod levels;
 pub mod meta;
 mod pacer;
+mod released;
 // Only `runtime` and `storage` may use threads, clocks and files.
 #[allow(clippy::disallowed_types, clippy::disallowed_methods)]
-mod released;
 pub mod runtime;
 pub mod server;
 mod settings;

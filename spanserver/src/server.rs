@@ -6,6 +6,7 @@ mod horizon;
 mod relay;
 mod retire;
 
+pub use crate::released::Event;
 pub use answer::Answer;
 #[doc(hidden)]
 pub use horizon::Horizons;

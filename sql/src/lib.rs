@@ -11,11 +11,11 @@ pub mod scan;
 
 #[doc(inline)]
 pub use fuzz as check;
-pub use meridian_session::*;
+pub use released::*;
 
 /// The parameters and results of queries.
 pub mod query {
     #[cfg(feature = "datafusion")]
     pub use crate::scan;
-    pub use meridian_session::query::*;
+    pub use released::query::*;
 }

@@ -1,8 +1,11 @@
 //! # Tables
 //!
-//! The paths under which programs know schemas, rows and indexes. The crate `meridian-relational`
+//! Schemas, rows and indexes, in the shapes that programs know. The crate `meridian-relational`
 //! explains the concepts, and does the work. Most programs need only the crate `client`.
 //!
-//! The crates of this workspace import that crate as `tables`.
+//! A type whose released shape still fits is exported from that crate. Each other type here only
+//! converts to its live counterpart. No other part of Meridian computes with them.
 
-pub use live::*;
+mod released;
+
+pub use released::*;

@@ -10,11 +10,12 @@
 use super::recording::{Draft, ReadResult, Recording};
 use super::tally::{Tally, Totals};
 use super::{Random, create, failed, quarters, spread_table};
+use crate::handle::Handle;
 use ::history::file::Header;
 use ::history::{Cell, Kind};
 use bytes::Bytes;
 use clap::{Args, value_parser};
-use client::{CommitReceipt, SqlError, TimestampBound, Transaction, params};
+use client::{CommitReceipt, Error, TimestampBound, Transaction, params};
 use indicatif::{ProgressBar, ProgressStyle};
 use meridian_command::exit::Exit;
 use meridian_command::interrupt::{self, or_stopped};
@@ -89,7 +90,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
 }
 
 async fn append(opened: &Opened, arguments: &Arguments, bar: &ProgressBar) -> Result<(), Exit> {
-    let database = opened.database();
+    let database = opened.handle();
     create(&database, TABLE, SCHEMA).await.map_err(failed)?;
     let seed = arguments.seed.unwrap_or_else(real_ns);
     // List ids are derived from the start time, so runs that start in different seconds use
@@ -226,8 +227,8 @@ fn row(id: i64, writers: &[u8]) -> Row {
 }
 
 /// Decodes the list in a row.
-fn cell(row: &[Value]) -> Result<Cell, SqlError> {
-    let internal_error = |message: String| SqlError::new(ErrorKind::Internal, message);
+fn cell(row: &[Value]) -> Result<Cell, Error> {
+    let internal_error = |message: String| Error::new(ErrorKind::Internal, message);
     match row.get(1) {
         Some(Value::Bytes(bytes)) => {
             Cell::decode(bytes).map_err(|error| internal_error(format!("{row:?}: {error}")))
@@ -252,7 +253,7 @@ struct Client {
 }
 
 impl Client {
-    async fn work(mut self, until: Instant) -> Result<(), SqlError> {
+    async fn work(mut self, until: Instant) -> Result<(), Error> {
         while Instant::now() < until {
             let ids = self.choose();
             let done = match self.random.below(10) {
@@ -293,7 +294,7 @@ impl Client {
     }
 
     /// Runs a locking transaction that reads lists and appends to some of them.
-    async fn append(&self, plan: Plan) -> Result<(), SqlError> {
+    async fn append(&self, plan: Plan) -> Result<(), Error> {
         let plan = &plan;
         let tally = &self.lists.tally;
         let began = Instant::now();
@@ -311,7 +312,7 @@ impl Client {
         txn: &Transaction,
         draft: &Draft,
         plan: &Plan,
-    ) -> Result<(), SqlError> {
+    ) -> Result<(), Error> {
         let table = txn.catalog().table(TABLE)?;
         let key = |id: &i64| table.encode_key(&row(*id, &[]));
         let keys = plan.ids.iter().map(key).collect::<Result<Vec<_>, _>>()?;
@@ -331,7 +332,7 @@ impl Client {
 
     /// Reads lists without locks at a single timestamp, which is `ago` in the past, or the current
     /// time if `ago` is `None`.
-    async fn read_snapshot(&self, ids: &[i64], ago: Option<Duration>) -> Result<(), SqlError> {
+    async fn read_snapshot(&self, ids: &[i64], ago: Option<Duration>) -> Result<(), Error> {
         let recording = &self.lists.recording;
         let began = Instant::now();
         let began_ns = recording.now_ns();
@@ -364,6 +365,6 @@ impl Client {
     }
 }
 
-fn decoded(table: &Table, key: &proto::Key, value: &Bytes) -> Result<Option<Cell>, SqlError> {
+fn decoded(table: &Table, key: &proto::Key, value: &Bytes) -> Result<Option<Cell>, Error> {
     table.decode(key, value)?.as_deref().map(cell).transpose()
 }

@@ -2,6 +2,7 @@
 
 use super::failed;
 use super::load::{Load, each};
+use crate::handle::Handle;
 use clap::{Args, value_parser};
 use client::Databases;
 use meridian_command::exit::Exit;
@@ -43,7 +44,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
 }
 
 async fn measure(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
-    let databases = opened.database().databases().clone();
+    let databases = opened.handle().databases().clone();
     let counts = opened.counts().await;
     println!("universe        replicas: {}, groups: {}", counts.replicas, counts.groups);
     println!("databases       {} tables each, {} clients", arguments.tables, arguments.clients);
@@ -73,13 +74,13 @@ async fn measure(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
         let databases = with.clone();
         let model = name(0);
         let name = name(count + number + 1);
-        async move { databases.create_like(&name, &model).await.map(drop) }
+        async move { Ok(databases.create_like(&name, &model).await.map(drop)?) }
     });
     println!("{}", line("create like", &copied.await?));
     let dropped = each(clients, 2 * count + 1, move |number| {
         let databases = databases.clone();
         let name = name(number);
-        async move { databases.drop_database(&name).await }
+        async move { Ok(databases.drop_database(&name).await?) }
     });
     println!("{}", line("drop", &dropped.await?));
     Ok(())
@@ -89,9 +90,9 @@ async fn create(
     databases: &Arc<Databases>,
     name: &str,
     schema: &[String],
-) -> Result<(), sql::SqlError> {
+) -> Result<(), sql::Error> {
     let statements: Vec<&str> = schema.iter().map(|statement| &statement[..]).collect();
-    databases.create(name, &statements).await.map(drop)
+    Ok(databases.create(name, &statements).await.map(drop)?)
 }
 
 fn table(number: u32) -> String {

@@ -15,7 +15,7 @@ use meridian_command::data::Data;
 use meridian_command::exit::Exit;
 use proto::TxnId;
 use proto::request::LockMode;
-use sql::{ErrorKind, Row, SqlError, Value};
+use sql::{Error, ErrorKind, Row, Value};
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufReader, BufWriter, Write};
@@ -165,11 +165,11 @@ impl Journal {
         self.host.now_ns().saturating_sub(self.zero_ns)
     }
 
-    fn write(&self, op: &Operation) -> Result<(), SqlError> {
+    fn write(&self, op: &Operation) -> Result<(), Error> {
         let mut line = Vec::new();
         let written = write_operation(&mut line, op).and_then(|()| (&self.file).write_all(&line));
         written.map_err(|error| {
-            SqlError::new(ErrorKind::Internal, format!("the journal cannot be written: {error}"))
+            Error::new(ErrorKind::Internal, format!("the journal cannot be written: {error}"))
         })
     }
 }
@@ -217,7 +217,7 @@ impl Clients {
     }
 
     /// Creates the accounts if they do not exist.
-    async fn open(&self) -> Result<(), SqlError> {
+    async fn open(&self) -> Result<(), Error> {
         if self.database.catalog().await.table(TABLE).is_err() {
             self.database.session().execute(SCHEMA).await?;
         }
@@ -235,7 +235,7 @@ impl Clients {
         opened.await
     }
 
-    async fn transfers(self, client: u32) -> Result<(), SqlError> {
+    async fn transfers(self, client: u32) -> Result<(), Error> {
         let mut random = Random(self.journal.now_ns() ^ u64::from(client) << 48);
         loop {
             let from = random.below(ACCOUNTS);
@@ -259,14 +259,14 @@ impl Clients {
                 Ok(())
             });
             match moved.await {
-                Err(error) if error.kind != ErrorKind::OutcomeUnknown => return Err(error),
+                Err(error) if error.kind() != ErrorKind::OutcomeUnknown => return Err(error),
                 _ => {}
             }
         }
     }
 
     /// Reads all accounts at a timestamp later than every acknowledged transaction.
-    async fn audit(&self) -> Result<(), SqlError> {
+    async fn audit(&self) -> Result<(), Error> {
         let began_ns = self.journal.now_ns();
         let read = self.database.read_only(TimestampBound::Strong).await?;
         let all = "SELECT id, balance, writer FROM bench_endured";
@@ -292,10 +292,10 @@ impl Clients {
     }
 
     /// Runs a transaction, and records all its attempts in the journal.
-    async fn run<F, Fut>(&self, client: u32, mut work: F) -> Result<(), SqlError>
+    async fn run<F, Fut>(&self, client: u32, mut work: F) -> Result<(), Error>
     where
         F: FnMut(Transaction, Draft) -> Fut,
-        Fut: Future<Output = Result<(), SqlError>>,
+        Fut: Future<Output = Result<(), Error>>,
     {
         let journal = &self.journal;
         let began_ns = self.journal.now_ns();
@@ -327,7 +327,7 @@ impl Clients {
         });
         match ended.await {
             Ok(((), receipt)) => end(Ending::At(receipt.timestamp)),
-            Err(error) if error.kind == ErrorKind::OutcomeUnknown => Err(error),
+            Err(error) if error.kind() == ErrorKind::OutcomeUnknown => Err(error),
             // All other errors mean that the transaction was aborted.
             Err(error) => end(Ending::Nothing).and(Err(error)),
         }
@@ -343,7 +343,7 @@ fn row(id: i64, balance: i64, writer: &str) -> Row {
 }
 
 /// Buffers an account's new balance. The transaction id is stored in the row too.
-async fn put(txn: &Transaction, draft: &Draft, id: i64, balance: i64) -> Result<(), SqlError> {
+async fn put(txn: &Transaction, draft: &Draft, id: i64, balance: i64) -> Result<(), Error> {
     let writer = txn.inner().id();
     super::write_row(txn, TABLE, row(id, balance, &writer.to_string())).await?;
     if let Some(op) = lock(draft).as_mut() {
@@ -353,13 +353,12 @@ async fn put(txn: &Transaction, draft: &Draft, id: i64, balance: i64) -> Result<
 }
 
 /// Decodes a row of the accounts table.
-fn account(row: &[Value]) -> Result<Cell, SqlError> {
+fn account(row: &[Value]) -> Result<Cell, Error> {
     let (Some(Value::Int64(balance)), Some(Value::String(writer))) = (row.get(1), row.get(2))
     else {
-        return Err(SqlError::new(ErrorKind::Internal, format!("{row:?} is not an account")));
+        return Err(Error::new(ErrorKind::Internal, format!("{row:?} is not an account")));
     };
-    let writer =
-        transaction(writer).map_err(|message| SqlError::new(ErrorKind::Internal, message))?;
+    let writer = transaction(writer).map_err(|message| Error::new(ErrorKind::Internal, message))?;
     Ok(Cell::number(writer, *balance))
 }
 

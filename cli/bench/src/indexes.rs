@@ -3,8 +3,9 @@
 
 use super::load::{Load, during, each};
 use super::{Random, failed};
+use crate::handle::Handle;
 use clap::{Args, value_parser};
-use client::{Database, Mutation, MutationKind, SqlError, TimestampBound, params};
+use client::{Database, Error, Mutation, MutationKind, TimestampBound, params};
 use meridian_command::exit::Exit;
 use meridian_command::interrupt::{self, or_stopped};
 use meridian_command::target::{Opened, Target};
@@ -62,7 +63,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
 }
 
 async fn measure(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
-    let databases = opened.database().databases().clone();
+    let databases = opened.handle().databases().clone();
     // The name contains the start time, so runs that start in different seconds use different
     // databases.
     let name = format!("bench-indexes-{}", real_ns() / 1_000_000_000);
@@ -163,7 +164,7 @@ impl Bench<'_> {
     }
 
     /// Sleeps for `--seconds`. A measurement runs until this future completes.
-    async fn some_seconds(&self) -> Result<(), SqlError> {
+    async fn some_seconds(&self) -> Result<(), Error> {
         tokio::time::sleep(Duration::from_secs(u64::from(self.arguments.seconds))).await;
         Ok(())
     }
@@ -173,7 +174,7 @@ impl Bench<'_> {
         &self,
         table: &'static str,
         clients: u16,
-        end: impl Future<Output = Result<T, SqlError>>,
+        end: impl Future<Output = Result<T, Error>>,
     ) -> Result<((Load, T), Option<f64>), Exit> {
         let before = self.opened.counts().await.syncs;
         let rows = self.rows.clone();
@@ -205,27 +206,27 @@ struct Rows {
 
 impl Rows {
     /// Inserts a row with a new id, which lies between the ids of two imported rows.
-    async fn insert(self, table: &'static str) -> Result<(), SqlError> {
+    async fn insert(self, table: &'static str) -> Result<(), Error> {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let id = number % self.imported * GAP + 1 + number / self.imported;
-        self.database.apply(vec![mutation(table, id)]).await.map(drop)
+        Ok(self.database.apply(vec![mutation(table, id)]).await.map(drop)?)
     }
 
-    async fn import(self, batch: u64) -> Result<(), SqlError> {
+    async fn import(self, batch: u64) -> Result<(), Error> {
         let rows = batch * BATCH_ROWS..(batch + 1) * BATCH_ROWS;
         let rows = rows.map(|number| mutation(IMPORTED, number * GAP));
-        self.database.apply(rows.collect()).await.map(drop)
+        Ok(self.database.apply(rows.collect()).await.map(drop)?)
     }
 
     /// Creates an index, and returns how long that took.
-    async fn index(&self, statement: &str) -> Result<Duration, SqlError> {
+    async fn index(&self, statement: &str) -> Result<Duration, Error> {
         let began = std::time::Instant::now();
         self.database.session().execute(statement).await?;
         Ok(began.elapsed())
     }
 
     /// Looks up an imported row by its value in `column`.
-    async fn read(self, column: &'static str, number: u64) -> Result<(), SqlError> {
+    async fn read(self, column: &'static str, number: u64) -> Result<(), Error> {
         let id = Random(number).next() % self.imported * GAP;
         let (column_index, sql) = match column {
             "id" => (0, "SELECT * FROM imported WHERE id = @value"),
@@ -239,7 +240,7 @@ impl Rows {
             _ => {
                 let message =
                     format!("row {id}, read by `{column}`, is missing or has wrong values");
-                Err(SqlError::new(ErrorKind::Internal, message))
+                Err(Error::new(ErrorKind::Internal, message))
             }
         }
     }

@@ -26,6 +26,7 @@ mod clock_fault;
 pub mod databases;
 mod disk;
 pub mod endure;
+mod handle;
 mod history_recorder;
 pub mod indexes;
 mod load;
@@ -46,27 +47,28 @@ pub mod tpcc;
 pub mod transfer;
 pub mod write;
 
-use client::{Database, SqlError, Transaction};
+use client::{Database, Error, Transaction};
 use meridian_command::exit::Exit;
 use sql::{Mutation, MutationKind, Row, Value};
 use std::sync::Arc;
 use std::time::Duration;
 use tally::retry;
 
-fn failed(error: SqlError) -> Exit {
-    let hint = error.hint.as_ref().map_or(String::new(), |hint| format!("\nHint: {hint}"));
+fn failed(error: impl Into<Error>) -> Exit {
+    let error = error.into();
+    let hint = error.hint().map_or(String::new(), |hint| format!("\nHint: {hint}"));
     Exit::failed(format!("{error}{hint}"))
 }
 
 /// Creates a table if it does not exist. Another client may be creating it concurrently.
-async fn create(database: &Arc<Database>, table: &str, schema: &str) -> Result<(), SqlError> {
+async fn create(database: &Arc<Database>, table: &str, schema: &str) -> Result<(), Error> {
     let exists = async || database.catalog().await.table(table).is_ok();
     if exists().await {
         return Ok(());
     }
     match database.session().execute(schema).await {
         Err(_) if exists().await => Ok(()),
-        created => created.map(drop),
+        created => Ok(created.map(drop)?),
     }
 }
 
@@ -78,12 +80,8 @@ fn quarters<T: Clone + Into<Value>>(keys: &[T]) -> Vec<Value> {
 
 /// Spreads a table over the groups, so that transactions span several groups, as in a universe that
 /// has been in use for a long time. Retries after temporary errors, such as a leader change.
-async fn spread_table(
-    database: &Arc<Database>,
-    table: &str,
-    cuts: &[Value],
-) -> Result<(), SqlError> {
-    retry(async || database.deal(table, cuts).await).await
+async fn spread_table(database: &Arc<Database>, table: &str, cuts: &[Value]) -> Result<(), Error> {
+    retry(async || Ok(database.deal(table, cuts).await?)).await
 }
 
 /// A simple random number generator (SplitMix64).
@@ -124,11 +122,11 @@ fn millis(duration: Duration) -> f64 {
 }
 
 /// Writes a whole row and its index entries.
-async fn write_row(txn: &Transaction, table: &str, row: Row) -> Result<(), SqlError> {
+async fn write_row(txn: &Transaction, table: &str, row: Row) -> Result<(), Error> {
     let catalog = txn.catalog();
     let columns = catalog.table(table)?.columns().iter().map(|column| &column.name[..]);
     let columns: Vec<&str> = columns.collect();
-    txn.buffer(Mutation::new(MutationKind::InsertOrUpdate, table, &columns, row)).await
+    Ok(txn.buffer(Mutation::new(MutationKind::InsertOrUpdate, table, &columns, row)).await?)
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use super::results::Measurement;
 use super::{failed, millis, percentile};
 use meridian_command::exit::Exit;
-use sql::SqlError;
+use sql::Error;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -47,7 +47,7 @@ impl Load {
 pub async fn each<F, Fut>(clients: u16, count: u64, operation: F) -> Result<Load, Exit>
 where
     F: Fn(u64) -> Fut + Clone + Send + 'static,
-    Fut: Future<Output = Result<(), SqlError>> + Send,
+    Fut: Future<Output = Result<(), Error>> + Send,
 {
     let began = Instant::now();
     let tasks = start(clients, Arc::new(AtomicU64::new(count)), operation);
@@ -62,12 +62,12 @@ where
 /// Returns the error from `end`, or the first error from an operation.
 pub async fn during<F, Fut, T>(
     clients: u16,
-    end: impl Future<Output = Result<T, SqlError>>,
+    end: impl Future<Output = Result<T, Error>>,
     operation: F,
 ) -> Result<(Load, T), Exit>
 where
     F: Fn(u64) -> Fut + Clone + Send + 'static,
-    Fut: Future<Output = Result<(), SqlError>> + Send,
+    Fut: Future<Output = Result<(), Error>> + Send,
 {
     let began = Instant::now();
     let count = Arc::new(AtomicU64::new(u64::MAX));
@@ -78,14 +78,14 @@ where
     Ok((Load { latencies, took: began.elapsed() }, value))
 }
 
-type Clients = JoinSet<Result<Vec<Duration>, SqlError>>;
+type Clients = JoinSet<Result<Vec<Duration>, Error>>;
 
 /// Starts the clients. Each client runs the operation with the next unused number, until the
 /// numbers reach `count`.
 fn start<F, Fut>(clients: u16, count: Arc<AtomicU64>, operation: F) -> Clients
 where
     F: Fn(u64) -> Fut + Clone + Send + 'static,
-    Fut: Future<Output = Result<(), SqlError>> + Send,
+    Fut: Future<Output = Result<(), Error>> + Send,
 {
     let next = Arc::new(AtomicU64::new(0));
     let mut tasks = JoinSet::new();
@@ -154,7 +154,7 @@ mod tests {
         let (load, value) = during(2, end, operation).await.expect("no error");
         assert!(load.count() > 0 && load.per_second() > 0.0);
         assert_eq!(value, 7);
-        let refused = |_| async { Err(SqlError::new(ErrorKind::Internal, "refused")) };
+        let refused = |_| async { Err(Error::new(ErrorKind::Internal, "refused")) };
         assert!(matches!(each(2, 9, refused).await, Err(Exit::Failed(text)) if text == "refused"));
     }
 }

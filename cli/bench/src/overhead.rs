@@ -2,8 +2,9 @@
 
 use super::tally::retry;
 use super::{Random, create, failed, percentile};
+use crate::handle::Handle;
 use clap::{Args, value_parser};
-use client::{Database, Mutation, MutationKind, SqlError, TimestampBound};
+use client::{Database, Error, Mutation, MutationKind, TimestampBound};
 use meridian_command::exit::Exit;
 use meridian_command::interrupt::{self, or_stopped};
 use meridian_command::target::{Opened, Target};
@@ -64,7 +65,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
 
 async fn measure(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
     let Arguments { rounds, value_bytes, .. } = *arguments;
-    let bench = Bench::fill(opened.database(), value_bytes as usize).await.map_err(failed)?;
+    let bench = Bench::fill(opened.handle(), value_bytes as usize).await.map_err(failed)?;
     let counts = opened.counts().await;
     println!("universe        replicas: {}, groups: {}", counts.replicas, counts.groups);
     println!("rows            {ROWS}, with a key of 8 bytes and a value of {value_bytes}");
@@ -87,16 +88,17 @@ struct Bench {
 }
 
 impl Bench {
-    async fn fill(database: Arc<Database>, value_bytes: usize) -> Result<Bench, SqlError> {
+    async fn fill(database: Arc<Database>, value_bytes: usize) -> Result<Bench, Error> {
         create(&database, TABLE, SCHEMA).await?;
         let rows: Vec<Row> = (0..ROWS).map(|id| row_of(id, value_bytes)).collect();
-        retry(async || database.apply(rows.iter().cloned().map(mutation).collect()).await).await?;
+        retry(async || Ok(database.apply(rows.iter().cloned().map(mutation).collect()).await?))
+            .await?;
         let table = database.catalog().await.table(TABLE)?.clone();
         Ok(Bench { database, table, rows })
     }
 
     /// Returns the median latencies of the layer and of the API.
-    async fn medians(&self, operation: Operation, rounds: u32) -> Result<[Duration; 2], SqlError> {
+    async fn medians(&self, operation: Operation, rounds: u32) -> Result<[Duration; 2], Error> {
         let mut random = Random(1);
         let mut latencies = [Vec::new(), Vec::new()];
         let mut sides = [Side::Layer, Side::Api];
@@ -123,7 +125,7 @@ impl Bench {
     }
 
     /// Reads a row in its own read-only transaction, checks it, and returns the latency.
-    async fn read(&self, side: Side, row: &Row) -> Result<Duration, SqlError> {
+    async fn read(&self, side: Side, row: &Row) -> Result<Duration, Error> {
         let bound = TimestampBound::Strong;
         let key = self.table.encode_key(row)?;
         let began = Instant::now();
@@ -140,13 +142,13 @@ impl Bench {
             }
         };
         if found.as_ref() != Some(row) {
-            return Err(SqlError::internal(format!("row {} is missing or wrong", row[0])));
+            return Err(Error::internal(format!("row {} is missing or wrong", row[0])));
         }
         Ok(took)
     }
 
     /// Writes a row in its own transaction, without reading it, and returns the latency.
-    async fn commit(&self, side: Side, row: &Row) -> Result<Duration, SqlError> {
+    async fn commit(&self, side: Side, row: &Row) -> Result<Duration, Error> {
         let key = self.table.encode_key(row)?;
         let value = self.table.encode_row(row)?;
         let mutations = vec![mutation(row.clone())];
@@ -155,7 +157,7 @@ impl Bench {
             Side::Layer => {
                 let put = self.database.client().run(|txn| {
                     txn.put(key.clone(), value.clone());
-                    std::future::ready(Ok::<(), SqlError>(()))
+                    std::future::ready(Ok::<(), Error>(()))
                 });
                 put.await?;
             }
@@ -208,7 +210,7 @@ mod tests {
         for (id, writer, reader) in [(1, Side::Layer, Side::Api), (2, Side::Api, Side::Layer)] {
             let longer = row_of(id, 20);
             let wrong = bench.read(reader, &longer).await.expect_err("the stored row is shorter");
-            assert_eq!(wrong.message, format!("row {id} is missing or wrong"));
+            assert_eq!(wrong.message(), format!("row {id} is missing or wrong"));
             bench.commit(writer, &longer).await.expect("it commits");
             bench.read(reader, &longer).await.expect("the row is the new one");
         }

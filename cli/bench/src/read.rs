@@ -3,8 +3,9 @@
 use super::results::{Files, Measurement, Results};
 use super::tally::retry;
 use super::{Random, create, failed, quarters, spread_table};
+use crate::handle::Handle;
 use clap::{Args, value_parser};
-use client::{Database, Mutation, MutationKind, SqlError, TimestampBound, Value, params};
+use client::{Database, Error, Mutation, MutationKind, TimestampBound, Value, params};
 use meridian_command::exit::Exit;
 use meridian_command::interrupt::{self, or_stopped};
 use meridian_command::target::{Opened, Target};
@@ -62,10 +63,10 @@ enum Kind {
 }
 
 impl Kind {
-    async fn read(self, database: &Database, id: i64) -> Result<Option<Row>, SqlError> {
+    async fn read(self, database: &Database, id: i64) -> Result<Option<Row>, Error> {
         match self {
             Kind::Key(bound) => {
-                database.begin_read_only(bound).await?.read(TABLE, &[id.into()]).await
+                Ok(database.begin_read_only(bound).await?.read(TABLE, &[id.into()]).await?)
             }
             Kind::Select => {
                 let transaction = database.begin_read_only(TimestampBound::Strong).await?;
@@ -90,7 +91,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
 
 async fn measure(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
     let mut results = Results::begin(&arguments.files)?;
-    let database = opened.database();
+    let database = opened.handle();
     let written = fill(&database, arguments).await.map_err(failed)?;
     let staleness = Duration::from_secs(u64::from(arguments.staleness));
     let counts = opened.counts().await;
@@ -104,7 +105,7 @@ async fn measure(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
     println!("stale reads     at most {} s old", arguments.staleness);
     println!();
     let old_enough = written.plus_micros(staleness.as_micros() as u64);
-    database.client().passed(old_enough).await.map_err(|error| failed(error.into()))?;
+    database.client().passed(old_enough).await.map_err(failed)?;
     println!("{HEADER}");
     let kinds = [
         ("strong", Kind::Key(TimestampBound::Strong)),
@@ -124,7 +125,7 @@ async fn measure(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
 }
 
 /// Writes all rows, and returns the timestamp of the last commit.
-async fn fill(database: &Arc<Database>, arguments: &Arguments) -> Result<Timestamp, SqlError> {
+async fn fill(database: &Arc<Database>, arguments: &Arguments) -> Result<Timestamp, Error> {
     create(database, TABLE, SCHEMA).await?;
     let ids: Vec<i64> = (0..i64::from(arguments.rows)).collect();
     spread_table(database, TABLE, &quarters(&ids)).await?;
@@ -135,7 +136,7 @@ async fn fill(database: &Arc<Database>, arguments: &Arguments) -> Result<Timesta
             let row = vec![(*id).into(), value.into()];
             Mutation::new(MutationKind::InsertOrUpdate, TABLE, &["id", "value"], row)
         };
-        let receipt = retry(async || database.apply(batch.iter().map(row).collect()).await);
+        let receipt = retry(async || Ok(database.apply(batch.iter().map(row).collect()).await?));
         written = receipt.await?.timestamp;
     }
     Ok(written)
@@ -170,7 +171,7 @@ async fn read_for(
                 latencies.push(began.elapsed());
                 check(id, row.as_deref())?;
             }
-            Ok(latencies)
+            Ok::<_, Error>(latencies)
         });
     }
     let mut all = Vec::new();
@@ -182,9 +183,8 @@ async fn read_for(
 }
 
 /// Checks a row's value.
-fn check(id: i64, row: Option<&[Value]>) -> Result<(), SqlError> {
-    let fail =
-        |problem: &str| Err(SqlError::new(ErrorKind::Internal, format!("row {id} {problem}")));
+fn check(id: i64, row: Option<&[Value]>) -> Result<(), Error> {
+    let fail = |problem: &str| Err(Error::new(ErrorKind::Internal, format!("row {id} {problem}")));
     match row {
         Some([_, Value::Bytes(value)]) if value[..] == value_of(id, value.len())[..] => Ok(()),
         Some(_) => fail("has a wrong value"),

@@ -4,9 +4,10 @@
 use super::recording::{Draft, ReadResult, Recording};
 use super::tally::retry;
 use super::{create, failed, quarters, spread_table};
+use crate::handle::Handle;
 use ::history::file::{Header, transaction};
 use ::history::{Cell, Kind};
-use client::{CommitReceipt, SqlError, TimestampBound, Transaction, Universe, params};
+use client::{CommitReceipt, Error, TimestampBound, Transaction, Universe, params};
 use meridian_command::exit::Exit;
 use meridian_command::target::Opened;
 use proto::operation::Operation;
@@ -48,7 +49,7 @@ impl Recorded {
         carriers: &'static [&'static str],
         opening_balance: i64,
     ) -> Result<Recorded, Exit> {
-        let database = opened.database();
+        let database = opened.handle();
         create(&database, TABLE, SCHEMA).await.map_err(failed)?;
         spread_table(&database, TABLE, &quarters(carriers)).await.map_err(failed)?;
         let (leaders, clocks) = match opened {
@@ -93,7 +94,7 @@ impl Recorded {
         from: &str,
         to: &str,
         attempts: &AtomicU64,
-    ) -> Result<(TxnId, CommitReceipt), SqlError> {
+    ) -> Result<(TxnId, CommitReceipt), Error> {
         let work = |txn: Transaction, draft: Draft| async move {
             attempts.fetch_add(1, Ordering::Relaxed);
             let table = txn.catalog().table(TABLE)?;
@@ -105,7 +106,7 @@ impl Recorded {
                 let stored = value.map(|value| table.decode(key, &value)).transpose()?.flatten();
                 let account = stored.as_deref().map(account).transpose()?.ok_or_else(|| {
                     let message = format!("the account of {carrier} is gone");
-                    SqlError::new(ErrorKind::NotFound, message)
+                    Error::new(ErrorKind::NotFound, message)
                 })?;
                 put(&txn, &draft, carrier, balance(&account) + change).await?;
                 draft.read(carrier.to_owned(), Some(account));
@@ -120,7 +121,7 @@ impl Recorded {
     ///
     /// # Errors
     /// Returns the usual read errors.
-    pub async fn audit(&self, client: u32) -> Result<i64, SqlError> {
+    pub async fn audit(&self, client: u32) -> Result<i64, Error> {
         let began_ns = self.recording.now_ns();
         let read = self.recording.database().read_only(TimestampBound::Strong).await?;
         let all = "SELECT carrier, balance, writer FROM bench_recorded";
@@ -159,12 +160,7 @@ fn row(carrier: &str, balance: i64, writer: &str) -> Row {
 }
 
 /// Buffers an account's new balance. The transaction id is stored in the row too.
-async fn put(
-    txn: &Transaction,
-    draft: &Draft,
-    carrier: &str,
-    balance: i64,
-) -> Result<(), SqlError> {
+async fn put(txn: &Transaction, draft: &Draft, carrier: &str, balance: i64) -> Result<(), Error> {
     let writer = txn.inner().id();
     super::write_row(txn, TABLE, row(carrier, balance, &writer.to_string())).await?;
     draft.write(carrier.to_owned(), Cell::number(writer, balance));
@@ -176,13 +172,12 @@ fn balance(account: &Cell) -> i64 {
 }
 
 /// Decodes a row of the accounts table.
-fn account(row: &[Value]) -> Result<Cell, SqlError> {
+fn account(row: &[Value]) -> Result<Cell, Error> {
     let (Some(Value::Int64(balance)), Some(Value::String(writer))) = (row.get(1), row.get(2))
     else {
-        return Err(SqlError::new(ErrorKind::Internal, format!("{row:?} is not an account")));
+        return Err(Error::new(ErrorKind::Internal, format!("{row:?} is not an account")));
     };
-    let writer =
-        transaction(writer).map_err(|message| SqlError::new(ErrorKind::Internal, message))?;
+    let writer = transaction(writer).map_err(|message| Error::new(ErrorKind::Internal, message))?;
     Ok(Cell::number(writer, *balance))
 }
 

@@ -5,7 +5,7 @@ use crate::history_recorder::Recorder;
 use ::history::file::Header;
 use ::history::{Cell, Ending, Kind, Operation};
 use bytes::Bytes;
-use client::{CommitReceipt, Database, SqlError, Transaction};
+use client::{CommitReceipt, Database, Error, Transaction};
 use meridian_command::exit::Exit;
 use proto::request::{Outcome, ReplyBody};
 use proto::{Key, TxnId};
@@ -108,10 +108,10 @@ impl Recording {
         &self,
         client: u32,
         mut work: F,
-    ) -> Result<(TxnId, CommitReceipt), SqlError>
+    ) -> Result<(TxnId, CommitReceipt), Error>
     where
         F: FnMut(Transaction, Draft) -> Fut,
-        Fut: Future<Output = Result<(), SqlError>>,
+        Fut: Future<Output = Result<(), Error>>,
     {
         let draft = Draft(Arc::new(Mutex::new(Operation {
             client,
@@ -150,7 +150,7 @@ impl Recording {
             Err(error) => {
                 // Every error except `OutcomeUnknown` means that the transaction was aborted.
                 // Aborted transactions are not recorded.
-                if error.kind == ErrorKind::OutcomeUnknown {
+                if error.kind() == ErrorKind::OutcomeUnknown {
                     lock(&self.unknown).push(op);
                 }
                 Err(error)
@@ -162,7 +162,7 @@ impl Recording {
     ///
     /// # Errors
     /// The file cannot be written.
-    pub fn record_read(&self, client: u32, seen: ReadResult) -> Result<(), SqlError> {
+    pub fn record_read(&self, client: u32, seen: ReadResult) -> Result<(), Error> {
         let ReadResult { kind, began_ns, at, reads } = seen;
         // A read-only transaction has no id, so make one up with `client` 0. Real ids have a random
         // `client`, which is practically never 0.
@@ -223,9 +223,9 @@ impl Recording {
         if aborted == groups.len() { Ending::Nothing } else { Ending::Unknown }
     }
 
-    fn record(&self, op: &Operation) -> Result<(), SqlError> {
+    fn record(&self, op: &Operation) -> Result<(), Error> {
         let failed = |error: io::Error| {
-            SqlError::new(ErrorKind::Internal, format!("the history cannot be written: {error}"))
+            Error::new(ErrorKind::Internal, format!("the history cannot be written: {error}"))
         };
         self.recorder.record(op).map_err(failed)
     }

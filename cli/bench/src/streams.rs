@@ -2,8 +2,9 @@
 
 use super::load::{Load, during};
 use super::{Random, failed, millis, percentile, spread_table};
+use crate::handle::Handle;
 use clap::{Args, value_parser};
-use client::{Database, Mutation, MutationKind, SqlError, Timestamp, Value, params};
+use client::{Database, Error, Mutation, MutationKind, Timestamp, Value, params};
 use meridian_command::exit::Exit;
 use meridian_command::interrupt::{self, or_stopped};
 use meridian_command::target::{Opened, Target};
@@ -103,8 +104,8 @@ async fn measure(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
 }
 
 /// Creates both tables, spreads them over the groups, and gives the stream its lanes.
-async fn create(opened: &Opened) -> Result<Arc<Database>, SqlError> {
-    let databases = opened.database().databases().clone();
+async fn create(opened: &Opened) -> Result<Arc<Database>, Error> {
+    let databases = opened.handle().databases().clone();
     if databases.list().await?.iter().any(|name| name == DATABASE) {
         databases.drop_database(DATABASE).await?;
     }
@@ -115,11 +116,11 @@ async fn create(opened: &Opened) -> Result<Arc<Database>, SqlError> {
     for table in TABLES {
         spread_table(&database, table, &[i64::MIN / 2, 0, i64::MAX / 2].map(Value::from)).await?;
     }
-    database.leased_schema().tend_streams().await?;
+    database.live().leased_schema().tend_streams().await?;
     Ok(database)
 }
 
-fn now(database: &Database) -> Result<Timestamp, SqlError> {
+fn now(database: &Database) -> Result<Timestamp, Error> {
     Ok(database.client().now()?.latest())
 }
 
@@ -129,13 +130,13 @@ impl Writers {
         clients: u16,
         kind: Kind,
         table: usize,
-        end: impl Future<Output = Result<T, SqlError>>,
+        end: impl Future<Output = Result<T, Error>>,
     ) -> Result<(Load, T), Exit> {
         let writers = self.clone();
         during(clients, end, move |_| writers.clone().write(kind, table)).await
     }
 
-    async fn write(self: Arc<Self>, kind: Kind, table: usize) -> Result<(), SqlError> {
+    async fn write(self: Arc<Self>, kind: Kind, table: usize) -> Result<(), Error> {
         let mut random = Random(self.keys.fetch_add(1, Relaxed));
         let (id, body) = (random.next().cast_signed(), Value::Bytes(random.bytes(BODY_BYTES)));
         let name = TABLES[table];
@@ -160,7 +161,7 @@ impl Writers {
 }
 
 /// Follows the stream for a while. Returns the age of each batch at its arrival, sorted.
-async fn delays(database: &Database, time: Duration) -> Result<Vec<Duration>, SqlError> {
+async fn delays(database: &Database, time: Duration) -> Result<Vec<Duration>, Error> {
     let mut watch = database
         .watch(STREAM)
         .until(now(database)?.plus_micros(time.as_micros() as u64))
@@ -175,7 +176,7 @@ async fn delays(database: &Database, time: Duration) -> Result<Vec<Duration>, Sq
     Ok(delays)
 }
 
-async fn changes(database: &Database, after: Timestamp) -> Result<usize, SqlError> {
+async fn changes(database: &Database, after: Timestamp) -> Result<usize, Error> {
     let mut watch = database.watch(STREAM).after(after).until(now(database)?).start().await?;
     let mut count = 0;
     while let Some(batch) = watch.next().await? {

@@ -5,7 +5,7 @@
 
 use super::{millis, percentile};
 use serde_json::json;
-use sql::{ErrorKind, SqlError};
+use sql::{Error, ErrorKind};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -87,8 +87,8 @@ impl Tally {
     ///
     /// # Errors
     /// Returns `error` if it is not retryable.
-    pub async fn failed(&self, error: SqlError) -> Result<(), SqlError> {
-        if let Some(kind) = temporary_failure(error.kind) {
+    pub async fn failed(&self, error: Error) -> Result<(), Error> {
+        if let Some(kind) = temporary_failure(error.kind()) {
             *self.counters().failures.entry(kind).or_default() += 1;
         }
         wait_after_failure(error).await
@@ -120,8 +120,8 @@ fn temporary_failure(kind: ErrorKind) -> Option<&'static str> {
 ///
 /// # Errors
 /// Returns `error` if it is permanent.
-pub async fn wait_after_failure(error: SqlError) -> Result<(), SqlError> {
-    if temporary_failure(error.kind).is_none() {
+pub async fn wait_after_failure(error: Error) -> Result<(), Error> {
+    if temporary_failure(error.kind()).is_none() {
         return Err(error);
     }
     tokio::time::sleep(PAUSE).await;
@@ -132,12 +132,12 @@ pub async fn wait_after_failure(error: SqlError) -> Result<(), SqlError> {
 ///
 /// # Errors
 /// Returns a permanent error immediately, or a temporary one after a minute of retries.
-pub async fn retry<T>(work: impl AsyncFn() -> Result<T, SqlError>) -> Result<T, SqlError> {
+pub async fn retry<T>(work: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
     let began = Instant::now();
     loop {
         match work().await {
             Err(error)
-                if temporary_failure(error.kind).is_some() && began.elapsed() < RETRY_TIMEOUT =>
+                if temporary_failure(error.kind()).is_some() && began.elapsed() < RETRY_TIMEOUT =>
             {
                 tokio::time::sleep(PAUSE).await;
             }
@@ -255,7 +255,7 @@ mod tests {
     #[tokio::test]
     async fn temporary_failures_are_counted_and_others_returned() {
         let tally = Tally::begin();
-        let error = |kind| SqlError::new(kind, "it failed");
+        let error = |kind| Error::new(kind, "it failed");
         for kind in [ErrorKind::OutcomeUnknown, ErrorKind::Unavailable, ErrorKind::Unavailable] {
             tally.failed(error(kind)).await.expect("it passes");
         }
@@ -274,11 +274,11 @@ mod tests {
     async fn retries_end_with_success_or_a_permanent_failure() {
         let tries = AtomicU64::new(0);
         let answer = retry(async || match tries.fetch_add(1, Ordering::Relaxed) {
-            0 => Err(SqlError::new(ErrorKind::Unavailable, "not yet")),
+            0 => Err(Error::new(ErrorKind::Unavailable, "not yet")),
             _ => Ok(7),
         });
         assert_eq!(answer.await, Ok(7));
-        let wrong = retry(async || Err::<(), _>(SqlError::new(ErrorKind::Syntax, "never")));
-        assert_eq!(wrong.await.map_err(|error| error.kind), Err(ErrorKind::Syntax));
+        let wrong = retry(async || Err::<(), _>(Error::new(ErrorKind::Syntax, "never")));
+        assert_eq!(wrong.await.map_err(|error| error.kind()), Err(ErrorKind::Syntax));
     }
 }

@@ -6,6 +6,7 @@ use super::tally::{Tally, Totals, retry, wait_after_failure};
 use super::{Random, create, failed, quarters, spread_table};
 use crate::certificate_recorder::{AcknowledgedCommit, Recorder};
 use crate::clock_fault::{self, Fault};
+use crate::handle::Handle;
 use clap::Args;
 use client::{
     CommitReceipt, Database, Mutation, MutationKind, TimestampBound, Transaction, Universe, params,
@@ -18,7 +19,7 @@ use meridian_command::target::{Counts, Opened, Target};
 use proto::TxnId;
 use proto::request::LockMode;
 use serde_json::json;
-use sql::{ErrorKind, Row, SqlError, Value};
+use sql::{Error, ErrorKind, Row, Value};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -127,7 +128,7 @@ async fn prepare(opened: &Opened, arguments: &Arguments) -> Result<Preparation, 
         None => None,
     };
     let certificates = certificates(opened, arguments)?;
-    let accounts = Accounts { database: opened.database(), recorded };
+    let accounts = Accounts { database: opened.handle(), recorded };
     retry(async || accounts.prepare().await).await.map_err(failed)?;
     let expected_sum = retry(async || accounts.audit().await).await.map_err(failed)?;
     Ok(Preparation { accounts, certificates, expected_sum, before: opened.counts().await })
@@ -287,7 +288,7 @@ struct Accounts {
 }
 
 impl Accounts {
-    async fn prepare(&self) -> Result<(), SqlError> {
+    async fn prepare(&self) -> Result<(), Error> {
         match &self.recorded {
             Some(_) => Ok(()),
             None => open_accounts(&self.database).await,
@@ -295,7 +296,7 @@ impl Accounts {
     }
 
     /// Returns the sum of all accounts, at a timestamp later than every acknowledged transaction.
-    async fn audit(&self) -> Result<i64, SqlError> {
+    async fn audit(&self) -> Result<i64, Error> {
         match &self.recorded {
             Some(recorded) => recorded.audit(0).await,
             None => audit(&self.database).await,
@@ -304,7 +305,7 @@ impl Accounts {
 }
 
 /// Creates missing accounts. Existing accounts keep their balances from earlier runs.
-async fn open_accounts(database: &Arc<Database>) -> Result<(), SqlError> {
+async fn open_accounts(database: &Arc<Database>) -> Result<(), Error> {
     create(database, TABLE, SCHEMA).await?;
     spread_table(database, TABLE, &quarters(&CARRIERS)).await?;
     let prepared = database.run(|txn| async move {
@@ -315,18 +316,18 @@ async fn open_accounts(database: &Arc<Database>) -> Result<(), SqlError> {
                 txn.buffer(Mutation::new(MutationKind::Insert, TABLE, &columns, row)).await?;
             }
         }
-        Ok::<_, SqlError>(())
+        Ok::<_, Error>(())
     });
     prepared.await.map(|_| ())
 }
 
-async fn audit(database: &Database) -> Result<i64, SqlError> {
+async fn audit(database: &Database) -> Result<i64, Error> {
     let read = database.read_only(TimestampBound::Strong).await?;
     let sum = "SELECT SUM(balance) AS total FROM bench_accounts";
     let rows = read.query(sum, &params(&[])).await?.collect().await?;
     match rows.first().and_then(|row| row.first()) {
         Some(Value::Int64(total)) => Ok(*total),
-        other => Err(SqlError::new(ErrorKind::Internal, format!("the sum is {other:?}"))),
+        other => Err(Error::new(ErrorKind::Internal, format!("the sum is {other:?}"))),
     }
 }
 
@@ -342,7 +343,7 @@ async fn watch(
     accounts: Accounts,
     expected_sum: i64,
     is_over: Arc<AtomicBool>,
-) -> Result<Audits, SqlError> {
+) -> Result<Audits, Error> {
     let mut audits = Audits::default();
     while !is_over.load(Ordering::Relaxed) && audits.wrong_sum.is_none() {
         match accounts.audit().await {
@@ -368,7 +369,7 @@ struct Client {
 }
 
 impl Client {
-    async fn work(mut self, until: Instant) -> Result<(), SqlError> {
+    async fn work(mut self, until: Instant) -> Result<(), Error> {
         while Instant::now() < until {
             let from = self.random.below(CARRIERS.len());
             let to = (from + 1 + self.random.below(CARRIERS.len() - 1)) % CARRIERS.len();
@@ -396,7 +397,7 @@ impl Client {
 
     /// Moves one unit from one account to another. Returns the id of the committed attempt and its
     /// receipt.
-    async fn transfer(&self, from: &str, to: &str) -> Result<(TxnId, CommitReceipt), SqlError> {
+    async fn transfer(&self, from: &str, to: &str) -> Result<(TxnId, CommitReceipt), Error> {
         let attempts = self.tally.attempts();
         let with_sql = self.with_sql;
         let moved = self.accounts.database.run(|txn| async move {
@@ -407,7 +408,7 @@ impl Client {
             } else {
                 move_unit(txn, from, to).await?;
             }
-            Ok::<_, SqlError>(id)
+            Ok::<_, Error>(id)
         });
         moved.await
     }
@@ -417,19 +418,19 @@ impl Client {
         txn: TxnId,
         began_ns: u64,
         receipt: CommitReceipt,
-    ) -> Result<(), SqlError> {
+    ) -> Result<(), Error> {
         let Some(recorder) = &self.certificates else { return Ok(()) };
         let acknowledged_ns = recorder.now_ns();
         let commit =
             AcknowledgedCommit { client: self.number, txn, began_ns, acknowledged_ns, receipt };
         let message = "the certificates cannot be written";
-        let failed = |error| SqlError::new(ErrorKind::Internal, format!("{message}: {error}"));
+        let failed = |error| Error::new(ErrorKind::Internal, format!("{message}: {error}"));
         recorder.record(commit).map_err(failed)
     }
 }
 
 /// Reads both accounts with the locks that the writes will need, then writes the new balances.
-async fn move_unit(txn: Transaction, from: &str, to: &str) -> Result<(), SqlError> {
+async fn move_unit(txn: Transaction, from: &str, to: &str) -> Result<(), Error> {
     let table = txn.catalog().table(TABLE)?;
     let row = |carrier: &str, balance: i64| -> Row { vec![carrier.into(), balance.into()] };
     let keys = [table.encode_key(&row(from, 0))?, table.encode_key(&row(to, 0))?];
@@ -438,14 +439,14 @@ async fn move_unit(txn: Transaction, from: &str, to: &str) -> Result<(), SqlErro
         let stored = value.map(|value| table.decode(key, &value)).transpose()?.flatten();
         let Some(Value::Int64(balance)) = stored.and_then(|row| row.into_iter().nth(1)) else {
             let message = format!("the account of {carrier} is gone");
-            return Err(SqlError::new(ErrorKind::NotFound, message));
+            return Err(Error::new(ErrorKind::NotFound, message));
         };
         super::write_row(&txn, TABLE, row(carrier, balance + change)).await?;
     }
     Ok(())
 }
 
-async fn move_with_sql(txn: Transaction, from: &str, to: &str) -> Result<(), SqlError> {
+async fn move_with_sql(txn: Transaction, from: &str, to: &str) -> Result<(), Error> {
     for (carrier, change) in [(from, -1_i64), (to, 1)] {
         let values = params(&[("carrier", carrier.into()), ("change", change.into())]);
         let update =

@@ -3,8 +3,9 @@
 use super::disk::Syncs;
 use super::results::{Files, Measurement, Results};
 use super::{Random, create, failed};
+use crate::handle::Handle;
 use clap::{Args, value_parser};
-use client::{Database, Mutation, MutationKind, SqlError, TimestampBound, Universe, Value, params};
+use client::{Database, Error, Mutation, MutationKind, TimestampBound, Universe, Value, params};
 use indicatif::{ProgressBar, ProgressStyle};
 use meridian_command::clock::Clocks;
 use meridian_command::data::refused;
@@ -123,7 +124,7 @@ async fn print_disk_speed(folder: &Path, replicas: u32) -> Result<(), Exit> {
 
 async fn measure(opened: &Opened, arguments: &Arguments, bar: &ProgressBar) -> Result<(), Exit> {
     let mut results = Results::begin(&arguments.files)?;
-    let database = opened.database();
+    let database = opened.handle();
     create(&database, TABLE, SCHEMA).await.map_err(failed)?;
     // Row ids are derived from the start time, so runs that start in different seconds write
     // different rows.
@@ -189,17 +190,17 @@ impl Rows {
     }
 
     /// Commits a new row.
-    async fn write(&self, random: &mut Random) -> Result<(), SqlError> {
+    async fn write(&self, random: &mut Random) -> Result<(), Error> {
         let id = self.next.fetch_add(1, Ordering::Relaxed) as i64;
         let value = random.bytes(self.value_bytes);
         if self.with_sql {
             let values = params(&[("id", id.into()), ("value", value.into())]);
-            return self.database.session().execute_with(INSERT, &values).await.map(drop);
+            return Ok(self.database.session().execute_with(INSERT, &values).await.map(drop)?);
         }
         let row = vec![id.into(), value.into()];
         let kind = MutationKind::InsertOrUpdate;
         let mutation = Mutation::new(kind, TABLE, &["id", "value"], row);
-        self.database.apply(vec![mutation]).await.map(|_| ())
+        Ok(self.database.apply(vec![mutation]).await.map(|_| ())?)
     }
 }
 
@@ -255,14 +256,14 @@ async fn write_for(
     Ok(all)
 }
 
-async fn write_until(rows: Rows, seed: u64, until: Instant) -> Result<Work, SqlError> {
+async fn write_until(rows: Rows, seed: u64, until: Instant) -> Result<Work, Error> {
     let mut random = Random(seed);
     let mut work = Work::default();
     while Instant::now() < until {
         let began = Instant::now();
         match rows.write(&mut random).await {
             Ok(()) => work.latencies.push(began.elapsed()),
-            Err(error) if error.kind == ErrorKind::OutcomeUnknown => work.unknown += 1,
+            Err(error) if error.kind() == ErrorKind::OutcomeUnknown => work.unknown += 1,
             Err(error) => return Err(error),
         }
     }
@@ -313,14 +314,14 @@ fn line(measured: &Measurement, commits: u64, cost: &Cost) -> String {
 }
 
 /// Counts the rows written by this run, at a timestamp later than every acknowledged commit.
-async fn count(database: &Database, first: u64) -> Result<u64, SqlError> {
+async fn count(database: &Database, first: u64) -> Result<u64, Error> {
     let read = database.read_only(TimestampBound::Strong).await?;
     let all = "SELECT COUNT(*) AS n FROM bench_rows WHERE id >= @first AND id < @end";
     let ends = [("first", (first as i64).into()), ("end", ((first + ROWS_OF_RUN) as i64).into())];
     let rows = read.query(all, &params(&ends)).await?;
     match rows.collect().await?.first().and_then(|row| row.first()) {
         Some(Value::Int64(n)) => Ok(*n as u64),
-        other => Err(SqlError::new(ErrorKind::Internal, format!("the count is {other:?}"))),
+        other => Err(Error::new(ErrorKind::Internal, format!("the count is {other:?}"))),
     }
 }
 

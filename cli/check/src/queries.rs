@@ -2,9 +2,9 @@
 //! and with other forms of the same statements.
 
 use super::seeds;
+use client::Session;
 use fuzz::{Summary, forms};
 use meridian_command::exit::Exit;
-use sql::Session;
 use std::ops::Range;
 
 /// Runs the check for each seed.

@@ -17,7 +17,7 @@ pub fn run(seeds: Range<u64>) -> Result<(), Exit> {
     watch_panics();
     seeds::in_universe(async |universe, folder| {
         let mut sandbox = Sandbox::new(universe.databases().clone(), writer(folder));
-        let check = async |seed| texts::run(&mut sandbox, seed).await;
+        let check = async |seed| Ok(texts::run(&mut sandbox, seed).await?);
         seeds::run(seeds, "answered", "fault", check).await
     })
 }

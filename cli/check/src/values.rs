@@ -17,6 +17,6 @@ pub fn run(seeds: Range<u64>) -> Result<(), Exit> {
     seeds::in_universe(async |universe, folder| {
         let routes = Routes::create(&universe.database(), writer(folder)).await;
         let mut routes = routes.map_err(Exit::failed)?;
-        seeds::run(seeds, "agreed", "fault", async |seed| routes.run(seed).await).await
+        seeds::run(seeds, "agreed", "fault", async |seed| Ok(routes.run(seed).await?)).await
     })
 }

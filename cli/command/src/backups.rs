@@ -7,10 +7,12 @@ use sql::catalog::{store, transfer};
 pub fn catalog() -> Catalog {
     Catalog {
         range: store::rows_range(sql::Prefix::MAIN),
-        tables: |rows| transfer::names(rows).map_err(|error| error.message),
-        reserve: |existing, rows| transfer::reserve(existing, rows).map_err(|error| error.message),
+        tables: |rows| transfer::names(rows).map_err(|error| error.to_string()),
+        reserve: |existing, rows| {
+            transfer::reserve(existing, rows).map_err(|error| error.to_string())
+        },
         adopt: |existing, rows, at| {
-            transfer::adopt(existing, rows, at).map_err(|error| error.message)
+            transfer::adopt(existing, rows, at).map_err(|error| error.to_string())
         },
     }
 }

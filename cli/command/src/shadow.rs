@@ -6,8 +6,8 @@
 
 use crate::temporary::TemporaryFolder;
 use access::{Account, DatabaseId, Grant, Level};
-use client::Database;
 use spanserver::storage::folder::{LockError, take_lock};
+use sql::Database;
 
 use std::fs::{self, DirBuilder, File};
 use std::io;

@@ -8,11 +8,12 @@ use crate::exit::Exit;
 use crate::shadow::Shadow;
 use clap::{ArgGroup, Args};
 use client::{
-    Builder, Cluster, ConnectOptions, ControlReply, ControlRequest, Database, GroupStatus,
-    NodeReport, Security, Universe,
+    Builder, Cluster, ConnectOptions, ControlReply, ControlRequest, GroupStatus, NodeReport,
+    Security, Universe,
 };
 use futures::future::join_all;
 use proto::NodeId;
+use sql::Database;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -53,8 +54,8 @@ impl DatabaseChoice {
         let main = opened.database();
         let Some(name) = &self.database else { return Ok(main) };
         main.databases().open(name).await.map_err(|error| {
-            let hint = error.hint.map_or(String::new(), |hint| format!("\nHint: {hint}"));
-            Exit::failed(format!("--database: {}{hint}", error.message))
+            let hint = error.hint().map_or(String::new(), |hint| format!("\nHint: {hint}"));
+            Exit::failed(format!("--database: {}{hint}", error.message()))
         })
     }
 }
@@ -251,8 +252,8 @@ impl Opened {
     /// The `main` database.
     pub fn database(&self) -> Arc<Database> {
         match self {
-            Opened::Folder(universe) => universe.database(),
-            Opened::Servers(cluster) => cluster.database(),
+            Opened::Folder(universe) => universe.database().live().clone(),
+            Opened::Servers(cluster) => cluster.database().live().clone(),
         }
     }
 

@@ -34,7 +34,6 @@ mod write;
 
 use batches::{Batch, FileRow, RowReader};
 use clap::Args;
-use client::Database;
 use columns::{Columns, Matched, identifier};
 use file::document::Document;
 use file::rows::{Input, ReadError};
@@ -45,8 +44,9 @@ use options::Format;
 use pipeline::Pipeline;
 use rejects::Rejects;
 use report::Report;
+use sql::Database;
 use sql::catalog::{Table, quoted_name};
-use sql::{Row, SqlError, Type};
+use sql::{Error, Row, Type};
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -150,8 +150,11 @@ pub async fn import(
     let created = if options.create { Some(create(database, options, print).await?) } else { None };
     let catalog = database.catalog().await;
     let table = catalog.table(&name).map_err(|error| {
-        let hint = error.hint.map_or(String::new(), |hint| format!("{hint}; "));
-        Exit::failed(format!("{}\nHint: {hint}--create makes a table from the file", error.message))
+        let hint = error.hint().map_or(String::new(), |hint| format!("{hint}; "));
+        Exit::failed(format!(
+            "{}\nHint: {hint}--create makes a table from the file",
+            error.message()
+        ))
     })?;
     let input = match created {
         Some(input) => input,
@@ -279,9 +282,9 @@ async fn create(
     Ok(design.input)
 }
 
-fn full_message(error: &SqlError) -> String {
-    let hint = error.hint.as_ref().map_or(String::new(), |hint| format!("\nHint: {hint}"));
-    format!("{}{hint}", error.message)
+fn full_message(error: &Error) -> String {
+    let hint = error.hint().as_ref().map_or(String::new(), |hint| format!("\nHint: {hint}"));
+    format!("{}{hint}", error.message())
 }
 
 /// Returns this process's peak memory usage, as reported by the kernel.

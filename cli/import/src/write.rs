@@ -4,10 +4,10 @@ use super::batches::{Batch, FileRow, Key};
 use super::columns::{Columns, Omitted};
 use crate::file::rows::RejectedRow;
 use crate::full_message;
-use client::{Database, Transaction};
 use sql::catalog::Table;
 use sql::internal::NewRows;
 use sql::{Code, Error, ErrorKind, Mutation, MutationKind, Value};
+use sql::{Database, Transaction};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -232,7 +232,7 @@ impl Writer {
         rows: &[FileRow],
     ) -> Result<Counts, Error> {
         let values: Vec<&[Value]> = keys.iter().map(|key| &key.values[..]).collect();
-        let stored = txn.read_exact_to_change(&self.columns.table, &values).await?;
+        let stored = txn.read_to_change(&self.columns.table, &values).await?;
         let mut counts = Counts::default();
         let mut changes = Vec::with_capacity(rows.len());
         // If two rows in the batch have the same key, the later row is compared with the earlier
@@ -264,7 +264,7 @@ impl Writer {
             };
             changes.push(self.mutation(kind, row));
         }
-        txn.try_buffer_all(&changes).await?;
+        txn.buffer_all(&changes).await?;
         Ok(counts)
     }
 
@@ -275,11 +275,11 @@ impl Writer {
         while let Some(part) = parts.pop() {
             let inserts: Vec<Mutation> =
                 part.iter().map(|row| self.mutation(MutationKind::Insert, row)).collect();
-            match (txn.try_buffer_all(&inserts).await, part) {
+            match (txn.buffer_all(&inserts).await, part) {
                 (Ok(()), _) => counts.inserted += part.len() as u64,
                 (Err(error), _) if error.code() != Code::AlreadyExists => return Err(error),
                 (Err(_), [row]) => {
-                    txn.try_buffer_all(&[self.mutation(MutationKind::InsertOrUpdate, row)]).await?;
+                    txn.buffer_all(&[self.mutation(MutationKind::InsertOrUpdate, row)]).await?;
                     counts.replaced += 1;
                 }
                 (Err(_), _) => parts.extend(part.chunks(1).rev()),

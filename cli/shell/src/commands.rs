@@ -159,7 +159,7 @@ impl Shell {
             lines = describe::table(&self.database, table, with_size) => lines,
             () = ctrl_c() => return Err(ShellError::Interrupted),
         };
-        let lines = lines.map_err(|error| ShellError::command(error.message))?;
+        let lines = lines.map_err(|error| ShellError::command(error.message()))?;
         if !lines.is_empty() {
             println!("{}\n", lines.join("\n"));
         }

@@ -1,10 +1,11 @@
 //! `\d`, `\df` and similar commands: describe schema objects.
 
-use client::{Database, SqlError, TimestampBound};
+use client::TimestampBound;
 use meridian_command::output::units;
 use sql::Row;
 use sql::catalog::Column;
 use sql::functions::Function;
+use sql::{Database, Error};
 use std::sync::Arc;
 
 /// `\d+`: all tables, with their column and index counts.
@@ -62,7 +63,7 @@ pub async fn table(
     database: &Arc<Database>,
     name: &str,
     with_size: bool,
-) -> Result<Vec<String>, SqlError> {
+) -> Result<Vec<String>, Error> {
     let reads = database.read_only(TimestampBound::Strong).await?;
     let catalog = reads.current_catalog().await?;
     let statements = reads.statements(&catalog).await?;

@@ -88,7 +88,7 @@ mod tests {
     async fn each_topic_fits_a_screen_and_the_examples_run_in_order() {
         let builder = client::Universe::builder();
         let universe = builder.temporary().await.expect("it opens");
-        let mut session = universe.database().session();
+        let mut session = universe.database().live().session();
         for (names, text) in topics() {
             assert!(text.lines().count() <= 22, "{names:?}");
             assert!(text.lines().all(|line| line.chars().count() <= WIDTH), "{names:?}");

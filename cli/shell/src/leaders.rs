@@ -2,9 +2,10 @@
 
 use super::{ClockView, ShellError};
 use client::internal::group_status;
-use client::{Database, GroupId, GroupStatus, NodeId};
+use client::{GroupId, GroupStatus, NodeId};
 use meridian_command::interrupt::ctrl_c;
 use proto::operation::Operation;
+use sql::Database;
 use sql::{Row, Value};
 use std::collections::BTreeMap;
 use std::time::Duration;

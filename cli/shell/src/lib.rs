@@ -35,7 +35,6 @@ mod settings;
 pub mod source;
 mod variables;
 
-use client::Database;
 pub use clocks::ClockView;
 use jobs::{Decision, JobView};
 use meridian_command::interrupt::ctrl_c;
@@ -45,7 +44,8 @@ use progress::QueryProgress;
 use screen::Screen;
 pub use script::Piece;
 use settings::Settings;
-use sql::{MoveWatcher, Position, ResultSet, Session, SqlError, Tag, timestamp_text};
+use sql::Database;
+use sql::{Command, Error, MoveWatcher, Position, ResultSet, Session, timestamp_text};
 use std::io::{self, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -107,20 +107,19 @@ impl ShellError {
         ShellError::Statement(message.into(), 1)
     }
 
-    fn statement(error: &SqlError, sql: &str) -> ShellError {
-        let line = error.position.map_or(1, |Position { line, .. }| u64::from(line));
+    fn statement(error: &Error, sql: &str) -> ShellError {
+        let line = error.position().map_or(1, |Position { line, .. }| u64::from(line));
         // A line break in a stored value must not look like the start of another message.
-        let mut error = error.clone();
-        error.message = escape(&error.message).into_owned();
-        ShellError::Statement(error.render(sql), line)
+        let shown = Error::new(error.code(), escape(error.message())).at(error.position());
+        let shown = error.hint().into_iter().fold(shown, Error::with_hint);
+        ShellError::Statement(shown.render(sql), line)
     }
 }
 
 impl Shell {
     /// Creates a shell with a new session.
     pub fn new(database: Arc<Database>, clocks: ClockView, format: impl Into<RowFormat>) -> Shell {
-        let mut session = database.session();
-        session.show_nanos();
+        let session = database.session();
         Shell {
             database,
             session,
@@ -367,8 +366,8 @@ async fn print_result(
     if !result.columns.is_empty() {
         let mut style = settings.style();
         // A description of the schema is useful only with all its columns.
-        style.hides_columns = result.tag != Tag::Show;
-        if result.tag == Tag::Explain {
+        style.hides_columns = result.command != Command::Show;
+        if result.command == Command::Explain {
             style.vertical = Vertical::Off;
         }
         match print_rows(&mut result, sql, &mut screen, style, &mut first_cell).await {
@@ -432,10 +431,10 @@ fn remark(
     if settings.is_watched() {
         let words = sql::parts(sql).into_iter().filter(|part| part.kind == sql::PartKind::Word);
         let mut words = words.map(|word| sql[word.range].to_uppercase());
-        let summary = affected.or(returned).unwrap_or_else(|| match result.tag {
+        let summary = affected.or(returned).unwrap_or_else(|| match result.command {
             // `RESET`, `SAVEPOINT` and `RELEASE` have this tag too.
-            Tag::Set => words.next().unwrap_or_default(),
-            Tag::Rollback if words.any(|word| word == "TO") => "ROLLBACK TO".into(),
+            Command::Set => words.next().unwrap_or_default(),
+            Command::Rollback if words.any(|word| word == "TO") => "ROLLBACK TO".into(),
             tag => tag.to_string(),
         });
         let at = result.receipt.as_ref().map(|receipt| timestamp_text(receipt.timestamp));

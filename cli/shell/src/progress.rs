@@ -1,8 +1,8 @@
 //! Shows how many rows a long query has read.
 
-use client::Database;
 use indicatif::HumanCount;
 use meridian_command::output::progress::ProgressDisplay;
+use sql::Database;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::task::AbortHandle;

@@ -4,7 +4,7 @@
 
 use super::ShellError;
 use super::prompt::asks;
-use client::Database;
+use sql::Database;
 use sql::{PartKind, parts};
 
 /// Asks before a change that has a column's name in double quotes. For a query, prints a note.

@@ -5,7 +5,6 @@
 mod snapshot;
 
 use clap::Args;
-use client::{Database, SqlError};
 use indicatif::HumanCount;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
@@ -17,6 +16,7 @@ use snapshot::KeptSnapshot;
 use sql::catalog::{Column, Table, quoted_name};
 use sql::internal::{Broken, Dump};
 use sql::timestamp_text;
+use sql::{Database, Error};
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufWriter, IsTerminal, Write};
@@ -124,7 +124,7 @@ async fn write(
 /// empty, returns all tables.
 fn chosen(dump: &Dump, names: &[String]) -> Result<Vec<Arc<Table>>, Exit> {
     let ids = names.iter().map(|name| dump.catalog.table(name).map(|table| table.id()));
-    let ids = ids.collect::<Result<BTreeSet<u32>, SqlError>>().map_err(failed)?;
+    let ids = ids.collect::<Result<BTreeSet<u32>, Error>>().map_err(failed)?;
     let all = dump.tables().into_iter();
     Ok(all.filter(|table| ids.is_empty() || ids.contains(&table.id())).collect())
 }
@@ -163,7 +163,7 @@ async fn write_rows(
         let style = Style { table: table.name().into(), ..format.into() };
         let mut printer = Printer::new(out, style, headings(table))?;
         let column_indexes = written(table);
-        let mut rows = snapshot.reads.rows(table).map_err(failed)?.with_nanos();
+        let mut rows = snapshot.reads.rows(table).map_err(failed)?;
         while let Some(page) = rows.next_page().await.map_err(failed)? {
             count += page.len() as u64;
             for row in page {
@@ -201,7 +201,7 @@ fn unwritable(path: &Path, error: &io::Error) -> Exit {
     Exit::failed(format!("{}: {error}", path.display()))
 }
 
-fn failed(error: SqlError) -> Exit {
-    let hint = error.hint.map_or(String::new(), |hint| format!("\nHint: {hint}"));
-    Exit::failed(format!("{}{hint}", error.message))
+fn failed(error: Error) -> Exit {
+    let hint = error.hint().map_or(String::new(), |hint| format!("\nHint: {hint}"));
+    Exit::failed(format!("{}{hint}", error.message()))
 }

@@ -163,7 +163,8 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     threads.handle().spawn(guard.clone().follow());
     guard.refresh().await;
     let origins = arguments.allow_origin.clone();
-    let gateway = spanner_gateway(universe.databases().clone(), origins, &threads, guard.clone());
+    let gateway =
+        spanner_gateway(universe.databases().live().clone(), origins, &threads, guard.clone());
     let mut gateway = configure(&arguments, &universe, gateway, &schema).await?;
     if listener.local_addr().map_err(Exit::failed)?.ip().is_loopback() {
         gateway = gateway.with_local_names_only();
@@ -225,7 +226,7 @@ async fn configure(
     gateway: Gateway,
     schema: &str,
 ) -> Result<Gateway, Exit> {
-    let databases = universe.databases();
+    let databases = universe.databases().live();
     databases.query_memory().set_limit(arguments.query_memory);
     if arguments.strict {
         databases.make_strict().map_err(Exit::failed)?;

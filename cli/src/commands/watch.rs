@@ -2,11 +2,12 @@
 
 use super::backup::timestamp;
 use clap::Args;
-use client::{Code, Timestamp};
+use client::Timestamp;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use meridian_command::output::changes;
 use meridian_command::target::{DatabaseChoice, Opened, Target};
+use sql::Code;
 use std::io::{self, BufWriter};
 use std::time::Duration;
 
@@ -50,7 +51,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
 }
 
 async fn print(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
-    let failed = |error: client::Error| Exit::failed(error.render(""));
+    let failed = |error: sql::Error| Exit::failed(error.render(""));
     let database = arguments.choice.open(opened).await?;
     let mut builder =
         database.watch(&arguments.stream).until(arguments.until.unwrap_or(Timestamp::MAX));

@@ -8,7 +8,8 @@ use futures::future::BoxFuture;
 use proto::control::{ControlReply, ControlRequest};
 use proto::{Error, NodeId};
 use rpc::{CallError, Target};
-use sql::{ErrorKind, Raise, SqlError};
+use sql::ErrorKind;
+use sql::live::Raise;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -90,7 +91,7 @@ impl Control {
                 let raised: BoxFuture<'_, _> = control.any(ControlRequest::Raise(level)).boxed();
                 raised.await.map(drop).map_err(|error| {
                     let message = format!("the universe cannot use this feature yet: {error}");
-                    SqlError::new(ErrorKind::Unavailable, message)
+                    sql::Error::new(ErrorKind::Unavailable, message)
                         .with_hint("nothing was changed; upgrade all servers, and try again")
                 })
             }

@@ -39,6 +39,7 @@ use sql::{Database, Databases, MAIN, Options, SqlError};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
+use tables::convert::Release;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use transport::{Refresher, Remote};
@@ -113,7 +114,7 @@ impl Cluster {
         let wire = Arc::new(wire::Grpc::new(options.security.clone()));
         let cluster = Cluster::connect_over(wire, addresses, options.clock).await?;
         let users = users::service(cluster.control.map.clone(), options.security);
-        cluster.databases().set_user_service(users);
+        cluster.databases().live().set_user_service(users);
         Ok(cluster)
     }
 
@@ -149,7 +150,8 @@ impl Cluster {
         let control = Control { wire, map };
         // Use schema leases (S1), because other clients may change the schema.
         let raise = Some(control.clone().raise());
-        let databases = Databases::new(client.clone(), Options::shared(), raise);
+        let databases =
+            sql::live::Databases::new(client.clone(), Options::shared(), raise).release();
         let database = open_main(&databases).await.map_err(ConnectError::NotServing)?;
         Ok(Cluster { control, client, clock, database, tasks, _host: host })
     }
@@ -378,7 +380,7 @@ async fn own_clock(
 /// Opens `main` in a universe of other processes. Meanwhile the client learns where the keys are,
 /// because a commit that goes to their former group is aborted.
 pub(crate) async fn open_main(databases: &Arc<Databases>) -> Result<Arc<Database>, SqlError> {
-    let layout = Box::pin(databases.client().look_up_layout());
+    let layout = Box::pin(databases.live().client().look_up_layout());
     // Without the layout, the client still learns each move from such an abort.
     futures::future::join(databases.open(MAIN), layout).await.0
 }

@@ -5,7 +5,7 @@ use access::{Error, Question, Reply, Request};
 use futures::FutureExt;
 use rpc::security::Security;
 use rpc::{CallError, Target};
-use sql::internal::UserService;
+use sql::live::internal::UserService;
 use std::sync::Arc;
 use std::time::Duration;
 

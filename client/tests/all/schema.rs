@@ -131,16 +131,17 @@ fn other_processes_use_an_index_as_soon_as_it_is_filled() {
         let (_, others) =
             futures::try_join!(session.execute("CREATE INDEX by_n ON t (n)"), connect)?;
         for other in &others {
-            let table = other.begin_transaction(None).await?.try_table("t").await?;
+            let table = other.begin_transaction(None).await?.live().table("t").await?;
             assert!(!table.indexes()[0].is_public(), "the catalog is outdated");
         }
         others[0].session().execute(QUERY).await?;
         others[1].begin_transaction(None).await?.run_statement(QUERY, &client::params! {}).await?;
-        others[2].begin_transaction(None).await?.try_source("t", Some("by_n")).await?;
+        others[2].begin_transaction(None).await?.live().source("t", Some("by_n")).await?;
         others[3]
             .begin_read_only(client::TimestampBound::Strong)
             .await?
-            .try_source("t", Some("by_n"))
+            .live()
+            .source("t", Some("by_n"))
             .await?;
         Ok::<(), client::SqlError>(())
     });

@@ -113,7 +113,7 @@ async fn run(
     let count = |count: u64| format!("{count} {}", if count == 1 { "row" } else { "rows" });
     let summary = match result.affected {
         Some(affected) => format!("{} affected", count(affected)),
-        None if result.columns.is_empty() => result.tag.to_string(),
+        None if result.columns.is_empty() => result.command.to_string(),
         None => count(rows.len() as u64),
     };
     Ok(json!({
@@ -131,7 +131,7 @@ async fn rows(
     room: &mut usize,
 ) -> Result<(Vec<Vec<Option<String>>>, bool), sql::Error> {
     let mut rows = Vec::new();
-    while let Some(batch) = result.try_next_batch().await? {
+    while let Some(batch) = result.next_batch().await? {
         for row in batch {
             if rows.len() == ROWS_MAX || *room == 0 {
                 return Ok((rows, true));

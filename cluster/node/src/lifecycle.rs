@@ -13,7 +13,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, select_all};
 use gateway::Origin;
 use meridian_console::{Console, Recorder};
-use sql::{Databases, SqlError};
+use sql::Databases;
 use std::future::pending;
 use std::path::PathBuf;
 use std::pin::pin;
@@ -233,7 +233,7 @@ fn databases(server: &Server) -> Arc<Databases> {
     let levels = server.levels();
     let raise: sql::Raise = Arc::new(move |level| {
         let levels = levels.clone();
-        Box::pin(async move { levels.raise(level).await.map_err(SqlError::from) })
+        Box::pin(async move { Ok(levels.raise(level).await?) })
     });
     let databases = Databases::new(server.client(), sql::Options::shared(), Some(raise));
     let handle = server.handle();

@@ -28,7 +28,7 @@ pub fn spanner_gateway(
     statements: &Threads,
     guard: Arc<Guard>,
 ) -> Gateway {
-    Gateway::new(databases)
+    Gateway::over(databases)
         .with_origins(origins)
         .with_statements_on(statements.handle().clone())
         .with_guard(guard, |extensions| extensions.get().map(Caller::peer))

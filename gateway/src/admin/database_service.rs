@@ -20,7 +20,7 @@ use googleapis_tonic_google_iam_v1::google::iam::v1::{
 use googleapis_tonic_google_longrunning::google::longrunning::Operation;
 use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::database::v1::*;
 use sql::catalog::{SYSTEM_ROLES, is_system};
-use sql::{MutationKind, SqlError};
+use sql::{Error, MutationKind};
 use tonic::{Code, Request, Response, Status};
 use txn::client::TimestampBound;
 
@@ -161,7 +161,7 @@ impl DatabaseAdmin for Gateway {
         let transaction =
             database.read_only(TimestampBound::Strong).await.map_err(schema_status)?;
         let catalog = database.dump(&transaction).await.map_err(schema_status)?.catalog;
-        let default = sql::parse::placement::retention_text(database.client().founding_retention());
+        let default = sql::retention_text(database.client().founding_retention());
         let whole = self.registry.open(&name).await?;
         let retention =
             Some(super::databases::retention(&whole).await?).filter(|period| *period != default);
@@ -198,7 +198,7 @@ impl DatabaseAdmin for Gateway {
             let system = SYSTEM_ROLES.into_iter().map(str::to_owned);
             let mut names: Vec<String> = system.chain(declared).collect();
             names.sort_unstable();
-            Ok::<Vec<String>, SqlError>(names)
+            Ok::<Vec<String>, Error>(names)
         };
         let role = |name| DatabaseRole { name: format!("{parent}/databaseRoles/{name}") };
         let all = names.await.map_err(schema_status)?.into_iter().map(role).collect();

@@ -34,9 +34,8 @@ pub(super) fn created_name(statement: &str) -> Result<String, Status> {
 /// Returns a database's `version_retention_period` option, for example `7d`.
 pub(super) async fn retention(database: &Arc<sql::Database>) -> Result<String, Status> {
     let mut session = database.session();
-    let shown = async {
-        session.execute("SHOW VARIABLE VERSION_RETENTION_PERIOD").await?.try_collect().await
-    };
+    let shown =
+        async { session.execute("SHOW VARIABLE VERSION_RETENTION_PERIOD").await?.collect().await };
     let rows: Vec<sql::Row> = shown.await.map_err(schema_status)?;
     match rows.into_iter().flatten().next() {
         Some(sql::Value::String(period)) => Ok(period),

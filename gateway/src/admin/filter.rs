@@ -111,8 +111,7 @@ impl Operator {
 /// Compares two numbers, two timestamps or two strings.
 fn compare(one: &str, other: &str) -> Ordering {
     let number = |text: &str| text.parse::<i128>().ok();
-    let time =
-        |text: &str| sql::Value::try_parse(text, &sql::Type::Timestamp).ok().and_then(micros);
+    let time = |text: &str| sql::Value::parse(text, &sql::Type::Timestamp).ok().and_then(micros);
     match (number(one), number(other)) {
         (Some(one), Some(other)) => one.cmp(&other),
         _ => match (time(one), time(other)) {

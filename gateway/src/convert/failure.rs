@@ -30,7 +30,7 @@ pub(crate) fn of_change(error: &Error, sql: &str) -> Status {
     describe(error, Request::Schema, sql)
 }
 
-/// Converts an [`Error`] or an [`sql::SqlError`].
+/// Converts an [`Error`] or an [`sql::Error`].
 pub(crate) fn status(error: &(impl Clone + Into<Error>), request: Request) -> Status {
     describe(&error.clone().into(), request, "")
 }
@@ -202,12 +202,12 @@ pub(crate) fn message(status: &Status) -> rpc::Status {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sql::SqlError;
+    use sql::Error;
     use tables::Position;
 
     #[test]
     fn an_aborted_transaction_names_the_pause_in_both_places() {
-        let error = SqlError::new(ErrorKind::Aborted, "lost a lock");
+        let error = Error::new(ErrorKind::Aborted, "lost a lock");
         let status = status(&error, Request::Sql);
         assert_eq!(status.code(), Code::Aborted);
         let trailer = status.metadata().get_bin("google.rpc.retryinfo-bin").expect("a trailer");
@@ -228,12 +228,12 @@ mod tests {
         assert_eq!(status(&taken, Request::Schema).message(), text);
         assert!(no_session("s").message().starts_with("Session not found: "));
         let denied = "role `r` does not have required privileges on table `t`: it needs SELECT";
-        let denied = status(&SqlError::new(ErrorKind::PermissionDenied, denied), Request::Rows);
+        let denied = status(&Error::new(ErrorKind::PermissionDenied, denied), Request::Rows);
         let text = "Role r does not have required privileges on table t: it needs SELECT";
         assert_eq!((denied.code(), denied.message()), (Code::PermissionDenied, text));
         let imitation = Error::new(Cause::AlreadyExists, "row ('a` is UNIQUE;') already exists");
         assert!(status(&imitation, Request::Rows).message().starts_with("Row ("));
-        let long = SqlError::new(ErrorKind::Type, "ä".repeat(2_000));
+        let long = Error::new(ErrorKind::Type, "ä".repeat(2_000));
         assert!(status(&long, Request::Sql).message().len() <= MESSAGE_MAX);
     }
 }

@@ -196,7 +196,7 @@ fn read_text(text: &str, of: &sql::Type) -> Option<Value> {
         }
         sql::Type::Timestamp => Value::parse_exact(text, of).ok(),
         sql::Type::Bool | sql::Type::Array(_) | sql::Type::Struct => None,
-        _ => Value::try_parse(text, of).ok(),
+        _ => Value::parse(text, of).ok(),
     }
 }
 

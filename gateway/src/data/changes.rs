@@ -136,7 +136,7 @@ fn is_strong_and_single(request: &ExecuteSqlRequest) -> bool {
 async fn evaluate(session: &Session, query: &Parsed, params: &Params) -> Result<Arguments, Status> {
     let found = async {
         let reads = session.database.begin_read_only(TimestampBound::Strong).await?;
-        let row = reads.run_parsed(query, params).await?.try_collect().await?.concat();
+        let row = reads.run_parsed(query, params).await?.collect().await?.concat();
         Ok::<_, sql::Error>((row, session.database.client().now()?.latest()))
     };
     let (row, now) = found.await.map_err(|error| failure::of_statement(&error, query.text()))?;

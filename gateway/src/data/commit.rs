@@ -20,7 +20,7 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_options
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
     BatchWriteRequest, BatchWriteResponse, CommitRequest, CommitResponse,
 };
-use sql::{COMMIT_DELAY_MAX, Error, Mutation, MutationKind, Row, SqlError, Transaction};
+use sql::{COMMIT_DELAY_MAX, Error, Mutation, MutationKind, Row, Transaction};
 use std::sync::Arc;
 use tables::catalog::{Catalog, Table};
 use tables::read::Span;
@@ -40,12 +40,6 @@ enum Refusal {
     Sql(Error),
     /// The request is invalid.
     Invalid(Status),
-}
-
-impl From<SqlError> for Refusal {
-    fn from(error: SqlError) -> Refusal {
-        Refusal::Sql(error.into())
-    }
 }
 
 impl From<Error> for Refusal {
@@ -249,7 +243,7 @@ fn apply<'a>(
         };
         let mut count = 0;
         for step in steps {
-            let table = catalog.try_table(step.table())?;
+            let table = catalog.table(step.table())?;
             count += match step {
                 Step::Write(write, kind) => batch.write(table, write, kind)?,
                 Step::Replace(write) => batch.replace(table, write).await?,
@@ -260,7 +254,7 @@ fn apply<'a>(
             transaction.check_mutations(count)?;
         }
         batch.flush().await?;
-        batch.writer.try_finish().await?;
+        batch.writer.finish().await?;
         Ok(i64::try_from(count).unwrap_or(i64::MAX))
     })
 }
@@ -310,7 +304,7 @@ struct Batch<'t> {
 
 impl Batch<'_> {
     async fn flush(&mut self) -> Result<(), Error> {
-        self.writer.try_apply(&std::mem::take(&mut self.waiting)).await
+        self.writer.apply(&std::mem::take(&mut self.waiting)).await
     }
 
     fn write(
@@ -391,7 +385,7 @@ fn cells(table: &Table, write: &Write) -> usize {
 fn places(table: &Table, write: &Write) -> Result<Vec<usize>, Refusal> {
     let mut places = Vec::with_capacity(write.columns.len());
     for name in &write.columns {
-        let index = table.try_column(name)?;
+        let index = table.column(name)?;
         if places.contains(&index) {
             return Err(failure::invalid(format!("Multiple values for column {name}")).into());
         }

@@ -67,10 +67,10 @@ pub(super) async fn of_read(
     let (reads, transaction) = begin(gateway, &session, transaction).await?;
     let ranges = async {
         let (table, index) =
-            reads.try_source(&table, Some(&index[..]).filter(|name| !name.is_empty())).await?;
+            reads.source(&table, Some(&index[..]).filter(|name| !name.is_empty())).await?;
         // The tokens contain keys, so the caller must be allowed to read those.
         let path = index.map_or(table.path(), |index| table.indexes()[index].path());
-        if reads.try_rows_within(&table, index, &[], path.parts()).is_err() {
+        if reads.rows_within(&table, index, &[], path.parts()).is_err() {
             return Ok(vec![KeyRange::all()]);
         }
         reads.partitions(&path.range(), count(partition_options)).await

@@ -60,7 +60,7 @@ pub(super) async fn lines(
     params: &Params,
 ) -> Result<Vec<String>, Status> {
     let explained =
-        async { transaction.run_parsed(&parsed.explained()?, params).await?.try_collect().await };
+        async { transaction.run_parsed(&parsed.explained()?, params).await?.collect().await };
     let rows = explained.await.map_err(|error| failure::of_statement(&error, parsed.text()))?;
     let mut steps: Vec<String> = Vec::new();
     for line in rows.iter().flatten().map(ToString::to_string) {

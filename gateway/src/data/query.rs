@@ -23,7 +23,7 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
 use prost::Message;
 use prost_types::Struct;
 use sql::internal::{Parsed, Share, example_value};
-use sql::{Error, Field, Params, Row, StatementKind, Tag};
+use sql::{Command, Error, Field, Params, Row, StatementKind};
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
@@ -245,7 +245,7 @@ impl Statement {
             }
         }
         let protos = protos::selected(&parsed, declared);
-        let parsed = Arc::new(parsed.typed(&types, &params).exact());
+        let parsed = parsed.typed(&types, &params);
         let mode = QueryMode::Normal;
         let change = Change::default();
         let tags = Tags::default();
@@ -371,7 +371,7 @@ struct Plain<'r>(&'r mut sql::ResultSet);
 
 impl Pages for Plain<'_> {
     async fn next(&mut self) -> Result<Option<Vec<Row>>, Status> {
-        self.0.try_next_batch().await.map_err(|error| failure::status(&error, Request::Sql))
+        self.0.next_batch().await.map_err(|error| failure::status(&error, Request::Sql))
     }
 }
 
@@ -401,7 +401,7 @@ async fn next_page(
     guard: &mut TransactionGuard,
     result: &mut sql::ResultSet,
 ) -> Result<Option<Vec<Row>>, Status> {
-    match result.try_next_batch().await {
+    match result.next_batch().await {
         Ok(page) => Ok(page),
         Err(error) => Err(guard.failed(error, Request::Sql).await),
     }
@@ -714,7 +714,7 @@ async fn change(
     let started = Instant::now();
     let running = transaction.run_parsed(&statement.parsed, &statement.params);
     match statement.caller.wait_for(running).await? {
-        Ok(result) if result.tag == Tag::Select => {
+        Ok(result) if result.command == Command::Select => {
             Err(failure::invalid("ExecuteBatchDml accepts only INSERT, UPDATE and DELETE"))
         }
         Ok(result) => {
@@ -727,7 +727,7 @@ async fn change(
             }
             let head = Head { stats, ..statement.head(&result, reply) };
             let changed = async {
-                let rows = result.try_collect().await;
+                let rows = result.collect().await;
                 let rows = rows.map_err(|error| failure::status(&error, Request::Sql))?;
                 let changed = Changed { head, rows };
                 if is_whole && !changed.rows.is_empty() {

@@ -85,7 +85,7 @@ impl Wanted {
         }
         let path = index.map_or(table.path(), |index| table.indexes()[index].path());
         let columns = request.columns.iter().map(|name| {
-            let position = table.try_column(name).map_err(status)?;
+            let position = table.column(name).map_err(status)?;
             if table.columns()[position].is_tokenlist() {
 return Err(failure::invalid(format!("Column {name} is a TOKENLIST, which cannot be read")));
 }
@@ -239,16 +239,12 @@ async fn begin(
     let status = |error| failure::status(&error, Request::Rows);
     match choose(gateway, &session, request.transaction.clone(), resume).await? {
         Chosen::ReadOnly(transaction, reply) => {
-            let source = transaction
-                .try_source(&request.table, index_name(&request))
-                .await
-                .map_err(status)?;
+            let source =
+                transaction.source(&request.table, index_name(&request)).await.map_err(status)?;
             let Wanted { table, index, columns, spans } = Wanted::new(source, &request)?;
             let head = head(&table, &columns, reply.map(|reply| *reply));
-            let rows =
-                transaction.try_rows_within(&table, index, &spans, &columns).map_err(status)?;
-            let rows =
-                Rows { rows: rows.with_nanos().clipped(&partition), columns, limit, open: None };
+            let rows = transaction.rows_within(&table, index, &spans, &columns).map_err(status)?;
+            let rows = Rows { rows: rows.clipped(&partition), columns, limit, open: None };
             let start = Resume::start(database, transaction.timestamp());
             Ok(Begun { head, rows, start, open: None })
         }
@@ -257,12 +253,7 @@ async fn begin(
             let begun = under_locks(&open, is_new, &request, resume).await;
             end_if_failed(&begun, new.clone()).await;
             let (head, rows, columns, start) = begun?;
-            let rows = Rows {
-                rows: rows.with_nanos().clipped(&partition),
-                columns,
-                limit,
-                open: Some(open),
-            };
+            let rows = Rows { rows: rows.clipped(&partition), columns, limit, open: Some(open) };
             Ok(Begun { head, rows, start, open: new })
         }
         Chosen::Partitioned { .. } => {
@@ -280,12 +271,12 @@ async fn under_locks(
     let mut guard = open.lock().await;
     let transaction = Tags::of(request.request_options.as_ref()).apply(guard.transaction()?);
     let (transaction, start) = results::origin_of(&transaction, open.database.prefix(), resume);
-    let source = match transaction.try_source(&request.table, index_name(request)).await {
+    let source = match transaction.source(&request.table, index_name(request)).await {
         Ok(source) => source,
         Err(error) => return Err(guard.failed(error, Request::Rows).await),
     };
     let Wanted { table, index, columns, spans } = Wanted::new(source, request)?;
-    let rows = transaction.try_columns_within(&table, index, &spans, &columns);
+    let rows = transaction.columns_within(&table, index, &spans, &columns);
     let rows = rows.map_err(|error| failure::status(&error, Request::Rows))?;
     let reply = is_new.then(|| Transaction { id: open.id.clone(), ..Transaction::default() });
     Ok((head(&table, &columns, reply), rows, columns, start))

@@ -248,7 +248,7 @@ async fn at_bound(
     let status = |error| failure::status(&error, Request::Sql);
     match (&begun, bound) {
         (Err(error), TimestampBound::ReadTimestamp(at) | TimestampBound::MinReadTimestamp(at))
-            if error.kind == ErrorKind::FutureTimestamp =>
+            if error.kind() == ErrorKind::FutureTimestamp =>
         {
             let client = database.client();
             let now = client.now().map_err(|error| status(error.into()))?.latest();

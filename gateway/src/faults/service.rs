@@ -11,7 +11,7 @@ use futures::StreamExt;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_options::Mode;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_selector::Selector;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::*;
-use sql::{ErrorKind, SqlError};
+use sql::{Error, ErrorKind};
 use std::future::Future;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
@@ -91,7 +91,7 @@ impl FaultService {
         if guard.active().is_err() {
             return None;
         }
-        let error = SqlError::new(ErrorKind::Aborted, reason);
+        let error = Error::new(ErrorKind::Aborted, reason);
         Some(guard.failed(error, failure::Request::Sql).await)
     }
 }

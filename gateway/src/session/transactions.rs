@@ -26,7 +26,7 @@ use futures::future::join;
 use parking_lot::Mutex;
 use proto::request::{Age, Outcome};
 use sql::internal::Parsed;
-use sql::{Database, Error, ErrorKind, Params, SqlError, Transaction};
+use sql::{Database, Error, ErrorKind, Params, Transaction};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -574,7 +574,7 @@ impl TransactionGuard {
         self.active()?;
         match self.turn.answers.find(change, is_resumed) {
             Err(status) if status.code() == Code::Aborted => {
-                let error = SqlError::new(ErrorKind::Aborted, status.message());
+                let error = Error::new(ErrorKind::Aborted, status.message());
                 Err(self.failed(error, Request::Sql).await)
             }
             found => found,
@@ -648,13 +648,13 @@ impl TransactionGuard {
                 self.end(State::Committed(committed));
                 Ok(committed)
             }
-            Err(error) if error.kind == ErrorKind::OutcomeUnknown => {
+            Err(error) if error.kind() == ErrorKind::OutcomeUnknown => {
                 self.end(State::Unsettled(transaction, mutations, self.open.ambient.now()));
                 Err(failure::status(&error, Request::Rows))
             }
             // The commit was not sent, so the client can safely run the transaction again.
-            Err(error) if error.kind == ErrorKind::Unavailable => {
-                let aborted = SqlError::new(ErrorKind::Aborted, error.message);
+            Err(error) if error.kind() == ErrorKind::Unavailable => {
+                let aborted = Error::new(ErrorKind::Aborted, error.message());
                 Err(self.give_up(aborted).await)
             }
             Err(error) => Err(self.give_up(error).await),

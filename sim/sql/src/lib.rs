@@ -224,12 +224,15 @@ async fn play(
     let process = |database, number| {
         Process::new(setup.scenario, database, stream(seed, FIRST_PROCESS_STREAM + number), journal)
     };
-    let mut first = process(universe.database(), 0);
+    let mut first = process(universe.database().live().clone(), 0);
     first.create_tables().await?;
     let mut others = Vec::new();
     for number in 1..=setup.processes {
-        let database = universe.connect().await;
-        others.push(process(database.map_err(|error| failed("a connection", &error))?, number));
+        let database = universe.connect().await.map(|database| database.live().clone());
+        others.push(process(
+            database.map_err(|error| failed("a connection", &error.into()))?,
+            number,
+        ));
     }
     universe.begin_faults(setup.faults);
     let work = async {

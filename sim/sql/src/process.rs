@@ -3,14 +3,13 @@
 use super::model::{ACCOUNTS, Entry, OWNERS, Step};
 use super::statements::{Arguments, REFUSED, Rows, Statement, changed};
 use super::{GROUPS, Scenario, Setup};
-use client::{
-    Database, ErrorKind, Params, ResultSet, SqlError, TimestampBound, Transaction, Value,
-};
+use client::TimestampBound;
 use proto::request::Outcome;
 use proto::{GroupId, Key, KeyRange};
 use rand::Rng;
 use rand::rngs::SmallRng;
 use sim::history::Violation;
+use sql::{Database, Error, ErrorKind, Params, ResultSet, Transaction, Value};
 use std::cell::{Cell, RefCell};
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -44,7 +43,7 @@ pub struct Process<'j> {
 type Script = Vec<(&'static Statement, Arguments, bool)>;
 
 /// The violation for an error that no fault explains.
-pub fn failed(subject: &str, error: &SqlError) -> Violation {
+pub fn failed(subject: &str, error: &Error) -> Violation {
     Violation::new("statements", "O1", format!("{subject}\nfailed: {error}"))
 }
 
@@ -56,8 +55,8 @@ pub enum Failure {
 }
 
 impl Failure {
-    pub fn of(subject: &str) -> impl Fn(SqlError) -> Failure {
-        move |error| match error.kind {
+    pub fn of(subject: &str) -> impl Fn(Error) -> Failure {
+        move |error| match error.kind() {
             ErrorKind::Aborted | ErrorKind::Unavailable | ErrorKind::DeadlineExceeded => {
                 Failure::Passing
             }
@@ -126,7 +125,7 @@ impl<'j> Process<'j> {
     }
 
     /// The keys at which ranges may begin and end, in order.
-    async fn cuts(&self) -> Result<Vec<Key>, SqlError> {
+    async fn cuts(&self) -> Result<Vec<Key>, Error> {
         let catalog = self.database.catalog().await;
         let mut cuts = Vec::new();
         for table in catalog.tables() {
@@ -134,7 +133,7 @@ impl<'j> Process<'j> {
             for path in indexes.chain([table.path()]) {
                 for number in (0..ACCOUNTS).step_by(2) {
                     let row = [number, number / 2, 0].map(Value::Int64);
-                    cuts.push(path.try_encode_key(&row)?);
+                    cuts.push(path.encode_key(&row)?);
                 }
             }
         }
@@ -238,7 +237,7 @@ impl<'j> Process<'j> {
     pub async fn commit(&self, txn: &Transaction) -> Result<Timestamp, Failure> {
         match txn.commit().await {
             Ok(receipt) => return Ok(receipt.timestamp),
-            Err(error) if error.kind == ErrorKind::OutcomeUnknown => {}
+            Err(error) if error.kind() == ErrorKind::OutcomeUnknown => {}
             Err(error) => {
                 txn.rollback().await;
                 return Err(Failure::of("a commit")(error));
@@ -272,15 +271,23 @@ pub async fn persist<T>(
 /// Runs each statement with `run`, and collects the answers.
 async fn steps(
     script: &Script,
-    run: impl AsyncFn(&str, &Params, bool) -> Result<ResultSet, SqlError>,
+    run: impl AsyncFn(&str, &Params, bool) -> Result<ResultSet, Error>,
 ) -> Result<Vec<Step>, Failure> {
     let mut steps = Vec::new();
     for &(statement, arguments, is_undone) in script {
         let Arguments { owner, source, target } = arguments;
-        let params = client::params! { "owner" => owner, "source" => source, "target" => target };
+        let params = sql::params(&[
+            ("owner", owner.into()),
+            ("source", source.into()),
+            ("target", target.into()),
+        ]);
         let answer = async { answer_of(run(statement.sql, &params, is_undone).await?).await };
         let answer = match answer.await {
-            Err(SqlError { kind: ErrorKind::ParentMissing | ErrorKind::ForeignKey, .. }) => REFUSED,
+            Err(error)
+                if matches!(error.kind(), ErrorKind::ParentMissing | ErrorKind::ForeignKey) =>
+            {
+                REFUSED
+            }
             answer => answer.map_err(Failure::of(statement.sql))?,
         };
         steps.push(Step { statement, arguments, answer, is_undone });
@@ -288,14 +295,14 @@ async fn steps(
     Ok(steps)
 }
 
-async fn answer_of(result: ResultSet) -> Result<Rows, SqlError> {
+async fn answer_of(result: ResultSet) -> Result<Rows, Error> {
     if let Some(count) = result.affected {
         return Ok(changed(count));
     }
     let rows = result.collect().await?;
     let number = |value| match value {
         Value::Int64(number) => Ok(number),
-        other => Err(SqlError::new(ErrorKind::Type, format!("the result holds {other}"))),
+        other => Err(Error::new(ErrorKind::Type, format!("the result holds {other}"))),
     };
     rows.into_iter().map(|row| row.into_iter().map(number).collect()).collect()
 }

@@ -9,11 +9,12 @@
 
 use super::Setup;
 use super::process::{Failure, Process, persist};
-use client::{ChangeBatch, ChangeKind, Code, Database, Timestamp, TimestampBound, Value};
+use client::{Timestamp, TimestampBound};
 use futures::future::{Either, select, try_join_all};
 use rand::Rng;
 use sim::history::Violation;
-use sql::{SavedDatabase, SqlError};
+use sql::{ChangeBatch, ChangeKind, Code, Database, Value};
+use sql::{Error, SavedDatabase};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -94,7 +95,10 @@ async fn write(
         turns += u32::from(has_stream.get());
         process.pause(setup.pause).await;
         let rng = &mut process.rng;
-        let params = client::params! { "id" => rng.random_range(0..OWNERS), "n" => rng.random_range(1..1_000) };
+        let params = sql::params(&[
+            ("id", rng.random_range(0..OWNERS).into()),
+            ("n", rng.random_range(1..1_000).into()),
+        ]);
         let draw = |_| (CHANGES[rng.random_range(0..CHANGES.len())], rng.random_bool(0.2));
         let mut script: Vec<(&str, bool)> = (0..2).map(draw).collect();
         if rng.random_bool(0.005) {
@@ -153,7 +157,7 @@ async fn follow(
     Ok(History([positions[0], positions[positions.len() / 3], replica.position]))
 }
 
-fn failure(error: client::Error) -> Failure {
+fn failure(error: sql::Error) -> Failure {
     Failure::of("the change stream")(error.into())
 }
 
@@ -188,7 +192,7 @@ pub async fn audit(
     refuses(database, start, "F12", "whose records are deleted").await
 }
 
-async fn restore(database: &Database, at: Timestamp) -> Result<std::sync::Arc<Database>, SqlError> {
+async fn restore(database: &Database, at: Timestamp) -> Result<std::sync::Arc<Database>, Error> {
     let (databases, prefix) = (database.databases(), database.prefix());
     if let Ok(restored) = databases.open("restored").await {
         return Ok(restored);
@@ -226,7 +230,7 @@ async fn rows_at(database: &Database, bound: TimestampBound) -> Result<Replica, 
     let read = async || {
         let snapshot = database.read_only(bound).await?;
         let mut rows = Rows::new();
-        for row in snapshot.query(ALL, &client::params! {}).await?.collect().await? {
+        for row in snapshot.query(ALL, &sql::Params::new()).await?.collect().await? {
             if let [table, Value::Array(key), n] = &row[..] {
                 rows.insert(
                     (table.to_string(), key.iter().filter_map(number).collect()),

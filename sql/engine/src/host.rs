@@ -5,7 +5,8 @@ use proto::claim::Need;
 use proto::{GroupId, Key, KeyRange, Page, Value};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
-use tables::internal::{RangeRead, Result};
+use tables::Result;
+use tables::internal::RangeRead;
 use tables::{Error, ErrorKind};
 
 /// What one run of a plan needs: a transaction, memory and a stopwatch. A snapshot ignores the

@@ -16,9 +16,10 @@ use proto::{Key, KeyRange};
 use scalar::Datum;
 use scalar::order::write_key;
 use std::collections::BTreeMap;
+use tables::Result;
 use tables::Value;
 use tables::catalog::Table;
-use tables::internal::{RangeRead, Result};
+use tables::internal::RangeRead;
 
 /// The most rows in a sample, and the most bytes.
 const ROWS_MAX: usize = 1_024;

@@ -6,8 +6,7 @@
 use super::{ATTEMPTS_MAX, Summary, is_passing, leaked_internals};
 use parking_lot::Mutex;
 use sql::execute::{Database, Session, Tag};
-use sql::internal::NO_PARAMS;
-use sql::internal::{PANIC, text_of_panic};
+use sql::live::internal::{PANIC, text_of_panic};
 use sql::query::Params;
 use std::fmt;
 use std::mem::discriminant;
@@ -146,13 +145,13 @@ async fn attempt(mut session: Session, sql: String, params: Params) -> (Answer, 
 /// Ends any batch or transaction that the statement has left open, and runs `SELECT 1`.
 async fn revive(session: &mut Session) -> Result<()> {
     if session.in_batch() {
-        answer(session, "ABORT BATCH", &NO_PARAMS).await?;
+        answer(session, "ABORT BATCH", &sql::Params::new()).await?;
     }
     if session.in_transaction() {
-        answer(session, "ROLLBACK", &NO_PARAMS).await?;
+        answer(session, "ROLLBACK", &sql::Params::new()).await?;
     }
-    answer(session, "SET READ_ONLY_STALENESS = 'STRONG'", &NO_PARAMS).await?;
-    match &answer(session, "SELECT 1", &NO_PARAMS).await?.1[..] {
+    answer(session, "SET READ_ONLY_STALENESS = 'STRONG'", &sql::Params::new()).await?;
+    match &answer(session, "SELECT 1", &sql::Params::new()).await?.1[..] {
         [row] if row[..] == [Value::Int64(1)] => Ok(()),
         other => Err(SqlError::internal(format!("the answer is {other:?}"))),
     }
@@ -177,7 +176,7 @@ async fn once(session: &mut Session, sql: &str, params: &Params) -> Answer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sql::internal::from_panic;
+    use sql::live::internal::from_panic;
     use std::future::pending;
 
     async fn fault(answer: Answer, revived: Result<()>) -> Option<Fault> {

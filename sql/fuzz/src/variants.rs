@@ -35,9 +35,9 @@ impl Variant {
         session: &mut Session,
         tables: &Tables,
     ) -> Verdict {
-        let before = replace(&mut session.settings, self.settings());
+        let before = replace(&mut session.begin().settings, self.settings());
         let mut verdict = case.judge(session, tables).await;
-        session.settings = before;
+        session.begin().settings = before;
         if let Verdict::Refused(text) | Verdict::Differs(Difference { statement: text, .. }) =
             &mut verdict
         {

@@ -5,8 +5,8 @@ use crate::{Datum, Type, Zone};
 use sha2::{Digest, Sha256};
 use std::cell::Cell;
 use std::fmt;
+use tables::Result;
 use tables::encoding::row::CELL_BYTES_MAX;
-use tables::internal::Result;
 use tables::{Code, Error};
 
 /// Computes a function for one row.

@@ -3,8 +3,8 @@
 use crate::functions::time::{in_range, micros_of};
 use chrono::{NaiveDateTime, Timelike};
 use std::fmt;
+use tables::Result;
 use tables::Value;
-use tables::internal::Result;
 
 /// A TIMESTAMP in an expression.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -9,8 +9,8 @@
 use crate::functions::time::offsets::Clocks;
 use crate::functions::time::read_timestamp;
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::Catalog;
-use tables::internal::Result;
 use tables::{Element, Error, Type, Value};
 
 /// A database's default time zone, when it is not UTC.

@@ -21,8 +21,7 @@
 //! - A row is one versioned value ([`row`]). Catalog rows are versioned too, so a read at an old
 //!   timestamp uses the schema as of that timestamp (R6).
 //! - A [`ResultSet`] streams its rows in bounded memory. [`Database::prepare`] checks a statement
-//!   and describes it. An [`Error`] has a code, a subject, a position in the statement and a hint;
-//!   an [`SqlError`] is its released form, without code and subject.
+//!   and describes it. An [`Error`] has a code, a subject, a position in the statement and a hint.
 //!
 //! ## Semantics
 //! - A read-only query reads at one timestamp. A query in a read-write transaction reads under its
@@ -45,14 +44,14 @@
 //! it.
 //!
 //! ## Names
-//! The crates of this workspace import this one as `sql`. The package `sql` exports it to programs.
+//! The crates of this workspace import this one as `sql`. Programs get the wrappers in
+//! `sql/released`.
 //!
 //! ## Not in this crate
 //! This crate uses no sockets or files. The transaction-layer client sends the requests, and a
 //! query that exceeds its memory limit fails instead of spilling to disk.
 
 pub mod execute;
-mod frozen;
 pub mod functions;
 pub mod query;
 pub(crate) mod system;
@@ -71,24 +70,25 @@ pub mod internal {
     pub use crate::query::failures::{PANIC, from_panic, text_of_panic};
     pub use crate::query::lines::CONTINUATION;
     pub use crate::query::memory::{Memory, Share};
-    pub use crate::query::parsed::Parsed;
+    pub use crate::query::parsed::{Parsed, check_time_zone};
     pub use crate::query::stored::refuse_pending;
     pub use crate::system::statements::{Recent, Totals};
     pub use language::parse::user::holds_secret;
     pub use language::strict;
-    pub use tables::internal::{Broken, Dump};
+    pub use tables::change::Statement;
+    pub use tables::internal::{Broken, Change, Dump};
     pub use tables::write::NewRows;
 }
 
 pub use execute::watch::{Watch, WatchBuilder};
 pub use execute::{
-    COMMIT_DELAY_MAX, Database, Databases, JobProgress, JobWatcher, MoveWatcher, Mutation,
+    COMMIT_DELAY_MAX, Command, Database, Databases, JobProgress, JobWatcher, MoveWatcher, Mutation,
     MutationKind, Options, Params, Prepared, ReadOnlyTransaction, ResultColumn, ResultSet,
-    SCHEMA_LEASE, Session, StatementKind, Tag, Transaction, TransactionBuilder, index_of, kind_of,
+    SCHEMA_LEASE, Session, StatementKind, Transaction, TransactionBuilder, index_of, kind_of,
     params,
 };
-pub use frozen::{parse, selected_parameters};
-pub use parse::{Literal, Part, PartKind, Scanner, StatementText, parts, quoted, split};
+pub use language::parse::placement::retention_text;
+pub use language::parse::{Literal, Part, PartKind, Scanner, StatementText, parts, quoted, split};
 pub use query::profile::{Profile, ProfileStep};
 pub use tables::databases::{CopyProgress, MAIN, SavedDatabase};
 pub use tables::encoding::key::{CATALOG_PREFIX, directory_of};
@@ -97,6 +97,6 @@ pub use tables::jobs::Kind as JobKind;
 pub use tables::lease::Raise;
 pub use tables::{ChangeBatch, ChangeKind, RowChange};
 pub use tables::{
-    Code, Element, Error, ErrorKind, Field, Position, Prefix, Result, Row, SqlError, Struct, Type,
-    Value, catalog, json, kind_name, numeric, timestamp_text,
+    Code, Element, Error, ErrorKind, Field, Position, Prefix, Result, Row, Struct, Type, Value,
+    catalog, json, kind_name, numeric, timestamp_text,
 };

@@ -124,17 +124,17 @@ impl Auditor<'_> {
     fn check_values(&self, rows: &[Row]) -> Result<()> {
         let table = self.table;
         let mut computed = rows.to_vec();
-        computed.iter_mut().try_for_each(|row| table.try_check_row(row))?;
-        let Some(rules) = table.try_rules(self.formulas)? else { return Ok(()) };
-        rules.try_check(table, rows)?;
-        rules.try_generate(&mut computed)?;
+        computed.iter_mut().try_for_each(|row| table.check_row(row))?;
+        let Some(rules) = table.rules(self.formulas)? else { return Ok(()) };
+        rules.check(table, rows)?;
+        rules.generate(&mut computed)?;
         let columns = table.columns().iter().enumerate();
         for (position, column) in
             columns.filter(|(at, column)| column.generated.is_some() && !rules.is_volatile(*at))
         {
             for (stored, computed) in rows.iter().zip(&mut computed) {
                 let (stored, computed) = (&stored[position], &mut computed[position]);
-                table.try_check_value(column, computed)?;
+                table.check_value(column, computed)?;
                 // NaN differs from itself, but has one text.
                 if stored != computed
                     && (stored.is_null() != computed.is_null()

@@ -7,60 +7,32 @@
 use crate::catalog::uses::Uses;
 use crate::catalog::{Catalog, Column, Object};
 use crate::value::{Row, Type};
-use crate::{Error, Result, SqlError};
+use crate::{Error, Result};
 use std::sync::Arc;
 
 /// Compiles expressions.
 pub trait Formulas: Send + Sync {
-    /// Compiles expressions over the columns of a table.
+    /// Compiles expressions over the columns of a table. `zone` is the database's time zone.
     ///
     /// # Errors
     /// An expression is invalid, or names an unknown column.
-    fn compile(&self, columns: &[Column], texts: &[Text<'_>]) -> Result<Arc<dyn Compiled>>;
-
-    /// Like [`compile`](Self::compile), for a database that sets `default_time_zone`. `zone` is the
-    /// time zone name.
-    ///
-    /// # Errors
-    /// The same as for [`compile`](Self::compile), and `Unsupported` if the implementation does not
-    /// support time zones.
-    fn compile_in(
-        &self,
-        zone: &str,
-        _columns: &[Column],
-        _texts: &[Text<'_>],
-    ) -> Result<Arc<dyn Compiled>> {
-        let message = format!("this program cannot evaluate expressions in the time zone `{zone}`");
-        Err(SqlError::unsupported(message))
-    }
-
-    /// Like [`compile_in`](Self::compile_in) or, without a zone, like [`compile`](Self::compile).
-    /// This crate calls only this function, because its errors keep their subject.
-    #[doc(hidden)]
-    fn try_compile(
+    fn compile(
         &self,
         zone: Option<&str>,
         columns: &[Column],
         texts: &[Text<'_>],
-    ) -> Result<Arc<dyn Compiled>, Error> {
-        Ok(match zone {
-            Some(zone) => self.compile_in(zone, columns, texts)?,
-            None => self.compile(columns, texts)?,
-        })
-    }
+    ) -> Result<Arc<dyn Compiled>>;
 
     /// Binds a view or a function of a catalog, and returns what it uses.
     ///
     /// # Errors
     /// The text is invalid in this catalog, or `Unsupported` if it may be valid.
-    #[doc(hidden)]
-    fn resolve(&self, _catalog: &Catalog, _object: &Object) -> Result<Uses, Error> {
+    fn resolve(&self, _catalog: &Catalog, _object: &Object) -> Result<Uses> {
         Err(Error::unsupported("this program cannot bind views and functions"))
     }
 
     /// The full names of the protocol buffer fields that an expression reads, and of the types that
     /// it converts from or to text.
-    #[doc(hidden)]
     fn proto_names(&self, _columns: &[Column], _text: &str) -> Vec<String> {
         Vec::new()
     }
@@ -75,17 +47,13 @@ pub(crate) struct InZone<'f> {
 }
 
 impl Formulas for InZone<'_> {
-    fn compile(&self, columns: &[Column], texts: &[Text<'_>]) -> Result<Arc<dyn Compiled>> {
-        Ok(self.try_compile(None, columns, texts)?)
-    }
-
-    fn try_compile(
+    fn compile(
         &self,
         zone: Option<&str>,
         columns: &[Column],
         texts: &[Text<'_>],
-    ) -> Result<Arc<dyn Compiled>, Error> {
-        self.formulas.try_compile(zone.or(self.zone), columns, texts)
+    ) -> Result<Arc<dyn Compiled>> {
+        self.formulas.compile(zone.or(self.zone), columns, texts)
     }
 }
 
@@ -115,15 +83,7 @@ pub trait Compiled: Send + Sync {
     /// An expression fails for a row, for example because of a division by zero.
     fn evaluate(&self, rows: &[Row]) -> Result<Vec<Row>>;
 
-    /// Like [`evaluate`](Self::evaluate). This crate calls only this function, because its errors
-    /// keep their subject.
-    #[doc(hidden)]
-    fn try_evaluate(&self, rows: &[Row]) -> Result<Vec<Row>, Error> {
-        Ok(self.evaluate(rows)?)
-    }
-
     /// The positions of the columns that the expressions read, if the compiler reports them.
-    #[doc(hidden)]
     fn used(&self) -> Option<&[usize]> {
         None
     }
@@ -133,7 +93,7 @@ pub trait Compiled: Send + Sync {
 pub struct NoFormulas;
 
 impl Formulas for NoFormulas {
-    fn compile(&self, _: &[Column], _: &[Text<'_>]) -> Result<Arc<dyn Compiled>> {
-        Err(SqlError::unsupported("this program cannot evaluate the expressions of the schema"))
+    fn compile(&self, _: Option<&str>, _: &[Column], _: &[Text<'_>]) -> Result<Arc<dyn Compiled>> {
+        Err(Error::unsupported("this program cannot evaluate the expressions of the schema"))
     }
 }

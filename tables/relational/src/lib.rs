@@ -43,7 +43,6 @@ pub mod databases;
 pub mod encoding;
 mod error;
 pub mod formula;
-mod frozen;
 pub mod jobs;
 pub mod lease;
 #[cfg(test)]
@@ -76,7 +75,7 @@ pub mod internal {
         Change, Clauses, Element, NewOptions, NewSearchIndex, Watched,
     };
     pub use crate::change::plan::Plan;
-    pub use crate::error::{GrpcCode, Request, Result};
+    pub use crate::error::{GrpcCode, Request};
     pub use crate::read::pages::marks;
     pub use crate::search::{
         ANY as ANY_TERM, Grams, TokenList, Tokenizer, grams, key_of as term_key,
@@ -88,8 +87,7 @@ pub mod internal {
 }
 
 pub use encoding::Prefix;
-pub use error::{Code, Error, ErrorKind, Position, nearest};
-pub use frozen::{Result, SqlError};
+pub use error::{Code, Error, ErrorKind, Position, Result, nearest};
 pub use streams::{ChangeBatch, ChangeKind, RowChange};
 pub use value::{
     Element, Field, Row, Struct, Type, Value, json, kind_name, numeric, timestamp_from_text,

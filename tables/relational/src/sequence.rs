@@ -11,7 +11,7 @@ use crate::catalog::store::{Head, head_key};
 use crate::catalog::{Catalog, Object, Sequence};
 use crate::encoding::Prefix;
 use crate::lease::{Schema, changed};
-use crate::{ErrorKind, Result, SqlError};
+use crate::{Error, ErrorKind, Result};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use proto::request::LockMode;
@@ -79,8 +79,8 @@ pub async fn counters(snapshot: &Snapshot, catalog: &Catalog) -> Result<BTreeMap
     ids.into_iter().zip(found).filter_map(counter).collect()
 }
 
-fn damaged() -> SqlError {
-    SqlError::internal("the counter of a sequence is damaged")
+fn damaged() -> Error {
+    Error::internal("the counter of a sequence is damaged")
 }
 
 /// Converts a counter value to the number that the sequence hands out. Returns `None` if the
@@ -107,7 +107,7 @@ impl Schema {
     ) -> BoxFuture<'a, Result<Vec<i64>>> {
         Box::pin(async move {
             let object = catalog.objects.by_id(id).and_then(Object::sequence);
-            let sequence = object.ok_or_else(|| SqlError::schema("the sequence does not exist"))?;
+            let sequence = object.ok_or_else(|| Error::schema("the sequence does not exist"))?;
             let mut numbers = Vec::with_capacity(count);
             let mut skipped = 0;
             if self.is_shared() {
@@ -117,7 +117,7 @@ impl Schema {
             while numbers.len() < count {
                 if skipped > SKIPPED_MAX {
                     let message = "the SKIP RANGE of the sequence leaves too few numbers";
-                    return Err(SqlError::new(ErrorKind::Limit, message)
+                    return Err(Error::new(ErrorKind::Limit, message)
                         .with_hint("make the range smaller with ALTER SEQUENCE"));
                 }
                 let expected = (count - numbers.len()) as u64;
@@ -149,7 +149,7 @@ impl Schema {
             let first: u64 = codec::decode(&row).map_err(|_| damaged())?;
             let end = first.saturating_add(values).min(COUNTER_MAX);
             if first >= end {
-                return Err(SqlError::new(ErrorKind::Limit, "the sequence has no more numbers"));
+                return Err(Error::new(ErrorKind::Limit, "the sequence has no more numbers"));
             }
             txn.put(key.clone(), codec::encode(&end).into());
             Ok(Some(first..end))

@@ -125,7 +125,7 @@ async fn entries(
         let decoded = index.path().decode(table.columns(), &entry.key, &entry.value)?;
         let Some(values) = decoded else { continue };
         verified.entries += 1;
-        keys.push(table.try_encode_key(&values)?);
+        keys.push(table.encode_key(&values)?);
         from.push((&entry.key, values));
     }
     let found = if keys.is_empty() { Vec::new() } else { snapshot.get_many(&keys).await? };

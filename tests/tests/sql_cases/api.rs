@@ -18,6 +18,7 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
 };
 use prost_types::value::Kind;
 use sql::{Field, Struct, Type, Value};
+use tables::convert::{FromLive, ToLive};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 
@@ -254,7 +255,9 @@ fn decode_row(values: &[prost_types::Value], fields: &[spanner::struct_type::Fie
 
 /// Decodes a value by the rules of the API. Panics if it does not have the encoding of its type.
 fn decode(value: &prost_types::Value, of: &spanner::Type) -> Value {
-    let parse = |text: &str, of: Type| Value::parse_exact(text, &of).expect(text);
+    let parse = |text: &str, of: Type| {
+        Value::from_live(sql::live::Value::parse_exact(text, &of.to_live()).expect(text))
+    };
     let float = |kind: &Kind| match kind {
         Kind::NumberValue(number) => *number,
         Kind::StringValue(text) if text == "NaN" => f64::NAN,

@@ -1,7 +1,7 @@
 //! The statements and transactions of one client.
 
 use super::{meridian, postgres};
-use client::{Params, SqlError};
+use client::{Error, Params};
 use sql::{Row, Value};
 
 /// A client's connection. It prepares each statement when the statement first runs.
@@ -22,11 +22,7 @@ pub(super) struct Answer {
 
 impl Connection {
     /// Runs a query, and returns its rows.
-    pub async fn query(
-        &mut self,
-        sql: &'static str,
-        params: &Params,
-    ) -> Result<Vec<Row>, SqlError> {
+    pub async fn query(&mut self, sql: &'static str, params: &Params) -> Result<Vec<Row>, Error> {
         Ok(self.run(sql, params).await?.rows)
     }
 
@@ -35,7 +31,7 @@ impl Connection {
         &mut self,
         sql: &'static str,
         params: &Params,
-    ) -> Result<[Value; COLUMNS], SqlError> {
+    ) -> Result<[Value; COLUMNS], Error> {
         let rows = self.query(sql, params).await?;
         let [row] = <[Row; 1]>::try_from(rows)
             .map_err(|rows| unexpected(rows.len(), "rows instead of 1", sql))?;
@@ -48,7 +44,7 @@ impl Connection {
         rows: i64,
         sql: &'static str,
         params: &Params,
-    ) -> Result<(), SqlError> {
+    ) -> Result<(), Error> {
         let changed = self.run(sql, params).await?.changed;
         if u64::try_from(rows) != Ok(changed) {
             return Err(unexpected(changed, &format!("changed rows instead of {rows}"), sql));
@@ -57,7 +53,7 @@ impl Connection {
     }
 
     /// Begins a serializable transaction.
-    pub async fn begin(&mut self, is_read_only: bool) -> Result<(), SqlError> {
+    pub async fn begin(&mut self, is_read_only: bool) -> Result<(), Error> {
         let sql = match (&*self, is_read_only) {
             (Connection::Meridian(_), false) => "BEGIN",
             (Connection::Meridian(_), true) => "BEGIN READ ONLY",
@@ -68,19 +64,19 @@ impl Connection {
     }
 
     /// Commits the transaction.
-    pub async fn commit(&mut self) -> Result<(), SqlError> {
+    pub async fn commit(&mut self) -> Result<(), Error> {
         self.run("COMMIT", &Params::new()).await.map(drop)
     }
 
     /// Rolls back the transaction, unless a failed commit has already ended it.
-    pub async fn rollback(&mut self) -> Result<(), SqlError> {
+    pub async fn rollback(&mut self) -> Result<(), Error> {
         match self {
             Connection::Meridian(connection) => connection.rollback().await,
             Connection::Postgres(connection) => connection.rollback().await,
         }
     }
 
-    async fn run(&mut self, sql: &'static str, params: &Params) -> Result<Answer, SqlError> {
+    async fn run(&mut self, sql: &'static str, params: &Params) -> Result<Answer, Error> {
         match self {
             Connection::Meridian(connection) => connection.run(sql, params).await,
             Connection::Postgres(connection) => connection.run(sql, params).await,
@@ -88,23 +84,23 @@ impl Connection {
     }
 }
 
-fn unexpected(count: impl std::fmt::Display, what: &str, sql: &str) -> SqlError {
+fn unexpected(count: impl std::fmt::Display, what: &str, sql: &str) -> Error {
     let words: Vec<&str> = sql.split_whitespace().collect();
-    SqlError::internal(format!("a statement reported {count} {what}: {}", words.join(" ")))
+    Error::internal(format!("a statement reported {count} {what}: {}", words.join(" ")))
 }
 
 /// Reads a value that must be an INT64.
-pub fn integer(value: &Value) -> Result<i64, SqlError> {
+pub fn integer(value: &Value) -> Result<i64, Error> {
     match value {
         Value::Int64(integer) => Ok(*integer),
-        other => Err(SqlError::internal(format!("a query returned {other} instead of an INT64"))),
+        other => Err(Error::internal(format!("a query returned {other} instead of an INT64"))),
     }
 }
 
 /// Reads a value that must be a STRING.
-pub fn text(value: &Value) -> Result<&str, SqlError> {
+pub fn text(value: &Value) -> Result<&str, Error> {
     match value {
         Value::String(text) => Ok(text),
-        other => Err(SqlError::internal(format!("a query returned {other} instead of a STRING"))),
+        other => Err(Error::internal(format!("a query returned {other} instead of a STRING"))),
     }
 }

@@ -2,7 +2,8 @@
 
 use super::Batch;
 use super::connection::Answer;
-use client::{Database, Mutation, MutationKind, Params, Prepared, Session, SqlError};
+use crate::handle::Handle;
+use client::{Database, Error, Mutation, MutationKind, Params, Prepared, Session};
 use meridian_command::target::Opened;
 use sql::{Row, split};
 use std::collections::HashMap;
@@ -13,22 +14,22 @@ use std::sync::Arc;
 const TRANSACTION_ROWS: usize = 500;
 
 /// Opens a database, if it exists.
-pub async fn existing(opened: &Opened, name: &str) -> Result<Option<Arc<Database>>, SqlError> {
-    let databases = opened.database().databases().clone();
+pub async fn existing(opened: &Opened, name: &str) -> Result<Option<Arc<Database>>, Error> {
+    let databases = opened.handle().databases().clone();
     if !databases.list().await?.iter().any(|other| other == name) {
         return Ok(None);
     }
-    databases.open(name).await.map(Some)
+    Ok(databases.open(name).await.map(Some)?)
 }
 
 /// Creates a database.
-pub async fn create(opened: &Opened, name: &str, schema: &str) -> Result<Arc<Database>, SqlError> {
+pub async fn create(opened: &Opened, name: &str, schema: &str) -> Result<Arc<Database>, Error> {
     let statements: Vec<&str> = split(schema).iter().map(|found| found.sql).collect();
-    opened.database().databases().create(name, &statements).await
+    Ok(opened.handle().databases().create(name, &statements).await?)
 }
 
 /// Writes rows as mutations.
-pub async fn insert(database: &Database, batches: Vec<Batch>) -> Result<(), SqlError> {
+pub async fn insert(database: &Database, batches: Vec<Batch>) -> Result<(), Error> {
     let catalog = database.catalog().await;
     for (table, rows) in batches {
         let columns = catalog.table(table)?.columns();
@@ -59,7 +60,7 @@ impl Connection {
         &mut self,
         sql: &'static str,
         params: &Params,
-    ) -> Result<Answer, SqlError> {
+    ) -> Result<Answer, Error> {
         let statement = match self.prepared.entry(sql) {
             Entry::Occupied(entry) => entry.into_mut(),
             Entry::Vacant(entry) => {
@@ -72,7 +73,7 @@ impl Connection {
         Ok(Answer { rows: result.collect().await?, changed })
     }
 
-    pub(super) async fn rollback(&mut self) -> Result<(), SqlError> {
+    pub(super) async fn rollback(&mut self) -> Result<(), Error> {
         if self.session.in_transaction() {
             self.run("ROLLBACK", &Params::new()).await?;
         }

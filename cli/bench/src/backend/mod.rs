@@ -13,7 +13,7 @@ use super::failed;
 use super::load::each;
 use super::processor::ProcessorTime;
 use clap::Args;
-use client::{Database, Params, SqlError};
+use client::{Database, Error, Params};
 pub use connection::{Connection, integer, text};
 use meridian_command::exit::Exit;
 use meridian_command::target::{Opened, Target};
@@ -132,7 +132,7 @@ impl Backend {
         Ok(store)
     }
 
-    async fn existing(&self, name: &'static str) -> Result<Option<Store>, SqlError> {
+    async fn existing(&self, name: &'static str) -> Result<Option<Store>, Error> {
         Ok(match self {
             Backend::Meridian(opened) => {
                 meridian::existing(opened, name).await?.map(Store::Meridian)
@@ -141,7 +141,7 @@ impl Backend {
         })
     }
 
-    async fn create(&self, name: &'static str, schema: &str) -> Result<Store, SqlError> {
+    async fn create(&self, name: &'static str, schema: &str) -> Result<Store, Error> {
         Ok(match self {
             Backend::Meridian(opened) => {
                 Store::Meridian(meridian::create(opened, name, schema).await?)
@@ -170,7 +170,7 @@ impl Store {
     ///
     /// # Errors
     /// PostgreSQL refuses the connection.
-    pub async fn connect(&self) -> Result<Connection, SqlError> {
+    pub async fn connect(&self) -> Result<Connection, Error> {
         Ok(match self {
             Store::Meridian(database) => {
                 Connection::Meridian(Box::new(meridian::Connection::new(database)))
@@ -179,20 +179,22 @@ impl Store {
         })
     }
 
-    async fn origin(&self) -> Result<Vec<Row>, SqlError> {
+    async fn origin(&self) -> Result<Vec<Row>, Error> {
         self.connect().await?.query("SELECT origin FROM bench_origin", &Params::new()).await
     }
 
-    async fn insert(self, batches: Vec<Batch>) -> Result<(), SqlError> {
+    async fn insert(self, batches: Vec<Batch>) -> Result<(), Error> {
         match self {
             Store::Meridian(database) => meridian::insert(&database, batches).await,
             Store::Postgres(schema) => schema.insert(batches).await,
         }
     }
 
-    async fn remove(self) -> Result<(), SqlError> {
+    async fn remove(self) -> Result<(), Error> {
         match self {
-            Store::Meridian(database) => database.databases().drop_database(database.name()).await,
+            Store::Meridian(database) => {
+                Ok(database.databases().drop_database(database.name()).await?)
+            }
             Store::Postgres(schema) => schema.remove().await,
         }
     }

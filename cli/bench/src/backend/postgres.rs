@@ -3,7 +3,7 @@
 use super::Batch;
 use super::connection::Answer;
 use bytes::BytesMut;
-use client::{Params, SqlError};
+use client::Params;
 use meridian_command::exit::Exit;
 use sql::{ErrorKind, Row, Value};
 use std::collections::HashMap;
@@ -31,19 +31,22 @@ impl Server {
         Ok(Server(Arc::new(url.parse().map_err(invalid)?)))
     }
 
-    async fn connect(&self) -> Result<Client, SqlError> {
+    async fn connect(&self) -> Result<Client, client::Error> {
         let (client, socket) = self.0.connect(NoTls).await.map_err(refused)?;
         // The task ends when the client is dropped. If the socket fails, the client's calls fail.
         tokio::spawn(socket);
         Ok(client)
     }
 
-    pub(super) async fn version(&self) -> Result<String, SqlError> {
+    pub(super) async fn version(&self) -> Result<String, client::Error> {
         let row = self.connect().await?.query_one("SHOW server_version", &[]).await;
         row.and_then(|row| row.try_get(0)).map_err(refused)
     }
 
-    pub(super) async fn existing(&self, name: &'static str) -> Result<Option<Schema>, SqlError> {
+    pub(super) async fn existing(
+        &self,
+        name: &'static str,
+    ) -> Result<Option<Schema>, client::Error> {
         let sql = "SELECT 1 FROM pg_namespace WHERE nspname = $1";
         let found = self.connect().await?.query_opt(sql, &[&name]).await.map_err(refused)?;
         Ok(found.map(|_| Schema { server: self.clone(), name }))
@@ -53,7 +56,7 @@ impl Server {
         &self,
         name: &'static str,
         tables: &str,
-    ) -> Result<Schema, SqlError> {
+    ) -> Result<Schema, client::Error> {
         let schema = Schema { server: self.clone(), name };
         schema.execute(&format!("CREATE SCHEMA \"{name}\"; {}", translate_types(tables))).await?;
         Ok(schema)
@@ -68,18 +71,18 @@ pub struct Schema {
 }
 
 impl Schema {
-    pub(super) async fn connect(&self) -> Result<Connection, SqlError> {
+    pub(super) async fn connect(&self) -> Result<Connection, client::Error> {
         let client = self.server.connect().await?;
         let enter = format!("SET search_path TO \"{}\"", self.name);
         client.batch_execute(&enter).await.map_err(refused)?;
         Ok(Connection { client, prepared: HashMap::new() })
     }
 
-    async fn execute(&self, script: &str) -> Result<(), SqlError> {
+    async fn execute(&self, script: &str) -> Result<(), client::Error> {
         self.connect().await?.client.batch_execute(script).await.map_err(refused)
     }
 
-    pub(super) async fn insert(&self, batches: Vec<Batch>) -> Result<(), SqlError> {
+    pub(super) async fn insert(&self, batches: Vec<Batch>) -> Result<(), client::Error> {
         let client = self.connect().await?.client;
         for (table, rows) in batches {
             copy(&client, table, rows).await.map_err(refused)?;
@@ -88,7 +91,7 @@ impl Schema {
     }
 
     /// Gathers the statistics that PostgreSQL's planner needs after a load.
-    pub(super) async fn analyze(&self) -> Result<(), SqlError> {
+    pub(super) async fn analyze(&self) -> Result<(), client::Error> {
         let client = self.connect().await?.client;
         let sql = "SELECT quote_ident(tablename) FROM pg_tables WHERE schemaname = $1";
         for row in client.query(sql, &[&self.name]).await.map_err(refused)? {
@@ -98,7 +101,7 @@ impl Schema {
         Ok(())
     }
 
-    pub(super) async fn remove(&self) -> Result<(), SqlError> {
+    pub(super) async fn remove(&self) -> Result<(), client::Error> {
         self.execute(&format!("DROP SCHEMA \"{}\" CASCADE", self.name)).await
     }
 }
@@ -127,7 +130,7 @@ impl Connection {
         &mut self,
         sql: &'static str,
         params: &Params,
-    ) -> Result<Answer, SqlError> {
+    ) -> Result<Answer, client::Error> {
         let (statement, names) = match self.prepared.entry(sql) {
             Entry::Occupied(entry) => entry.into_mut(),
             Entry::Vacant(entry) => {
@@ -148,7 +151,7 @@ impl Connection {
         Ok(Answer { rows: rows.iter().map(decode).collect::<Result<_, _>>()?, changed: 0 })
     }
 
-    pub(super) async fn rollback(&self) -> Result<(), SqlError> {
+    pub(super) async fn rollback(&self) -> Result<(), client::Error> {
         self.client.batch_execute("ROLLBACK").await.map_err(refused)
     }
 }
@@ -175,24 +178,24 @@ fn number_parameters(sql: &str) -> (String, Vec<&str>) {
     (numbered, names)
 }
 
-fn bind(names: &[&str], params: &Params) -> Result<Vec<Cell>, SqlError> {
+fn bind(names: &[&str], params: &Params) -> Result<Vec<Cell>, client::Error> {
     let cell = |name: &&str| {
         let value = params.get(*name).cloned().map(Cell);
-        value.ok_or_else(|| SqlError::internal(format!("parameter `@{name}` has no value")))
+        value.ok_or_else(|| client::Error::internal(format!("parameter `@{name}` has no value")))
     };
     names.iter().map(cell).collect()
 }
 
-fn decode(row: &tokio_postgres::Row) -> Result<Row, SqlError> {
+fn decode(row: &tokio_postgres::Row) -> Result<Row, client::Error> {
     let value = |column: usize| row.try_get(column).map(|Cell(value)| value).map_err(refused);
     (0..row.len()).map(value).collect()
 }
 
-fn refused(error: tokio_postgres::Error) -> SqlError {
+fn refused(error: tokio_postgres::Error) -> client::Error {
     let conflicts = [SqlState::T_R_SERIALIZATION_FAILURE, SqlState::T_R_DEADLOCK_DETECTED];
     let is_conflict = error.code().is_some_and(|code| conflicts.contains(code));
     let kind = if is_conflict { ErrorKind::Aborted } else { ErrorKind::Internal };
-    SqlError::new(kind, format!("PostgreSQL: {}", describe(&error)))
+    client::Error::new(kind, format!("PostgreSQL: {}", describe(&error)))
 }
 
 fn describe(error: &tokio_postgres::Error) -> String {

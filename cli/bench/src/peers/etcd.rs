@@ -6,7 +6,7 @@ use super::super::results::{Files, Results};
 use super::{HEADER, channel, internal_error, print, refused, some_seconds};
 use bytes::Bytes;
 use clap::{Args, value_parser};
-use client::SqlError;
+use client::Error;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt::{self, or_stopped};
 use prost::Message;
@@ -91,7 +91,7 @@ struct Keys {
 }
 
 impl Keys {
-    async fn put(self, folder: &'static str, number: u64) -> Result<(), SqlError> {
+    async fn put(self, folder: &'static str, number: u64) -> Result<(), Error> {
         let value = Random(number).bytes(self.value_bytes).into();
         let request = PutRequest { key: key(folder, number), value };
         let PutResponse {} = self.call(number, "/etcdserverpb.KV/Put", request).await?;
@@ -99,7 +99,7 @@ impl Keys {
     }
 
     /// Reads one of the keys that were written before the measurement, and checks its value.
-    async fn read(self, number: u64, rows: u64, serializable: bool) -> Result<(), SqlError> {
+    async fn read(self, number: u64, rows: u64, serializable: bool) -> Result<(), Error> {
         let row = Random(number).next() % rows;
         let request = RangeRequest { key: key("read", row), serializable };
         let answer: RangeResponse = self.call(number, "/etcdserverpb.KV/Range", request).await?;
@@ -109,7 +109,7 @@ impl Keys {
         }
     }
 
-    async fn call<Q, A>(&self, number: u64, method: &'static str, request: Q) -> Result<A, SqlError>
+    async fn call<Q, A>(&self, number: u64, method: &'static str, request: Q) -> Result<A, Error>
     where
         Q: Message + 'static,
         A: Message + Default + 'static,

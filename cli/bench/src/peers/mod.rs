@@ -8,7 +8,7 @@ pub mod spanner;
 
 use super::load::Load;
 use super::results::Results;
-use client::SqlError;
+use client::Error;
 use meridian_command::exit::Exit;
 use sql::ErrorKind;
 use std::time::Duration;
@@ -37,16 +37,16 @@ fn channel(address: &str) -> Result<Channel, Exit> {
     Ok(endpoint.connect_lazy())
 }
 
-fn refused(status: Status) -> SqlError {
-    SqlError::new(ErrorKind::Unavailable, format!("{:?}: {}", status.code(), status.message()))
+fn refused(status: Status) -> Error {
+    Error::new(ErrorKind::Unavailable, format!("{:?}: {}", status.code(), status.message()))
 }
 
-fn internal_error(message: String) -> SqlError {
-    SqlError::new(ErrorKind::Internal, message)
+fn internal_error(message: String) -> Error {
+    Error::new(ErrorKind::Internal, message)
 }
 
 /// Sleeps for `seconds` seconds. A measurement runs until this future completes.
-async fn some_seconds(seconds: u32) -> Result<(), SqlError> {
+async fn some_seconds(seconds: u32) -> Result<(), Error> {
     tokio::time::sleep(Duration::from_secs(u64::from(seconds))).await;
     Ok(())
 }

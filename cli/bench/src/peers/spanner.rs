@@ -5,7 +5,7 @@ use super::super::results::{Files, Results};
 use super::super::{Random, failed};
 use super::{HEADER, channel, internal_error, print, refused, some_seconds};
 use clap::{Args, value_parser};
-use client::SqlError;
+use client::Error;
 use googleapis_tonic_google_longrunning::google::longrunning::operations_client::OperationsClient;
 use googleapis_tonic_google_longrunning::google::longrunning::{
     GetOperationRequest, Operation, operation,
@@ -119,7 +119,7 @@ fn many_statements() -> Vec<String> {
 struct Admin(Channel);
 
 impl Admin {
-    async fn create_instance(&self) -> Result<(), SqlError> {
+    async fn create_instance(&self) -> Result<(), Error> {
         let request = instance::CreateInstanceRequest {
             parent: PROJECT.into(),
             instance_id: "bench".into(),
@@ -139,7 +139,7 @@ impl Admin {
         }
     }
 
-    async fn create(self, name: String, statements: Vec<String>) -> Result<(), SqlError> {
+    async fn create(self, name: String, statements: Vec<String>) -> Result<(), Error> {
         let request = database::CreateDatabaseRequest {
             parent: INSTANCE.into(),
             create_statement: format!("CREATE DATABASE `{name}`"),
@@ -152,7 +152,7 @@ impl Admin {
     }
 
     /// Waits for an operation to finish.
-    async fn wait(&self, mut operation: Operation) -> Result<(), SqlError> {
+    async fn wait(&self, mut operation: Operation) -> Result<(), Error> {
         let mut client = OperationsClient::new(self.0.clone());
         while !operation.done {
             tokio::time::sleep(POLL_EVERY).await;
@@ -172,7 +172,7 @@ impl Admin {
 struct Sessions(Arc<Mutex<Vec<Session>>>);
 
 impl Sessions {
-    async fn open(admin: &Admin, database: &str, count: u16) -> Result<Sessions, SqlError> {
+    async fn open(admin: &Admin, database: &str, count: u16) -> Result<Sessions, Error> {
         let mut client = SpannerClient::new(admin.0.clone());
         let mut all = Vec::new();
         for number in 0..u64::from(count) {
@@ -184,7 +184,7 @@ impl Sessions {
         Ok(Sessions(Arc::new(Mutex::new(all))))
     }
 
-    fn take(&self) -> Result<Session, SqlError> {
+    fn take(&self) -> Result<Session, Error> {
         let free = self.0.lock().unwrap_or_else(PoisonError::into_inner).pop();
         free.ok_or_else(|| internal_error("there are more clients than sessions".into()))
     }
@@ -194,7 +194,7 @@ impl Sessions {
     }
 
     /// Writes rows in one transaction.
-    async fn fill(self, batch: u64) -> Result<(), SqlError> {
+    async fn fill(self, batch: u64) -> Result<(), Error> {
         let mut session = self.take()?;
         let once = commit_request::Transaction::SingleUseTransaction(read_write());
         let rows = batch * BATCH_ROWS..(batch + 1) * BATCH_ROWS;
@@ -203,7 +203,7 @@ impl Sessions {
         Ok(())
     }
 
-    async fn read(self, id: u64) -> Result<(), SqlError> {
+    async fn read(self, id: u64) -> Result<(), Error> {
         let mut session = self.take()?;
         let found = session.read(id, None).await.map_err(refused)?;
         self.release(session);
@@ -214,7 +214,7 @@ impl Sessions {
     }
 
     /// Reads and writes a session's row in one transaction.
-    async fn change(self) -> Result<(), SqlError> {
+    async fn change(self) -> Result<(), Error> {
         let mut session = self.take()?;
         while let Err(status) = session.change().await {
             if status.code() != Code::Aborted {

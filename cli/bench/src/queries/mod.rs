@@ -10,8 +10,9 @@ mod tpch;
 
 use super::failed;
 use super::results::{Files, Measurement, Results};
+use crate::handle::Handle;
 use clap::{Args, value_parser};
-use client::{Database, Databases, Mutation, MutationKind, SqlError, TimestampBound, params};
+use client::{Database, Databases, Error, Mutation, MutationKind, TimestampBound, params};
 use meridian_command::exit::Exit;
 use meridian_command::interrupt::{self, or_stopped};
 use meridian_command::target::Target;
@@ -86,7 +87,7 @@ fn scale(text: &str) -> Result<f64, String> {
 pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     interrupt::install_handler();
     let opened = arguments.target.open().await?;
-    let databases = opened.database().databases().clone();
+    let databases = opened.handle().databases().clone();
     let result = or_stopped(measure(&databases, &arguments)).await;
     opened.close();
     result
@@ -160,7 +161,7 @@ struct Answer {
     took: Vec<Duration>,
 }
 
-async fn ask(database: &Database, query: &str, arguments: &Arguments) -> Result<Answer, SqlError> {
+async fn ask(database: &Database, query: &str, arguments: &Arguments) -> Result<Answer, Error> {
     let mut answer = Answer { rows: Vec::new(), took: Vec::new() };
     for _ in 0..arguments.runs {
         let began = Instant::now();
@@ -171,9 +172,9 @@ async fn ask(database: &Database, query: &str, arguments: &Arguments) -> Result<
     Ok(answer)
 }
 
-async fn rows(database: &Database, query: &str, scale: f64) -> Result<Vec<Row>, SqlError> {
+async fn rows(database: &Database, query: &str, scale: f64) -> Result<Vec<Row>, Error> {
     let read = database.read_only(TimestampBound::Strong).await?;
-    read.query(query, &params(&[("scale", scale.into())])).await?.collect().await
+    Ok(read.query(query, &params(&[("scale", scale.into())])).await?.collect().await?)
 }
 
 /// The output that the command prints and writes.
@@ -195,7 +196,7 @@ impl<'a> Report<'a> {
         Ok(Report { results, answers, total: 0.0, failures: 0 })
     }
 
-    fn add(&mut self, name: &str, answer: Result<Answer, SqlError>) -> Result<(), Exit> {
+    fn add(&mut self, name: &str, answer: Result<Answer, Error>) -> Result<(), Exit> {
         let Answer { rows, took } = match answer {
             Ok(answer) => answer,
             Err(error) => {

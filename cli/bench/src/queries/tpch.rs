@@ -2,7 +2,7 @@
 
 use super::super::load::each;
 use super::{Set, Source};
-use client::{Database, Mutation, MutationKind, SqlError};
+use client::{Database, Error, Mutation, MutationKind};
 use meridian_command::exit::Exit;
 use sql::Value;
 use std::fmt::Display;
@@ -84,18 +84,18 @@ pub async fn load(database: &Arc<Database>, scale: f64) -> Result<(), Exit> {
 }
 
 /// Writes rows in one transaction.
-async fn insert(database: &Database, table: &str, lines: Vec<String>) -> Result<(), SqlError> {
+async fn insert(database: &Database, table: &str, lines: Vec<String>) -> Result<(), Error> {
     let catalog = database.catalog().await;
     let columns = catalog.table(table)?.columns();
     let names: Vec<&str> = columns.iter().map(|column| &column.name[..]).collect();
     let row = |line: &String| {
         let cells = line.split('|').zip(columns);
         let values = cells.map(|(cell, column)| Value::parse(cell, &column.data_type));
-        let values = values.collect::<Result<Vec<Value>, SqlError>>()?;
+        let values = values.collect::<Result<Vec<Value>, _>>()?;
         Ok(Mutation::new(MutationKind::InsertOrUpdate, table, &names, values))
     };
-    let rows = lines.iter().map(row).collect::<Result<Vec<Mutation>, SqlError>>()?;
-    database.apply(rows).await.map(drop)
+    let rows = lines.iter().map(row).collect::<Result<Vec<Mutation>, Error>>()?;
+    Ok(database.apply(rows).await.map(drop)?)
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 use crate::Random;
 use crate::backend::{Batch, Connection, Dataset};
 use clap::ValueEnum;
-use client::{SqlError, params};
+use client::{Error, params};
 use sql::{Row, Value};
 use std::sync::atomic::{AtomicI64, Ordering};
 
@@ -82,7 +82,7 @@ impl Forum {
         connection: &mut Connection,
         random: &mut Random,
         last_comment: &AtomicI64,
-    ) -> Result<(), SqlError> {
+    ) -> Result<(), Error> {
         let id = random.between(0, self.posts - 1);
         let author = self.author_of(id);
         let sql = statement.sql();
@@ -109,7 +109,7 @@ impl Forum {
         };
         if connection.query(sql, &params).await? != expected {
             let name = statement.name();
-            return Err(SqlError::internal(format!("`{name}` returned wrong rows for post {id}")));
+            return Err(Error::internal(format!("`{name}` returned wrong rows for post {id}")));
         }
         Ok(())
     }

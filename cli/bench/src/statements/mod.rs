@@ -7,7 +7,7 @@ use super::backend::{Backend, Connection, Dataset, Flags, Store, integer};
 use super::results::{Files, Measurement, Results};
 use super::{Random, failed};
 use clap::{Args, value_parser};
-use client::{Params, SqlError};
+use client::{Error, Params};
 use forum::{Forum, Statement};
 use meridian_command::exit::Exit;
 use meridian_command::interrupt::{self, or_stopped};
@@ -86,7 +86,7 @@ async fn warm_up(
     forum: Forum,
     statement: Statement,
     count: u16,
-) -> Result<Vec<Client>, SqlError> {
+) -> Result<Vec<Client>, Error> {
     let sql = "SELECT COALESCE(MAX(id), 0) FROM comments";
     let [last] = store.connect().await?.row(sql, &Params::new()).await?;
     let last_comment = Arc::new(AtomicI64::new(integer(&last)?));
@@ -140,7 +140,7 @@ struct Client {
 }
 
 impl Client {
-    async fn run(&mut self, statement: Statement) -> Result<(), SqlError> {
+    async fn run(&mut self, statement: Statement) -> Result<(), Error> {
         self.forum.run(statement, &mut self.connection, &mut self.random, &self.last_comment).await
     }
 
@@ -149,7 +149,7 @@ impl Client {
         mut self,
         statement: Statement,
         until: Instant,
-    ) -> Result<Vec<Duration>, SqlError> {
+    ) -> Result<Vec<Duration>, Error> {
         let mut latencies = Vec::new();
         while latencies.is_empty() || Instant::now() < until {
             let began = Instant::now();

@@ -7,7 +7,7 @@ use super::backend::{Batch, Connection, Dataset, Flags, Store};
 use super::processor::ProcessorTime;
 use super::{Random, failed, millis, percentile};
 use clap::{Args, value_parser};
-use client::{SqlError, params};
+use client::{Error, params};
 use meridian_command::exit::Exit;
 use meridian_command::interrupt::{self, or_stopped};
 use sql::Value;
@@ -170,7 +170,7 @@ struct Client {
 
 impl Client {
     /// Returns the latencies of the reads and of the updates.
-    async fn repeat(mut self, until: Instant) -> Result<(Client, [Vec<Duration>; 2]), SqlError> {
+    async fn repeat(mut self, until: Instant) -> Result<(Client, [Vec<Duration>; 2]), Error> {
         let mut latencies = [Vec::new(), Vec::new()];
         while Instant::now() < until {
             let id = (self.random.next() % self.rows as u64) as i64;
@@ -186,15 +186,15 @@ impl Client {
         Ok((self, latencies))
     }
 
-    async fn read(&mut self, id: i64) -> Result<(), SqlError> {
+    async fn read(&mut self, id: i64) -> Result<(), Error> {
         let sql = "SELECT body FROM records WHERE id = @id";
         if self.connection.query(sql, &params! { "id" => id }).await? != [[body(id)]] {
-            return Err(SqlError::internal(format!("a read returned a wrong row for record {id}")));
+            return Err(Error::internal(format!("a read returned a wrong row for record {id}")));
         }
         Ok(())
     }
 
-    async fn update(&mut self, id: i64) -> Result<(), SqlError> {
+    async fn update(&mut self, id: i64) -> Result<(), Error> {
         let sql = "UPDATE records SET visits = visits + 1 WHERE id = @id";
         self.connection.change(1, sql, &params! { "id" => id }).await
     }

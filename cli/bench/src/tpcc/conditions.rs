@@ -2,7 +2,7 @@
 
 use super::population::Scale;
 use crate::backend::Connection;
-use client::{SqlError, params};
+use client::{Error, params};
 use sql::Row;
 use std::fmt;
 
@@ -155,7 +155,7 @@ impl fmt::Display for Violation {
 ///
 /// # Errors
 /// A query fails.
-pub async fn check(connection: &mut Connection, scale: Scale) -> Result<Vec<Violation>, SqlError> {
+pub async fn check(connection: &mut Connection, scale: Scale) -> Result<Vec<Violation>, Error> {
     let params = params! { "delivered" => scale.delivered() };
     let mut violations = Vec::new();
     for (number, condition) in (1..).zip(&CONDITIONS) {

@@ -15,7 +15,7 @@ use super::processor::ProcessorTime;
 use super::results::{Files, Measurement, Results};
 use super::{Random, failed};
 use clap::{Args, value_parser};
-use client::{Params, SqlError};
+use client::{Error, Params};
 use meridian_command::exit::Exit;
 use meridian_command::interrupt::{self, or_stopped};
 use population::Scale;
@@ -102,7 +102,7 @@ async fn verify(
     connection: &mut Connection,
     scale: Scale,
     expected: Totals,
-) -> Result<Vec<String>, SqlError> {
+) -> Result<Vec<String>, Error> {
     let violations = conditions::check(connection, scale).await?;
     let mut faults: Vec<String> = violations.iter().map(ToString::to_string).collect();
     let found = Totals::read(connection).await?;
@@ -123,7 +123,7 @@ struct Totals {
 }
 
 impl Totals {
-    async fn read(connection: &mut Connection) -> Result<Totals, SqlError> {
+    async fn read(connection: &mut Connection) -> Result<Totals, Error> {
         let [orders] = connection.row("SELECT COUNT(*) FROM orders", &Params::new()).await?;
         let [payments] = connection.row("SELECT COUNT(*) FROM history", &Params::new()).await?;
         Ok(Totals { orders: integer(&orders)?, payments: integer(&payments)? })

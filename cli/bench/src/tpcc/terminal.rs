@@ -4,7 +4,7 @@ use super::population::Scale;
 use super::transactions::{Attempt, KINDS, Kind, Outcome};
 use crate::Random;
 use crate::backend::Connection;
-use client::SqlError;
+use client::Error;
 use sql::ErrorKind;
 use std::time::{Duration, Instant};
 
@@ -34,7 +34,7 @@ impl Terminal {
     ///
     /// # Errors
     /// A transaction fails with an error other than `Aborted`.
-    pub async fn work(mut self, until: Instant) -> Result<Vec<Finished>, SqlError> {
+    pub async fn work(mut self, until: Instant) -> Result<Vec<Finished>, Error> {
         let mut deck = deck();
         let mut finished = Vec::new();
         loop {
@@ -49,7 +49,7 @@ impl Terminal {
     }
 
     /// Repeats a transaction with the same inputs until it is not aborted.
-    async fn transact(&mut self, kind: Kind) -> Result<Finished, SqlError> {
+    async fn transact(&mut self, kind: Kind) -> Result<Finished, Error> {
         let began = Instant::now();
         let seed = self.random.next();
         let mut aborts = 0;
@@ -60,7 +60,7 @@ impl Terminal {
                 Ok(outcome) => {
                     return Ok(Finished { kind, outcome, latency: began.elapsed(), aborts });
                 }
-                Err(error) if error.kind == ErrorKind::Aborted => aborts += 1,
+                Err(error) if error.kind() == ErrorKind::Aborted => aborts += 1,
                 Err(error) => return Err(error),
             }
             self.connection.rollback().await?;

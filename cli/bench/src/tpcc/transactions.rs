@@ -8,7 +8,7 @@ use super::population::{DISTRICTS, Scale};
 use super::random::RUN_SHIFT;
 use crate::Random;
 use crate::backend::{Connection, integer, text};
-use client::{Params, SqlError, params};
+use client::{Error, Params, params};
 use sql::Value;
 use truetime::providers::real_ns;
 
@@ -66,7 +66,7 @@ impl Attempt<'_> {
     ///
     /// # Errors
     /// A statement fails, or a row is missing. The caller must then roll back.
-    pub async fn run(mut self, kind: Kind) -> Result<Outcome, SqlError> {
+    pub async fn run(mut self, kind: Kind) -> Result<Outcome, Error> {
         self.connection.begin(matches!(kind, Kind::OrderStatus | Kind::StockLevel)).await?;
         let district = self.random.between(1, DISTRICTS);
         match kind {
@@ -86,7 +86,7 @@ impl Attempt<'_> {
     }
 
     /// Enters an order. Returns false if an item is unknown.
-    async fn new_order(&mut self, district: i64) -> Result<bool, SqlError> {
+    async fn new_order(&mut self, district: i64) -> Result<bool, Error> {
         let lines = self.choose_lines();
         let mut params = params! {
             "w" => self.warehouse,
@@ -150,7 +150,7 @@ impl Attempt<'_> {
         order: i64,
         number: i64,
         line: Line,
-    ) -> Result<bool, SqlError> {
+    ) -> Result<bool, Error> {
         let mut params = params! {
             "i" => line.item,
             "supplier" => line.supplier,
@@ -188,7 +188,7 @@ impl Attempt<'_> {
     }
 
     /// Books a payment. The customer may belong to another warehouse.
-    async fn payment(&mut self, district: i64) -> Result<(), SqlError> {
+    async fn payment(&mut self, district: i64) -> Result<(), Error> {
         let amount = self.random.between(100, 500_000);
         let mut params = params! { "w" => self.warehouse, "d" => district, "amount" => amount };
         let sql = "UPDATE warehouse SET w_ytd = w_ytd + @amount WHERE w_id = @w";
@@ -219,7 +219,7 @@ impl Attempt<'_> {
     }
 
     /// Adds a payment to the row of its customer, and returns the number of the payment.
-    async fn credit_customer(&mut self, payment: &Params) -> Result<Value, SqlError> {
+    async fn credit_customer(&mut self, payment: &Params) -> Result<Value, Error> {
         let sql = "UPDATE customer SET
                      c_balance = c_balance - @amount,
                      c_ytd_payment = c_ytd_payment + @amount,
@@ -250,7 +250,7 @@ impl Attempt<'_> {
     }
 
     /// Chooses a customer by number or by last name. Returns the key as `@c_w`, `@c_d` and `@c`.
-    async fn choose_customer(&mut self, warehouse: i64, district: i64) -> Result<Params, SqlError> {
+    async fn choose_customer(&mut self, warehouse: i64, district: i64) -> Result<Params, Error> {
         let id = if self.random.chance(60) {
             let name = self.random.last_name(self.scale, RUN_SHIFT);
             let params = params! { "w" => warehouse, "d" => district, "name" => &name[..] };
@@ -259,7 +259,7 @@ impl Attempt<'_> {
                        ORDER BY c_first";
             let rows = self.connection.query(sql, &params).await?;
             let middle = rows.get(rows.len().saturating_sub(1) / 2);
-            let missing = || SqlError::internal(format!("no customer has the last name {name}"));
+            let missing = || Error::internal(format!("no customer has the last name {name}"));
             integer(&middle.ok_or_else(missing)?[0])?
         } else {
             self.random.customer(self.scale)
@@ -268,7 +268,7 @@ impl Attempt<'_> {
     }
 
     /// Reads the latest order of a customer.
-    async fn order_status(&mut self, district: i64) -> Result<(), SqlError> {
+    async fn order_status(&mut self, district: i64) -> Result<(), Error> {
         let mut params = self.choose_customer(self.warehouse, district).await?;
         let sql = "SELECT c_balance, c_first, c_middle, c_last
                    FROM customer WHERE c_w_id = @c_w AND c_d_id = @c_d AND c_id = @c";
@@ -284,7 +284,7 @@ impl Attempt<'_> {
     }
 
     /// Delivers the oldest waiting order of each district.
-    async fn delivery(&mut self) -> Result<(), SqlError> {
+    async fn delivery(&mut self) -> Result<(), Error> {
         let carrier = self.random.between(1, 10);
         for district in 1..=DISTRICTS {
             let mut params = params! { "w" => self.warehouse, "d" => district };
@@ -300,7 +300,7 @@ impl Attempt<'_> {
     }
 
     /// Marks the order `@o` as delivered, and charges its customer.
-    async fn deliver(&mut self, mut params: Params) -> Result<(), SqlError> {
+    async fn deliver(&mut self, mut params: Params) -> Result<(), Error> {
         let sql = "DELETE FROM new_order WHERE no_w_id = @w AND no_d_id = @d AND no_o_id = @o";
         self.connection.change(1, sql, &params).await?;
         let sql = "UPDATE orders SET o_carrier_id = @carrier
@@ -324,7 +324,7 @@ impl Attempt<'_> {
     }
 
     /// Counts the items of the last 20 orders whose stock is low.
-    async fn stock_level(&mut self, district: i64) -> Result<(), SqlError> {
+    async fn stock_level(&mut self, district: i64) -> Result<(), Error> {
         let threshold = self.random.between(10, 20);
         let mut params =
             params! { "w" => self.warehouse, "d" => district, "threshold" => threshold };

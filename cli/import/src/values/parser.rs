@@ -237,8 +237,8 @@ fn has_nanos(value: &Value) -> bool {
 fn parse(spelled: &str, text: &str, data_type: Type) -> Result<Value, CellError> {
     Value::parse(spelled, &data_type).map_err(|error| {
         let reason =
-            error.message.replace(&format!("'{spelled}'"), &format!("'{}'", shortened(text)));
-        CellError { reason, hint: error.hint }
+            error.message().replace(&format!("'{spelled}'"), &format!("'{}'", shortened(text)));
+        CellError { reason, hint: error.hint().map(str::to_owned) }
     })
 }
 

@@ -1,8 +1,9 @@
 //! The snapshot that a dump reads. It is pinned, so it stays readable while the dump runs, even
 //! beyond the retention period.
 
-use client::{Database, ReadOnlyTransaction, TimestampBound};
+use client::TimestampBound;
 use meridian_command::exit::Exit;
+use sql::{Database, ReadOnlyTransaction};
 use std::sync::Arc;
 use std::time::Duration;
 use txn::client::{Client, Pinned};

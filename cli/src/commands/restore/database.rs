@@ -9,7 +9,7 @@ use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use meridian_command::output::progress::ProgressDisplay;
 use meridian_command::target::Opened;
-use sql::{Prefix, SavedDatabase, SqlError};
+use sql::{Error, Prefix, SavedDatabase};
 use std::time::Instant;
 
 /// Number of rows between progress updates while files are being verified.
@@ -74,7 +74,7 @@ impl<'a> Chosen<'a> {
         let databases = opened.database().databases().clone();
         let range = self.saved.range();
         let rows = self.backup.rows_in(&range);
-        let rows = rows.map(|row| row.map_err(|error| SqlError::internal(error.to_string())));
+        let rows = rows.map(|row| row.map_err(|error| Error::internal(error.to_string())));
         let progress = ProgressDisplay::new(Some(self.rows));
         let report = reporter(&progress, self.rows);
         report(0);
@@ -115,7 +115,7 @@ fn count_rows(backup: &Chain, saved: &SavedDatabase) -> Result<u64, Exit> {
 }
 
 /// Converts an error, and adds its hint.
-fn failed(error: SqlError) -> Exit {
-    let hint = error.hint.map_or(String::new(), |hint| format!("\nHint: {hint}"));
-    Exit::failed(format!("{}{hint}", error.message))
+fn failed(error: Error) -> Exit {
+    let hint = error.hint().map_or(String::new(), |hint| format!("\nHint: {hint}"));
+    Exit::failed(format!("{}{hint}", error.message()))
 }

@@ -187,7 +187,7 @@ async fn http(
 }
 
 /// Runs a script at the native door, and returns the first column of its last result.
-pub async fn native_sql(cluster: &Cluster, script: &str) -> Result<Vec<String>, sql::SqlError> {
+pub async fn native_sql(cluster: &Cluster, script: &str) -> Result<Vec<String>, sql::Error> {
     let mut session = cluster.database().session();
     let mut rows = Vec::new();
     for statement in sql::split(script) {

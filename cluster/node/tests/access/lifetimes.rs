@@ -109,7 +109,7 @@ async fn the_last_administrator_stays() {
     let admin = universe.connect("admin").await.expect("a user connects");
     for statement in ["DROP USER admin", "ALTER USER admin MONITOR"] {
         let error = native_sql(&admin, statement).await.expect_err(statement);
-        assert!(error.message.contains("the last administrator"), "{error}");
+        assert!(error.message().contains("the last administrator"), "{error}");
     }
     universe.close().await;
 }

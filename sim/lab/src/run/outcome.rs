@@ -8,7 +8,7 @@ use history::{Anomaly, Checker, Cycle, Ending, Kind, Operation, Story};
 use proto::GroupId;
 use sim::checkers::snapshot;
 use sim::internal::{Party, Recording};
-use sim::program::NamedCatalog;
+use sim::program::DatabaseCatalog;
 use std::collections::BTreeMap;
 
 /// The number of cases of an anomaly among which the clearest is drawn.
@@ -29,7 +29,7 @@ pub struct Journal {
     pub(super) leader_changes_at_start: Option<u64>,
     pub(super) history: Vec<Operation>,
     pub(super) claims: BTreeMap<Party, Vec<(i64, Option<Claim>)>>,
-    pub(super) catalogs: Vec<NamedCatalog>,
+    pub(super) catalogs: Vec<DatabaseCatalog>,
 }
 
 #[derive(Clone, Debug, Default)]

@@ -8,13 +8,13 @@ use futures::future::{join_all, try_join, try_join_all};
 use rand::Rng;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
-use sql::{Database, Databases, ErrorKind, MAIN, Params, SqlError, Value};
+use sql::{Database, Databases, Error, ErrorKind, MAIN, Params, Value};
 use std::cell::Cell;
 use std::sync::Arc;
 use txn::client::{Client, SharedLayout, TimestampBound};
 
 /// An error, with the line of its statement.
-type Failed<'s> = (&'s Origin, SqlError);
+type Failed<'s> = (&'s Origin, Error);
 
 pub async fn work(run: &Run<'_>, setup: &Script, transactions: &[Transaction]) -> Result<(), Halt> {
     let operator = connect(run, 0).await?;
@@ -82,12 +82,12 @@ fn invalid((origin, error): Failed<'_>) -> Halt {
 }
 
 /// Whether a conflict, a fault or a wrong clock explains an error.
-fn is_passing(error: &SqlError) -> bool {
+fn is_passing(error: &Error) -> bool {
     use ErrorKind::{
         Aborted, DeadlineExceeded, FutureTimestamp, OutcomeUnknown, SnapshotTooOld, Unavailable,
     };
     matches!(
-        error.kind,
+        error.kind(),
         Aborted
             | DeadlineExceeded
             | FutureTimestamp
@@ -98,13 +98,13 @@ fn is_passing(error: &SqlError) -> bool {
 }
 
 /// Whether the statement is wrong, whatever the rows are. A schema change may add or drop a name.
-fn is_mistake(run: &Run<'_>, error: &SqlError) -> bool {
+fn is_mistake(run: &Run<'_>, error: &Error) -> bool {
     use ErrorKind::{
         Parameter, Syntax, Type, UnknownColumn, UnknownFunction, UnknownTable, Unsupported,
     };
     let is_change = |event: &Event| matches!(event.what, Happening::SchemaChange { .. });
-    matches!(error.kind, Parameter | Syntax | Type | UnknownFunction | Unsupported)
-        || matches!(error.kind, UnknownColumn | UnknownTable)
+    matches!(error.kind(), Parameter | Syntax | Type | UnknownFunction | Unsupported)
+        || matches!(error.kind(), UnknownColumn | UnknownTable)
             && !run.scenario.events.iter().any(is_change)
 }
 
@@ -163,7 +163,7 @@ async fn transact(
                 for (_, sql) in &mut statements {
                     snapshot.query(sql, params).await?.collect().await?;
                 }
-                return Ok::<(), SqlError>(());
+                return Ok::<(), Error>(());
             }
             let txn = database.begin_transaction(age).await?;
             age = Some(txn.age());
@@ -175,7 +175,7 @@ async fn transact(
         match attempt.await {
             Ok(()) => return Ok(Ok(run.timeline.now_ns() - began_ns)),
             Err(error) if is_mistake(run, &error) => return Err(invalid((origin, error))),
-            Err(error) if error.kind != ErrorKind::Aborted || attempts == ATTEMPTS_MAX => {
+            Err(error) if error.kind() != ErrorKind::Aborted || attempts == ATTEMPTS_MAX => {
                 return Ok(Err(format!("{origin}: {error}")));
             }
             Err(_) => run.journal.borrow_mut().retries += 1,

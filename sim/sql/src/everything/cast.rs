@@ -5,7 +5,7 @@ use super::fronts::Stop;
 use super::judge::records::Records;
 use super::plan::{Actor, BLACKOUT, Plan, Task, Work};
 use super::setup::move_keys;
-use client::{Database, SimulatedUniverse};
+use client::SimulatedUniverse;
 use futures::future::try_join_all;
 use gateway::Gateway;
 use parking_lot::Mutex;
@@ -13,6 +13,7 @@ use proto::TxnId;
 use sim::history::Violation;
 use sim::operator::Done;
 use sim::program::Port;
+use sql::Database;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -150,7 +151,7 @@ impl<'p> Cast<'p> {
             .persist("a connection", async || Ok(self.universe.connect_mortal().await?))
             .await?;
         let process =
-            Process { gateway: Gateway::new(database.databases().clone()), database, port };
+            Process { gateway: Gateway::over(database.databases().clone()), database, port };
         Ok(self.processes.borrow_mut().entry(owner).or_insert(process).clone())
     }
 

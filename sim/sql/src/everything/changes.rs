@@ -5,8 +5,9 @@ use super::fronts::{Stop, api, session};
 use super::judge::model::{Part, Refusal};
 use super::judge::records::SchemaChange;
 use super::plan::{Front, Task};
-use client::{Catalog, TimestampBound};
+use client::TimestampBound;
 use sim::history::Violation;
+use sql::catalog::Catalog;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -83,7 +84,7 @@ impl Cast<'_> {
     }
 
     async fn catalog(&self, bound: TimestampBound) -> Result<Arc<Catalog>, Violation> {
-        let database = self.universe.database();
+        let database = self.universe.database().live().clone();
         self.persist("the catalog", async || {
             Ok(database.read_only(bound).await?.current_catalog().await?)
         })

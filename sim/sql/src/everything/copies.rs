@@ -8,9 +8,10 @@ use super::scripts::IDS;
 use super::store::Memory;
 use backup::internal::{Output, back_up_to};
 use backup::{BackupError, Chain, Wanted};
-use client::{Database, Mutation, MutationKind, TimestampBound};
+use client::TimestampBound;
 use meridian_command::backups::catalog;
 use sim::history::Violation;
+use sql::{Database, Mutation, MutationKind};
 use sql::{MAIN, Prefix, SavedDatabase};
 use std::cell::{Cell, RefCell};
 use std::path::PathBuf;
@@ -103,7 +104,7 @@ impl Cast<'_> {
                 let written =
                     table.columns().iter().take_while(|column| column.generated.is_none());
                 let names = Vec::from_iter(written.map(|column| &column.name[..]));
-                let insert = |row: client::Row| {
+                let insert = |row: sql::Row| {
                     Mutation::new(
                         MutationKind::Insert,
                         table.name(),
@@ -126,7 +127,7 @@ impl Cast<'_> {
 
     /// Audits the database and all its copies. The faults must have ended.
     pub async fn audit_all(&self) -> Result<(), Violation> {
-        let databases = self.universe.database().databases().clone();
+        let databases = self.universe.database().live().databases().clone();
         let mut all = vec![("model", MAIN.to_owned(), None)];
         all.extend(
             self.archive.restored.take().into_iter().map(|(name, at)| ("backup", name, Some(at))),

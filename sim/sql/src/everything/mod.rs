@@ -93,7 +93,7 @@ async fn play(
     plan: &Plan,
     trace: bool,
 ) -> Result<(Records, Done), Violation> {
-    let database = universe.database();
+    let database = universe.database().live().clone();
     universe.with_world(|world| world.has_near_clients = plan.has_near_clients);
     Box::pin(setup::create(&database, plan))
         .await

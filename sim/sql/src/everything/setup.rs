@@ -5,9 +5,9 @@ use super::judge::model::{Verb, Write};
 use super::plan::Plan;
 use super::scripts::first_rows;
 use super::text::TABLES;
-use client::{Database, Value};
 use gateway::Gateway;
 use proto::{GroupId, KeyRange};
+use sql::{Database, Value};
 use std::sync::Arc;
 
 pub async fn create(database: &Arc<Database>, plan: &Plan) -> Result<(), Stop> {
@@ -25,7 +25,7 @@ pub async fn create(database: &Arc<Database>, plan: &Plan) -> Result<(), Stop> {
     let rows = first_rows().into_iter().map(|(key, row)| Write(Verb::Insert, key, row));
     database.apply(library::mutations(&Vec::from_iter(rows))).await?;
     // The first call creates the registry of the API.
-    api::create_session(&Gateway::new(database.databases().clone())).await?;
+    api::create_session(&Gateway::over(database.databases().clone())).await?;
     move_keys(database, 1, 3, 2).await?;
     move_keys(database, 5, 3, 3).await
 }
@@ -42,8 +42,7 @@ pub async fn move_keys(
     for table in catalog.tables() {
         let indexes = table.indexes().iter().map(|index| index.path());
         for path in indexes.chain(table.interleave().is_none().then(|| table.path())) {
-            let key =
-                |number| path.try_encode_key(&vec![Value::Int64(number); table.columns().len()]);
+            let key = |number| path.encode_key(&vec![Value::Int64(number); table.columns().len()]);
             places.extend([0, 1, 3].into_iter().flat_map(key));
         }
     }

@@ -4,8 +4,9 @@ use super::cast::Cast;
 use super::fronts::number;
 use super::judge::model::{Key, Table, Verb};
 use super::judge::records::{RowChange, StreamBatch};
-use client::{ChangeKind, Database, Timestamp, Value};
+use client::Timestamp;
 use sim::history::Violation;
+use sql::{ChangeKind, Database, Value};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -42,7 +43,7 @@ impl Cast<'_> {
     }
 }
 
-fn row_change(change: client::RowChange<'_>) -> RowChange {
+fn row_change(change: sql::RowChange<'_>) -> RowChange {
     let table = Table::ALL.into_iter().find(|table| table.name() == change.table());
     let [id, item] = cells(change.key(), ["id", "item"]).map(|cell| cell.flatten().unwrap_or(0));
     RowChange {

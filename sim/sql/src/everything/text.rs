@@ -2,7 +2,7 @@
 
 use super::judge::model::{Key, N_LIMIT, Part, Row, Statement, Table, Verb, Write};
 use super::judge::replay::shown;
-use client::Catalog;
+use sql::catalog::Catalog;
 
 /// The schema without any part.
 pub const TABLES: [&str; 6] = [

@@ -20,8 +20,10 @@ mod notes;
 mod port;
 mod rows;
 
+pub use crate::released::NamedCatalog;
 pub use port::Port;
-pub use rows::NamedCatalog;
+#[doc(hidden)]
+pub use rows::DatabaseCatalog;
 
 use crate::history::{Checker, Story, Violation};
 use crate::operator::{Desk, Done, Operator, Orders};
@@ -215,7 +217,8 @@ impl ProgramWorld {
     /// Checks that the program's reads and writes in these databases were strictly serializable,
     /// and explains each anomaly. The explanations show a row's version number in place of its
     /// value.
-    pub fn anomalies(&self, databases: &[NamedCatalog]) -> Vec<Story> {
+    #[doc(hidden)]
+    pub fn anomalies_in(&self, databases: &[DatabaseCatalog]) -> Vec<Story> {
         let history = self.notebook.history(&self.world, databases);
         let mut checker = Checker::default();
         for operation in &history {

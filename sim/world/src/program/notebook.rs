@@ -1,7 +1,7 @@
 //! Derives a history from the messages of clients that use tables.
 
 use super::notes::Notes;
-use super::{NamedCatalog, Port, rows};
+use super::{DatabaseCatalog, Port, rows};
 use crate::executor::ClientPort;
 use crate::history::Operation;
 use crate::world::World;
@@ -19,7 +19,7 @@ impl Notebook {
     }
 
     /// The operations on the rows of these databases.
-    pub fn history(&self, world: &World, databases: &[NamedCatalog]) -> Vec<Operation> {
+    pub fn history(&self, world: &World, databases: &[DatabaseCatalog]) -> Vec<Operation> {
         self.0.lock().history(
             &world.commits(),
             &|key| rows::name(databases, key),

@@ -7,12 +7,12 @@ use tables::catalog::Catalog;
 use tables::databases::MAIN;
 
 /// A database's name and catalog.
-pub type NamedCatalog = (String, Arc<Catalog>);
+pub type DatabaseCatalog = (String, Arc<Catalog>);
 
 /// The name of a row or index entry, such as `seats(7)`, or `shop.seats(7)` in a database other
 /// than `main`. Different keys have different names. Returns `None` if the key is not in any of the
 /// databases.
-pub(super) fn name(databases: &[NamedCatalog], key: &[u8]) -> Option<String> {
+pub(super) fn name(databases: &[DatabaseCatalog], key: &[u8]) -> Option<String> {
     databases.iter().find_map(|(database, catalog)| {
         let (name, values) = catalog.tables().find_map(|table| {
             let indexes = table.indexes().iter().map(|index| (index.name(), index.path()));
@@ -27,7 +27,7 @@ pub(super) fn name(databases: &[NamedCatalog], key: &[u8]) -> Option<String> {
 
 /// Whether two versions of a key are equal in all that a claim reads. `None` means no row.
 pub(super) fn are_alike(
-    databases: &[NamedCatalog],
+    databases: &[DatabaseCatalog],
     claim: &Claim,
     key: &[u8],
     versions: [Option<&proto::Value>; 2],

@@ -18,7 +18,7 @@ use tables::databases::MAIN;
 use tables::lease::Schema;
 use tables::verify::verify;
 use tables::write::{Mutation, MutationKind, NewRows, Writer};
-use tables::{Prefix, Result, SqlError, Type, Value, jobs};
+use tables::{Error, Prefix, Result, Type, Value, jobs};
 use truetime::Timestamp;
 use txn::client::{Client, ReadWrite, TimestampBound};
 
@@ -60,7 +60,7 @@ impl SchemaScenario for Changes {
                 ..CreateTable::default()
             };
             let (_, schema) = process.databases.open(MAIN).await?;
-            schema.apply(&[Statement::CreateTable(table)]).await.map(drop)
+            schema.apply(&[Statement::CreateTable(table).into()]).await.map(drop)
         }
         .boxed()
     }
@@ -102,7 +102,11 @@ async fn change(mut process: Process, rows: u32) {
         let is_idle = process.rng.random_bool(0.3);
         let done = process.risk(|_, databases| async move {
             let (_, schema) = databases.open(MAIN).await?;
-            if is_idle { schema.work().await } else { schema.apply(&[statement]).await.map(drop) }
+            if is_idle {
+                schema.work().await
+            } else {
+                schema.apply(&[statement.into()]).await.map(drop)
+            }
         });
         let _: Option<Result<()>> = done.await;
     }
@@ -129,14 +133,14 @@ async fn part_twins(process: &mut Process, rows: u32) {
     let done = process.risk(|client, databases| async move {
         let (_, schema) = databases.open(MAIN).await?;
         let drop_it = Statement::DropIndex { name: index.name.clone(), if_exists: true };
-        schema.apply(&[drop_it]).await?;
+        schema.apply(&[drop_it.into()]).await?;
         apply(&client, &schema, &twins).await?;
         let part = async {
             client.pause(pause).await;
             apply(&client, &schema, &parted).await
         };
         let statement = [Statement::CreateIndex(index)];
-        let (created, parted) = join(schema.apply(&statement), part).await;
+        let (created, parted) = join(schema.apply(&statement.map(Into::into)), part).await;
         created.and(parted.map(drop))
     });
     let _: Option<Result<()>> = done.await;
@@ -229,7 +233,7 @@ fn apply<'a>(
         }
         writer.finish().await?;
         pin.bind(&txn).await?;
-        Ok::<_, SqlError>(catalog)
+        Ok::<_, Error>(catalog)
     };
     async move {
         let (catalog, receipt) = client.run(attempt).await?;
@@ -251,7 +255,7 @@ fn as_sorted(changes: &[Mutation]) -> Option<NewRows<'_>> {
 
 async fn judge(mut process: Process, commits: Commits, notes: SharedNotes) {
     if let Err(error) = complete(&mut process).await {
-        return notes.lock().violate("jobs_end", "J5", error.message);
+        return notes.lock().violate("jobs_end", "J5", error.to_string());
     }
     let mut commits = std::mem::take(&mut *commits.lock());
     commits.sort_by_key(|(at, _)| *at);
@@ -262,16 +266,16 @@ async fn judge(mut process: Process, commits: Commits, notes: SharedNotes) {
     }
     for at in looks {
         if let Err(error) = compare(&process, at, &notes).await {
-            notes.lock().violate("index_equals_table", "W2", error.message);
+            notes.lock().violate("index_equals_table", "W2", error.to_string());
         }
     }
     if let Err(error) = nothing_left(&process).await {
-        notes.lock().violate("nothing_left", "J7", error.message);
+        notes.lock().violate("nothing_left", "J7", error.to_string());
     }
     let every = commits.len().div_ceil(COMPARED_MAX).max(1);
     for (at, used) in commits.into_iter().step_by(every) {
         if let Err(error) = same_schema(&process, at, &used, &notes).await {
-            notes.lock().violate("one_schema", "J1", error.message);
+            notes.lock().violate("one_schema", "J1", error.to_string());
         }
     }
 }
@@ -290,8 +294,8 @@ async fn complete(process: &mut Process) -> Result<()> {
         }
         process.think().await;
     }
-    let reason = last.map_or("no error".into(), |error| error.message);
-    Err(SqlError::internal(format!("some jobs do not end: {reason}")))
+    let reason = last.map_or("no error".into(), |error| error.to_string());
+    Err(Error::internal(format!("some jobs do not end: {reason}")))
 }
 
 /// Compares all public indexes with the table at timestamp `at`, or now if `at` is `None`.
@@ -306,7 +310,7 @@ async fn compare(process: &Process, at: Option<Timestamp>, notes: &Mutex<Notes>)
         if let Some(difference) = verified.told.first() {
             let at = shown(snapshot.timestamp());
             let message = format!("index {} at {at}: {difference}", index.name());
-            return Err(SqlError::internal(message));
+            return Err(Error::internal(message));
         }
     }
     notes.lock().checked += 1;
@@ -326,7 +330,7 @@ async fn nothing_left(process: &Process) -> Result<()> {
         let id = row.key.first_chunk().map_or(0, |id| u32::from_be_bytes(*id));
         if !known.contains(&id) {
             let message = format!("a key of {id}, which was dropped, is still there");
-            return Err(SqlError::internal(message));
+            return Err(Error::internal(message));
         }
     }
     Ok(())
@@ -351,5 +355,5 @@ async fn same_schema(
     let at = shown(at);
     let message =
         format!("a commit at {at} used the schema of {used}, but that of {then} was in force");
-    Err(SqlError::internal(message))
+    Err(Error::internal(message))
 }

@@ -13,7 +13,7 @@ use tables::change::{ColumnDefinition, CreateTable, Statement};
 use tables::databases::MAIN;
 use tables::lease::Schema;
 use tables::write::{Mutation, MutationKind, Writer};
-use tables::{Prefix, Result, SqlError, Type, Value};
+use tables::{Error, Prefix, Result, Type, Value};
 use txn::client::{Client, ReadWrite, TimestampBound};
 
 const TABLE: &str = "t";
@@ -34,7 +34,7 @@ impl SchemaScenario for Databases {
     fn judge(&self, process: Process, notes: SharedNotes) -> BoxFuture<'static, ()> {
         async move {
             if let Err(error) = check_all(&process.client, &process.databases, &notes).await {
-                notes.lock().violate("foreign_rows", "D1", error.message);
+                notes.lock().violate("foreign_rows", "D1", error.to_string());
             }
         }
         .boxed()
@@ -54,7 +54,7 @@ async fn work(mut process: Process, notes: SharedNotes) {
         let id = process.rng.random_range(0..ROWS);
         let done = process.risk(|client, databases| async move {
             if action < 3 {
-                return databases.create(&name, &[table()]).await.map(drop);
+                return databases.create(&name, &[table().into()]).await.map(drop);
             }
             if action == 6 {
                 return databases.clear().await;
@@ -145,7 +145,7 @@ async fn check_all(
             let row = table.decode(&row.key, &row.value)?.unwrap_or_default();
             if row.get(1) != Some(&Value::from(owner(&named.name))) {
                 let message = format!("database {} has the row {row:?}", named.name);
-                return Err(SqlError::internal(message));
+                return Err(Error::internal(message));
             }
         }
         notes.lock().checked += 1;

@@ -23,7 +23,7 @@ use tables::databases::MAIN;
 use tables::lease::Schema;
 use tables::verify::verify;
 use tables::write::{Mutation, MutationKind, Writer};
-use tables::{Result, SqlError, Type, Value};
+use tables::{Error, Result, Type, Value};
 use truetime::Timestamp;
 use txn::client::{Client, ReadWrite, TimestampBound};
 
@@ -73,7 +73,7 @@ impl SchemaScenario for Events {
             };
             let statements = [Statement::CreateTable(table), Statement::CreateIndex(index)];
             let (_, schema) = process.databases.open(MAIN).await?;
-            schema.apply(&statements).await.map(drop)
+            schema.apply(&statements.map(Into::into)).await.map(drop)
         }
         .boxed()
     }
@@ -161,7 +161,7 @@ async fn judge(mut process: Process, commits: Arc<Mutex<Vec<Timestamp>>>, notes:
     }
     for at in looks {
         if let Err(error) = check(&process, at, &notes).await {
-            notes.lock().violate("events", "X1/C3", error.message);
+            notes.lock().violate("events", "X1/C3", error.to_string());
         }
     }
 }
@@ -179,7 +179,7 @@ async fn check(process: &Process, at: Option<Timestamp>, notes: &Mutex<Notes>) -
         let [Value::Int64(log), at, _, found] = &values[..] else { continue };
         if *at != Value::from(row.written) {
             let message = format!("the event of {at} was committed at {}", shown(row.written));
-            return Err(SqlError::internal(message));
+            return Err(Error::internal(message));
         }
         logs.entry(*log).or_default().push((row.written, found.clone()));
     }
@@ -190,17 +190,14 @@ async fn check(process: &Process, at: Option<Timestamp>, notes: &Mutex<Notes>) -
                 let at = shown(*at);
                 let message =
                     format!("log {log}: the event of {at} is number {position}, not {found}");
-                return Err(SqlError::internal(message));
+                return Err(Error::internal(message));
             }
         }
     }
     for index in table.indexes() {
         if let Some(difference) = verify(&snapshot, table, index, &|_| {}).await?.told.first() {
             let at = shown(snapshot.timestamp());
-            return Err(SqlError::internal(format!(
-                "index {} at {at}: {difference}",
-                index.name()
-            )));
+            return Err(Error::internal(format!("index {} at {at}: {difference}", index.name())));
         }
     }
     notes.lock().checked += 1;

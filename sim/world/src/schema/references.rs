@@ -17,7 +17,7 @@ use tables::change::{ColumnDefinition, CreateTable, NewForeignKey, Statement, Ta
 use tables::databases::MAIN;
 use tables::lease::Schema;
 use tables::write::{Mutation, MutationKind, Writer};
-use tables::{Prefix, Result, SqlError, Type, Value, jobs};
+use tables::{Error, Prefix, Result, Type, Value, jobs};
 use truetime::Timestamp;
 use txn::client::{Client, ReadWrite, Snapshot, TimestampBound};
 
@@ -72,7 +72,7 @@ impl SchemaScenario for References {
             };
             let tables = [create(AUTHORS, &["id"]), books].map(Statement::CreateTable);
             let (_, schema) = process.databases.open(MAIN).await?;
-            schema.apply(&tables).await.map(drop)
+            schema.apply(&tables.map(Into::into)).await.map(drop)
         }
         .boxed()
     }
@@ -105,7 +105,7 @@ async fn change(mut process: Process) {
         let statement = Statement::AlterTable { name: BOOKS.into(), change };
         let done = process.risk(|_, databases| async move {
             let (_, schema) = databases.open(MAIN).await?;
-            schema.apply(&[statement]).await.map(drop)
+            schema.apply(&[statement.into()]).await.map(drop)
         });
         let _: Option<Result<()>> = done.await;
     }
@@ -157,7 +157,7 @@ fn apply<'a>(
 
 async fn judge(mut process: Process, commits: Arc<Mutex<Vec<Timestamp>>>, notes: SharedNotes) {
     if let Err(error) = complete(&mut process).await {
-        return notes.lock().violate("jobs_end", "J5", error.message);
+        return notes.lock().violate("jobs_end", "J5", error.to_string());
     }
     let commits = std::mem::take(&mut *commits.lock());
     notes.lock().committed += commits.len();
@@ -167,7 +167,7 @@ async fn judge(mut process: Process, commits: Arc<Mutex<Vec<Timestamp>>>, notes:
     }
     for at in looks {
         if let Err(error) = compare(&process, at, &notes).await {
-            notes.lock().violate("references", "W8", error.message);
+            notes.lock().violate("references", "W8", error.to_string());
         }
     }
 }
@@ -186,7 +186,7 @@ async fn complete(process: &mut Process) -> Result<()> {
         }
         process.think().await;
     }
-    Err(SqlError::internal("some jobs do not end"))
+    Err(Error::internal("some jobs do not end"))
 }
 
 /// Checks that each book references an existing author at timestamp `at`, provided that the foreign
@@ -209,7 +209,7 @@ async fn compare(process: &Process, at: Option<Timestamp>, notes: &Mutex<Notes>)
         None => Ok(()),
         Some(author) => {
             let at = shown(snapshot.timestamp());
-            Err(SqlError::internal(format!(
+            Err(Error::internal(format!(
                 "at {at} a book refers to author {author}, who is missing"
             )))
         }

@@ -11,8 +11,8 @@ use scalar::functions::casts::READ;
 use scalar::functions::operators::ARRAY;
 use scalar::{Datum, Volatility};
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::Path;
-use tables::internal::Result;
 
 /// The number of elements that an array is taken for if nothing shows its length.
 const ELEMENTS: f64 = 10.0;

@@ -17,7 +17,7 @@ use scalar::order::Comparison;
 use scalar::{Field, Type};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use tables::internal::Result;
+use tables::Result;
 
 /// An `OR` is searched for common conditions only if its first branch has at most this many.
 const FACTORS_MAX: usize = 16;

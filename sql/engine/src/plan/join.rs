@@ -17,7 +17,7 @@ use proto::plant::{Fault, has_fault};
 use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
-use tables::internal::Result;
+use tables::Result;
 
 /// The number of inputs from which the greedy search starts.
 const STARTS_MAX: usize = 8;

@@ -19,7 +19,7 @@ use proto::plant::{Fault, has_fault};
 use scalar::Type;
 use scalar::order::Comparison;
 use std::sync::Arc;
-use tables::internal::Result;
+use tables::Result;
 
 impl Planner {
     /// Returns the conditions with lookups in place of `IN`, or `None` if none changes.

@@ -13,7 +13,7 @@ use crate::tree::{Col, Expr, JoinKind, JoinMethod};
 use proto::plant::{Fault, has_fault};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use tables::internal::Result;
+use tables::Result;
 
 /// Without statistics, a lookup that reads more rows than this is worse than a hash table with keys.
 const LOOKUP_ROWS_MAX: f64 = 10_000.0;

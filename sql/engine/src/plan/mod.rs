@@ -50,8 +50,8 @@ use scalar::{Type, Zone};
 use statistics::Knowledge;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::Table;
-use tables::internal::Result;
 use tables::{Error, ErrorKind};
 
 /// After this many steps the planner stops comparing alternatives (Q10).

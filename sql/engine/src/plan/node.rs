@@ -12,11 +12,11 @@ use scalar::order::Comparison;
 use scalar::{Datum, Function, Type};
 use std::sync::{Arc, Weak};
 use tables::Error;
+use tables::Result;
 use tables::catalog::{Path, Table};
-use tables::internal::Result;
 
-/// The primary key or an index, as the source of a scan's rows. `Way` is its released name.
-pub(crate) use tables::read::Way as AccessPath;
+/// The primary key or an index, as the source of a scan's rows. `AccessPath` is its released name.
+pub(crate) use tables::read::AccessPath;
 
 /// A step of a plan, with what the planner knows about its rows.
 #[derive(Debug)]

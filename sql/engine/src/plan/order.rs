@@ -9,7 +9,7 @@ use proto::plant::{Fault, has_fault};
 use scalar::aggregates::{MAX, MIN};
 use scalar::{Datum, Type};
 use std::sync::Arc;
-use tables::internal::Result;
+use tables::Result;
 
 /// The number of rows that a limit is taken for if it is a parameter.
 const PAGE_ROWS: f64 = 20.0;

@@ -7,7 +7,7 @@ use super::{Planner, Rule};
 use crate::tree::{Col, Expr, Rel};
 use proto::plant::{Fault, has_fault};
 use std::sync::Arc;
-use tables::internal::Result;
+use tables::Result;
 
 impl Planner {
     /// Whether the conditions compare a relation with outer rows, but cannot narrow its work. A

@@ -10,8 +10,8 @@ use scalar::{Type, Volatility};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
+use tables::Result;
 use tables::Value;
-use tables::internal::Result;
 
 /// The shares of rows that a condition keeps if no sample tells: one on computed values, such as
 /// that of `HAVING`, one with a subquery, and any other.

@@ -8,7 +8,7 @@ use super::{Planner, Rule, ranks};
 use crate::tree::{Rel, Window};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use tables::internal::Result;
+use tables::Result;
 
 impl Planner {
     pub(super) fn window(

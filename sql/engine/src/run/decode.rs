@@ -4,10 +4,10 @@ use super::batch::Batch;
 use crate::plan::node::Scan;
 use scalar::Datum;
 use scalar::Timestamp;
+use tables::Result;
 use tables::catalog::{Column, Path};
 use tables::encoding::key::{decode_part_as, plain_bytes};
 use tables::encoding::row::{Cell, Cells};
-use tables::internal::Result;
 use tables::{Code, Error, Type, Value};
 
 pub(super) struct Decoder<'s> {

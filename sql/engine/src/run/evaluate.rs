@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, LazyLock};
-use tables::internal::Result;
+use tables::Result;
 use tables::{Error, ErrorKind};
 
 /// The number of runs of a subquery that proceed together at a snapshot. Under locks they take

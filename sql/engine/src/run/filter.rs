@@ -6,7 +6,7 @@ use proto::filter::{Filter, TESTS_MAX, Test};
 use proto::plant::{Fault, has_fault};
 use scalar::Datum;
 use scalar::order::Comparison;
-use tables::internal::Result;
+use tables::Result;
 
 /// A longer text is not sent to the servers.
 const TEXT_BYTES_MAX: usize = 256;

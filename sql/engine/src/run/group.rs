@@ -15,7 +15,7 @@ use futures::TryStreamExt;
 use futures::stream::BoxStream;
 use scalar::Datum;
 use scalar::order::write_key;
-use tables::internal::Result;
+use tables::Result;
 
 /// A part of a scan hands its groups over when they have this many bytes.
 const PARTIAL_BYTES_MAX: usize = 1 << 20;

@@ -16,7 +16,7 @@ use indexmap::IndexMap;
 use scalar::Datum;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tables::internal::Result;
+use tables::Result;
 
 /// The memory of an entry in a hash table, without the bytes of its key.
 pub(super) const ENTRY_BYTES: usize = 64;

@@ -17,7 +17,7 @@ use proto::Key;
 use proto::keys::Span;
 use proto::plant::{Fault, has_fault};
 use scalar::Datum;
-use tables::internal::Result;
+use tables::Result;
 
 /// The most rows that are read, or handed out, for one batch of runs. Beyond that each run reads
 /// its own rows, which then fill its pages anyway.

@@ -11,7 +11,7 @@ use scalar::Datum;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use tables::internal::Result;
+use tables::Result;
 
 /// Memory is taken from the host in steps of this many bytes. The first step is free, so a short
 /// statement touches no shared counter.

@@ -54,7 +54,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, OnceLock, Weak};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Error, Row};
 
 /// A page of the result ends with the row that reaches this size (Q5).

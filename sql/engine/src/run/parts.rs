@@ -30,7 +30,7 @@ use std::iter::{once, repeat_with};
 use std::pin::pin;
 use std::sync::Arc;
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// A scan that is expected to read fewer rows has no parts.
 const READ_ROWS_MIN: f64 = 1_000.0;

@@ -18,8 +18,9 @@ use proto::page::RowRef;
 use proto::plant::{Fault, has_fault};
 use proto::{Key, KeyRange, Page};
 use std::collections::{BTreeSet, VecDeque};
+use tables::Result;
 use tables::catalog::Path;
-use tables::internal::{RangeRead, Result};
+use tables::internal::RangeRead;
 use tables::{Error, ErrorKind};
 
 /// The number of spans in one request.
@@ -313,7 +314,7 @@ impl<'r> Cursor<'r> {
             }
             if let AccessPath::Rows(_) = access_path {
                 let Some(entry) = path.decode(table.columns(), key, value)? else { continue };
-                let primary = table.try_encode_key(&entry)?;
+                let primary = table.encode_key(&entry)?;
                 if self.seen.as_mut().is_none_or(|seen| seen.insert(primary.clone())) {
                     found.primary.push(primary);
                 }

@@ -7,7 +7,7 @@ use scalar::Datum;
 use scalar::functions::sequences::{COUNTER, NEXT_VALUE};
 use std::collections::BTreeMap;
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// One call for one row: the address of the call, and the seed of the row.
 type Use = (usize, u64);

@@ -6,7 +6,7 @@ use super::batch::Batch;
 use crate::plan::node::{Node, Operator};
 use futures::{StreamExt, stream};
 use std::task::{Context, Poll};
-use tables::internal::Result;
+use tables::Result;
 
 /// With fewer bytes of stack than the first figure, work moves to a new stack of the second.
 const NEEDED: usize = 512 << 10;

@@ -13,7 +13,7 @@ use foldhash::fast::FixedState;
 use scalar::aggregates::{AVG, Accumulator, COUNT, COUNTIF, MAX, MIN, SUM};
 use scalar::order::{compare, write_key};
 use scalar::{Datum, Type};
-use tables::internal::Result;
+use tables::Result;
 use tables::{Error, ErrorKind};
 
 pub(super) struct State {

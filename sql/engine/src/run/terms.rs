@@ -10,7 +10,7 @@ use super::{Outer, Run};
 use crate::plan::node::{Access, Scan};
 use proto::keys::Span;
 use scalar::Datum;
-use tables::internal::Result;
+use tables::Result;
 
 /// In each round, a choice wins if it has fewer entries than this. Without a winner, the first one
 /// is read.

@@ -15,7 +15,6 @@ use super::statement::lines_in_order;
 use super::{Summary, patiently};
 use query::{Form, Query};
 use sql::execute::Session;
-use sql::internal::NO_PARAMS;
 use std::fmt;
 use tables::Result;
 use txn::client::TimestampBound;
@@ -141,7 +140,7 @@ fn inserts(random: &mut Random) -> [String; 2] {
 async fn outcome(session: &mut Session, statement: String) -> Outcome {
     let measure = async |session: &mut Session| {
         let snapshot = session.database().read_only(TimestampBound::Strong).await?;
-        let result = snapshot.profile(&statement, &NO_PARAMS).await?;
+        let result = snapshot.profile(&statement, &sql::Params::new()).await?;
         let missing = || tables::SqlError::internal("a query has no profile");
         let profile = result.profile().ok_or_else(missing)?;
         let rows = result.collect().await?;

@@ -23,15 +23,15 @@ pub use process::{Connect, Wrap};
 use super::Summary;
 use generate::Generator;
 use process::Process;
+use relational::catalog::store;
+use relational::{Error, ErrorKind, Result};
 use reload::reload;
-use sql::execute::{Database, Databases};
-use sql::internal::Ddl;
-use sql::internal::run_batch_once;
+use sql::live::execute::{Database, Databases};
+use sql::live::internal::Ddl;
+use sql::live::internal::run_batch_once;
 use state::{declared, describe};
 use std::fmt;
 use std::sync::Arc;
-use tables::catalog::store;
-use tables::{ErrorKind, Result, SqlError};
 use txn::client::TimestampBound;
 
 /// A batch has at most this many statements.
@@ -50,7 +50,7 @@ pub struct Failure {
     way: String,
     expected: Vec<String>,
     found: Vec<String>,
-    error: Option<SqlError>,
+    error: Option<Error>,
 }
 
 impl fmt::Display for Failure {
@@ -152,13 +152,14 @@ impl Case<'_> {
         while self.batch.len() < count {
             let statement = generator.statement();
             let error = session.execute(&statement).await.err();
-            if let Some(error) = error.as_ref().filter(|error| error.kind == ErrorKind::Internal) {
+            if let Some(error) = error.as_ref().filter(|error| error.kind() == ErrorKind::Internal)
+            {
                 let message = format!("seed {}: {statement}: {error}", self.seed);
-                return Err(SqlError::internal(message));
+                return Err(Error::internal(message));
             }
             let is_due = invalid_from.is_some_and(|from| self.batch.len() >= from);
             if error.is_none() || (is_due && self.invalid.is_none()) {
-                self.invalid = self.invalid.or(error.map(|error| error.kind));
+                self.invalid = self.invalid.or(error.map(|error| error.kind()));
                 self.batch.push(statement);
             }
         }
@@ -171,7 +172,7 @@ impl Case<'_> {
         let mut in_effect = 0;
         let mut error = self.invalid;
         while let (Some(statement), None) = (self.batch.get(in_effect), error) {
-            error = database.session().execute(statement).await.err().map(|error| error.kind);
+            error = database.session().execute(statement).await.err().map(|error| error.kind());
             in_effect += usize::from(error.is_none());
         }
         let after = describe(&database).await?;
@@ -188,7 +189,7 @@ impl Case<'_> {
         let mut wanted = expected.after.clone();
         wanted.push(outcome(expected.in_effect, expected.error));
         let mut found = describe(&database).await?;
-        let kind = error.as_ref().map(|error| error.kind);
+        let kind = error.as_ref().map(|error| error.kind());
         found.push(outcome(in_effect.unwrap_or(expected.in_effect), kind));
         match self.reloaded(&database, TimestampBound::Strong).await? {
             Ok(copy) => {
@@ -242,7 +243,7 @@ impl Case<'_> {
 
     /// Sends the batch as a session does or, for odd seeds, as the API of Cloud Spanner does. Only
     /// the API counts the statements in effect.
-    async fn submit(&self, database: &Arc<Database>) -> (Option<usize>, Option<SqlError>) {
+    async fn submit(&self, database: &Arc<Database>) -> (Option<usize>, Option<Error>) {
         if self.seed % 2 == 1 {
             let batch =
                 match self.batch.iter().map(|sql| Ddl::parse(sql)).collect::<Result<Vec<Ddl>, _>>()
@@ -251,7 +252,7 @@ impl Case<'_> {
                     Err(error) => return (Some(0), Some(error.into())),
                 };
             let (commits, result) = run_batch_once(database, "checked", &batch).await;
-            return (Some(commits.len()), result.err().map(SqlError::from));
+            return (Some(commits.len()), result.err().map(Error::from));
         }
         let mut session = database.session();
         let statements = self.batch.iter().map(String::as_str);

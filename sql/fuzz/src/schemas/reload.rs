@@ -1,9 +1,9 @@
 //! Loads the dump of a database into an empty one.
 
-use sql::execute::{Database, Mutation, MutationKind, ReadOnlyTransaction};
+use relational::catalog::Table;
+use relational::{Error, Result, Row};
+use sql::live::execute::{Database, Mutation, MutationKind, ReadOnlyTransaction};
 use std::sync::Arc;
-use tables::catalog::Table;
-use tables::{Result, Row, SqlError};
 use txn::client::TimestampBound;
 
 /// Runs the statements of `meridian dump` in `copy`, and inserts the rows between them.
@@ -18,7 +18,7 @@ pub(super) async fn reload(
     let snapshot = source.read_only(at).await?;
     let mut dump = source.dump(&snapshot).await?;
     if let Some(broken) = dump.take_broken().pop() {
-        return Err(SqlError::schema(broken.problem));
+        return Err(Error::schema(broken.problem));
     }
     // The starts of sequences then compare equal.
     dump.counters.clear();

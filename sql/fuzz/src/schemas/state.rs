@@ -1,12 +1,12 @@
 //! Everything that users can see of a database, as lines of text.
 
 use super::generate::NUMBERED;
-use sql::execute::{Database, Session};
+use relational::catalog::{Statements, Table};
+use relational::internal::is_idle;
+use relational::{Result, Value};
+use sql::live::execute::{Database, Session};
 use std::sync::Arc;
 use std::time::Duration;
-use tables::catalog::{Statements, Table};
-use tables::internal::is_idle;
-use tables::{Result, Value};
 
 /// The pause between two looks at unfinished work, and the number of looks.
 const LOOK_EVERY: Duration = Duration::from_millis(2);
@@ -72,7 +72,7 @@ async fn rows(session: &mut Session, table: &Table) -> Result<String> {
     let values = if table.interleave().is_some() { "1, 99" } else { "99" };
     session.execute("BEGIN").await?;
     let inserted = session.execute(&format!("INSERT INTO {name} ({key}) VALUES ({values})")).await;
-    let inserted = inserted.map(drop).map_err(|error| error.kind);
+    let inserted = inserted.map(drop).map_err(|error| error.kind());
     let rows = session.execute(&format!("SELECT {shown} FROM {name} ORDER BY {key}")).await?;
     let rows = rows.collect().await?;
     session.execute("ROLLBACK").await?;

@@ -14,7 +14,7 @@ use sqlparser::ast::{
 };
 use sqlparser::tokenizer::Span;
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// The parts of a call of an aggregate or a window function.
 pub(super) struct Written<'c> {

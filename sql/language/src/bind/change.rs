@@ -17,8 +17,8 @@ use proto::request::LockMode;
 use scalar::{Datum, Type};
 use sqlparser::ast::{self, SelectItem};
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::{Column, Table};
-use tables::internal::Result;
 
 /// The rows that an `UPDATE` or a `DELETE` changes.
 pub struct Target<'t> {

@@ -22,8 +22,9 @@ use scalar::{Datum, Field, Function, Type};
 use sqlparser::ast::{ArrayElemTypeDef, DataType, Ident};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::{Bundle, Column, Object, ProtoKind, Table};
-use tables::internal::{Result, TOKENLIST, Tokenizer};
+use tables::internal::{TOKENLIST, Tokenizer};
 use tables::{Error, Value};
 
 /// How many `TOKENLIST` columns may lie between one and its text.
@@ -465,7 +466,7 @@ impl Descriptors {
             Kind::Float => (Type::Float32, "0"),
             _ => (Type::Int64, "0"),
         };
-        let default = Value::try_parse(declared.unwrap_or(empty), &data_type.stored())?;
+        let default = Value::parse(declared.unwrap_or(empty), &data_type.stored())?;
         Ok((data_type, (&default).into()))
     }
 }

@@ -13,7 +13,7 @@ use engine::tree::{Col, Expr, SubqueryKind};
 use scalar::Type;
 use scalar::order::Comparison;
 use sqlparser::ast::{self, FunctionArguments};
-use tables::internal::Result;
+use tables::Result;
 use tables::{Error, ErrorKind};
 
 /// The functions that may be called without parentheses.

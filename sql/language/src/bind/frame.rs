@@ -7,7 +7,7 @@ use engine::tree::{Col, Distance, Expr, ExprKind, Frame, FrameBound};
 use scalar::Type;
 use sqlparser::ast::{self, BinaryOperator, Ident, WindowFrameBound, WindowFrameUnits};
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 impl Binder<'_> {
     /// `keys` are those of the window's `ORDER BY`. Without a frame, a row sees all rows up to its

@@ -14,8 +14,8 @@ use scalar::Type;
 use sqlparser::ast::{self, JoinConstraint, JoinOperator, Spanned, TableFactor};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::{Table, View};
-use tables::internal::Result;
 use tables::{Code, Error};
 
 /// The deepest nesting of views.
@@ -176,7 +176,7 @@ impl Binder<'_> {
             .iter()
             .any(|end| name.ends_with(end));
         let table = catalog
-            .try_table(name)
+            .table(name)
             .map_err(|error| if is_file { error.with_hint(FROM_FILE) } else { error })?;
         let (mut scan, names) = self.scan(table, alias);
         if !self.has_all_rights() {

@@ -10,7 +10,8 @@ use engine::tree::{Expr, ExprKind};
 use scalar::Type;
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
 use tables::Error;
-use tables::internal::{Function, Parameter, Result};
+use tables::Result;
+use tables::internal::{Function, Parameter};
 
 impl Binder<'_> {
     /// Returns `None` if the schema has no function of this name.

@@ -9,7 +9,7 @@ use engine::tree::{Col, Expr, ExprKind, JoinKind, Rel};
 use scalar::order::Comparison;
 use scalar::{Field, Type};
 use sqlparser::ast::{self, AccessExpr, Ident, SelectItem, SelectItemQualifiedWildcardKind};
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error};
 
 impl Binder<'_> {

@@ -10,7 +10,7 @@ use scalar::Type;
 use scalar::order::Comparison;
 use sqlparser::ast::{self, Ident, JoinConstraint, JoinOperator, Spanned, TableFactor};
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// Which rows a join returns.
 #[derive(Clone, Copy, PartialEq)]

@@ -62,8 +62,8 @@ use scalar::{Type, Zone};
 use scope::{Level, Named};
 use sqlparser::ast;
 use std::collections::{BTreeMap, BTreeSet};
+use tables::Result;
 use tables::catalog::{Catalog, Column};
-use tables::internal::Result;
 use tables::internal::TOKENLIST;
 use tables::{Code, Error, Field};
 

@@ -13,7 +13,7 @@ use scalar::functions::arrays::CHANGE_ARRAY;
 use scalar::{Datum, Field, Type};
 use sqlparser::ast::{self, Spanned};
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 impl Binder<'_> {
     pub(super) fn nested(&mut self, Nested { array, statements }: &Nested<'_>) -> Result<Expr> {

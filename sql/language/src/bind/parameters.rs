@@ -6,7 +6,7 @@ use scalar::Type;
 use scalar::functions::casts::READ;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Error, ErrorKind, Field, Struct, Value};
 
 /// The values of parameters. The key for `@name` is `name`, in lower case.

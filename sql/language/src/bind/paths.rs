@@ -5,7 +5,7 @@ use super::{Binder, Operand};
 use crate::googlesql::syntax;
 use engine::tree::{Expr, Rel, SubqueryKind};
 use sqlparser::ast::{self, AccessExpr, Ident};
-use tables::internal::Result;
+use tables::Result;
 
 impl Binder<'_> {
     pub(super) fn path(&mut self, path: &[Ident]) -> Result<Operand> {

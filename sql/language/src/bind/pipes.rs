@@ -6,7 +6,7 @@ use super::select::{GroupBy, Shape};
 use super::{Binder, Relation, refusal};
 use engine::tree::{Expr, Rel};
 use sqlparser::ast::{self, PipeOperator, SelectItem, SetOperator, SetQuantifier};
-use tables::internal::Result;
+use tables::Result;
 
 impl Binder<'_> {
     pub(super) fn piped(&mut self, input: Relation, all: &[PipeOperator]) -> Result<Relation> {

@@ -4,8 +4,8 @@
 use engine::tree::Col;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::{Access, Catalog, Table, TableIndex};
-use tables::internal::Result;
 
 /// The tables, columns and views that a session must be allowed to read.
 #[derive(Clone, Debug, Default)]
@@ -36,7 +36,7 @@ impl Privileges {
         let Some(rights) = &catalog.rights else { return Ok(()) };
         for view in self.views.iter().filter_map(|name| catalog.objects.find(name)) {
             if view.view().is_some() {
-                rights.try_check_view(view)?;
+                rights.check_view(view)?;
             } else {
                 rights.check_extension(view)?;
             }
@@ -45,10 +45,10 @@ impl Privileges {
             self.reads.iter().filter(|read| read.is_query || !read.columns.is_empty())
         {
             let columns: Vec<usize> = columns.iter().map(|(_, position)| *position).collect();
-            rights.try_check(table, Access::Select(&columns))?;
+            rights.check(table, Access::Select(&columns))?;
         }
         let mut orders = self.orders.iter();
-        orders.try_for_each(|(table, columns)| rights.try_check(table, Access::Select(columns)))
+        orders.try_for_each(|(table, columns)| rights.check(table, Access::Select(columns)))
     }
 
     /// Checks that the session may see counts of the rows that the statement reads in `tables`. A
@@ -63,7 +63,7 @@ impl Privileges {
         let Some(view) = self.views.iter().find(is_definer) else { return Ok(()) };
         let is_readable = |table: &Arc<Table>| {
             let columns: Vec<usize> = (0..table.columns().len()).collect();
-            rights.try_check(table, Access::Select(&columns)).is_ok()
+            rights.check(table, Access::Select(&columns)).is_ok()
         };
         if tables.iter().all(is_readable) {
             return Ok(());

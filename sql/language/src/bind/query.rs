@@ -9,7 +9,7 @@ use engine::tree::{Col, Expr, ExprKind, Rel, SortKey};
 use proto::request::LockMode;
 use scalar::{Datum, Type};
 use sqlparser::ast::{self, SetExpr};
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error};
 
 /// A key of `ORDER BY`, before it has a column.

@@ -10,7 +10,7 @@ use scalar::{Datum, Type};
 use sqlparser::ast::{
     self, TableSample, TableSampleKind, TableSampleMethod, TableSampleQuantity, TableSampleUnit,
 };
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error};
 
 const HINT: &str = "write TABLESAMPLE BERNOULLI (10 PERCENT) or TABLESAMPLE RESERVOIR (100 ROWS)";

@@ -12,7 +12,7 @@ use sqlparser::ast::{self, Ident};
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::rc::Rc;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error, nearest};
 
 /// A value that a name can refer to.
@@ -267,7 +267,7 @@ impl Binder<'_> {
             format!("{}.{}", schema.value, table.value)
         };
         is_system_schema(&schema.value)
-            || catalog.try_table(&name).is_ok()
+            || catalog.table(&name).is_ok()
             || catalog.objects.view(&name).is_some()
     }
 

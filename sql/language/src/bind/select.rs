@@ -20,7 +20,7 @@ use scalar::order::Comparison;
 use sqlparser::ast::{self, SelectItem, ValueTableMode};
 use std::collections::BTreeSet;
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// The clauses of a `SELECT` after `FROM`, as they are written.
 pub(super) struct Shape<'s> {

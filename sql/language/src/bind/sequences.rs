@@ -8,8 +8,8 @@ use scalar::functions::sequences;
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments, visit_expressions};
 use std::ops::ControlFlow;
 use tables::Error;
+use tables::Result;
 use tables::catalog::Catalog;
-use tables::internal::Result;
 
 /// The function that reads the counter of an identity column.
 const IDENTITY_STATE: &str = "GET_TABLE_COLUMN_IDENTITY_STATE";
@@ -47,7 +47,7 @@ impl Binder<'_> {
         let catalog = self.environment.catalog;
         let id = match (argument_of(call, name), column_of(call)) {
             _ if self.view.is_some() => return Err(misplaced(name)),
-            (Some(sequence), _) => catalog.objects.try_sequence(&sequence)?.0,
+            (Some(sequence), _) => catalog.objects.sequence(&sequence)?.0,
             (_, Some(column)) if name == IDENTITY_STATE => {
                 identity(column, catalog).ok_or_else(|| {
                     Error::schema(format!("`{column}` is not an identity column"))

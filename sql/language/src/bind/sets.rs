@@ -17,7 +17,7 @@ use scalar::aggregates::{COUNT, MAX};
 use scalar::order::Comparison;
 use sqlparser::ast::{self, SetExpr, SetOperator, SetQuantifier};
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 impl Binder<'_> {
     /// Binds a chain of operations that have one operator and one quantifier.

@@ -4,7 +4,7 @@ use super::{Binder, Operand};
 use crate::parse::position;
 use crate::strict::types;
 use sqlparser::ast::{self, Spanned};
-use tables::internal::Result;
+use tables::Result;
 
 impl Binder<'_> {
     /// Whether strict mode applies to the current text. It does not apply to a stored view.

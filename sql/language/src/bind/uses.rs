@@ -6,8 +6,9 @@ use engine::tree::{Col, Rel, Scan};
 use sqlparser::ast::Ident;
 use std::collections::BTreeMap;
 use tables::Error;
+use tables::Result;
 use tables::catalog::{Object, quoted_name};
-use tables::internal::{Result, Uses};
+use tables::internal::Uses;
 
 /// What the binder has found so far.
 #[derive(Default)]

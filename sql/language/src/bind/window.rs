@@ -11,7 +11,7 @@ use engine::tree::{Col, Expr, Rel, Window, WindowCall, WindowFunction};
 use scalar::Type;
 use sqlparser::ast::{self, Ident, NamedWindowDefinition, NamedWindowExpr, WindowSpec, WindowType};
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// The window functions of one `SELECT`.
 #[derive(Default)]

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::rc::Rc;
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// A query that uses more tables than this is not copied. Nested copies would multiply.
 const COPIED_TABLES_MAX: usize = 12;

@@ -7,7 +7,7 @@ use engine::tree::Expr;
 use scalar::aggregates::Aggregate;
 use scalar::declarations;
 use scalar::{Type, Zone};
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error};
 
 /// Binds a call of an aggregate function. `name` is in upper case. Returns the function, the

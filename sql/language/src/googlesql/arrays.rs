@@ -8,7 +8,7 @@ use scalar::Type;
 use scalar::declarations::{self, Binding, Declaration};
 use sqlparser::ast;
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// Binds a call for [`Binding::Array`]. `name` is in upper case.
 pub(super) fn special(

@@ -16,7 +16,7 @@ use engine::tree::{Expr, ExprKind};
 use scalar::functions::{casts, operators};
 use scalar::{Datum, Field, Type, Zone};
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 use tables::numeric::{self, Digits};
 
 /// What decides the conversions of an operand, or of one of its parts.

@@ -10,7 +10,7 @@ use scalar::functions::json::queries::SUBSCRIPT;
 use scalar::{Function, Type};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 static SUBSCRIPTS: [Signature<Function>; 2] = [
     signature(&[Pattern::Json, Pattern::Int64], Pattern::Json, &SUBSCRIPT),

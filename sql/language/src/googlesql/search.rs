@@ -11,7 +11,8 @@ use scalar::functions::search::{
 use scalar::{Datum, Function, Type};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
 use tables::Error;
-use tables::internal::{Grams, Result, TokenList, Tokenizer};
+use tables::Result;
+use tables::internal::{Grams, TokenList, Tokenizer};
 
 /// The arguments that tune Google's service. They have no effect.
 const IGNORED: &str = "algorithm array_aggregator comparison_type enhance_query enhance_query_options granularity \

@@ -5,7 +5,7 @@ use crate::bind::Operand;
 use engine::tree::Expr;
 use scalar::declarations::{self, Availability, Binding, Declaration, Pattern, Signature};
 use scalar::{Type, Zone};
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error};
 
 /// Binds a call of a scalar function or an operator. `name` is in upper case.

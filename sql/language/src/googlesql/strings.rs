@@ -9,7 +9,7 @@ use scalar::functions::strings::{ARRAY_TEXT, FORMAT, FORMAT_COMPUTED, format_let
 use scalar::{Datum, Type};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, TrimWhereField};
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// The functions that convert other values to text, and the positions at which they do. GoogleSQL
 /// refuses such calls, but stored expressions may contain them.

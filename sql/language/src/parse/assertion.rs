@@ -9,7 +9,7 @@ use sqlparser::ast::{Expr, Value};
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// The word that begins the clause.
 pub const ASSERT_ROWS: &str = "ASSERT_ROWS_MODIFIED";

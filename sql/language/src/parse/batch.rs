@@ -6,7 +6,7 @@ use super::{Ast, expected, position};
 use super::{BatchCommand, SchemaCommand};
 use sqlparser::parser::Parser;
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// Parses what follows `START BATCH`.
 pub(super) fn start(parser: &mut Parser<'_>) -> Result<Ast> {

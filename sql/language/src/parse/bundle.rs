@@ -11,8 +11,8 @@ use super::ddl::eat;
 use super::{Ast, expected};
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
+use tables::Result;
 use tables::change::{self, BundleChange};
-use tables::internal::Result;
 
 /// Parses what follows `CREATE PROTO`.
 pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {

@@ -7,7 +7,7 @@
 
 use sqlparser::ast::{BinaryOperator, Expr, Select, VisitMut, VisitorMut};
 use std::ops::ControlFlow;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Error, ErrorKind};
 
 /// The maximum length of a chain of operators other than AND and OR. Planning time is cubic in the

@@ -8,7 +8,7 @@ use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// `ON CONFLICT [(columns)] DO …`.
 #[derive(Clone, Debug)]

@@ -14,11 +14,11 @@ use sqlparser::parser::Parser;
 use sqlparser::tokenizer::{Token, Word};
 use std::ops::ControlFlow;
 use tables::Error;
+use tables::Result;
 use tables::catalog::quoted_name;
 use tables::catalog::{OnDelete, Sequence};
 use tables::change::Expression;
 use tables::change::{ColumnDefinition, NewCheck, NewForeignKey};
-use tables::internal::Result;
 use tables::internal::{Clauses, NewOptions};
 
 /// A table constraint.

@@ -7,7 +7,7 @@ use super::{Ast, expected};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
-use tables::internal::Result;
+use tables::Result;
 
 /// Parses the rest of `CREATE DATABASE [IF NOT EXISTS] name [LIKE other]`.
 pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {

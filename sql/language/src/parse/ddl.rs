@@ -13,11 +13,11 @@ use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::Error;
+use tables::Result;
 use tables::Type;
 use tables::catalog::OnDelete;
 use tables::change::Statement;
 pub use tables::change::{ColumnDefinition, CreateTable};
-use tables::internal::Result;
 use tables::internal::{Change, Clauses};
 
 pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {

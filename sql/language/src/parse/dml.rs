@@ -8,7 +8,7 @@ use sqlparser::ast::{Expr, Ident, Query, SelectItem, Value};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error, Position};
 
 /// A name in a statement, with its position. A table name may be schema-qualified, as in

@@ -14,8 +14,8 @@ use sqlparser::tokenizer::Token;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::ops::ControlFlow;
+use tables::Result;
 use tables::change::Expression;
-use tables::internal::Result;
 use tables::{Code, Error};
 
 /// Functions that can return different results for the same arguments.

@@ -11,7 +11,8 @@ use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::Error;
-use tables::internal::{Change, Function, Parameter, Result};
+use tables::Result;
+use tables::internal::{Change, Function, Parameter};
 
 /// Parses what follows `CREATE FUNCTION`.
 pub(super) fn create(parser: &mut Parser<'_>, or_replace: bool) -> Result<Ast> {

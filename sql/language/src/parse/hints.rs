@@ -10,7 +10,7 @@ use super::spelling::is_blank;
 use engine::tree::{JoinHints, JoinMethod};
 use sqlparser::keywords::{Keyword, RESERVED_FOR_TABLE_ALIAS};
 use sqlparser::tokenizer::{Token, TokenWithSpan, Whitespace, Word};
-use tables::internal::Result;
+use tables::Result;
 use tables::read::BASE_TABLE;
 use tables::{Code, Error, Position};
 

@@ -10,7 +10,7 @@ use sqlparser::ast::DollarQuotedString;
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan, Whitespace};
 use std::ops::Range;
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// Each sign comes before those that are a prefix of it.
 #[rustfmt::skip]

@@ -70,8 +70,8 @@ pub use placement::{DefinePlacement, Keys, Move, SetOptions};
 pub use session::{Characteristics, TransactionKind, Variable};
 pub use split::{Part, PartKind, Scanner, StatementText, parts, quoted, split};
 
+use tables::Result;
 pub use tables::change::{ColumnDefinition, CreateTable};
-use tables::internal::Result;
 use tables::{Code, Error, Position};
 
 use assertion::ASSERT_ROWS;

@@ -9,7 +9,7 @@ use sqlparser::ast::{Expr, Ident, Query};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error};
 
 /// The prefix of the packed expression. No statement can write it.

@@ -11,9 +11,9 @@ use super::{Ast, expected, paths, query};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
+use tables::Result;
 use tables::catalog::Sequence;
 use tables::change::{self, CreateObject, NewObject, Skip};
-use tables::internal::Result;
 use tables::{Code, Error};
 
 /// Parses what follows `CREATE`. Returns `None` for other statements.
@@ -70,7 +70,7 @@ fn view(parser: &mut Parser<'_>) -> Result<NewObject> {
 /// `BIT_REVERSED_POSITIVE SKIP RANGE 1, 9 START COUNTER WITH 5`, or `OPTIONS (…)`.
 pub(super) fn sequence(parser: &mut Parser<'_>) -> Result<Sequence> {
     let Changed { start, skip } = clauses(parser)?;
-    let skip = skip.map_or(Ok(None), |skip| skip.try_apply(None))?;
+    let skip = skip.map_or(Ok(None), |skip| skip.apply(None))?;
     Ok(Sequence { start: start.unwrap_or(1), skip, ..Sequence::default() })
 }
 

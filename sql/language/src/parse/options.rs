@@ -4,7 +4,8 @@ use super::placement::{Setting, no_option, settings};
 use super::{Ast, Name, expected};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
-use tables::internal::{Change, Element, NewOptions, Result};
+use tables::Result;
+use tables::internal::{Change, Element, NewOptions};
 
 pub(super) const OF_DATABASE: &str = "columnar_policy, default_leader, enable_key_visualizer, \
     optimizer_statistics_package, optimizer_version, read_lease_regions, score_version, witness_location";

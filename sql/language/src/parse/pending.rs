@@ -2,7 +2,7 @@
 
 use sqlparser::ast::{Expr, Visit, visit_expressions};
 use std::ops::ControlFlow;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error};
 
 const NAME: &str = "PENDING_COMMIT_TIMESTAMP";

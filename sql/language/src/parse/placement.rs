@@ -16,9 +16,9 @@ use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use std::collections::BTreeMap;
 use std::time::Duration;
+use tables::Result;
 use tables::catalog::Switch;
-use tables::internal::Result;
-use tables::{Error, Position, SqlError};
+use tables::{Error, Position};
 use truetime::internal::parse_nanoseconds;
 
 /// The valid range for the retention period, in seconds.
@@ -429,19 +429,16 @@ pub(super) fn no_option(name: &Name, known: &str) -> Error {
 ///
 /// # Errors
 /// `Syntax`, or `Limit` if the period is too short or too long.
-pub fn retention(text: &str) -> Result<Duration, SqlError> {
+pub fn retention(text: &str) -> Result<Duration, Error> {
     let Some(nanos) = parse_nanoseconds(text, None) else {
-        return Err(SqlError::syntax(format!("cannot read '{text}' as a retention period"))
+        return Err(Error::syntax(format!("cannot read '{text}' as a retention period"))
             .with_hint("write a number and a unit (d, h, m or s): '7d'"));
     };
     let seconds =
         u64::try_from(nanos / 1_000_000_000).ok().filter(|seconds| RETENTION_S.contains(seconds));
     let outside = || {
-        SqlError::new(
-            tables::ErrorKind::Limit,
-            format!("the retention period {text} is out of range"),
-        )
-        .with_hint("choose from 1s to 7d")
+        Error::new(tables::ErrorKind::Limit, format!("the retention period {text} is out of range"))
+            .with_hint("choose from 1s to 7d")
     };
     seconds.map(Duration::from_secs).ok_or_else(outside)
 }

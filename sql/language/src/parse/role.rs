@@ -14,9 +14,9 @@ use super::{Ast, expected, unsupported};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
+use tables::Result;
 use tables::catalog::Privilege;
 use tables::change::{self, GrantOrRevoke, Granted};
-use tables::internal::Result;
 
 /// Parses what follows `CREATE` or `DROP`. Returns `None` for other statements.
 pub(super) fn create_or_drop(parser: &mut Parser<'_>, is_new: bool) -> Result<Option<Ast>> {

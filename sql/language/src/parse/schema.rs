@@ -12,9 +12,9 @@ use super::{Ast, ColumnDefinition, expected, unsupported};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
+use tables::Result;
 use tables::Type;
 use tables::change::{self, AlterIndex, CreateIndex, TableChange};
-use tables::internal::Result;
 use tables::internal::{Change, Clauses, Element, NewSearchIndex};
 
 /// The hint for a statement that tries to change the primary key.

@@ -8,9 +8,9 @@ use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use std::time::Duration;
-use tables::internal::Result;
+use tables::Error;
+use tables::Result;
 use tables::timestamp_from_text;
-use tables::{Error, SqlError};
 use truetime::internal::parse_nanoseconds;
 use txn::client::{SessionToken, TimestampBound};
 
@@ -257,12 +257,12 @@ pub(super) fn show(parser: &mut Parser<'_>) -> Result<Ast> {
 ///
 /// # Errors
 /// `Syntax`. If the first word is unknown, the hint lists the valid forms.
-pub fn staleness(text: &str) -> Result<TimestampBound, SqlError> {
+pub fn staleness(text: &str) -> Result<TimestampBound, Error> {
     let (mode, rest) = text.trim().split_once(char::is_whitespace).unwrap_or((text.trim(), ""));
     let rest = rest.trim();
     let timestamp = || {
         timestamp_from_text(rest)
-            .ok_or_else(|| SqlError::syntax(format!("cannot read '{rest}' as a timestamp")))
+            .ok_or_else(|| Error::syntax(format!("cannot read '{rest}' as a timestamp")))
     };
     match &mode.to_uppercase()[..] {
         "STRONG" if rest.is_empty() => Ok(TimestampBound::Strong),
@@ -273,10 +273,10 @@ pub fn staleness(text: &str) -> Result<TimestampBound, SqlError> {
         "SESSION" if rest.is_empty() => Ok(TimestampBound::Session(SessionToken::default())),
         "SESSION" => match rest.parse() {
             Ok(token) => Ok(TimestampBound::Session(token)),
-            Err(_) => Err(SqlError::syntax(format!("invalid session token '{rest}'"))
+            Err(_) => Err(Error::syntax(format!("invalid session token '{rest}'"))
                 .with_hint("SHOW VARIABLE SESSION_TOKEN prints the token of a session")),
         },
-        _ => Err(SqlError::syntax(format!("invalid staleness '{text}'")).with_hint(
+        _ => Err(Error::syntax(format!("invalid staleness '{text}'")).with_hint(
             "write 'STRONG', 'EXACT_STALENESS 10s', 'MAX_STALENESS 15s', \
              'READ_TIMESTAMP 2014-10-02T15:01:23.045Z', 'MIN_READ_TIMESTAMP …', 'SESSION' or \
              'SESSION s1-…'",

@@ -8,7 +8,8 @@ use sqlparser::ast::{Expr, FunctionArg, FunctionArgExpr, Query, SelectItem, SetE
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
-use tables::internal::{Change, NewOptions, Result, Watched, stream_of_function};
+use tables::Result;
+use tables::internal::{Change, NewOptions, Watched, stream_of_function};
 use tables::{Code, Error};
 
 /// The parameters of a stream's function. Only the last is optional.

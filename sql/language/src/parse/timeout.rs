@@ -7,7 +7,7 @@ use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use std::time::Duration;
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// The variable name.
 pub const NAME: &str = "STATEMENT_TIMEOUT";

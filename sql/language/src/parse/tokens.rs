@@ -4,7 +4,7 @@
 use super::spelling::is_blank;
 use super::{lexer, spelling};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
-use tables::internal::Result;
+use tables::Result;
 use tables::{Error, unescape_bytes};
 
 pub(super) fn tokenize(sql: &str) -> Result<Vec<TokenWithSpan>> {

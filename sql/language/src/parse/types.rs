@@ -6,7 +6,7 @@ use super::{bundle, expected, from_parser, position};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
-use tables::internal::Result;
+use tables::Result;
 use tables::internal::TOKENLIST;
 use tables::{Code, Error, Type};
 

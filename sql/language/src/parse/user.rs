@@ -15,7 +15,7 @@ use super::{Ast, expected};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Error, timestamp_from_text};
 use truetime::Timestamp;
 

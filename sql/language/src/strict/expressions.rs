@@ -5,7 +5,7 @@ use super::{functions, is_listed, refusal, refuse_if};
 use sqlparser::ast::{
     ArrayElemTypeDef, BinaryOperator, CastKind, DataType, Expr, TypedString, UnaryOperator, Value,
 };
-use tables::internal::Result;
+use tables::Result;
 
 /// The parts that `EXTRACT` can name.
 const PARTS: &str = "NANOSECOND MICROSECOND MILLISECOND SECOND MINUTE HOUR DAY DAYOFWEEK DAYOFYEAR \

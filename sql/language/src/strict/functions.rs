@@ -9,7 +9,7 @@ use sqlparser::ast::{
     DuplicateTreatment, Function, FunctionArg, FunctionArgExpr, FunctionArgumentClause,
     FunctionArgumentList, FunctionArguments,
 };
-use tables::internal::Result;
+use tables::Result;
 
 /// The functions whose second argument must be a literal or a parameter.
 const WITH_CONSTANT: &str = "JSON_QUERY JSON_QUERY_ARRAY JSON_VALUE JSON_VALUE_ARRAY STRING_AGG";

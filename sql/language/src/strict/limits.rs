@@ -5,8 +5,8 @@ use sqlparser::ast::{
     BinaryOperator, Expr, FunctionArguments, GroupByExpr, Query, Select, SetExpr, TableFactor,
     TableWithJoins, UnaryOperator, Value as Literal,
 };
+use tables::Result;
 use tables::change::STRING_CHARS_MAX;
-use tables::internal::Result;
 use tables::{Code, Error, Value};
 
 /// A limit: the maximum, the name of the counted items, and the hint for the error.

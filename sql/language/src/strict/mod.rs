@@ -31,8 +31,8 @@ pub use text::check_request;
 
 use crate::parse;
 use std::fmt::Display;
+use tables::Result;
 use tables::catalog::Catalog;
-use tables::internal::Result;
 use tables::{Code, Error};
 
 /// Examines a query or a change of rows, also after `EXPLAIN`. The binder checks its types.

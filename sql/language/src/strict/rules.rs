@@ -3,9 +3,9 @@
 use super::refusal;
 use std::collections::BTreeSet;
 use std::iter::successors;
+use tables::Result;
 use tables::Type;
 use tables::catalog::{Catalog, Column, Formula, OnDelete, Table};
-use tables::internal::Result;
 
 /// What Cloud Spanner does not accept, and what to do instead.
 type Rule = (&'static str, &'static str);

@@ -8,13 +8,14 @@ use crate::parse::hints::StatementHints;
 use crate::parse::{self, Ast};
 use scalar::{Type, Zone};
 use sqlparser::ast::SelectItem;
+use tables::Result;
 use tables::catalog::{Catalog, Column, Table};
 use tables::change::{
     ColumnDefinition, CreateIndex, CreateObject, CreateTable, Expression, NewCheck, NewForeignKey,
     NewObject, Statement, TableChange,
 };
 use tables::formula::Formulas;
-use tables::internal::{Plan, Result};
+use tables::internal::Plan;
 use tables::{Code, Error};
 
 /// See [`Environment::system`].
@@ -96,7 +97,7 @@ impl Change<'_> {
                 self.column(table, column)
             }
             TableChange::SetDefault { name, default: Some(default) } => {
-                let of = &table.columns()[table.try_column(name)?].data_type;
+                let of = &table.columns()[table.column(name)?].data_type;
                 self.expression(table, default, of.into())
             }
             TableChange::AddCheck(check) => self.constraint(table, check),
@@ -159,7 +160,7 @@ impl Change<'_> {
 
     fn expression(&self, table: &Table, expression: &Expression, of: Type) -> Result<()> {
         let is_qualified = |name: &String| {
-            name.split_once('.').is_some_and(|(first, _)| table.try_column(first).is_err())
+            name.split_once('.').is_some_and(|(first, _)| table.column(first).is_err())
         };
         let has_table = expression.columns.iter().any(is_qualified);
         refuse_if(

@@ -17,8 +17,9 @@ use sqlparser::ast::{
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use tables::Error;
+use tables::Result;
 use tables::catalog::Catalog;
-use tables::internal::{Result, stream_of_function};
+use tables::internal::stream_of_function;
 
 pub(super) fn statement(ast: &Ast, text: &Text<'_>, catalog: &Catalog) -> Result<()> {
     match ast {

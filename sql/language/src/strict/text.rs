@@ -4,7 +4,7 @@ use super::{is_listed, limits, refusal, refuse_if};
 use crate::parse::{Part, PartKind, parts};
 use sqlparser::ast::Ident;
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// The words that are names only between backticks.
 const RESERVED: &str = "ALL AND ANY ARRAY AS ASC ASSERT_ROWS_MODIFIED AT BETWEEN BY CASE CAST \

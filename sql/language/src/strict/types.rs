@@ -8,7 +8,7 @@ use engine::tree::{Expr, ExprKind};
 use scalar::Type;
 use sqlparser::ast::{self, BinaryOperator, DuplicateTreatment, FunctionArguments};
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// The type of an operand, or `None` if it takes any type.
 pub(crate) fn type_of(operand: &Operand) -> Option<Type> {

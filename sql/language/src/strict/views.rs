@@ -11,8 +11,8 @@ use sqlparser::ast::{
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use tables::Error;
+use tables::Result;
 use tables::catalog::Catalog;
-use tables::internal::Result;
 
 pub(super) fn check(query: &Query, columns: &[ResultColumn], catalog: &Catalog) -> Result<()> {
     Examiner::of(catalog).outermost(query)?;

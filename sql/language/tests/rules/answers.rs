@@ -8,7 +8,7 @@ use crate::values::Random;
 use engine::{Rule, Settings};
 use meridian_language::parse::Literal;
 use std::fmt::Write;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Row, Value};
 
 /// The number of writes that try to get past the locks of a query.

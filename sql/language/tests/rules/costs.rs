@@ -97,7 +97,7 @@ fn database() -> Database {
                 Value::Bool(number < 10),
                 Value::Date(number as i32),
             ];
-            database.put(CATALOG.try_table(name).unwrap(), row);
+            database.put(CATALOG.table(name).unwrap(), row);
         }
     }
     database

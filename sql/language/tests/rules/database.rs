@@ -77,7 +77,7 @@ impl Database {
 
     /// Returns what a write changes, which is nothing if a unique index forbids it.
     pub fn changes(&self, Write { table, row, is_delete }: &Write) -> Changes {
-        let key = table.try_encode_key(row).unwrap();
+        let key = table.encode_key(row).unwrap();
         let old = self.0.get(&key).and_then(|value| table.decode(&key, value).unwrap());
         let old = old.iter().flat_map(|row| stored(table, row));
         let mut changes: Changes = old.map(|(key, _)| (key, None)).collect();
@@ -120,6 +120,6 @@ fn stored(table: &Table, row: &[Value]) -> Vec<(Key, proto::Value)> {
     let columns = table.columns();
     let packed = table.path().packed().iter().filter(|column| !row[**column].is_null());
     let value = row::encode(packed.map(|column| (columns[*column].id, &row[*column]))).unwrap();
-    let entries = table.indexes().iter().filter_map(|of| of.try_entry(columns, &row).unwrap());
-    entries.chain([(table.try_encode_key(&row).unwrap(), value.into())]).collect()
+    let entries = table.indexes().iter().filter_map(|of| of.entry(columns, &row).unwrap());
+    entries.chain([(table.encode_key(&row).unwrap(), value.into())]).collect()
 }

@@ -16,8 +16,9 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::task::Poll;
 use std::time::Duration;
+use tables::Result;
 use tables::Row;
-use tables::internal::{RangeRead, Result};
+use tables::internal::RangeRead;
 use truetime::Timestamp;
 
 /// A bound query, or the search of a `DELETE` for its rows.
@@ -68,7 +69,7 @@ impl Statement {
             Ast::Query(query) => bind::query(environment, query)?,
             Ast::Dml(Dml::Delete(delete), _) => {
                 let alias = &delete.table.text;
-                let table = CATALOG.try_table(alias)?;
+                let table = CATALOG.table(alias)?;
                 let filter = &delete.filter;
                 let target = Target { table, alias, filter, within: None, changes: Columns::ALL };
                 bind::changed_rows(environment, &target, table.path().parts(), &[])?

@@ -247,7 +247,7 @@ impl Generator<'_> {
     }
 
     pub fn table(&mut self) -> (String, Source) {
-        let table = CATALOG.try_table(self.random.pick(&TABLES)).unwrap();
+        let table = CATALOG.table(self.random.pick(&TABLES)).unwrap();
         self.aliases += 1;
         let alias = format!("t{}", self.aliases);
         (format!("{} AS {alias}", table.name()), Source { alias, table, is_guarded: false })

@@ -4,7 +4,7 @@ use super::{Accumulator, Aggregate, downcast};
 use crate::declarations::Declaration;
 use crate::functions::{check_size, out_of_range, unchecked};
 use crate::{Datum, Type};
-use tables::internal::Result;
+use tables::Result;
 
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;

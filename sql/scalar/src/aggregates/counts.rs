@@ -5,7 +5,7 @@ use crate::Datum;
 use crate::declarations::Declaration;
 use crate::order::write_key;
 use std::collections::BTreeSet;
-use tables::internal::Result;
+use tables::Result;
 
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;

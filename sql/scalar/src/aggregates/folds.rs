@@ -4,7 +4,7 @@ use super::{Accumulator, Aggregate, downcast};
 use crate::declarations::Declaration;
 use crate::{Datum, order};
 use std::cmp::Ordering;
-use tables::internal::Result;
+use tables::Result;
 
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;

@@ -24,7 +24,7 @@ use crate::functions::unchecked;
 use crate::{Datum, Type};
 use std::any::Any;
 use std::fmt;
-use tables::internal::Result;
+use tables::Result;
 
 /// An aggregate function. Each is a `static`, and is identified by its address.
 pub struct Aggregate {

@@ -7,7 +7,7 @@ use crate::declarations::Declaration;
 use crate::functions::numbers::float_result;
 use crate::functions::out_of_range;
 use crate::order::compare;
-use tables::internal::Result;
+use tables::Result;
 
 /// The functions named `APPROX_…` return exact results, and ignore their precision argument.
 pub(crate) static DECLARATIONS: &[Declaration] = {

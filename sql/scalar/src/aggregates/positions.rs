@@ -5,7 +5,7 @@ use crate::Datum;
 use crate::declarations::Declaration;
 use crate::functions::out_of_range;
 use std::collections::VecDeque;
-use tables::internal::Result;
+use tables::Result;
 
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;

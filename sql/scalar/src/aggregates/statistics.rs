@@ -7,7 +7,7 @@ use super::{Accumulator, Aggregate, downcast};
 use crate::Datum;
 use crate::declarations::Declaration;
 use crate::functions::numbers::float_result;
-use tables::internal::Result;
+use tables::Result;
 use tables::numeric::ONE;
 
 pub(crate) static DECLARATIONS: &[Declaration] = {

@@ -10,7 +10,7 @@ use crate::functions::{out_of_range, unchecked};
 use crate::{Datum, Interval, Type};
 use ethnum::I256;
 use std::ops::Add;
-use tables::internal::Result;
+use tables::Result;
 use tables::numeric::MAX;
 
 pub(crate) static DECLARATIONS: &[Declaration] = {

@@ -17,8 +17,8 @@ pub mod time;
 pub mod legacy;
 
 use crate::Datum;
+use tables::Result;
 use tables::encoding::row::CELL_BYTES_MAX;
-use tables::internal::Result;
 use tables::{Code, Error};
 
 /// The error for values that a function has no result for.

@@ -8,7 +8,7 @@ use super::out_of_range;
 use crate::{Datum, Function, Type};
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 use tables::json::Json;
 
 /// The numbers of the field types in `descriptor.proto` whose values need a conversion.

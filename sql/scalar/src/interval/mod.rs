@@ -5,7 +5,7 @@ mod words;
 
 use crate::functions::out_of_range;
 use crate::functions::time::DAY_NANOS;
-use tables::internal::Result;
+use tables::Result;
 
 const SECOND: i128 = 1_000_000_000;
 const MINUTE: i128 = 60 * SECOND;

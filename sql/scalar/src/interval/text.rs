@@ -7,7 +7,7 @@
 
 use super::{HOUR, Interval, MINUTE, SECOND};
 use std::fmt;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error};
 
 /// The units of the form with numbers, each with its separator. Units with the same separator form

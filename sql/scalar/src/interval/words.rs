@@ -2,7 +2,7 @@
 
 use super::text::unreadable;
 use super::{DAY, HOUR, Interval, MINUTE, MONTH_DAYS, SECOND};
-use tables::internal::Result;
+use tables::Result;
 
 /// The maximum number of digits after the point in an amount.
 const FRACTION_DIGITS: usize = 15;

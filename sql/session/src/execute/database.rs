@@ -19,7 +19,7 @@ use tables::lease::{Schema, SchemaPin, SnapshotSchema};
 use tables::read::Reader;
 use tables::verify::{Verified, verify};
 use tables::write::Mutation;
-use tables::{Error, Prefix, Result};
+use tables::{Prefix, Result};
 use txn::client::{Client, ReadWrite, Snapshot, TimestampBound, TransactionOptions};
 
 /// The schema lease for universes that are shared by several processes. All processes must use the
@@ -185,11 +185,11 @@ impl Database {
     }
 
     /// Like [`apply`](Self::apply), but an error has its code and its subject.
-    pub async fn try_apply(&self, mutations: Vec<Mutation>) -> Result<Receipt, Error> {
+    pub async fn apply(&self, mutations: Vec<Mutation>) -> Result<Receipt> {
         let mutations = &mutations;
         let applied = self.run(|txn| async move {
             txn.inner().assume_new_keys();
-            txn.try_buffer_all(mutations).await
+            txn.buffer_all(mutations).await
         });
         let applied = applied.await;
         applied.map(|((), receipt)| receipt)
@@ -246,7 +246,7 @@ impl Database {
     }
 
     /// Samples all tables (O20).
-    pub(crate) async fn analyze(&self) -> Result<(), Error> {
+    pub(crate) async fn analyze(&self) -> Result<()> {
         let catalog = self.catalog().await;
         self.engine.samples.analyze(&self.for_sampling(&catalog)?).await
     }
@@ -255,7 +255,7 @@ impl Database {
     pub(super) fn for_sampling<'a>(
         &'a self,
         catalog: &'a Arc<Catalog>,
-    ) -> Result<StatementContext<'a>, Error> {
+    ) -> Result<StatementContext<'a>> {
         Ok(StatementContext {
             engine: &self.engine,
             catalog,

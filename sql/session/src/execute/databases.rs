@@ -17,7 +17,7 @@ use std::time::Duration;
 use tables::change;
 use tables::databases::{self, CopyProgress, Named, SavedDatabase};
 use tables::lease::{FILL_ROWS, Raise, Schema, Settings};
-use tables::{Error, Prefix, Result, SqlError};
+use tables::{Error, Prefix, Result};
 use truetime::Timestamp;
 use txn::client::Client;
 
@@ -62,7 +62,7 @@ impl Databases {
 
     /// Lets queries force a `NULL_FILTERED` index that may lack rows. Call it before the first one.
     #[doc(hidden)]
-    pub fn skip_null_filtered_index_check(&self) -> Result<(), Error> {
+    pub fn skip_null_filtered_index_check(&self) -> Result<()> {
         self.engine.get()?.skips_index_check.store(true, std::sync::atomic::Ordering::Relaxed);
         Ok(())
     }
@@ -121,7 +121,7 @@ impl Databases {
     ) -> BoxFuture<'a, Result<Arc<Database>>> {
         Box::pin(async move {
             let statements = ddl::changes(&ddl::parse_all(statements)?)?;
-            let (named, schema) = self.known.try_create_in(name, None, &statements).await?;
+            let (named, schema) = self.known.create_in(name, None, &statements).await?;
             self.database(named, schema)
         })
     }
@@ -150,12 +150,12 @@ impl Databases {
         name: &'a str,
         time_zone: &'a str,
         statements: &'a [Ddl],
-    ) -> BoxFuture<'a, Result<Arc<Database>, Error>> {
+    ) -> BoxFuture<'a, Result<Arc<Database>>> {
         Box::pin(async move {
             Zone::find(time_zone)?;
             let zoned = statements.iter().map(|ddl| ddl.clone().with_default_zone(time_zone));
             let changes = ddl::changes(&zoned.collect::<Vec<Ddl>>())?;
-            let (named, schema) = self.known.try_create_in(name, Some(time_zone), &changes).await?;
+            let (named, schema) = self.known.create_in(name, Some(time_zone), &changes).await?;
             Ok(self.database(named, schema)?)
         })
     }
@@ -260,7 +260,7 @@ impl Databases {
     pub(crate) async fn schema_of(&self, database: Prefix) -> Result<Arc<Schema>> {
         let mut all = self.known.list().await?.into_iter();
         let named = all.find(|named| named.prefix == database);
-        let named = named.ok_or_else(|| SqlError::schema("the database was dropped"))?;
+        let named = named.ok_or_else(|| Error::schema("the database was dropped"))?;
         Ok(self.known.open(&named.name).await?.1)
     }
 
@@ -271,7 +271,7 @@ impl Databases {
         zone: Option<String>,
     ) -> Result<Receipt> {
         let schema = self.schema_of(database).await?;
-        let (made, _) = schema.begin(&[change::Statement::SetTimeZone(zone)]).await?;
+        let (made, _) = schema.begin(&[change::Statement::SetTimeZone(zone).into()]).await?;
         Ok(made.receipt)
     }
 
@@ -308,7 +308,7 @@ pub async fn run_batch_once(
     database: &Database,
     name: &str,
     statements: &[Ddl],
-) -> (Vec<Timestamp>, Result<(), Error>) {
+) -> (Vec<Timestamp>, Result<()>) {
     match ddl::changes(statements) {
         Ok(statements) => {
             tables::internal::run_once(&database.schema, name, Some(&statements)).await
@@ -319,6 +319,6 @@ pub async fn run_batch_once(
 
 /// Like [`run_batch_once`], but fails if no batch has this name.
 #[doc(hidden)]
-pub async fn finish_batch(database: &Database, name: &str) -> (Vec<Timestamp>, Result<(), Error>) {
+pub async fn finish_batch(database: &Database, name: &str) -> (Vec<Timestamp>, Result<()>) {
     tables::internal::run_once(&database.schema, name, None).await
 }

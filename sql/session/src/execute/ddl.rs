@@ -7,9 +7,9 @@ use crate::parser::{
 use crate::query::parsed::Parsed;
 use std::sync::Arc;
 use tables::Error;
+use tables::Result;
 use tables::change::Statement::{AlterBundle, CreateBundle};
 use tables::internal::Change;
-use tables::internal::Result;
 
 /// A statement of such a request.
 #[derive(Clone)]

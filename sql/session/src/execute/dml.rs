@@ -19,7 +19,7 @@ use crate::query::memory::Share;
 use crate::query::parsed::Parsed;
 use crate::query::profile::Profile;
 use crate::query::program::{Program, StatementContext, pages};
-use crate::query::result::{ResultSet, Tag};
+use crate::query::result::{Command, ResultSet};
 use crate::query::stored;
 use columns::{Assigned, assigned, insert_columns};
 use conflict::Resolution;
@@ -31,8 +31,8 @@ use size::Written;
 use sqlparser::ast::Expr;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
+use tables::Result;
 use tables::catalog::{Access, Catalog, Table};
-use tables::internal::Result;
 use tables::lease::Schema;
 use tables::read::Reader;
 use tables::write::{InsertKind, Writer};
@@ -66,8 +66,8 @@ fn find<'c>(catalog: &'c Catalog, name: &Name, access: Access<'_>) -> Result<&'c
         let message = format!("`{}` is a view, so its rows cannot be changed", name.text);
         return Err(Error::new(Code::NotAllowed, message).with_table(&name.text).at(name.position));
     }
-    let found = catalog.try_table(&name.text);
-    let found = found.and_then(|table| catalog.try_check(table, access).map(|()| table));
+    let found = catalog.table(&name.text);
+    let found = found.and_then(|table| catalog.check(table, access).map(|()| table));
     found.map_err(|error| error.at(name.position))
 }
 
@@ -212,19 +212,19 @@ impl<'c> Change<'c> {
                 let mut inserted = 0;
                 let mut parts = Parts::of(rows);
                 while let Some(rows) = parts.next(self.engine).await {
-                    inserted += writer.try_insert(table, &columns, rows, insert.kind).await?;
+                    inserted += writer.insert(table, &columns, rows, insert.kind).await?;
                 }
                 (inserted, 0)
             }
         };
         let written = writer.take_written();
         let updates = writer.take_updates();
-        writer.try_finish().await?;
+        writer.finish().await?;
         match returned {
             Some(returned) => {
-                returned.with_updates(updates).result(self, Tag::Insert, written).await
+                returned.with_updates(updates).result(self, Command::Insert, written).await
             }
-            None => Ok(ResultSet::changed(Tag::Insert, inserted + updated as u64)),
+            None => Ok(ResultSet::changed(Command::Insert, inserted + updated as u64)),
         }
     }
 
@@ -271,7 +271,7 @@ impl<'c> Change<'c> {
                 }
             } else if !open.is_empty() {
                 let mut new = vec![vec![Value::Null; table.columns().len()]; open.len()];
-                writer.try_reset(table, &[column], &mut new).await?;
+                writer.reset(table, &[column], &mut new).await?;
                 for (row, mut new) in open.into_iter().zip(new) {
                     rows[row][index] = new.swap_remove(column);
                 }
@@ -303,10 +303,10 @@ impl<'c> Change<'c> {
             self.replace(&mut writer, table, &set, &reset, rows).await?;
         }
         let written = writer.take_written();
-        writer.try_finish().await?;
+        writer.finish().await?;
         match returned {
-            Some(returned) => returned.result(self, Tag::Update, written).await,
-            None => Ok(ResultSet::changed(Tag::Update, count)),
+            Some(returned) => returned.result(self, Command::Update, written).await,
+            None => Ok(ResultSet::changed(Command::Update, count)),
         }
     }
 
@@ -330,9 +330,9 @@ impl<'c> Change<'c> {
             }
         }
         if !reset.is_empty() {
-            writer.try_reset(table, reset, &mut new).await?;
+            writer.reset(table, reset, &mut new).await?;
         }
-        writer.try_replace(table, &[set, reset].concat(), old.into_iter().zip(new).collect())
+        writer.replace(table, &[set, reset].concat(), old.into_iter().zip(new).collect())
     }
 
     async fn delete(&self, delete: &Delete) -> Result<ResultSet> {
@@ -348,7 +348,7 @@ impl<'c> Change<'c> {
         let rows = self.found(&search, written).await?;
         // With `THEN RETURN`, the rows have all columns.
         let result = match returned {
-            Some(returned) => Some(returned.result(self, Tag::Delete, rows.clone()).await?),
+            Some(returned) => Some(returned.result(self, Command::Delete, rows.clone()).await?),
             None => None,
         };
         let mut writer = self.writer();
@@ -356,10 +356,10 @@ impl<'c> Change<'c> {
         let mut parts = Parts::of(rows);
         while let Some(rows) = parts.next(self.engine).await {
             let rows = rows.into_iter().map(|values| widened(values, &needed, width)).collect();
-            count += writer.try_delete_found(table, rows).await?;
+            count += writer.delete_found(table, rows).await?;
         }
-        writer.try_finish().await?;
-        Ok(result.unwrap_or_else(|| ResultSet::changed(Tag::Delete, count)))
+        writer.finish().await?;
+        Ok(result.unwrap_or_else(|| ResultSet::changed(Command::Delete, count)))
     }
 }
 

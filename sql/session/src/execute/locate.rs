@@ -46,7 +46,7 @@ pub(super) fn of_parameter(error: Error, params: &Params) -> Error {
     let causes_it = |value: &Value| {
         let Value::String(text) = value else { return false };
         let mut types = [Type::Date, Type::Timestamp, Type::Uuid].into_iter();
-        types.any(|of| Value::try_parse(text, &of).is_err_and(|own| own == error))
+        types.any(|of| Value::parse(text, &of).is_err_and(|own| own == error))
     };
     if error.code() == Code::InvalidLiteral && params.values().any(causes_it) {
         return error.with_code(Code::InvalidValue);
@@ -77,7 +77,7 @@ fn first_invalid(statement: &Ast, catalog: &Catalog) -> Option<Error> {
         Ast::Dml(Dml::Update(update), _) => {
             let table = catalog.find(&update.table.text)?;
             update.set.iter().find_map(|(name, value)| {
-                invalid_literal(table, table.try_column(&name.text).ok()?, value)
+                invalid_literal(table, table.column(&name.text).ok()?, value)
             })
         }
         _ => None,

@@ -9,11 +9,11 @@ use proto::claim::Claim;
 use proto::request::{Age, LockMode, Receipt};
 use std::sync::Arc;
 use std::time::Duration;
+use tables::Result;
 use tables::catalog::{Access, Catalog, Table};
-use tables::internal::Result;
 use tables::read::{Reader, Span, TableRows};
 use tables::write::Writer;
-use tables::{Code, Error, ErrorKind, SqlError};
+use tables::{Code, Error, ErrorKind};
 
 /// How often an open transaction checks whether the schema has changed.
 const SCHEMA_CHECK_EVERY: Duration = Duration::from_millis(100);
@@ -30,10 +30,7 @@ impl Database {
     ///
     /// # Errors
     /// The schema cannot be read.
-    pub fn begin_transaction(
-        &self,
-        age: Option<Age>,
-    ) -> BoxFuture<'_, Result<Transaction, SqlError>> {
+    pub fn begin_transaction(&self, age: Option<Age>) -> BoxFuture<'_, Result<Transaction>> {
         Box::pin(async move {
             let pin = self.enter().await?;
             let txn = match age {
@@ -82,7 +79,7 @@ impl Transaction {
     /// # Errors
     /// `Aborted` means that no write took effect, so retry the transaction. `OutcomeUnknown` means
     /// that the coordinator did not respond in time. Call `inner().outcome()` to ask it again.
-    pub fn commit(&self) -> BoxFuture<'_, Result<Receipt, SqlError>> {
+    pub fn commit(&self) -> BoxFuture<'_, Result<Receipt>> {
         Box::pin(async move {
             self.enter().await?.bind_as(&self.txn, &self.active.author()).await?;
             let commit = Commit::begin(self.active.clone(), self.txn.written_bytes());
@@ -105,18 +102,16 @@ impl Transaction {
     }
 
     /// Like [`table`](Self::table), but an error has its code and its subject.
-    #[doc(hidden)]
-    pub async fn try_table(&self, name: &str) -> Result<Arc<Table>> {
-        self.catalog_with(&[name]).await?.try_table(name).cloned()
+    pub async fn table(&self, name: &str) -> Result<Arc<Table>> {
+        self.catalog_with(&[name]).await?.table(name).cloned()
     }
 
     /// Finds a table, and the position of its `index`. Another client may have just filled that.
-    #[doc(hidden)]
-    pub async fn try_source(&self, table: &str, index: Option<&str>) -> Result<Source> {
+    pub async fn source(&self, table: &str, index: Option<&str>) -> Result<Source> {
         let mut catalog = self.enter().await?.catalog().clone();
         loop {
             match source(&catalog, table, index) {
-                Err(error) => catalog = Box::pin(self.try_newer(&catalog, error)).await?,
+                Err(error) => catalog = Box::pin(self.newer(&catalog, error)).await?,
                 found => return found,
             }
         }
@@ -130,8 +125,8 @@ impl Transaction {
     pub async fn catalog_with(&self, tables: &[&str]) -> Result<Arc<Catalog>> {
         let mut catalog = self.enter().await?.catalog().clone();
         for name in tables {
-            while let Some(error) = catalog.try_table(name).err() {
-                catalog = Box::pin(self.try_newer(&catalog, error)).await?;
+            while let Some(error) = catalog.table(name).err() {
+                catalog = Box::pin(self.newer(&catalog, error)).await?;
             }
         }
         Ok(catalog)
@@ -161,7 +156,7 @@ impl Transaction {
             let mut pause = SCHEMA_CHECK_EVERY;
             while !txn.has_ended() {
                 if let Some(pin) = pins.used.get()
-                    && pin.check().await.is_err_and(|error| error.kind == ErrorKind::Aborted)
+                    && pin.check().await.is_err_and(|error| error.kind() == ErrorKind::Aborted)
                 {
                     txn.give_up_locks();
                     pause = GIVE_UP_AGAIN;
@@ -172,8 +167,7 @@ impl Transaction {
     }
 
     /// Like [`rows_within`](Self::rows_within), but an error has its code and its subject.
-    #[doc(hidden)]
-    pub fn try_rows_within(
+    pub fn rows_within(
         &self,
         table: &Arc<Table>,
         index: Option<usize>,
@@ -185,10 +179,9 @@ impl Transaction {
         TableRows::within(self.reader(mode), table.clone(), index, spans).map_err(Error::from)
     }
 
-    /// Like [`try_rows_within`](Self::try_rows_within), but locks only the columns at these
+    /// Like [`rows_within`](Self::rows_within), but locks only the columns at these
     /// positions. The caller must not use the other columns of the rows (X18).
-    #[doc(hidden)]
-    pub fn try_columns_within(
+    pub fn columns_within(
         &self,
         table: &Arc<Table>,
         index: Option<usize>,
@@ -206,23 +199,20 @@ impl Transaction {
 
 impl ReadOnlyTransaction {
     /// Like [`table`](Self::table), but an error has its code and its subject.
-    #[doc(hidden)]
-    pub async fn try_table(&self, name: &str) -> Result<Arc<Table>> {
-        Ok(self.try_source(name, None).await?.0)
+    pub async fn table(&self, name: &str) -> Result<Arc<Table>> {
+        Ok(self.source(name, None).await?.0)
     }
 
     /// Finds a table, and the position of its `index`. Another client may have just filled that.
-    #[doc(hidden)]
-    pub async fn try_source(&self, table: &str, index: Option<&str>) -> Result<Source> {
+    pub async fn source(&self, table: &str, index: Option<&str>) -> Result<Source> {
         match source(&*self.schema.settle().await?, table, index) {
-            Err(error) => source(&*self.schema.try_newer(error).await?, table, index),
+            Err(error) => source(&*self.schema.newer(error).await?, table, index),
             found => found,
         }
     }
 
     /// Like [`rows_within`](Self::rows_within), but an error has its code and its subject.
-    #[doc(hidden)]
-    pub fn try_rows_within(
+    pub fn rows_within(
         &self,
         table: &Arc<Table>,
         index: Option<usize>,
@@ -245,7 +235,7 @@ fn check_span_access(
     spans: &[Span],
     access: Access<'_>,
 ) -> Result<()> {
-    catalog.try_check(table, access)?;
+    catalog.check(table, access)?;
     if catalog.rights.is_none() || !matches!(access, Access::Select(_)) {
         return Ok(());
     }
@@ -254,22 +244,22 @@ fn check_span_access(
         None if *spans == [Span::all()] => return Ok(()),
         None => table.key().iter().map(|part| part.column).collect(),
     };
-    catalog.try_check(table, Access::Select(&key))
+    catalog.check(table, Access::Select(&key))
 }
 
 /// A table, and the position of the index to read.
 type Source = (Arc<Table>, Option<usize>);
 
 fn source(catalog: &Catalog, table: &str, index: Option<&str>) -> Result<Source> {
-    let table = catalog.try_table(table)?;
-    Ok((table.clone(), index.map(|name| try_index_of(table, name)).transpose()?))
+    let table = catalog.table(table)?;
+    Ok((table.clone(), index.map(|name| index_of(table, name)).transpose()?))
 }
 
 /// Looks up an index by name, and returns its position among the table's indexes.
 ///
 /// # Errors
 /// `UnknownTable` if the table has no such index, or if the index is being built or dropped.
-pub fn try_index_of(table: &Table, name: &str) -> Result<usize> {
+pub fn index_of(table: &Table, name: &str) -> Result<usize> {
     let is_meant = |index: &tables::catalog::TableIndex| {
         index.is_readable() && index.name().eq_ignore_ascii_case(name)
     };

@@ -25,23 +25,20 @@ mod run;
 pub mod session;
 pub(crate) mod show;
 mod strict;
+mod text;
 pub mod transaction;
 pub(crate) mod users;
 pub(crate) mod watch;
 
-pub use crate::frozen::{index_of, kind_of};
 pub use crate::query::parsed::StatementKind;
-pub use crate::query::result::{self, ResultColumn, ResultSet, Tag};
+pub use crate::query::result::{self, Command, ResultColumn, ResultSet};
 pub use crate::query::{Params, params};
 pub use database::{Database, Options, SCHEMA_LEASE};
 pub use databases::Databases;
+pub use manual_transaction::index_of;
 pub use prepared::Prepared;
 pub use run::{COMMIT_DELAY_MAX, TransactionBuilder};
 pub use session::{JobProgress, JobWatcher, MoveWatcher, Session};
 pub use tables::write::{Mutation, MutationKind};
+pub use text::kind_of;
 pub use transaction::{ReadOnlyTransaction, Transaction};
-
-/// Re-exports [`Mutation`], for programs that import it from this module.
-pub mod mutation {
-    pub use tables::write::{Mutation, MutationKind};
-}

@@ -12,8 +12,8 @@ use language::bind::{Declared, parameter_name};
 use sqlparser::ast::{self, Expr};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::Catalog;
-use tables::internal::Result;
 use tables::{Field, Type, Value};
 
 /// Returns all parameters of a query or a change, each with its type if the statement determines

@@ -21,7 +21,7 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use tables::internal::Result;
+use tables::Result;
 use tables::read::Reader;
 use tables::{Error, ErrorKind};
 use txn::client::TimestampBound;
@@ -181,7 +181,7 @@ impl Partitioned<'_> {
     async fn divide(&self, range: KeyRange, rows: usize) -> Result<Vec<(KeyRange, usize)>> {
         let snapshot = self.database.read_only(TimestampBound::Strong).await?;
         let catalog = snapshot.current_catalog().await?;
-        let table = catalog.try_table(&self.table.text)?;
+        let table = catalog.table(&self.table.text)?;
         if bind::refuse_sequences(self.filter).is_err() {
             return Ok(vec![(range, rows)]); // a snapshot read cannot advance a sequence
         }

@@ -5,8 +5,9 @@ use crate::query::host::cuts;
 use crate::query::parsed::Parsed;
 use proto::{Key, KeyRange};
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::{Access, Table};
-use tables::internal::{Result, marks};
+use tables::internal::marks;
 
 /// A range with fewer parts by its files is small enough to count its rows.
 const FEW: usize = 16;
@@ -30,7 +31,7 @@ impl ReadOnlyTransaction {
         let program = parsed.query_program(&catalog, params, false)?;
         // The ranges show keys, so the session must be allowed to read those.
         let is_readable = |table: &&Arc<Table>| {
-            catalog.try_check(table, Access::Select(table.path().parts())).is_ok()
+            catalog.check(table, Access::Select(table.path().parts())).is_ok()
         };
         match program.divisible.as_ref().filter(is_readable) {
             Some(table) => self.partitions(&table.range(), count).await,

@@ -10,15 +10,15 @@ use crate::parser::PlacementCommand;
 use crate::parser::placement::retention_text;
 use crate::parser::{Ast, DefinePlacement, Keys, Move, Name, SetOptions, parse};
 use crate::query::Params;
-use crate::query::result::{ResultColumn, ResultSet, RowStream, Tag};
+use crate::query::result::{Command, ResultColumn, ResultSet, RowStream};
 use crate::query::stored::constant;
 use proto::keys::prefix_end;
 use proto::{GroupId, Key, KeyRange};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::{Catalog, Table};
-use tables::internal::Result;
-use tables::{Error, Position, Prefix, SqlError};
+use tables::{Error, Position, Prefix};
 use tables::{Type, Value};
 use truetime::Timestamp;
 use txn::client::{MovedRange, Retryable, TimestampBound, Watcher};
@@ -47,7 +47,7 @@ pub(crate) async fn move_keys(
         .into_iter()
         .map(|(name, data_type, value)| (ResultColumn { name: name.to_owned(), data_type }, value))
         .unzip();
-    Ok((ResultSet::rows(Tag::Move, columns, RowStream::Ready(vec![row])), at))
+    Ok((ResultSet::rows(Command::Move, columns, RowStream::Ready(vec![row])), at))
 }
 
 impl Database {
@@ -61,14 +61,12 @@ impl Database {
         directory: &str,
         to: GroupId,
         on_progress: Watcher<'_>,
-    ) -> Result<MovedRange, SqlError> {
+    ) -> Result<MovedRange> {
         match parse(&format!("MOVE DIRECTORY {directory} TO GROUP {}", to.0))? {
             Ast::Placement(PlacementCommand::Move(requested)) => {
-                carry(self, &requested, &Params::default(), on_progress)
-                    .await
-                    .map_err(SqlError::from)
+                carry(self, &requested, &Params::default(), on_progress).await
             }
-            _ => Err(SqlError::syntax(format!("invalid directory `{directory}`"))),
+            _ => Err(Error::syntax(format!("invalid directory `{directory}`"))),
         }
     }
 }
@@ -83,9 +81,9 @@ impl Database {
     ///
     /// # Errors
     /// The table does not exist, or a move fails.
-    pub async fn deal(&self, table: &str, cuts: &[Value]) -> Result<(), SqlError> {
+    pub async fn deal(&self, table: &str, cuts: &[Value]) -> Result<()> {
         let catalog = catalog_now(self).await?;
-        let table = catalog.try_table(table)?;
+        let table = catalog.table(table)?;
         let groups: Vec<GroupId> = self.client.groups_there().await?.into_iter().skip(2).collect();
         if groups.is_empty() {
             return Ok(()); // there is only one data group
@@ -202,7 +200,7 @@ pub(crate) async fn set_options(
     set: &SetOptions,
     params: &Params,
 ) -> Result<ResultSet> {
-    let mut result = ResultSet::done(Tag::Alter);
+    let mut result = ResultSet::done(Command::Alter);
     let database = match &set.database {
         Some(name) => {
             let prefix = db.databases.prefix_of(&name.text).await;
@@ -242,7 +240,7 @@ pub(crate) async fn set_options(
 
 /// Runs `CREATE PLACEMENT` or `ALTER PLACEMENT`. Any warnings are returned as result rows.
 pub(crate) async fn define(db: &Database, define: &DefinePlacement) -> Result<ResultSet> {
-    let tag = if define.create { Tag::CreatePlacement } else { Tag::Alter };
+    let tag = if define.create { Command::CreatePlacement } else { Command::Alter };
     let name = &define.name;
     if define.if_not_exists && db.client.placements().await?.options.contains_key(name) {
         return Ok(ResultSet::done(tag));
@@ -279,7 +277,7 @@ pub(crate) async fn drop(db: &Database, name: &Name, if_exists: bool) -> Result<
             .at(name.position)
             .with_hint("SHOW PLACEMENTS lists the placements"));
     }
-    Ok(ResultSet::done(Tag::DropPlacement).committed(receipt))
+    Ok(ResultSet::done(Command::DropPlacement).committed(receipt))
 }
 
 /// Converts an error from a placement statement. A failed precondition becomes a schema error,
@@ -311,7 +309,7 @@ pub(crate) async fn ranges(db: &Database, of: Option<&Name>) -> Result<ResultSet
     {
         db.client.look_up_layout().await?;
         let rows = indexes::rows(table, name, pieces_of)?;
-        return Ok(ResultSet::texts(Tag::Show, &RANGE_COLUMNS, rows));
+        return Ok(ResultSet::texts(Command::Show, &RANGE_COLUMNS, rows));
     }
     let tables = match of {
         Some(name) => vec![root_table(&catalog, name)?],
@@ -327,7 +325,7 @@ pub(crate) async fn ranges(db: &Database, of: Option<&Name>) -> Result<ResultSet
             );
         }
     }
-    Ok(ResultSet::texts(Tag::Show, &RANGE_COLUMNS, rows))
+    Ok(ResultSet::texts(Command::Show, &RANGE_COLUMNS, rows))
 }
 
 /// Runs `SHOW PLACEMENTS`. Returns one row per key range that is assigned to a placement, and one
@@ -348,7 +346,7 @@ pub(crate) async fn placements(db: &Database) -> Result<ResultSet> {
         };
         rows.extend(keys.into_iter().map(row));
     }
-    Ok(ResultSet::texts(Tag::Show, &["placement", "replicas", "assigned_to"], rows))
+    Ok(ResultSet::texts(Command::Show, &["placement", "replicas", "assigned_to"], rows))
 }
 
 /// Returns the current schema.
@@ -386,7 +384,7 @@ fn range_of(catalog: &Catalog, keys: &Keys, params: &Params) -> Result<KeyRange>
             let message = "a key must consist of constants and parameters";
             return Err(Error::unsupported(message).at(*position));
         };
-        table.try_check_value(column, &mut value).map_err(|error| error.at(*position))?;
+        table.check_value(column, &mut value).map_err(|error| error.at(*position))?;
         key.push(value);
     }
     Ok(KeyRange::prefix(&table.layout().encode_prefix(&key)))
@@ -406,7 +404,7 @@ fn all_keys(database: Prefix) -> KeyRange {
 /// Looks up a root table. Other tables have no range of their own, because their rows are
 /// interleaved with their parent's rows.
 fn root_table<'c>(catalog: &'c Catalog, name: &Name) -> Result<&'c Arc<Table>> {
-    let table = catalog.try_table(&name.text).map_err(|error| error.at(name.position))?;
+    let table = catalog.table(&name.text).map_err(|error| error.at(name.position))?;
     let mut root = table;
     while let Some(parent) = catalog.parent(root) {
         root = parent;

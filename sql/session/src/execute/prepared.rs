@@ -13,7 +13,7 @@ use futures::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Field, Type, Value};
 
 /// A statement from [`Database::prepare`]. Sessions and transactions [`run`](Session::run) it any
@@ -49,7 +49,7 @@ impl Prepared {
         let mut params = params.clone();
         for Field { name, data_type, .. } in &self.declared {
             if let Some(value) = params.get_mut(name) {
-                let converted = std::mem::replace(value, Value::Null).try_coerce(data_type);
+                let converted = std::mem::replace(value, Value::Null).coerce(data_type);
                 *value = converted.map_err(|error| error.within(format!("parameter `@{name}`")))?;
             }
         }

@@ -64,7 +64,7 @@ impl Transaction {
         Box::pin(async move {
             let mode = LockMode::Exclusive;
             let access = Access::Delete;
-            let mut rows = self.rows_within(table, None, &[span], mode, access)?.with_nanos();
+            let mut rows = self.rows_within(table, None, &[span], mode, access)?;
             let mut deletions = Vec::new();
             while let Some(page) = rows.next_page().await? {
                 for row in page {
@@ -91,7 +91,7 @@ fn typed_bound(table: &Table, bound: Bound<Row>) -> Result<(Row, bool)> {
         // Maximum lengths do not matter in comparisons.
         *value = value
             .clone()
-            .try_coerce(&unbounded(data_type))
+            .coerce(&unbounded(data_type))
             .map_err(|error| error.in_column(table.name(), name))?;
     }
     Ok((values, is_included))

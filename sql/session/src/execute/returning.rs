@@ -5,11 +5,11 @@ use super::dml::{Change, short_name};
 use crate::parser::dml::Returning;
 use crate::query::cache::Part;
 use crate::query::program::Program;
-use crate::query::result::{ResultSet, RowStream, Tag};
+use crate::query::result::{Command, ResultSet, RowStream};
 use language::bind::{self, Environment, Given};
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::Table;
-use tables::internal::Result;
 use tables::{Error, Field, Row, Type, Value};
 
 /// A compiled `THEN RETURN` clause.
@@ -69,7 +69,7 @@ impl Returned {
     pub(crate) async fn result(
         self,
         change: &Change<'_>,
-        tag: Tag,
+        command: Command,
         rows: Vec<Row>,
     ) -> Result<ResultSet> {
         let affected = rows.len() as u64;
@@ -80,8 +80,8 @@ impl Returned {
                 row.push(Value::from(if is_update { "UPDATE" } else { *action }));
             }
         }
-        let mut result = ResultSet::of_query(tag, self.columns(), RowStream::Ready(values));
+        let mut result = ResultSet::of_query(command, self.columns(), RowStream::Ready(values));
         result.affected = Some(affected);
-        Ok(result.with_unnamed(self.program.unnamed()).with_nanos(change.parsed.is_exact))
+        Ok(result.with_unnamed(self.program.unnamed()))
     }
 }

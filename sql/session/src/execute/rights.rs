@@ -13,8 +13,9 @@ use access::{Account, DatabaseId, Level, Rank, Role};
 use futures::future::BoxFuture;
 use proto::plant::{Fault, has_fault};
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::PUBLIC;
-use tables::internal::{ALL_READER, ROLE_SEPARATOR, Result};
+use tables::internal::{ALL_READER, ROLE_SEPARATOR};
 use tables::{Error, ErrorKind, Prefix};
 
 impl Database {

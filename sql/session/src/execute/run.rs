@@ -19,7 +19,7 @@ use proto::request::Receipt;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
-use tables::{Error, ErrorKind, Result, SqlError, timestamp_text};
+use tables::{Error, ErrorKind, Result, timestamp_text};
 use tracing::field::Empty;
 use tracing::{Instrument, Span, info_span, warn};
 use truetime::Timestamp;
@@ -43,7 +43,7 @@ impl Database {
     /// Returns any error from the closure or the commit.
     pub async fn run<T, E, F, Fut>(&self, work: F) -> Result<(T, Receipt), E>
     where
-        E: Retryable + From<SqlError>,
+        E: Retryable + From<Error>,
         F: FnMut(Transaction) -> Fut,
         Fut: Future<Output = Result<T, E>>,
     {
@@ -62,11 +62,11 @@ impl Database {
         work: F,
     ) -> Result<(T, Receipt), E>
     where
-        E: Retryable + From<SqlError>,
+        E: Retryable + From<Error>,
         F: FnMut(Transaction) -> Fut,
         Fut: Future<Output = Result<T, E>>,
     {
-        TransactionBuilder { options, ..self.transaction() }.run(work).await
+        self.transaction().with_options(options).run(work).await
     }
 
     /// Like [`run`](Self::run), but the closure can fail with any type that an [`Error`] converts
@@ -109,6 +109,11 @@ pub struct TransactionBuilder<'d> {
 }
 
 impl TransactionBuilder<'_> {
+    /// Replaces the time-out and the number of retries.
+    pub fn with_options(self, options: TransactionOptions) -> Self {
+        TransactionBuilder { options, ..self }
+    }
+
     /// Sets a tag. For a read-write transaction, the tag appears in
     /// `SPANNER_SYS.ACTIVE_TRANSACTIONS` and in `tracing` spans. For a read-only transaction, it
     /// appears with each query in `SPANNER_SYS.OLDEST_ACTIVE_QUERIES`.
@@ -189,7 +194,7 @@ impl TransactionBuilder<'_> {
     /// passes. Returns `Limit` if [`max_commit_delay`](Self::max_commit_delay) is too long.
     pub async fn run<T, E, F, Fut>(self, work: F) -> Result<(T, Receipt), E>
     where
-        E: Retryable + From<SqlError>,
+        E: Retryable + From<Error>,
         F: FnMut(Transaction) -> Fut,
         Fut: Future<Output = Result<T, E>>,
     {
@@ -197,7 +202,7 @@ impl TransactionBuilder<'_> {
         if commit_delay > COMMIT_DELAY_MAX {
             let message =
                 format!("max_commit_delay is {commit_delay:?}; the limit is {COMMIT_DELAY_MAX:?}");
-            return Err(SqlError::new(ErrorKind::Limit, message).into());
+            return Err(Error::new(ErrorKind::Limit, message).into());
         }
         let work = Mutex::new(work);
         let attempts = Attempts::new(tag.as_deref());
@@ -220,7 +225,7 @@ impl TransactionBuilder<'_> {
                 let value = working.await?;
                 if transaction.has_been_aborted() {
                     let message = "the transaction was aborted, and its closure ignored the error";
-                    return Err(SqlError::new(ErrorKind::Aborted, message).into());
+                    return Err(Error::new(ErrorKind::Aborted, message).into());
                 }
                 transaction
                     .enter()
@@ -255,8 +260,8 @@ impl<E> From<proto::Error> for Failure<E> {
     }
 }
 
-impl<E> From<SqlError> for Failure<E> {
-    fn from(error: SqlError) -> Self {
+impl<E> From<Error> for Failure<E> {
+    fn from(error: Error) -> Self {
         Failure::Database(error.into())
     }
 }

@@ -28,7 +28,7 @@ use crate::parser::session::staleness_text;
 use crate::parser::{Ast, Name, TransactionKind, Variable};
 use crate::parser::{DatabaseCommand, PlacementCommand, SchemaCommand, SessionCommand};
 use crate::query::parsed::Parsed;
-use crate::query::result::{ResultSet, Tag};
+use crate::query::result::{Command, ResultSet};
 use crate::query::{NO_PARAMS, Params};
 use batch::Batch;
 use engine::Settings;
@@ -39,8 +39,9 @@ use proto::request::Receipt;
 use savepoints::Savepoint;
 use std::sync::Arc;
 use std::time::Duration;
+use tables::Result;
 use tables::change;
-use tables::internal::{Change, Element, Plan, Result};
+use tables::internal::{Change, Element, Plan};
 use tables::{Error, ErrorKind, Value, timestamp_text};
 use tokio::task::AbortHandle;
 use truetime::Timestamp;
@@ -102,8 +103,6 @@ pub struct Session {
     /// How statements are planned. Only the checker changes this.
     #[doc(hidden)]
     pub settings: Settings,
-    /// See [`show_nanos`](Self::show_nanos).
-    is_exact: bool,
 }
 
 /// A callback that receives progress updates from a `MOVE`.
@@ -125,7 +124,6 @@ impl Session {
             batch: None,
             timeout: None,
             settings: Settings::default(),
-            is_exact: false,
         }
     }
 
@@ -140,7 +138,6 @@ impl Session {
             token,
             role,
             timeout: self.timeout,
-            is_exact: self.is_exact,
             ..Session::new(self.database.clone())
         }
     }
@@ -148,11 +145,6 @@ impl Session {
     /// Sets the progress callback for `MOVE` statements in this session. Pass `None` to remove it.
     pub fn watch_moves(&mut self, watcher: Option<MoveWatcher>) {
         self.watcher = watcher;
-    }
-
-    /// Makes results keep the nanoseconds of timestamps; see [`Value::timestamp_with_nanos`].
-    pub fn show_nanos(&mut self) {
-        self.is_exact = true;
     }
 
     /// Runs a statement of any kind.
@@ -166,8 +158,6 @@ impl Session {
             let is_varied = self.settings != Settings::default();
             let varied = is_varied.then(|| Box::new(parsed.with_settings(self.settings)));
             let parsed = varied.as_deref().unwrap_or(parsed);
-            let exact = self.is_exact.then(|| Box::new(parsed.exact()));
-            let parsed = exact.as_deref().unwrap_or(parsed);
             self.dispatch(parsed, params).await.map_err(|error| locate(error, parsed))
         })
     }
@@ -270,7 +260,7 @@ impl Session {
             Ast::Schema(SchemaCommand::CancelJob(job)) => self.cancel_job(job).await,
             Ast::Schema(SchemaCommand::Analyze) => {
                 Box::pin(self.database.analyze()).await?;
-                Ok(ResultSet::done(Tag::Analyze))
+                Ok(ResultSet::done(Command::Analyze))
             }
             Ast::Schema(SchemaCommand::CreateTableAs(statement)) => {
                 Box::pin(self.create_table_as(statement, parsed, params)).await
@@ -322,7 +312,7 @@ impl Session {
             SessionCommand::SetRole(role) => self.set_role(role.as_ref()).await,
             SessionCommand::SetTimeout(limit) => {
                 self.timeout = *limit;
-                Ok(ResultSet::done(Tag::Set))
+                Ok(ResultSet::done(Command::Set))
             }
             SessionCommand::ShowTimeout => Ok(self.show_timeout()),
             SessionCommand::ShowVariable(variable) => self.show(*variable).await,
@@ -389,7 +379,7 @@ impl Session {
         if !changes {
             let transaction = self.database.begin_read_only(self.bound()).await?;
             let result = transaction.run_any(parsed, params).await?;
-            if matches!(result.tag, Tag::Select | Tag::Explain) {
+            if matches!(result.command, Command::Select | Command::Explain) {
                 self.has_read(transaction.timestamp());
             }
             return Ok(result);
@@ -410,7 +400,7 @@ impl Session {
             State::Idle => {
                 self.savepoints.clear();
                 self.state = State::Begun(wanted);
-                Ok(ResultSet::done(Tag::Begin))
+                Ok(ResultSet::done(Command::Begin))
             }
             State::Failed(reason) => Err(failed(reason)),
             _ => Err(state_error("a transaction is already open")
@@ -423,7 +413,7 @@ impl Session {
             State::Begun(known) => {
                 known.kind = wanted.kind.or(known.kind);
                 known.is_repeatable_read = wanted.is_repeatable_read.or(known.is_repeatable_read);
-                Ok(ResultSet::done(Tag::Set))
+                Ok(ResultSet::done(Command::Set))
             }
             State::Idle => Err(state_error("SET TRANSACTION needs an open transaction")
                 .with_hint("start one with BEGIN")),
@@ -439,7 +429,7 @@ impl Session {
                 .with_hint("run COMMIT or ROLLBACK first"));
         }
         self.staleness = bound;
-        Ok(ResultSet::done(Tag::Set))
+        Ok(ResultSet::done(Command::Set))
     }
 
     async fn set_role(&mut self, role: Option<&Name>) -> Result<ResultSet> {
@@ -458,7 +448,7 @@ impl Session {
             }
             None => Box::pin(self.database.widened()).await?,
         };
-        Ok(ResultSet::done(Tag::Set))
+        Ok(ResultSet::done(Command::Set))
     }
 
     async fn show(&self, variable: Variable) -> Result<ResultSet> {
@@ -495,13 +485,13 @@ impl Session {
                 Err(state_error("there is no transaction to commit")
                     .with_hint("start one with BEGIN"))
             }
-            State::Begun(_) | State::ReadOnly(_) => Ok(ResultSet::done(Tag::Commit)),
+            State::Begun(_) | State::ReadOnly(_) => Ok(ResultSet::done(Command::Commit)),
             State::ReadWrite(transaction, keep_alive) => {
                 let committed = transaction.commit().await;
                 drop(keep_alive);
                 let receipt = committed?;
                 self.has_committed(receipt.clone());
-                Ok(ResultSet::done(Tag::Commit).committed(receipt))
+                Ok(ResultSet::done(Command::Commit).committed(receipt))
             }
             State::Failed(reason) => {
                 let error = failed(&reason);
@@ -516,9 +506,9 @@ impl Session {
             State::Idle => Err(state_error("there is no transaction to roll back")),
             State::ReadWrite(transaction, _keep_alive) => {
                 self.give_up(&transaction).await;
-                Ok(ResultSet::done(Tag::Rollback))
+                Ok(ResultSet::done(Command::Rollback))
             }
-            _ => Ok(ResultSet::done(Tag::Rollback)),
+            _ => Ok(ResultSet::done(Command::Rollback)),
         }
     }
 
@@ -579,7 +569,7 @@ impl Session {
                     };
                     created.map_err(|error| error.at(name.position))?;
                 }
-                Ok(ResultSet::done(Tag::CreateDatabase))
+                Ok(ResultSet::done(Command::CreateDatabase))
             }
             DatabaseCommand::Drop { name, if_exists } => {
                 if self.database.name().eq_ignore_ascii_case(&name.text) {
@@ -594,7 +584,7 @@ impl Session {
                     let dropped = databases.drop_database(&name.text).await;
                     dropped.map_err(|error| error.at(name.position))?;
                 }
-                Ok(ResultSet::done(Tag::DropDatabase))
+                Ok(ResultSet::done(Command::DropDatabase))
             }
             DatabaseCommand::Use(name) => {
                 let opened = databases.open(&name.text).await;
@@ -604,14 +594,14 @@ impl Session {
                     opened.check_entry()?;
                 }
                 self.database = opened;
-                Ok(ResultSet::done(Tag::Use))
+                Ok(ResultSet::done(Command::Use))
             }
             DatabaseCommand::SetSwitch { database, switch, is_on } => {
                 let prefix = self.prefix_of(database.as_ref()).await?;
                 let receipt =
                     databases.schema_of(prefix).await?.set_switch(*switch, *is_on).await?;
                 self.has_committed(receipt.clone());
-                Ok(ResultSet::done(Tag::Alter).committed(receipt))
+                Ok(ResultSet::done(Command::Alter).committed(receipt))
             }
             DatabaseCommand::Tune { database, options, others } => {
                 let prefix = self.prefix_of(database.as_ref()).await?;
@@ -623,7 +613,7 @@ impl Session {
                     tables::internal::run(&databases.schema_of(prefix).await?, &change, None)
                         .await?;
                 self.has_committed(made.receipt.clone());
-                Ok(ResultSet::done(Tag::Alter).committed(made.receipt))
+                Ok(ResultSet::done(Command::Alter).committed(made.receipt))
             }
             DatabaseCommand::Show => show::databases(&self.database).await,
         }
@@ -677,40 +667,42 @@ impl Session {
     }
 }
 
-/// [`Tag`] is frozen, so the newer kinds of objects report `ALTER`.
-fn tag_of(change: &Change) -> Tag {
+/// [`Command`] is frozen, so the newer kinds of objects report `ALTER`.
+fn tag_of(change: &Change) -> Command {
     use change::Statement as S;
     let statement = match change {
         Change::Released(statement) | Change::With(statement, _) => statement,
-        Change::CreateSearchIndex(_) | Change::CreateVectorIndex(..) => return Tag::CreateIndex,
-        _ => return Tag::Alter,
+        Change::CreateSearchIndex(_) | Change::CreateVectorIndex(..) => {
+            return Command::CreateIndex;
+        }
+        _ => return Command::Alter,
     };
     match statement {
-        S::CreateTable(_) => Tag::CreateTable,
-        S::DropTable { .. } => Tag::DropTable,
+        S::CreateTable(_) => Command::CreateTable,
+        S::DropTable { .. } => Command::DropTable,
         S::AlterTable { .. } | S::AlterIndex(_) | S::AlterSequence { .. } | S::SetTimeZone(_) => {
-            Tag::Alter
+            Command::Alter
         }
-        S::CreateIndex(_) => Tag::CreateIndex,
-        S::DropIndex { .. } => Tag::DropIndex,
+        S::CreateIndex(_) => Command::CreateIndex,
+        S::DropIndex { .. } => Command::DropIndex,
         S::CreateObject(object) => match object.kind {
-            change::NewObject::View { .. } => Tag::CreateView,
-            change::NewObject::Sequence(_) => Tag::CreateSequence,
-            change::NewObject::Schema => Tag::CreateSchema,
+            change::NewObject::View { .. } => Command::CreateView,
+            change::NewObject::Sequence(_) => Command::CreateSequence,
+            change::NewObject::Schema => Command::CreateSchema,
         },
         S::DropObject { what, .. } => match *what {
-            "view" => Tag::DropView,
-            "sequence" => Tag::DropSequence,
-            "schema" => Tag::DropSchema,
-            _ => Tag::Alter,
+            "view" => Command::DropView,
+            "sequence" => Command::DropSequence,
+            "schema" => Command::DropSchema,
+            _ => Command::Alter,
         },
-        S::CreateRole(_) => Tag::CreateRole,
-        S::DropRole(_) | S::DropRoleIfExists(_) => Tag::DropRole,
-        S::Grant(grant) if grant.is_revoked => Tag::Revoke,
-        S::Grant(_) => Tag::Grant,
-        S::CreateBundle(_) => Tag::CreateProtoBundle,
-        S::AlterBundle(_) => Tag::Alter,
-        S::DropBundle => Tag::DropProtoBundle,
+        S::CreateRole(_) => Command::CreateRole,
+        S::DropRole(_) | S::DropRoleIfExists(_) => Command::DropRole,
+        S::Grant(grant) if grant.is_revoked => Command::Revoke,
+        S::Grant(_) => Command::Grant,
+        S::CreateBundle(_) => Command::CreateProtoBundle,
+        S::AlterBundle(_) => Command::Alter,
+        S::DropBundle => Command::DropProtoBundle,
     }
 }
 

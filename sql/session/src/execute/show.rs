@@ -1,10 +1,10 @@
 //! `SHOW` and `DESCRIBE`.
 
 use super::database::Database;
-use crate::query::result::{ResultSet, Tag};
+use crate::query::result::{Command, ResultSet};
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::{Catalog, Phase, Statements, Table, action};
-use tables::internal::Result;
 use tables::lease::Schema;
 use tables::{Value, jobs, timestamp_text};
 use truetime::Timestamp;
@@ -25,7 +25,7 @@ pub(crate) fn tables(catalog: &Catalog) -> ResultSet {
             ]
         })
         .collect();
-    ResultSet::texts(Tag::Show, &["table", "primary_key", "parent", "on_delete"], rows)
+    ResultSet::texts(Command::Show, &["table", "primary_key", "parent", "on_delete"], rows)
 }
 
 pub(crate) fn describe(table: &Table) -> ResultSet {
@@ -48,18 +48,18 @@ pub(crate) fn describe(table: &Table) -> ResultSet {
             ]
         })
         .collect();
-    ResultSet::texts(Tag::Show, &["column", "type", "nullable", "key"], rows)
+    ResultSet::texts(Command::Show, &["column", "type", "nullable", "key"], rows)
 }
 
 pub(crate) fn create_statement(table: &Table, catalog: &Catalog) -> Result<ResultSet> {
     let catalog = catalog.proven()?;
-    let table = catalog.try_table(table.name())?;
+    let table = catalog.table(table.name())?;
     let statements = Statements::new(&catalog);
     let mut texts = vec![statements.table(table)];
     let declared = table.declared_indexes().filter(|index| !index.definition().is_managed);
     texts.extend(declared.map(|index| statements.index(table, index)));
     let rows = texts.into_iter().map(|text| vec![Value::from(text)]).collect();
-    Ok(ResultSet::texts(Tag::Show, &["statement"], rows))
+    Ok(ResultSet::texts(Command::Show, &["statement"], rows))
 }
 
 /// Runs `SHOW INDEXES` for one table or for all tables.
@@ -91,7 +91,7 @@ pub(crate) fn indexes<'t>(tables: impl Iterator<Item = &'t Arc<Table>>) -> Resul
         }
     }
     let columns = ["index", "table", "columns", "storing", "unique", "null_filtered", "state"];
-    ResultSet::texts(Tag::Show, &columns, rows)
+    ResultSet::texts(Command::Show, &columns, rows)
 }
 
 /// `SHOW DATABASES`.
@@ -102,7 +102,7 @@ pub(crate) async fn databases(database: &Database) -> Result<ResultSet> {
         vec![Value::from(name), Value::from(is_current)]
     };
     let rows = names.into_iter().map(row).collect();
-    Ok(ResultSet::texts(Tag::Show, &["database", "in_use"], rows))
+    Ok(ResultSet::texts(Command::Show, &["database", "in_use"], rows))
 }
 
 /// Runs `SHOW JOBS`, which lists the background work that brings stored data in line with the
@@ -120,10 +120,10 @@ pub(crate) async fn jobs(schema: &Arc<Schema>) -> Result<ResultSet> {
             Value::from(job.error),
         ]);
     }
-    Ok(ResultSet::texts(Tag::Show, &["id", "job", "element", "rows", "began", "error"], rows))
+    Ok(ResultSet::texts(Command::Show, &["id", "job", "element", "rows", "began", "error"], rows))
 }
 
 /// Returns a variable's value as a one-row, one-column result.
 pub(crate) fn variable(name: &str, value: Value) -> ResultSet {
-    ResultSet::texts(Tag::Show, &[name], vec![vec![value]])
+    ResultSet::texts(Command::Show, &[name], vec![vec![value]])
 }

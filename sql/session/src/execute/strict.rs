@@ -12,10 +12,11 @@ use crate::system;
 use language::strict;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use tables::Result;
 use tables::catalog::Switch;
 use tables::catalog::{Catalog, Index, Table};
 use tables::formula::Formulas;
-use tables::internal::{Plan, Result};
+use tables::internal::Plan;
 
 /// Examines a schema change that follows the statements of `plan`.
 pub(super) fn check_change(parsed: &Parsed, plan: &Plan, formulas: &dyn Formulas) -> Result<()> {
@@ -90,14 +91,14 @@ impl Transaction {
         let Ast::Dml(change, _) = parsed.statement() else { return Ok(()) };
         let each = match change {
             Dml::Insert(insert) => {
-                let table = catalog.try_table(&insert.table.text)?;
+                let table = catalog.table(&insert.table.text)?;
                 insert.columns.as_ref().map_or(0, Vec::len) + table.indexes().len()
             }
             Dml::Update(update) => {
-                let table = catalog.try_table(&update.table.text)?;
+                let table = catalog.table(&update.table.text)?;
                 table.key().len() + update.set.len() + changed_indexes(table, update)
             }
-            Dml::Delete(delete) => 1 + catalog.try_table(&delete.table.text)?.indexes().len(),
+            Dml::Delete(delete) => 1 + catalog.table(&delete.table.text)?.indexes().len(),
         };
         let more = each.saturating_mul(usize::try_from(rows).unwrap_or(usize::MAX));
         self.check_mutations(more)?;
@@ -108,7 +109,7 @@ impl Transaction {
 
 /// The number of indexes that have a column which an `UPDATE` sets.
 fn changed_indexes(table: &Table, update: &Update) -> usize {
-    let positions = update.set.iter().filter_map(|(name, _)| table.try_column(&name.text).ok());
+    let positions = update.set.iter().filter_map(|(name, _)| table.column(&name.text).ok());
     let ids: Vec<u32> = positions.map(|position| table.columns()[position].id).collect();
     let has_one = |index: &&Index| {
         index.key.iter().map(|part| &part.column).chain(&index.storing).any(|id| ids.contains(id))

@@ -19,12 +19,12 @@ use futures::future::BoxFuture;
 use proto::request::LockMode;
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, OnceLock};
+use tables::Result;
 use tables::catalog::{Access, Catalog, Statements, Switch, Table};
-use tables::internal::Result;
 use tables::lease::{SchemaPin, SnapshotSchema};
 use tables::read::{Reader, TableRows};
 use tables::write::{Mutation, NewRows, Writer};
-use tables::{Error, ErrorKind, SqlError};
+use tables::{Error, ErrorKind};
 use tables::{Row, Value};
 use truetime::Timestamp;
 use txn::client::{ReadWrite, Savepoint, Snapshot};
@@ -70,8 +70,7 @@ pub struct ReadOnlyTransaction {
 
 impl Transaction {
     /// Like [`try_read`](Self::try_read), but timestamps keep their nanoseconds.
-    #[doc(hidden)]
-    pub fn read_exact<'a>(
+    pub fn read<'a>(
         &'a self,
         table: &'a str,
         key: &'a [Value],
@@ -81,7 +80,7 @@ impl Transaction {
             let mut catalog = self.pin().catalog().clone();
             loop {
                 match read(&catalog, &self.reader(LockMode::Shared), table, key).await {
-                    Err(error) => catalog = Box::pin(self.try_newer(&catalog, error)).await?,
+                    Err(error) => catalog = Box::pin(self.newer(&catalog, error)).await?,
                     found => return found,
                 }
             }
@@ -89,8 +88,7 @@ impl Transaction {
     }
 
     /// Like [`try_read_to_change`](Self::try_read_to_change), but timestamps keep their nanoseconds.
-    #[doc(hidden)]
-    pub fn read_exact_to_change<'a>(
+    pub fn read_to_change<'a>(
         &'a self,
         table: &'a str,
         keys: &'a [&'a [Value]],
@@ -101,7 +99,7 @@ impl Transaction {
             let mut catalog = self.pin().catalog().clone();
             loop {
                 match read_many(&catalog, &reader, table, keys).await {
-                    Err(error) => catalog = Box::pin(self.try_newer(&catalog, error)).await?,
+                    Err(error) => catalog = Box::pin(self.newer(&catalog, error)).await?,
                     found => return found,
                 }
             }
@@ -112,16 +110,16 @@ impl Transaction {
     ///
     /// # Errors
     /// Fails with the same errors as the equivalent statement.
-    pub async fn buffer(&self, mutation: Mutation) -> Result<(), SqlError> {
-        self.try_buffer_all(&[mutation]).await.map_err(SqlError::from)
+    pub async fn buffer(&self, mutation: Mutation) -> Result<()> {
+        self.buffer_all(&[mutation]).await
     }
 
     /// Like [`buffer_all`](Self::buffer_all), but an error has its code and its subject.
-    pub fn try_buffer_all<'a>(&'a self, mutations: &'a [Mutation]) -> BoxFuture<'a, Result<()>> {
+    pub fn buffer_all<'a>(&'a self, mutations: &'a [Mutation]) -> BoxFuture<'a, Result<()>> {
         self.write(Writes::Mutations(mutations))
     }
 
-    /// Like [`try_buffer_all`](Self::try_buffer_all), for inserts into one table.
+    /// Like [`buffer_all`](Self::buffer_all), for inserts into one table.
     #[doc(hidden)]
     pub fn insert_rows<'a>(
         &'a self,
@@ -139,11 +137,11 @@ impl Transaction {
                 let undo = Undo::new(&self.txn);
                 let mut writer = Writer::new(&self.txn, &catalog).with(self.pin().schema());
                 let written = match writes {
-                    Writes::Mutations(mutations) => writer.try_apply(mutations).await,
+                    Writes::Mutations(mutations) => writer.apply(mutations).await,
                     Writes::Rows { table, runs } => writer.insert_rows(table, runs).await,
                 };
                 let applied = match written {
-                    Ok(()) => writer.try_finish().await,
+                    Ok(()) => writer.finish().await,
                     Err(error) => Err(error),
                 };
                 let Err(error) = applied else {
@@ -151,7 +149,7 @@ impl Transaction {
                     return Ok(());
                 };
                 drop(undo);
-                catalog = match Box::pin(self.try_newer(&catalog, error)).await {
+                catalog = match Box::pin(self.newer(&catalog, error)).await {
                     Ok(newer) => newer,
                     Err(error) => return Err(self.reported(error).await),
                 };
@@ -194,7 +192,7 @@ impl Transaction {
 
     /// Like [`pin`](Self::pin), but a transaction that has done nothing gets the current schema.
     /// Any other transaction fails with `Aborted` if the schema has changed.
-    pub(super) async fn enter(&self) -> Result<&SchemaPin, SqlError> {
+    pub(super) async fn enter(&self) -> Result<&SchemaPin> {
         if let Some(used) = self.pins.used.get() {
             return used.check().await.map(|()| used);
         }
@@ -211,9 +209,9 @@ impl Transaction {
         }
     }
 
-    /// See [`SchemaPin::try_newer`].
-    pub(super) async fn try_newer(&self, catalog: &Catalog, error: Error) -> Result<Arc<Catalog>> {
-        self.as_old_as_rows(self.pin().try_newer(catalog, error).await?)
+    /// See [`SchemaPin::newer`].
+    pub(super) async fn newer(&self, catalog: &Catalog, error: Error) -> Result<Arc<Catalog>> {
+        self.as_old_as_rows(self.pin().newer(catalog, error).await?)
     }
 
     /// Aborts if the catalog is newer than the snapshot, in which a new index would lack entries.
@@ -259,7 +257,7 @@ impl Transaction {
     /// Whether that has happened, or the schema has changed.
     pub(super) async fn is_aborted(&self) -> bool {
         self.has_been_aborted()
-            || self.enter().await.is_err_and(|error| error.kind == ErrorKind::Aborted)
+            || self.enter().await.is_err_and(|error| error.kind() == ErrorKind::Aborted)
     }
 
     async fn run_newest(&self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
@@ -271,7 +269,7 @@ impl Transaction {
         };
         loop {
             match self.run_under(&catalog, parsed, params).await {
-                Err(error) => catalog = Box::pin(self.try_newer(&catalog, error)).await?,
+                Err(error) => catalog = Box::pin(self.newer(&catalog, error)).await?,
                 result => return result,
             }
         }
@@ -375,8 +373,7 @@ impl Drop for Undo<'_> {
 
 impl ReadOnlyTransaction {
     /// Like [`try_read`](Self::try_read), but timestamps keep their nanoseconds.
-    #[doc(hidden)]
-    pub fn read_exact<'a>(
+    pub fn read<'a>(
         &'a self,
         table: &'a str,
         key: &'a [Value],
@@ -386,14 +383,14 @@ impl ReadOnlyTransaction {
             let reader = &self.reader();
             if let Some(expected) = schema.expected()
                 && let Some(found) =
-                    Box::pin(schema.try_first_read(read(expected, reader, table, key))).await
+                    Box::pin(schema.first_read(read(expected, reader, table, key))).await
             {
                 return found;
             }
             let catalog = schema.settle().await?;
             match read(&catalog, reader, table, key).await {
                 Err(error) => {
-                    let newer = Box::pin(schema.try_newer(error)).await?;
+                    let newer = Box::pin(schema.newer(error)).await?;
                     read(&newer, reader, table, key).await
                 }
                 found => found,
@@ -426,7 +423,7 @@ impl ReadOnlyTransaction {
     ///
     /// # Errors
     /// `Unavailable` if a group does not answer.
-    pub async fn settle(&self) -> Result<Timestamp, SqlError> {
+    pub async fn settle(&self) -> Result<Timestamp> {
         self.schema.settle().await?;
         Ok(self.snapshot.timestamp())
     }
@@ -442,7 +439,7 @@ impl ReadOnlyTransaction {
     ///
     /// # Errors
     /// The catalog cannot be read.
-    pub async fn current_catalog(&self) -> Result<Arc<Catalog>, SqlError> {
+    pub async fn current_catalog(&self) -> Result<Arc<Catalog>> {
         self.schema.fresh().await
     }
 
@@ -451,7 +448,7 @@ impl ReadOnlyTransaction {
     ///
     /// # Errors
     /// Fails if the sequence counters cannot be read.
-    pub async fn statements<'c>(&self, catalog: &'c Catalog) -> Result<Statements<'c>, SqlError> {
+    pub async fn statements<'c>(&self, catalog: &'c Catalog) -> Result<Statements<'c>> {
         let mut statements = Statements::new(catalog);
         statements.counters = tables::sequence::counters(&self.snapshot, catalog).await?;
         Ok(statements)
@@ -461,7 +458,7 @@ impl ReadOnlyTransaction {
     ///
     /// # Errors
     /// `PermissionDenied`.
-    pub fn rows(&self, table: &Arc<Table>) -> Result<TableRows, SqlError> {
+    pub fn rows(&self, table: &Arc<Table>) -> Result<TableRows> {
         check_whole_rows(self.schema.catalog(), table)?;
         Ok(TableRows::new(self.snapshot.clone(), table.clone()))
     }
@@ -483,8 +480,7 @@ impl ReadOnlyTransaction {
             && matches!(parsed.statement(), Ast::Query(_))
             && let Ok(program) = parsed.query_program(expected, params, false)
             && program.plan.reads_single_key()
-            && let Some(result) =
-                schema.try_first_read(self.run_under(expected, parsed, params)).await
+            && let Some(result) = schema.first_read(self.run_under(expected, parsed, params)).await
         {
             return result;
         }
@@ -495,7 +491,7 @@ impl ReadOnlyTransaction {
         };
         match self.run_under(&catalog, parsed, params).await {
             Err(error) => {
-                let newer = Box::pin(schema.try_newer(error)).await?;
+                let newer = Box::pin(schema.newer(error)).await?;
                 self.run_under(&newer, parsed, params).await
             }
             result => result,
@@ -539,7 +535,7 @@ pub(crate) async fn read(
     table: &str,
     key: &[Value],
 ) -> Result<Option<Row>> {
-    let table: &Table = catalog.try_table(table)?;
+    let table: &Table = catalog.table(table)?;
     check_whole_rows(catalog, table)?;
     let key = encode(table, key)?;
     match reader.get_many(std::slice::from_ref(&key)).await?.pop().flatten() {
@@ -555,7 +551,7 @@ async fn read_many(
     table: &str,
     keys: &[&[Value]],
 ) -> Result<Vec<Option<Row>>> {
-    let table: &Table = catalog.try_table(table)?;
+    let table: &Table = catalog.table(table)?;
     check_whole_rows(catalog, table)?;
     let encoded = keys.iter().map(|key| encode(table, key));
     let encoded = encoded.collect::<Result<Vec<_>>>()?;
@@ -573,7 +569,7 @@ fn check_whole_rows(catalog: &Catalog, table: &Table) -> Result<()> {
         return Ok(());
     }
     let all: Vec<usize> = (0..table.columns().len()).collect();
-    catalog.try_check(table, Access::Select(&all))
+    catalog.check(table, Access::Select(&all))
 }
 
 fn encode(table: &Table, key: &[Value]) -> Result<proto::Key> {
@@ -613,7 +609,7 @@ async fn run_query(
     let active = (!program.plan.reads_single_key())
         .then(|| begin(engine, catalog, parsed, context.is_locking(), tag));
     // The result cuts timestamps itself, because its reader may still ask for their nanoseconds.
-    Ok(program.query(context, active).await?.with_nanos(parsed.is_exact))
+    Ok(program.query(context, active).await?)
 }
 
 /// Runs a read-only statement. Returns `None` if the statement changes rows.
@@ -623,8 +619,7 @@ async fn read_statement(
     tag: &RequestTag,
 ) -> Option<Result<ResultSet>> {
     let StatementContext { catalog, params, .. } = context;
-    let table =
-        |name: &Name| catalog.try_table(&name.text).map_err(|error| error.at(name.position));
+    let table = |name: &Name| catalog.table(&name.text).map_err(|error| error.at(name.position));
     Some(match parsed.statement() {
         Ast::Query(_) => run_query(context, parsed, tag).await,
         Ast::Explain { analyze, .. } => {

@@ -5,14 +5,14 @@ use super::database::Database;
 use super::databases::Databases;
 use super::rights::id_of;
 use crate::parser::user::{self, Right, UserCommand, UserOptions};
-use crate::query::result::{ResultSet, Tag};
+use crate::query::result::{Command, ResultSet};
 use access::{
     Account, Change, Level, NewUser, Rank, Reply, Request, Role, Secret, Token, Verifier,
 };
 use futures::future::BoxFuture;
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::is_system;
-use tables::internal::Result;
 use tables::{Error, ErrorKind, Row, Value, timestamp_text};
 
 /// Executes a request about users. The account is that of the session's user, if it has one.
@@ -57,16 +57,18 @@ pub(super) async fn run(database: &Database, command: &UserCommand) -> Result<Re
         UserCommand::Create { user: name, if_not_exists, options } => {
             let rank = options.rank.map(rank).unwrap_or_default();
             let user = NewUser { name, rank, password: verifier(&options)?.flatten() };
-            (Tag::CreateRole, Request::Create { user, if_not_exists })
+            (Command::CreateRole, Request::Create { user, if_not_exists })
         }
         UserCommand::Alter { user, options } => {
             let password = verifier(&options)?.map(Change::Password);
             let rank = options.rank.map(rank).map(Change::Rank);
-            (Tag::Alter, alter(user, password.into_iter().chain(rank).collect()))
+            (Command::Alter, alter(user, password.into_iter().chain(rank).collect()))
         }
-        UserCommand::Drop { user, if_exists } => (Tag::DropRole, Request::Drop { user, if_exists }),
+        UserCommand::Drop { user, if_exists } => {
+            (Command::DropRole, Request::Drop { user, if_exists })
+        }
         UserCommand::Grant { user, right, is_revoked } => {
-            let tag = if is_revoked { Tag::Revoke } else { Tag::Grant };
+            let tag = if is_revoked { Command::Revoke } else { Command::Grant };
             (tag, alter(user, grants(database, right, is_revoked).await?))
         }
         UserCommand::CreateToken { user, token, until } => {
@@ -74,13 +76,13 @@ pub(super) async fn run(database: &Database, command: &UserCommand) -> Result<Re
                 return Err(Error::schema("the time after VALID UNTIL has passed"));
             }
             let digest = shown.insert(Secret::random()).digest();
-            (Tag::Show, alter(user, vec![Change::CreateToken(token, Token { digest, until })]))
+            (Command::Show, alter(user, vec![Change::CreateToken(token, Token { digest, until })]))
         }
         UserCommand::DropToken { user, token } => {
-            (Tag::Alter, alter(user, vec![Change::DropToken(token)]))
+            (Command::Alter, alter(user, vec![Change::DropToken(token)]))
         }
-        UserCommand::Show => (Tag::Show, Request::List),
-        UserCommand::ShowHistory => (Tag::Show, Request::History),
+        UserCommand::Show => (Command::Show, Request::List),
+        UserCommand::ShowHistory => (Command::Show, Request::History),
     };
     Ok(match (database.manage_users(request).await?, shown) {
         (Reply::Done, None) => ResultSet::done(tag),

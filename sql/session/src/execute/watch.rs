@@ -5,7 +5,8 @@ use futures::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::ChangeBatch;
-use tables::internal::{Reader, Result};
+use tables::Result;
+use tables::internal::Reader;
 use tables::lease::Schema;
 use truetime::Timestamp;
 

@@ -4,7 +4,7 @@ use crate::query::Params;
 use engine::Inputs;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 use txn::client::Client;
 
 /// An odd factor that moves neighbouring numbers far apart.

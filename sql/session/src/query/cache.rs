@@ -5,8 +5,8 @@ use crate::query::Params;
 use language::bind::{Declared, Parameters};
 use parking_lot::Mutex;
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::Catalog;
-use tables::internal::Result;
 use tables::{Error, ErrorKind, Prefix};
 use truetime::Timestamp;
 

@@ -9,8 +9,8 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use tables::Result;
 use tables::catalog::Catalog;
-use tables::internal::Result;
 use txn::client::Client;
 
 /// The maximum number of parsed statements to cache, and the maximum length of a cached statement

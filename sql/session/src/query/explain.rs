@@ -3,10 +3,10 @@
 use super::lines;
 use super::parsed::Parsed;
 use super::program::{StatementContext, pages};
-use super::result::{ResultSet, Tag};
+use super::result::{Command, ResultSet};
 use futures::TryStreamExt;
+use tables::Result;
 use tables::Value;
-use tables::internal::Result;
 
 /// Returns the plan that a query runs with. With `context.is_measured`, also runs the query, and
 /// adds the figures of each step.
@@ -25,5 +25,5 @@ pub(crate) async fn explain(context: StatementContext<'_>, parsed: &Parsed) -> R
 
 pub(crate) fn result_of(lines: Vec<String>) -> ResultSet {
     let rows = lines.into_iter().map(|line| vec![Value::from(line)]).collect();
-    ResultSet::texts(Tag::Explain, &["plan"], rows)
+    ResultSet::texts(Command::Explain, &["plan"], rows)
 }

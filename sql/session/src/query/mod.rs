@@ -23,7 +23,6 @@ pub(crate) mod parsed;
 pub(crate) mod profile;
 pub(crate) mod program;
 pub mod result;
-pub mod rules;
 pub(crate) mod stack;
 mod statistics;
 pub(crate) mod stored;

@@ -4,7 +4,7 @@ use super::Params;
 use super::cache::{Cache, Part};
 use super::failures::{from_panic, with_signatures};
 use super::program::Program;
-use super::result::Tag;
+use super::result::Command;
 use super::stack;
 use crate::parser::conflict::OnConflict;
 use crate::parser::hints::StatementHints;
@@ -23,9 +23,9 @@ use sqlparser::ast::{self, Expr, SelectItem, SetExpr};
 use std::ops::Deref;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::Catalog;
 use tables::internal::Change;
-use tables::internal::Result;
 use tables::write::InsertKind;
 use tables::{Code, Error, ErrorKind, Field};
 
@@ -41,8 +41,6 @@ pub struct Parsed {
     pub(crate) shows_schema: bool,
     /// Whether the result keeps its plan for profiling.
     pub(crate) is_profiled: bool,
-    /// Whether the timestamps of the result keep their nanoseconds.
-    pub(crate) is_exact: bool,
 
     /// Whether the statement is a query that may call the function of a change stream.
     reads_stream: bool,
@@ -78,7 +76,8 @@ impl Parsed {
         has_values && writes_all && insert.returning.is_none()
     }
 
-    pub(crate) fn new(sql: &str) -> Result<Parsed> {
+    /// Parses one statement.
+    pub fn new(sql: &str) -> Result<Parsed> {
         Parsed::with_index_check(sql, true)
     }
 
@@ -124,7 +123,6 @@ impl Parsed {
             tree: Arc::new(Box::new(ast)),
             text,
             is_profiled: false,
-            is_exact: false,
             is_always_strict: false,
             within: None,
             programs: Arc::default(),
@@ -199,11 +197,11 @@ impl Parsed {
     }
 
     /// The kind of a change, and its table.
-    pub(crate) fn changed_table(&self) -> Option<(Tag, &Name)> {
+    pub(crate) fn changed_table(&self) -> Option<(Command, &Name)> {
         match self.statement() {
-            Ast::Dml(Dml::Insert(of), _) => Some((Tag::Insert, &of.table)),
-            Ast::Dml(Dml::Update(of), _) => Some((Tag::Update, &of.table)),
-            Ast::Dml(Dml::Delete(of), _) => Some((Tag::Delete, &of.table)),
+            Ast::Dml(Dml::Insert(of), _) => Some((Command::Insert, &of.table)),
+            Ast::Dml(Dml::Update(of), _) => Some((Command::Update, &of.table)),
+            Ast::Dml(Dml::Delete(of), _) => Some((Command::Delete, &of.table)),
             _ => None,
         }
     }
@@ -249,11 +247,6 @@ impl Parsed {
         found
     }
 
-    /// Returns the same statement. The timestamps of its result keep their nanoseconds.
-    pub fn exact(&self) -> Parsed {
-        Parsed { is_exact: true, programs: self.programs.clone(), ..self.uncached() }
-    }
-
     /// Whether the statement uses a parameter.
     pub fn has_parameters(&self) -> bool {
         parser::parameter_names(&self.text).next().is_some()
@@ -269,7 +262,7 @@ impl Parsed {
             return Ok(None);
         }
         let call = stack::parsing(|| parser::stream::call(query))?;
-        Ok(call.map(|(stream, arguments)| (stream, self.with_tree(arguments).exact())))
+        Ok(call.map(|(stream, arguments)| (stream, self.with_tree(arguments))))
     }
 
     /// The text, as the user wrote it.
@@ -460,7 +453,7 @@ impl Parsed {
 }
 
 /// Refuses an unknown default time zone. The parser knows no time zones.
-pub(crate) fn check_time_zone(ast: &Ast) -> Result<()> {
+pub fn check_time_zone(ast: &Ast) -> Result<()> {
     if let Ast::Placement(PlacementCommand::SetOptions(set)) = ast
         && let Some(Some(zone)) = &set.time_zone
     {

@@ -5,7 +5,7 @@ use super::engine::Engine;
 use super::failures::from_panic;
 use super::host::Transactional;
 use super::profile::Profile;
-use super::result::{ResultSet, RowStream, Tag};
+use super::result::{Command, ResultSet, RowStream};
 use super::statistics::Plans;
 use crate::system;
 use engine::{Inputs, Plan, Run, Settings, Statistics};
@@ -17,9 +17,9 @@ use std::future::poll_fn;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::task::Poll;
+use tables::Result;
 use tables::catalog::Catalog;
 use tables::catalog::Table;
-use tables::internal::Result;
 use tables::lease::Schema;
 use tables::read::Reader;
 use tables::{Field, Row};
@@ -147,7 +147,7 @@ impl Program {
         let run = self.start(context, Vec::new()).await?;
         let profile = is_measured.then(|| Profile::of_run(run.clone(), is_locking));
         let rows = begin(run).await?;
-        let result = ResultSet::of_query(Tag::Select, self.fields(), rows.holding(held));
+        let result = ResultSet::of_query(Command::Select, self.fields(), rows.holding(held));
         Ok(result.with_unnamed(self.unnamed()).with_profile(profile))
     }
 }

@@ -10,8 +10,8 @@ use std::fmt;
 use std::sync::Arc;
 use std::task::Poll;
 use tables::Error;
-use tables::internal::Result;
-use tables::{Field, Row, Type, Value};
+use tables::Result;
+use tables::{Field, Row, Type};
 
 /// A result column.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub struct ResultColumn {
 
 /// The kind of statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Tag {
+pub enum Command {
     /// `SELECT`, `WITH`.
     Select,
     /// `INSERT` of any kind.
@@ -106,48 +106,48 @@ pub enum Tag {
     AbortBatch,
 }
 
-impl fmt::Display for Tag {
+impl fmt::Display for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Tag::Select => "SELECT",
-            Tag::Insert => "INSERT",
-            Tag::Update => "UPDATE",
-            Tag::Delete => "DELETE",
-            Tag::CreateTable => "CREATE TABLE",
-            Tag::DropTable => "DROP TABLE",
-            Tag::CreateIndex => "CREATE INDEX",
-            Tag::DropIndex => "DROP INDEX",
-            Tag::CreateView => "CREATE VIEW",
-            Tag::DropView => "DROP VIEW",
-            Tag::CreateSequence => "CREATE SEQUENCE",
-            Tag::DropSequence => "DROP SEQUENCE",
-            Tag::CreateSchema => "CREATE SCHEMA",
-            Tag::DropSchema => "DROP SCHEMA",
-            Tag::CreateRole => "CREATE ROLE",
-            Tag::DropRole => "DROP ROLE",
-            Tag::Grant => "GRANT",
-            Tag::Revoke => "REVOKE",
-            Tag::CreateProtoBundle => "CREATE PROTO BUNDLE",
-            Tag::DropProtoBundle => "DROP PROTO BUNDLE",
-            Tag::CreateDatabase => "CREATE DATABASE",
-            Tag::DropDatabase => "DROP DATABASE",
-            Tag::Use => "USE",
-            Tag::Begin => "BEGIN",
-            Tag::Commit => "COMMIT",
-            Tag::Rollback => "ROLLBACK",
-            Tag::Set => "SET",
-            Tag::Show => "SHOW",
-            Tag::Explain => "EXPLAIN",
-            Tag::Move => "MOVE",
-            Tag::Alter => "ALTER",
-            Tag::CreatePlacement => "CREATE PLACEMENT",
-            Tag::DropPlacement => "DROP PLACEMENT",
-            Tag::CancelJob => "CANCEL JOB",
-            Tag::Analyze => "ANALYZE",
-            Tag::StartBatch => "START BATCH",
-            Tag::Batched => "added to the batch",
-            Tag::RunBatch => "RUN BATCH",
-            Tag::AbortBatch => "ABORT BATCH",
+            Command::Select => "SELECT",
+            Command::Insert => "INSERT",
+            Command::Update => "UPDATE",
+            Command::Delete => "DELETE",
+            Command::CreateTable => "CREATE TABLE",
+            Command::DropTable => "DROP TABLE",
+            Command::CreateIndex => "CREATE INDEX",
+            Command::DropIndex => "DROP INDEX",
+            Command::CreateView => "CREATE VIEW",
+            Command::DropView => "DROP VIEW",
+            Command::CreateSequence => "CREATE SEQUENCE",
+            Command::DropSequence => "DROP SEQUENCE",
+            Command::CreateSchema => "CREATE SCHEMA",
+            Command::DropSchema => "DROP SCHEMA",
+            Command::CreateRole => "CREATE ROLE",
+            Command::DropRole => "DROP ROLE",
+            Command::Grant => "GRANT",
+            Command::Revoke => "REVOKE",
+            Command::CreateProtoBundle => "CREATE PROTO BUNDLE",
+            Command::DropProtoBundle => "DROP PROTO BUNDLE",
+            Command::CreateDatabase => "CREATE DATABASE",
+            Command::DropDatabase => "DROP DATABASE",
+            Command::Use => "USE",
+            Command::Begin => "BEGIN",
+            Command::Commit => "COMMIT",
+            Command::Rollback => "ROLLBACK",
+            Command::Set => "SET",
+            Command::Show => "SHOW",
+            Command::Explain => "EXPLAIN",
+            Command::Move => "MOVE",
+            Command::Alter => "ALTER",
+            Command::CreatePlacement => "CREATE PLACEMENT",
+            Command::DropPlacement => "DROP PLACEMENT",
+            Command::CancelJob => "CANCEL JOB",
+            Command::Analyze => "ANALYZE",
+            Command::StartBatch => "START BATCH",
+            Command::Batched => "added to the batch",
+            Command::RunBatch => "RUN BATCH",
+            Command::AbortBatch => "ABORT BATCH",
         })
     }
 }
@@ -184,7 +184,7 @@ impl RowStream {
 /// memory. Dropping the result stops the query.
 pub struct ResultSet {
     /// The kind of statement.
-    pub tag: Tag,
+    pub command: Command,
     /// The result columns. Empty for statements that do not return rows.
     pub columns: Vec<ResultColumn>,
     /// The number of rows that a DML statement affected, or `None` for other statements.
@@ -199,17 +199,15 @@ pub struct ResultSet {
     /// The position and type name of each column that has a protocol buffer type.
     protos: Vec<(usize, String)>,
     rows: RowStream,
-    /// Whether the reader gets the nanoseconds of timestamps.
-    shows_nanos: bool,
     profile: Option<Profile>,
 }
 
 impl ResultSet {
     /// A result without rows.
-    pub(crate) fn done(tag: Tag) -> ResultSet {
+    pub(crate) fn done(command: Command) -> ResultSet {
         let rows = RowStream::Ready(Vec::new());
         ResultSet {
-            tag,
+            command,
             columns: Vec::new(),
             affected: None,
             receipt: None,
@@ -217,27 +215,26 @@ impl ResultSet {
             unnamed: Vec::new(),
             protos: Vec::new(),
             rows,
-            shows_nanos: false,
             profile: None,
         }
     }
 
-    pub(crate) fn changed(tag: Tag, affected: u64) -> ResultSet {
-        ResultSet { affected: Some(affected), ..ResultSet::done(tag) }
+    pub(crate) fn changed(command: Command, affected: u64) -> ResultSet {
+        ResultSet { affected: Some(affected), ..ResultSet::done(command) }
     }
 
-    pub(crate) fn rows(tag: Tag, columns: Vec<ResultColumn>, rows: RowStream) -> ResultSet {
-        ResultSet { columns, rows, ..ResultSet::done(tag) }
+    pub(crate) fn rows(command: Command, columns: Vec<ResultColumn>, rows: RowStream) -> ResultSet {
+        ResultSet { columns, rows, ..ResultSet::done(command) }
     }
 
     /// The result of a query, or of `THEN RETURN`.
-    pub(crate) fn of_query(tag: Tag, columns: Vec<Field>, rows: RowStream) -> ResultSet {
+    pub(crate) fn of_query(command: Command, columns: Vec<Field>, rows: RowStream) -> ResultSet {
         let fields = columns.iter().map(|column| column.fields.clone()).collect();
         let proto = |(index, of): (usize, &Field)| Some((index, of.proto.clone()?));
         let protos = columns.iter().enumerate().filter_map(proto).collect();
         let column = |of: Field| ResultColumn { name: of.name, data_type: of.data_type };
         let columns = columns.into_iter().map(column).collect();
-        ResultSet { fields, protos, ..ResultSet::rows(tag, columns, rows) }
+        ResultSet { fields, protos, ..ResultSet::rows(command, columns, rows) }
     }
 
     /// Returns the STRUCT fields of an `ARRAY<STRUCT>` column. The result is empty for other
@@ -261,17 +258,6 @@ impl ResultSet {
     /// expression.
     pub fn is_named(&self, column: usize) -> bool {
         !self.unnamed.contains(&column)
-    }
-
-    /// Says whether the reader gets the nanoseconds of timestamps.
-    pub(crate) fn with_nanos(self, shows_nanos: bool) -> ResultSet {
-        ResultSet { shows_nanos, ..self }
-    }
-
-    /// Lets the remaining rows keep their nanoseconds. Returns whether they already did.
-    #[doc(hidden)]
-    pub fn show_nanos(&mut self) -> bool {
-        std::mem::replace(&mut self.shows_nanos, true)
     }
 
     /// Keeps the plan that computes the rows.
@@ -350,24 +336,19 @@ impl ResultSet {
     }
 
     /// A result in which every column is a STRING.
-    pub(crate) fn texts(tag: Tag, names: &[&str], rows: Vec<Row>) -> ResultSet {
+    pub(crate) fn texts(command: Command, names: &[&str], rows: Vec<Row>) -> ResultSet {
         let columns = names
             .iter()
             .map(|name| ResultColumn { name: (*name).to_owned(), data_type: Type::String(None) })
             .collect();
-        ResultSet::rows(tag, columns, RowStream::Ready(rows))
+        ResultSet::rows(command, columns, RowStream::Ready(rows))
     }
 
-    /// Like [`next_batch`](Self::next_batch), but an error has its code and its subject.
-    pub async fn try_next_batch(&mut self) -> Result<Option<Vec<Row>>> {
-        let mut batch = self.next_exact_batch().await?;
-        if !self.shows_nanos {
-            batch.iter_mut().flatten().flatten().for_each(Value::drop_nanos);
-        }
-        Ok(batch)
-    }
-
-    async fn next_exact_batch(&mut self) -> Result<Option<Vec<Row>>> {
+    /// Returns the next rows, or `None` after the last one.
+    ///
+    /// # Errors
+    /// The statement failed while it ran.
+    pub async fn next_batch(&mut self) -> Result<Option<Vec<Row>>> {
         loop {
             let batch = match &mut self.rows {
                 RowStream::Ready(rows) => {
@@ -392,9 +373,9 @@ impl ResultSet {
     }
 
     /// Like [`collect`](Self::collect), but an error has its code and its subject.
-    pub async fn try_collect(mut self) -> Result<Vec<Row>> {
+    pub async fn collect(mut self) -> Result<Vec<Row>> {
         let mut rows = Vec::new();
-        while let Some(batch) = self.try_next_batch().await? {
+        while let Some(batch) = self.next_batch().await? {
             rows.extend(batch);
         }
         Ok(rows)
@@ -404,7 +385,7 @@ impl ResultSet {
 impl fmt::Debug for ResultSet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ResultSet")
-            .field("tag", &self.tag)
+            .field("command", &self.command)
             .field("columns", &self.columns)
             .field("affected", &self.affected)
             .finish_non_exhaustive()

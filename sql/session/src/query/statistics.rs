@@ -18,8 +18,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use tables::ErrorKind;
+use tables::Result;
 use tables::catalog::Table;
-use tables::internal::Result;
 use tables::read::Reader;
 use truetime::Timestamp;
 

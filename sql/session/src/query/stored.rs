@@ -15,13 +15,13 @@ use sqlparser::ast::visit_expressions_mut;
 use sqlparser::ast::{Expr, SelectItem, SetExpr};
 use std::ops::ControlFlow;
 use std::sync::{Arc, OnceLock};
+use tables::Result;
 use tables::catalog::Object;
 use tables::catalog::{Catalog, Column};
 use tables::formula::{Compiled, Formulas, Text};
 use tables::internal::NEXT_NUMBER;
-use tables::internal::Result;
 use tables::internal::Uses;
-use tables::{Code, Error, ErrorKind, Row, SqlError, Type, Value};
+use tables::{Code, Error, ErrorKind, Row, Type, Value};
 use txn::client::Client;
 
 /// The query engine that all databases of a universe share. It is created on first use.
@@ -56,23 +56,6 @@ impl Formulas for SharedEngine {
     }
 
     fn compile(
-        &self,
-        columns: &[Column],
-        texts: &[Text<'_>],
-    ) -> Result<Arc<dyn Compiled>, SqlError> {
-        Ok(self.try_compile(None, columns, texts)?)
-    }
-
-    fn compile_in(
-        &self,
-        zone: &str,
-        columns: &[Column],
-        texts: &[Text<'_>],
-    ) -> Result<Arc<dyn Compiled>, SqlError> {
-        Ok(self.try_compile(Some(zone), columns, texts)?)
-    }
-
-    fn try_compile(
         &self,
         zone: Option<&str>,
         columns: &[Column],
@@ -153,11 +136,7 @@ impl Compiled for Stored {
         self.is_volatile
     }
 
-    fn evaluate(&self, rows: &[Row]) -> Result<Vec<Row>, SqlError> {
-        Ok(self.try_evaluate(rows)?)
-    }
-
-    fn try_evaluate(&self, rows: &[Row]) -> Result<Vec<Row>> {
+    fn evaluate(&self, rows: &[Row]) -> Result<Vec<Row>> {
         let inputs = Inputs {
             given: given(&self.program, rows)?,
             is_exact: true,

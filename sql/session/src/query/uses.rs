@@ -9,8 +9,9 @@ use engine::Settings;
 use language::bind::{self, Environment, Parameters};
 use scalar::Zone;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use tables::Result;
 use tables::catalog::{Catalog, Object};
-use tables::internal::{Result, Uses};
+use tables::internal::Uses;
 use tables::{Code, Error};
 
 /// See [`Formulas::resolve`](tables::formula::Formulas::resolve). The result depends neither on a

@@ -88,7 +88,7 @@ fn is_known(constraint: &Constraint<'_>, catalog: &Catalog) -> bool {
     let Some(rights) = limits else { return true };
     let table = constraint.table;
     let knows_column = |name: &&str| {
-        let index = table.try_column(name);
+        let index = table.column(name);
         index.is_ok_and(|index| rights.knows(table.id(), Some(table.columns()[index].id)))
     };
     rights.knows(table.id(), None) && constraint.columns.iter().all(knows_column)

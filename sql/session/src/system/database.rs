@@ -3,9 +3,9 @@
 use super::option_row;
 use super::{Declaration, named, none};
 use crate::parser::placement::retention_text;
+use tables::Result;
 use tables::catalog::{Catalog, Object, Sequence};
 use tables::databases::Databases;
-use tables::internal::Result;
 use tables::internal::{Extension, GROUP_PREFIX};
 use tables::lease::Schema;
 use tables::{Row, Value};

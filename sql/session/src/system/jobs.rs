@@ -4,8 +4,8 @@ use super::Rows;
 use super::intervals::int;
 use futures::future::BoxFuture;
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::Catalog;
-use tables::internal::Result;
 use tables::lease::Schema;
 use tables::{Row, jobs};
 

@@ -37,8 +37,8 @@ use scalar::Datum;
 use sqlparser::ast::{ObjectName, Query, visit_relations};
 use std::ops::ControlFlow;
 use std::sync::{Arc, LazyLock};
+use tables::Result;
 use tables::catalog::{Catalog, Column};
-use tables::internal::Result;
 use tables::lease::Schema;
 use tables::{Error, ErrorKind, Prefix, Row, Type, nearest};
 

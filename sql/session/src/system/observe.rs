@@ -8,9 +8,9 @@ use crate::query::Params;
 use crate::{Database, Databases};
 use futures::future::BoxFuture;
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::Catalog;
 use tables::databases::Named;
-use tables::internal::Result;
 use tables::{Field, Prefix, Row, Type, jobs};
 
 /// A job, and an estimate of the rows in its table.
@@ -90,7 +90,7 @@ impl Database {
             let params: Params = fields.iter().map(value).collect();
             let mut explained = parsed.typed(&fields, &params).explained()?;
             explained.text = "EXPLAIN …".into();
-            self.new_session().run_parsed(&explained, &params).await?.try_collect().await
+            self.new_session().run_parsed(&explained, &params).await?.collect().await
         })
     }
 }

@@ -1,11 +1,11 @@
 //! Roles and their privileges, and the rows that a session with a role may see.
 
 use super::{Declaration, SPANNER_SYS, SystemTable, is_system_schema, named};
+use tables::Result;
 use tables::catalog::Object;
 use tables::catalog::{
     Catalog, Grant, INFO_READER, Privilege, Role, SYS_READER, SYSTEM_ROLES, Table, is_system,
 };
-use tables::internal::Result;
 use tables::{Row, Value};
 
 pub(super) const TABLES: &[Declaration] = &[
@@ -69,7 +69,7 @@ pub(super) fn visible(of: &SystemTable, mut rows: Vec<Row>, catalog: &Catalog) -
         let name = if schema.is_empty() { table.to_owned() } else { format!("{schema}.{table}") };
         match catalog.find(&name) {
             Some(table) => {
-                let column = column.and_then(|place| table.try_column(text(&row[place])).ok());
+                let column = column.and_then(|place| table.column(text(&row[place])).ok());
                 rights.knows(table.id(), column.map(|place| table.columns()[place].id))
             }
             None => {

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::ops::AddAssign;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tables::internal::Result;
+use tables::Result;
 use tables::{Prefix, Row};
 use truetime::Timestamp;
 use txn::histogram::Histogram;

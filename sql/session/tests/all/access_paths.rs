@@ -4,7 +4,7 @@
 
 use crate::fake_groups::{database, result_text, run_script, text};
 use fuzz::random::Random;
-use sql::{Session, SqlError};
+use sql::{Error, Session};
 use std::collections::BTreeSet;
 
 /// The number of seeds.
@@ -96,7 +96,7 @@ async fn compare(
 ) -> Result<(), String> {
     let expected = query.rows(session, Some("_BASE_TABLE")).await;
     let expected = expected.unwrap_or_else(|error| panic!("{}: {error}", query.sql(None)));
-    let check = |index: Option<&str>, found: Result<Vec<String>, SqlError>| match found {
+    let check = |index: Option<&str>, found: Result<Vec<String>, Error>| match found {
         Ok(found) if found == expected => Ok(()),
         found => {
             Err(format!("{}\n  expected {expected:?}\n  actual   {found:?}", query.sql(index)))
@@ -107,7 +107,7 @@ async fn compare(
     for (kind, name, _) in INDEXES {
         let found = query.rows(session, Some(name)).await;
         // A2: the hint is refused unless the filter excludes NULL.
-        let is_refused = |error: &SqlError| error.message.contains("is NULL_FILTERED");
+        let is_refused = |error: &Error| error.message().contains("is NULL_FILTERED");
         if kind.contains("NULL_FILTERED") && found.as_ref().is_err_and(is_refused) {
             continue;
         }
@@ -187,11 +187,7 @@ impl Query {
     }
 
     /// Runs the query, and sorts the rows if it has no `ORDER BY`.
-    async fn rows(
-        &self,
-        session: &mut Session,
-        index: Option<&str>,
-    ) -> Result<Vec<String>, SqlError> {
+    async fn rows(&self, session: &mut Session, index: Option<&str>) -> Result<Vec<String>, Error> {
         let answer = text(session.execute(&self.sql(index)).await?).await?;
         let mut rows: Vec<String> = answer.lines().map(str::to_owned).collect();
         if self.order.is_none() {

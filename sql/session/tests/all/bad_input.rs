@@ -35,11 +35,11 @@ impl Fixture {
         self.groups.request_counts();
         let result = self.session.execute_with(sql, &self.params).await;
         let error = result.map(drop).expect_err(sql);
-        assert!(error.message.starts_with(message), "{sql}: {error}");
+        assert!(error.message().starts_with(message), "{sql}: {error}");
         let column = sql.find(token).expect("the statement has the place") as u32 + 1;
-        assert_eq!(error.position, Some(Position { line: 1, column }), "{}", error.render(sql));
+        assert_eq!(error.position(), Some(Position { line: 1, column }), "{}", error.render(sql));
         assert_eq!(self.groups.request_counts().2, 0, "{sql} has committed");
-        error.hint.unwrap_or_default()
+        error.hint().unwrap_or_default().to_owned()
     }
 }
 

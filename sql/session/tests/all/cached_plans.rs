@@ -99,7 +99,7 @@ fn query(runner: &mut TestRunner) -> Drawn {
 
 async fn answer(session: &mut Session, sql: &str, params: &Params) -> String {
     let rows = async { text(session.execute_with(sql, params).await?).await };
-    rows.await.unwrap_or_else(|error| format!("{:?}", error.kind))
+    rows.await.unwrap_or_else(|error| format!("{:?}", error.kind()))
 }
 
 #[tokio::test]

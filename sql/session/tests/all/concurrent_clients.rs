@@ -4,7 +4,7 @@
 use crate::delayed_groups::Groups;
 use crate::fake_groups::drop_table;
 use sql::catalog::store;
-use sql::{Database, Options, Prefix, Session, SqlError, Value, params, timestamp_text};
+use sql::{Database, Error, Options, Prefix, Session, Value, params, timestamp_text};
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,7 +36,7 @@ async fn with<F: Future<Output = ()>>(
 async fn result_text(session: &mut Session, sql: &str) -> String {
     let result = match session.execute(sql).await {
         Ok(result) => result,
-        Err(error) => return format!("{:?}: {error}", error.kind),
+        Err(error) => return format!("{:?}: {error}", error.kind()),
     };
     if let Some(count) = result.affected {
         return format!("({count} rows)");
@@ -134,12 +134,12 @@ async fn a_transaction_ends_when_the_schema_changes_under_it() {
                 if first {
                     time.sleep(5 * LEASE_US).await;
                 }
-                Ok::<(), SqlError>(())
+                Ok::<(), Error>(())
             }
         });
         let (done, ()) = futures::join!(run, run_script(&mut a, "DROP TABLE q"));
         let error = done.expect_err("it is gone");
-        assert_eq!((attempts, error.message), (2, "table `q` does not exist".into()));
+        assert_eq!((attempts, error.message()), (2, "table `q` does not exist".into()));
     })
     .await;
 }
@@ -273,7 +273,7 @@ async fn rows_of_others_in_the_root_group_are_not_the_catalog() {
             let key = [&sql::CATALOG_PREFIX[..], key].concat();
             let put = client.run(|txn| {
                 txn.put(key.clone().into(), "no descriptor".into());
-                async { Ok::<(), SqlError>(()) }
+                async { Ok::<(), Error>(()) }
             });
             put.await.expect("it commits");
         }

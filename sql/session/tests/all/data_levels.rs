@@ -8,7 +8,7 @@ use crate::fake_groups::{assert_answers, groups, run_script};
 use samples::Words;
 use sql::catalog::Phase;
 use sql::catalog::v1::Descriptor;
-use sql::{Database, Prefix, SqlError};
+use sql::{Database, Error, Prefix};
 use tables::catalog::store;
 use tables::change::{Draft, Statement};
 use truetime::Timestamp;
@@ -23,7 +23,7 @@ fn catalog_rows_of_level_1_keep_their_bytes() {
 }
 
 /// Marks a table as needing a higher level for writing, as a newer program would.
-async fn add_newer_feature(txn: ReadWrite, table: &str) -> Result<(), SqlError> {
+async fn add_newer_feature(txn: ReadWrite, table: &str) -> Result<(), Error> {
     let locked = store::lock(&txn, Prefix::MAIN).await?;
     let catalog = locked.timeline.last();
     let id = catalog.table(table)?.id();
@@ -66,7 +66,7 @@ async fn a_table_with_a_feature_of_a_newer_program_can_only_be_read() {
 }
 
 /// Puts a table's indexes back into the phase in which a job fills them.
-async fn begin_filling(txn: ReadWrite, table: &str) -> Result<(), SqlError> {
+async fn begin_filling(txn: ReadWrite, table: &str) -> Result<(), Error> {
     let locked = store::lock(&txn, Prefix::MAIN).await?;
     let catalog = locked.timeline.last();
     let mut definition = catalog.table(table)?.definition().clone();
@@ -121,12 +121,12 @@ async fn a_statement_that_is_refused_for_such_a_table_leaves_nothing_in_the_draf
     let mut draft = Draft::plan(database.catalog().await);
     let statement = Statement::DropTable { name: "c".into(), if_exists: false };
     let refused = draft.apply(&statement).expect_err("the table can only be read");
-    assert!(refused.message.contains("a feature of a newer program"), "{refused}");
+    assert!(refused.message().contains("a feature of a newer program"), "{refused}");
     assert!(draft.is_empty(), "the index of `p` is released");
 }
 
 /// Gives table `t` volatile expressions, which older programs accepted.
-async fn make_volatile(txn: ReadWrite) -> Result<(), SqlError> {
+async fn make_volatile(txn: ReadWrite) -> Result<(), Error> {
     let locked = store::lock(&txn, Prefix::MAIN).await?;
     let catalog = locked.timeline.last();
     let mut definition = catalog.table("t")?.definition().clone();

@@ -3,7 +3,7 @@
 use crate::fake_groups::{groups, result_text, run_script};
 use proto::{KeyRange, root_rows};
 use sql::catalog::store;
-use sql::{Database, ErrorKind, Prefix, SavedDatabase, Session, SqlError};
+use sql::{Database, Error, ErrorKind, Prefix, SavedDatabase, Session};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use txn::client::{ReadWrite, TimestampBound};
@@ -15,7 +15,7 @@ const SCHEMA: &str = "
 
 async fn refusal(session: &mut Session, sql: &str) -> String {
     let error = session.execute(sql).await.err().unwrap_or_else(|| panic!("{sql} was done"));
-    format!("{:?}: {}", error.kind, error.message)
+    format!("{:?}: {}", error.kind(), error.message())
 }
 
 #[tokio::test]
@@ -66,7 +66,7 @@ async fn a_database_is_created_with_its_tables() {
     run_script(&mut s, "INSERT INTO t VALUES (1, 2)").await;
     assert_eq!(result_text(&mut s, "SELECT id FROM t@{FORCE_INDEX=ByV}").await, "1");
     let refused = databases.create("other", &["INSERT INTO t VALUES (1)"]).await;
-    assert!(refused.is_err_and(|error| error.kind == ErrorKind::Unsupported));
+    assert!(refused.is_err_and(|error| error.kind() == ErrorKind::Unsupported));
     assert_eq!(databases.list().await.expect("readable"), ["main", "shop"]);
 }
 
@@ -113,7 +113,7 @@ async fn a_copy_is_as_the_database_was() {
         .await;
     }
     let refused = copied("one", at).await.expect_err("there was no copy yet");
-    assert!(refused.message.contains("database `one` did not exist at"), "{refused}");
+    assert!(refused.message().contains("database `one` did not exist at"), "{refused}");
 
     // If a copy is interrupted, the background work deletes its rows later.
     let (before, late) = (groups.rows(), ["late".to_owned()]);
@@ -155,7 +155,7 @@ async fn an_interrupted_restore_leaves_no_database() {
 
     // The error comes after 1,001 rows, so the first transaction of 1,000 rows has already
     // committed.
-    let (written, error) = (AtomicU64::new(0), SqlError::internal("a file is missing"));
+    let (written, error) = (AtomicU64::new(0), Error::internal("a file is missing"));
     let on_progress = |count: u64| written.store(count, Ordering::Relaxed);
     let broken = rows.iter().cycle().take(1_001).cloned().map(Ok).chain([Err(error.clone())]);
     assert_eq!(databases.restore(&saved, broken, "shop", &on_progress).await, Err(error));
@@ -205,7 +205,7 @@ async fn a_copy_writes_no_rows_into_a_database_that_is_in_use() {
         let publish = |txn: ReadWrite| async move {
             let head = proto::Value::from_static(br#"{"next_id":1,"name":"live"}"#);
             txn.put(store::head_key(prefix), head);
-            Ok::<(), SqlError>(())
+            Ok::<(), Error>(())
         };
         client.run(publish).await.expect("commits");
         groups.hold_scans(false);
@@ -214,7 +214,7 @@ async fn a_copy_writes_no_rows_into_a_database_that_is_in_use() {
     let on_progress = |_| ();
     let (copied, prefix) =
         tokio::join!(databases.copy("main", at, &names, &on_progress), put_into_use);
-    assert_eq!(copied.expect_err("it has lost its prefix").message, "the copy was dropped");
+    assert_eq!(copied.expect_err("it has lost its prefix").message(), "the copy was dropped");
     let rows = now().scan_all(&prefix.range()).await.expect("readable");
     assert_eq!(rows.len(), 1, "there are other rows than the head");
 }

@@ -4,7 +4,7 @@ use crate::fake_groups::{Groups, database, result_text, run_script};
 use fuzz::schemas::{self, Wrap};
 use sql::catalog::Record;
 use sql::internal::{Ddl, finish_batch, run_batch_once};
-use sql::{Database, ErrorKind, Prefix, Session, SqlError};
+use sql::{Database, Error, ErrorKind, Prefix, Session};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -233,11 +233,11 @@ async fn a_change_that_would_damage_the_catalog_is_refused() {
     };
     let refused = schema.expect("it loads").change(&lose_column).await.expect_err("it is invalid");
     let message = "the change would damage the catalog: index `i` of table `t` lacks a column";
-    assert_eq!((refused.kind, &refused.message[..]), (ErrorKind::Internal, message));
+    assert_eq!((refused.kind(), &refused.message()[..]), (ErrorKind::Internal, message));
 }
 
 /// Makes a database's only table its own parent, which no repair can undo.
-async fn damage(txn: ReadWrite, prefix: Prefix) -> Result<(), SqlError> {
+async fn damage(txn: ReadWrite, prefix: Prefix) -> Result<(), Error> {
     let locked = store::lock(&txn, prefix).await?;
     let mut table = locked.timeline.last().table("t")?.definition().clone();
     let on_delete = sql::catalog::OnDelete::Cascade;

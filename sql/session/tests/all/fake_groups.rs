@@ -9,7 +9,7 @@ use proto::locks::Locks;
 use proto::request::{Body, Found, ReadAt, ReadSet, Receipt, Reply, ReplyBody, Request};
 use proto::stamp::{self, Stamps};
 use proto::{Ballot, Error, GroupId, Key, KeyRange, NodeId, Page, TxnId};
-use sql::{Database, ResultSet, Session, SqlError};
+use sql::{Database, ResultSet, Session};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -435,11 +435,11 @@ pub async fn result_text(session: &mut Session, sql: &str) -> String {
         Ok(result) => text(result).await,
         Err(error) => Err(error),
     };
-    answer.unwrap_or_else(|error| format!("{:?}: {}", error.kind, error.render(sql)))
+    answer.unwrap_or_else(|error| format!("{:?}: {}", error.kind(), error.render(sql)))
 }
 
 /// Returns the rows of a result, or its summary.
-pub async fn text(result: ResultSet) -> Result<String, SqlError> {
+pub async fn text(result: ResultSet) -> Result<String, sql::Error> {
     if let Some(count) = result.affected
         && result.columns.is_empty()
     {
@@ -476,7 +476,7 @@ pub fn drop_table(
     locked: &Locked,
     name: &str,
     until: Timestamp,
-) -> Result<(), SqlError> {
+) -> Result<(), sql::Error> {
     let mut draft = Draft::new(locked.timeline.last(), locked.stored.head.next_id);
     draft.apply(&Statement::DropTable { name: name.into(), if_exists: false })?;
     locked.write(txn, &draft.finish(until));
@@ -496,4 +496,11 @@ pub async fn assert_answers(session: &mut Session, expected: &[(&str, &str)]) {
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+/// A session in a new database, as the fuzzers take it.
+pub async fn session_for_fuzzers() -> released::Session {
+    let database: Arc<released::Database> =
+        released_tables::convert::Release::release(database().await.1);
+    database.session()
 }

@@ -256,7 +256,7 @@ async fn no_cascade_drops_a_later_mutation() {
         row(Insert, "wings", "side", [1, 0]),
     ] {
         let refused = database.apply(vec![hive(Delete), later.clone()]).await.expect_err("no hive");
-        assert_eq!(refused.kind, sql::ErrorKind::ForeignKey, "{later:?}");
+        assert_eq!(refused.kind(), sql::ErrorKind::ForeignKey, "{later:?}");
         database.apply(vec![hive(Delete), later, hive(Insert)]).await.expect("the hive is back");
     }
     let moved = [row(Update, "bees", "hive", [2, 1]), row(InsertOrUpdate, "bees", "hive", [2, 2])];
@@ -284,7 +284,7 @@ async fn a_cascade_counts_only_the_interleaved_rows_that_it_deletes() {
     };
     let outlives_its_bee = vec![delete("hives", 1), trip([2, 5, 1]), delete("bees", 2)];
     let refused = database.apply(outlives_its_bee).await.expect_err("its hive is gone");
-    assert_eq!(refused.kind, sql::ErrorKind::ForeignKey);
+    assert_eq!(refused.kind(), sql::ErrorKind::ForeignKey);
     database.apply(vec![delete("hives", 1), trip([1, 5, 2])]).await.expect("only the bee goes");
     assert_eq!(result_text(&mut database.session(), "SELECT * FROM trips").await, "1|5|2");
 }

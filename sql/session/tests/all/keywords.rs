@@ -1,6 +1,6 @@
 //! Keywords that are not reserved, as names in statements.
 
-use sql::parse::parse;
+use released::parse::parse;
 use sqlparser::keywords::ALL_KEYWORDS;
 use std::collections::BTreeMap;
 

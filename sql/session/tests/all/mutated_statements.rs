@@ -6,13 +6,14 @@ use fuzz::routes::Routes;
 use fuzz::texts::{self, Sandbox};
 use fuzz::trial::Fault;
 use fuzz::{Summary, examples};
+use released_tables::convert::Release;
 
 /// The seeds that each test runs. Together they take a few seconds.
 const SEEDS: std::ops::Range<u64> = 0..12;
 
 async fn sandbox() -> Sandbox {
     let (_, database) = database().await;
-    Sandbox::new(database.databases().clone(), Box::new(|_| ()))
+    Sandbox::new(database.databases().clone().release(), Box::new(|_| ()))
 }
 
 /// Without valid examples, the checker would test little more than the parser.
@@ -45,7 +46,8 @@ async fn mutated_statements_are_answered_or_refused() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn values_are_the_same_on_all_routes() {
     let (_, database) = database().await;
-    let mut routes = Routes::create(&database, Box::new(|_| ())).await.expect("creates");
+    let mut routes =
+        Routes::create(&database.clone().release(), Box::new(|_| ())).await.expect("creates");
     for seed in SEEDS {
         if let Err(failure) = routes.run(seed).await.expect("creates") {
             panic!("{failure}");

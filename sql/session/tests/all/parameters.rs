@@ -2,13 +2,11 @@
 
 use crate::fake_groups::{database, groups, result_text, run_script, text};
 use sql::catalog::store;
-use sql::parse::{Statement, parse};
 use sql::{
-    Database, ErrorKind, Field, Session, SqlError, StatementKind, Struct, Type, Value, kind_of,
-    params,
+    Database, Error, ErrorKind, Field, Session, StatementKind, Struct, Type, Value, kind_of, params,
 };
 use std::sync::Arc;
-use tables::change::{self, Draft};
+use tables::change::{self, ColumnDefinition, CreateTable, Draft};
 use truetime::Timestamp;
 
 async fn pets() -> Arc<Database> {
@@ -43,9 +41,9 @@ async fn a_count_can_be_a_parameter_but_not_in_partitioned_dml() {
     let (database, two) = (pets().await, &params(&[("n", 2_i64.into())]));
     let sql = "DELETE pets WHERE true ASSERT_ROWS_MODIFIED @n";
     let refused = database.execute_partitioned(sql, two).await.expect_err("is refused");
-    assert_eq!(refused.kind, ErrorKind::Unsupported);
+    assert_eq!(refused.kind(), ErrorKind::Unsupported);
     let run = database.run(|txn| async move { txn.execute(sql, two).await }).await;
-    assert_eq!(run.map(|(count, _)| count), Ok::<u64, SqlError>(2));
+    assert_eq!(run.map(|(count, _)| count), Ok::<u64, Error>(2));
 }
 
 #[tokio::test]
@@ -189,7 +187,7 @@ async fn a_null_count_is_refused() {
             for clause in [format!("LIMIT {count}"), format!("LIMIT 2 OFFSET {count}")] {
                 let sql = statement.replace('?', &clause);
                 let error = s.execute_with(&sql, &null).await.expect_err(&sql);
-                assert_eq!(error.kind, ErrorKind::OutOfRange, "{sql}: {}", error.message);
+                assert_eq!(error.kind(), ErrorKind::OutOfRange, "{sql}: {}", error.message());
             }
         }
     }
@@ -197,7 +195,7 @@ async fn a_null_count_is_refused() {
 }
 
 #[tokio::test]
-async fn a_parameter_needs_no_space_after_a_sign() -> Result<(), SqlError> {
+async fn a_parameter_needs_no_space_after_a_sign() -> Result<(), Error> {
     let sql = "SELECT 1<@n, 1^@n, 1<<@n, 4<@`n`, @ n";
     let result = pets().await.session().execute_with(sql, &params(&[("n", 3_i64.into())])).await?;
     assert_eq!(text(result).await?, "true|2|8|false|3");
@@ -205,16 +203,21 @@ async fn a_parameter_needs_no_space_after_a_sign() -> Result<(), SqlError> {
 }
 
 /// A database whose table `coarse` has microseconds, and whose table `fine` has nanoseconds.
-async fn two_precisions() -> Result<Arc<Database>, SqlError> {
+async fn two_precisions() -> Result<Arc<Database>, Error> {
     let client = groups().1;
     let create = client.run(|txn| async move {
-        let sql = "CREATE TABLE coarse (seen TIMESTAMP, other TIMESTAMP) PRIMARY KEY (seen)";
-        let Statement::CreateTable(table) = parse(sql)? else { panic!("no CREATE TABLE") };
+        let column = |name| ColumnDefinition::new(name, tables::Type::Timestamp, false);
+        let table = CreateTable {
+            name: "coarse".into(),
+            columns: vec![column("seen"), column("other")],
+            primary_key: Some(vec![("seen".into(), false)]),
+            ..CreateTable::default()
+        };
         let locked = store::lock(&txn, sql::Prefix::MAIN).await?;
         let mut draft = Draft::new(locked.timeline.last(), locked.stored.head.next_id);
         draft.apply(&change::Statement::CreateTable(table))?;
         locked.write(&txn, &draft.finish(Timestamp::from_micros(1)));
-        Ok::<(), SqlError>(())
+        Ok::<(), Error>(())
     });
     create.await?;
     let database = Database::open(client).await?;
@@ -225,8 +228,7 @@ async fn two_precisions() -> Result<Arc<Database>, SqlError> {
 }
 
 #[tokio::test]
-async fn a_parameter_loses_nanoseconds_only_at_a_column_with_microseconds() -> Result<(), SqlError>
-{
+async fn a_parameter_loses_nanoseconds_only_at_a_column_with_microseconds() -> Result<(), Error> {
     let database = two_precisions().await?;
     let mut session = database.session();
     let time = Value::timestamp_with_nanos(5, 7);

@@ -23,7 +23,7 @@ async fn each_matching_row_is_changed_once() {
     let none = params(&[]);
     let failing = "UPDATE t SET n = DIV(0, b - 700) WHERE TRUE";
     let error = database.execute_partitioned(failing, &none).await.expect_err("it divides by 0");
-    assert_eq!(error.kind, ErrorKind::OutOfRange);
+    assert_eq!(error.kind(), ErrorKind::OutOfRange);
     assert_eq!(result_text(&mut session, "SELECT COUNT(*) FROM t WHERE n = 0").await, "1000");
 
     // The subquery reads all rows, not just those in one range.
@@ -64,6 +64,6 @@ async fn rights_are_checked_before_rows_are_read() {
         ("INSERT INTO t (id) VALUES (2)", ErrorKind::Unsupported),
     ] {
         let refused = clerk.execute_partitioned(statement, &none).await;
-        assert_eq!(refused.expect_err(statement).kind, kind);
+        assert_eq!(refused.expect_err(statement).kind(), kind);
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::access_paths;
 use crate::ddl_batches::first_difference;
-use crate::fake_groups::{database, result_text, run_script};
+use crate::fake_groups::{database, result_text, run_script, session_for_fuzzers};
 use crate::random_queries::first_disagreement;
 use proto::plant::{Fault, plant_in_thread};
 
@@ -12,7 +12,7 @@ const SEEDS_MAX: u64 = 400;
 /// Returns the first of the seeds whose random queries have a wrong result. Each call has its own
 /// database, because a database keeps its plans.
 async fn first_wrong(seeds: impl Iterator<Item = u64>) -> Option<u64> {
-    let mut session = database().await.1.session();
+    let mut session = session_for_fuzzers().await;
     fuzz::create(&mut session).await.expect("creates");
     fuzz::create_indexes(&mut session).await.expect("creates");
     for seed in seeds {

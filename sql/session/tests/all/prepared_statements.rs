@@ -21,7 +21,7 @@ async fn crew() -> Arc<Database> {
 
 async fn run(database: &Arc<Database>, sql: &str) -> Result<Vec<Row>, Error> {
     let statement = database.prepare(sql, &[]).await?;
-    database.session().run(&statement, &Params::new()).await?.try_collect().await
+    database.session().run(&statement, &Params::new()).await?.collect().await
 }
 
 fn shown(fields: &[Field]) -> Vec<(&str, Type)> {
@@ -73,7 +73,7 @@ async fn a_null_of_another_declared_type_fits_a_condition() {
     let parsed = database.parse(sql).expect(sql);
     let parsed = parsed.typed(&[Field::new("p", Type::String(None))], &null);
     let result = database.session().run_parsed(&parsed, &null).await.expect(sql);
-    assert_eq!(result.try_collect().await, Ok(Vec::new()));
+    assert_eq!(result.collect().await, Ok(Vec::new()));
 }
 
 #[tokio::test]
@@ -91,7 +91,7 @@ async fn declared_types_outlast_values_without_a_type() {
     let columns = result.columns.iter().map(|column| (&column.name[..], column.data_type));
     assert_eq!(columns.collect::<Vec<_>>(), expected);
     let row = vec![Value::Null, Value::Array(Vec::new()), Value::from("@day")];
-    assert_eq!(result.try_collect().await, Ok(vec![row]));
+    assert_eq!(result.collect().await, Ok(vec![row]));
 
     let wrong = params(&[("day", Value::Bool(true)), ("days", Value::Null)]);
     let error = database.session().run(&statement, &wrong).await.expect_err("not a DATE");
@@ -165,7 +165,7 @@ async fn text_that_is_no_date_is_a_bad_value_in_a_parameter() {
         ("day = 'y'", sql::Code::InvalidLiteral),
     ] {
         let parsed = database.parse(&format!("SELECT id FROM days WHERE {filter}")).expect(filter);
-        let rows = async { session.run_parsed(&parsed, &text).await?.try_collect().await };
+        let rows = async { session.run_parsed(&parsed, &text).await?.collect().await };
         assert_eq!(rows.await.expect_err(filter).code(), code, "{filter}");
     }
 }

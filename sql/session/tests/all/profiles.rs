@@ -31,5 +31,5 @@ async fn a_profile_has_the_figures_of_the_only_run() {
         assert_eq!(text(plain).await.expect("rows"), answer);
     }
     let change = snapshot.profile("DELETE FROM t WHERE TRUE", &none).await;
-    assert_eq!(change.expect_err("no query").kind, ErrorKind::Unsupported);
+    assert_eq!(change.expect_err("no query").kind(), ErrorKind::Unsupported);
 }

@@ -1,10 +1,10 @@
 //! The entry points that 5c79e31 has and 03f5a21d lacks work as they did in 5c79e31.
 
 use crate::fake_groups::groups;
-use sql::catalog::store::{self, Locked};
-use sql::catalog::{Catalog, Descriptor, KeyPart, Record, TableState, create, v1};
-use sql::parse::{Statement, parse};
-use sql::{Database, ErrorKind, Prefix, Result};
+use released::catalog::store::{self, Locked};
+use released::catalog::{Catalog, Descriptor, KeyPart, Record, TableState, create, v1};
+use released::parse::{Statement, parse};
+use released::{Database, ErrorKind, Prefix, Result};
 use truetime::Timestamp;
 use txn::client::{Client, ReadWrite};
 

@@ -38,8 +38,8 @@ async fn a_hint_names_no_column_to_a_role() {
     let sql = "UPDATE staff SET name = 'Al' WHERE id = 1 THEN RETURN salery";
     for (session, shows) in [(&mut owner, true), (&mut s, false)] {
         let error = session.execute(sql).await.expect_err("there is no such column");
-        assert_eq!(error.kind, ErrorKind::UnknownColumn);
-        assert_eq!(error.hint.is_some_and(|hint| hint.contains("salary")), shows);
+        assert_eq!(error.kind(), ErrorKind::UnknownColumn);
+        assert_eq!(error.hint().is_some_and(|hint| hint.contains("salary")), shows);
     }
 }
 
@@ -90,7 +90,7 @@ async fn queries_read_only_granted_columns() {
     assert_eq!(result_text(&mut owner, "SELECT salary FROM staff WHERE id = 1").await, "100");
     let unknown = owner.database().as_role("nobody").await.err().expect("unknown");
     assert_eq!(
-        (unknown.kind, &unknown.message[..]),
+        (unknown.kind(), &unknown.message()[..]),
         (ErrorKind::PermissionDenied, "role not found: `nobody`",)
     );
 }
@@ -184,7 +184,7 @@ async fn changes_need_their_privileges() {
     let limited = s.database().clone();
     let deletion = Mutation::new(MutationKind::Delete, "staff", &["id"], vec![Value::from(3_i64)]);
     let refused = limited.apply(vec![deletion.clone()]).await.expect_err("no DELETE");
-    assert_eq!(refused.kind, ErrorKind::PermissionDenied);
+    assert_eq!(refused.kind(), ErrorKind::PermissionDenied);
     let ddl = result_text(&mut s, "GRANT DELETE ON TABLE staff TO ROLE clerk").await;
     assert!(ddl.starts_with("PermissionDenied: role `clerk` can only run"), "{ddl}");
     run_script(&mut owner, "GRANT DELETE ON TABLE staff TO ROLE clerk").await;
@@ -207,7 +207,7 @@ async fn a_read_in_the_past_uses_current_rights() {
     };
     assert_eq!(read().await.expect("granted").len(), 2);
     run_script(&mut owner, "REVOKE SELECT ON TABLE staff FROM ROLE clerk").await;
-    assert_eq!(read().await.expect_err("revoked").kind, ErrorKind::PermissionDenied);
+    assert_eq!(read().await.expect_err("revoked").kind(), ErrorKind::PermissionDenied);
 }
 
 #[tokio::test]
@@ -222,7 +222,10 @@ async fn reads_by_keys_need_the_columns_of_the_key() {
         let reads = limited.read_only(TimestampBound::Strong).await.expect("begins");
         let table = reads.table("staff").await.expect("it exists");
         let index = index.map(|name| sql::index_of(&table, name).expect("it exists"));
-        reads.rows_within(&table, index, spans, columns).err().map(|error| error.message)
+        reads
+            .rows_within(&table, index, spans, columns)
+            .err()
+            .map(|error| error.message().to_owned())
     };
     let (all, one) = ([Span::all()], [Span::Row(vec![Value::from(1_i64)])]);
     assert_eq!(read("clerk", None, &one, &[0, 1]).await, None);
@@ -293,7 +296,7 @@ async fn an_index_tells_a_role_nothing_about_hidden_columns() {
     let sql = "UPDATE staff SET salary = 200 WHERE id = 1";
     for (session, shows) in [(&mut owner, true), (&mut s, false)] {
         let error = session.execute(sql).await.expect_err("Bob has this salary");
-        assert_eq!(error.kind, ErrorKind::AlreadyExists);
-        assert_eq!(error.message.contains("(2)"), shows, "{error}");
+        assert_eq!(error.kind(), ErrorKind::AlreadyExists);
+        assert_eq!(error.message().contains("(2)"), shows, "{error}");
     }
 }

@@ -103,7 +103,7 @@ async fn statements_and_mutations_wait_for_one_round_trip() {
     };
     let txn = database.begin_transaction(None).await.expect("begins");
     length.store(0, SeqCst);
-    txn.try_buffer_all(&Vec::from_iter((0..4).flat_map(of_team))).await.expect("buffers");
+    txn.buffer_all(&Vec::from_iter((0..4).flat_map(of_team))).await.expect("buffers");
     assert_eq!(length.load(SeqCst), 1);
 }
 

@@ -149,7 +149,7 @@ async fn functions_over_several_rows_are_refused_in_all_four_places() {
             format!("INSERT INTO t (x) VALUES (1) THEN RETURN {value}"),
         ] {
             let error = s.execute(&sql).await.expect_err(&sql);
-            assert_ne!(error.kind, ErrorKind::Internal, "{sql}: {}", error.message);
+            assert_ne!(error.kind(), ErrorKind::Internal, "{sql}: {}", error.message());
         }
     }
     assert_answers(
@@ -175,7 +175,8 @@ fn a_stored_expression_has_the_text_of_earlier_releases() {
         ("a IN UNNEST(ARRAY<BYTES>[b'a'])", "a IN UNNEST(CAST([X'61'] AS ARRAY<BYTES>))"),
     ] {
         let text = format!("CREATE TABLE t (a INT64, CHECK ({written})) PRIMARY KEY (a)");
-        let Ok(sql::parse::Statement::CreateTable(table)) = sql::parse::parse(&text) else {
+        let Ok(released::parse::Statement::CreateTable(table)) = released::parse::parse(&text)
+        else {
             panic!("no CREATE TABLE: {text}")
         };
         assert_eq!(table.checks[0].condition.text, stored);

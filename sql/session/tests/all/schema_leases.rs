@@ -5,7 +5,7 @@ use crate::delayed_groups::{Groups, History, Rng, written};
 use proto::KeyRange;
 use sql::catalog::timeline::Timeline;
 use sql::catalog::{Catalog, Record, Table};
-use sql::{Database, ErrorKind, Mutation, MutationKind, Options, Prefix, SqlError, Value};
+use sql::{Database, Error, ErrorKind, Mutation, MutationKind, Options, Prefix, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -109,7 +109,7 @@ impl Run {
             let done = database.run(|txn| async move {
                 txn.buffer(mutation.clone()).await?;
                 time.sleep(pause_us).await;
-                Ok::<(), SqlError>(())
+                Ok::<(), Error>(())
             });
             match done.await {
                 Ok(_) if mutation.table != "p" => {
@@ -118,7 +118,7 @@ impl Run {
                 Ok(_) => {}
                 Err(error) => assert!(
                     matches!(
-                        error.kind,
+                        error.kind(),
                         ErrorKind::UnknownTable
                             | ErrorKind::ParentMissing
                             | ErrorKind::ChildrenExist

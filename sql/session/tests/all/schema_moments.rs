@@ -3,7 +3,7 @@
 
 use crate::delayed_groups::Groups;
 use crate::fake_groups::{result_text, run_script, text};
-use sql::{Database, ErrorKind, Options, Params, SqlError};
+use sql::{Database, Error, ErrorKind, Options, Params};
 use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
@@ -45,7 +45,7 @@ impl Processes {
         &self,
         script: &str,
         mut work: impl AsyncFnMut(u32),
-    ) -> Result<Timestamp, SqlError> {
+    ) -> Result<Timestamp, Error> {
         let is_done = Cell::new(false);
         let change = async {
             let mut session = self.operator.session();
@@ -71,7 +71,7 @@ impl Processes {
     }
 
     async fn write(&self, sql: &str) -> Result<(), ErrorKind> {
-        self.user.session().execute(sql).await.map(drop).map_err(|error| error.kind)
+        self.user.session().execute(sql).await.map(drop).map_err(|error| error.kind())
     }
 
     /// Returns the timestamp of a query, and its rows or `refused`.
@@ -101,7 +101,7 @@ async fn a_foreign_key_that_fails_deletes_no_row() {
         let delete =
             async |id| answers.push(both.write(&format!("DELETE hives WHERE id = {id}")).await);
         let error = both.during(CASCADE, delete).await.expect_err("bee 0 has no hive");
-        assert_eq!(error.kind, ErrorKind::ForeignKey);
+        assert_eq!(error.kind(), ErrorKind::ForeignKey);
         assert!(answers.contains(&Err(ErrorKind::ForeignKey)), "a deletion met the new key");
         assert_eq!(answers.last(), Some(&Ok(())));
         assert_eq!(both.read("SELECT COUNT(*) FROM bees").await, "100");

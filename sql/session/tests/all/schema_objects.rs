@@ -157,8 +157,11 @@ async fn differences_from_cloud_spanner_are_refused_by_name() {
         for sql in cells[1].split('`').skip(1).step_by(2) {
             let error = s.execute(sql).await.map(drop).expect_err(sql);
             let is_refused =
-                matches!(error.kind, ErrorKind::Unsupported | ErrorKind::UnknownFunction);
-            assert!(is_refused && error.message.to_lowercase().contains(&name), "{sql}: {error:?}");
+                matches!(error.kind(), ErrorKind::Unsupported | ErrorKind::UnknownFunction);
+            assert!(
+                is_refused && error.message().to_lowercase().contains(&name),
+                "{sql}: {error:?}"
+            );
         }
     }
 }

@@ -1,9 +1,9 @@
 //! Table validation rules and their error messages.
 
-use sql::parse::{Statement, parse};
-use sql::{Prefix, SqlError};
-use tables::catalog::{Catalog, Record};
-use tables::change::{self, COLUMNS_MAX, DEPTH_MAX, Draft, KEY_PARTS_MAX};
+use released::parse::{Statement, parse};
+use released::{Prefix, SqlError};
+use released_tables::catalog::{Catalog, Record};
+use released_tables::change::{self, COLUMNS_MAX, DEPTH_MAX, Draft, KEY_PARTS_MAX};
 use truetime::Timestamp;
 
 /// Builds a catalog from these table definitions, or returns the error for the first invalid one.

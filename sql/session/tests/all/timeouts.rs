@@ -69,8 +69,8 @@ async fn a_query_ends_while_its_rows_are_read() {
     groups.fire_alarm();
     yield_now().await;
     let error = result.collect().await.expect_err("it is late");
-    assert_eq!(error.kind, ErrorKind::DeadlineExceeded);
-    assert_eq!(error.message, "the statement took longer than 7777s");
+    assert_eq!(error.kind(), ErrorKind::DeadlineExceeded);
+    assert_eq!(error.message(), "the statement took longer than 7777s");
     assert_eq!(result_text(&mut s, query).await, "11\n22");
 }
 
@@ -115,7 +115,7 @@ async fn joins_groups_and_sorts_stop_after_a_timeout_and_when_they_are_dropped()
         if is_late {
             groups.fire_alarm();
             let error = result.collect().await.expect_err("it is late");
-            assert_eq!(error.kind, ErrorKind::DeadlineExceeded, "{sql}");
+            assert_eq!(error.kind(), ErrorKind::DeadlineExceeded, "{sql}");
         } else {
             drop(result);
         }
@@ -174,7 +174,7 @@ async fn a_late_change_has_no_effect_at_any_step() {
                 assert!(steps > 2, "the statement waits before and after it buffers its row");
                 break;
             };
-            assert_eq!(error.kind, ErrorKind::DeadlineExceeded, "{error}");
+            assert_eq!(error.kind(), ErrorKind::DeadlineExceeded, "{error}");
             assert_eq!(result_text(&mut s, INSERTED).await, "", "after {steps} steps");
         }
         assert_eq!(result_text(&mut s, INSERTED).await, "30");

@@ -2,7 +2,7 @@
 
 use crate::fake_groups::database;
 use sql::catalog::store;
-use sql::{Prefix, SqlError, params};
+use sql::{Error, Prefix, params};
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -80,7 +80,7 @@ async fn each_attempt_has_a_span() {
         let run = database.transaction().retries_max(0);
         let failed = run.run(|txn| async move { txn.execute(insert, &params(&[])).await });
         failed.await.expect_err("the row exists");
-        let endless = database.run(|_| std::future::pending::<Result<(), SqlError>>());
+        let endless = database.run(|_| std::future::pending::<Result<(), Error>>());
         assert!(futures::poll!(Box::pin(endless)).is_pending());
     }
     let log = log.text();
@@ -109,7 +109,7 @@ async fn background_work_that_keeps_failing_is_reported_once() {
     let catalog = snapshot.scan_all(&store::rows_range(Prefix::MAIN)).await.expect("readable");
     let damage = client.run(|txn| {
         catalog.iter().for_each(|row| txn.put(row.key.clone(), "damaged".into()));
-        async { Ok::<(), SqlError>(()) }
+        async { Ok::<(), Error>(()) }
     });
     damage.await.expect("it commits");
 

@@ -4,7 +4,7 @@ use crate::fake_groups::{Groups, database, drop_table, groups, result_text, run_
 use proto::request::Receipt;
 use sql::catalog::store;
 use sql::{
-    Database, ErrorKind, Mutation, MutationKind, Prefix, Result, Session, SqlError, Value, params,
+    Database, Error, ErrorKind, Mutation, MutationKind, Prefix, Result, Session, Value, params,
     timestamp_text,
 };
 use std::sync::Arc;
@@ -110,7 +110,7 @@ async fn a_transaction_aborted_while_its_rows_are_read_is_over() {
     groups.abort_scan_after(2);
     // The expression forces the query to use a plan, which reads rows lazily.
     let result = s.execute("SELECT n + 1 FROM entries WHERE id = 1").await.expect("plans");
-    assert_eq!(result.collect().await.expect_err("pages end").kind, ErrorKind::Aborted);
+    assert_eq!(result.collect().await.expect_err("pages end").kind(), ErrorKind::Aborted);
     for sql in ["SELECT 1", "COMMIT"] {
         let over = result_text(&mut s, sql).await;
         assert!(over.starts_with("TransactionState: the transaction was aborted: "), "{over}");
@@ -217,7 +217,7 @@ async fn a_transaction_fails_after_its_timeout() {
         groups.advance_clock(Duration::from_secs(60));
         txn.execute("UPDATE accounts SET balance = 0 WHERE id = 1", &params(&[])).await
     });
-    assert_eq!(run.await.expect_err("no time").kind, ErrorKind::DeadlineExceeded);
+    assert_eq!(run.await.expect_err("no time").kind(), ErrorKind::DeadlineExceeded);
 }
 
 #[tokio::test]
@@ -323,7 +323,7 @@ async fn programs_run_closures_as_transactions() {
         database.run(move |txn| async move {
             let row = txn.read("accounts", &[from.into()]).await?;
             let Some(Value::Int64(balance)) = row.map(|row| row[2].clone()) else {
-                return Err(SqlError::new(ErrorKind::NotFound, "no such account"));
+                return Err(Error::new(ErrorKind::NotFound, "no such account"));
             };
             let change = "UPDATE accounts SET balance = balance + @by WHERE id = @id";
             txn.execute(change, &params(&[("id", from.into()), ("by", (-amount).into())])).await?;
@@ -342,7 +342,7 @@ async fn programs_run_closures_as_transactions() {
     };
     let (before, receipt): (i64, Receipt) = transfer(1, 2, 30).await.expect("commits");
     assert_eq!(before, 100);
-    assert_eq!(transfer(9, 2, 30).await.expect_err("no account").kind, ErrorKind::NotFound);
+    assert_eq!(transfer(9, 2, 30).await.expect_err("no account").kind(), ErrorKind::NotFound);
     assert_eq!(result_text(&mut s, "SELECT balance FROM accounts ORDER BY id").await, "70\n80");
     let then =
         database.read_only(TimestampBound::ReadTimestamp(receipt.timestamp)).await.expect("reads");
@@ -381,7 +381,7 @@ async fn parameters_are_bound_by_name_on_every_path() {
     ] {
         let error = s.execute_with(sql, &bound).await.expect_err("not bound");
         assert_eq!(
-            (error.kind, &error.message[..]),
+            (error.kind(), &error.message()[..]),
             (ErrorKind::Parameter, "parameter @no has no value")
         );
     }
@@ -402,14 +402,17 @@ async fn mutations_are_checked_together() {
     assert_eq!(result_text(&mut s, "SELECT COUNT(*) FROM entries WHERE id = 2").await, "500");
     let refuse =
         async |mutation: Mutation| -> Result<Receipt> { database.apply(vec![mutation]).await };
-    assert_eq!(refuse(entry(1, 0)).await.expect_err("exists").kind, ErrorKind::AlreadyExists);
-    assert_eq!(refuse(entry(9, 0)).await.expect_err("no parent").kind, ErrorKind::ParentMissing);
+    assert_eq!(refuse(entry(1, 0)).await.expect_err("exists").kind(), ErrorKind::AlreadyExists);
+    assert_eq!(refuse(entry(9, 0)).await.expect_err("no parent").kind(), ErrorKind::ParentMissing);
     let columns = ["id", "n", "amount"];
     let update = |n: i64, v: Value| {
         Mutation::new(MutationKind::Update, "entries", &columns, vec![1.into(), n.into(), v])
     };
-    assert_eq!(refuse(update(5_000, 1.into())).await.expect_err("none").kind, ErrorKind::NotFound);
-    assert_eq!(refuse(update(0, "x".into())).await.expect_err("type").kind, ErrorKind::Type);
+    assert_eq!(
+        refuse(update(5_000, 1.into())).await.expect_err("none").kind(),
+        ErrorKind::NotFound
+    );
+    assert_eq!(refuse(update(0, "x".into())).await.expect_err("type").kind(), ErrorKind::Type);
     refuse(update(0, 7.into())).await.expect("updates");
     assert_eq!(result_text(&mut s, "SELECT amount FROM entries WHERE id = 1 AND n = 0").await, "7");
     let delete = Mutation::new(MutationKind::Delete, "accounts", &["id"], vec![2.into()]);

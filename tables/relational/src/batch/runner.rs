@@ -257,7 +257,7 @@ impl Runner {
             let before = TimestampBound::ReadTimestamp(since.minus_micros(1));
             let earlier = match async { schema.fresh_at(&client.snapshot(before)?).await }.await {
                 // No snapshot can read an older state any more.
-                Err(error) if error.kind == ErrorKind::SnapshotTooOld => break,
+                Err(error) if error.kind() == ErrorKind::SnapshotTooOld => break,
                 earlier => earlier?,
             };
             if self.record.jobs.iter().any(|job| job.is_undecided(&earlier)) {

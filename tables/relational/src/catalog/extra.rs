@@ -118,7 +118,7 @@ impl Column {
         } else if matches!(self.data_type, Type::Timestamp | Type::Array(Element::Timestamp)) {
             value.drop_nanos();
         }
-        value.try_coerce(&self.data_type)
+        value.coerce(&self.data_type)
     }
 }
 

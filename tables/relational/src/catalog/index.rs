@@ -24,7 +24,7 @@ use crate::value::{Row, Value};
 use proto::Key;
 
 /// A secondary index with the layout of its entries.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct TableIndex {
     definition: Index,
     path: Path,
@@ -117,20 +117,15 @@ impl TableIndex {
     ///
     /// # Errors
     /// `Limit` if the key is too long.
-    #[doc(hidden)]
-    pub fn try_entry(
-        &self,
-        columns: &[Column],
-        row: &[Value],
-    ) -> Result<Option<(Key, proto::Value)>> {
+    pub fn entry(&self, columns: &[Column], row: &[Value]) -> Result<Option<(Key, proto::Value)>> {
         if self.required.iter().any(|column| row[*column].is_null()) {
             return Ok(None);
         }
         let key = self
             .path
-            .try_encode_key(row)
+            .encode_key(row)
             .map_err(|error| error.within(format!("index `{}`", self.name())))?;
-        Ok(Some((key, self.path.try_encode_value(columns, row)?)))
+        Ok(Some((key, self.path.encode_value(columns, row)?)))
     }
 
     /// The positions of the columns that are not NULL in any row with an entry.
@@ -158,7 +153,7 @@ impl TableIndex {
         row: &[Value],
     ) -> Result<Vec<(Key, proto::Value)>> {
         if self.lists.is_empty() || self.required.iter().any(|column| row[*column].is_null()) {
-            return Ok(Vec::from_iter(self.try_entry(columns, row)?));
+            return Ok(Vec::from_iter(self.entry(columns, row)?));
         }
         let value = proto::Value::from(crate::encoding::row::encode(std::iter::empty())?);
         let rest = self.path.parts()[1..].iter().map(|column| row[*column].clone());

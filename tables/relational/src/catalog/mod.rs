@@ -10,7 +10,6 @@
 mod bundle;
 pub(crate) mod changes;
 mod claims;
-pub mod create;
 mod definition;
 pub(crate) mod descriptors;
 pub(crate) mod dump;
@@ -59,7 +58,6 @@ pub(crate) use table::unknown_column;
 pub use table::{KeyPart, Table};
 pub use v1::{Descriptor, TableState};
 
-use crate::SqlError;
 use crate::encoding::Prefix;
 use crate::error::{Error, Result, nearest};
 use std::collections::{BTreeMap, BTreeSet};
@@ -112,7 +110,7 @@ impl Catalog {
     /// # Errors
     /// `Internal` if a parent table or a column is missing, which means that the catalog is
     /// damaged.
-    pub fn new(prefix: Prefix, since: Timestamp, records: &[Record]) -> Result<Catalog, SqlError> {
+    pub fn new(prefix: Prefix, since: Timestamp, records: &[Record]) -> Result<Catalog> {
         Catalog::in_zone(prefix, since, records, None)
     }
 
@@ -125,7 +123,7 @@ impl Catalog {
         since: Timestamp,
         records: &[Record],
         time_zone: Option<Arc<str>>,
-    ) -> Result<Catalog, SqlError> {
+    ) -> Result<Catalog> {
         let newest = records.iter().filter_map(|record| {
             let definition = record.at(since).or(record.newest())?;
             Some((definition.id, definition))
@@ -236,8 +234,7 @@ impl Catalog {
     ///
     /// # Errors
     /// `UnknownTable`, with the closest matching name as a hint.
-    #[doc(hidden)]
-    pub fn try_table(&self, name: &str) -> Result<&Arc<Table>> {
+    pub fn table(&self, name: &str) -> Result<&Arc<Table>> {
         self.find(name).ok_or_else(|| unknown_table(name, self.tables().map(|table| table.name())))
     }
 

@@ -213,8 +213,7 @@ impl Objects {
     ///
     /// # Errors
     /// `Schema` if the sequence does not exist.
-    #[doc(hidden)]
-    pub fn try_sequence(&self, name: &str) -> Result<(u32, &Sequence)> {
+    pub fn sequence(&self, name: &str) -> Result<(u32, &Sequence)> {
         let found = self.find(name).and_then(|object| Some((object.id, object.sequence()?)));
         found.ok_or_else(|| Error::unknown_object("sequence", name))
     }
@@ -231,7 +230,7 @@ mod tests {
         assert_eq!(object.view().map(|view| &view.uses[..]), Some(&[2][..]));
         assert_eq!(object.encode(), bytes);
         let objects: Objects = [object].into_iter().collect();
-        assert!(objects.view("POPULAR").is_some() && objects.try_sequence("popular").is_err());
+        assert!(objects.view("POPULAR").is_some() && objects.sequence("popular").is_err());
         let newer = String::from_utf8_lossy(bytes).replace("\"read\":3", "\"read\":99");
         assert!(Object::decode(newer.as_bytes()).is_err());
     }

@@ -8,7 +8,6 @@
 //! that column too.
 
 use super::definition::Column;
-use crate::SqlError;
 use crate::encoding::key::KeyLayout;
 use crate::encoding::row::{self, Cells};
 use crate::error::{Error, Result};
@@ -17,7 +16,7 @@ use proto::{Key, KeyRange};
 
 /// An access path to a table's rows, through either its primary key or an index. Columns are
 /// identified by their position in the table.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Path {
     layout: KeyLayout,
     /// The column for each key part.
@@ -111,8 +110,7 @@ impl Path {
     ///
     /// # Errors
     /// `Limit` if the key is too long.
-    #[doc(hidden)]
-    pub fn try_encode_key(&self, row: &[Value]) -> Result<Key> {
+    pub fn encode_key(&self, row: &[Value]) -> Result<Key> {
         self.layout.encode(&self.key_values(row)).map_err(Error::from)
     }
 
@@ -120,11 +118,7 @@ impl Path {
     ///
     /// # Errors
     /// `Limit` if a column value is too large. The message names the column.
-    pub(crate) fn try_encode_value(
-        &self,
-        columns: &[Column],
-        row: &[Value],
-    ) -> Result<proto::Value> {
+    pub fn encode_value(&self, columns: &[Column], row: &[Value]) -> Result<proto::Value> {
         let needed = |index: &&usize| match &row[**index] {
             Value::Null => !self.missing(**index).is_null(),
             value => self.places[**index].is_none() || is_negative_zero(value),
@@ -147,12 +141,7 @@ impl Path {
     ///
     /// # Errors
     /// `Internal` if the value is damaged.
-    pub fn decode(
-        &self,
-        columns: &[Column],
-        key: &[u8],
-        value: &[u8],
-    ) -> Result<Option<Row>, SqlError> {
+    pub fn decode(&self, columns: &[Column], key: &[u8], value: &[u8]) -> Result<Option<Row>> {
         let Some(key) = self.layout.decode(key) else { return Ok(None) };
         let mut row = vec![Value::Null; columns.len()];
         self.missing.iter().for_each(|(index, value)| row[*index] = value.clone());

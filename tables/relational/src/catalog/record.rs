@@ -15,7 +15,7 @@
 
 use super::definition::{Definition, Unknown};
 use super::v1;
-use crate::{Result, SqlError};
+use crate::{Error, Result};
 use proto::{codec, level};
 use serde::{Deserialize, Serialize};
 use truetime::Timestamp;
@@ -130,10 +130,10 @@ impl Record {
     }
 }
 
-fn damaged(error: serde_json::Error) -> SqlError {
+fn damaged(error: serde_json::Error) -> Error {
     unreadable(format!("damaged: {error}"))
 }
 
-pub(super) fn unreadable(why: impl std::fmt::Display) -> SqlError {
-    SqlError::internal(format!("a row of the catalog was {why}"))
+pub(super) fn unreadable(why: impl std::fmt::Display) -> Error {
+    Error::internal(format!("a row of the catalog was {why}"))
 }

@@ -10,7 +10,6 @@
 
 use super::object::{Object, Objects};
 use super::{Catalog, Table};
-use crate::SqlError;
 use crate::error::{Error, ErrorKind, Result};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -151,14 +150,14 @@ impl Rights {
     ///
     /// # Errors
     /// `PermissionDenied` if the role does not exist.
-    pub fn of(role: &str, catalog: &Catalog) -> Result<Rights, SqlError> {
+    pub fn of(role: &str, catalog: &Catalog) -> Result<Rights> {
         let objects = &catalog.objects;
         let declared = |role: &str| {
             let mut system = SYSTEM_ROLES.into_iter().chain([ALL_READER]);
             let system = system.find(|system| system.eq_ignore_ascii_case(role));
             let name = system.or_else(|| Some(&objects.role(role)?.0.name[..]));
             let missing =
-                || SqlError::new(ErrorKind::PermissionDenied, format!("role not found: `{role}`"));
+                || Error::new(ErrorKind::PermissionDenied, format!("role not found: `{role}`"));
             name.map(str::to_owned).ok_or_else(missing)
         };
         let mut roles = role.split(ROLE_SEPARATOR).map(declared).collect::<Result<Vec<_>, _>>()?;
@@ -212,8 +211,7 @@ impl Rights {
     ///
     /// # Errors
     /// `PermissionDenied`, which names the missing privilege.
-    #[doc(hidden)]
-    pub fn try_check(&self, table: &Table, access: Access<'_>) -> Result<()> {
+    pub fn check(&self, table: &Table, access: Access<'_>) -> Result<()> {
         self.check_schema(table.name())?;
         let (privilege, places) = match access {
             Access::Select(places) => (Privilege::Select, places),
@@ -241,8 +239,7 @@ impl Rights {
     ///
     /// # Errors
     /// `PermissionDenied`.
-    #[doc(hidden)]
-    pub fn try_check_view(&self, view: &Object) -> Result<()> {
+    pub fn check_view(&self, view: &Object) -> Result<()> {
         self.check_schema(&view.name)?;
         if self.has(Privilege::Select, view.id, None) {
             Ok(())
@@ -279,10 +276,10 @@ impl Rights {
 
     /// Returns the error for a missing privilege. The first part of the message has the wording
     /// that programs written for Cloud Spanner expect.
-    pub fn refuse(&self, what: &str, name: &str, needed: &str) -> SqlError {
+    pub fn refuse(&self, what: &str, name: &str, needed: &str) -> Error {
         let role = &self.role;
         let text = format!("role `{role}` does not have required privileges on {what} `{name}`");
-        SqlError::new(ErrorKind::PermissionDenied, format!("{text}: it needs {needed}"))
+        Error::new(ErrorKind::PermissionDenied, format!("{text}: it needs {needed}"))
     }
 }
 
@@ -297,15 +294,14 @@ impl Catalog {
     ///
     /// # Errors
     /// `PermissionDenied` if the session's role lacks a privilege.
-    #[doc(hidden)]
-    pub fn try_check(&self, table: &Table, access: Access<'_>) -> Result<()> {
-        self.rights.as_ref().map_or(Ok(()), |rights| rights.try_check(table, access))
+    pub fn check(&self, table: &Table, access: Access<'_>) -> Result<()> {
+        self.rights.as_ref().map_or(Ok(()), |rights| rights.check(table, access))
     }
 
     /// The message of a broken constraint quotes stored rows. This leaves them out, unless the
     /// session may read the whole table.
     pub(crate) fn conceal(&self, error: Error) -> Error {
-        match error.table().and_then(|name| self.try_table(name).ok()) {
+        match error.table().and_then(|name| self.table(name).ok()) {
             Some(table) if error.constraint().is_some() => self.conceal_in(table, error),
             _ => error,
         }
@@ -314,7 +310,7 @@ impl Catalog {
     /// Like [`conceal`](Self::conceal), for any error of a generated column or a check of `table`.
     pub(crate) fn conceal_in(&self, table: &Table, error: Error) -> Error {
         let all: Vec<usize> = (0..table.columns().len()).collect();
-        if self.try_check(table, Access::Select(&all)).is_ok() {
+        if self.check(table, Access::Select(&all)).is_ok() {
             return error;
         }
         let name = table.name();
@@ -383,10 +379,10 @@ mod tests {
     fn refused(role: &str, access: Access<'_>) -> Option<String> {
         let catalog = catalog();
         let rights = Rights::of(role, &catalog).expect("the role exists");
-        let table = catalog.try_table("t").expect("it exists");
+        let table = catalog.table("t").expect("it exists");
         catalog
             .with_rights(Arc::new(rights))
-            .try_check(table, access)
+            .check(table, access)
             .err()
             .map(|e| e.message().to_owned())
     }
@@ -413,7 +409,7 @@ mod tests {
     fn roles_must_exist() {
         let catalog = catalog();
         let unknown = Rights::of("nobody", &catalog).expect_err("unknown");
-        assert_eq!(unknown.kind, ErrorKind::PermissionDenied);
+        assert_eq!(unknown.kind(), ErrorKind::PermissionDenied);
         let writer = Rights::of("WRITER", &catalog).expect("it exists");
         let included = ["Writer", "reader", SYS_READER].map(|role| writer.includes(role));
         assert_eq!((included, writer.includes(INFO_READER)), ([true; 3], false));

@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A table's compiled expressions, in the order in which a writer applies them.
+#[derive(Clone)]
 pub struct Rules {
     defaults: Group,
     on_update: Group,
@@ -35,7 +36,7 @@ pub struct Rules {
 pub const NEXT_NUMBER: &str = "$next";
 
 /// Expressions that are evaluated together.
-#[derive(Default)]
+#[derive(Default, Clone)]
 struct Group {
     /// For each expression, the position of its target column or of its `CHECK` constraint.
     places: Vec<usize>,
@@ -57,17 +58,14 @@ impl Group {
             (index, Text { text: &formula.text, column })
         };
         let (places, texts): (Vec<usize>, Vec<Text<'_>>) = found.map(text).unzip();
-        let compiled = if texts.is_empty() {
-            None
-        } else {
-            Some(formulas.try_compile(None, columns, &texts)?)
-        };
+        let compiled =
+            if texts.is_empty() { None } else { Some(formulas.compile(None, columns, &texts)?) };
         Ok(Group { places, compiled })
     }
 
     fn evaluate(&self, rows: &[Row]) -> Result<Vec<Row>> {
         match &self.compiled {
-            Some(compiled) if !rows.is_empty() => compiled.try_evaluate(rows),
+            Some(compiled) if !rows.is_empty() => compiled.evaluate(rows),
             _ => Ok(vec![Row::new(); rows.len()]),
         }
     }
@@ -95,8 +93,7 @@ impl Rules {
     ///
     /// # Errors
     /// An expression is invalid, or generated columns depend on each other in a cycle.
-    #[doc(hidden)]
-    pub fn try_new(formulas: &dyn Formulas, table: &Definition) -> Result<Rules> {
+    pub fn new(formulas: &dyn Formulas, table: &Definition) -> Result<Rules> {
         let columns = &table.columns[..];
         let all = || columns.iter().enumerate();
         let defaults = |is_numbered: bool| {
@@ -138,8 +135,7 @@ impl Rules {
     ///
     /// # Errors
     /// `Type` on a mismatch. The message names the column or constraint.
-    #[doc(hidden)]
-    pub fn try_check_types(&self, table: &Definition) -> Result<()> {
+    pub fn check_types(&self, table: &Definition) -> Result<()> {
         let groups = [&self.defaults, &self.on_update].into_iter().chain(&self.generated);
         for group in groups.chain(&self.over_numbers) {
             let types = group.compiled.iter().flat_map(|compiled| compiled.types());
@@ -193,12 +189,7 @@ impl Rules {
     ///
     /// # Errors
     /// An expression fails.
-    #[doc(hidden)]
-    pub fn try_set_defaults(
-        &self,
-        rows: &mut [Row],
-        is_missing: &dyn Fn(usize) -> bool,
-    ) -> Result<()> {
+    pub fn set_defaults(&self, rows: &mut [Row], is_missing: &dyn Fn(usize) -> bool) -> Result<()> {
         self.defaults.set(rows, is_missing)
     }
 
@@ -206,8 +197,7 @@ impl Rules {
     ///
     /// # Errors
     /// An expression fails.
-    #[doc(hidden)]
-    pub fn try_set_on_update(
+    pub fn set_on_update(
         &self,
         rows: &mut [Row],
         is_missing: &dyn Fn(usize) -> bool,
@@ -219,8 +209,7 @@ impl Rules {
     ///
     /// # Errors
     /// An expression fails.
-    #[doc(hidden)]
-    pub fn try_generate(&self, rows: &mut [Row]) -> Result<()> {
+    pub fn generate(&self, rows: &mut [Row]) -> Result<()> {
         self.generated.iter().try_for_each(|group| group.set(rows, &|_| true))
     }
 
@@ -248,8 +237,7 @@ impl Rules {
     ///
     /// # Errors
     /// `CheckFailed` if a condition is false. NULL counts as true.
-    #[doc(hidden)]
-    pub fn try_check(&self, table: &super::Table, rows: &[Row]) -> Result<()> {
+    pub fn check(&self, table: &super::Table, rows: &[Row]) -> Result<()> {
         if self.checks.places.is_empty() {
             return Ok(());
         }

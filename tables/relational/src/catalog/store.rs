@@ -21,10 +21,9 @@ use super::repair;
 use super::timeline::Timeline;
 use crate::encoding::Prefix;
 
-pub use crate::frozen::restored::{finish_drop, start_drop};
 use crate::read::pages;
 use crate::sequence;
-use crate::{Result, SqlError};
+use crate::{Error, Result};
 use proto::keys::{Row, prefix_end};
 use proto::request::LockMode;
 use proto::{Key, KeyRange, codec, level, root_rows};
@@ -266,6 +265,7 @@ pub(crate) async fn load_unchecked(snapshot: &Snapshot, prefix: Prefix) -> Resul
 }
 
 /// The catalog, locked by a transaction that can change it.
+#[derive(Clone)]
 pub struct Locked {
     prefix: Prefix,
     /// The decoded rows.
@@ -318,13 +318,10 @@ impl Locked {
             changes.records.contains_key(&repair.table) || !self.timeline.repairs.contains(repair)
         };
         let loaded = match repairs.iter().find(is_new) {
-            Some(repair) => Err(SqlError::internal(format!("{} lacks a column", repair.part))),
+            Some(repair) => Err(Error::internal(format!("{} lacks a column", repair.part))),
             None => Timeline::new(self.prefix, self.timeline.last().since, &records),
         };
-        loaded.map(drop).map_err(|error| {
-            let message = format!("the change would damage the catalog: {}", error.message);
-            SqlError { message, ..error }
-        })
+        loaded.map(drop).map_err(|error| error.within("the change would damage the catalog"))
     }
 
     /// Writes the changed records and [objects](Objects), and the head.

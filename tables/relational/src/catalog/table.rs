@@ -8,7 +8,6 @@ use super::rules::Rules;
 use super::statements::Statements;
 use super::stream::Watch;
 use super::{Catalog, TableState};
-use crate::SqlError;
 use crate::encoding::Prefix;
 use crate::encoding::key::{KeyLayout, Level};
 use crate::error::{Code, Error, ErrorKind, Result, nearest};
@@ -16,6 +15,7 @@ use crate::formula::{Formulas, InZone};
 use crate::value::{Row, Value};
 use proto::{Key, KeyRange};
 use serde::{Deserialize, Serialize};
+use std::any::Any;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -53,6 +53,7 @@ pub struct Table {
     rules: OnceLock<Result<Rules>>,
     /// What the change streams record of the table.
     pub(crate) watches: Vec<Watch>,
+    attached: OnceLock<Box<dyn Any + Send + Sync>>,
 }
 
 impl fmt::Debug for Table {
@@ -123,12 +124,18 @@ impl Table {
             time_zone,
             rules,
             watches,
+            attached: OnceLock::new(),
         })
     }
 
     /// Returns the id.
     pub fn id(&self) -> u32 {
         self.definition.id
+    }
+
+    /// Returns when the table is in use.
+    pub fn state(&self) -> TableState {
+        self.state
     }
 
     /// Returns the name as declared.
@@ -141,8 +148,7 @@ impl Table {
     ///
     /// # Errors
     /// `Unsupported`.
-    #[doc(hidden)]
-    pub fn try_check_writable(&self) -> Result<()> {
+    pub fn check_writable(&self) -> Result<()> {
         if self.needs <= proto::level::NEWEST {
             return Ok(());
         }
@@ -155,19 +161,25 @@ impl Table {
     ///
     /// # Errors
     /// An expression cannot be compiled.
-    #[doc(hidden)]
-    pub fn try_rules(&self, formulas: &dyn Formulas) -> Result<Option<&Rules>> {
+    pub fn rules(&self, formulas: &dyn Formulas) -> Result<Option<&Rules>> {
         if !self.in_use().has_formulas() {
             return Ok(None);
         }
         let formulas = InZone { formulas, zone: self.time_zone.as_deref() };
-        let rules = self.rules.get_or_init(|| Rules::try_new(&formulas, self.in_use()));
+        let rules = self.rules.get_or_init(|| Rules::new(&formulas, self.in_use()));
         rules.as_ref().map(Some).map_err(Clone::clone)
     }
 
     /// Returns the definition in the catalog.
     pub fn definition(&self) -> &Definition {
         &self.definition
+    }
+
+    /// Returns what `derive` has made of this table, which lives as long as the table. All callers
+    /// must use the same type.
+    pub fn attached<T: Any + Send + Sync>(&self, derive: impl FnOnce() -> T) -> &T {
+        let attached = self.attached.get_or_init(|| Box::new(derive()));
+        attached.downcast_ref().expect("only the package `tables` attaches something")
     }
 
     fn in_use(&self) -> &Definition {
@@ -227,8 +239,7 @@ impl Table {
     ///
     /// # Errors
     /// `UnknownColumn`, with the closest matching name as a hint.
-    #[doc(hidden)]
-    pub fn try_column(&self, name: &str) -> Result<usize> {
+    pub fn column(&self, name: &str) -> Result<usize> {
         if let Some(index) = self.names.get(name) {
             return Ok(*index);
         }
@@ -270,24 +281,23 @@ impl Table {
     ///
     /// # Errors
     /// `Limit` if the key is too long.
-    #[doc(hidden)]
-    pub fn try_encode_key(&self, row: &[Value]) -> Result<Key> {
-        self.path.try_encode_key(row)
+    pub fn encode_key(&self, row: &[Value]) -> Result<Key> {
+        self.path.encode_key(row)
     }
 
     /// Encodes the columns outside the primary key.
     ///
     /// # Errors
     /// `Limit` if a value is too large.
-    pub(crate) fn try_encode_row(&self, row: &[Value]) -> Result<proto::Value> {
-        self.path.try_encode_value(self.columns(), row)
+    pub fn encode_row(&self, row: &[Value]) -> Result<proto::Value> {
+        self.path.encode_value(self.columns(), row)
     }
 
     /// Decodes a row. Returns `None` if the key belongs to another table.
     ///
     /// # Errors
     /// `Internal` if the row is damaged.
-    pub fn decode(&self, key: &[u8], value: &[u8]) -> Result<Option<Row>, SqlError> {
+    pub fn decode(&self, key: &[u8], value: &[u8]) -> Result<Option<Row>> {
         self.path.decode(self.columns(), key, value)
     }
 
@@ -296,10 +306,9 @@ impl Table {
     /// # Errors
     /// `Type`, `OutOfRange` or `NotNull`. `Unsupported` if the column does not accept the commit
     /// timestamp ([`Value::PENDING_COMMIT_TIMESTAMP`]). The message names the column.
-    #[doc(hidden)]
-    pub fn try_check_row(&self, row: &mut Row) -> Result<()> {
+    pub fn check_row(&self, row: &mut Row) -> Result<()> {
         for (column, value) in self.columns().iter().zip(row) {
-            self.try_check_value(column, value)?;
+            self.check_value(column, value)?;
         }
         Ok(())
     }
@@ -308,11 +317,10 @@ impl Table {
     ///
     /// # Errors
     /// The same as for [`check_row`](Self::check_row).
-    #[doc(hidden)]
-    pub fn try_check_some(&self, row: &mut Row, is_wanted: &dyn Fn(usize) -> bool) -> Result<()> {
+    pub fn check_some(&self, row: &mut Row, is_wanted: &dyn Fn(usize) -> bool) -> Result<()> {
         for (index, (column, value)) in self.columns().iter().zip(row).enumerate() {
             if is_wanted(index) {
-                self.try_check_value(column, value)?;
+                self.check_value(column, value)?;
             }
         }
         Ok(())
@@ -322,8 +330,7 @@ impl Table {
     ///
     /// # Errors
     /// The same as for [`check_row`](Self::check_row).
-    #[doc(hidden)]
-    pub fn try_check_value(&self, column: &Column, value: &mut Value) -> Result<()> {
+    pub fn check_value(&self, column: &Column, value: &mut Value) -> Result<()> {
         self.check_rule(column, value)?;
         if column.unchecked.is_some() {
             self.check_new_rule(column, value)?;

@@ -21,13 +21,13 @@ use super::repair::Repair;
 use super::store::Head;
 use super::{Catalog, Record, Switch, Table};
 use crate::encoding::Prefix;
-use crate::{Result, SqlError};
+use crate::{Error, Result};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use truetime::{Interval, Timestamp};
 
 /// A database's catalogs, in chronological order.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Timeline {
     entries: Vec<Arc<Catalog>>,
     /// The database name, which is empty for `main`.
@@ -37,7 +37,7 @@ pub struct Timeline {
     /// What the last change has replaced, until the next commit removes that from the head.
     pub(crate) former: Option<Former>,
     /// Why the rows describe no catalog. The entries are then empty.
-    pub(super) damage: Option<SqlError>,
+    pub(super) damage: Option<Error>,
 }
 
 impl Timeline {

@@ -202,8 +202,7 @@ impl Draft<'_> {
         for table in &mut all {
             // Only a newer program may change this table, so leave its unused indexes for that
             // program to drop (E7).
-            if self.catalog.by_id(table.id).is_some_and(|table| table.try_check_writable().is_err())
-            {
+            if self.catalog.by_id(table.id).is_some_and(|table| table.check_writable().is_err()) {
                 continue;
             }
             let is_needed = |index: &Index| {

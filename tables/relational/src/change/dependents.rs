@@ -267,8 +267,7 @@ fn keeps_sources(user: &Object, old: &Catalog, new: &Catalog) -> bool {
     old.sources(user).into_iter().all(|id| match (old.by_id(id), new.by_id(id)) {
         (Some(was), Some(is)) => {
             let mut own_names = was.definition().synonyms.iter().chain([&was.definition().name]);
-            let is_lost =
-                |name: &String| was.try_column(name).is_ok() && is.try_column(name).is_err();
+            let is_lost = |name: &String| was.column(name).is_ok() && is.column(name).is_err();
             own_names.all(|name| new.id_of(name) == Some(id))
                 && !names.iter().flatten().any(is_lost)
         }

@@ -86,13 +86,12 @@ impl<'c> Draft<'c> {
     ///
     /// # Errors
     /// The statement violates a schema rule. The message says which one.
-    #[doc(hidden)]
-    pub fn try_apply(&mut self, statement: &Statement) -> Result<()> {
+    pub fn apply(&mut self, statement: &Statement) -> Result<()> {
         self.apply_guarded(&statement.clone().into(), &NoFormulas)
     }
 
     pub(super) fn apply_change(&mut self, statement: &Change) -> Result<()> {
-        if self.catalog.tables().all(|table| table.try_check_writable().is_ok()) {
+        if self.catalog.tables().all(|table| table.check_writable().is_ok()) {
             return self.apply_unchecked(statement);
         }
         // A rejected statement must leave no changes, because the batch continues after it.
@@ -108,8 +107,7 @@ impl<'c> Draft<'c> {
     /// lose the level that protects the table from this program.
     pub(crate) fn check_writable(&self) -> Result<()> {
         let ids = self.changed.keys().chain(self.first.iter().map(|(table, _)| table));
-        ids.filter_map(|id| self.catalog.by_id(*id))
-            .try_for_each(|table| table.try_check_writable())
+        ids.filter_map(|id| self.catalog.by_id(*id)).try_for_each(|table| table.check_writable())
     }
 
     fn apply_unchecked(&mut self, change: &Change) -> Result<()> {

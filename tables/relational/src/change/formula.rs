@@ -19,8 +19,7 @@ impl Draft<'_> {
     ///
     /// # Errors
     /// An expression is invalid, or does not fit its column.
-    #[doc(hidden)]
-    pub fn try_check_formulas(&mut self, formulas: &dyn Formulas) -> Result<()> {
+    pub fn check_formulas(&mut self, formulas: &dyn Formulas) -> Result<()> {
         self.touched().into_iter().try_for_each(|id| {
             let before = self.catalog.by_id(id).cloned();
             self.check_formulas_of(id, before.as_ref().map(|table| table.definition()), formulas)
@@ -44,8 +43,8 @@ impl Draft<'_> {
         }
         let formulas = &InZone { formulas, zone: self.time_zone() };
         let explain = |error| explained(error, formulas, table);
-        let rules = Rules::try_new(formulas, table).map_err(explain)?;
-        rules.try_check_types(table)?;
+        let rules = Rules::new(formulas, table).map_err(explain)?;
+        rules.check_types(table)?;
         let defaults = defaults(&rules, table).map_err(explain)?;
         let Some(before) = before.filter(|_| !self.is_new(id)) else { return Ok(()) };
         let mut table = table.clone();
@@ -79,7 +78,7 @@ impl Draft<'_> {
         let checks = resolved.checks.iter_mut().filter(|check| is_new(check.id));
         for (column, formula) in generated.chain(checks.map(|check| (None, &mut check.formula))) {
             let text = Text { text: &formula.text, column };
-            let compiled = formulas.try_compile(self.time_zone(), &table.columns, &[text]);
+            let compiled = formulas.compile(self.time_zone(), &table.columns, &[text]);
             if let Some(used) = compiled.map_err(|error| in_table(error, table))?.used() {
                 formula.uses = used.iter().map(|position| table.columns[*position].id).collect();
                 formula.uses.sort_unstable();
@@ -175,7 +174,7 @@ fn check_decided(column: &Column) -> Result<()> {
 /// Returns the default value of each column, and checks that it can be stored.
 fn defaults(rules: &Rules, table: &Definition) -> Result<Vec<Value>> {
     let mut row = vec![vec![Value::Null; table.columns.len()]];
-    rules.try_set_defaults(&mut row, &|_| true)?;
+    rules.set_defaults(&mut row, &|_| true)?;
     let check = |(value, column): (Value, &Column)| {
         column.coerce(value).map_err(|error| in_default(column, error))
     };
@@ -189,8 +188,8 @@ fn explained(error: Error, formulas: &dyn Formulas, table: &Definition) -> Error
     let failure = |column: &Column| {
         let default = column.default.as_ref().filter(|_| column.sequence.is_none())?;
         let text = Text { text: &default.text, column: Some(column.data_type) };
-        let compiled = formulas.try_compile(None, &[], &[text]);
-        let error = compiled.and_then(|compiled| compiled.try_evaluate(&[Vec::new()])).err()?;
+        let compiled = formulas.compile(None, &[], &[text]);
+        let error = compiled.and_then(|compiled| compiled.evaluate(&[Vec::new()])).err()?;
         Some(in_default(column, error))
     };
     let error = table.columns.iter().find_map(failure).unwrap_or(error);

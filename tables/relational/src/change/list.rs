@@ -35,8 +35,7 @@ impl Draft<'_> {
     /// # Errors
     /// A statement violates a schema rule. If the list has several statements, the message names
     /// the one that failed.
-    #[doc(hidden)]
-    pub fn try_apply_all(&mut self, statements: &[Change]) -> Result<()> {
+    pub fn apply_all(&mut self, statements: &[Change]) -> Result<()> {
         let apply = |(index, statement)| {
             self.apply_guarded(statement, &NoFormulas)
                 .map_err(|error| named(error, statements, index))
@@ -93,7 +92,7 @@ impl Draft<'_> {
             }
         }
         if has_fault(Fault::LastDefaultWins) {
-            self.try_check_formulas(formulas)?;
+            self.check_formulas(formulas)?;
         }
         Ok(count)
     }

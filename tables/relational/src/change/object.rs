@@ -99,7 +99,7 @@ impl Draft<'_> {
         let Some((object, old)) = found else { return Err(missing("sequence", name)) };
         let sequence = Sequence {
             start: start.unwrap_or(old.start),
-            skip: skip.map_or(Ok(old.skip), |skip| skip.try_apply(old.skip))?,
+            skip: skip.map_or(Ok(old.skip), |skip| skip.apply(old.skip))?,
             identity_of: old.identity_of,
         };
         // Without a new start, the counter keeps its value, so that no number is handed out twice

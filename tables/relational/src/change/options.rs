@@ -2,7 +2,6 @@
 
 use super::draft::Draft;
 use super::extended::{Element, NewOptions};
-use crate::SqlError;
 use crate::catalog::extension::{DATABASE_OPTIONS, Extension, GROUP_PREFIX};
 use crate::catalog::extra::{self, Options};
 use crate::error::Error;
@@ -22,7 +21,7 @@ impl Draft<'_> {
     /// # Errors
     /// `Schema` if the database has tables, because their expressions and stored values depend on
     /// the zone.
-    pub fn set_time_zone(&mut self, zone: Option<&str>) -> Result<(), SqlError> {
+    pub fn set_time_zone(&mut self, zone: Option<&str>) -> Result<()> {
         if self.time_zone() == zone {
             return Ok(());
         }
@@ -32,7 +31,7 @@ impl Draft<'_> {
         let table = self.tables().map(|table| &table.name[..]).chain(before).next();
         if let Some(table) = table {
             let message = "default_time_zone cannot change while the database has tables";
-            return Err(SqlError::schema(format!("{message}: `{table}`"))
+            return Err(Error::schema(format!("{message}: `{table}`"))
                 .with_hint("set the option before the first CREATE TABLE"));
         }
         self.time_zone = Some(zone.map(str::to_owned));
@@ -42,7 +41,7 @@ impl Draft<'_> {
 
 /// The options that only tune Google's service. They are stored and shown.
 impl Draft<'_> {
-    pub(super) fn set_options(&mut self, element: &Element, new: &NewOptions) -> Result<(), Error> {
+    pub(super) fn set_options(&mut self, element: &Element, new: &NewOptions) -> Result<()> {
         self.check_locality_group(new)?;
         let mut table = match element {
             Element::Database => {
@@ -88,7 +87,7 @@ impl Draft<'_> {
     }
 
     /// The options of a locality group. The group `default` always exists.
-    fn locality_group(&self, name: &str) -> Result<Options, Error> {
+    fn locality_group(&self, name: &str) -> Result<Options> {
         let options = self.stored_options(&group_name(name)).or((name == "default").then(Vec::new));
         options.ok_or_else(|| Error::unknown_object("locality group", name))
     }
@@ -99,18 +98,14 @@ impl Draft<'_> {
     }
 
     /// Checks that the locality group which some options name exists.
-    pub(super) fn check_locality_group(&self, options: &NewOptions) -> Result<(), Error> {
+    pub(super) fn check_locality_group(&self, options: &NewOptions) -> Result<()> {
         let named = options.iter().filter(|(name, _)| name == LOCALITY_GROUP);
         named
             .filter_map(|(_, value)| value.as_ref())
             .try_for_each(|name| self.locality_group(name).map(drop))
     }
 
-    pub(super) fn create_locality_group(
-        &mut self,
-        name: &str,
-        new: &NewOptions,
-    ) -> Result<(), Error> {
+    pub(super) fn create_locality_group(&mut self, name: &str, new: &NewOptions) -> Result<()> {
         super::table::check_name("locality group", name)?;
         if self.locality_group(name).is_ok() {
             return Err(Error::duplicate_name("locality group", name));
@@ -119,7 +114,7 @@ impl Draft<'_> {
         Ok(())
     }
 
-    pub(super) fn drop_locality_group(&mut self, name: &str) -> Result<(), Error> {
+    pub(super) fn drop_locality_group(&mut self, name: &str) -> Result<()> {
         self.locality_group(name)?;
         let is_named = |(option, value): &(String, String)| {
             option == LOCALITY_GROUP && value.eq_ignore_ascii_case(name)

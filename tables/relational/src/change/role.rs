@@ -272,7 +272,7 @@ mod tests {
         let record = Record::new(None, Timestamp::MIN, Some(table(7, "t")));
         let catalog = Catalog::new(Prefix::MAIN, Timestamp::MIN, &[record])?;
         let mut draft = Draft::new(&catalog, 8);
-        statements.iter().try_for_each(|statement| draft.try_apply(statement))?;
+        statements.iter().try_for_each(|statement| draft.apply(statement))?;
         assert!(draft.is_empty() || !draft.counts_at_once());
         let changes = draft.finish(Timestamp::MIN);
         assert!(changes.objects.is_empty() || changes.level() == LEVEL_4);

@@ -109,8 +109,7 @@ impl Skip {
     ///
     /// # Errors
     /// `Schema` if the range would be empty, or would have only one end.
-    #[doc(hidden)]
-    pub fn try_apply(self, old: Option<(i64, i64)>) -> Result<Option<(i64, i64)>> {
+    pub fn apply(self, old: Option<(i64, i64)>) -> Result<Option<(i64, i64)>> {
         let (first, last) = match (self, old) {
             (Skip::Nothing, _) => return Ok(None),
             (Skip::Range(first, last), _)

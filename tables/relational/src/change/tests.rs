@@ -36,7 +36,7 @@ impl Schema {
     /// Applies statements as one change. Returns whether it takes effect immediately, and the level
     /// it needs.
     fn change(&mut self, statements: &[Statement]) -> Result<(bool, u32)> {
-        self.with(|draft| statements.iter().try_for_each(|statement| draft.try_apply(statement)))
+        self.with(|draft| statements.iter().try_for_each(|statement| draft.apply(statement)))
     }
 
     fn with(&mut self, work: impl Fn(&mut Draft<'_>) -> Result<()>) -> Result<(bool, u32)> {
@@ -109,7 +109,7 @@ fn an_index_lives_through_its_phases() {
     let by_c = Statement::CreateIndex(index("ByC", "t", &["c"]));
     assert_eq!(schema.change(&[by_c]), Ok((false, 2)));
     let phase = |schema: &Schema| {
-        schema.catalog().try_table("t").unwrap().indexes().first().map(|i| i.definition().phase)
+        schema.catalog().table("t").unwrap().indexes().first().map(|i| i.definition().phase)
     };
     assert_eq!(phase(&schema), Some(Phase::Building));
     let id = schema.catalog().table_of_index("byc").unwrap().indexes()[0].definition().id;
@@ -136,7 +136,7 @@ fn indexes_of_new_tables_are_public_at_once() {
     let mut schema = Schema::new();
     let by_c = Statement::CreateIndex(index("ByC", "t", &["c"]));
     assert_eq!(schema.change(&[create("t", None), by_c]), Ok((true, 2)));
-    assert!(schema.catalog().try_table("t").unwrap().indexes()[0].is_public());
+    assert!(schema.catalog().table("t").unwrap().indexes()[0].is_public());
 }
 
 #[test]
@@ -180,7 +180,7 @@ fn columns_change() {
     let add = |added| TableChange::AddColumn { column: added, if_not_exists: false };
     let change = |schema: &mut Schema, change| schema.change(&[alter("t", change)]);
     let names = |schema: &Schema| {
-        let table = schema.catalog().try_table("t").unwrap().clone();
+        let table = schema.catalog().table("t").unwrap().clone();
         let names = table.columns().iter().map(|column| format!("{}{}", column.id, column.name));
         names.collect::<Vec<_>>().join(" ")
     };
@@ -195,7 +195,7 @@ fn columns_change() {
     let shorter = TableChange::AlterColumn(column("c", Type::String(Some(5)), true));
     change(&mut schema, shorter).unwrap();
     let checked = |schema: &Schema| {
-        let table = schema.catalog().try_table("t").unwrap().clone();
+        let table = schema.catalog().table("t").unwrap().clone();
         (
             table.columns()[2].data_type,
             table.columns()[2].not_null,
@@ -203,7 +203,7 @@ fn columns_change() {
         )
     };
     assert_eq!(checked(&schema), (Type::String(Some(10)), false, false), "until the job succeeds");
-    let altered = schema.catalog().try_table("t").unwrap().definition().columns[2].clone();
+    let altered = schema.catalog().table("t").unwrap().definition().columns[2].clone();
     assert_eq!(altered.data_type, Type::String(Some(5)));
     assert!(altered.not_null && !altered.has_no_null());
     let before = schema.with(|draft| {
@@ -292,7 +292,7 @@ fn types_of_level_3_raise_the_level_of_their_table() {
     let shorter =
         TableChange::AlterColumn(column("v", Type::Array(Element::String(Some(5))), false));
     schema.change(&[alter("t", shorter)]).unwrap();
-    let table = schema.catalog().try_table("t").unwrap();
+    let table = schema.catalog().table("t").unwrap();
     assert!(table.columns()[1].unchecked.is_some(), "stored rows are checked");
 }
 
@@ -311,8 +311,11 @@ fn fields_of_newer_programs_are_kept() {
         (2, json.clone())
     );
     json["needs"]["read"] = 99.into();
-    let newer = Record::decode(&serde_json::to_vec(&json).unwrap()).unwrap_err().message;
-    assert_eq!(newer, "a row of the catalog was written by a newer program: it needs level 99");
+    let newer = Record::decode(&serde_json::to_vec(&json).unwrap()).unwrap_err();
+    assert_eq!(
+        newer.message(),
+        "a row of the catalog was written by a newer program: it needs level 99"
+    );
 }
 
 /// A dropped parent's record is kept until its children's records are deleted, because child keys
@@ -346,7 +349,7 @@ fn a_failed_check_undoes_the_default_of_its_own_statement_only() {
             Ok(())
         });
         ended.unwrap();
-        schema.catalog().try_table("t").unwrap().columns()[2].default.clone().unwrap().text
+        schema.catalog().table("t").unwrap().columns()[2].default.clone().unwrap().text
     };
     schema.change(&[create("t", None), set("'old'")]).unwrap();
     assert_eq!(schema.change(&[tighten(Type::Bytes(None))]).unwrap().1, 4);
@@ -363,7 +366,7 @@ fn a_vector_length_is_stored_at_level_4() {
     let vector = ColumnDefinition { vector_length: Some(3), ..plain };
     let add = alter("t", TableChange::AddColumn { column: vector, if_not_exists: false });
     assert_eq!(schema.change(&[create("t", None), add]).unwrap().1, 4);
-    assert_eq!(schema.catalog().try_table("t").unwrap().columns()[4].vector_length, Some(3));
+    assert_eq!(schema.catalog().table("t").unwrap().columns()[4].vector_length, Some(3));
 }
 
 #[test]

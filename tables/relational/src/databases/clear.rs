@@ -10,7 +10,7 @@ use super::names::{Named, leaving_key};
 use crate::catalog::store::{Head, head_key};
 use crate::encoding::Prefix;
 use crate::read::pages;
-use crate::{Result, SqlError};
+use crate::{Error, Result};
 use futures::future::BoxFuture;
 use proto::keys::key_after;
 use proto::plant::{Fault, has_fault};
@@ -79,7 +79,7 @@ fn delete<'a>(
             if is_unused {
                 keys.iter().for_each(|key| txn.delete(key.clone()));
             }
-            Ok::<_, SqlError>(is_unused)
+            Ok::<_, Error>(is_unused)
         };
         // Open transactions may hold locks in the database, but they can no longer commit.
         Ok(client.run_as_oldest(delete).await?.0)
@@ -97,7 +97,7 @@ fn free<'a>(client: &'a Client, named: &'a Named) -> BoxFuture<'a, Result<()>> {
                 txn.delete(head_key(named.prefix));
                 txn.delete(note);
             }
-            Ok::<(), SqlError>(())
+            Ok::<(), Error>(())
         };
         client.run(free).await.map(drop)
     })

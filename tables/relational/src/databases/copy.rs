@@ -24,7 +24,7 @@ use crate::encoding::Prefix;
 use crate::jobs::pace::Pace;
 use crate::read::pages;
 use crate::value::timestamp_text;
-use crate::{ErrorKind, Result, SqlError};
+use crate::{Error, ErrorKind, Result};
 use futures::StreamExt;
 use futures::TryFutureExt;
 use futures::future::BoxFuture;
@@ -98,7 +98,7 @@ impl Databases {
             if !is_in_use(source, &rows, &catalog.head, at) {
                 let at = timestamp_text(at);
                 let message = format!("database `{}` did not exist at {at}", source.name);
-                return Err(SqlError::schema(message));
+                return Err(Error::schema(message));
             }
             let (prefix, until) = reserve(client, self.prefixes, self.copy_lease).await?;
             let copy = Copy { client, source: source.prefix, prefix, lease: self.copy_lease };
@@ -109,7 +109,7 @@ impl Databases {
                     return Ok(name.clone());
                 }
             }
-            Err(SqlError::schema("all names for the copy are taken"))
+            Err(Error::schema("all names for the copy are taken"))
         })
     }
 }
@@ -142,7 +142,7 @@ pub(super) fn reserve(
                     txn.put(head_key(prefix), incomplete(prefix, until));
                     txn.put(leaving_key(prefix), note.clone());
                 }
-                Ok::<_, SqlError>(there.is_none())
+                Ok::<_, Error>(there.is_none())
             };
             if client.run(reserve).await?.0 {
                 return Ok((prefix, until));
@@ -173,16 +173,16 @@ where
             done => return done,
         };
         if client.now()?.latest() >= until {
-            let message = format!("the copy was interrupted for too long: {}", error.message);
-            return Err(SqlError::new(ErrorKind::Unavailable, message));
+            let message = format!("the copy was interrupted for too long: {}", error.message());
+            return Err(Error::new(ErrorKind::Unavailable, message));
         }
         client.pause(PAUSE).await;
     }
 }
 
-fn is_temporary(error: &SqlError) -> bool {
+fn is_temporary(error: &Error) -> bool {
     use ErrorKind::{Aborted, DeadlineExceeded, OutcomeUnknown, Unavailable};
-    matches!(error.kind, Aborted | DeadlineExceeded | OutcomeUnknown | Unavailable)
+    matches!(error.kind(), Aborted | DeadlineExceeded | OutcomeUnknown | Unavailable)
 }
 
 /// A copy in progress.
@@ -286,11 +286,11 @@ impl Copy<'_> {
                 let there = txn.get_many(head, LockMode::Shared).await?.remove(0);
                 let there = there.map(|row| Head::decode(&row)).transpose()?;
                 if !there.is_some_and(|head| head.name.is_empty() && head.dropped.is_some()) {
-                    return Err(SqlError::schema("the copy was dropped"));
+                    return Err(Error::schema("the copy was dropped"));
                 }
                 put_all(&txn, rows);
                 txn.commit_before(until);
-                Ok::<(), SqlError>(())
+                Ok::<(), Error>(())
             };
             persist(client, until, || async move { client.run(write).await.map(drop) }).await?;
             let size = |row: &Write| row.key.len() + row.value.as_ref().map_or(0, |v| v.len());
@@ -321,13 +321,13 @@ impl Copy<'_> {
                 // may have been dropped since then, and another database may have taken its prefix
                 // (D3).
                 if found[1].as_ref() != Some(reserved) {
-                    return Err(SqlError::schema("the copy was dropped"));
+                    return Err(Error::schema("the copy was dropped"));
                 }
                 put_all(&txn, catalog);
                 txn.put(name_key(name), Named::new(name, prefix).encode());
                 txn.delete(leaving_key(prefix));
                 txn.commit_before(until);
-                Ok::<bool, SqlError>(true)
+                Ok::<bool, Error>(true)
             };
             let attempt = || async move { client.run(publish).await.map(|(done, _)| done) };
             persist(client, until, attempt).await

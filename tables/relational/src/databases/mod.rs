@@ -28,12 +28,11 @@ pub use load::SavedDatabase;
 pub use names::{Named, check_name};
 pub use worker::Report;
 
-use crate::SqlError;
 use crate::batch;
 use crate::catalog::record::LEVEL;
 use crate::catalog::timeline::Timeline;
 use crate::catalog::{Catalog, Definition, store};
-use crate::change::{Change, Changes, Draft, Statement, named};
+use crate::change::{Change, Changes, Draft, named};
 use crate::encoding::Prefix;
 use crate::error::{Error, ErrorKind, Result, nearest};
 use crate::lease::{Schema, Settings, remembered};
@@ -103,7 +102,7 @@ impl Databases {
     ///
     /// # Errors
     /// The names cannot be read.
-    pub async fn list(&self) -> Result<Vec<Named>, SqlError> {
+    pub async fn list(&self) -> Result<Vec<Named>> {
         let mut all = vec![Named::main()];
         all.extend(names::list(&self.client).await?);
         Ok(all)
@@ -113,7 +112,7 @@ impl Databases {
     ///
     /// # Errors
     /// The database does not exist.
-    pub async fn find(&self, name: &str) -> Result<Named, SqlError> {
+    pub async fn find(&self, name: &str) -> Result<Named> {
         if name.eq_ignore_ascii_case(MAIN) {
             return Ok(Named::main());
         }
@@ -121,7 +120,7 @@ impl Databases {
             return Ok(named);
         }
         let all = self.list().await?;
-        let error = SqlError::from(unknown(name));
+        let error = Error::from(unknown(name));
         Err(match nearest(name, all.iter().map(|named| &named.name[..])) {
             Some(meant) => error.with_hint(format!("did you mean `{meant}`?")),
             None => error.with_hint("SHOW DATABASES lists the databases; CREATE DATABASE adds one"),
@@ -133,10 +132,7 @@ impl Databases {
     ///
     /// # Errors
     /// The database does not exist, or its catalog cannot be read.
-    pub fn open<'a>(
-        &'a self,
-        name: &'a str,
-    ) -> BoxFuture<'a, Result<(Named, Arc<Schema>), SqlError>> {
+    pub fn open<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<(Named, Arc<Schema>)>> {
         Box::pin(async move {
             let named = self.find(name).await?;
             let schema = self.schema(&named).await?;
@@ -220,8 +216,8 @@ impl Databases {
     pub fn create<'a>(
         &'a self,
         name: &'a str,
-        statements: &'a [Statement],
-    ) -> BoxFuture<'a, Result<(Named, Arc<Schema>), SqlError>> {
+        statements: &'a [Change],
+    ) -> BoxFuture<'a, Result<(Named, Arc<Schema>)>> {
         self.create_in(name, None, statements)
     }
 
@@ -230,8 +226,7 @@ impl Databases {
     ///
     /// # Errors
     /// The same as for [`create`](Self::create).
-    #[doc(hidden)]
-    pub fn try_create_in<'a>(
+    pub fn create_in<'a>(
         &'a self,
         name: &'a str,
         time_zone: Option<&'a str>,
@@ -258,7 +253,7 @@ impl Databases {
         &'a self,
         name: &'a str,
         model: &'a str,
-    ) -> BoxFuture<'a, Result<(Named, Arc<Schema>), SqlError>> {
+    ) -> BoxFuture<'a, Result<(Named, Arc<Schema>)>> {
         Box::pin(async move {
             let (_, schema) = self.open(model).await?;
             let catalog = schema.newest().await;
@@ -309,7 +304,7 @@ impl Databases {
     ///
     /// # Errors
     /// A program that uses the universe is too old to read data at this level.
-    pub async fn raise(&self, level: u32) -> Result<(), SqlError> {
+    pub async fn raise(&self, level: u32) -> Result<()> {
         (self.settings.raise)(level).await
     }
 
@@ -317,7 +312,7 @@ impl Databases {
     ///
     /// # Errors
     /// A read or write failed. In that case, call this function again.
-    pub async fn adopt(&self, at: Timestamp) -> Result<(), SqlError> {
+    pub async fn adopt(&self, at: Timestamp) -> Result<()> {
         restored::name_all(&self.client, at).await
     }
 
@@ -325,11 +320,11 @@ impl Databases {
     ///
     /// # Errors
     /// The database does not exist, or is `main`.
-    pub fn drop_database<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<(), SqlError>> {
+    pub fn drop_database<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             let named = self.find(name).await?;
             if named.prefix == Prefix::MAIN {
-                return Err(SqlError::schema("the database `main` cannot be dropped")
+                return Err(Error::schema("the database `main` cannot be dropped")
                     .with_hint("drop its tables instead"));
             }
             names::check_right(&self.client, &named).await?;

@@ -5,7 +5,7 @@ use crate::catalog::Unknown;
 use crate::catalog::store::{self, Head, head_key};
 use crate::change::Changes;
 use crate::encoding::Prefix;
-use crate::{ErrorKind, Result, SqlError};
+use crate::{Error, ErrorKind, Result};
 use proto::plant::{Fault, has_fault};
 use proto::request::LockMode;
 use proto::{Key, KeyRange, root_rows};
@@ -40,8 +40,7 @@ impl Named {
     }
 
     pub(super) fn decode(row: &[u8]) -> Result<Named> {
-        let damaged =
-            |error| SqlError::internal(format!("the row of a database is damaged: {error}"));
+        let damaged = |error| Error::internal(format!("the row of a database is damaged: {error}"));
         serde_json::from_slice(row).map_err(damaged)
     }
 
@@ -70,13 +69,13 @@ pub fn check_name(name: &str) -> Result<()> {
     if !(1..=NAME_MAX).contains(&length) {
         let message =
             format!("the name of a database has 1 to {NAME_MAX} characters, not {length}");
-        return Err(SqlError::schema(message));
+        return Err(Error::schema(message));
     }
     let fits = |c: char| c.is_alphanumeric() || matches!(c, '_' | '-');
     match name.chars().find(|c| !fits(*c)) {
         None => Ok(()),
         Some(other) => {
-            Err(SqlError::schema(format!("`{other}` is not allowed in the name of a database"))
+            Err(Error::schema(format!("`{other}` is not allowed in the name of a database"))
                 .with_hint("use letters, digits, `_` and `-`"))
         }
     }
@@ -127,7 +126,7 @@ pub(super) async fn create(
             }
             txn.put(name_key(name), Named::new(name, prefix).encode());
             store::create(&txn, prefix, name, changes);
-            Ok::<_, SqlError>(Some(true))
+            Ok::<_, Error>(Some(true))
         };
         if let (Some(is_created), receipt) = client.run(write).await? {
             return Ok(is_created.then(|| (Named::new(name, prefix), receipt.timestamp)));
@@ -137,8 +136,8 @@ pub(super) async fn create(
 }
 
 /// Returns the error to report when all [`DRAWS_MAX`] random prefixes were in use.
-pub(super) fn none_free() -> SqlError {
-    SqlError::new(ErrorKind::Limit, "no prefix for another database is free")
+pub(super) fn none_free() -> Error {
+    Error::new(ErrorKind::Limit, "no prefix for another database is free")
 }
 
 /// A random prefix.
@@ -153,7 +152,7 @@ pub(super) fn draw(client: &Client, prefixes: u32) -> Prefix {
 pub(super) async fn check_right(client: &Client, named: &Named) -> Result<()> {
     let lock = |txn: ReadWrite| async move {
         txn.get_many(&[name_key(&named.name)], LockMode::Exclusive).await?;
-        Ok::<(), SqlError>(())
+        Ok::<(), Error>(())
     };
     client.run(lock).await.map(drop)
 }
@@ -172,7 +171,7 @@ pub(super) async fn forget(client: &Client, named: &Named) -> Result<()> {
             let grants = txn.scan_all(&KeyRange::prefix(&grants), LockMode::Exclusive).await?;
             grants.into_iter().for_each(|row| txn.delete(row.key));
         }
-        Ok::<(), SqlError>(())
+        Ok::<(), Error>(())
     };
     client.run(forget).await.map(drop)
 }

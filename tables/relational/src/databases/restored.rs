@@ -8,7 +8,7 @@ use crate::catalog::store::{self, head_key};
 use crate::catalog::transfer;
 use crate::encoding::Prefix;
 use crate::read::pages;
-use crate::{Result, SqlError};
+use crate::{Error, Result};
 use futures::future::BoxFuture;
 use proto::request::LockMode;
 use proto::{Key, KeyRange};
@@ -73,7 +73,7 @@ fn settle(client: &Client, prefix: Prefix, at: Timestamp) -> BoxFuture<'_, Resul
                 None => txn.delete(write.key),
             });
             txn.put(key, named.encode());
-            Ok::<(), SqlError>(())
+            Ok::<(), Error>(())
         };
         client.run(settle).await.map(drop)
     })

@@ -9,7 +9,7 @@ use crate::change::Draft;
 use crate::encoding::Prefix;
 use crate::jobs::{self, Job, claim};
 use crate::streams;
-use crate::{Result, SqlError};
+use crate::{Error, Result};
 use futures::future::BoxFuture;
 use proto::Key;
 use std::collections::BTreeMap;
@@ -28,7 +28,7 @@ const LOOKS_PER_EXPIRY: u32 = 720;
 const FAILURES_BEFORE_REPORT: u32 = 3;
 
 /// Receives the description of a task that has failed, and its error.
-pub type Report<'r> = &'r (dyn Fn(&str, &SqlError) + Sync);
+pub type Report<'r> = &'r (dyn Fn(&str, &Error) + Sync);
 
 /// Counts how often in a row each task has failed, and reports the errors that last.
 struct Failures<'r> {
@@ -41,7 +41,7 @@ struct Failures<'r> {
 
 impl Failures<'_> {
     /// Records a failure. A task that keeps failing is reported once an hour.
-    fn add(&mut self, task: &str, error: &SqlError) {
+    fn add(&mut self, task: &str, error: &Error) {
         let count = self.before.get(task).map_or(1, |count| (count + 1) % LOOKS_PER_EXPIRY);
         if count == FAILURES_BEFORE_REPORT {
             (self.report)(task, error);
@@ -118,7 +118,7 @@ impl Databases {
 
     async fn expire_batches(&self) -> Result<()> {
         let prefixes: Vec<Prefix> = self.list().await?.iter().map(|named| named.prefix).collect();
-        batch::expire(&self.client, &prefixes).await.map_err(SqlError::from)
+        batch::expire(&self.client, &prefixes).await
     }
 
     async fn expire_in(&self, named: &Named) -> Result<()> {
@@ -200,7 +200,7 @@ impl Databases {
                 draft.release_abandoned_indexes();
                 Ok(())
             };
-            self.schema(named).await?.try_change(&release).await?;
+            self.schema(named).await?.change(&release).await?;
         }
         let is_overdue = before.is_some_and(|seen| seen.jobs.iter().any(|id| jobs.contains(id)));
         if (known.is_some() || is_overdue) && !jobs.is_empty() {

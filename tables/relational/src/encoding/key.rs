@@ -31,7 +31,7 @@
 
 use super::Prefix;
 use crate::value::{Type, Value};
-use crate::{ErrorKind, Result, SqlError};
+use crate::{Error, ErrorKind, Result};
 use proto::Key;
 use proto::directory::TAG_NANOS;
 pub use proto::directory::directory_of;
@@ -129,7 +129,7 @@ impl KeyLayout {
         assert_eq!(values.len(), self.parts(), "a key has all its parts");
         let key = self.encode_prefix(values);
         if key.len() > KEY_BYTES_MAX {
-            return Err(SqlError::new(
+            return Err(Error::new(
                 ErrorKind::Limit,
                 format!("the key is {} bytes long; the limit is {KEY_BYTES_MAX}", key.len()),
             ));
@@ -718,6 +718,6 @@ mod tests {
     #[test]
     fn too_long_a_key_is_refused() {
         let error = root(&[false]).encode(&[Value::from("x".repeat(9_000))]).expect_err("too long");
-        assert_eq!(error.kind, ErrorKind::Limit);
+        assert_eq!(error.kind(), ErrorKind::Limit);
     }
 }

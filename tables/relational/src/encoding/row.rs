@@ -15,7 +15,7 @@
 //! as a varint count, followed by each element's tag and value.
 
 use crate::value::Value;
-use crate::{ErrorKind, Result, SqlError};
+use crate::{Error, ErrorKind, Result};
 
 const VERSION: u8 = 1;
 /// The maximum size of a column value, in bytes (as in Cloud Spanner).
@@ -99,7 +99,7 @@ fn write_value(bytes: &mut Vec<u8>, value: &Value) -> Result<()> {
             write_varint(&mut array, elements.len() as u64);
             for element in elements {
                 if let Value::Array(_) = element {
-                    return Err(SqlError::type_error("an array cannot contain arrays"));
+                    return Err(Error::type_error("an array cannot contain arrays"));
                 }
                 write_value(&mut array, element)?;
             }
@@ -107,7 +107,7 @@ fn write_value(bytes: &mut Vec<u8>, value: &Value) -> Result<()> {
         }
         Value::Struct(_) => {
             let Some((micros, nanos)) = value.micros_and_nanos() else {
-                return Err(SqlError::type_error("a column cannot contain a STRUCT"));
+                return Err(Error::type_error("a column cannot contain a STRUCT"));
             };
             write_text(
                 bytes,
@@ -121,7 +121,7 @@ fn write_value(bytes: &mut Vec<u8>, value: &Value) -> Result<()> {
 
 fn write_text(bytes: &mut Vec<u8>, tag: u8, text: &[u8]) -> Result<()> {
     if text.len() > CELL_BYTES_MAX {
-        return Err(SqlError::new(
+        return Err(Error::new(
             ErrorKind::Limit,
             format!("a value is {} bytes long; the limit is {CELL_BYTES_MAX}", text.len()),
         ));
@@ -227,7 +227,7 @@ impl<'r> Cells<'r> {
         match row.split_first() {
             Some((&VERSION, rest)) => Ok(Cells { rest }),
             Some((version, _)) => {
-                Err(SqlError::internal(format!("a row has the unknown encoding version {version}")))
+                Err(Error::internal(format!("a row has the unknown encoding version {version}")))
             }
             None => Err(damaged()),
         }
@@ -400,8 +400,8 @@ impl<'r> Iterator for Cells<'r> {
     }
 }
 
-fn damaged() -> SqlError {
-    SqlError::internal("a row is damaged: it cannot be decoded")
+fn damaged() -> Error {
+    Error::internal("a row is damaged: it cannot be decoded")
 }
 
 fn write_varint(bytes: &mut Vec<u8>, mut value: u64) {
@@ -482,10 +482,10 @@ mod tests {
         let row = encode([(1, &Value::Null), (2, &Value::Bool(true))].into_iter()).expect("small");
         assert_eq!(decode(&row), Ok(vec![(1, Value::Null), (2, Value::Bool(true))]));
         let large = Value::Bytes(vec![0; CELL_BYTES_MAX + 1]);
-        assert_eq!(encode([(1, &large)].into_iter()).expect_err("large").kind, ErrorKind::Limit);
+        assert_eq!(encode([(1, &large)].into_iter()).expect_err("large").kind(), ErrorKind::Limit);
         let half = Value::Bytes(vec![0; CELL_BYTES_MAX / 2]);
         let large = Value::Array(vec![half.clone(), half]);
-        assert_eq!(encode([(1, &large)].into_iter()).expect_err("large").kind, ErrorKind::Limit);
+        assert_eq!(encode([(1, &large)].into_iter()).expect_err("large").kind(), ErrorKind::Limit);
     }
 
     #[test]
@@ -499,7 +499,7 @@ mod tests {
     #[test]
     fn an_array_has_no_arrays() {
         let nested = Value::Array(vec![Value::Array(vec![])]);
-        assert_eq!(encode([(1, &nested)].into_iter()).expect_err("nested").kind, ErrorKind::Type);
+        assert_eq!(encode([(1, &nested)].into_iter()).expect_err("nested").kind(), ErrorKind::Type);
         let damaged = [VERSION, 1, TAG_ARRAY, 4, 1, TAG_ARRAY, 1, 0];
         assert!(decode(&damaged).is_err());
     }

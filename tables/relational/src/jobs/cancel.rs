@@ -5,7 +5,6 @@
 //! therefore see the reason as soon as the job is no longer needed.
 
 use super::{Kind, claim, needed, settle};
-use crate::SqlError;
 use crate::change::Draft;
 use crate::error::{Error, Result};
 use crate::lease::Schema;
@@ -20,7 +19,7 @@ impl Schema {
     /// # Errors
     /// Fails if the job does not exist, or if it is clearing a dropped table or index. Also fails
     /// if the catalog cannot be read or written.
-    pub fn cancel<'a>(self: &'a Arc<Self>, id: &'a str) -> BoxFuture<'a, Result<(), SqlError>> {
+    pub fn cancel<'a>(self: &'a Arc<Self>, id: &'a str) -> BoxFuture<'a, Result<()>> {
         Box::pin(self.try_to_cancel(id).err_into())
     }
 
@@ -41,7 +40,7 @@ impl Schema {
             }
             Ok(())
         };
-        if self.try_change(&change).await?.from.is_none() {
+        if self.change(&change).await?.from.is_none() {
             return Err(unknown(id)); // the job has just finished
         }
         // A cancelled fill leaves a job that deletes the index entries.

@@ -52,8 +52,8 @@ fn compute<'a>(
                 rows.extend(value.map(|value| table.decode(key, &value)).transpose()?.flatten());
             }
             let mut writer = Writer::new(&txn, pin.catalog()).with(schema);
-            writer.try_compute(table, column, rows).await?;
-            writer.try_finish().await?;
+            writer.compute(table, column, rows).await?;
+            writer.finish().await?;
             Ok::<(), Error>(pin.bind(&txn).await?)
         };
         schema.client().run(write).await.map(drop)

@@ -1,6 +1,5 @@
 //! Deletes rows that have expired under their table's row deletion policy (C5).
 
-use crate::SqlError;
 use crate::catalog::{Deletion, Table};
 use crate::error::{Error, ErrorKind, Result};
 use crate::lease::Schema;
@@ -27,7 +26,7 @@ impl Schema {
     ///
     /// # Errors
     /// A read or a write failed.
-    pub fn expire(self: &Arc<Self>) -> BoxFuture<'_, Result<u64, SqlError>> {
+    pub fn expire(self: &Arc<Self>) -> BoxFuture<'_, Result<u64>> {
         Box::pin(async move {
             let mut count = 0;
             let catalog = self.newest().await;
@@ -123,8 +122,8 @@ async fn delete(
         }
         rows.retain(|row| is_expired(table, row, policy, before));
         let mut writer = Writer::new(&txn, pin.catalog()).with(schema);
-        let count = writer.try_delete_found(table, rows).await?;
-        writer.try_finish().await?;
+        let count = writer.delete_found(table, rows).await?;
+        writer.finish().await?;
         pin.bind_as(&txn, &Author::row_deletion_policy()).await?;
         Ok(count)
     };

@@ -70,7 +70,7 @@ fn fill<'a>(
         let write = |txn: ReadWrite| async move {
             let pin = schema.enter().await?;
             let (table, index) = current(pin.catalog(), table, index)?;
-            table.try_check_writable()?;
+            table.check_writable()?;
             let found = if has_fault(Fault::FillUnlocked) {
                 page.rows.iter().cloned().map(stored).collect()
             } else {
@@ -102,8 +102,8 @@ async fn write_entries(
         rows.extend(row.map(|row| (key, row)));
     }
     let mut writer = Writer::new(txn, catalog);
-    writer.try_fill(table, index, &rows)?;
-    writer.try_finish().await
+    writer.fill(table, index, &rows)?;
+    writer.finish().await
 }
 
 /// Rereads a page's rows under shared locks, because they may have been changed or deleted since

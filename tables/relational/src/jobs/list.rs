@@ -2,7 +2,6 @@
 
 use super::claim::{self, Progress};
 use super::{id, needed};
-use crate::SqlError;
 use crate::error::Result;
 use crate::lease::{Schema, dropped};
 use proto::KeyRange;
@@ -14,7 +13,7 @@ use txn::client::TimestampBound;
 ///
 /// # Errors
 /// The records cannot be read, or the database was dropped.
-pub async fn list(schema: &Arc<Schema>) -> Result<Vec<Progress>, SqlError> {
+pub async fn list(schema: &Arc<Schema>) -> Result<Vec<Progress>> {
     schema.newest().await;
     let mut jobs = Vec::new();
     for job in needed(&schema.last()) {

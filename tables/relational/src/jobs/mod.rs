@@ -41,11 +41,10 @@ pub(crate) use validate::check_parents;
 pub use wait::Watcher;
 pub(crate) use wait::{Current, is_temporary, persist};
 
-use crate::SqlError;
 use crate::batch::{self, Runner};
 use crate::catalog::{Catalog, Definition, Phase, Table};
 use crate::change::Change;
-use crate::change::{Draft, Statement};
+use crate::change::Draft;
 use crate::error::{Error, ErrorKind, Result};
 use crate::lease::{Made, Schema};
 use claim::Claim;
@@ -184,7 +183,7 @@ pub(crate) fn pending(table: &Definition) -> Vec<(Kind, u32)> {
 
 /// Returns the needed jobs, except those on tables that only a newer program may write (E7).
 pub(crate) fn possible(catalog: &Catalog) -> Vec<Job> {
-    needed(catalog).into_iter().filter(|job| job.table.try_check_writable().is_ok()).collect()
+    needed(catalog).into_iter().filter(|job| job.table.check_writable().is_ok()).collect()
 }
 
 /// Starts a worker in the background if there are jobs, and no other process uses the universe.
@@ -207,12 +206,8 @@ impl Schema {
     /// If a statement violates a schema rule, nothing is changed. If the stored rows violate a new
     /// rule, that statement is undone, and no later one runs. Also fails if the catalog cannot be
     /// read or written.
-    #[doc(hidden)]
-    pub fn try_apply<'a>(
-        self: &'a Arc<Self>,
-        statements: &'a [Statement],
-    ) -> BoxFuture<'a, Result<Made>> {
-        Box::pin(async move { batch::run(self, &Change::of_all(statements), None).await })
+    pub fn apply<'a>(self: &'a Arc<Self>, statements: &'a [Change]) -> BoxFuture<'a, Result<Made>> {
+        Box::pin(async move { batch::run(self, statements, None).await })
     }
 
     /// Like [`apply`](Self::apply), but returns the jobs of the last statement instead of running
@@ -220,13 +215,12 @@ impl Schema {
     ///
     /// # Errors
     /// The same as for [`apply`](Self::apply).
-    #[doc(hidden)]
-    pub fn try_begin<'a>(
+    pub fn begin<'a>(
         self: &'a Arc<Self>,
-        statements: &'a [Statement],
+        statements: &'a [Change],
     ) -> BoxFuture<'a, Result<(Made, Vec<Job>)>> {
         Box::pin(async move {
-            let mut runner = Runner::new(self, None, &Change::of_all(statements));
+            let mut runner = Runner::new(self, None, statements);
             let first = runner.step().await?;
             let made = runner.apply_all().await?.unwrap_or(first);
             runner.failure().map_or_else(|| Ok((made, runner.jobs())), Err)
@@ -237,7 +231,7 @@ impl Schema {
     pub(crate) async fn complete_all(self: &Arc<Self>, jobs: &[Job]) -> Result<()> {
         let mut broken = Ok(());
         for job in jobs {
-            match self.try_complete(job).await {
+            match self.complete(job).await {
                 // Ignore the error. The dropped table or index is no longer in use, and the next
                 // worker deletes its remaining rows.
                 Err(_) if job.kind == Kind::Clear => {}
@@ -252,18 +246,18 @@ impl Schema {
     ///
     /// # Errors
     /// A read or a write failed. The other jobs are still run.
-    pub async fn work(self: &Arc<Self>) -> Result<(), SqlError> {
+    pub async fn work(self: &Arc<Self>) -> Result<()> {
         self.newest().await;
         // This includes the jobs for a change that is not in effect yet. These jobs wait until the
         // change takes effect.
         let mut result = Ok(());
         for job in possible(&self.last()) {
-            match self.try_complete(&job).await {
+            match self.complete(&job).await {
                 Err(error) if !is_violation(&error) => result = result.and(Err(error)),
                 _ => {} // a violation is stored in the job record
             }
         }
-        result.map_err(SqlError::from)
+        result
     }
 
     /// Completes a job, or waits for the worker that is running it.
@@ -271,8 +265,7 @@ impl Schema {
     /// # Errors
     /// If a row violates the new rule, the schema is rolled back. Also fails if a read or write
     /// fails.
-    #[doc(hidden)]
-    pub fn try_complete<'a>(self: &'a Arc<Self>, job: &'a Job) -> BoxFuture<'a, Result<()>> {
+    pub fn complete<'a>(self: &'a Arc<Self>, job: &'a Job) -> BoxFuture<'a, Result<()>> {
         Box::pin(self.try_to_complete(job))
     }
 
@@ -287,7 +280,7 @@ impl Schema {
                 self.client().passed(catalog.since).await?;
                 return claim::outcome(self, job).await;
             };
-            job.table.try_check_writable()?;
+            job.table.check_writable()?;
             if let Some(claim) = Claim::take(self, &job).await? {
                 match self.do_job(&job, claim).await {
                     // Another worker has claimed the job, or the schema has changed again.
@@ -327,7 +320,7 @@ impl Schema {
                     // dropped while it has entries. After an error, the next worker deletes the
                     // remaining entries.
                     let clear = Job { kind: Kind::Clear, element: Some(replaced), ..job.clone() };
-                    let _ = self.try_complete(&clear).await;
+                    let _ = self.complete(&clear).await;
                 }
                 Ok(())
             }
@@ -339,7 +332,7 @@ impl Schema {
                 if job.kind == Kind::Fill {
                     // Delete the entries that the job has written.
                     let clear = Job { kind: Kind::Clear, ..job.clone() };
-                    self.try_complete(&clear).await?;
+                    self.complete(&clear).await?;
                 }
                 Err(error)
             }
@@ -359,7 +352,7 @@ impl Schema {
             }
             Ok(())
         };
-        Ok(self.try_change(&change).await?.from.is_some())
+        Ok(self.change(&change).await?.from.is_some())
     }
 }
 

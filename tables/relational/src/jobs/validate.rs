@@ -27,8 +27,8 @@ pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> R
         for row in &page.rows {
             rows.extend(table.decode(&row.key, &row.value)?);
         }
-        if is_check && let Some(rules) = table.try_rules(schema.formulas())? {
-            rules.try_check(table, &rows)?;
+        if is_check && let Some(rules) = table.rules(schema.formulas())? {
+            rules.check(table, &rows)?;
         }
         if let Some(key) = key {
             missing_references(&snapshot, &schema.last(), table, key, &rows).await?;

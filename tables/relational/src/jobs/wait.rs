@@ -4,9 +4,8 @@
 //! abandoned or the watcher stops waiting.
 
 use super::{Job, LOOK_AGAIN, Progress, claim, needed};
-use crate::SqlError;
 use crate::change::Change;
-use crate::change::{Statement, named};
+use crate::change::named;
 use crate::error::{Error, ErrorKind, Result};
 use crate::lease::Schema;
 use futures::FutureExt;
@@ -40,9 +39,9 @@ impl Schema {
     pub fn finish<'a>(
         self: &'a Arc<Self>,
         jobs: &'a [Job],
-        statements: &'a [Statement],
+        statements: &'a [Change],
         watcher: Option<Watcher<'a>>,
-    ) -> BoxFuture<'a, Result<(), SqlError>> {
+    ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             let completed = match watcher {
                 Some(on_progress) if !jobs.is_empty() => {
@@ -57,7 +56,7 @@ impl Schema {
                 _ => self.complete_all(jobs).await,
             };
             let last = statements.len().saturating_sub(1);
-            Ok(completed.map_err(|error| named(error, &Change::of_all(statements), last))?)
+            Ok(completed.map_err(|error| named(error, statements, last))?)
         })
     }
 

@@ -13,7 +13,6 @@
 
 use super::gate::Closed;
 use super::{Schema, dropped, plus};
-use crate::SqlError;
 use crate::catalog::Switch;
 use crate::catalog::record::LEVEL_5;
 use crate::catalog::repair::Repair;
@@ -48,7 +47,7 @@ const OPEN_TIME: Duration = Duration::from_millis(20);
 
 /// A function that raises the universe to a given level, so that records at that level can be
 /// written (E2, E4).
-pub type Raise = Arc<dyn Fn(u32) -> BoxFuture<'static, Result<(), SqlError>> + Send + Sync>;
+pub type Raise = Arc<dyn Fn(u32) -> BoxFuture<'static, Result<()>> + Send + Sync>;
 
 /// Returns a function that calls `raise` only for levels above the highest one reached so far.
 pub(crate) fn remembered(raise: Raise) -> Raise {
@@ -113,8 +112,7 @@ impl Schema {
     ///
     /// # Errors
     /// `work` returned an error, or the catalog cannot be read or written.
-    #[doc(hidden)]
-    pub async fn try_change(
+    pub async fn change(
         self: &Arc<Self>,
         work: &(dyn Fn(&mut Draft<'_>) -> Result<()> + Sync),
     ) -> Result<Made> {
@@ -124,7 +122,7 @@ impl Schema {
             if draft.is_empty() {
                 return Ok(None);
             }
-            draft.try_check_formulas(self.formulas())?;
+            draft.check_formulas(self.formulas())?;
             self.changes(draft, from)
         })
         .await
@@ -190,23 +188,20 @@ impl Schema {
     ///
     /// # Errors
     /// The catalog cannot be read or written.
-    pub async fn forget(self: &Arc<Self>, table: u32) -> Result<(), SqlError> {
-        self.write(None, &|locked, _| Ok(locked.stored.forget(table)))
-            .await
-            .map(drop)
-            .map_err(SqlError::from)
+    pub async fn forget(self: &Arc<Self>, table: u32) -> Result<()> {
+        self.write(None, &|locked, _| Ok(locked.stored.forget(table))).await.map(drop)
     }
 
     /// Drops the whole database. By the time this returns, no client is using it.
     ///
     /// # Errors
     /// The catalog cannot be read or written.
-    pub async fn end(self: &Arc<Self>) -> Result<(), SqlError> {
+    pub async fn end(self: &Arc<Self>) -> Result<()> {
         let end = |locked: &Locked, from: &dyn Fn(bool) -> Timestamp| {
             let head = &locked.stored.head;
             Ok(head.dropped.is_none().then(|| Changes::drop(head.next_id, from(false))))
         };
-        Box::pin(self.write_unchecked(None, &end)).await.map(drop).map_err(SqlError::from)
+        Box::pin(self.write_unchecked(None, &end)).await.map(drop)
     }
 
     /// Commits a change, and waits until it takes effect. The transaction also locks the row `note`,

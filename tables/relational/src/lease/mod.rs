@@ -46,7 +46,7 @@ use crate::formula::Formulas;
 use crate::jobs::Running;
 use crate::sequence::Blocks;
 use crate::streams::Lanes;
-use crate::{ErrorKind, Result, SqlError};
+use crate::{Error, ErrorKind, Result};
 use arc_swap::ArcSwap;
 use futures::future::BoxFuture;
 use gate::Gate;
@@ -455,7 +455,7 @@ impl Schema {
         let catalog = timeline.at(at).clone();
         if catalog.is_dropped || timeline.database() != self.name {
             let message = "the database did not exist at this timestamp";
-            return Err(SqlError::schema(message));
+            return Err(Error::schema(message));
         }
         let mut past = self.past.lock();
         if past.len() >= PAST_MAX {
@@ -515,16 +515,16 @@ fn plus(at: Timestamp, duration: Duration) -> Timestamp {
     at.plus_micros(u64::try_from(duration.as_micros()).unwrap_or(u64::MAX))
 }
 
-pub(crate) fn dropped() -> SqlError {
-    SqlError::schema("the database was dropped").with_hint("SHOW DATABASES lists the databases")
+pub(crate) fn dropped() -> Error {
+    Error::schema("the database was dropped").with_hint("SHOW DATABASES lists the databases")
 }
 
-pub(crate) fn changed() -> SqlError {
-    SqlError::new(ErrorKind::Aborted, "the schema has changed since the transaction began")
+pub(crate) fn changed() -> Error {
+    Error::new(ErrorKind::Aborted, "the schema has changed since the transaction began")
         .with_hint("nothing was written; run the whole transaction again")
 }
 
-fn too_slow() -> SqlError {
+fn too_slow() -> Error {
     let message = "reading the schema took longer than the schema lease";
-    SqlError::new(ErrorKind::Unavailable, message).with_hint("try again later")
+    Error::new(ErrorKind::Unavailable, message).with_hint("try again later")
 }

@@ -1,7 +1,6 @@
 //! The schema that a statement or a transaction relies on.
 
 use super::{Era, READS_MAX, Schema, changed, plus, too_slow};
-use crate::SqlError;
 use crate::catalog::{Catalog, Rights, store};
 use crate::error::{Code, Error, ErrorKind, Result};
 use crate::streams::{self, Author};
@@ -38,7 +37,7 @@ impl SchemaPin {
     ///
     /// # Errors
     /// `PermissionDenied` if the role does not exist.
-    pub fn for_role(self, role: Option<&Arc<str>>) -> Result<SchemaPin, SqlError> {
+    pub fn for_role(self, role: Option<&Arc<str>>) -> Result<SchemaPin> {
         let pin = SchemaPin { role: role.cloned(), ..self };
         Ok(SchemaPin { catalog: pin.limited(pin.catalog.clone())?, ..pin })
     }
@@ -50,7 +49,7 @@ impl SchemaPin {
     #[doc(hidden)]
     pub async fn renewed(&self) -> Result<SchemaPin> {
         match self.check().await {
-            Err(error) if error.kind == ErrorKind::Aborted => {
+            Err(error) if error.kind() == ErrorKind::Aborted => {
                 Ok(self.schema.enter().await?.for_role(self.role.as_ref())?)
             }
             checked => Ok(checked.map(|()| self.clone())?),
@@ -78,8 +77,8 @@ impl SchemaPin {
     ///
     /// # Errors
     /// `Aborted` if the schema has changed. Also fails if the catalog cannot be read.
-    pub async fn check(&self) -> Result<(), SqlError> {
-        self.hold(Duration::ZERO).await.map_err(SqlError::from)
+    pub async fn check(&self) -> Result<()> {
+        self.hold(Duration::ZERO).await
     }
 
     /// Limits a transaction's commit timestamp, so that the commit fails if the schema changes
@@ -87,7 +86,7 @@ impl SchemaPin {
     ///
     /// # Errors
     /// The same as for [`check`](Self::check).
-    pub async fn bind(&self, txn: &ReadWrite) -> Result<(), SqlError> {
+    pub async fn bind(&self, txn: &ReadWrite) -> Result<()> {
         self.bind_as(txn, &Author::default()).await
     }
 
@@ -96,7 +95,7 @@ impl SchemaPin {
     /// # Errors
     /// The same as for [`bind`](Self::bind).
     #[doc(hidden)]
-    pub async fn bind_as(&self, txn: &ReadWrite, author: &Author) -> Result<(), SqlError> {
+    pub async fn bind_as(&self, txn: &ReadWrite, author: &Author) -> Result<()> {
         let notes = txn.take_notes();
         if !notes.is_empty() {
             Box::pin(streams::record(&self.schema, txn, notes, author)).await?;
@@ -106,8 +105,7 @@ impl SchemaPin {
             None => {
                 return self
                     .take_off(txn, if is_long { LONG_COMMIT_TIME } else { COMMIT_TIME })
-                    .await
-                    .map_err(SqlError::from);
+                    .await;
             }
             Some(_) if is_long => Box::pin(self.lock(txn)).await?,
             Some(lease) => self.bound(txn, lease).await?,
@@ -209,8 +207,7 @@ impl SchemaPin {
     /// # Errors
     /// Returns `error` itself if there is no newer catalog, or `Aborted` if the newer catalog
     /// belongs to another era.
-    #[doc(hidden)]
-    pub async fn try_newer(&self, catalog: &Catalog, error: Error) -> Result<Arc<Catalog>> {
+    pub async fn newer(&self, catalog: &Catalog, error: Error) -> Result<Arc<Catalog>> {
         let schema = &self.schema;
         if !may_be_outdated(catalog, &error) {
             return Err(error);
@@ -231,16 +228,12 @@ impl SchemaPin {
     ///
     /// # Errors
     /// The same as for [`check`](Self::check).
-    pub async fn newest(&self) -> Result<Arc<Catalog>, SqlError> {
+    pub async fn newest(&self) -> Result<Arc<Catalog>> {
         if self.schema.settings.lease.is_some() {
             Box::pin(self.schema.renew()).await?;
         }
         let (newest, era) = self.schema.current().await?;
-        if Arc::ptr_eq(&era, &self.era) {
-            self.limited(newest).map_err(SqlError::from)
-        } else {
-            Err(changed())
-        }
+        if Arc::ptr_eq(&era, &self.era) { self.limited(newest) } else { Err(changed()) }
     }
 }
 

@@ -22,7 +22,6 @@
 
 use super::Schema;
 use super::pin::may_be_outdated;
-use crate::SqlError;
 use crate::catalog::{Catalog, Rights};
 use crate::error::{Error, Result};
 use crate::value::timestamp_text;
@@ -55,7 +54,7 @@ impl SnapshotSchema {
         schema: Arc<Schema>,
         snapshot: Snapshot,
         role: Option<&str>,
-    ) -> Result<SnapshotSchema, SqlError> {
+    ) -> Result<SnapshotSchema> {
         let rights = match role {
             Some(role) => Some(Box::pin(schema.rights(role)).await?),
             None => None,
@@ -89,11 +88,7 @@ impl SnapshotSchema {
     /// fixes the timestamp. Returns `None` if the read may have used the wrong schema for that
     /// timestamp. The caller must then run the statement again with the [settled](Self::settle)
     /// schema.
-    #[doc(hidden)]
-    pub async fn try_first_read<T>(
-        &self,
-        read: impl Future<Output = Result<T>>,
-    ) -> Option<Result<T>> {
+    pub async fn first_read<T>(&self, read: impl Future<Output = Result<T>>) -> Option<Result<T>> {
         let outcome = read.await;
         match (&outcome, self.snapshot.fixed()) {
             (Err(error), _) if may_be_outdated(&self.expected, error) => return None,
@@ -117,7 +112,7 @@ impl SnapshotSchema {
     ///
     /// # Errors
     /// The timestamp cannot be fixed, or the catalog cannot be read.
-    pub async fn settle(&self) -> Result<Arc<Catalog>, SqlError> {
+    pub async fn settle(&self) -> Result<Arc<Catalog>> {
         if let Some(catalog) = self.settled.get() {
             return Ok(catalog.clone());
         }
@@ -131,7 +126,7 @@ impl SnapshotSchema {
     ///
     /// # Errors
     /// The same as for [`settle`](Self::settle).
-    pub async fn fresh(&self) -> Result<Arc<Catalog>, SqlError> {
+    pub async fn fresh(&self) -> Result<Arc<Catalog>> {
         self.settle().await?;
         let catalog = self.schema.fresh_at(&self.snapshot).await?;
         Ok(limited(catalog, self.rights.as_ref()))
@@ -143,8 +138,7 @@ impl SnapshotSchema {
     /// # Errors
     /// Returns `error`, possibly with a hint, if the statement already used the correct schema for
     /// the timestamp. Otherwise, the same as for [`settle`](Self::settle).
-    #[doc(hidden)]
-    pub async fn try_newer(&self, error: Error) -> Result<Arc<Catalog>> {
+    pub async fn newer(&self, error: Error) -> Result<Arc<Catalog>> {
         if !may_be_outdated(self.catalog(), &error) {
             return Err(error);
         }

@@ -13,7 +13,7 @@
 
 use super::constraint::{Constraint, Constraints};
 use crate::catalog::{Path, Table, TableIndex};
-use crate::{Result, SqlError, nearest};
+use crate::{Error, Result, nearest};
 use proto::plant::{Fault, has_fault};
 
 /// The name of the primary key in `FORCE_INDEX`.
@@ -21,7 +21,7 @@ pub const BASE_TABLE: &str = "_BASE_TABLE";
 
 /// How a scan reads a table's rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Way {
+pub enum AccessPath {
     /// The primary key.
     Table,
     /// Reads only the entries of the index at this position in the table. They contain all needed
@@ -31,20 +31,20 @@ pub enum Way {
     Rows(usize),
 }
 
-impl Way {
+impl AccessPath {
     /// Returns the path that is scanned.
     pub fn path(self, table: &Table) -> &Path {
         match self {
-            Way::Table => table.path(),
-            Way::Entries(index) | Way::Rows(index) => table.indexes()[index].path(),
+            AccessPath::Table => table.path(),
+            AccessPath::Entries(index) | AccessPath::Rows(index) => table.indexes()[index].path(),
         }
     }
 
     /// Returns the index that is scanned.
     pub fn index(self, table: &Table) -> Option<&TableIndex> {
         match self {
-            Way::Table => None,
-            Way::Entries(index) | Way::Rows(index) => Some(&table.indexes()[index]),
+            AccessPath::Table => None,
+            AccessPath::Entries(index) | AccessPath::Rows(index) => Some(&table.indexes()[index]),
         }
     }
 }
@@ -60,26 +60,26 @@ pub fn choose(
     known: &Constraints,
     columns: &[usize],
     forced: Option<&str>,
-) -> Result<Way> {
+) -> Result<AccessPath> {
     let way = |position: usize| {
         if columns.iter().all(|c| table.indexes()[position].path().covers(*c)) {
-            Way::Entries(position)
+            AccessPath::Entries(position)
         } else {
-            Way::Rows(position)
+            AccessPath::Rows(position)
         }
     };
     if let Some(name) = forced {
         if name.eq_ignore_ascii_case(BASE_TABLE) {
-            return Ok(Way::Table);
+            return Ok(AccessPath::Table);
         }
         // A search index has no entries for rows, so only the planner can use it.
         let is_search = |position: &usize| !table.indexes()[*position].lists().is_empty();
         return find(table, name, known)
-            .map(|found| if is_search(&found) { Way::Table } else { way(found) });
+            .map(|found| if is_search(&found) { AccessPath::Table } else { way(found) });
     }
-    let mut best = (score(table.path(), known), Way::Table);
+    let mut best = (score(table.path(), known), AccessPath::Table);
     if best.0.equalities == table.key().len() {
-        return Ok(Way::Table);
+        return Ok(AccessPath::Table);
     }
     for (position, index) in table.indexes().iter().enumerate() {
         if !index.is_readable() || !has_all_rows(table, index, known) {
@@ -87,9 +87,10 @@ pub fn choose(
         }
         let score = score(index.path(), known);
         let way = way(position);
-        let is_worth = matches!(way, Way::Entries(_)) || score.equalities > 0 || score.range == 2;
-        let covers_more =
-            score == best.0 && matches!((way, best.1), (Way::Entries(_), Way::Rows(_)));
+        let is_worth =
+            matches!(way, AccessPath::Entries(_)) || score.equalities > 0 || score.range == 2;
+        let covers_more = score == best.0
+            && matches!((way, best.1), (AccessPath::Entries(_), AccessPath::Rows(_)));
         if is_worth && (score > best.0 || covers_more) {
             best = (score, way);
         }
@@ -136,7 +137,7 @@ fn find(table: &Table, name: &str, known: &Constraints) -> Result<usize> {
     let indexes = table.indexes();
     let public = indexes.iter().position(|index| is_named(index) && index.is_public());
     let Some(place) = public.or_else(|| indexes.iter().position(is_named)) else {
-        let error = SqlError::schema(format!("table `{}` has no index `{name}`", table.name()));
+        let error = Error::schema(format!("table `{}` has no index `{name}`", table.name()));
         let near = nearest(name, table.indexes().iter().map(TableIndex::name));
         return Err(match near {
             Some(meant) => error.with_hint(format!("did you mean `{meant}`?")),
@@ -146,7 +147,7 @@ fn find(table: &Table, name: &str, known: &Constraints) -> Result<usize> {
     let index = &table.indexes()[place];
     if !index.is_public() {
         let message = format!("index `{}` cannot be used yet: it is being filled", index.name());
-        return Err(SqlError::schema(message).with_hint("SHOW JOBS shows the progress"));
+        return Err(Error::schema(message).with_hint("SHOW JOBS shows the progress"));
     }
     if !has_all_rows(table, index, known) {
         let message = format!(
@@ -158,16 +159,8 @@ fn find(table: &Table, name: &str, known: &Constraints) -> Result<usize> {
                 "has a WHERE clause"
             }
         );
-        return Err(SqlError::schema(message)
+        return Err(Error::schema(message)
             .with_hint("add IS NOT NULL conditions for the columns of the index"));
     }
     Ok(place)
-}
-
-/// Plants or removes the `null-filter-ignored` fault, which uses a NULL_FILTERED index even though
-/// it lacks rows that the query needs (breaks A2).
-/// It applies to this thread only.
-#[cfg(feature = "plants")]
-pub fn plant_null_filter_ignored(is_planted: bool) {
-    proto::plant::plant_in_thread(is_planted.then_some(Fault::NullFilterIgnored));
 }

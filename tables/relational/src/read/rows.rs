@@ -4,7 +4,7 @@ use super::reader::Reader;
 use crate::catalog::{Path, Table};
 use crate::read::pages;
 use crate::value::{Row, Value};
-use crate::{Result, SqlError};
+use crate::{Error, Result};
 use proto::keys::prefix_end;
 use proto::{Key, KeyRange};
 use std::collections::{BTreeSet, VecDeque};
@@ -56,15 +56,13 @@ pub struct TableRows {
     /// The position of the index to read, or `None` to read the table's rows.
     index: Option<usize>,
     rest: VecDeque<Part>,
-    /// Whether timestamps keep their nanoseconds.
-    is_exact: bool,
 }
 
 impl TableRows {
     /// All rows of a table.
     pub fn new(snapshot: Snapshot, table: Arc<Table>) -> TableRows {
         let rest = VecDeque::from([Part::Range(table.range())]);
-        TableRows { reader: Reader::Snapshot(snapshot), table, index: None, rest, is_exact: false }
+        TableRows { reader: Reader::Snapshot(snapshot), table, index: None, rest }
     }
 
     /// Creates a reader for the rows in `spans`. It returns each row only once.
@@ -82,13 +80,7 @@ impl TableRows {
         spans: &[Span],
     ) -> Result<TableRows> {
         let rest = parts(path_of(&table, index), spans)?;
-        Ok(TableRows { reader, table, index, rest, is_exact: false })
-    }
-
-    /// Keeps the nanoseconds of timestamps; see [`Value::timestamp_with_nanos`].
-    #[must_use]
-    pub fn with_nanos(self) -> TableRows {
-        TableRows { is_exact: true, ..self }
+        Ok(TableRows { reader, table, index, rest })
     }
 
     /// Leaves out the rows whose stored keys lie outside a range.
@@ -124,11 +116,7 @@ impl TableRows {
         let path = path_of(&self.table, self.index);
         let columns = self.table.columns();
         let row = |(key, value): &(Key, proto::Value)| path.decode(columns, key, value).transpose();
-        let mut rows = found.iter().filter_map(row).collect::<Result<Vec<Row>>>()?;
-        if !self.is_exact {
-            rows.iter_mut().flatten().for_each(Value::drop_nanos);
-        }
-        Ok(Some(rows))
+        found.iter().filter_map(row).collect::<Result<Vec<Row>>>().map(Some)
     }
 
     /// Reads the remaining rows, and returns their count and the total length of their keys and
@@ -205,7 +193,7 @@ fn check_length(path: &Path, values: &[Value], is_whole: bool) -> Result<()> {
     let expected = path.parts().len();
     let found = values.len();
     if found > expected || (is_whole && found < expected) {
-        return Err(SqlError::type_error(format!(
+        return Err(Error::type_error(format!(
             "wrong number of key parts: expected {expected}, found {found}"
         )));
     }

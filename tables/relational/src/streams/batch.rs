@@ -99,6 +99,11 @@ impl ChangeBatch {
             .flat_map(|record| (0..record.rows.len()).map(move |row| RowChange { record, row }))
     }
 
+    /// Returns the records.
+    pub fn into_records(self) -> Vec<ChangeRecord> {
+        self.records
+    }
+
     /// The same changes as records.
     #[doc(hidden)]
     pub fn records(&self) -> &[ChangeRecord] {

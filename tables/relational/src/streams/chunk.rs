@@ -113,7 +113,10 @@ mod tests {
             records: vec![record],
         };
         let bytes = codec::encode(&chunk);
-        assert_eq!(hex::encode(&bytes), include_str!("../../../../tests/levels/5/chunk.txt").trim());
+        assert_eq!(
+            hex::encode(&bytes),
+            include_str!("../../../../tests/levels/5/chunk.txt").trim()
+        );
         let at = Timestamp::from_micros(7);
         let read = Chunk::read(&bytes, at).expect("whole");
         assert_eq!((read[0].number, &read[0].rows[0][0]), (3, &vec![(0, at.into())]));

@@ -41,7 +41,7 @@ impl Schema {
                 // Until then, writers may still follow the stream.
                 self.client().passed(catalog.since).await?;
                 self.delete_chunks(keys.all()).await?;
-                self.try_change(&|draft| {
+                self.change(&|draft| {
                     draft.forget_stream(object.id);
                     Ok(())
                 })

@@ -73,9 +73,9 @@ impl Value {
                 Ok(Value::timestamp_with_nanos(micros, nanos))
             }
             Type::Array(Element::Timestamp) => {
-                Value::try_parse(text, &Type::Array(Element::String(None)))?.read_times()
+                Value::parse(text, &Type::Array(Element::String(None)))?.read_times()
             }
-            _ => Value::try_parse(text, expected),
+            _ => Value::parse(text, expected),
         }
     }
 

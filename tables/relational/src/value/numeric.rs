@@ -3,7 +3,7 @@
 //! A value is stored as an integer count of 10⁻⁹ units, with at most 38 digits. Results are rounded
 //! half away from zero. `None` means that a result is out of range, or that the divisor is zero.
 
-use crate::SqlError;
+use crate::Error;
 use crate::error::ErrorKind;
 
 /// The number of digits after the decimal point.
@@ -23,8 +23,8 @@ pub enum Digits {
 }
 
 /// The error for a result that is out of range.
-pub fn overflow() -> SqlError {
-    SqlError::new(ErrorKind::OutOfRange, "NUMERIC overflow")
+pub fn overflow() -> Error {
+    Error::new(ErrorKind::OutOfRange, "NUMERIC overflow")
 }
 
 fn in_range(units: i128) -> Option<i128> {

@@ -6,7 +6,7 @@ use super::*;
 use proptest::prelude::*;
 
 fn text(value: &str, expected: Type) -> String {
-    match Value::try_parse(value, &expected) {
+    match Value::parse(value, &expected) {
         Ok(value) => value.to_string(),
         Err(error) => error.message().to_owned(),
     }
@@ -47,7 +47,7 @@ fn reads_strictly_and_prints_as_documented() {
         text("2014-10-02 25:00", Type::Timestamp),
         "cannot read '2014-10-02 25:00' as TIMESTAMP"
     );
-    assert!(Value::try_parse("2014-10-02T15:01:23.0451234Z", &Type::Timestamp).is_err());
+    assert!(Value::parse("2014-10-02T15:01:23.0451234Z", &Type::Timestamp).is_err());
     // The year range 1 to 9999 is checked after converting to UTC.
     for (at, expected) in [
         ("0001-01-01 00:00-01", "0001-01-01T01:00:00.000000Z"),
@@ -64,11 +64,11 @@ fn reads_strictly_and_prints_as_documented() {
 #[test]
 fn numbers_documents_and_uuids_have_one_text() {
     assert_eq!(text("012.50", Type::Numeric), "12.5");
-    let error = Value::try_parse("0.0000000001", &Type::Numeric).expect_err("ten digits");
+    let error = Value::parse("0.0000000001", &Type::Numeric).expect_err("ten digits");
     assert_eq!(error.message(), "cannot read '0.0000000001' as NUMERIC");
     assert!(error.hint().expect("a hint").contains("9 digits"));
     assert_eq!(text("{\"b\": 1, \"a\": [ ]}", Type::Json), "{\"a\":[],\"b\":1}");
-    let error = Value::try_parse("{a: 1}", &Type::Json).expect_err("no quotes");
+    let error = Value::parse("{a: 1}", &Type::Json).expect_err("no quotes");
     assert_eq!(error.hint(), Some("expected a name in double quotes at character 2"));
     let uuid = "f47ac10b-58cc-4372-a567-0e02b2c3d479";
     for written in
@@ -79,7 +79,7 @@ fn numbers_documents_and_uuids_have_one_text() {
     for wrong in
         ["", "f47ac10b", &format!("-{uuid}"), &uuid.replace('-', "--"), &uuid.replace('f', "g")]
     {
-        assert!(Value::try_parse(wrong, &Type::Uuid).is_err(), "{wrong}");
+        assert!(Value::parse(wrong, &Type::Uuid).is_err(), "{wrong}");
     }
 }
 
@@ -92,10 +92,10 @@ fn structs_keep_the_order_of_their_fields() {
     assert_eq!(Json::from(&array).to_string(), r#"[{"":"0.000000001","a":null,"b":1},null]"#);
     let kind = Type::Array(Element::Struct);
     assert_eq!((array.type_of(), kind_name(&kind)), (Some(kind), "ARRAY<STRUCT>".into()));
-    let error = array.clone().try_coerce(&Type::Json).expect_err("no column can store it");
+    let error = array.clone().coerce(&Type::Json).expect_err("no column can store it");
     assert_eq!(error.message(), "a value of type ARRAY<STRUCT> cannot be stored as JSON");
     let stored = crate::encoding::row::encode([(1, &array)].into_iter());
-    assert_eq!(stored.expect_err("as before").message, "a column cannot contain a STRUCT");
+    assert_eq!(stored.expect_err("as before").message(), "a column cannot contain a STRUCT");
 }
 
 #[test]
@@ -131,31 +131,31 @@ fn arrays_are_written_as_json() {
 
 #[test]
 fn coerces_what_the_rules_allow() {
-    assert_eq!(Value::Int64(2).try_coerce(&Type::Float64), Ok(Value::Float64(2.0)));
-    assert_eq!(Value::Int64(2).try_coerce(&Type::Float32), Ok(Value::Float32(2.0)));
-    assert_eq!(Value::Int64(-2).try_coerce(&Type::Numeric), Ok(Value::Numeric(-2_000_000_000)));
-    assert_eq!(Value::from("1970-01-02").try_coerce(&Type::Date), Ok(Value::Date(1)));
+    assert_eq!(Value::Int64(2).coerce(&Type::Float64), Ok(Value::Float64(2.0)));
+    assert_eq!(Value::Int64(2).coerce(&Type::Float32), Ok(Value::Float32(2.0)));
+    assert_eq!(Value::Int64(-2).coerce(&Type::Numeric), Ok(Value::Numeric(-2_000_000_000)));
+    assert_eq!(Value::from("1970-01-02").coerce(&Type::Date), Ok(Value::Date(1)));
     let uuid = "00000000-0000-0000-0000-000000000001";
     assert_eq!(
-        Value::from(uuid).try_coerce(&Type::Uuid).map(|value| value.to_string()),
+        Value::from(uuid).coerce(&Type::Uuid).map(|value| value.to_string()),
         Ok(uuid.into())
     );
-    assert!(Value::from("1").try_coerce(&Type::Int64).is_err());
-    assert!(Value::from("{}").try_coerce(&Type::Json).is_err());
-    assert!(Value::Float64(1.0).try_coerce(&Type::Int64).is_err());
-    assert!(Value::Float64(1.0).try_coerce(&Type::Numeric).is_err());
-    assert_eq!(Value::Null.try_coerce(&Type::Int64), Ok(Value::Null));
+    assert!(Value::from("1").coerce(&Type::Int64).is_err());
+    assert!(Value::from("{}").coerce(&Type::Json).is_err());
+    assert!(Value::Float64(1.0).coerce(&Type::Int64).is_err());
+    assert!(Value::Float64(1.0).coerce(&Type::Numeric).is_err());
+    assert_eq!(Value::Null.coerce(&Type::Int64), Ok(Value::Null));
 }
 
 #[test]
 fn the_elements_of_arrays_are_coerced_and_checked() {
     let days = Type::Array(Element::Date);
     let array = |values: &[Value]| Value::Array(values.to_vec());
-    let coerced = array(&["1970-01-02".into(), Value::Null]).try_coerce(&days);
+    let coerced = array(&["1970-01-02".into(), Value::Null]).coerce(&days);
     assert_eq!(coerced, Ok(array(&[Value::Date(1), Value::Null])));
-    assert_eq!(array(&[]).try_coerce(&days), Ok(array(&[])));
+    assert_eq!(array(&[]).coerce(&days), Ok(array(&[])));
     let error = |values: &[Value], expected| {
-        array(values).try_coerce(&expected).expect_err("refused").message().to_owned()
+        array(values).coerce(&expected).expect_err("refused").message().to_owned()
     };
     let short = Type::Array(Element::String(Some(2)));
     assert_eq!(error(&["abc".into()], short), "a value of 3 characters is too long for STRING(2)");
@@ -164,7 +164,7 @@ fn the_elements_of_arrays_are_coerced_and_checked() {
         error(&["a".into()], Type::Int64),
         "a value of type ARRAY<STRING> cannot be stored as INT64"
     );
-    assert!(array(&[array(&[])]).try_coerce(&Type::Array(Element::Int64)).is_err());
+    assert!(array(&[array(&[])]).coerce(&Type::Array(Element::Int64)).is_err());
 }
 
 /// A non-NULL value of any type other than ARRAY and STRUCT.
@@ -203,8 +203,8 @@ proptest! {
     #[test]
     fn text_reads_back(value in values()) {
         let expected = value.type_of().expect("not NULL");
-        prop_assert_eq!(Value::try_parse(&value.to_string(), &expected), Ok(value.clone()));
-        prop_assert_eq!(value.clone().try_coerce(&expected), Ok(value));
+        prop_assert_eq!(Value::parse(&value.to_string(), &expected), Ok(value.clone()));
+        prop_assert_eq!(value.clone().coerce(&expected), Ok(value));
     }
 
     #[test]

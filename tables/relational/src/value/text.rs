@@ -288,7 +288,7 @@ pub(super) fn parse_array(text: &str, element: &Type) -> Option<Result<Vec<Value
 fn parse_element(json: Json, expected: &Type) -> Result<Value> {
     let is_bare = match (&json, expected) {
         (Json::Null, _) => return Ok(Value::Null),
-        (Json::String(text), _) => return Value::try_parse(text, expected),
+        (Json::String(text), _) => return Value::parse(text, expected),
         (_, Type::Json) => true,
         (Json::Bool(_), expected) => *expected == Type::Bool,
         (Json::Number(_), expected) => {
@@ -298,7 +298,7 @@ fn parse_element(json: Json, expected: &Type) -> Result<Value> {
     };
     let text = json.to_string();
     if is_bare {
-        Value::try_parse(&text, expected)
+        Value::parse(&text, expected)
     } else {
         Err(super::values::unreadable(&text, expected))
     }

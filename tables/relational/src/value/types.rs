@@ -1,6 +1,6 @@
 //! Column types and their names.
 
-use crate::{Result, SqlError};
+use crate::{Error, Result};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::mem::discriminant;
@@ -139,11 +139,11 @@ impl Type {
 }
 
 impl FromStr for Type {
-    type Err = SqlError;
+    type Err = Error;
 
     /// Parses the format that `Display` writes.
     fn from_str(text: &str) -> Result<Type> {
-        let unknown = || SqlError::unsupported(format!("type {text} does not exist"));
+        let unknown = || Error::unsupported(format!("type {text} does not exist"));
         let length = |text: &str| match text {
             "MAX" => Ok(None),
             digits => digits.parse().map(Some).map_err(|_| unknown()),

@@ -115,8 +115,7 @@ impl Value {
     /// # Errors
     /// `Type` if the string is not a valid value of the type, or `OutOfRange` if the value is too
     /// long.
-    #[doc(hidden)]
-    pub fn try_parse(text: &str, expected: &Type) -> Result<Value> {
+    pub fn parse(text: &str, expected: &Type) -> Result<Value> {
         let refuse = || unreadable(text, expected);
         let value = match expected {
             Type::Bool if text.eq_ignore_ascii_case("true") => Value::Bool(true),
@@ -165,8 +164,7 @@ impl Value {
     ///
     /// # Errors
     /// `Type`, `OutOfRange`.
-    #[doc(hidden)]
-    pub fn try_coerce(self, expected: &Type) -> Result<Value> {
+    pub fn coerce(self, expected: &Type) -> Result<Value> {
         let value = match (self, expected) {
             (Value::Null, _) => return Ok(Value::Null),
             (Value::Int64(int), Type::Float64) => Value::Float64(int as f64),
@@ -175,11 +173,11 @@ impl Value {
             (Value::Float32(float), Type::Float64) => Value::Float64(float.into()),
             (Value::Numeric(units), Type::Float64) => Value::Float64(numeric::to_float(units)),
             (Value::String(text), Type::Date | Type::Timestamp | Type::Uuid) => {
-                Value::try_parse(&text, expected)?
+                Value::parse(&text, expected)?
             }
             (Value::Array(elements), Type::Array(element)) => {
                 let element = Type::from(*element);
-                let elements = elements.into_iter().map(|value| value.try_coerce(&element));
+                let elements = elements.into_iter().map(|value| value.coerce(&element));
                 return elements.collect::<Result<Vec<Value>>>().map(Value::Array);
             }
             (value, _) => value,

@@ -48,7 +48,7 @@ impl<'t> Ahead<'t> {
         values: &[Value],
         kind: InsertKind,
     ) -> Option<()> {
-        self.catalog.try_check(table, Access::Insert(columns)).ok()?;
+        self.catalog.check(table, Access::Insert(columns)).ok()?;
         if kind == InsertKind::OrUpdate {
             self.may_update(table, columns)?;
         }
@@ -84,7 +84,7 @@ impl<'t> Ahead<'t> {
 
     fn may_update(&self, table: &Table, columns: &[usize]) -> Option<()> {
         let set = columns.iter().copied().filter(|index| table.key_places()[*index].is_none());
-        self.catalog.try_check(table, Access::Update(&Vec::from_iter(set))).ok()
+        self.catalog.check(table, Access::Update(&Vec::from_iter(set))).ok()
     }
 
     /// Like [`insert`](Self::insert), for a deletion.
@@ -94,7 +94,7 @@ impl<'t> Ahead<'t> {
         columns: &[usize],
         values: &[Value],
     ) -> Option<()> {
-        self.catalog.try_check(table, Access::Delete).ok()?;
+        self.catalog.check(table, Access::Delete).ok()?;
         self.row(table, located(table, columns, values)?.0?, Some(Columns::ALL));
         Some(())
     }
@@ -196,7 +196,7 @@ pub(super) fn has_further_checks(catalog: &Catalog, table: &Table) -> bool {
 fn located(table: &Table, columns: &[usize], values: &[Value]) -> Option<(Option<Key>, Row)> {
     let mut row = vec![Value::Null; table.columns().len()];
     columns.iter().zip(values).for_each(|(index, value)| row[*index] = value.clone());
-    table.try_check_some(&mut row, &|index| columns.contains(&index)).ok()?;
+    table.check_some(&mut row, &|index| columns.contains(&index)).ok()?;
     let has_key = table.key().iter().all(|part| columns.contains(&part.column));
-    Some((table.try_encode_key(&row).ok().filter(|_| has_key), row))
+    Some((table.encode_key(&row).ok().filter(|_| has_key), row))
 }

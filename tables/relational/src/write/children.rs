@@ -48,7 +48,7 @@ pub(super) async fn below(
                 // Any other keys are index entries, or rows of dropped tables.
                 if let Some(owner) = tables.iter().find(|t| t.layout().decode(&row.key).is_some()) {
                     check(table, key, owner)?;
-                    owner.try_check_writable()?;
+                    owner.check_writable()?;
                     let has_relations = !owner.indexes().is_empty()
                         || !owner.watches.is_empty()
                         || !catalog.referring(owner.id()).is_empty();

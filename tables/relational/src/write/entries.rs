@@ -71,7 +71,7 @@ impl Entries {
         old: Option<&[Value]>,
         new: Option<&[Value]>,
     ) -> Result<()> {
-        table.try_check_writable()?;
+        table.check_writable()?;
         for (place, index) in table.indexes().iter().enumerate() {
             if !index.definition().is_written() {
                 continue;
@@ -185,7 +185,7 @@ fn owner(entry: &Entry, key: &[u8], value: &[u8]) -> Result<Option<Key>> {
     let table = &entry.table;
     let index = entry.index();
     let row = index.path().decode(table.columns(), key, value)?;
-    row.map(|row| table.try_encode_key(&row)).transpose()
+    row.map(|row| table.encode_key(&row)).transpose()
 }
 
 /// The error for two rows, given by their keys, that need the same entry.

@@ -68,14 +68,14 @@ impl Writer<'_> {
     #[doc(hidden)]
     pub async fn insert_rows(&mut self, table: &str, runs: &[NewRows<'_>]) -> Result<()> {
         self.defer_checks();
-        let table = self.catalog().try_table(table)?;
+        let table = self.catalog().table(table)?;
         for NewRows { columns, rows, is_sorted } in runs {
             let columns = places(table, columns)?;
             let rows = rows.iter().map(|row| values(row, columns.len())).collect::<Result<_>>()?;
             if *is_sorted {
                 Box::pin(self.insert_sorted(table, &columns, rows)).await?;
             } else {
-                self.try_insert(table, &columns, rows, InsertKind::Insert).await?;
+                self.insert(table, &columns, rows, InsertKind::Insert).await?;
             }
         }
         Ok(())
@@ -85,7 +85,7 @@ impl Writer<'_> {
     async fn read_ahead(&self, mutations: &[Mutation]) -> Result<()> {
         let Some(mut ahead) = self.ahead() else { return Ok(()) };
         for Mutation { kind, table, columns, values } in mutations {
-            let Ok(table) = self.catalog().try_table(table) else { break };
+            let Ok(table) = self.catalog().table(table) else { break };
             let Ok(columns) = &places(table, columns) else { break };
             let added = match kind {
                 MutationKind::Insert => ahead.insert(table, columns, values, InsertKind::Insert),
@@ -107,8 +107,7 @@ impl Writer<'_> {
     ///
     /// # Errors
     /// The same as for the corresponding statements.
-    #[doc(hidden)]
-    pub async fn try_apply(&mut self, mutations: &[Mutation]) -> Result<()> {
+    pub async fn apply(&mut self, mutations: &[Mutation]) -> Result<()> {
         self.defer_checks();
         let same = |a: &Mutation, b: &Mutation| {
             a.kind == b.kind && a.table == b.table && a.columns == b.columns
@@ -121,7 +120,7 @@ impl Writer<'_> {
             }
             done += run.len();
             let first = &run[0];
-            let table = self.catalog().try_table(&first.table)?;
+            let table = self.catalog().table(&first.table)?;
             let columns = places(table, &first.columns)?;
             let rows = run.iter().map(|mutation| values(&mutation.values, columns.len()));
             let rows = rows.collect::<Result<Vec<Row>>>()?;
@@ -134,18 +133,18 @@ impl Writer<'_> {
             }
             match first.kind {
                 MutationKind::Insert => {
-                    self.try_insert(table, &columns, rows, InsertKind::Insert).await?;
+                    self.insert(table, &columns, rows, InsertKind::Insert).await?;
                 }
                 MutationKind::InsertOrUpdate => {
-                    self.try_insert(table, &columns, rows, InsertKind::OrUpdate).await?;
+                    self.insert(table, &columns, rows, InsertKind::OrUpdate).await?;
                 }
                 MutationKind::Update => {
-                    self.try_update_existing(table, &columns, rows).await?;
+                    self.update_existing(table, &columns, rows).await?;
                 }
                 MutationKind::Delete => {
                     let keys = rows.into_iter().map(|row| key(table, &columns, row));
                     let keys = keys.collect::<Result<Vec<_>>>()?;
-                    self.try_delete(table, keys).await?;
+                    self.delete(table, keys).await?;
                 }
             }
         }
@@ -168,7 +167,7 @@ fn keeps_cascading_references(table: &Table, columns: &[usize]) -> bool {
 fn places(table: &Table, names: &[String]) -> Result<Vec<usize>> {
     let mut places = Vec::with_capacity(names.len());
     for name in names {
-        let index = table.try_column(name)?;
+        let index = table.column(name)?;
         if places.contains(&index) {
             return Err(Error::new(
                 Code::AmbiguousColumn,
@@ -206,5 +205,5 @@ fn key(table: &Table, columns: &[usize], values: Row) -> Result<proto::Key> {
     for (index, value) in columns.iter().zip(values) {
         row[*index] = table.columns()[*index].coerce(value)?;
     }
-    table.try_encode_key(&row)
+    table.encode_key(&row)
 }

@@ -262,7 +262,7 @@ pub(super) async fn referring(txn: &ReadWrite, gone: &Released) -> Result<Vec<Ro
                 if !is_followed {
                     return Err(in_use(gone, &row));
                 }
-                keys.push(from.try_encode_key(&row)?);
+                keys.push(from.encode_key(&row)?);
             }
             rest = page.resume.map(|start| KeyRange { start, end: piece.end.clone() });
         }

@@ -116,8 +116,8 @@ impl<'t> Writer<'t> {
 
     fn rules<'r>(&self, table: &'r Table) -> Result<Option<&'r Rules>> {
         match self.schema {
-            Some(schema) => table.try_rules(schema.formulas()),
-            None => table.try_rules(&NoFormulas),
+            Some(schema) => table.rules(schema.formulas()),
+            None => table.rules(&NoFormulas),
         }
     }
 
@@ -136,8 +136,7 @@ impl<'t> Writer<'t> {
     /// `AlreadyExists` if two rows have the same values in a UNIQUE index. `ForeignKey` if a row
     /// would refer to a row that does not exist. `CheckFailed` if mutations leave a row that breaks
     /// a `CHECK` constraint. Also fails if a read fails.
-    #[doc(hidden)]
-    pub async fn try_finish(self) -> Result<()> {
+    pub async fn finish(self) -> Result<()> {
         let catalog = self.catalog;
         self.check_all().await.map_err(|error| catalog.conceal(error))
     }
@@ -197,7 +196,7 @@ impl<'t> Writer<'t> {
                 row[*index] = value;
             }
         }
-        rules.try_set_defaults(rows, &is_missing)
+        rules.set_defaults(rows, &is_missing)
     }
 
     /// Inserts rows with values for `columns`, which are given by position. All other columns get
@@ -206,8 +205,7 @@ impl<'t> Writer<'t> {
     /// # Errors
     /// A value does not fit its column, or a row violates a constraint. Can also return
     /// `AlreadyExists`, `ParentMissing` or `PermissionDenied`.
-    #[doc(hidden)]
-    pub async fn try_insert(
+    pub async fn insert(
         &mut self,
         table: &Arc<Table>,
         columns: &[usize],
@@ -234,7 +232,7 @@ impl<'t> Writer<'t> {
         rows: Vec<Row>,
         kind: InsertKind,
     ) -> Result<(Vec<Keyed>, bool)> {
-        self.catalog.try_check(table, Access::Insert(columns))?;
+        self.catalog.check(table, Access::Insert(columns))?;
         if kind == InsertKind::OrUpdate {
             self.check_update(table, columns)?;
         }
@@ -264,19 +262,19 @@ impl<'t> Writer<'t> {
         }
         let is_checked = |index: usize| !is_missing(index) || is_needed(index);
         for row in &mut full {
-            table.try_check_some(row, &|index| is_checked(index) && !is_generated(index))?;
+            table.check_some(row, &|index| is_checked(index) && !is_generated(index))?;
         }
         if let Some(rules) = rules {
             if is_partial {
                 rules.generate_key(&mut full)?;
             } else {
-                rules.try_generate(&mut full)?;
+                rules.generate(&mut full)?;
             }
             for row in &mut full {
-                table.try_check_some(row, &|index| is_generated(index) && is_needed(index))?;
+                table.check_some(row, &|index| is_generated(index) && is_needed(index))?;
             }
         }
-        let keyed = full.into_iter().map(|row| Ok((table.try_encode_key(&row)?, row)));
+        let keyed = full.into_iter().map(|row| Ok((table.encode_key(&row)?, row)));
         Ok((keyed.collect::<Result<Vec<Keyed>>>()?, whole))
     }
 
@@ -350,7 +348,7 @@ impl<'t> Writer<'t> {
                         before[*index] = row[*index].clone();
                     }
                     if let Some(rules) = rules {
-                        rules.try_set_on_update(std::slice::from_mut(&mut before), &is_open)?;
+                        rules.set_on_update(std::slice::from_mut(&mut before), &is_open)?;
                     }
                     before
                 }
@@ -393,7 +391,7 @@ impl<'t> Writer<'t> {
     fn check_update(&self, table: &Table, columns: &[usize]) -> Result<()> {
         let is_set = |index: &usize| table.key_places()[*index].is_none();
         let set: Vec<usize> = columns.iter().copied().filter(is_set).collect();
-        self.catalog.try_check(table, Access::Update(&set))
+        self.catalog.check(table, Access::Update(&set))
     }
 
     /// Updates columns in rows that must already exist.
@@ -401,8 +399,7 @@ impl<'t> Writer<'t> {
     /// # Errors
     /// A value does not fit its column, or a row violates a constraint. Can also return `NotFound`
     /// or `PermissionDenied`.
-    #[doc(hidden)]
-    pub async fn try_update_existing(
+    pub async fn update_existing(
         &mut self,
         table: &Arc<Table>,
         columns: &[usize],
@@ -431,13 +428,7 @@ impl<'t> Writer<'t> {
     ///
     /// # Errors
     /// An expression fails.
-    #[doc(hidden)]
-    pub async fn try_reset(
-        &self,
-        table: &Table,
-        columns: &[usize],
-        rows: &mut [Row],
-    ) -> Result<()> {
+    pub async fn reset(&self, table: &Table, columns: &[usize], rows: &mut [Row]) -> Result<()> {
         rows.iter_mut().for_each(|row| columns.iter().for_each(|index| row[*index] = Value::Null));
         match self.rules(table)? {
             Some(rules) => self.complete(rules, rows, &|index| columns.contains(&index)).await,
@@ -451,8 +442,7 @@ impl<'t> Writer<'t> {
     /// # Errors
     /// A value does not fit its column, or a row violates a constraint. Can also return
     /// `PermissionDenied`.
-    #[doc(hidden)]
-    pub fn try_replace(
+    pub fn replace(
         &mut self,
         table: &Arc<Table>,
         set: &[usize],
@@ -463,7 +453,7 @@ impl<'t> Writer<'t> {
         let rules = self.rules(table)?;
         let (old, mut new): (Vec<Row>, Vec<Row>) = rows.into_iter().unzip();
         if let Some(rules) = rules {
-            rules.try_set_on_update(&mut new, &|index| !set.contains(&index))?;
+            rules.set_on_update(&mut new, &|index| !set.contains(&index))?;
         }
         for (old, new) in old.iter().zip(&mut new) {
             check_ungenerated(table, Some(old), new)?;
@@ -471,7 +461,7 @@ impl<'t> Writer<'t> {
         generate(table, rules, &mut new).map_err(|error| self.catalog.conceal_in(table, error))?;
         self.check_rows(table, &new)?;
         for (old, new) in old.iter().zip(&new) {
-            let key = table.try_encode_key(old)?;
+            let key = table.encode_key(old)?;
             check_kept(table, rules, &key, new)?;
             streams::note(self.txn, table, &key, Some(old), Some(new), set);
             self.put(table, key, Some(old), new)?;
@@ -484,8 +474,7 @@ impl<'t> Writer<'t> {
     ///
     /// # Errors
     /// An expression fails, or its value does not fit the column.
-    #[doc(hidden)]
-    pub async fn try_compute(
+    pub async fn compute(
         &mut self,
         table: &Arc<Table>,
         column: usize,
@@ -498,13 +487,13 @@ impl<'t> Writer<'t> {
         for row in new.iter_mut().filter(|row| row[column].is_null()) {
             self.complete(rules, std::slice::from_mut(row), &is_column).await?;
         }
-        rules.try_generate(&mut new)?;
+        rules.generate(&mut new)?;
         for (old, mut computed) in rows.iter().zip(new) {
-            table.try_check_some(&mut computed, &is_column)?;
+            table.check_some(&mut computed, &is_column)?;
             // The other generated columns keep their values, which have their declared types.
             let mut new = old.clone();
             new[column] = computed.swap_remove(column);
-            self.put(table, table.try_encode_key(&new)?, Some(old), &new)?;
+            self.put(table, table.encode_key(&new)?, Some(old), &new)?;
         }
         Ok(())
     }
@@ -541,7 +530,7 @@ impl<'t> Writer<'t> {
             updates.push(old.is_some());
         }
         let changed = old.map_or(Columns::ALL, |old| table.columns_changed(old, new));
-        stamped::put(self.txn, table, table.path(), key, table.try_encode_row(new)?, changed);
+        stamped::put(self.txn, table, table.path(), key, table.encode_row(new)?, changed);
         Ok(self.txn.check_size()?)
     }
 
@@ -569,9 +558,8 @@ impl<'t> Writer<'t> {
     ///
     /// # Errors
     /// `ChildrenExist`, `PermissionDenied`, or an error from a read.
-    #[doc(hidden)]
-    pub async fn try_delete(&mut self, table: &Arc<Table>, keys: Vec<Key>) -> Result<u64> {
-        self.catalog.try_check(table, Access::Delete)?;
+    pub async fn delete(&mut self, table: &Arc<Table>, keys: Vec<Key>) -> Result<u64> {
+        self.catalog.check(table, Access::Delete)?;
         let keys: Vec<Key> = keys.into_iter().collect::<BTreeSet<Key>>().into_iter().collect();
         let writer = self.txn.claiming(Need::change(table.path().id(), Columns::ALL));
         let found = writer.get_many(&keys, LockMode::Exclusive).await?;
@@ -590,15 +578,14 @@ impl<'t> Writer<'t> {
     ///
     /// # Errors
     /// `ChildrenExist`, `PermissionDenied`, or an error from a read.
-    #[doc(hidden)]
-    pub async fn try_delete_found(&mut self, table: &Arc<Table>, rows: Vec<Row>) -> Result<u64> {
-        self.catalog.try_check(table, Access::Delete)?;
+    pub async fn delete_found(&mut self, table: &Arc<Table>, rows: Vec<Row>) -> Result<u64> {
+        self.catalog.check(table, Access::Delete)?;
         self.remove(table, rows).await
     }
 
     /// Deletes rows without checking privileges, because `ON DELETE CASCADE` does not require any.
     async fn remove(&mut self, table: &Arc<Table>, rows: Vec<Row>) -> Result<u64> {
-        let keyed = rows.into_iter().map(|row| Ok((table.try_encode_key(&row)?, row)));
+        let keyed = rows.into_iter().map(|row| Ok((table.encode_key(&row)?, row)));
         let mut keyed = keyed.collect::<Result<BTreeMap<Key, Row>>>()?;
         if !table.watches.is_empty() {
             Box::pin(self.read_whole(table, &mut keyed)).await?;
@@ -651,8 +638,7 @@ impl<'t> Writer<'t> {
     ///
     /// # Errors
     /// `Limit` if an entry's key is too long.
-    #[doc(hidden)]
-    pub fn try_fill(&mut self, table: &Arc<Table>, index: usize, rows: &[Keyed]) -> Result<()> {
+    pub fn fill(&mut self, table: &Arc<Table>, index: usize, rows: &[Keyed]) -> Result<()> {
         rows.iter().try_for_each(|(key, row)| self.entries.fill(table, index, key, row))
     }
 }
@@ -692,7 +678,7 @@ fn check_given(table: &Table, columns: &[usize]) -> Result<()> {
 /// Checks the values of a row's non-generated columns. If a job has not filled a new column of the
 /// `old` row yet, it does so later, and checks that value itself.
 fn check_ungenerated(table: &Table, old: Option<&Row>, row: &mut Row) -> Result<()> {
-    table.try_check_some(row, &|index| {
+    table.check_some(row, &|index| {
         let column = &table.columns()[index];
         let is_unfilled = column.filling && old.is_some_and(|old| old[index].is_null());
         column.generated.is_none() && !is_unfilled
@@ -702,9 +688,9 @@ fn check_ungenerated(table: &Table, old: Option<&Row>, row: &mut Row) -> Result<
 /// Computes and checks each row's generated columns.
 fn generate(table: &Table, rules: Option<&Rules>, rows: &mut [Row]) -> Result<()> {
     let Some(rules) = rules else { return Ok(()) };
-    rules.try_generate(rows)?;
+    rules.generate(rows)?;
     for row in rows.iter_mut() {
-        table.try_check_some(row, &|index| table.columns()[index].generated.is_some())?;
+        table.check_some(row, &|index| table.columns()[index].generated.is_some())?;
     }
     Ok(())
 }

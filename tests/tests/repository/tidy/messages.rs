@@ -11,7 +11,10 @@ use super::{code_of, is_test_module, members, read, report, sources, without_tes
 
 /// The files and folders that may read messages, each with the reason.
 const READERS: &[(&str, &str)] = &[
-    ("tables/relational/src/frozen/error.rs", "the released `SqlError` has no fields for a table or a column"),
+    (
+        "tables/relational/src/frozen/error.rs",
+        "the released `SqlError` has no fields for a table or a column",
+    ),
     ("sql/language/src/parse/mod.rs", "translates the errors of sqlparser, which are text"),
     ("spanserver/src/storage/rocks.rs", "translates the errors of RocksDB, which are text"),
     ("sql/fuzz/src/trial.rs", "checks that messages report no panic"),

@@ -37,7 +37,10 @@ const WRITERS: &[(&str, &str)] = &[
     ("tables/relational/src/jobs/claim.rs", "the records of jobs"),
     ("tables/relational/src/jobs/clear.rs", "deletions in dropped tables and indexes"),
     ("tables/relational/src/databases/clear.rs", "deletions in dropped databases"),
-    ("tables/relational/src/databases/copy.rs", "rows with their entries, into a database that is not in use"),
+    (
+        "tables/relational/src/databases/copy.rs",
+        "rows with their entries, into a database that is not in use",
+    ),
     ("tables/relational/src/databases/names.rs", "the names of databases"),
     ("tables/relational/src/databases/restored.rs", "the catalogs and names of restored databases"),
     ("tables/relational/src/databases/retention.rs", "the retention periods of databases"),

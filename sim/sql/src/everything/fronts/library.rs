@@ -3,7 +3,7 @@
 use super::{Call, Stop, number, rows_of, values};
 use crate::everything::judge::model::{Key, Row, Rows, Statement, Table, Verb, Write};
 use crate::everything::judge::records::{Ending, Mode};
-use client::{Mutation, MutationKind, Params, ReadOnlyTransaction, Transaction};
+use sql::{Mutation, MutationKind, Params, ReadOnlyTransaction, Transaction};
 
 pub async fn run(call: &Call<'_>) -> Result<Ending, Stop> {
     let (database, statements) = (&call.database, &call.script.statements);
@@ -54,7 +54,7 @@ async fn execute(txn: &Transaction, statement: &Statement) -> Result<Rows, Stop>
     }
 }
 
-fn found(Key(table, ..): &Key, row: Option<client::Row>) -> Rows {
+fn found(Key(table, ..): &Key, row: Option<sql::Row>) -> Rows {
     Vec::from_iter(row.map(|row| row[..table.columns().len()].iter().map(number).collect()))
 }
 

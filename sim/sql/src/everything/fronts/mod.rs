@@ -7,7 +7,8 @@ pub mod session;
 use super::judge::model::{Refusal, Rows, Statement};
 use super::judge::records::Answer;
 use super::plan::Script;
-use client::{Database, ErrorKind, ResultSet, Retryable, SqlError, TimestampBound, Value};
+use client::{Retryable, TimestampBound};
+use sql::{Database, Error, ErrorKind, ResultSet, Value};
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
@@ -47,8 +48,9 @@ impl Stop {
     }
 }
 
-impl From<SqlError> for Stop {
-    fn from(SqlError { kind, message, .. }: SqlError) -> Stop {
+impl From<Error> for Stop {
+    fn from(error: Error) -> Stop {
+        let (kind, message) = (error.kind(), error.to_string());
         let refusal: &[Refusal] = match kind {
             ErrorKind::AlreadyExists => &[Refusal::Duplicate],
             ErrorKind::NotFound => &[Refusal::NoRow],
@@ -70,15 +72,9 @@ impl From<SqlError> for Stop {
     }
 }
 
-impl From<client::Error> for Stop {
-    fn from(error: client::Error) -> Stop {
-        SqlError::from(error).into()
-    }
-}
-
 impl From<proto::Error> for Stop {
     fn from(error: proto::Error) -> Stop {
-        SqlError::from(error).into()
+        Error::from(error).into()
     }
 }
 
@@ -112,7 +108,7 @@ pub fn answer_of(result: Result<Rows, Stop>) -> Result<Answer, Stop> {
 /// Reads the result of a statement.
 pub async fn rows_of(
     statement: &Statement,
-    result: Result<ResultSet, SqlError>,
+    result: Result<ResultSet, Error>,
 ) -> Result<Rows, Stop> {
     let result = result?;
     if statement.is_counted() {

@@ -2,7 +2,8 @@
 
 use super::{Call, Stop, rows_of};
 use crate::everything::judge::records::{Ending, Mode};
-use client::{Database, Session, TimestampBound, timestamp_text};
+use client::TimestampBound;
+use sql::{Database, Session, timestamp_text};
 use std::sync::Arc;
 
 pub async fn run(call: &Call<'_>) -> Result<Ending, Stop> {

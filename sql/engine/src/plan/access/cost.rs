@@ -8,8 +8,8 @@ use crate::plan::restriction::Narrowing;
 use crate::tree::{Col, Expr, ExprKind, Scan, ScanColumn};
 use scalar::Datum;
 use scalar::order::Comparison;
+use tables::Result;
 use tables::catalog::Path;
-use tables::internal::Result;
 
 impl Planner {
     /// Estimates a read, and counts the parts of the key that narrow it. Each predicate comes with

@@ -39,7 +39,7 @@ use crate::tree::{Col, Expr, Rel, Scan, ScanColumn};
 use proto::request::LockMode;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use tables::internal::Result;
+use tables::Result;
 
 /// Under a limit, a scan is expected to check this many rows for each that it returns.
 const ROWS_PER_RESULT: f64 = 1_000.0;

@@ -13,7 +13,7 @@ use proto::plant::{Fault, has_fault};
 use proto::request::LockMode;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use tables::internal::Result;
+use tables::Result;
 
 impl Planner {
     /// Builds the nodes that read `columns`. `local` has all columns of the scan.

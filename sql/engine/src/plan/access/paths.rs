@@ -5,8 +5,8 @@ use crate::plan::node::AccessPath;
 use crate::plan::{Planner, Rule};
 use crate::tree::{Scan, ScanColumn};
 use proto::request::LockMode;
+use tables::Result;
 use tables::catalog::TableIndex;
-use tables::internal::Result;
 use tables::read::{Constraint, Constraints, choose};
 
 impl Planner {

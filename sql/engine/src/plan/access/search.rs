@@ -8,8 +8,8 @@ use crate::plan::restriction::Restriction;
 use crate::plan::{Planner, Rule};
 use crate::tree::{Col, Expr, ExprKind, Scan};
 use scalar::functions::search::SEARCHES;
+use tables::Result;
 use tables::catalog::TableIndex;
-use tables::internal::Result;
 
 impl Planner {
     /// Reads the rows that the first suitable search index lists under the terms of a search.

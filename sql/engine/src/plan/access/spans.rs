@@ -8,7 +8,7 @@ use crate::plan::restriction::{Restriction, Restrictor};
 use crate::tree::{Expr, ExprKind, Scan};
 use scalar::order::Comparison;
 use std::collections::BTreeMap;
-use tables::internal::Result;
+use tables::Result;
 
 impl Planner {
     /// Returns the candidate that reads one path.

@@ -7,7 +7,7 @@ use crate::plan::node::AccessPath;
 use crate::plan::restriction::{Restriction, Restrictor};
 use crate::tree::{Expr, ExprKind, Scan};
 use std::collections::BTreeMap;
-use tables::internal::Result;
+use tables::Result;
 
 /// The number of `OR`s that are tried.
 const DISJUNCTIONS_MAX: usize = 4;

@@ -6,7 +6,7 @@ use crate::run::Run;
 use crate::tree::{WindowCall, WindowFunction};
 use scalar::Datum;
 use std::ops::Range;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Error, ErrorKind};
 
 pub(super) struct Computation<'p> {

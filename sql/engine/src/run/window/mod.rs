@@ -21,7 +21,7 @@ use calls::Computation;
 use futures::TryStreamExt;
 use partition::{Partition, agree};
 use scalar::Datum;
-use tables::internal::Result;
+use tables::Result;
 
 impl Run {
     pub(super) fn window<'r>(

@@ -7,7 +7,7 @@ use scalar::Datum;
 use scalar::order::compare;
 use std::cmp::Ordering::{self, Greater, Less};
 use std::ops::Range;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Error, ErrorKind};
 
 /// The memory for a row besides its values, in bytes.

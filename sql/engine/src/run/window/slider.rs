@@ -14,7 +14,7 @@ use scalar::aggregates::{Accumulator, Aggregate};
 use scalar::order::write_key;
 use std::collections::BTreeSet;
 use std::ops::Range;
-use tables::internal::Result;
+use tables::Result;
 
 /// The memory of a state without rows, or of an entry in a set, in bytes.
 const STATE_BYTES: usize = 64;

@@ -5,7 +5,7 @@ use crate::bind::{Form, Operand};
 use scalar::Type;
 use scalar::aggregates::*;
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// Converts a numeric argument of `COUNTIF`, and a non-text argument of `STRING_AGG`.
 pub(in crate::googlesql) fn adapted(name: &str, operands: Vec<Operand>) -> Vec<Operand> {

@@ -6,7 +6,7 @@ use engine::tree::{Expr, ExprKind};
 use scalar::functions::legacy::arrow::{self, ARROW_CAST, CAST_TO_TYPE, Target};
 use scalar::{Function, Type};
 use sqlparser::ast;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error};
 
 /// The maximum size of a type with a fixed size.

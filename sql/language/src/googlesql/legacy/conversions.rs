@@ -7,7 +7,7 @@ use scalar::Type;
 use scalar::declarations::{self, Pattern};
 use scalar::functions::legacy::arrow::CAST_TO_TYPE;
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// The array functions without the prefix `ARRAY`.
 const OF_ARRAYS: [&str; 3] = ["LIST_LENGTH", "LIST_MAX", "LIST_SLICE"];

@@ -4,7 +4,7 @@ use crate::parse;
 use sqlparser::ast::{Expr, visit_expressions_mut};
 use std::convert::Infallible;
 use std::ops::ControlFlow;
-use tables::internal::Result;
+use tables::Result;
 
 /// The name of a function, its number of arguments, and its meaning for the arguments `a`, `b`, `c`.
 const MACROS: &[(&str, usize, &str)] = &[

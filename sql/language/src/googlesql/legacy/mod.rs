@@ -24,7 +24,7 @@ use scalar::functions::legacy::{arrays, strings};
 use scalar::{Datum, Field, Function, Type};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// A call with bound arguments.
 struct Call<'c> {

@@ -12,7 +12,7 @@ use scalar::functions::legacy::time::{
 };
 use scalar::functions::time::calendar;
 use scalar::functions::time::conversions::AT_TIME_ZONE;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error};
 
 /// The parts of `EXTRACT`, and the names that `DATE_PART` has for them.

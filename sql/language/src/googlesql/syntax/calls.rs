@@ -15,7 +15,7 @@ use sqlparser::ast::{
     self, BinaryOperator, FunctionArg, FunctionArgExpr, FunctionArgumentClause,
     FunctionArgumentList, FunctionArguments,
 };
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error};
 
 const PENDING: &str = "PENDING_COMMIT_TIMESTAMP";

@@ -10,7 +10,7 @@ use engine::tree::{Expr, ExprKind};
 use scalar::functions::casts::{CAST, is_possible};
 use scalar::{Datum, Field, Type};
 use sqlparser::ast::{self, ArrayElemTypeDef, CastKind, DataType, ExactNumberInfo, StructField};
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error};
 
 /// Binds a cast. All spellings other than `CAST`, even `::`, return NULL where `CAST` fails.

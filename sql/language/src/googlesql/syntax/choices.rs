@@ -13,7 +13,7 @@ use scalar::order::Comparison;
 use sqlparser::ast::{self, CaseWhen};
 use std::iter::once;
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// Binds both forms of `CASE`.
 pub(super) fn case(

@@ -10,7 +10,7 @@ use scalar::order::Comparison;
 use sqlparser::ast::{self, BinaryOperator};
 use std::iter::once;
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// Returns the comparison that an operator stands for.
 pub(super) fn comparison(operator: &BinaryOperator) -> Option<Comparison> {

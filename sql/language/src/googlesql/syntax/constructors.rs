@@ -8,7 +8,7 @@ use engine::tree::{Expr, ExprKind};
 use scalar::functions::operators::{FIELD, REPLACE_FIELDS};
 use scalar::{Datum, Field, Type, Zone};
 use sqlparser::ast::{self, AccessExpr, StructField, Subscript};
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error};
 
 /// Binds `[a, b]`.

@@ -10,7 +10,7 @@ use scalar::functions::casts::{CAST, TRUTH, cast, is_possible};
 use scalar::functions::legacy::arrow::CAST_TO_TYPE;
 use scalar::{Datum, Type, Zone};
 use sqlparser::ast::{self, Spanned, TypedString, UnaryOperator, Value as Literal};
-use tables::internal::Result;
+use tables::Result;
 use tables::{Error, Value};
 
 /// Binds a literal without a type name.
@@ -83,7 +83,7 @@ pub(super) fn typed(typed: &TypedString, zone: Option<&Zone>) -> Result<Operand>
 }
 
 fn strictly(text: &str, of: &Type) -> Result<Datum> {
-    Ok(Datum::from(&Value::try_parse(text, &of.stored())?))
+    Ok(Datum::from(&Value::parse(text, &of.stored())?))
 }
 
 /// Binds the new value of a column. A number literal takes the column's type if that is NUMERIC or

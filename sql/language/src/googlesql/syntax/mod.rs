@@ -23,7 +23,7 @@ use engine::tree::{Expr, ExprKind};
 use scalar::functions::casts::CAST;
 use sqlparser::ast::{self, CeilFloorKind, DateTimeField};
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// Binds every expression that [`Binder::expr`] does not bind itself.
 pub(crate) fn bind(binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Operand> {

@@ -6,7 +6,7 @@ use crate::googlesql::{signature, time};
 use engine::tree::Expr;
 use scalar::Type;
 use sqlparser::ast::{self, BinaryOperator, UnaryOperator, Value as Literal};
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error};
 
 /// Binds an operator with one operand.

@@ -11,7 +11,7 @@ use scalar::functions::strings::COLLATE;
 use scalar::{Datum, Type};
 use sqlparser::ast::{self, BinaryOperator, Value as Literal};
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// The language of a pattern.
 #[derive(Clone, Copy, PartialEq)]

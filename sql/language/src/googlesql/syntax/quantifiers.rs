@@ -14,7 +14,7 @@ use scalar::Type;
 use scalar::order::Comparison;
 use sqlparser::ast::{self, BinaryOperator, FunctionArguments};
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// What follows the quantifier.
 enum Candidates {

@@ -12,7 +12,7 @@ use scalar::functions::operators::VARIABLE;
 use scalar::{Datum, Type};
 use sqlparser::ast::{self, Ident, Visit, Visitor};
 use std::ops::ControlFlow;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error};
 
 /// A larger expression is not copied. Each variable could double the size.

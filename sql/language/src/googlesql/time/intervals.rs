@@ -9,7 +9,7 @@ use scalar::functions::time::intervals::UNITS;
 use scalar::{Interval, Type};
 use sqlparser::ast::BinaryOperator::{Minus, Plus};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, UnaryOperator, Value};
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error};
 
 /// Binds an interval outside `DATE_ADD` and the like.

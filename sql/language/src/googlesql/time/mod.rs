@@ -16,7 +16,7 @@ use scalar::functions::time::{arithmetic::*, conversions::*, formats::*, parts};
 use scalar::{Datum, Function, Type};
 use sqlparser::ast::{self, DateTimeField, FunctionArg, FunctionArgExpr, FunctionArguments};
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// Binds a call for `Binding::Time`, unless its signatures are enough. `name` is in upper case.
 pub(super) fn special(

@@ -9,7 +9,7 @@ use scalar::functions::time::calendar::*;
 use scalar::{Function, Type};
 use sqlparser::ast;
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// Binds a call, or returns `None` if the function takes no unit. `name` is in upper case.
 pub(super) fn call(binder: &mut Binder<'_>, name: &str, of: &[&ast::Expr]) -> Result<Option<Expr>> {

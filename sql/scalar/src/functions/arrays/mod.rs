@@ -11,7 +11,7 @@ use crate::declarations::Declaration;
 use crate::order::{Comparison, compare};
 use crate::{Datum, Function};
 use std::cmp::Ordering;
-use tables::internal::Result;
+use tables::Result;
 use tables::numeric;
 
 pub(crate) static DECLARATIONS: &[Declaration] = {

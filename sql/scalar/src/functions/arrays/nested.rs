@@ -2,7 +2,7 @@
 
 use crate::functions::{out_of_range, unchecked};
 use crate::{Datum, Function};
-use tables::internal::Result;
+use tables::Result;
 
 /// Applies statements to an array. The array is followed by three arguments for each statement:
 ///

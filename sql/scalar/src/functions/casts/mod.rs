@@ -17,7 +17,7 @@ mod hex_floats;
 use super::{out_of_range, time};
 use crate::declarations::Declaration;
 use crate::{Datum, Function, Interval, Type, Zone};
-use tables::internal::Result;
+use tables::Result;
 use tables::numeric::{self, Digits};
 use tables::{Code, Error, Value};
 
@@ -196,7 +196,7 @@ fn read(text: &str, to: &Type, zone: Option<&Zone>) -> Result<Datum> {
         Type::Interval => Some(Interval::parse(text)?.into()),
         _ => None,
     };
-    read.map_or_else(|| Ok(Datum::from(&Value::try_parse(text, &to.stored())?)), Ok)
+    read.map_or_else(|| Ok(Datum::from(&Value::parse(text, &to.stored())?)), Ok)
 }
 
 /// Parses an integer such as `-0x1f`.

@@ -11,7 +11,7 @@ use crate::declarations::Declaration;
 use crate::functions::out_of_range;
 use crate::{Call, Datum, Function, Type};
 use std::collections::BTreeMap;
-use tables::internal::Result;
+use tables::Result;
 use tables::json::{DEPTH_MAX, Json};
 use tables::{Code, Error};
 

@@ -5,7 +5,7 @@ use crate::declarations::Declaration;
 use crate::functions::{check_size, out_of_range};
 use crate::{Datum, Function};
 use std::collections::BTreeSet;
-use tables::internal::Result;
+use tables::Result;
 use tables::json::Json;
 use tables::{Code, Error};
 

@@ -7,7 +7,7 @@ use super::text_of;
 use crate::declarations::Declaration;
 use crate::functions::{casts, unchecked};
 use crate::{Call, Datum, Function, Type};
-use tables::internal::Result;
+use tables::Result;
 use tables::json::{Json, Numbers};
 use tables::{Code, Error};
 

@@ -6,7 +6,7 @@ use crate::functions::{out_of_range, unchecked};
 use crate::{Call, Datum, Function, Type};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use std::collections::BTreeMap;
-use tables::internal::Result;
+use tables::Result;
 use tables::json::{Json, Numbers};
 use tables::{Code, Error, Value, numeric};
 
@@ -147,7 +147,7 @@ pub(super) fn is_exact(mode: &Datum) -> Result<bool> {
 /// Converts a new document to a value.
 pub(super) fn document(json: &Json) -> Result<Datum> {
     // Parse the text again, to refuse a new document that is nested too deeply.
-    Ok(Datum::from(&Value::try_parse(&json.to_string(), &tables::Type::Json)?))
+    Ok(Datum::from(&Value::parse(&json.to_string(), &tables::Type::Json)?))
 }
 
 /// Converts a value of the type `of` to JSON. If `wide_as_text` is set, an INT64 beyond 2⁵³ becomes

@@ -1,7 +1,7 @@
 //! Pretty-prints a JSON document, for `TO_JSON_STRING(document, TRUE)` and for `%P` in `FORMAT`.
 
 use crate::functions::check_size;
-use tables::internal::Result;
+use tables::Result;
 
 /// Puts each member and element on its own line, indented by two spaces per level. `document` is
 /// the text of a JSON value, which has no white space outside of its strings. `function`

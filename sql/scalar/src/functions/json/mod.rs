@@ -24,7 +24,7 @@ pub(crate) use indented::indented;
 use super::unchecked;
 use crate::Datum;
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 use tables::json::{Json, Numbers};
 
 /// The text of a JSON argument.

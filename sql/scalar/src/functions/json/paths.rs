@@ -1,6 +1,6 @@
 //! Paths, and the parts of a document's text that they lead to.
 
-use tables::internal::Result;
+use tables::Result;
 use tables::json::{Json, Numbers};
 use tables::{Code, Error};
 

@@ -8,7 +8,7 @@ use super::paths::{Part, Step, steps};
 use super::text_of;
 use crate::declarations::Declaration;
 use crate::{Datum, Function};
-use tables::internal::Result;
+use tables::Result;
 use tables::json::{Json, Numbers};
 
 pub(crate) static DECLARATIONS: &[Declaration] = {

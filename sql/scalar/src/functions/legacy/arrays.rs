@@ -5,7 +5,7 @@ use crate::declarations::Declaration;
 use crate::functions::{check_size, out_of_range};
 use crate::{Datum, Function, Type};
 use std::iter::{self, repeat, repeat_n};
-use tables::internal::Result;
+use tables::Result;
 
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;

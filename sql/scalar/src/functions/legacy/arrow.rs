@@ -10,7 +10,7 @@ use crate::functions::time::{DAY_NANOS, day, micros_of, to_date, utc};
 use crate::functions::{casts, out_of_range};
 use crate::{Datum, Function, Interval, Type};
 use std::ops::RangeInclusive;
-use tables::internal::Result;
+use tables::Result;
 use tables::numeric;
 use tables::{Code, Error};
 

@@ -24,7 +24,7 @@ use super::check_size;
 use crate::declarations::Declaration;
 use crate::{Datum, order};
 use std::cmp::Ordering;
-use tables::internal::Result;
+use tables::Result;
 
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;

@@ -4,7 +4,7 @@ use super::float;
 use crate::declarations::Declaration;
 use crate::functions::out_of_range;
 use crate::{Datum, Function};
-use tables::internal::Result;
+use tables::Result;
 
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;

@@ -5,7 +5,7 @@ use crate::declarations::Declaration;
 use crate::functions::out_of_range;
 use crate::{Datum, Function, order};
 use std::collections::BTreeSet;
-use tables::internal::Result;
+use tables::Result;
 
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;

@@ -10,7 +10,7 @@ use base64::{Engine, alphabet};
 use regex::Regex;
 use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
 use std::cell::RefCell;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error};
 
 pub(crate) static DECLARATIONS: &[Declaration] = {

@@ -14,7 +14,7 @@ use chrono::{Datelike, FixedOffset, Months, NaiveDate, NaiveDateTime, NaiveTime,
 use std::cmp::Ordering;
 use std::fmt::Write;
 use std::iter;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error};
 
 pub(crate) static DECLARATIONS: &[Declaration] = {

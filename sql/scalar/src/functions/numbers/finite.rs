@@ -6,7 +6,7 @@ use crate::functions::out_of_range;
 use crate::{Datum, Function};
 use std::f64::consts::LN_2;
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;

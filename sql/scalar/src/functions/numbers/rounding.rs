@@ -4,7 +4,7 @@ use super::finite::finite;
 use crate::declarations::Declaration;
 use crate::functions::casts::cast;
 use crate::{Datum, Function, Type};
-use tables::internal::Result;
+use tables::Result;
 use tables::numeric;
 
 pub(crate) static DECLARATIONS: &[Declaration] = {

@@ -7,7 +7,7 @@
 use crate::declarations::Declaration;
 use crate::functions::{out_of_range, unchecked};
 use crate::{Datum, Function};
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, numeric};
 
 pub(crate) static DECLARATIONS: &[Declaration] = {

@@ -4,7 +4,7 @@
 use crate::declarations::Declaration;
 use crate::functions::out_of_range;
 use crate::{Datum, Function};
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error};
 
 pub(crate) static DECLARATIONS: &[Declaration] = {

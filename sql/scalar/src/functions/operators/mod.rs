@@ -13,7 +13,7 @@ use crate::declarations::Declaration;
 use crate::order::{self, Comparison};
 use crate::{Datum, Function, Volatility};
 use std::cmp::Ordering;
-use tables::internal::Result;
+use tables::Result;
 
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;

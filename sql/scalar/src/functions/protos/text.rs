@@ -6,7 +6,7 @@ use crate::functions::{casts, check_size, out_of_range};
 use crate::{Datum, Function};
 use prost::encoding::{WireType, decode_varint};
 use std::collections::BTreeMap;
-use tables::internal::Result;
+use tables::Result;
 
 /// How deeply messages may nest.
 const DEPTH_MAX: usize = 64;

@@ -13,7 +13,8 @@ use crate::{Datum, Function};
 use query::Query;
 use std::collections::BTreeSet;
 use tables::Error;
-use tables::internal::{ANY_TERM, Grams, Result, TokenList, Tokenizer, grams, term_key};
+use tables::Result;
+use tables::internal::{ANY_TERM, Grams, TokenList, Tokenizer, grams, term_key};
 use words::{folded, without_markup, words};
 
 pub(crate) static DECLARATIONS: &[Declaration] = {

@@ -8,7 +8,8 @@
 use super::words::words;
 use crate::functions::out_of_range;
 use std::cmp::Reverse;
-use tables::internal::{ANY_TERM, Result, TokenList};
+use tables::Result;
+use tables::internal::{ANY_TERM, TokenList};
 
 /// The distance of an `AROUND` without a number.
 const DISTANCE: usize = 5;

@@ -5,7 +5,7 @@ use crate::declarations::Declaration;
 use crate::functions::{check_size, out_of_range};
 use crate::{Datum, Function};
 use std::collections::BTreeMap;
-use tables::internal::Result;
+use tables::Result;
 
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;

@@ -11,7 +11,7 @@ use crate::{Datum, Function};
 use icu_collator::options::{CollatorOptions, Strength};
 use icu_collator::{Collator, CollatorBorrowed};
 use icu_locale_core::Locale;
-use tables::internal::Result;
+use tables::Result;
 
 /// `COLLATE(text, collation)`: BYTES that sort as the texts do in the collation.
 pub static COLLATE: Function = Function::new("COLLATE", |_, of| {

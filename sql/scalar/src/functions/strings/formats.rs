@@ -10,7 +10,7 @@ use crate::functions::json::indented;
 use crate::functions::{check_size, out_of_range};
 use crate::{Datum, Function};
 use std::slice::Iter;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error};
 
 pub(crate) static DECLARATIONS: &[Declaration] = {

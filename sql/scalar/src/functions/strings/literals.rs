@@ -2,7 +2,7 @@
 
 use crate::functions::casts;
 use crate::{Datum, Type};
-use tables::internal::Result;
+use tables::Result;
 use tables::kind_name;
 
 /// Formats a value for `%t`. The result is the same as `CAST(value AS STRING)`, except that a float

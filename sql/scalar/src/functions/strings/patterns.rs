@@ -7,7 +7,7 @@ use crate::functions::out_of_range;
 use crate::{Call, Datum, Function};
 use regex::bytes::{Captures, Regex};
 use std::rc::Rc;
-use tables::internal::Result;
+use tables::Result;
 
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;

@@ -7,7 +7,7 @@ use crate::declarations::Declaration;
 use crate::functions::out_of_range;
 use crate::{Datum, Function};
 use memchr::memmem;
-use tables::internal::Result;
+use tables::Result;
 
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;

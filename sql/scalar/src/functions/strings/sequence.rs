@@ -2,7 +2,7 @@
 
 use crate::Datum;
 use crate::functions::{check_size, out_of_range};
-use tables::internal::Result;
+use tables::Result;
 
 /// What each element of an array adds to its size, besides its content.
 pub(super) const ELEMENT_BYTES: usize = 8;

@@ -8,7 +8,7 @@ use super::{DAY_NANOS, day, micros_of, outside, start_of_day, to_date, zone_argu
 use crate::functions::unchecked;
 use crate::{Datum, Function, Interval, Timestamp};
 use chrono::NaiveDate;
-use tables::internal::Result;
+use tables::Result;
 
 /// `a + b`. A third argument names the zone in which a timestamp moves by months and days.
 pub static ADD: Function = Function::new("+", |call, of| {

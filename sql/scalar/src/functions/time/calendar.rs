@@ -10,7 +10,7 @@ use crate::functions::arrays::GENERATED_MAX;
 use crate::functions::{casts, out_of_range, unchecked};
 use crate::{Call, Datum, Function, Timestamp, Type};
 use chrono::{Datelike, Days, Months, NaiveDate, TimeDelta, Weekday};
-use tables::internal::Result;
+use tables::Result;
 
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;

@@ -10,7 +10,7 @@ use crate::declarations::Declaration;
 use crate::functions::{casts, out_of_range, unchecked};
 use crate::{Call, Datum, Function, Timestamp, Volatility, Zone};
 use chrono::NaiveDate;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Error, Type, Value, numeric};
 
 pub(crate) static DECLARATIONS: &[Declaration] = {
@@ -266,7 +266,7 @@ fn lenient_date(of: &Datum, zone: Option<&Zone>) -> Result<i32> {
         Datum::Date(days) => Ok(*days),
         Datum::Timestamp(at) => date_of(at.micros, zone),
         Datum::Int64(days) => to_date(day(*days)?),
-        Datum::String(text) => match (Value::try_parse(text, &Type::Date), iso_date(text)) {
+        Datum::String(text) => match (Value::parse(text, &Type::Date), iso_date(text)) {
             (Ok(Value::Date(days)), _) => Ok(days),
             (_, Some(date)) => to_date(date),
             _ => date_of(read_leniently(text, zone, "DATE")?.micros, zone),

@@ -3,7 +3,7 @@
 use crate::declarations::Declaration;
 use crate::functions::unchecked;
 use crate::{Datum, Function, Interval};
-use tables::internal::Result;
+use tables::Result;
 
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;

@@ -29,7 +29,7 @@ use crate::{Call, Datum, Timestamp, Type, Zone};
 use chrono::{DateTime, Datelike, NaiveDate, NaiveDateTime};
 use offsets::Clocks;
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 /// The first and the last microsecond of the years 1 to 9999.
 const MICROS_MIN: i64 = -62_135_596_800_000_000;

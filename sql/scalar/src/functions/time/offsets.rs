@@ -8,7 +8,7 @@ use super::{DAY_MICROS, MICROS_MAX, MICROS_MIN, in_range, outside, utc};
 use crate::{Timestamp, Zone};
 use chrono::{DateTime, Datelike, FixedOffset, NaiveDateTime, Offset, TimeDelta, TimeZone};
 use std::ops::RangeInclusive;
-use tables::internal::Result;
+use tables::Result;
 
 /// The last years in the zone tables. Within them, each date falls on every weekday. Earlier years
 /// are unsuitable, because some zones have one-off changes until 2087.

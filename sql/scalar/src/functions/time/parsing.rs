@@ -6,7 +6,7 @@ use crate::functions::out_of_range;
 use crate::{Datum, Function, Timestamp};
 use chrono::format::{ParseResult, Parsed, StrftimeItems, parse_and_remainder};
 use chrono::{DateTime, NaiveDateTime, Weekday};
-use tables::internal::Result;
+use tables::Result;
 
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;

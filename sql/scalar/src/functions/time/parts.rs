@@ -10,7 +10,7 @@ use crate::functions::{out_of_range, unchecked};
 use crate::{Datum, Function, Interval};
 use chrono::{Datelike, NaiveDateTime, TimeDelta, Timelike};
 use tables::Error;
-use tables::internal::Result;
+use tables::Result;
 
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;

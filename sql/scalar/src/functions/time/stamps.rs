@@ -12,7 +12,7 @@ use crate::functions::unchecked;
 use crate::{Timestamp, Zone};
 use chrono::NaiveDate;
 use std::borrow::Cow;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Code, Error, Type, Value};
 
 /// Parses a timestamp as `CAST` does. It is a local time in `zone`, unless the text names a zone.
@@ -107,7 +107,7 @@ fn split(text: &str) -> (&str, &str) {
 
 /// Parses a timestamp as a column does. The zone defaults to UTC.
 fn plain(text: &str) -> Result<i64> {
-    match Value::try_parse(text, &Type::Timestamp)? {
+    match Value::parse(text, &Type::Timestamp)? {
         Value::Timestamp(micros) => Ok(micros),
         _ => Err(unchecked()),
     }

@@ -2,7 +2,7 @@
 
 use super::Databases;
 use prost::Message;
-use tables::internal::Result;
+use tables::Result;
 use tables::read::TableRows;
 use tables::{Error, Value};
 use txn::client::TimestampBound;

@@ -3,8 +3,8 @@
 use crate::parser::dml::is_default;
 use crate::parser::{Insert, Name, Update};
 use sqlparser::ast::Expr;
+use tables::Result;
 use tables::catalog::{Column, Path, Table, TableIndex};
-use tables::internal::Result;
 use tables::{Code, Error, ErrorKind};
 
 /// Returns the positions of the columns for which an `INSERT` has values. Without a column list,
@@ -73,7 +73,7 @@ pub(super) fn key_columns(table: &Table) -> Vec<usize> {
 }
 
 pub(super) fn position_of(table: &Table, name: &Name) -> Result<usize> {
-    table.try_column(&name.text).map_err(|error| error.at(name.position))
+    table.column(&name.text).map_err(|error| error.at(name.position))
 }
 
 /// The error for a column that a statement names twice.

@@ -15,8 +15,8 @@ use language::bind::{self, Given};
 use sqlparser::ast::Expr;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::Table;
-use tables::internal::Result;
 use tables::write::Writer;
 use tables::{Error, Row, Type, Value};
 
@@ -121,11 +121,11 @@ impl Resolution {
     ) -> Result<(u64, usize)> {
         let (set, filter) = match self {
             Resolution::Skip(keys) => {
-                return Ok((writer.try_insert_or_skip(table, columns, rows, keys).await?, 0));
+                return Ok((writer.insert_or_skip(table, columns, rows, keys).await?, 0));
             }
             Resolution::Update { set, filter } => (set, filter.as_deref()),
         };
-        let (inserted, conflicts) = writer.try_insert_or_find(table, columns, rows).await?;
+        let (inserted, conflicts) = writer.insert_or_find(table, columns, rows).await?;
         let mut pairs: Vec<Row> =
             conflicts.into_iter().map(|(stored, excluded)| [stored, excluded].concat()).collect();
         if let Some(filter) = filter {
@@ -138,7 +138,7 @@ impl Resolution {
         for (index, source) in set {
             let mut values: Vec<Row> = match source {
                 Source::Default => {
-                    writer.try_reset(table, &[*index], &mut new).await?;
+                    writer.reset(table, &[*index], &mut new).await?;
                     continue;
                 }
                 Source::Excluded(from) => {
@@ -152,7 +152,7 @@ impl Resolution {
             }
         }
         let places: Vec<usize> = set.iter().map(|(index, _)| *index).collect();
-        writer.try_replace(table, &places, old.into_iter().zip(new).collect())?;
+        writer.replace(table, &places, old.into_iter().zip(new).collect())?;
         Ok((inserted, pairs.len()))
     }
 }
@@ -188,7 +188,7 @@ fn unique_keys(table: &Table, target: &[Name]) -> Result<Vec<Option<usize>>> {
 fn excluded_column(table: &Table, expr: &Expr) -> Option<usize> {
     let Expr::CompoundIdentifier(names) = expr else { return None };
     let [row, column] = &names[..] else { return None };
-    table.try_column(&column.value).ok().filter(|_| row.value.eq_ignore_ascii_case(EXCLUDED))
+    table.column(&column.value).ok().filter(|_| row.value.eq_ignore_ascii_case(EXCLUDED))
 }
 
 /// Compiles an expression over a pair: the stored row and the row that was not inserted.

@@ -8,15 +8,15 @@ use crate::parser::{Ast, Delete, Dml, Insert, InsertSource, Update};
 use crate::query::cache::Part;
 use crate::query::parsed::Parsed;
 use crate::query::program::{Program, StatementContext};
-use crate::query::result::Tag;
+use crate::query::result::Command;
 use crate::query::{Params, lines};
 use engine::tree::{Rel, SortKey};
 use language::bind::{self, Bound, Environment, Target};
 use proto::claim::Columns;
 use sqlparser::ast::Expr;
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::{Access, Catalog, Table};
-use tables::internal::Result;
 use tables::{Error, Field};
 
 /// A change, with what it is planned against.
@@ -187,8 +187,8 @@ impl<'s> Statement<'s> {
 /// The first line of a change's plan.
 pub(crate) fn heading(parsed: &Parsed, table: &str) -> String {
     let name = match parsed.changed_table() {
-        Some((Tag::Insert, _)) => "Insert",
-        Some((Tag::Update, _)) => "Update",
+        Some((Command::Insert, _)) => "Insert",
+        Some((Command::Update, _)) => "Update",
         _ => "Delete",
     };
     format!("{name}: table={table}")

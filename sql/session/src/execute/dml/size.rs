@@ -3,8 +3,8 @@
 //! A change finds all its rows before it writes the first. The row writer knows their exact size,
 //! but by then they could have filled the memory. This module adds up a lower bound instead.
 
+use tables::Result;
 use tables::catalog::Table;
-use tables::internal::Result;
 use tables::{Error, ErrorKind, Row, Type, Value};
 use txn::client::COMMIT_BYTES_MAX;
 

@@ -5,8 +5,8 @@ use crate::parser::Name;
 use engine::key_text;
 use proto::{GroupId, Key, KeyRange};
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::{Catalog, Table, TableIndex};
-use tables::internal::Result;
 use tables::{Error, Row, Value};
 
 /// The ranges of all indexes on a root table and on the tables interleaved in it. An interleaved

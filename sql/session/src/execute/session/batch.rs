@@ -8,10 +8,10 @@ use super::{Session, state_error};
 use crate::execute::strict;
 use crate::parser::{Ast, BatchCommand, SchemaCommand};
 use crate::query::parsed::Parsed;
-use crate::query::result::{ResultSet, Tag};
+use crate::query::result::{Command, ResultSet};
+use tables::Result;
 use tables::internal::Change;
 use tables::internal::Plan;
-use tables::internal::Result;
 
 /// The schema changes between `START BATCH DDL` and `RUN BATCH`.
 pub(super) struct Batch {
@@ -30,7 +30,7 @@ impl Session {
             BatchCommand::Start => self.start_batch().await,
             BatchCommand::Run => self.run_batch().await,
             BatchCommand::Abort => match self.batch.take() {
-                Some(_) => Ok(ResultSet::done(Tag::AbortBatch)),
+                Some(_) => Ok(ResultSet::done(Command::AbortBatch)),
                 None => Err(state_error("there is no batch to discard")),
             },
         }
@@ -54,7 +54,7 @@ impl Session {
             batch.plan.add(&change, formulas)?;
             batch.statements.push(change);
         }
-        Ok(ResultSet::done(Tag::Batched))
+        Ok(ResultSet::done(Command::Batched))
     }
 
     async fn start_batch(&mut self) -> Result<ResultSet> {
@@ -67,7 +67,7 @@ impl Session {
         }
         let catalog = self.database.schema.newest().await;
         self.batch = Some(Batch { statements: Vec::new(), plan: Plan::new(catalog) });
-        Ok(ResultSet::done(Tag::StartBatch))
+        Ok(ResultSet::done(Command::StartBatch))
     }
 
     async fn run_batch(&mut self) -> Result<ResultSet> {
@@ -77,10 +77,10 @@ impl Session {
             );
         };
         if batch.statements.is_empty() {
-            return Ok(ResultSet::done(Tag::RunBatch));
+            return Ok(ResultSet::done(Command::RunBatch));
         }
         let receipt = self.apply_changes(&batch.statements).await?;
-        Ok(ResultSet::done(Tag::RunBatch).committed(receipt))
+        Ok(ResultSet::done(Command::RunBatch).committed(receipt))
     }
 }
 

@@ -2,11 +2,11 @@
 
 use super::Session;
 use crate::query::parsed::Parsed;
-use crate::query::result::{ResultSet, Tag};
+use crate::query::result::{Command, ResultSet};
 use crate::query::{NO_PARAMS, Params};
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::{Catalog, OnDelete, Table, quoted_name};
-use tables::internal::Result;
 use tables::{Code, Error};
 use txn::client::TimestampBound;
 
@@ -20,7 +20,7 @@ impl Session {
         self.check_idle()?;
         let rows = self.database.run_partitioned(parsed, params).await?;
         self.token.observe(self.database.client.now()?.latest());
-        Ok(ResultSet::changed(parsed.changed_table().map_or(Tag::Update, |(tag, _)| tag), rows))
+        Ok(ResultSet::changed(parsed.changed_table().map_or(Command::Update, |(tag, _)| tag), rows))
     }
 
     /// Runs `TRUNCATE` outside a transaction. It is atomic if one commit can delete all rows.
@@ -41,9 +41,9 @@ impl Session {
         let Some((_, name)) = parsed.changed_table() else { return Ok(()) };
         let reads = self.database.read_only(TimestampBound::Strong).await?;
         let catalog = reads.current_catalog().await?;
-        for other in blockers(&catalog, catalog.try_table(&name.text)?) {
+        for other in blockers(&catalog, catalog.table(&name.text)?) {
             let any = Parsed::new(&format!("SELECT 1 FROM {} LIMIT 1", quoted_name(other.name())))?;
-            if !reads.run_any(&any, &NO_PARAMS).await?.try_collect().await?.is_empty() {
+            if !reads.run_any(&any, &NO_PARAMS).await?.collect().await?.is_empty() {
                 let message = format!(
                     "table `{}` is too large for one commit, and rows of `{}` may depend on its rows",
                     name.text,

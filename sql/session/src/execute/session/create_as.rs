@@ -10,13 +10,14 @@ use crate::execute::transaction::Transaction;
 use crate::parser::{Ast, CreateTableAs};
 use crate::query::Params;
 use crate::query::parsed::Parsed;
-use crate::query::result::{ResultSet, Tag};
+use crate::query::result::{Command, ResultSet};
 use language::strict;
 use std::sync::Arc;
+use tables::Result;
 use tables::catalog::{Sequence, Table};
 use tables::change::{ColumnDefinition, CreateTable, Statement, TableChange};
+use tables::internal::Plan;
 use tables::internal::{Author, Change};
-use tables::internal::{Plan, Result};
 use tables::write::{Mutation, MutationKind};
 use tables::{Code, Element, Error, Row, Type, Value};
 use txn::client::TimestampBound;
@@ -39,9 +40,9 @@ impl Session {
         let CreateTable { name, if_not_exists, .. } = &statement.table;
         let catalog = self.database.catalog().await;
         if *if_not_exists && catalog.find(name).is_some() {
-            return Ok(ResultSet::done(Tag::CreateTable));
+            return Ok(ResultSet::done(Command::CreateTable));
         }
-        let query = parsed.part(&Ast::Query(statement.query.clone())).exact();
+        let query = parsed.part(&Ast::Query(statement.query.clone()));
         let reads = self.database.begin_read_only(self.bound()).await?;
         let rows = reads.run_any(&query, params).await?;
         let mut table = definition(&statement.table, &rows)?;
@@ -67,10 +68,10 @@ impl Session {
         name: &str,
     ) -> Result<ResultSet> {
         let reads = self.database.begin_read_only(TimestampBound::Strong).await?;
-        let target = reads.try_table(&table.name).await?;
+        let target = reads.table(&table.name).await?;
         let first = Pass { database: self.database.clone(), table: target, recorded_as: None };
         let mut count: i64 = 0;
-        while let Some(mut batch) = rows.try_next_batch().await? {
+        while let Some(mut batch) = rows.next_batch().await? {
             for row in &mut batch {
                 count += 1;
                 row.resize(table.columns.len(), Value::Int64(count));
@@ -90,20 +91,20 @@ impl Session {
         let receipt = self
             .apply_changes(&[Statement::AlterTable { name: table.name.clone(), change }.into()])
             .await?;
-        Ok(ResultSet::changed(Tag::CreateTable, count.unsigned_abs()).committed(receipt))
+        Ok(ResultSet::changed(Command::CreateTable, count.unsigned_abs()).committed(receipt))
     }
 
     /// Gives change streams the rows of a complete table, as inserts into the table `name`.
     async fn record_rows(&self, unfinished: &str, name: &str) -> Result<()> {
         let reads = self.database.begin_read_only(TimestampBound::Strong).await?;
-        let table = reads.try_table(unfinished).await?;
+        let table = reads.table(unfinished).await?;
         if !table.is_watched() {
             return Ok(());
         }
         if reads.current_catalog().await?.find(name).is_some() {
             return Err(Error::duplicate_name("table", name));
         }
-        let mut rows = reads.rows(&table)?.with_nanos();
+        let mut rows = reads.rows(&table)?;
         let second =
             Pass { database: self.database.clone(), table, recorded_as: Some(name.into()) };
         while let Some(page) = rows.next_page().await? {
@@ -164,7 +165,7 @@ impl Pass {
         let insert =
             |row: &Row| Mutation::new(MutationKind::Insert, table.name(), &columns, row.clone());
         mutations.extend(rows.iter().map(insert));
-        txn.try_buffer_all(&mutations).await
+        txn.buffer_all(&mutations).await
     }
 }
 

@@ -2,12 +2,12 @@
 
 use super::{Session, state_error};
 use crate::parser::Name;
-use crate::query::result::{ResultSet, Tag};
+use crate::query::result::{Command, ResultSet};
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use tables::Result;
 use tables::change;
 use tables::internal::Change;
-use tables::internal::Result;
 use tables::jobs::{Kind, Progress};
 use tables::lease::Made;
 
@@ -44,7 +44,7 @@ impl Session {
         }
         let cancelled = self.database.schema.cancel(&job.text).await;
         cancelled.map_err(|error| error.at(job.position))?;
-        Ok(ResultSet::done(Tag::CancelJob))
+        Ok(ResultSet::done(Command::CancelJob))
     }
 
     /// Runs schema statements and their jobs, and returns the last change.
@@ -61,7 +61,7 @@ impl Session {
             _ => None,
         });
         let catalog = schema.last();
-        let filled: Vec<_> = filled.filter_map(|name| catalog.try_table(name).ok()).collect();
+        let filled: Vec<_> = filled.filter_map(|name| catalog.table(name).ok()).collect();
         for table in filled {
             let context = self.database.for_sampling(&catalog)?;
             Box::pin(engine.samples.recent(&context, table)).await;

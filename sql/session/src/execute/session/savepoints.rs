@@ -2,9 +2,9 @@
 
 use super::{Session, State, failed, state_error};
 use crate::parser::Name;
-use crate::query::result::{ResultSet, Tag};
+use crate::query::result::{Command, ResultSet};
 use std::sync::atomic::Ordering;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Error, ErrorKind};
 
 /// The most savepoints that a transaction can have at a time.
@@ -33,7 +33,7 @@ impl Session {
             return Err(Error::new(ErrorKind::Limit, message).with_hint("RELEASE the old ones"));
         }
         self.savepoints.push(Savepoint { name: name.text.clone(), writes });
-        Ok(ResultSet::done(Tag::Set))
+        Ok(ResultSet::done(Command::Set))
     }
 
     /// Discards the writes and savepoints after a savepoint, which stays.
@@ -47,14 +47,14 @@ impl Session {
             transaction.mutations.store(mutations, Ordering::Relaxed);
             transaction.written.set(transaction.txn.written_bytes())?;
         }
-        Ok(ResultSet::done(Tag::Rollback))
+        Ok(ResultSet::done(Command::Rollback))
     }
 
     /// Forgets a savepoint and the later ones.
     pub(super) fn release(&mut self, name: &Name) -> Result<ResultSet> {
         let index = self.find_savepoint(name)?;
         self.savepoints.truncate(index);
-        Ok(ResultSet::done(Tag::Set))
+        Ok(ResultSet::done(Command::Set))
     }
 
     /// Finds the newest savepoint with a name.

@@ -15,7 +15,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, Either, Shared, select};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tables::internal::Result;
+use tables::Result;
 use tables::{Error, ErrorKind, Value};
 use txn::client::Client;
 

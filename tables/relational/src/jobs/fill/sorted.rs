@@ -159,7 +159,7 @@ impl Fill<'_> {
         let write = move |txn: ReadWrite| async move {
             let pin = self.schema.enter().await?;
             let (table, index) = current(pin.catalog(), self.table, self.index)?;
-            table.try_check_writable()?;
+            table.check_writable()?;
             let rows = self.put_unchanged(&txn, batch, read_at).await?;
             let rows = Vec::from_iter(BTreeSet::from_iter(rows));
             let found = txn.get_many(&rows, LockMode::Shared).await?;
@@ -210,7 +210,7 @@ impl Fill<'_> {
 
     fn row_of(&self, (key, value): &Entry) -> Result<Option<Key>> {
         let row = self.index().path().decode(self.table.columns(), key, value)?;
-        row.map(|row| self.table.try_encode_key(&row)).transpose()
+        row.map(|row| self.table.encode_key(&row)).transpose()
     }
 }
 

@@ -24,10 +24,10 @@ impl Writer<'_> {
     pub(super) fn check_rows(&mut self, table: &Arc<Table>, rows: &[Row]) -> Result<()> {
         let Some(rules) = self.rules(table)? else { return Ok(()) };
         let checked =
-            rules.try_check(table, rows).map_err(|error| self.catalog.conceal_in(table, error));
+            rules.check(table, rows).map_err(|error| self.catalog.conceal_in(table, error));
         match (checked, &mut self.suspects) {
             (Err(error), Some(suspects)) if error.kind() == ErrorKind::CheckFailed => {
-                let keys = rows.iter().map(|row| table.try_encode_key(row));
+                let keys = rows.iter().map(|row| table.encode_key(row));
                 let keys = keys.collect::<Result<Vec<Key>>>()?;
                 suspects.push(Suspects { table: table.clone(), keys });
                 Ok(())

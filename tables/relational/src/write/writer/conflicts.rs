@@ -20,8 +20,7 @@ impl Writer<'_> {
     /// # Errors
     /// The same as for [`insert`](Self::insert). `AlreadyExists` if a row conflicts on a key that
     /// is not in `unique`.
-    #[doc(hidden)]
-    pub async fn try_insert_or_skip(
+    pub async fn insert_or_skip(
         &mut self,
         table: &Arc<Table>,
         columns: &[usize],
@@ -70,8 +69,7 @@ impl Writer<'_> {
     /// # Errors
     /// The same as for [`insert`](Self::insert). `AlreadyExists` if two rows in `rows` have the
     /// same primary key.
-    #[doc(hidden)]
-    pub async fn try_insert_or_find(
+    pub async fn insert_or_find(
         &mut self,
         table: &Arc<Table>,
         columns: &[usize],
@@ -103,7 +101,7 @@ fn unique_keys<'t>(
     for position in unique {
         match position.map(|position| &table.indexes()[position]) {
             Some(index) => {
-                let entry = index.try_entry(table.columns(), &table.as_stored(row))?;
+                let entry = index.entry(table.columns(), &table.as_stored(row))?;
                 keys.extend(entry.map(|(key, _)| (index.path(), key)));
             }
             None => keys.push((table.path(), key.clone())),

@@ -24,7 +24,7 @@ impl Writer<'_> {
         self.defer_checks();
         let (rows, _) = self.proposed(table, columns, rows, InsertKind::Insert).await?;
         let rows: BTreeMap<Key, Row> = rows.into_iter().collect();
-        self.try_delete(table, rows.keys().cloned().collect()).await?;
+        self.delete(table, rows.keys().cloned().collect()).await?;
         let rows: Vec<Keyed> = rows.into_iter().collect();
         self.check_parents(table, &rows).await?;
         self.put_new(table, rows)
@@ -63,7 +63,7 @@ impl Writer<'_> {
             }
             let is_key = |index: usize| table.key_places()[index].is_some();
             let is_written = |index: usize| table.columns()[index].generated.is_none();
-            table.try_check_some(&mut row, &|index| {
+            table.check_some(&mut row, &|index| {
                 columns.contains(&index) || (is_key(index) && is_written(index))
             })?;
             full.push(row);
@@ -71,7 +71,7 @@ impl Writer<'_> {
         if let Some(rules) = self.rules(table)? {
             compute_keys(table, rules, columns, &mut full)?;
         }
-        full.into_iter().map(|row| Ok((table.try_encode_key(&row)?, row))).collect()
+        full.into_iter().map(|row| Ok((table.encode_key(&row)?, row))).collect()
     }
 }
 
@@ -106,7 +106,7 @@ fn compute_keys(table: &Table, rules: &Rules, columns: &[usize], rows: &mut [Row
     let mut computed = rows.to_vec();
     rules.generate_key(&mut computed)?;
     for (row, mut computed) in rows.iter_mut().zip(computed) {
-        table.try_check_some(&mut computed, &|index| computable.contains(&index))?;
+        table.check_some(&mut computed, &|index| computable.contains(&index))?;
         for index in computable.iter().copied() {
             if is_given(index) && row[index] != computed[index] {
                 return Err(key_changes(table, row));
@@ -125,7 +125,7 @@ pub(super) fn decides_key(table: &Table, rules: Option<&Rules>, index: usize) ->
 
 /// Checks that the generated key of a changed row is still `key`.
 pub(super) fn check_kept(table: &Table, rules: Option<&Rules>, key: &Key, new: &Row) -> Result<()> {
-    if key_inputs(rules).is_empty() || table.try_encode_key(new)? == *key {
+    if key_inputs(rules).is_empty() || table.encode_key(new)? == *key {
         return Ok(());
     }
     let mut old = new.clone();

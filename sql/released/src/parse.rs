@@ -2,23 +2,24 @@
 //!
 //! A [`Statement`] is a view of the tree that sessions run. It never gets new variants.
 
-pub use crate::parser::{
-    ColumnDefinition, CreateTable, DefinePlacement, Delete, Insert, InsertKind, InsertSource, Keys,
-    Literal, Move, Name, Part, PartKind, Scanner, SetOptions, StatementText, TransactionKind,
-    Update, Variable, parts, quoted,
-};
-pub use crate::parser::{database, ddl, dml, placement, schema, session, split};
+pub use ddl::{ColumnDefinition, CreateTable};
+pub use dml::{Delete, Insert, InsertKind, InsertSource, Name, Update};
+pub use placement::{DefinePlacement, Keys, Move, SetOptions};
+pub use session::{TransactionKind, Variable};
+pub use split::{Part, PartKind, Scanner, StatementText, parts, quoted, split};
 
-use crate::parser::assertion::ASSERT_ROWS;
-use crate::parser::nested::Nested;
-use crate::parser::{
-    self, Ast, BatchCommand, DatabaseCommand, Dml, PlacementCommand, SchemaCommand, SessionCommand,
-    Show,
+use language::parse::assertion::ASSERT_ROWS;
+use language::parse::nested::Nested;
+use language::parse::{
+    self as parser, Ast, BatchCommand, DatabaseCommand, Dml, PlacementCommand, SchemaCommand,
+    SessionCommand, Show,
 };
-use crate::query::parsed::check_time_zone;
+use live::internal::Change;
+use live::internal::check_time_zone;
 use sqlparser::ast::Query;
-use tables::internal::Change;
-use tables::{Result, SqlError, change};
+use std::fmt;
+use tables::convert::ToLive;
+use tables::{Result, SqlError, Value, change};
 use txn::client::TimestampBound;
 
 /// A parsed statement. Its names are not resolved yet.
@@ -132,8 +133,6 @@ pub enum Statement {
 pub fn parse(sql: &str) -> Result<Statement> {
     let ast = parser::parse(sql)?;
     check_time_zone(&ast)?;
-    let needs_session =
-        |clause| SqlError::unsupported(format!("{clause} needs a session or a transaction"));
     Ok(match ast {
         Ast::Dml(_, clauses) if clauses.conflict.is_some() => {
             return Err(needs_session("ON CONFLICT"));
@@ -147,12 +146,12 @@ pub fn parse(sql: &str) -> Result<Statement> {
             return Err(needs_session("a nested statement"));
         }
         Ast::Session(SessionCommand::SetTimeout(_) | SessionCommand::ShowTimeout) => {
-            return Err(session::needs_session().into());
+            return Err(parser::session::needs_session().into());
         }
         Ast::Schema(SchemaCommand::Extended(Change::With(statement, clauses)))
             if clauses.adds_policy =>
         {
-            Statement::ChangeSchema(statement)
+            Statement::ChangeSchema(released(statement.into())?)
         }
         Ast::Schema(SchemaCommand::Extended(change)) => return Err(needs_session(&change.title())),
         Ast::Database(DatabaseCommand::Tune { .. }) => return Err(needs_session("this option")),
@@ -196,11 +195,18 @@ pub fn parse(sql: &str) -> Result<Statement> {
         Ast::Session(SessionCommand::SetStaleness(operand)) => Statement::SetStaleness(operand),
         Ast::Session(SessionCommand::SetRole(operand)) => Statement::SetRole(operand),
         Ast::Session(SessionCommand::ShowVariable(operand)) => Statement::ShowVariable(operand),
-        Ast::Schema(SchemaCommand::CreateTable(operand)) => Statement::CreateTable(operand),
+        Ast::Schema(SchemaCommand::CreateTable(operand)) => {
+            match released(live::internal::Statement::CreateTable(operand).into())? {
+                change::Statement::CreateTable(table) => Statement::CreateTable(table),
+                other => Statement::ChangeSchema(other),
+            }
+        }
         Ast::Schema(SchemaCommand::DropTable { name, if_exists }) => {
             Statement::DropTable { name, if_exists }
         }
-        Ast::Schema(SchemaCommand::Change(operand)) => Statement::ChangeSchema(operand),
+        Ast::Schema(SchemaCommand::Change(operand)) => {
+            Statement::ChangeSchema(released(operand.into())?)
+        }
         Ast::Schema(SchemaCommand::ShowJobs) => Statement::ShowJobs,
         Ast::Schema(SchemaCommand::CancelJob(operand)) => Statement::CancelJob(operand),
         Ast::Schema(SchemaCommand::Analyze) => Statement::Analyze,
@@ -225,3 +231,94 @@ pub fn parse(sql: &str) -> Result<Statement> {
         Ast::Placement(PlacementCommand::ShowPlacements) => Statement::ShowPlacements,
     })
 }
+
+fn needs_session(clause: &str) -> SqlError {
+    SqlError::unsupported(format!("{clause} needs a session or a transaction"))
+}
+
+fn released(change: Change) -> Result<change::Statement> {
+    change::Statement::of(&change).ok_or_else(|| needs_session(&change.title()))
+}
+
+/// Displays a value as a GoogleSQL literal.
+///
+/// ```
+/// let literal = |value: tables::Value| meridian_language::parse::Literal(&value).to_string();
+/// assert_eq!(literal("it's\n".into()), r"'it\'s\n'");
+/// assert_eq!(literal(f64::NAN.into()), "CAST('NaN' AS FLOAT64)");
+/// ```
+#[derive(Clone, Copy, Debug)]
+pub struct Literal<'v>(pub &'v Value);
+
+impl fmt::Display for Literal<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        parser::Literal(&self.0.to_live()).fmt(f)
+    }
+}
+
+/// Statements about databases. It has no items.
+pub mod database {}
+
+/// `CREATE TABLE`.
+pub mod ddl {
+    pub use tables::change::{ColumnDefinition, CreateTable};
+}
+
+/// `INSERT`, `UPDATE` and `DELETE`.
+pub mod dml {
+    pub use language::parse::dml::{
+        Delete, Insert, InsertKind, InsertSource, Name, Returning, Update,
+    };
+}
+
+/// Statements about the placement of keys.
+pub mod placement {
+    use std::time::Duration;
+    use tables::Result;
+
+    pub use language::parse::placement::{
+        DefinePlacement, Keys, Kind, Move, SetOptions, retention_text,
+    };
+
+    /// Parses a retention period: `7d`, `12h`, `30m`, `3600s`. A fraction of a second is dropped, as
+    /// it is for a server's `--retention`.
+    ///
+    /// # Errors
+    /// `Syntax`, or `Limit` if the period is too short or too long.
+    pub fn retention(text: &str) -> Result<Duration> {
+        Ok(language::parse::placement::retention(text)?)
+    }
+}
+
+/// Statements about the schema. It has no items.
+pub mod schema {}
+
+/// Statements about transactions and variables.
+pub mod session {
+    use tables::Result;
+    use txn::client::TimestampBound;
+
+    pub use language::parse::session::{TransactionKind, Variable, staleness_text};
+
+    /// Parses a staleness bound in the Spanner drivers' syntax: `STRONG`, `EXACT_STALENESS 10s`,
+    /// `MAX_STALENESS 15s`, `READ_TIMESTAMP 2014-10-02T15:01:23.045123456Z`, `MIN_READ_TIMESTAMP …`.
+    /// Meridian adds `SESSION`, which makes reads see at least what this session has seen. Given
+    /// another session's token, as in `SESSION s1-…`, reads also see at least what that session has
+    /// seen.
+    ///
+    /// # Errors
+    /// `Syntax`. If the first word is unknown, the hint lists the valid forms.
+    pub fn staleness(text: &str) -> Result<TimestampBound> {
+        Ok(language::parse::session::staleness(text)?)
+    }
+}
+
+/// Splits a script into statements, without parsing them.
+pub mod split {
+    pub use language::parse::split::{
+        Part, PartKind, Scanner, Semicolon, StatementText, parts, quoted, split,
+    };
+}
+
+#[cfg(test)]
+mod tests;

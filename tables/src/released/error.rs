@@ -1,6 +1,6 @@
 //! [`SqlError`], whose fields are public and therefore final.
 
-use crate::error::{Error, ErrorKind, Position};
+use crate::{Error, ErrorKind, Position};
 use std::fmt;
 use txn::client::Retryable;
 
@@ -46,7 +46,7 @@ impl SqlError {
     /// False for [`ErrorKind::OutcomeUnknown`], because a second commit could take effect twice. A
     /// schema change can continue in the background after such an error; `SHOW JOBS` lists it.
     pub fn is_retryable(&self) -> bool {
-        self.kind.is_retryable()
+        Error::from(self.clone()).is_retryable()
     }
 
     /// Returns the name of the table that the error refers to. This is either an unknown table, or
@@ -72,7 +72,7 @@ impl SqlError {
     /// Returns the message, the line with a caret below the position, and the hint.
     ///
     /// ```
-    /// use meridian_relational::{ErrorKind, Position, SqlError};
+    /// use tables::{ErrorKind, Position, SqlError};
     /// let error = SqlError::new(ErrorKind::UnknownColumn, "no column `nam`")
     ///     .at(Some(Position { line: 1, column: 8 }));
     /// assert_eq!(error.render("SELECT nam FROM t"), "no column `nam`\n  SELECT nam FROM t\n         ^");

@@ -1,6 +1,5 @@
-//! The released functions that take the text of a statement.
+//! The functions that take the text of a statement.
 
-use crate::execute::manual_transaction::try_index_of;
 use crate::execute::{
     Database, ReadOnlyTransaction, ResultSet, Session, StatementKind, Transaction,
 };
@@ -8,14 +7,13 @@ use crate::query::parsed::Parsed;
 use crate::query::{NO_PARAMS, Params};
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
-use tables::catalog::Table;
-use tables::{Field, Result, SqlError, Type};
+use tables::{Error, Field, Result, Type};
 
 impl Session {
     /// Runs exactly one statement.
     ///
     /// # Errors
-    /// Returns an error if the statement is invalid or fails. [`SqlError::render`] shows the
+    /// Returns an error if the statement is invalid or fails. [`Error::render`] shows the
     /// error's position.
     pub async fn execute(&mut self, sql: &str) -> Result<ResultSet> {
         self.execute_with(sql, &NO_PARAMS).await
@@ -32,7 +30,7 @@ impl Session {
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
             let parsed = self.database().parse(sql)?;
-            Ok(self.run_parsed(&parsed, params).await?)
+            self.run_parsed(&parsed, params).await
         })
     }
 }
@@ -47,9 +45,7 @@ impl Transaction {
         Box::pin(async move {
             let parsed = self.engine.parse(sql)?;
             if !parsed.is_dml() {
-                return Err(SqlError::unsupported(
-                    "execute() accepts only INSERT, UPDATE and DELETE",
-                ));
+                return Err(Error::unsupported("execute() accepts only INSERT, UPDATE and DELETE"));
             }
             Ok(self.run_any(&parsed, params).await?.affected.unwrap_or(0))
         })
@@ -68,7 +64,7 @@ impl Transaction {
         Box::pin(async move {
             let parsed = self.engine.parse(sql)?;
             parsed.check_query()?;
-            Ok(self.run_any(&parsed, params).await?)
+            self.run_any(&parsed, params).await
         })
     }
 
@@ -85,7 +81,7 @@ impl Transaction {
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
             let parsed = self.engine.parse(sql)?;
-            Ok(self.run_parsed(&parsed, params).await?)
+            self.run_parsed(&parsed, params).await
         })
     }
 
@@ -101,7 +97,7 @@ impl Transaction {
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
             let parsed = self.engine.parse(sql)?.profiled()?;
-            Ok(self.run_parsed(&parsed, params).await?)
+            self.run_parsed(&parsed, params).await
         })
     }
 }
@@ -119,7 +115,7 @@ impl ReadOnlyTransaction {
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
             let parsed = self.engine.parse(sql)?;
-            Ok(self.run_parsed(&parsed, params).await?)
+            self.run_parsed(&parsed, params).await
         })
     }
 
@@ -135,7 +131,7 @@ impl ReadOnlyTransaction {
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
             let parsed = self.engine.parse(sql)?.profiled()?;
-            Ok(self.run_parsed(&parsed, params).await?)
+            self.run_parsed(&parsed, params).await
         })
     }
 }
@@ -168,7 +164,7 @@ impl Database {
     ) -> BoxFuture<'a, Result<Vec<Field>>> {
         Box::pin(async move {
             let parsed = self.engine.parse(sql)?;
-            Ok(self.result_columns(&parsed, params).await?)
+            self.result_columns(&parsed, params).await
         })
     }
 
@@ -188,7 +184,7 @@ impl Database {
     ) -> BoxFuture<'a, Result<u64>> {
         Box::pin(async move {
             let parsed = self.engine.parse(sql)?;
-            Ok(self.run_partitioned(&parsed, params).await?)
+            self.run_partitioned(&parsed, params).await
         })
     }
 }
@@ -199,21 +195,4 @@ impl Database {
 /// Fails if the SQL cannot be parsed as a statement.
 pub fn kind_of(sql: &str) -> Result<StatementKind> {
     Ok(Parsed::new(sql)?.kind())
-}
-
-/// Finds the items of a `SELECT` list that are just a parameter, and returns the index and
-/// lowercase parameter name of each. Ignores items after a star, and set operations.
-///
-/// # Errors
-/// The statement cannot be parsed.
-pub fn selected_parameters(sql: &str) -> Result<Vec<(usize, String)>> {
-    Ok(Parsed::new(sql)?.selected_parameters())
-}
-
-/// Looks up an index by name, and returns its position among the table's indexes.
-///
-/// # Errors
-/// `UnknownTable` if the table has no such index, or if the index is being built or dropped.
-pub fn index_of(table: &Table, name: &str) -> Result<usize> {
-    Ok(try_index_of(table, name)?)
 }
