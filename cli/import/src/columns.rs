@@ -101,7 +101,7 @@ impl Columns {
             data_type: column.data_type,
             in_key: index.is_some(),
             not_null: column.not_null,
-            has_nanos: column.has_nanos(),
+            has_nanos: column.has_nanos,
             omitted: match (&column.generated, column.sequence, &column.default) {
                 (Some(_), ..) => Omitted::Generated,
                 (_, Some(_), _) => Omitted::Identity,

@@ -137,7 +137,7 @@ pub(super) fn spans(
         let values = key.values.iter().zip(path.parts()).map(|(value, position)| {
             let column = &table.columns()[*position];
             let mut value = convert::read(value, &tables::unbounded(&column.data_type))?;
-            if !column.has_nanos() {
+            if !column.has_nanos {
                 value.drop_nanos();
             }
             Ok(value)

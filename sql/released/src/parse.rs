@@ -148,12 +148,6 @@ pub fn parse(sql: &str) -> Result<Statement> {
         Ast::Session(SessionCommand::SetTimeout(_) | SessionCommand::ShowTimeout) => {
             return Err(parser::session::needs_session().into());
         }
-        Ast::Schema(SchemaCommand::Extended(Change::With(statement, clauses)))
-            if clauses.adds_policy =>
-        {
-            Statement::ChangeSchema(released(statement.into())?)
-        }
-        Ast::Schema(SchemaCommand::Extended(change)) => return Err(needs_session(&change.title())),
         Ast::Database(DatabaseCommand::Tune { .. }) => return Err(needs_session("this option")),
         Ast::User(_) => return Err(needs_session("a statement about users")),
         Ast::Database(DatabaseCommand::SetSwitch { switch, .. }) => {
@@ -195,18 +189,13 @@ pub fn parse(sql: &str) -> Result<Statement> {
         Ast::Session(SessionCommand::SetStaleness(operand)) => Statement::SetStaleness(operand),
         Ast::Session(SessionCommand::SetRole(operand)) => Statement::SetRole(operand),
         Ast::Session(SessionCommand::ShowVariable(operand)) => Statement::ShowVariable(operand),
-        Ast::Schema(SchemaCommand::CreateTable(operand)) => {
-            match released(live::internal::Statement::CreateTable(operand).into())? {
-                change::Statement::CreateTable(table) => Statement::CreateTable(table),
-                other => Statement::ChangeSchema(other),
-            }
-        }
         Ast::Schema(SchemaCommand::DropTable { name, if_exists }) => {
             Statement::DropTable { name, if_exists }
         }
-        Ast::Schema(SchemaCommand::Change(operand)) => {
-            Statement::ChangeSchema(released(operand.into())?)
-        }
+        Ast::Schema(SchemaCommand::Change(change)) => match released(change)? {
+            change::Statement::CreateTable(table) => Statement::CreateTable(table),
+            other => Statement::ChangeSchema(other),
+        },
         Ast::Schema(SchemaCommand::ShowJobs) => Statement::ShowJobs,
         Ast::Schema(SchemaCommand::CancelJob(operand)) => Statement::CancelJob(operand),
         Ast::Schema(SchemaCommand::Analyze) => Statement::Analyze,

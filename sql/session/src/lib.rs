@@ -75,8 +75,8 @@ pub mod internal {
     pub use crate::system::statements::{Recent, Totals};
     pub use language::parse::user::holds_secret;
     pub use language::strict;
-    pub use tables::change::Statement;
-    pub use tables::internal::{Broken, Change, Dump};
+    pub use tables::change::Change;
+    pub use tables::internal::{Broken, Dump};
     pub use tables::write::NewRows;
 }
 

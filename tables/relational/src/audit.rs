@@ -70,7 +70,8 @@ impl Auditor<'_> {
             })
             .collect();
         for (object, stream) in objects.streams() {
-            let recorded = table.watches.iter().find(|watch| watch.stream == object.id);
+            let recorded =
+                table.definition().watches.iter().find(|watch| watch.stream == object.id);
             if recorded != stream.watch(object.id, table.definition()).as_ref() {
                 problems.push(format!(
                     "{} does not record table `{name}` as declared",
@@ -155,7 +156,7 @@ impl Auditor<'_> {
         for key in table.definition().foreign_keys.iter().filter(|key| key.is_enforced()) {
             missing_references(snapshot, catalog, table, key, rows).await?;
         }
-        if !table.definition().is_loose() {
+        if !table.definition().is_loose {
             check_parents(snapshot, catalog, table, rows).await?;
         }
         Ok(())

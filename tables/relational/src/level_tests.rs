@@ -16,10 +16,11 @@ const CATALOGS: &str = include_str!("../../../tests/levels/4/rows.txt");
 const BATCHES: &str = include_str!("../../../tests/levels/batches/rows.txt");
 
 /// The files that define the types in [`CATALOGS`].
-const CATALOG_TYPES: [&str; 10] = [
+const CATALOG_TYPES: [&str; 11] = [
     include_str!("catalog/bundle.rs"),
     include_str!("catalog/definition.rs"),
-    include_str!("catalog/object.rs"),
+    include_str!("catalog/object/mod.rs"),
+    include_str!("catalog/object/codec.rs"),
     include_str!("catalog/record.rs"),
     include_str!("catalog/role.rs"),
     include_str!("catalog/store.rs"),

@@ -61,20 +61,15 @@ pub mod internal {
     pub use crate::audit::{Audit, audit};
     pub use crate::batch::{RESULT_KEPT, is_idle, run, run_once};
     pub use crate::catalog::dump::{Broken, Dump};
-    pub use crate::catalog::extension::{
-        Extension, Function, GROUP_PREFIX, Parameter, VectorIndex,
-    };
-    pub use crate::catalog::extra::{Options, Search, TOKENLIST, options_of};
     pub use crate::catalog::indexes::options_text;
     pub use crate::catalog::role::{ALL_READER, ROLE_SEPARATOR};
     pub use crate::catalog::rules::NEXT_NUMBER;
     pub use crate::catalog::spelling::{SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
     pub use crate::catalog::stream::{Capture, SWITCHES as STREAM_SWITCHES, Stream};
     pub use crate::catalog::uses::Uses;
-    pub use crate::change::extended::{
-        Change, Clauses, Element, NewOptions, NewSearchIndex, Watched,
-    };
+    pub use crate::catalog::{Function, Options, Parameter, Search, TOKENLIST, VectorIndex};
     pub use crate::change::plan::Plan;
+    pub use crate::change::{Change, Clauses, Element, NewOptions, NewSearchIndex, Watched};
     pub use crate::error::{GrpcCode, Request};
     pub use crate::read::pages::marks;
     pub use crate::search::{

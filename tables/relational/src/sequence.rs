@@ -67,7 +67,7 @@ pub async fn counters(snapshot: &Snapshot, catalog: &Catalog) -> Result<BTreeMap
     let mut found = snapshot.get_many(&keys).await?;
     // A restart is in effect before the commit that resets its counter.
     let head = found.pop().flatten().map(|row| Head::decode(&row)).transpose()?;
-    let former = head.and_then(|head| head.former());
+    let former = head.and_then(|head| head.former);
     let due = former.filter(|former| former.until <= snapshot.timestamp());
     let counter = |(id, row): (u32, Option<proto::Value>)| {
         if due.as_ref().is_some_and(|due| due.counters.contains(&id)) {

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::catalog::Catalog;
-use tables::change::{ColumnDefinition, CreateIndex, CreateTable, Statement, TableChange};
+use tables::change::{Change, ColumnDefinition, CreateIndex, CreateTable, TableChange};
 use tables::databases::MAIN;
 use tables::lease::Schema;
 use tables::verify::verify;
@@ -60,7 +60,7 @@ impl SchemaScenario for Changes {
                 ..CreateTable::default()
             };
             let (_, schema) = process.databases.open(MAIN).await?;
-            schema.apply(&[Statement::CreateTable(table).into()]).await.map(drop)
+            schema.apply(&[Change::CreateTable(table).into()]).await.map(drop)
         }
         .boxed()
     }
@@ -132,28 +132,30 @@ async fn part_twins(process: &mut Process, rows: u32) {
     };
     let done = process.risk(|client, databases| async move {
         let (_, schema) = databases.open(MAIN).await?;
-        let drop_it = Statement::DropIndex { name: index.name.clone(), if_exists: true };
+        let drop_it = Change::DropIndex { name: index.name.clone(), if_exists: true };
         schema.apply(&[drop_it.into()]).await?;
         apply(&client, &schema, &twins).await?;
         let part = async {
             client.pause(pause).await;
             apply(&client, &schema, &parted).await
         };
-        let statement = [Statement::CreateIndex(index)];
+        let statement = [Change::CreateIndex(index)];
         let (created, parted) = join(schema.apply(&statement.map(Into::into)), part).await;
         created.and(parted.map(drop))
     });
     let _: Option<Result<()>> = done.await;
 }
 
-fn draw(rng: &mut SmallRng) -> Statement {
+fn draw(rng: &mut SmallRng) -> Change {
     let name = format!("i{}", rng.random_range(0..3));
-    let alter = |change| Statement::AlterTable { name: TABLE.into(), change };
+    let alter =
+        |change| Change::AlterTable { name: TABLE.into(), change, clauses: Default::default() };
     match rng.random_range(0..10) {
         0..=4 => {
             let (first, second) = if rng.random_bool(0.7) { ("a", "b") } else { ("b", "a") };
             let stores = rng.random_bool(0.4);
-            Statement::CreateIndex(CreateIndex {
+            Change::CreateIndex(CreateIndex {
+                clauses: Default::default(),
                 name,
                 table: TABLE.into(),
                 columns: vec![(first.into(), rng.random_bool(0.3))],
@@ -165,7 +167,7 @@ fn draw(rng: &mut SmallRng) -> Statement {
                 interleave_in: None,
             })
         }
-        5..=7 => Statement::DropIndex { name, if_exists: true },
+        5..=7 => Change::DropIndex { name, if_exists: true },
         8 => alter(TableChange::AlterColumn(column("b", rng.random_bool(0.5)))),
         _ if rng.random_bool(0.5) => {
             alter(TableChange::AddColumn { column: column("c", false), if_not_exists: true })

@@ -9,7 +9,7 @@ use futures::future::{BoxFuture, join};
 use proto::Key;
 use rand::Rng;
 use std::sync::Arc;
-use tables::change::{ColumnDefinition, CreateTable, Statement};
+use tables::change::{Change, ColumnDefinition, CreateTable};
 use tables::databases::MAIN;
 use tables::lease::Schema;
 use tables::write::{Mutation, MutationKind, Writer};
@@ -95,9 +95,9 @@ fn owner(database: &str) -> &str {
     database.split('-').next().unwrap_or(database)
 }
 
-fn table() -> Statement {
+fn table() -> Change {
     let column = |name: &str, data_type| ColumnDefinition::new(name, data_type, true);
-    Statement::CreateTable(CreateTable {
+    Change::CreateTable(CreateTable {
         name: TABLE.into(),
         columns: vec![column("id", Type::Int64), column("owner", Type::String(None))],
         primary_key: Some(vec![("id".into(), false)]),

@@ -18,7 +18,7 @@ use proto::{Key, KeyRange, stamp};
 use rand::Rng;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tables::change::{ColumnDefinition, CreateIndex, CreateTable, Statement};
+use tables::change::{Change, ColumnDefinition, CreateIndex, CreateTable};
 use tables::databases::MAIN;
 use tables::lease::Schema;
 use tables::verify::verify;
@@ -71,7 +71,7 @@ impl SchemaScenario for Events {
                 if_not_exists: true,
                 ..CreateIndex::default()
             };
-            let statements = [Statement::CreateTable(table), Statement::CreateIndex(index)];
+            let statements = [Change::CreateTable(table), Change::CreateIndex(index)];
             let (_, schema) = process.databases.open(MAIN).await?;
             schema.apply(&statements.map(Into::into)).await.map(drop)
         }

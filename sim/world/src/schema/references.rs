@@ -13,7 +13,7 @@ use rand::rngs::SmallRng;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::catalog::{OnDelete, Phase, Table};
-use tables::change::{ColumnDefinition, CreateTable, NewForeignKey, Statement, TableChange};
+use tables::change::{Change, ColumnDefinition, CreateTable, NewForeignKey, TableChange};
 use tables::databases::MAIN;
 use tables::lease::Schema;
 use tables::write::{Mutation, MutationKind, Writer};
@@ -70,7 +70,7 @@ impl SchemaScenario for References {
                 foreign_keys: vec![foreign_key(false)],
                 ..create(BOOKS, &["id", "author"])
             };
-            let tables = [create(AUTHORS, &["id"]), books].map(Statement::CreateTable);
+            let tables = [create(AUTHORS, &["id"]), books].map(Change::CreateTable);
             let (_, schema) = process.databases.open(MAIN).await?;
             schema.apply(&tables.map(Into::into)).await.map(drop)
         }
@@ -102,7 +102,8 @@ async fn change(mut process: Process) {
             0 => TableChange::DropConstraint { name: KEY.into() },
             _ => TableChange::AddForeignKey(foreign_key(process.rng.random_bool(0.5))),
         };
-        let statement = Statement::AlterTable { name: BOOKS.into(), change };
+        let statement =
+            Change::AlterTable { name: BOOKS.into(), change, clauses: Default::default() };
         let done = process.risk(|_, databases| async move {
             let (_, schema) = databases.open(MAIN).await?;
             schema.apply(&[statement.into()]).await.map(drop)

@@ -73,7 +73,7 @@ impl<'s> Decoder<'s> {
                         Cell::Timestamp(micros) => {
                             row[*slot] = Timestamp { micros, nanos: start.peek_nanos() }.into()
                         }
-                        Cell::Array(_) if column(*slot).has_nanos() => {
+                        Cell::Array(_) if column(*slot).has_nanos => {
                             row[*slot] = (&start.read_exact()?).into()
                         }
                         _ => put(&mut row[*slot], cell, || column(*slot)),

@@ -316,7 +316,7 @@ fn enclosing(value: &Datum, column: &Column) -> Option<[Option<Datum>; 2]> {
         (Datum::Timestamp(at), tables::Type::Date) => [-1, 1].map(|days| {
             i32::try_from(at.micros.div_euclid(DAY_MICROS) + days).ok().map(Datum::Date)
         }),
-        (Datum::Timestamp(at), tables::Type::Timestamp) if at.nanos != 0 && !column.has_nanos() => {
+        (Datum::Timestamp(at), tables::Type::Timestamp) if at.nanos != 0 && !column.has_nanos => {
             [at.micros, at.micros + 1].map(|micros| Some(Datum::from_micros(micros)))
         }
         _ => return None,

@@ -223,7 +223,7 @@ impl Binder<'_> {
         let mut names = Vec::new();
         for (column, declared) in columns.into_iter().zip(given.columns) {
             self.note_proto(column, declared.proto.as_deref());
-            self.pinned.extend(declared.fields().map(String::from));
+            self.pinned.extend(declared.fields.clone());
             let value = Expr::column(column, (&declared.data_type).into());
             self.micros.extend(has_micros(declared).then_some(column));
             if !declared.filling || given.table.is_none() && !given.needs_name {

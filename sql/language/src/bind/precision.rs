@@ -14,7 +14,7 @@ use tables::catalog::Column;
 
 /// Whether a column has timestamps, and keeps only their microseconds.
 pub(super) fn has_micros(column: &Column) -> bool {
-    !column.has_nanos() && has_timestamps(&(&column.data_type).into())
+    !column.has_nanos && has_timestamps(&(&column.data_type).into())
 }
 
 /// Inserts the cuts. `micros` has the columns of the statement, outside of scans, that are read from

@@ -38,7 +38,7 @@ impl Privileges {
             if view.view().is_some() {
                 rights.check_view(view)?;
             } else {
-                rights.check_extension(view)?;
+                rights.check_call(view)?;
             }
         }
         for Read { table, columns, .. } in

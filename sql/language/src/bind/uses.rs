@@ -38,7 +38,7 @@ pub fn declared(environment: Environment<'_>, object: &Object) -> Result<(Bound,
 impl Binder<'_> {
     /// Binds a call with NULL for each parameter that has no default.
     fn example_call(&mut self, object: &Object) -> Result<Relation> {
-        let parameters = object.function().into_iter().flat_map(|function| function.parameters);
+        let parameters = object.function().into_iter().flat_map(|function| &function.parameters);
         let required = parameters.filter(|parameter| parameter.default.is_none());
         let arguments: Vec<String> =
             required.map(|parameter| format!("{} => NULL", quoted_name(&parameter.name))).collect();

@@ -95,15 +95,9 @@ pub enum SessionCommand {
 /// A schema change, or a statement about its jobs or about statistics.
 #[derive(Clone)]
 pub enum SchemaCommand {
-    CreateTable(CreateTable),
     CreateTableAs(CreateTableAs),
-    DropTable {
-        name: Name,
-        if_exists: bool,
-    },
-    Change(change::Statement),
-    /// A change for which the released `Statement` has no variant or no field.
-    Extended(Change),
+    DropTable { name: Name, if_exists: bool },
+    Change(Change),
     ShowJobs,
     CancelJob(Name),
     Analyze,
@@ -172,61 +166,44 @@ impl Ast {
     /// Returns the schema change that the statement makes, if it is one. `ALTER DATABASE` is one if
     /// it sets only `default_time_zone` and names no database.
     pub fn schema_change(&self) -> Option<Change> {
-        let (statement, mut clauses) = match self {
-            Ast::Schema(SchemaCommand::Extended(Change::With(statement, clauses))) => {
-                (statement.clone(), clauses.clone())
-            }
-            Ast::Schema(SchemaCommand::Extended(change)) => return Some(change.clone()),
-            Ast::Database(DatabaseCommand::Tune { database: None, options, others: None }) => {
-                return Some(Change::SetOptions(Element::Database, options.clone()));
-            }
-            _ => (self.released_change()?, tables::internal::Clauses::default()),
-        };
-        clauses.has_nanos = adds_timestamps(&statement);
-        Some(Change::with(statement, clauses))
-    }
-
-    fn released_change(&self) -> Option<change::Statement> {
-        Some(match self {
-            Ast::Schema(SchemaCommand::CreateTable(table)) => {
-                change::Statement::CreateTable(table.clone())
-            }
-            Ast::Schema(SchemaCommand::DropTable { name, if_exists }) => {
-                change::Statement::DropTable { name: name.text.clone(), if_exists: *if_exists }
-            }
+        let mut change = match self {
             Ast::Schema(SchemaCommand::Change(change)) => change.clone(),
+            Ast::Schema(SchemaCommand::DropTable { name, if_exists }) => {
+                Change::DropTable { name: name.text.clone(), if_exists: *if_exists }
+            }
+            Ast::Database(DatabaseCommand::Tune { database: None, options, others: None }) => {
+                Change::SetOptions(Element::Database, options.clone())
+            }
             Ast::Placement(PlacementCommand::SetOptions(SetOptions {
                 database: None,
                 retention: None,
                 placement: None,
                 time_zone: Some(zone),
                 ..
-            })) => change::Statement::SetTimeZone(zone.as_ref().map(|zone| zone.text.clone())),
+            })) => Change::SetTimeZone(zone.as_ref().map(|zone| zone.text.clone())),
             _ => return None,
-        })
+        };
+        let has_nanos = adds_timestamps(&change);
+        if let Some(clauses) = change.clauses_mut() {
+            clauses.has_nanos = has_nanos;
+        }
+        Some(change)
     }
 }
 
 impl From<Change> for Ast {
     fn from(change: Change) -> Ast {
-        Ast::Schema(match change {
-            Change::Released(change::Statement::CreateTable(table)) => {
-                SchemaCommand::CreateTable(table)
-            }
-            Change::Released(statement) => SchemaCommand::Change(statement),
-            change => SchemaCommand::Extended(change),
-        })
+        Ast::Schema(SchemaCommand::Change(change))
     }
 }
 
 /// Whether a statement declares a new column with timestamps.
-fn adds_timestamps(statement: &change::Statement) -> bool {
+fn adds_timestamps(statement: &Change) -> bool {
     let columns = match statement {
-        change::Statement::CreateTable(table) => &table.columns[..],
-        change::Statement::AlterTable {
-            change: change::TableChange::AddColumn { column, .. },
-            ..
-        } => std::slice::from_ref(column),
+        Change::CreateTable(table) => &table.columns[..],
+        Change::AlterTable { change: change::TableChange::AddColumn { column, .. }, .. } => {
+            std::slice::from_ref(column)
+        }
         _ => &[],
     };
     columns.iter().any(|column| {

@@ -6,20 +6,20 @@
 //! ```
 //! Cloud Spanner has no `WITH DESCRIPTORS` clause, because it sends the descriptors in the request.
 
-use super::SchemaCommand;
 use super::ddl::eat;
 use super::{Ast, expected};
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::Result;
-use tables::change::{self, BundleChange};
+use tables::change::BundleChange;
+use tables::change::Change;
 
 /// Parses what follows `CREATE PROTO`.
 pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {
     expect_bundle(parser)?;
     let insert = types(parser)?;
     let change = BundleChange { insert, descriptors: descriptors(parser)?, ..Default::default() };
-    Ok(Ast::Schema(SchemaCommand::Change(change::Statement::CreateBundle(change))))
+    Ok(Change::CreateBundle(change).into())
 }
 
 /// Parses what follows `ALTER PROTO`.
@@ -29,13 +29,13 @@ pub(super) fn alter(parser: &mut Parser<'_>) -> Result<Ast> {
     let update = clause(parser, "UPDATE")?;
     let delete = clause(parser, "DELETE")?;
     let change = BundleChange { insert, update, delete, descriptors: descriptors(parser)? };
-    Ok(Ast::Schema(SchemaCommand::Change(change::Statement::AlterBundle(change))))
+    Ok(Change::AlterBundle(change).into())
 }
 
 /// Parses what follows `DROP PROTO`.
 pub(super) fn drop(parser: &mut Parser<'_>) -> Result<Ast> {
     expect_bundle(parser)?;
-    Ok(Ast::Schema(SchemaCommand::Change(change::Statement::DropBundle)))
+    Ok(Change::DropBundle.into())
 }
 
 /// Parses a fully qualified type name such as `shop.Item`, with or without backquotes.

@@ -16,9 +16,9 @@ use tables::Error;
 use tables::Result;
 use tables::Type;
 use tables::catalog::OnDelete;
-use tables::change::Statement;
+use tables::change::Change;
 pub use tables::change::{ColumnDefinition, CreateTable};
-use tables::internal::{Change, Clauses};
+use tables::internal::Clauses;
 
 pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {
     parser.next_token();
@@ -82,7 +82,7 @@ pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {
             return Err(expected(parser, "INTERLEAVE IN, ROW DELETION POLICY or OPTIONS"));
         }
     }
-    Ok(Change::with(Statement::CreateTable(table), extra).into())
+    Ok(Change::CreateTable(CreateTable { clauses: extra, ..table }).into())
 }
 
 /// Parses the list of `CREATE TABLE` up to its closing parenthesis.

@@ -7,13 +7,14 @@ use super::dml::Name;
 use super::expression::{StoredQuery, stored};
 use super::placement::{Setting, settings};
 use super::{Ast, expected, paths, query};
+use tables::change::Change;
 
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::Result;
 use tables::catalog::Sequence;
-use tables::change::{self, CreateObject, NewObject, Skip};
+use tables::change::{CreateObject, NewObject, Skip};
 use tables::{Code, Error};
 
 /// Parses what follows `CREATE`. Returns `None` for other statements.
@@ -40,8 +41,9 @@ pub(super) fn create(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
         "SEQUENCE" => NewObject::Sequence(sequence(parser)?),
         _ => NewObject::Schema,
     };
-    let object = CreateObject { name, if_not_exists, or_replace, kind };
-    Ok(Some(Ast::Schema(SchemaCommand::Change(change::Statement::CreateObject(object)))))
+    let object =
+        CreateObject { name, if_not_exists, or_replace, kind, clauses: Default::default() };
+    Ok(Some(Change::CreateObject(object).into()))
 }
 
 fn view(parser: &mut Parser<'_>) -> Result<NewObject> {
@@ -189,25 +191,17 @@ pub(super) fn alter_sequence(parser: &mut Parser<'_>) -> Result<Ast> {
     }
     let is_set = parser.parse_keyword(Keyword::SET);
     let Changed { start, skip } = if is_set { options(parser)? } else { clauses(parser)? };
-    Ok(Ast::Schema(SchemaCommand::Change(change::Statement::AlterSequence {
-        name,
-        start,
-        skip,
-        if_exists,
-    })))
+    Ok(Ast::Schema(SchemaCommand::Change(Change::AlterSequence { name, start, skip, if_exists })))
 }
 
 /// Parses what follows `DROP`. Returns `None` for other statements.
 pub(super) fn drop(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
-    let kinds = ["view", "sequence", "schema", "function", "change stream", "locality group"];
-    let Some(what) = kinds.into_iter().find(|words| eat_all(parser, words)) else {
+    use tables::catalog::ElementKind as K;
+    let kinds = [K::View, K::Sequence, K::Schema, K::Function, K::ChangeStream, K::LocalityGroup];
+    let Some(what) = kinds.into_iter().find(|kind| eat_all(parser, kind.words())) else {
         return Ok(None);
     };
     let if_exists = parser.parse_keywords(&[Keyword::IF, Keyword::EXISTS]);
     let name = Name::parse(parser)?.text;
-    Ok(Some(Ast::Schema(SchemaCommand::Change(change::Statement::DropObject {
-        what,
-        name,
-        if_exists,
-    }))))
+    Ok(Some(Ast::Schema(SchemaCommand::Change(Change::DropObject { what, name, if_exists }))))
 }

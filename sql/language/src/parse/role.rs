@@ -15,8 +15,9 @@ use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::Result;
-use tables::catalog::Privilege;
-use tables::change::{self, GrantOrRevoke, Granted};
+use tables::catalog::{ElementKind, Privilege};
+use tables::change::Change;
+use tables::change::{GrantOrRevoke, Granted};
 
 /// Parses what follows `CREATE` or `DROP`. Returns `None` for other statements.
 pub(super) fn create_or_drop(parser: &mut Parser<'_>, is_new: bool) -> Result<Option<Ast>> {
@@ -26,11 +27,11 @@ pub(super) fn create_or_drop(parser: &mut Parser<'_>, is_new: bool) -> Result<Op
     let if_exists = !is_new && parser.parse_keywords(&[Keyword::IF, Keyword::EXISTS]);
     let name = Name::parse(parser)?.text;
     Ok(Some(Ast::Schema(SchemaCommand::Change(if is_new {
-        change::Statement::CreateRole(name)
+        Change::CreateRole(name)
     } else if if_exists {
-        change::Statement::DropRoleIfExists(name)
+        Change::DropRoleIfExists(name)
     } else {
-        change::Statement::DropRole(name)
+        Change::DropRole(name)
     }))))
 }
 
@@ -58,26 +59,25 @@ pub(super) fn grant(parser: &mut Parser<'_>) -> Result<Ast> {
     }
     let roles = list(parser)?;
     let statement = GrantOrRevoke { is_revoked, what, roles };
-    Ok(Ast::Schema(SchemaCommand::Change(change::Statement::Grant(statement))))
+    Ok(Change::Grant(statement).into())
 }
 
 fn privileges(parser: &mut Parser<'_>) -> Result<Granted> {
-    // `EXECUTE` is stored as `USAGE`, because `Privilege` is frozen.
     let is_execute = eat(parser, "EXECUTE");
     let mut privileges =
-        vec![if is_execute { (Privilege::Usage, Vec::new()) } else { privilege(parser)? }];
+        vec![if is_execute { (Privilege::Execute, Vec::new()) } else { privilege(parser)? }];
     while !is_execute && parser.consume_token(&Token::Comma) {
         privileges.push(privilege(parser)?);
     }
     if !parser.parse_keyword(Keyword::ON) {
         return Err(expected(parser, "ON and a table"));
     }
-    let is_function = is_execute && eat_all(parser, "TABLE FUNCTION");
-    let kinds: &[&str] =
-        if is_execute { &["function"] } else { &["table", "view", "schema", "change stream"] };
-    let kind = is_function
-        .then_some("table function")
-        .or_else(|| kinds.iter().copied().find(|words| eat_all(parser, words)));
+    let kinds: &[ElementKind] = if is_execute {
+        &[ElementKind::TableFunction, ElementKind::Function]
+    } else {
+        &[ElementKind::Table, ElementKind::View, ElementKind::Schema, ElementKind::ChangeStream]
+    };
+    let kind = kinds.iter().copied().find(|kind| eat_all(parser, kind.words()));
     let Some(kind) = kind else {
         let message = format!("a privilege on {}", parser.peek_token().token);
         return Err(unsupported(parser, &message)

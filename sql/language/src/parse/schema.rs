@@ -14,7 +14,7 @@ use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::Result;
 use tables::Type;
-use tables::change::{self, AlterIndex, CreateIndex, TableChange};
+use tables::change::{AlterIndex, CreateIndex, TableChange};
 use tables::internal::{Change, Clauses, Element, NewSearchIndex};
 
 /// The hint for a statement that tries to change the primary key.
@@ -61,13 +61,8 @@ pub(super) fn create_index(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
     }
     let options = options::optional(parser, options::OF_TABLE)?;
     let options = Vec::from_iter((!options.is_empty()).then_some((None, options)));
-    Ok(Some(
-        Change::with(
-            change::Statement::CreateIndex(index),
-            Clauses { options, ..Clauses::default() },
-        )
-        .into(),
-    ))
+    index.clauses.options = options;
+    Ok(Some(Change::CreateIndex(index).into()))
 }
 
 /// Parses what follows the `STORING` clause of a search index.
@@ -139,7 +134,7 @@ fn not_null(parser: &mut Parser<'_>) -> Result<Vec<String>> {
 pub(super) fn drop_index(parser: &mut Parser<'_>) -> Result<Ast> {
     let if_exists = parser.parse_keywords(&[Keyword::IF, Keyword::EXISTS]);
     let name = Name::parse(parser)?.text;
-    Ok(Ast::Schema(SchemaCommand::Change(change::Statement::DropIndex { name, if_exists })))
+    Ok(Ast::Schema(SchemaCommand::Change(Change::DropIndex { name, if_exists })))
 }
 
 /// Parses what follows `ALTER TABLE t`. Returns `None` for `SET OPTIONS`.
@@ -174,7 +169,7 @@ pub(super) fn alter_table(parser: &mut Parser<'_>, table: &Name) -> Result<Optio
 }
 
 fn altered(table: &str, change: TableChange, extra: Clauses) -> Change {
-    Change::with(change::Statement::AlterTable { name: table.to_owned(), change }, extra)
+    Change::AlterTable { name: table.to_owned(), change, clauses: extra }
 }
 
 fn only_one(parser: &Parser<'_>, change: Change) -> Result<Option<Ast>> {
@@ -201,7 +196,7 @@ pub(super) fn alter_index(parser: &mut Parser<'_>, is_search: bool) -> Result<As
         return Err(expected(parser, "ADD STORED COLUMN or DROP STORED COLUMN"));
     }
     let column = Name::parse(parser)?.text;
-    let change = change::Statement::AlterIndex(AlterIndex { name, column, is_added });
+    let change = Change::AlterIndex(AlterIndex { name, column, is_added });
     Ok(Ast::Schema(SchemaCommand::Change(change)))
 }
 

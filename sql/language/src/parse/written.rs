@@ -7,8 +7,8 @@ use super::spelling::is_blank;
 use super::{lexer, parser_for, tokens_of};
 use sqlparser::tokenizer::Token;
 use std::ops::Range;
-use tables::change::{CreateObject, NewObject, Statement};
-use tables::internal::{Change, Function, SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
+use tables::change::{Change, CreateObject, NewObject};
+use tables::internal::{Function, SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
 
 /// The words before an expression in parentheses.
 const BEFORE_EXPRESSION: [&str; 4] = ["DEFAULT", "UPDATE", "AS", "CHECK"];
@@ -34,18 +34,19 @@ pub fn restore(sql: &str, change: &mut Change) {
     match change {
         Change::CreateFunction { function, .. } => source.restore_function(function),
         Change::SetNumberedDefault { default, .. } => default.text = source.last_expression(0),
-        Change::Released(statement) | Change::With(statement, _) => {
-            let spellings = spellings(&source, statement);
-            change.spell(spellings);
+        _ => {
+            let spellings = spellings(&source, change);
+            if let Some(clauses) = change.clauses_mut() {
+                clauses.spellings = spellings;
+            }
         }
-        _ => {}
     }
 }
 
-fn spellings(source: &Source<'_>, statement: &Statement) -> Spellings {
+fn spellings(source: &Source<'_>, statement: &Change) -> Spellings {
     match statement {
-        Statement::CreateTable(_) | Statement::AlterTable { .. } => source.of_table(),
-        Statement::CreateObject(CreateObject { kind: NewObject::View { query, .. }, .. }) => {
+        Change::CreateTable(_) | Change::AlterTable { .. } => source.of_table(),
+        Change::CreateObject(CreateObject { kind: NewObject::View { query, .. }, .. }) => {
             // The name of the view may be `as` too.
             let is_start = |at: &usize| {
                 source.has(at - 1, &["AS"])
@@ -55,7 +56,7 @@ fn spellings(source: &Source<'_>, statement: &Statement) -> Spellings {
             let written = (1..end).find(is_start).map(|start| source.text(start, end));
             written.map(|written| (query.clone(), written.to_owned())).into_iter().collect()
         }
-        Statement::CreateObject(CreateObject { kind: NewObject::Sequence(_), .. }) => {
+        Change::CreateObject(CreateObject { kind: NewObject::Sequence(_), .. }) => {
             let has_start =
                 source.find(&["start_with_counter"]).or(source.find(&["COUNTER", "WITH"]));
             let marks = [

@@ -11,8 +11,8 @@ use sqlparser::ast::SelectItem;
 use tables::Result;
 use tables::catalog::{Catalog, Column, Table};
 use tables::change::{
-    ColumnDefinition, CreateIndex, CreateObject, CreateTable, Expression, NewCheck, NewForeignKey,
-    NewObject, Statement, TableChange,
+    Change, ColumnDefinition, CreateIndex, CreateObject, CreateTable, Expression, NewCheck,
+    NewForeignKey, NewObject, TableChange,
 };
 use tables::formula::Formulas;
 use tables::internal::Plan;
@@ -42,34 +42,31 @@ pub fn check_change(
     let before = plan.catalog()?;
     let after = next.catalog()?.with_strict(true);
     // A position would refer to the stored text of an expression or a view.
-    let examiner = Change { text, before: &before, after: &after, system };
-    let checked = change.statement().map_or(Ok(()), |statement| examiner.check(statement));
-    checked.map_err(Error::without_position)?;
+    let transition = Transition { text, before: &before, after: &after, system };
+    transition.check(change).map_err(Error::without_position)?;
     rules::check(&before, &after)
 }
 
-struct Change<'c> {
+struct Transition<'c> {
     text: Text<'c>,
     before: &'c Catalog,
     after: &'c Catalog,
     system: SystemColumns,
 }
 
-impl Change<'_> {
-    fn check(&self, change: &Statement) -> Result<()> {
+impl Transition<'_> {
+    fn check(&self, change: &Change) -> Result<()> {
         match change {
-            Statement::CreateTable(table) => self.create_table(table),
-            Statement::AlterTable { name, change } => {
+            Change::CreateTable(table) => self.create_table(table),
+            Change::AlterTable { name, change, .. } => {
                 self.text.check_clauses(0)?;
                 self.table(name)?;
                 self.after.find(name).map_or(Ok(()), |table| self.alter_table(table, change))
             }
-            Statement::CreateIndex(index) => self.create_index(index),
-            Statement::CreateObject(object) => self.create_object(object),
-            Statement::DropTable { name, .. } => self.table(name).map(drop),
-            Statement::DropRoleIfExists(_) => {
-                Err(refusal("DROP ROLE IF EXISTS", "write DROP ROLE"))
-            }
+            Change::CreateIndex(index) => self.create_index(index),
+            Change::CreateObject(object) => self.create_object(object),
+            Change::DropTable { name, .. } => self.table(name).map(drop),
+            Change::DropRoleIfExists(_) => Err(refusal("DROP ROLE IF EXISTS", "write DROP ROLE")),
             _ => Ok(()),
         }
     }

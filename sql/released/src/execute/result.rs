@@ -179,7 +179,13 @@ impl FromLive<Command> for Tag {
             Command::Show => Tag::Show,
             Command::Explain => Tag::Explain,
             Command::Move => Tag::Move,
-            Command::Alter => Tag::Alter,
+            Command::Alter
+            | Command::CreateFunction
+            | Command::DropFunction
+            | Command::CreateChangeStream
+            | Command::DropChangeStream
+            | Command::CreateLocalityGroup
+            | Command::DropLocalityGroup => Tag::Alter,
             Command::CreatePlacement => Tag::CreatePlacement,
             Command::DropPlacement => Tag::DropPlacement,
             Command::CancelJob => Tag::CancelJob,

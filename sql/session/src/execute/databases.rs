@@ -14,7 +14,7 @@ use proto::request::Receipt;
 use scalar::Zone;
 use std::sync::Arc;
 use std::time::Duration;
-use tables::change;
+use tables::change::Change;
 use tables::databases::{self, CopyProgress, Named, SavedDatabase};
 use tables::lease::{FILL_ROWS, Raise, Schema, Settings};
 use tables::{Error, Prefix, Result};
@@ -271,7 +271,7 @@ impl Databases {
         zone: Option<String>,
     ) -> Result<Receipt> {
         let schema = self.schema_of(database).await?;
-        let (made, _) = schema.begin(&[change::Statement::SetTimeZone(zone).into()]).await?;
+        let (made, _) = schema.begin(&[Change::SetTimeZone(zone).into()]).await?;
         Ok(made.receipt)
     }
 

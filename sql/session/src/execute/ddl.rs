@@ -8,7 +8,7 @@ use crate::query::parsed::Parsed;
 use std::sync::Arc;
 use tables::Error;
 use tables::Result;
-use tables::change::Statement::{AlterBundle, CreateBundle};
+use tables::change::Change::{AlterBundle, CreateBundle};
 use tables::internal::Change;
 
 /// A statement of such a request.

@@ -40,7 +40,6 @@ use savepoints::Savepoint;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::Result;
-use tables::change;
 use tables::internal::{Change, Element, Plan};
 use tables::{Error, ErrorKind, Value, timestamp_text};
 use tokio::task::AbortHandle;
@@ -524,7 +523,7 @@ impl Session {
         if self.database.is_strict() {
             strict::check_change(parsed, &Plan::new(schema.newest().await), schema.formulas())?;
         }
-        let tag = tag_of(&change);
+        let tag = Command::of(&change);
         let position = match parsed.statement() {
             Ast::Schema(SchemaCommand::DropTable { name, .. }) => name.position,
             _ => None,
@@ -664,45 +663,6 @@ impl Session {
             self.has_committed(receipt.clone());
         }
         Ok(result)
-    }
-}
-
-/// [`Command`] is frozen, so the newer kinds of objects report `ALTER`.
-fn tag_of(change: &Change) -> Command {
-    use change::Statement as S;
-    let statement = match change {
-        Change::Released(statement) | Change::With(statement, _) => statement,
-        Change::CreateSearchIndex(_) | Change::CreateVectorIndex(..) => {
-            return Command::CreateIndex;
-        }
-        _ => return Command::Alter,
-    };
-    match statement {
-        S::CreateTable(_) => Command::CreateTable,
-        S::DropTable { .. } => Command::DropTable,
-        S::AlterTable { .. } | S::AlterIndex(_) | S::AlterSequence { .. } | S::SetTimeZone(_) => {
-            Command::Alter
-        }
-        S::CreateIndex(_) => Command::CreateIndex,
-        S::DropIndex { .. } => Command::DropIndex,
-        S::CreateObject(object) => match object.kind {
-            change::NewObject::View { .. } => Command::CreateView,
-            change::NewObject::Sequence(_) => Command::CreateSequence,
-            change::NewObject::Schema => Command::CreateSchema,
-        },
-        S::DropObject { what, .. } => match *what {
-            "view" => Command::DropView,
-            "sequence" => Command::DropSequence,
-            "schema" => Command::DropSchema,
-            _ => Command::Alter,
-        },
-        S::CreateRole(_) => Command::CreateRole,
-        S::DropRole(_) | S::DropRoleIfExists(_) => Command::DropRole,
-        S::Grant(grant) if grant.is_revoked => Command::Revoke,
-        S::Grant(_) => Command::Grant,
-        S::CreateBundle(_) => Command::CreateProtoBundle,
-        S::AlterBundle(_) => Command::Alter,
-        S::DropBundle => Command::DropProtoBundle,
     }
 }
 

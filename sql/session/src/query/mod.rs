@@ -13,6 +13,7 @@
 
 mod ambient;
 pub(crate) mod cache;
+mod command;
 pub(crate) mod engine;
 pub(crate) mod explain;
 pub(crate) mod failures;

@@ -5,7 +5,6 @@ use super::{Declaration, TABLES as SYSTEM_TABLES, in_schema, named, yes};
 use crate::query::NO_PARAMS;
 use crate::query::parsed::Parsed;
 use tables::catalog::{Catalog, Column, Formula, Sequence, Statements, Table, View};
-use tables::internal::options_of;
 use tables::{Row, Value};
 
 pub(super) const TABLES: &[Declaration] = &[
@@ -149,7 +148,9 @@ fn options(catalog: &Catalog) -> Vec<Row> {
         for column in table.columns() {
             let names = [named(table.name()), vec![column.name[..].into()]].concat();
             rows.extend(
-                options_of(&column.unknown)
+                column
+                    .options
+                    .clone()
                     .iter()
                     .map(|option| [names.clone(), option_row(option)].concat()),
             );

@@ -4,9 +4,9 @@ use super::option_row;
 use super::{Declaration, named, none};
 use crate::parser::placement::retention_text;
 use tables::Result;
+use tables::catalog::ObjectKind;
 use tables::catalog::{Catalog, Object, Sequence};
 use tables::databases::Databases;
-use tables::internal::{Extension, GROUP_PREFIX};
 use tables::lease::Schema;
 use tables::{Row, Value};
 
@@ -57,10 +57,13 @@ fn options(catalog: &Catalog) -> Vec<Row> {
 fn locality_groups(catalog: &Catalog) -> Vec<Row> {
     let mut rows = Vec::new();
     for object in catalog.objects.iter() {
-        let Some(Extension::LocalityGroup(options)) = object.extension() else { continue };
-        let group = object.name.trim_start_matches(GROUP_PREFIX);
+        let ObjectKind::LocalityGroup(options) = &object.kind else { continue };
+        let group = &object.name[..];
         rows.extend(
-            options.into_iter().map(|(name, value)| vec![group.into(), name.into(), value.into()]),
+            options
+                .iter()
+                .cloned()
+                .map(|(name, value)| vec![group.into(), name.into(), value.into()]),
         );
     }
     rows

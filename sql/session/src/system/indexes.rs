@@ -50,7 +50,7 @@ fn indexes(catalog: &Catalog) -> Vec<Row> {
 fn vector_indexes(catalog: &Catalog) -> impl Iterator<Item = (&str, &Table, VectorIndex)> {
     catalog.objects.iter().filter_map(|object| {
         let index = object.vector_index()?;
-        Some((&object.name[..], &**catalog.by_id(index.table)?, index))
+        Some((&object.name[..], &**catalog.by_id(index.table)?, index.clone()))
     })
 }
 
@@ -76,7 +76,7 @@ fn index_row(catalog: &Catalog, table: &Table, index: &TableIndex) -> Row {
         definition.null_filtered.into(),
         state.into(),
         definition.is_managed.into(),
-        filter(table, &definition.filter()),
+        filter(table, &definition.filter),
     ]);
     row
 }
@@ -114,7 +114,7 @@ fn listed(table: &Table, names: [&str; 3], indexed: &[u32], stored: &[u32]) -> V
 fn columns_of_index(table: &Table, index: &TableIndex) -> Vec<Row> {
     let definition = index.definition();
     let names = [table.name(), index.name(), index_type(index)];
-    if let Some(search) = definition.search() {
+    if let Some(search) = &definition.search {
         return listed(table, names, &search.lists, &search.storing);
     }
     let column = |id: u32| table.definition().column(id);

@@ -133,7 +133,11 @@ struct Granted<'c> {
 fn granted(catalog: &Catalog) -> Vec<Granted<'_>> {
     let mut all = Vec::new();
     for (role, grants) in declared(catalog) {
-        for grant in grants.grants.iter().filter(|grant| grant.privilege != Privilege::Usage) {
+        for grant in grants
+            .grants
+            .iter()
+            .filter(|grant| !matches!(grant.privilege, Privilege::Usage | Privilege::Execute))
+        {
             let table = catalog.by_id(grant.on).map(|table| &**table);
             let view = || {
                 catalog

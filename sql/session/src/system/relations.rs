@@ -5,7 +5,6 @@ use super::{
     option_row,
 };
 use tables::catalog::{Catalog, Object, Statements, Table, action};
-use tables::internal::options_of;
 use tables::{Row, Value};
 
 pub(super) const TABLES: &[Declaration] = &[
@@ -64,7 +63,7 @@ fn tables(catalog: &Catalog) -> Vec<Row> {
 }
 
 fn table_row(catalog: &Catalog, statements: &Statements<'_>, table: &Table) -> Row {
-    let is_loose = table.definition().is_loose();
+    let is_loose = table.definition().is_loose;
     let mut row = named(table.name());
     row.extend([
         Value::from(catalog.parent(table).map(|parent| in_schema(parent.name())[1])),
@@ -84,7 +83,7 @@ fn table_row(catalog: &Catalog, statements: &Statements<'_>, table: &Table) -> R
 fn options(catalog: &Catalog) -> Vec<Row> {
     let mut rows = Vec::new();
     for table in catalog.tables() {
-        let options = options_of(&table.definition().unknown);
+        let options = table.definition().options.clone();
         rows.extend(
             options.iter().map(|option| [named(table.name()), option_row(option)].concat()),
         );

@@ -16,7 +16,10 @@ fn functions(catalog: &Catalog) -> impl Iterator<Item = (Row, Function)> {
     let known = catalog.objects.iter().filter(|object| super::privileges::knows(catalog, object));
     known.filter_map(|object| {
         let function = object.function()?;
-        Some((named(&object.name), Function { body: object.written(&function.body), ..function }))
+        Some((
+            named(&object.name),
+            Function { body: object.written(&function.body), ..function.clone() },
+        ))
     })
 }
 

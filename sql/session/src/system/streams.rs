@@ -23,7 +23,7 @@ fn of_each(catalog: &Catalog, rows: impl Fn(&Object, Stream) -> Vec<Row>) -> Vec
         catalog.objects.streams().filter(|(object, _)| super::privileges::knows(catalog, object));
     known
         .flat_map(|(object, stream)| {
-            rows(object, stream).into_iter().map(|row| [named(&object.name), row].concat())
+            rows(object, stream.clone()).into_iter().map(|row| [named(&object.name), row].concat())
         })
         .collect()
 }

@@ -10,7 +10,7 @@ use sql::catalog::Phase;
 use sql::catalog::v1::Descriptor;
 use sql::{Database, Error, Prefix};
 use tables::catalog::store;
-use tables::change::{Draft, Statement};
+use tables::change::{Change, Draft};
 use truetime::Timestamp;
 use txn::client::ReadWrite;
 
@@ -119,7 +119,7 @@ async fn a_statement_that_is_refused_for_such_a_table_leaves_nothing_in_the_draf
 
     let database = Database::open(client).await.expect("opens again");
     let mut draft = Draft::plan(database.catalog().await);
-    let statement = Statement::DropTable { name: "c".into(), if_exists: false };
+    let statement = Change::DropTable { name: "c".into(), if_exists: false };
     let refused = draft.apply(&statement).expect_err("the table can only be read");
     assert!(refused.message().contains("a feature of a newer program"), "{refused}");
     assert!(draft.is_empty(), "the index of `p` is released");

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tables::catalog::store::Locked;
-use tables::change::{Draft, Statement};
+use tables::change::{Change, Draft};
 use tokio::sync::watch;
 use truetime::{Interval, Timestamp};
 use txn::client::{
@@ -478,7 +478,7 @@ pub fn drop_table(
     until: Timestamp,
 ) -> Result<(), sql::Error> {
     let mut draft = Draft::new(locked.timeline.last(), locked.stored.head.next_id);
-    draft.apply(&Statement::DropTable { name: name.into(), if_exists: false })?;
+    draft.apply(&Change::DropTable { name: name.into(), if_exists: false })?;
     locked.write(txn, &draft.finish(until));
     Ok(())
 }

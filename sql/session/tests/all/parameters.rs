@@ -6,7 +6,8 @@ use sql::{
     Database, Error, ErrorKind, Field, Session, StatementKind, Struct, Type, Value, kind_of, params,
 };
 use std::sync::Arc;
-use tables::change::{self, ColumnDefinition, CreateTable, Draft};
+use tables::change::Change;
+use tables::change::{ColumnDefinition, CreateTable, Draft};
 use truetime::Timestamp;
 
 async fn pets() -> Arc<Database> {
@@ -215,7 +216,7 @@ async fn two_precisions() -> Result<Arc<Database>, Error> {
         };
         let locked = store::lock(&txn, sql::Prefix::MAIN).await?;
         let mut draft = Draft::new(locked.timeline.last(), locked.stored.head.next_id);
-        draft.apply(&change::Statement::CreateTable(table))?;
+        draft.apply(&Change::CreateTable(table))?;
         locked.write(&txn, &draft.finish(Timestamp::from_micros(1)));
         Ok::<(), Error>(())
     });

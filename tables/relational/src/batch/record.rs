@@ -5,8 +5,7 @@
 //! ```
 //! Older programs never read these rows, so the rows need no level. Backups and copies omit them.
 
-use crate::catalog::extra;
-use crate::catalog::spelling::{FIELD as SPELLINGS, Spellings};
+use crate::catalog::spelling::Spellings;
 use crate::catalog::{Catalog, Phase, Unknown};
 use crate::change::Change;
 use crate::encoding::Prefix;
@@ -32,6 +31,7 @@ pub(crate) struct Record {
     /// The name of the database, which is empty for `main`. A prefix can be reused (D3).
     pub database: String,
     /// All statements. They are removed when the batch has finished.
+    #[serde(with = "crate::change::codec::list")]
     pub statements: Vec<Change>,
     /// The number of statements that are in the catalog. The last may still wait for `jobs`.
     pub applied: usize,
@@ -44,6 +44,9 @@ pub(crate) struct Record {
     pub is_preparing: bool,
     /// Why the batch has stopped.
     pub failure: Option<Failure>,
+    /// In a stored record, the spellings of each statement. Older programs ignore them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub spellings: Vec<Spellings>,
     /// Fields written by newer programs.
     #[serde(flatten)]
     pub unknown: Unknown,
@@ -88,13 +91,12 @@ impl Record {
             Error::internal(format!("the record of a batch cannot be read: {error}"))
         })?;
         record.commits.resize(record.applied, row.written);
-        let spellings: Vec<Spellings> = extra::get(&record.unknown, SPELLINGS).unwrap_or_default();
-        record.unknown.remove(SPELLINGS);
-        record
-            .statements
-            .iter_mut()
-            .zip(spellings)
-            .for_each(|(change, own)| drop(change.spell(own)));
+        let spellings = std::mem::take(&mut record.spellings);
+        for (change, spellings) in record.statements.iter_mut().zip(spellings) {
+            if let Some(clauses) = change.clauses_mut() {
+                clauses.spellings = spellings;
+            }
+        }
         Ok(record)
     }
 
@@ -104,9 +106,12 @@ impl Record {
         if self.is_finished() {
             stored.statements.clear();
         }
-        let taken = stored.statements.iter_mut().map(Change::strip);
-        let taken = Some(Vec::from_iter(taken)).filter(|all| all.iter().any(|own| !own.is_empty()));
-        extra::set(&mut stored.unknown, SPELLINGS, taken);
+        let spellings = |change: &Change| Some(change.clauses()?.spellings.clone());
+        stored.spellings =
+            stored.statements.iter().map(spellings).map(Option::unwrap_or_default).collect();
+        if stored.spellings.iter().all(Spellings::is_empty) {
+            stored.spellings.clear();
+        }
         let value = serde_json::to_vec(&stored);
         Write { key: key.clone(), value: Some(value.expect("a record has text keys only").into()) }
     }
@@ -180,7 +185,7 @@ impl AwaitedJob {
             Kind::Validate => {
                 table.checks.iter().any(|check| check.id == id)
                     || table.foreign_keys.iter().any(|key| key.id == id)
-                    || table.parent_rule().is_some_and(|rule| rule.id == id)
+                    || table.parent_rule.is_some_and(|rule| rule.id == id)
             }
         }
     }

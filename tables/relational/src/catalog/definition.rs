@@ -3,9 +3,12 @@
 //! Definitions refer to columns by id, because positions change when a column is dropped.
 //! [`Table`](super::Table) uses positions.
 
-use super::record::{LEVEL_3, LEVEL_4};
-use super::record::{LEVEL_5, LEVEL_6};
-use crate::value::{Type, type_text};
+use super::json::{is_default, sorted};
+use super::options::Options;
+use super::record::{LEVEL_3, LEVEL_4, LEVEL_5, LEVEL_6};
+use super::spelling::Spellings;
+use super::stream::Watch;
+use crate::value::{Element, Type, Value, type_text};
 use proto::plant::{Fault, has_fault};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -13,6 +16,9 @@ use std::collections::BTreeMap;
 /// Fields written by a newer version of the program. They are preserved when the record is
 /// rewritten.
 pub type Unknown = BTreeMap<String, serde_json::Value>;
+
+/// The name of the type `TOKENLIST` in [`Column::proto`]. No declared name has a dollar sign.
+pub const TOKENLIST: &str = "$TOKENLIST";
 
 /// A column of a table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,8 +73,17 @@ pub struct Column {
     /// until it finishes.
     #[serde(default, skip_serializing_if = "is_default")]
     pub filling: bool,
+    /// The descriptors of the protocol buffer fields that the table's expressions read, in base64.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub fields: Option<String>,
+    /// Whether the column's timestamps keep nanoseconds (level 5).
+    #[serde(rename = "nanos", default, skip_serializing_if = "is_default")]
+    pub has_nanos: bool,
+    /// `OPTIONS` that have no effect.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub options: Options,
+    /// See [`Unknown`].
     #[serde(flatten)]
-    /// Fields written by newer programs; see [`Unknown`].
     pub unknown: Unknown,
 }
 
@@ -134,6 +149,9 @@ impl Column {
             hidden: false,
             missing: None,
             filling: false,
+            fields: None,
+            has_nanos: false,
+            options: Options::new(),
             unknown: Unknown::new(),
         }
     }
@@ -141,7 +159,36 @@ impl Column {
     /// Whether a level 2 record can express all of the column's properties, ignoring its type.
     fn is_plain(&self) -> bool {
         let bare = Column::new(self.id, &self.name, self.data_type, self.not_null);
-        *self == Column { unchecked: self.unchecked.clone(), unknown: self.unknown.clone(), ..bare }
+        let Column { unchecked, options, unknown, .. } = self.clone();
+        *self == Column { unchecked, options, unknown, ..bare }
+    }
+
+    /// Whether the values are timestamps, or arrays of them.
+    pub fn has_timestamps(&self) -> bool {
+        matches!(self.data_type, Type::Timestamp | Type::Array(Element::Timestamp))
+    }
+
+    /// Sets the precision of a column that has no values yet. Other types are left as they are.
+    pub(crate) fn set_nanos(&mut self, has_nanos: bool) {
+        self.has_nanos = has_nanos && self.has_timestamps();
+    }
+
+    /// Whether the column has the type `TOKENLIST`. Its values are stored as BYTES.
+    pub fn is_tokenlist(&self) -> bool {
+        self.proto.as_deref() == Some(TOKENLIST)
+    }
+
+    /// Converts a value to the column's type and precision, and checks its length.
+    ///
+    /// # Errors
+    /// The value does not fit the type.
+    pub fn coerce(&self, mut value: Value) -> crate::error::Result<Value> {
+        if self.has_nanos {
+            value = value.read_times()?;
+        } else if self.has_timestamps() {
+            value.drop_nanos();
+        }
+        value.coerce(&self.data_type)
     }
 
     /// Makes the column accept the commit timestamp. If the table has rows, a job checks that none
@@ -171,6 +218,14 @@ impl Column {
             || self.proto.is_some()
             || self.vector_length.is_some()
             || self.former_defaults().is_some()
+    }
+
+    /// Whether the column has a property of level 5.
+    fn needs_level_5(&self) -> bool {
+        self.has_nanos
+            || self.is_tokenlist()
+            || self.fields.is_some()
+            || (self.sequence.is_some() && self.default.is_some())
     }
 
     /// Whether the column is known to be non-NULL in every stored row.
@@ -258,6 +313,15 @@ pub struct Index {
     /// Whether the index was created for a constraint, and is dropped with it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_managed: bool,
+    /// `OPTIONS` that have no effect.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub options: Options,
+    /// The clauses of a search index. `None` for an ordinary one.
+    #[serde(default, skip_serializing_if = "is_default", serialize_with = "sorted")]
+    pub search: Option<Search>,
+    /// The ids of the columns in `WHERE … IS NOT NULL`.
+    #[serde(rename = "where", default, skip_serializing_if = "is_default")]
+    pub filter: Vec<u32>,
     /// See [`Unknown`].
     #[serde(flatten)]
     pub unknown: Unknown,
@@ -268,6 +332,42 @@ impl Index {
     pub fn is_written(&self) -> bool {
         self.phase != Phase::Leaving
     }
+
+    /// Whether some rows may have no entry.
+    pub fn is_sparse(&self) -> bool {
+        self.null_filtered || !self.filter.is_empty()
+    }
+
+    /// Whether `WHERE` omits other rows than `NULL_FILTERED` does.
+    fn has_own_filter(&self) -> bool {
+        let is_implied =
+            |id: &u32| self.null_filtered && self.key.iter().any(|part| part.column == *id);
+        !self.filter.iter().all(is_implied)
+    }
+}
+
+/// The clauses of `CREATE SEARCH INDEX`, with the ids of their columns.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Search {
+    /// The `TOKENLIST` columns.
+    pub lists: Vec<u32>,
+    /// `STORING`. Like the next three, it does not change the entries.
+    pub storing: Vec<u32>,
+    /// `PARTITION BY`.
+    pub partition: Vec<u32>,
+    /// `ORDER BY`, and whether each column is `DESC`.
+    pub order: Vec<(u32, bool)>,
+    /// The table of `INTERLEAVE IN`.
+    pub interleaved_in: Option<u32>,
+}
+
+/// The rule that each row has a parent row, if it was added to an existing table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ParentRule {
+    /// The id of the job that checks the stored rows.
+    pub id: u32,
+    /// See [`Phase`].
+    pub phase: Phase,
 }
 
 /// A `CHECK` constraint, whose condition must be true or NULL for every row.
@@ -367,6 +467,26 @@ pub struct Definition {
     /// The policy for deleting old rows in the background.
     #[serde(default, skip_serializing_if = "is_default")]
     pub deletion: Option<Deletion>,
+    /// `OPTIONS` that have no effect.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub options: Options,
+    /// The rule that each row has a parent row, if it was added later.
+    #[serde(default, skip_serializing_if = "is_default", serialize_with = "sorted")]
+    pub parent_rule: Option<ParentRule>,
+    /// How the author has spelled the table's expressions.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub spellings: Spellings,
+    /// What the change streams record of this table (F1).
+    #[serde(
+        rename = "streams",
+        default,
+        skip_serializing_if = "is_default",
+        serialize_with = "sorted"
+    )]
+    pub(crate) watches: Vec<Watch>,
+    /// Whether the table is interleaved without `PARENT`, so that its rows need no parent row.
+    #[serde(rename = "without_parent", default, skip_serializing_if = "is_default")]
+    pub is_loose: bool,
     /// See [`Unknown`].
     #[serde(flatten)]
     pub unknown: Unknown,
@@ -387,6 +507,11 @@ impl Definition {
             foreign_keys: Vec::new(),
             synonyms: Vec::new(),
             deletion: None,
+            options: Options::new(),
+            parent_rule: None,
+            spellings: Spellings::new(),
+            watches: Vec::new(),
+            is_loose: false,
             unknown: Unknown::new(),
         }
     }
@@ -409,6 +534,20 @@ impl Definition {
         } else {
             LEVEL_3
         }
+    }
+
+    /// Whether a program below level 5 would read or write the table wrongly.
+    fn needs_level_5(&self) -> bool {
+        self.is_loose
+            || self.parent_rule.is_some()
+            || !self.watches.is_empty()
+            || self.columns.iter().any(Column::needs_level_5)
+            || self.indexes.iter().any(Index::has_own_filter)
+    }
+
+    /// Adds or removes the need for a parent row, without a check of the stored rows.
+    pub(crate) fn set_loose(&mut self, is_loose: bool) {
+        (self.is_loose, self.parent_rule) = (is_loose, None);
     }
 
     /// Whether the table has no constraints, expressions or other level 3 features.
@@ -465,7 +604,7 @@ impl Definition {
         for column in &mut self.columns {
             (column.unchecked, column.missing, column.filling) = (None, None, false);
         }
-        self.set_parent_rule(None);
+        self.parent_rule = None;
         self
     }
 
@@ -483,14 +622,10 @@ impl Definition {
         keys.for_each(|key| key.phase = Phase::Public);
         let columns = plain.columns.iter_mut().filter(|column| column.is_only_tightened());
         columns.for_each(|column| column.unchecked = None);
-        plain.set_parent_rule(None);
+        plain.parent_rule = None;
         if has_fault(Fault::EarlySynonym) {
             plain.synonyms.clear();
         }
         plain
     }
-}
-
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
-    *value == T::default()
 }

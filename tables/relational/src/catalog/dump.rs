@@ -6,7 +6,6 @@
 //! deletion policies follow the foreign keys, so that a policy cannot delete a row that other rows
 //! refer to.
 
-use super::uses::Uses;
 use super::{Catalog, Object, Statements, Table};
 use crate::error::{Error, ErrorKind, Result};
 use crate::formula::Formulas;
@@ -46,7 +45,7 @@ impl Dump {
         for object in objects.iter_mut().filter(|object| object.has_text()) {
             match binder.resolve(&proven, object) {
                 Ok(uses) => {
-                    object.set_resolved(&uses);
+                    object.resolved = Some(uses.ids);
                     forced.extend(uses.indexes);
                 }
                 Err(error) => drop(unbound.insert(object.id, error)),
@@ -157,7 +156,7 @@ fn find_calls(texts: &mut [&mut Object], catalog: &Catalog, binder: &dyn Formula
         for user in texts.iter_mut().filter(|user| user.id != function) {
             if binder.resolve(&without, user).is_err_and(|error| is_invalid(&error)) {
                 let ids = catalog.sources(user).into_iter().chain([function]).collect();
-                user.set_resolved(&Uses { ids, ..Uses::default() });
+                user.resolved = Some(ids);
             }
         }
     }

@@ -12,12 +12,10 @@
 use super::changes::Changes;
 use super::record::Needs;
 use super::store::{Head, SWITCHED, Stored, ZONED};
-use super::{Object, Objects, Switch, extra};
+use super::{Object, Objects, Switch};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use truetime::Timestamp;
-
-const FIELD: &str = "former";
 
 /// What an announced change replaces, apart from tables.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,23 +79,18 @@ impl Head {
         on.map(|switch| switch.name().to_owned()).collect()
     }
 
-    pub(crate) fn former(&self) -> Option<Former> {
-        extra::get(&self.unknown, FIELD)
-    }
-
     /// The head also gets the levels of the former parts, because a backup may restore them.
     pub(super) fn set_former(&mut self, former: Former) {
         let objects = former.objects.iter().map(|object| object.needs);
         let zone = former.time_zone.as_ref().map(|_| ZONED);
         let switches = former.switches.first().map(|_| SWITCHED);
         self.needs = objects.chain(zone).chain(switches).chain(self.needs).reduce(Needs::and);
-        extra::set(&mut self.unknown, FIELD, Some(former));
+        self.former = Some(former);
     }
 
     pub(super) fn take_former(&mut self) -> Option<Former> {
-        let former = self.former()?;
-        self.unknown.remove(FIELD);
-        if self.unknown.is_empty() {
+        let former = self.former.take()?;
+        if self.has_only_zone() {
             self.needs = self.time_zone.as_ref().map(|_| ZONED);
         }
         Some(former)
@@ -136,7 +129,7 @@ mod tests {
         rewritten.set_former(former);
         assert_eq!(Head::decode(&rewritten.encode(Prefix::MAIN)), Ok(head.clone()));
 
-        let created = Object::new(3, "sales", crate::catalog::ObjectKind::Schema {});
+        let created = Object::new(3, "sales", crate::catalog::ObjectKind::Schema);
         let stored = Stored { head, objects: [created].into_iter().collect(), ..Stored::default() };
         for (micros, name, zone) in [(899, "tickets", Some("Asia/Tokyo")), (900, "sales", None)] {
             let copy = stored.clone().with_objects_at(Timestamp::from_micros(micros));

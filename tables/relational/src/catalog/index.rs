@@ -78,10 +78,13 @@ impl TableIndex {
         let mut packed = stored.map(place).collect::<Result<Vec<usize>>>()?;
         packed.extend(parts.iter().filter(|place| is_ambiguous(&columns[**place].data_type)));
         let filtered = index.key.iter().filter(|_| index.null_filtered).map(|part| part.column);
-        let lists = index.search().map(|search| search.lists).unwrap_or_default();
+        let lists = index.search.iter().flat_map(|search| &search.lists).copied();
         Ok(TableIndex {
-            required: filtered.chain(index.filter()).map(place).collect::<Result<_>>()?,
-            lists: lists.into_iter().map(place).collect::<Result<_>>()?,
+            required: filtered
+                .chain(index.filter.iter().copied())
+                .map(place)
+                .collect::<Result<_>>()?,
+            lists: lists.map(place).collect::<Result<_>>()?,
             definition: index.clone(),
             path: Path::new(columns, layout, parts.clone(), packed),
             indexed: parts[..index.key.len()].to_vec(),
@@ -186,7 +189,7 @@ impl Index {
         self.phase == Phase::Public
             && if is_referenced {
                 self.unique
-                    && self.filter().iter().all(|id| self.key.iter().any(|part| part.column == *id))
+                    && self.filter.iter().all(|id| self.key.iter().any(|part| part.column == *id))
             } else {
                 !self.is_sparse()
             }

@@ -1,8 +1,8 @@
 //! The statements that create indexes of all kinds.
 
-use super::extension::VectorIndex;
-use super::extra::{Options, Search, options_of};
+use super::VectorIndex;
 use super::{Index, Table, TableIndex, quoted_name};
+use super::{Options, Search};
 use crate::value::Value;
 
 /// Formats `name = value, …`. Only numbers and truth values have no quotes.
@@ -41,7 +41,7 @@ impl Table {
     /// Whether `WHERE` alone omits all rows with NULL in an indexed column. Only the columns of the
     /// primary key are certain to stay `NOT NULL`.
     pub(crate) fn filter_implies_null_filtered(table: &super::Definition, index: &Index) -> bool {
-        let filter = index.filter();
+        let filter = &index.filter;
         let has_no_null = |id: u32| {
             table.key.iter().any(|part| part.column == id)
                 && table.column(id).is_some_and(|column| column.not_null)
@@ -67,11 +67,11 @@ impl Table {
 
 /// `parent` names the table that the index is interleaved in. `gap` stands before the columns.
 pub(super) fn written(table: &Table, index: &Index, parent: Option<&str>, gap: &str) -> String {
-    let (kind, key, clauses) = match index.search() {
+    let (kind, key, clauses) = match index.search.clone() {
         Some(Search { lists, storing, partition, order, .. }) => {
             let partition = clause(" PARTITION BY ", &table.listed(&partition, "", ", "), "");
             let order = clause(" ORDER BY ", &table.ordered(order.into_iter()), "");
-            let rest = table.stored_and_filtered(&storing, &(partition + &order), &index.filter());
+            let rest = table.stored_and_filtered(&storing, &(partition + &order), &index.filter);
             ("SEARCH ".to_owned(), table.listed(&lists, "", ", "), rest)
         }
         None => {
@@ -80,13 +80,13 @@ pub(super) fn written(table: &Table, index: &Index, parent: Option<&str>, gap: &
             let words = [(index.unique, "UNIQUE "), (is_declared, "NULL_FILTERED ")];
             let kind = words.into_iter().filter_map(|(is_set, word)| is_set.then_some(word));
             let key = table.ordered(index.key.iter().map(|part| (part.column, part.desc)));
-            (kind.collect(), key, table.stored_and_filtered(&index.storing, "", &index.filter()))
+            (kind.collect(), key, table.stored_and_filtered(&index.storing, "", &index.filter))
         }
     };
     let (name, on) = (quoted_name(&index.name), quoted_name(table.name()));
     let parent =
         parent.map_or(String::new(), |name| format!(", INTERLEAVE IN {}", quoted_name(name)));
-    let options = options_clause(&options_of(&index.unknown));
+    let options = options_clause(&index.options);
     format!("CREATE {kind}INDEX {name} ON {on}{gap}({key}){clauses}{parent}{options}")
 }
 

@@ -13,13 +13,13 @@ mod claims;
 mod definition;
 pub(crate) mod descriptors;
 pub(crate) mod dump;
-pub(crate) mod extension;
-pub(crate) mod extra;
 pub(crate) mod former;
 mod index;
 pub(crate) mod indexes;
+mod json;
 mod names;
 pub mod object;
+pub(crate) mod options;
 mod path;
 pub(crate) mod proven;
 pub mod record;
@@ -40,11 +40,15 @@ pub mod v1;
 pub use bundle::{Bundle, ProtoKind};
 pub use definition::{
     Check, Column, Defaults, Definition, Deletion, ForeignKey, Formula, Index, Interleave,
-    KeyColumn, OnDelete, Phase, Rule, Unknown,
+    KeyColumn, OnDelete, ParentRule, Phase, Rule, Search, TOKENLIST, Unknown,
 };
 pub use index::TableIndex;
 pub use names::quoted_name;
-pub use object::{Object, ObjectKind, Objects, Sequence, View};
+pub use object::{
+    ElementKind, Function, Namespace, Object, ObjectKind, Objects, Parameter, Sequence,
+    VectorIndex, View,
+};
+pub use options::Options;
 pub use path::Path;
 pub use record::Record;
 pub use role::{

@@ -47,7 +47,7 @@ impl Path {
         let missing = missing.filter_map(|index| Some((*index, columns[*index].missing_value()?)));
         let missing = missing.collect();
         let types = parts.iter().map(|column| columns[*column].data_type).collect();
-        let precise = (0..parts.len()).filter(|part| columns[parts[*part]].has_nanos()).collect();
+        let precise = (0..parts.len()).filter(|part| columns[parts[*part]].has_nanos).collect();
         Path {
             layout: layout.with_types(types).with_nanos(precise),
             parts,

@@ -46,7 +46,7 @@ impl Definition {
         self.foreign_keys.retain(|key| key.phase == Phase::Public);
         self.columns.retain(|column| !column.filling);
         self.columns.iter_mut().for_each(Column::revert);
-        if self.parent_rule().is_some_and(|rule| rule.phase == Phase::Building) {
+        if self.parent_rule.is_some_and(|rule| rule.phase == Phase::Building) {
             self.set_loose(true);
         }
         self

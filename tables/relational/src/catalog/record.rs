@@ -28,8 +28,8 @@ pub const LEVEL_3: u32 = 3;
 /// lengths, checks for future timestamps, the former defaults of checked columns, and indexes that
 /// are interleaved in their own table.
 pub const LEVEL_4: u32 = 4;
-/// The encoding level that introduced [switches](super::Switch), and the contents of `extra`
-/// and `extension`.
+/// The encoding level that introduced [switches](super::Switch), nanoseconds, change streams,
+/// functions, and search and vector indexes.
 pub(crate) const LEVEL_5: u32 = 5;
 /// The encoding level at which stored expressions can use the names of protocol buffer types.
 pub(crate) const LEVEL_6: u32 = 6;

@@ -35,7 +35,7 @@ pub fn is_system(role: &str) -> bool {
     SYSTEM_ROLES.iter().any(|system| system.eq_ignore_ascii_case(role))
 }
 
-/// A privilege on a table, a view or a named schema.
+/// A privilege on a table or an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Privilege {
@@ -49,6 +49,9 @@ pub enum Privilege {
     Delete,
     /// Use the tables and views of a named schema, subject to the role's other privileges.
     Usage,
+    /// Call a function, or the function of a change stream.
+    #[serde(rename(serialize = "usage"), skip_deserializing)]
+    Execute,
 }
 
 impl fmt::Display for Privilege {
@@ -59,6 +62,7 @@ impl fmt::Display for Privilege {
             Privilege::Update => "UPDATE",
             Privilege::Delete => "DELETE",
             Privilege::Usage => "USAGE",
+            Privilege::Execute => "EXECUTE",
         })
     }
 }
@@ -189,7 +193,9 @@ impl Rights {
     }
 
     fn has(&self, privilege: Privilege, on: u32, column: Option<u32>) -> bool {
-        if self.reads_all && matches!(privilege, Privilege::Select | Privilege::Usage) {
+        if self.reads_all
+            && matches!(privilege, Privilege::Select | Privilege::Usage | Privilege::Execute)
+        {
             return true;
         }
         self.grants().any(|grant| {
@@ -252,14 +258,13 @@ impl Rights {
     ///
     /// # Errors
     /// `PermissionDenied`.
-    #[doc(hidden)]
-    pub fn check_extension(&self, object: &Object) -> Result<()> {
+    pub fn check_call(&self, object: &Object) -> Result<()> {
         self.check_schema(&object.name)?;
         let (what, name) = (object.what(), &object.name);
         if object.stream().is_some() && !self.has(Privilege::Select, object.id, None) {
             return Err(self.refuse(what, name, "SELECT").into());
         }
-        if !self.has(Privilege::Usage, object.id, None) {
+        if !self.has(Privilege::Execute, object.id, None) {
             return Err(self.refuse(what, name, "EXECUTE on its function").into());
         }
         Ok(())

@@ -1,7 +1,7 @@
 //! How the author of a schema has spelled its parts. Dumps, `GetDatabaseDdl` and system tables show
 //! that. A spelling has no other effect, so it needs no level.
 
-use super::{Definition, Formula, Object, Unknown, extra};
+use super::{Definition, Formula, Object};
 use std::collections::BTreeMap;
 
 /// For a part as Meridian writes it, the text that was declared. If an older program changes the
@@ -12,25 +12,16 @@ pub type Spellings = BTreeMap<String, String>;
 pub const SEQUENCE_CLAUSES: &str = "clauses";
 /// The entry for a sequence whose start was declared.
 pub const SEQUENCE_START: &str = "start";
-pub(crate) const FIELD: &str = "spellings";
 
 /// The key for a part that has only keywords and names.
 pub fn loose(text: &str) -> String {
     text.to_lowercase().replace(|char: char| char.is_whitespace() || char == '`', "")
 }
 
-pub(super) fn of(map: &Unknown) -> Spellings {
-    extra::get(map, FIELD).unwrap_or_default()
-}
-
-pub(crate) fn set(map: &mut Unknown, mut spellings: Spellings) {
+/// Removes the entries that repeat the stored text.
+pub(crate) fn differing(mut spellings: Spellings) -> Spellings {
     spellings.retain(|stored, written| stored != written);
-    extra::set(map, FIELD, Some(spellings).filter(|all| !all.is_empty()));
-}
-
-/// The spelling of a stored text, if it has one.
-pub(super) fn find<'m>(map: &'m Unknown, stored: &str) -> Option<&'m str> {
-    map.get(FIELD)?.get(stored)?.as_str()
+    spellings
 }
 
 /// Restores the hints in a text whose spelling an older release has not kept. A printed tree has a
@@ -63,7 +54,7 @@ impl Object {
     /// The query of this view or the body of this function, as it was declared.
     #[doc(hidden)]
     pub fn written(&self, stored: &str) -> String {
-        find(&self.unknown, stored).map_or_else(|| with_hints(stored), str::to_owned)
+        self.spellings.get(stored).cloned().unwrap_or_else(|| with_hints(stored))
     }
 }
 
@@ -71,7 +62,7 @@ impl Definition {
     /// An expression of the table, as it was declared.
     #[doc(hidden)]
     pub fn written<'d>(&'d self, formula: &'d Formula) -> &'d str {
-        find(&self.unknown, &formula.text).unwrap_or(&formula.text)
+        self.spellings.get(&formula.text).unwrap_or(&formula.text)
     }
 
     /// Adds spellings, and forgets those of expressions that the table no longer has.
@@ -81,10 +72,10 @@ impl Definition {
         let formulas = of_columns.flatten().chain(self.checks.iter().map(|check| &check.formula));
         let texts: Vec<&str> = formulas.map(|formula| &formula.text[..]).collect();
         let is_of_names = |key: &str| key.starts_with("foreignkey(") || key.contains("(sequence");
-        let mut all = of(&self.unknown);
+        let mut all = self.spellings.clone();
         all.extend(more.clone());
         all.retain(|key, _| texts.contains(&&key[..]) || is_of_names(key));
-        set(&mut self.unknown, all);
+        self.spellings = differing(all);
     }
 }
 

@@ -1,13 +1,11 @@
 //! Generates the statements that recreate an existing schema, for example in another database.
 
-use super::Privilege;
-use super::Unknown;
 use super::definition::{Column, ForeignKey, Formula, OnDelete};
-use super::extension::{Extension, Function, GROUP_PREFIX, Parameter};
-use super::extra::options_of;
 use super::indexes::{self, options_clause, options_text};
 use super::names::quoted_name;
-use super::spelling::{self, SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
+use super::object::{Function, Parameter};
+use super::role::Privilege;
+use super::spelling::{SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
 use super::stream::Stream;
 use super::{Catalog, Grant, Object, ObjectKind, Sequence, Table, TableIndex, is_system};
 use crate::streams::function_of_stream;
@@ -47,8 +45,8 @@ impl<'c> Statements<'c> {
     }
 
     /// The spellings of optional clauses, which only the text in Google's style follows.
-    fn spellings(&self, map: &Unknown) -> Spellings {
-        if self.is_google { spelling::of(map) } else { Spellings::new() }
+    fn spellings(&self, declared: &Spellings) -> Spellings {
+        if self.is_google { declared.clone() } else { Spellings::new() }
     }
 
     /// `CONSTRAINT name `, unless Google's spelling omits a name that was generated.
@@ -126,49 +124,13 @@ impl<'c> Statements<'c> {
         sorted
     }
 
-    fn extension(&self, object: &Object, content: Extension) -> Option<String> {
-        let name = quoted_name(&object.name);
-        Some(match content {
-            Extension::Stream(stream) => {
-                let options = if self.is_google && !stream.options.is_empty() {
-                    format!(" OPTIONS ( {} )", options_text(&stream.options))
-                } else {
-                    options_clause(&stream.options)
-                };
-                format!("CREATE CHANGE STREAM {name}{}{options}", self.watched(&stream))
-            }
-            Extension::Function(Function { parameters, returns, body, .. }) => {
-                let parameter = |Parameter { name, of, default }: &Parameter| {
-                    let default = default.as_ref().map(|default| format!(" DEFAULT {default}"));
-                    format!("{} {of}{}", quoted_name(name), default.unwrap_or_default())
-                };
-                let parameters =
-                    parameters.iter().map(parameter).collect::<Vec<String>>().join(", ");
-                let body = object.written(&body);
-                let returns = returns.map(|of| format!(" RETURNS {of}")).unwrap_or_default();
-                format!(
-                    "CREATE FUNCTION {name}({parameters}){returns} SQL SECURITY INVOKER AS ({body})"
-                )
-            }
-            Extension::VectorIndex(index) => {
-                indexes::vector(&object.name, self.catalog.by_id(index.table)?, &index, self.gap())
-            }
-            Extension::LocalityGroup(options) => match object.name.strip_prefix(GROUP_PREFIX)? {
-                "default" if options.is_empty() => return None,
-                "default" => {
-                    format!("ALTER LOCALITY GROUP `default` SET{}", options_clause(&options))
-                }
-                name => format!(
-                    "CREATE LOCALITY GROUP {}{}",
-                    quoted_name(name),
-                    options_clause(&options)
-                ),
-            },
-            Extension::DatabaseOptions(options) if !options.is_empty() && !self.is_google => {
-                format!("ALTER DATABASE SET{}", options_clause(&options))
-            }
-            Extension::DatabaseOptions(_) | Extension::DroppedStream => return None,
-        })
+    fn stream(&self, name: &str, stream: &Stream) -> String {
+        let options = if self.is_google && !stream.options.is_empty() {
+            format!(" OPTIONS ( {} )", options_text(&stream.options))
+        } else {
+            options_clause(&stream.options)
+        };
+        format!("CREATE CHANGE STREAM {name}{}{options}", self.watched(stream))
     }
 
     /// The clause `FOR` of a change stream, with a space before it.
@@ -223,7 +185,9 @@ impl<'c> Statements<'c> {
             for id in elements {
                 let Some(element) = self.element(id) else { continue };
                 let grants = role.grants.iter().filter(|grant| grant.on == id);
-                if let Some(object) = self.catalog.objects.by_id(id).filter(|of| of.is_extended()) {
+                if let Some(object) =
+                    self.catalog.objects.by_id(id).filter(|object| follows_tables(object))
+                {
                     statements.extend(grants.map(|grant| {
                         let what = match (grant.privilege, object.stream()) {
                             (Privilege::Select, _) => format!("SELECT ON {element}"),
@@ -313,7 +277,8 @@ impl<'c> Statements<'c> {
     pub fn index(&self, table: &Table, index: &TableIndex) -> String {
         let parent = index
             .definition()
-            .search()
+            .search
+            .as_ref()
             .map_or(index.definition().interleaved_in, |of| of.interleaved_in);
         let parent = parent.and_then(|id| self.catalog.by_id(id));
         indexes::written(table, index.definition(), parent.map(|parent| parent.name()), self.gap())
@@ -323,7 +288,7 @@ impl<'c> Statements<'c> {
     /// sequence of an identity column, which `CREATE TABLE` creates.
     pub fn object(&self, object: &Object) -> Option<String> {
         let name = quoted_name(&object.name);
-        let spellings = &self.spellings(&object.unknown);
+        let spellings = &self.spellings(&object.spellings);
         let has_start = spellings.contains_key(SEQUENCE_START);
         Some(match &object.kind {
             ObjectKind::View(view) => {
@@ -342,10 +307,24 @@ impl<'c> Statements<'c> {
             ObjectKind::Sequence(sequence) => {
                 format!("CREATE SEQUENCE {name} {}", self.sequence(object.id, sequence, has_start))
             }
-            ObjectKind::Schema {} => match object.extension() {
-                Some(content) => return self.extension(object, content),
-                None => format!("CREATE SCHEMA {name}"),
-            },
+            ObjectKind::Schema => format!("CREATE SCHEMA {name}"),
+            ObjectKind::ChangeStream(stream) => self.stream(&name, stream),
+            ObjectKind::Function(function) => create_function(object, function),
+            ObjectKind::VectorIndex(index) => {
+                indexes::vector(&object.name, self.catalog.by_id(index.table)?, index, self.gap())
+            }
+            ObjectKind::LocalityGroup(options) if object.name != "default" => {
+                format!("CREATE LOCALITY GROUP {name}{}", options_clause(options))
+            }
+            ObjectKind::LocalityGroup(options) if !options.is_empty() => {
+                format!("ALTER LOCALITY GROUP `default` SET{}", options_clause(options))
+            }
+            ObjectKind::DatabaseOptions(options) if !options.is_empty() && !self.is_google => {
+                format!("ALTER DATABASE SET{}", options_clause(options))
+            }
+            ObjectKind::LocalityGroup(_)
+            | ObjectKind::DatabaseOptions(_)
+            | ObjectKind::DroppedStream => return None,
             ObjectKind::Role(_) if is_system(&object.name) => return None,
             ObjectKind::Role(_) => format!("CREATE ROLE {name}"),
             ObjectKind::Bundle(bundle) if self.has_descriptors => {
@@ -400,13 +379,13 @@ impl<'c> Statements<'c> {
         if let (Some(interleave), Some(parent)) = (table.interleave(), parent) {
             let parent = quoted_name(parent);
             let action = action(interleave.on_delete);
-            text.push_str(&if definition.is_loose() {
+            text.push_str(&if definition.is_loose {
                 format!(",\n  INTERLEAVE IN {parent}")
             } else {
                 format!(",\n  INTERLEAVE IN PARENT {parent} ON DELETE {action}")
             });
         }
-        let options = options_of(&definition.unknown);
+        let options = definition.options.clone();
         if !options.is_empty() {
             text.push_str(&format!(",\n {}", options_clause(&options)));
         }
@@ -437,7 +416,7 @@ impl<'c> Statements<'c> {
     pub fn written_default(&self, table: &Table, column: &Column) -> Option<String> {
         let default = self.default_of(column)?;
         let key = if column.default.is_some() { default.clone() } else { loose(&default) };
-        Some(spelling::find(&table.definition().unknown, &key).map_or(default, str::to_owned))
+        Some(table.definition().spellings.get(&key).cloned().unwrap_or(default))
     }
 
     fn column(&self, table: &Table, column: &Column) -> String {
@@ -464,7 +443,7 @@ impl<'c> Statements<'c> {
         add("AS", &column.generated);
         let words = [(column.is_stored, " STORED"), (column.hidden, " HIDDEN")];
         text.extend(words.into_iter().filter_map(|(is_set, word)| is_set.then_some(word)));
-        let mut options = options_of(&column.unknown);
+        let mut options = column.options.clone();
         options.extend(
             column.commit_timestamp.then(|| ("allow_commit_timestamp".into(), "true".into())),
         );
@@ -501,7 +480,8 @@ impl<'c> Statements<'c> {
         );
         if key.on_delete == OnDelete::Cascade {
             text.push_str(" ON DELETE CASCADE");
-        } else if let Some(action) = self.spellings(&table.definition().unknown).get(&loose(&text))
+        } else if let Some(action) =
+            self.spellings(&table.definition().spellings).get(&loose(&text))
         {
             text.push_str(action);
         }
@@ -524,12 +504,32 @@ fn sequence_options(sequence: &Sequence, has_start: bool) -> String {
     format!("OPTIONS (\n  {})", options.join(",\n  "))
 }
 
+fn create_function(object: &Object, function: &Function) -> String {
+    let parameter = |Parameter { name, of, default }: &Parameter| {
+        let default = default.as_ref().map(|default| format!(" DEFAULT {default}"));
+        format!("{} {of}{}", quoted_name(name), default.unwrap_or_default())
+    };
+    let parameters = Vec::from_iter(function.parameters.iter().map(parameter)).join(", ");
+    let returns = function.returns.as_ref().map(|returns| format!(" RETURNS {returns}"));
+    let (name, returns) = (quoted_name(&object.name), returns.unwrap_or_default());
+    let body = object.written(&function.body);
+    format!("CREATE FUNCTION {name}({parameters}){returns} SQL SECURITY INVOKER AS ({body})")
+}
+
 /// Whether an object can only be created after the tables. Views are sorted separately.
 fn follows_tables(object: &Object) -> bool {
-    matches!(
-        object.extension(),
-        Some(Extension::Stream(_) | Extension::Function(_) | Extension::VectorIndex(_))
-    )
+    use ObjectKind as K;
+    match object.kind {
+        K::ChangeStream(_) | K::Function(_) | K::VectorIndex(_) => true,
+        K::View(_)
+        | K::Sequence(_)
+        | K::Schema
+        | K::Role(_)
+        | K::Bundle(_)
+        | K::DroppedStream
+        | K::LocalityGroup(_)
+        | K::DatabaseOptions(_) => false,
+    }
 }
 
 /// Returns the SQL keywords for an `ON DELETE` action.

@@ -15,6 +15,7 @@
 use super::Switch;
 use super::changes::Changes;
 use super::former::Former;
+use super::json::{is_default, sorted};
 use super::object::{Object, Objects};
 use super::record::{LEVEL_4, LEVEL_5, Needs, Record, unreadable};
 use super::repair;
@@ -51,6 +52,15 @@ pub struct Head {
     /// The `default_time_zone` option, which names a time zone. `None` means UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time_zone: Option<String>,
+    /// What an announced change replaces.
+    #[serde(default, skip_serializing_if = "is_default", serialize_with = "sorted")]
+    pub(crate) former: Option<Former>,
+    /// [`Switch::SnapshotIsolation`].
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub snapshot_isolation: bool,
+    /// [`Switch::Strict`].
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub strict: bool,
     /// Fields written by newer programs.
     #[serde(flatten)]
     pub unknown: super::Unknown,
@@ -71,6 +81,9 @@ impl Default for Head {
             dropped: None,
             needs: None,
             time_zone: None,
+            former: None,
+            snapshot_isolation: false,
+            strict: false,
             unknown: super::Unknown::new(),
         }
     }
@@ -83,30 +96,42 @@ impl Head {
     pub(super) fn in_zone(self, time_zone: Option<String>) -> Head {
         let needs = match (&time_zone, self.needs) {
             (Some(_), needs) => Some(needs.map_or(ZONED, |needs| needs.and(ZONED))),
-            (None, needs) => needs.filter(|needs| *needs != ZONED || !self.unknown.is_empty()),
+            (None, needs) => needs.filter(|needs| *needs != ZONED || !self.has_only_zone()),
         };
         Head { needs, time_zone, ..self }
     }
 
-    /// Whether an option is on. It is in `unknown`, because the released struct has no field for it.
+    /// Whether nothing but the time zone can need a level.
+    pub(super) fn has_only_zone(&self) -> bool {
+        self.former.is_none() && !self.snapshot_isolation && !self.strict && self.unknown.is_empty()
+    }
+
+    /// Whether an option is on.
     pub(crate) fn has(&self, switch: Switch) -> bool {
-        self.unknown.get(switch.name()).is_some_and(|value| *value == true)
+        match switch {
+            Switch::Strict => self.strict,
+            Switch::SnapshotIsolation => self.snapshot_isolation,
+        }
     }
 
     /// Sets or removes an option, and the levels that it needs.
     #[must_use]
     pub(super) fn switched(mut self, switch: Switch, is_on: bool) -> Head {
+        let was_on = self.has(switch);
+        match switch {
+            Switch::Strict => self.strict = is_on,
+            Switch::SnapshotIsolation => self.snapshot_isolation = is_on,
+        }
         if is_on {
-            self.unknown.insert(switch.name().to_owned(), true.into());
             self.needs = Some(self.needs.map_or(SWITCHED, |needs| needs.and(SWITCHED)));
-        } else if self.unknown.remove(switch.name()).is_some() && self.unknown.is_empty() {
+        } else if was_on && self.has_only_zone() {
             self.needs = self.time_zone.as_ref().map(|_| ZONED);
         }
         self
     }
 
     pub(crate) fn encode(&self, prefix: Prefix) -> Vec<u8> {
-        let is_plain = self.needs.is_none() && self.time_zone.is_none() && self.unknown.is_empty();
+        let is_plain = self.needs.is_none() && self.time_zone.is_none() && self.has_only_zone();
         match prefix {
             Prefix::MAIN if is_plain => codec::encode(&self.next_id),
             _ => serde_json::to_vec(self).expect("a head has text keys only"),
@@ -194,7 +219,7 @@ impl Stored {
         let mut records: Vec<Record> = self.records.values().cloned().collect();
         let repairs = repair::mend_records(&mut records);
         let zone = self.head.time_zone.as_deref();
-        let former = self.head.former();
+        let former = self.head.former.clone();
         let mut timeline =
             Timeline::announced(prefix, newest(rows), &records, &self.objects, zone, former)?;
         timeline.repairs = repairs;

@@ -3,8 +3,8 @@
 //! The [`Stream`] is an object, and serves readers. Each watched table also has a [`Watch`] in its
 //! own definition. So writers follow a stream from the timestamp of that definition (F1).
 
-use super::extension::Extension;
-use super::extra::Options;
+use super::ObjectKind;
+use super::Options;
 use super::{Definition, Object, Objects};
 use crate::error::{Error, Result};
 use serde::{Deserialize, Serialize};
@@ -152,9 +152,11 @@ impl Stream {
 impl Object {
     /// Returns the object, or a changed copy if it is a change stream.
     pub(crate) fn with_stream(&self, change: impl FnOnce(&mut Stream)) -> Object {
-        let Some(mut stream) = self.stream() else { return self.clone() };
-        change(&mut stream);
-        Object::extended(self.id, &self.name, Extension::Stream(stream))
+        let mut object = self.clone();
+        if let ObjectKind::ChangeStream(stream) = &mut object.kind {
+            change(stream);
+        }
+        object
     }
 }
 

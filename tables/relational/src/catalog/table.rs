@@ -6,7 +6,6 @@ use super::names::quoted_name;
 use super::path::{Path, is_negative_zero};
 use super::rules::Rules;
 use super::statements::Statements;
-use super::stream::Watch;
 use super::{Catalog, TableState};
 use crate::encoding::Prefix;
 use crate::encoding::key::{KeyLayout, Level};
@@ -51,8 +50,6 @@ pub struct Table {
     pub(super) time_zone: Option<Arc<str>>,
     /// The table's expressions, compiled on first use.
     rules: OnceLock<Result<Rules>>,
-    /// What the change streams record of the table.
-    pub(crate) watches: Vec<Watch>,
     attached: OnceLock<Box<dyn Any + Send + Sync>>,
 }
 
@@ -110,7 +107,6 @@ impl Table {
         let needs = 1;
         let time_zone = None;
         let state = TableState::Live { from: Timestamp::MIN };
-        let watches = definition.watches();
         Ok(Table {
             definition,
             former,
@@ -123,7 +119,6 @@ impl Table {
             state,
             time_zone,
             rules,
-            watches,
             attached: OnceLock::new(),
         })
     }

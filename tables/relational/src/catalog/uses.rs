@@ -2,11 +2,9 @@
 //! resolved. An older program ignores them, and drops them with a replaced text. So they need no
 //! level.
 
-use super::{Catalog, Object, extra};
+use super::{Catalog, Object};
 use crate::value::Field;
 use std::collections::BTreeSet;
-
-const FIELD: &str = "resolved";
 
 /// What the binder has found for the names in the text of one view or function.
 #[derive(Clone, Debug, Default)]
@@ -30,16 +28,6 @@ impl Object {
         self.view().is_some() || self.function().is_some()
     }
 
-    /// Returns [`Uses::ids`]. `None` if an older program has written the text, or if the binder
-    /// does not support it.
-    pub(crate) fn resolved(&self) -> Option<BTreeSet<u32>> {
-        extra::get(&self.unknown, FIELD)
-    }
-
-    pub(crate) fn set_resolved(&mut self, uses: &Uses) {
-        extra::set(&mut self.unknown, FIELD, Some(&uses.ids));
-    }
-
     /// The kind and the name, for messages.
     pub(crate) fn described(&self) -> String {
         format!("{} `{}`", self.what(), self.name)
@@ -50,10 +38,10 @@ impl Catalog {
     /// Returns the ids that the binder has resolved in a view or function. Without these, returns
     /// those of the tables and views in its `FROM` clauses.
     pub(crate) fn sources(&self, user: &Object) -> BTreeSet<u32> {
-        user.resolved().unwrap_or_else(|| {
-            let names = user.function().into_iter().flat_map(|function| function.tables);
+        user.resolved.clone().unwrap_or_else(|| {
+            let names = user.function().into_iter().flat_map(|function| &function.tables);
             let ids = user.view().into_iter().flat_map(|view| view.uses.clone());
-            ids.chain(names.filter_map(|name| self.id_of(&name))).collect()
+            ids.chain(names.filter_map(|name| self.id_of(name))).collect()
         })
     }
 
@@ -71,7 +59,7 @@ mod tests {
     fn a_stored_view_has_its_resolved_ids() {
         let row = include_str!("../../../../tests/levels/resolved/view.txt").trim_end().as_bytes();
         let view = Object::decode(row).expect("it is whole");
-        assert_eq!(view.resolved(), Some([1, 2].into()));
+        assert_eq!(view.resolved, Some([1, 2].into()));
         assert_eq!(view.encode(), row);
     }
 }

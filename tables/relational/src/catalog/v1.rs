@@ -183,10 +183,15 @@ pub fn descriptor(record: &Record) -> Option<Descriptor> {
     let ids = table.columns.iter().map(|column| column.id);
     let is_plain = table.level() == 1
         && table.indexes.is_empty()
+        && table.options.is_empty()
+        && table.spellings.is_empty()
         && table.unknown.is_empty()
         && record.unknown.is_empty()
         && table.next_column == ids.max().unwrap_or(0) + 1
-        && table.columns.iter().all(|c| c.unchecked.is_none() && c.unknown.is_empty());
+        && table
+            .columns
+            .iter()
+            .all(|c| c.unchecked.is_none() && c.options.is_empty() && c.unknown.is_empty());
     if !is_plain {
         return None;
     }

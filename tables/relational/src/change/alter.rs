@@ -13,7 +13,7 @@ use super::index::check_schema_of_index;
 use super::statement::{ColumnDefinition, Expression, TableChange};
 use super::table::{COLUMNS_MAX, check_column, check_name, deletion, limit};
 use crate::catalog::Phase;
-use crate::catalog::extra::TOKENLIST;
+use crate::catalog::TOKENLIST;
 use crate::catalog::proven::length;
 use crate::catalog::{Column, Definition, OnDelete, Rule, unknown_column};
 use crate::error::{Code, Error, Result};
@@ -36,7 +36,7 @@ impl Draft<'_> {
             TableChange::DropColumn { name } => {
                 self.check_unused(&table, name)?;
                 let column = table.column_named(name).map(|column| column.id);
-                if let Some(user) = self.extension_using(&table, column) {
+                if let Some(user) = self.object_using(&table, column) {
                     let message = format!("cannot drop column `{name}`: {user} uses it");
                     return Err(Error::schema(message).with_column(name));
                 }
@@ -182,7 +182,7 @@ impl Draft<'_> {
             return Ok(());
         }
         let reason = match self.user_of_column(table, old.id) {
-            Some(_) if old.fields().is_some() => {
+            Some(_) if old.fields.as_deref().is_some() => {
                 "an expression of the table reads its fields".to_owned()
             }
             Some(user) => format!("{user} uses it"),
@@ -509,7 +509,7 @@ fn set_default(table: &mut Definition, name: &str, default: Option<&Expression>)
 }
 
 fn set_on_delete(table: &mut Definition, action: OnDelete) -> Result<()> {
-    if table.is_loose() || table.parent_rule().is_some_and(|rule| rule.phase == Phase::Building) {
+    if table.is_loose || table.parent_rule.is_some_and(|rule| rule.phase == Phase::Building) {
         let message = format!("the rows of table `{}` need no parent row", table.name);
         return Err(Error::schema(message).with_hint("first SET INTERLEAVE IN PARENT"));
     }

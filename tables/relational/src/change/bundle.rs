@@ -3,8 +3,8 @@
 use super::draft::Draft;
 use super::statement::{BundleChange, ColumnDefinition};
 use super::table::{check_name, limit};
+use crate::catalog::TOKENLIST;
 use crate::catalog::descriptors::{Described, files, joined};
-use crate::catalog::extra::TOKENLIST;
 use crate::catalog::{Bundle, Object, ObjectKind, ProtoKind};
 use crate::error::{Error, Result};
 use crate::value::{Element, Type};

@@ -3,7 +3,7 @@
 use super::constraint::formula;
 use super::draft::Draft;
 use super::statement::{ColumnDefinition, Expression};
-use crate::catalog::extra::TOKENLIST;
+use crate::catalog::TOKENLIST;
 use crate::catalog::{Column, Definition, Formula, Object, ObjectKind, Sequence};
 use crate::error::{Code, Error, Result};
 use crate::value::{Element, Type};

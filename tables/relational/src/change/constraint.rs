@@ -8,7 +8,7 @@
 use super::draft::Draft;
 use super::statement::{Expression, NewCheck, NewForeignKey};
 use super::table::{check_name, check_ordered};
-use crate::catalog::extra::ParentRule;
+use crate::catalog::ParentRule;
 use crate::catalog::{
     Check, Definition, ForeignKey, Formula, Index, KeyColumn, Phase, Unknown, unknown_column,
     unknown_table,
@@ -134,6 +134,9 @@ impl Draft<'_> {
             interleaved_in: None,
             replaces: None,
             is_managed: true,
+            options: Vec::new(),
+            search: None,
+            filter: Vec::new(),
             unknown: Unknown::new(),
         }
     }
@@ -261,11 +264,10 @@ impl Draft<'_> {
     /// finished.
     pub fn end_validation(&mut self, table: u32, constraint: u32, is_kept: bool) -> bool {
         let Some(mut table) = self.by_id(table).cloned() else { return false };
-        if table.parent_rule() == Some(ParentRule { id: constraint, phase: Phase::Building }) {
+        if table.parent_rule == Some(ParentRule { id: constraint, phase: Phase::Building }) {
             table.set_loose(!is_kept);
-            table.set_parent_rule(
-                is_kept.then_some(ParentRule { id: constraint, phase: Phase::Public }),
-            );
+            table.parent_rule =
+                is_kept.then_some(ParentRule { id: constraint, phase: Phase::Public });
             self.set(table);
             return true;
         }

@@ -5,10 +5,10 @@
 
 use super::draft::Draft;
 use super::statement::{CreateObject, NewObject};
-use super::{Change, Statement, TableChange};
-use crate::catalog::extension::{Extension, Function};
+use super::{Change, TableChange};
 use crate::catalog::uses::Uses;
 use crate::catalog::{Catalog, Definition, Object, quoted_name};
+use crate::catalog::{Function, ObjectKind};
 use crate::error::{Code, Error, ErrorKind, Result};
 use crate::formula::Formulas;
 use crate::jobs::pending;
@@ -48,7 +48,7 @@ impl Draft<'_> {
     fn resolve_new(&mut self, mut object: Object, binder: &dyn Formulas) -> Result<()> {
         for outcome in self.outcomes() {
             match binder.resolve(&self.catalog_after(outcome)?, &object) {
-                Ok(uses) => object.set_resolved(&uses),
+                Ok(uses) => object.resolved = Some(uses.ids),
                 Err(error) if error.kind() == ErrorKind::Unsupported => {}
                 Err(error) => return Err(in_text(error)),
             }
@@ -125,13 +125,13 @@ impl Draft<'_> {
 
     /// Returns the ids that a text uses, or `None` if it cannot be bound.
     fn ids_in(&self, user: &Object, binder: &dyn Formulas) -> Option<BTreeSet<u32>> {
-        let stored = user.resolved();
+        let stored = user.resolved.clone();
         if stored.is_some() || self.objects.contains_key(&user.id) {
             return stored;
         }
         let resolve_all = || {
             let texts = self.catalog.objects.iter().filter(|object| object.has_text());
-            let older = texts.filter(|text| text.resolved().is_none());
+            let older = texts.filter(|text| text.resolved.is_none());
             older
                 .filter_map(|text| Some((text.id, binder.resolve(&self.catalog, text).ok()?.ids)))
                 .collect()
@@ -163,26 +163,20 @@ impl Draft<'_> {
 
     /// Returns the start of the error for a statement that can break a view or a function.
     fn refusal(&self, change: &Change) -> Option<Error> {
-        let action = match (change, change.statement()) {
-            (Change::RenameTables(_), _) => "rename a table".to_owned(),
-            (Change::SetNumberedDefault { column, .. }, _) => format!("change column `{column}`"),
-            (Change::CreateFunction { name, .. }, _) => match self.object(name) {
+        let action = match change {
+            Change::RenameTables(_) => "rename a table".to_owned(),
+            Change::SetNumberedDefault { column, .. } => format!("change column `{column}`"),
+            Change::CreateFunction { name, .. } => match self.object(name) {
                 Some(_) => format!("replace function `{name}`"),
                 None => format!("hide the built-in function `{name}`"),
             },
-            (_, statement) => match statement? {
-                Statement::AlterTable { name, change } => return refusal_for_table(name, change),
-                Statement::DropTable { name, .. } => format!("drop table `{name}`"),
-                Statement::DropIndex { name, .. } => format!("drop index `{name}`"),
-                Statement::DropObject { what, name, .. } => format!("drop {what} `{name}`"),
-                Statement::CreateObject(new) => {
-                    format!("replace {}", self.object(&new.name)?.described())
-                }
-                Statement::AlterBundle(_) | Statement::DropBundle => {
-                    "change the proto bundle".to_owned()
-                }
-                _ => return None,
-            },
+            Change::AlterTable { name, change, .. } => return refusal_for_table(name, change),
+            Change::DropTable { name, .. } => format!("drop table `{name}`"),
+            Change::DropIndex { name, .. } => format!("drop index `{name}`"),
+            Change::DropObject { what, name, .. } => format!("drop {what} `{name}`"),
+            Change::CreateObject(new) => format!("replace {}", self.object(&new.name)?.described()),
+            Change::AlterBundle(_) | Change::DropBundle => "change the proto bundle".to_owned(),
+            _ => return None,
         };
         Some(cannot(&action))
     }
@@ -191,16 +185,11 @@ impl Draft<'_> {
 impl Change {
     /// The name of the view or function that the statement creates or replaces.
     pub fn declared_text(&self) -> Option<&str> {
-        match (self, self.statement()) {
-            (Change::CreateFunction { name, .. }, _)
-            | (
-                _,
-                Some(Statement::CreateObject(CreateObject {
-                    name,
-                    kind: NewObject::View { .. },
-                    ..
-                })),
-            ) => Some(name),
+        match self {
+            Change::CreateFunction { name, .. }
+            | Change::CreateObject(CreateObject { name, kind: NewObject::View { .. }, .. }) => {
+                Some(name)
+            }
             _ => None,
         }
     }
@@ -229,8 +218,8 @@ fn cannot(action: &str) -> Error {
 fn hides_built_in(object: &Object, binder: &dyn Formulas) -> bool {
     let Some(function) = object.function() else { return false };
     let body = format!("{}(NULL)", quoted_name(&object.name));
-    let caller = Function { parameters: Vec::new(), returns: None, body, ..function };
-    let caller = Object::extended(object.id, "caller", Extension::Function(caller));
+    let caller = Function { parameters: Vec::new(), returns: None, body, ..function.clone() };
+    let caller = Object::new(object.id, "caller", ObjectKind::Function(caller));
     let mut catalog = Catalog::default();
     catalog.objects = [caller.clone()].into_iter().collect();
     !binder.resolve(&catalog, &caller).is_err_and(|error| error.code() == Code::UnknownFunction)
@@ -263,7 +252,8 @@ fn difference(was: &Uses, is: &Uses, is_replacement: bool) -> Option<String> {
 /// For a text that cannot be bound: whether its tables and views keep their names, and the columns
 /// that it may name.
 fn keeps_sources(user: &Object, old: &Catalog, new: &Catalog) -> bool {
-    let names = user.view().map(|view| view.names.clone()).or_else(|| Some(user.function()?.names));
+    let names =
+        user.view().map(|view| view.names.clone()).or_else(|| Some(user.function()?.names.clone()));
     old.sources(user).into_iter().all(|id| match (old.by_id(id), new.by_id(id)) {
         (Some(was), Some(is)) => {
             let mut own_names = was.definition().synonyms.iter().chain([&was.definition().name]);

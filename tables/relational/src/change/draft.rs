@@ -1,14 +1,13 @@
 //! A draft schema change, which statements are applied to before it is written.
 
-use super::extended::{Change, Clauses};
 use super::list::Base;
-use super::statement::Statement;
-use super::{CreateIndex, CreateTable, TableChange};
+use super::statement::{Change, Clauses, TableChange};
 use crate::catalog::changes::Changes;
-use crate::catalog::extra;
-use crate::catalog::spelling::Spellings;
+use crate::catalog::options::change_options;
 use crate::catalog::store::Stored;
-use crate::catalog::{Catalog, Definition, Index, Object, ObjectKind, Record, unknown_table};
+use crate::catalog::{
+    Catalog, Definition, ElementKind, Index, Object, ObjectKind, Record, unknown_table,
+};
 use crate::error::{Code, Error, Result};
 use crate::formula::NoFormulas;
 use proto::keys::Write;
@@ -86,8 +85,8 @@ impl<'c> Draft<'c> {
     ///
     /// # Errors
     /// The statement violates a schema rule. The message says which one.
-    pub fn apply(&mut self, statement: &Statement) -> Result<()> {
-        self.apply_guarded(&statement.clone().into(), &NoFormulas)
+    pub fn apply(&mut self, statement: &Change) -> Result<()> {
+        self.apply_guarded(statement, &NoFormulas)
     }
 
     pub(super) fn apply_change(&mut self, statement: &Change) -> Result<()> {
@@ -112,8 +111,49 @@ impl<'c> Draft<'c> {
 
     fn apply_unchecked(&mut self, change: &Change) -> Result<()> {
         match change {
-            Change::Released(statement) => self.apply_released(statement),
-            Change::With(statement, clauses) => self.apply_with(statement, clauses),
+            Change::CreateTable(statement) => {
+                self.with_clauses(change, &statement.name, |draft| draft.create_table(statement))
+            }
+            Change::DropTable { name, if_exists } => self.drop_table(name, *if_exists),
+            Change::AlterTable { name, change: altered, .. } => {
+                self.with_clauses(change, name, |draft| draft.alter_table(name, altered))
+            }
+            Change::CreateIndex(statement) => {
+                self.with_clauses(change, &statement.table, |draft| draft.create_index(statement))
+            }
+            Change::AlterIndex(statement) => self.alter_index(statement),
+            Change::DropIndex { name, .. }
+                if self.object(name).is_some_and(|of| of.vector_index().is_some()) =>
+            {
+                self.drop_object(ElementKind::VectorIndex, name, false)
+            }
+            Change::DropIndex { name, if_exists } => self.drop_index(name, *if_exists),
+            Change::CreateObject(statement) => self.create_object(statement),
+            Change::AlterSequence { name, if_exists: true, .. }
+                if self.named_sequence(name).is_err() =>
+            {
+                Ok(())
+            }
+            Change::AlterSequence { name, start, skip, .. } => {
+                self.alter_sequence(name, *start, *skip)
+            }
+            Change::SetTimeZone(zone) => self.set_time_zone(zone.as_deref()),
+            Change::DropObject { what: ElementKind::ChangeStream, name, if_exists } => {
+                self.drop_stream(name, *if_exists)
+            }
+            Change::DropObject { what: ElementKind::LocalityGroup, name, .. } => {
+                self.drop_locality_group(name)
+            }
+            Change::DropObject { what, name, if_exists } => {
+                self.drop_object(*what, name, *if_exists)
+            }
+            Change::CreateRole(name) => self.create_role(name),
+            Change::DropRole(name) => self.drop_role(name, false),
+            Change::DropRoleIfExists(name) => self.drop_role(name, true),
+            Change::Grant(statement) => self.grant(statement),
+            Change::CreateBundle(change) => self.create_bundle(change),
+            Change::AlterBundle(change) => self.alter_bundle(change),
+            Change::DropBundle => self.drop_bundle(),
             Change::RenameTables(names) => self.whole(|draft| {
                 names.iter().try_for_each(|(name, to)| {
                     draft.alter_table(name, &TableChange::Rename { to: to.clone(), synonym: None })
@@ -150,15 +190,16 @@ impl<'c> Draft<'c> {
         work(self).inspect_err(|_| *self = before)
     }
 
-    fn apply_with(&mut self, statement: &Statement, clauses: &Clauses) -> Result<()> {
-        if let Statement::CreateObject(object) = statement {
-            return self.create_object(object, &clauses.spellings);
-        }
-        let (Statement::CreateTable(CreateTable { name: table, .. })
-        | Statement::AlterTable { name: table, .. }
-        | Statement::CreateIndex(CreateIndex { table, .. })) = statement
+    /// Applies a statement about a table with `apply`, and then its further clauses.
+    fn with_clauses(
+        &mut self,
+        change: &Change,
+        table: &str,
+        apply: impl FnOnce(&mut Self) -> Result<()>,
+    ) -> Result<()> {
+        let Some(clauses) = change.clauses().filter(|clauses| **clauses != Clauses::default())
         else {
-            return self.apply_released(statement);
+            return apply(self);
         };
         clauses.options.iter().try_for_each(|(_, options)| self.check_locality_group(options))?;
         let before = self.find(table).cloned();
@@ -167,9 +208,9 @@ impl<'c> Draft<'c> {
             let error = Error::new(Code::InvalidDefinition, message).with_table(table);
             return Err(error.with_hint("REPLACE ROW DELETION POLICY changes it"));
         }
-        self.apply_released(statement)?;
+        apply(self)?;
         let mut after = self.table(table)?.clone();
-        let is_altered = matches!(statement, Statement::AlterTable { change, .. } if !matches!(change, TableChange::AddColumn { .. }));
+        let is_altered = matches!(change, Change::AlterTable { change, .. } if !matches!(change, TableChange::AddColumn { .. }));
         if before.as_ref() == Some(&after) && !is_altered {
             return Ok(()); // IF NOT EXISTS
         }
@@ -180,63 +221,19 @@ impl<'c> Draft<'c> {
         if clauses.is_loose {
             after.set_loose(true);
         }
-        for (column, options) in &clauses.options {
-            let map = match (column, statement, after.indexes.last_mut()) {
-                (None, Statement::CreateIndex(_), Some(index)) => &mut index.unknown,
-                (None, ..) => &mut after.unknown,
+        for (column, new) in &clauses.options {
+            let options = match (column, change, after.indexes.last_mut()) {
+                (None, Change::CreateIndex(_), Some(index)) => &mut index.options,
+                (None, ..) => &mut after.options,
                 (Some(name), ..) => {
                     let position = super::alter::column(&after, name)?;
-                    &mut after.columns[position].unknown
+                    &mut after.columns[position].options
                 }
             };
-            extra::set_options(map, options);
+            change_options(options, new);
         }
         self.set(after);
         Ok(())
-    }
-
-    fn apply_released(&mut self, statement: &Statement) -> Result<()> {
-        match statement {
-            Statement::CreateTable(statement) => self.create_table(statement),
-            Statement::DropTable { name, if_exists } => self.drop_table(name, *if_exists),
-            Statement::AlterTable { name, change } => self.alter_table(name, change),
-            Statement::CreateIndex(statement) => self.create_index(statement),
-            Statement::AlterIndex(statement) => self.alter_index(statement),
-            Statement::DropIndex { name, .. }
-                if self.object(name).is_some_and(|of| of.vector_index().is_some()) =>
-            {
-                self.drop_object("vector index", name, false)
-            }
-            Statement::DropIndex { name, if_exists } => self.drop_index(name, *if_exists),
-            Statement::CreateObject(statement) => self.create_object(statement, &Spellings::new()),
-            Statement::AlterSequence { name, if_exists: true, .. }
-                if self.named_sequence(name).is_err() =>
-            {
-                Ok(())
-            }
-            Statement::AlterSequence { name, start, skip, .. } => {
-                self.alter_sequence(name, *start, *skip)
-            }
-            Statement::SetTimeZone(zone) => {
-                self.set_time_zone(zone.as_deref()).map_err(Error::from)
-            }
-            Statement::DropObject { what: "change stream", name, if_exists } => {
-                self.drop_stream(name, *if_exists)
-            }
-            Statement::DropObject { what: "locality group", name, .. } => {
-                self.drop_locality_group(name)
-            }
-            Statement::DropObject { what, name, if_exists } => {
-                self.drop_object(what, name, *if_exists)
-            }
-            Statement::CreateRole(name) => self.create_role(name),
-            Statement::DropRole(name) => self.drop_role(name, false),
-            Statement::DropRoleIfExists(name) => self.drop_role(name, true),
-            Statement::Grant(statement) => self.grant(statement),
-            Statement::CreateBundle(change) => self.create_bundle(change),
-            Statement::AlterBundle(change) => self.alter_bundle(change),
-            Statement::DropBundle => self.drop_bundle(),
-        }
     }
 
     /// Adds a row outside the catalog, to be written in the same transaction as the change.

@@ -41,7 +41,7 @@ impl Draft<'_> {
             if before.is_none_or(|before| readers(before).ne(readers(table))) {
                 let fields = uses.iter().filter(|used| used.column == id && !types.has(&used.name));
                 let names = fields.filter_map(|used| used.name.rsplit('.').next()).collect();
-                column.set_fields(only(&bundle.descriptors, &names));
+                column.fields = only(&bundle.descriptors, &names);
             }
         }
         whole::pin(&mut pinned, before, &types, &uses);
@@ -67,7 +67,7 @@ impl Draft<'_> {
         for (table, column) in
             self.tables().flat_map(|of| of.columns.iter().map(move |own| (of, own)))
         {
-            let mut pinned = column.fields().map(messages).unwrap_or_default();
+            let mut pinned = column.fields.as_deref().map(messages).unwrap_or_default();
             let mut open: Vec<String> =
                 column.proto.iter().map(|name| format!(".{name}")).collect();
             while let Some(name) = open.pop() {

@@ -120,7 +120,7 @@ impl Draft<'_> {
     fn is_named_elsewhere(&self, table: &Definition, column: &Column) -> bool {
         let mut keys = self.tables().flat_map(|from| &from.foreign_keys);
         keys.any(|key| key.table == table.id && key.referenced.contains(&column.id))
-            || self.extension_using(table, Some(column.id)).is_some()
+            || self.object_using(table, Some(column.id)).is_some()
             || self.check_not_granted("column", &column.name, table.id, Some(column.id)).is_err()
     }
 

@@ -44,6 +44,9 @@ impl Draft<'_> {
             interleaved_in: None,
             replaces: None,
             is_managed: false,
+            options: Vec::new(),
+            search: None,
+            filter: Vec::new(),
             unknown: Unknown::new(),
         };
         set_filter(&mut index, &table, &statement.not_null)?;
@@ -91,12 +94,12 @@ impl Draft<'_> {
         let names = table.columns.iter().map(|column| &column.name[..]);
         let id = table.column_named(column).map(|column| column.id);
         let id = id.ok_or_else(|| unknown_column(&table.name, column, names))?;
-        if old.search().is_some() {
+        if old.search.is_some() {
             let new = super::search::altered(&table, old, id, *is_added)?;
             self.replace_index(table, old.id, new);
             return Ok(());
         }
-        if old.filter().contains(&id) && !is_added {
+        if old.filter.contains(&id) && !is_added {
             return Err(Error::schema(format!(
                 "the WHERE clause of index `{name}` needs column `{column}`"
             )));
@@ -228,7 +231,7 @@ fn set_filter(index: &mut Index, table: &Definition, names: &[String]) -> Result
         let message = format!("index `{}` lacks column `{name}` of its WHERE clause", index.name);
         return Err(Error::schema(message).with_hint("add the column to STORING"));
     }
-    index.set_filter(ids);
+    index.filter = ids;
     index.null_filtered |= Table::filter_implies_null_filtered(table, index);
     Ok(())
 }

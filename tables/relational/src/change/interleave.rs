@@ -1,7 +1,7 @@
 //! `SET INTERLEAVE IN`, and what a table takes over from the tables that it depends on.
 
 use super::Draft;
-use crate::catalog::extra::ParentRule;
+use crate::catalog::ParentRule;
 use crate::catalog::{Definition, Interleave, OnDelete, Phase};
 use crate::error::{Error, Result};
 
@@ -20,21 +20,21 @@ impl Draft<'_> {
             let why = format!("table `{name}` is not interleaved in `{}`", parent.name);
             return refuse(why, "to change the parent, create a new table and copy the rows");
         }
-        if table.parent_rule().is_some_and(|rule| rule.phase == Phase::Building) {
+        if table.parent_rule.is_some_and(|rule| rule.phase == Phase::Building) {
             let why = format!("the parent rows of table `{name}` are still being checked");
             return refuse(why, "SHOW JOBS shows the progress");
         }
         // A failed check could not bring back the rows that a cascade has deleted meanwhile.
-        if table.is_loose() && on_delete == Some(OnDelete::Cascade) {
+        if table.is_loose && on_delete == Some(OnDelete::Cascade) {
             let why = format!("table `{name}` cannot get PARENT and ON DELETE CASCADE at once");
             return refuse(why, "first SET INTERLEAVE IN PARENT … ON DELETE NO ACTION");
         }
-        let needs_check = table.is_loose() && on_delete.is_some() && !self.is_new(table.id);
+        let needs_check = table.is_loose && on_delete.is_some() && !self.is_new(table.id);
         let action = on_delete.unwrap_or(OnDelete::NoAction);
         table.parent = Some(Interleave { parent: parent.id, on_delete: action });
         table.set_loose(on_delete.is_none());
         if needs_check {
-            table.set_parent_rule(Some(ParentRule { id: self.take_id(), phase: Phase::Building }));
+            table.parent_rule = Some(ParentRule { id: self.take_id(), phase: Phase::Building });
         }
         self.set(table);
         Ok(())
@@ -44,7 +44,7 @@ impl Draft<'_> {
     pub(super) fn follow_parent(&self, table: &mut Definition) {
         let Some(parent) = table.parent.and_then(|own| self.by_id(own.parent)) else { return };
         for (own, above) in table.key.iter().zip(&parent.key) {
-            let has_nanos = parent.column(above.column).is_some_and(|column| column.has_nanos());
+            let has_nanos = parent.column(above.column).is_some_and(|column| column.has_nanos);
             let columns = table.columns.iter_mut().filter(|column| column.id == own.column);
             columns.for_each(|column| column.set_nanos(has_nanos));
         }
@@ -56,9 +56,7 @@ impl Draft<'_> {
         let mut coarse = Vec::new();
         for key in table.foreign_keys.iter().filter(|key| key.table != table.id) {
             let is_coarse = |id: &u32| {
-                self.by_id(key.table)
-                    .and_then(|to| to.column(*id))
-                    .is_some_and(|to| !to.has_nanos())
+                self.by_id(key.table).and_then(|to| to.column(*id)).is_some_and(|to| !to.has_nanos)
             };
             let pairs = key.columns.iter().zip(&key.referenced);
             coarse.extend(pairs.filter(|(_, to)| is_coarse(to)).map(|(own, _)| *own));

@@ -2,7 +2,6 @@
 
 use super::Change;
 use super::draft::Draft;
-use super::statement::{NewObject, Statement};
 use crate::catalog::Catalog;
 use crate::error::{Error, Result};
 use crate::formula::{Formulas, NoFormulas};
@@ -124,40 +123,4 @@ pub(crate) fn named(mut error: Error, statements: &[Change], index: usize) -> Er
         error = error.within(format!("statement {}, {}", index + 1, failed.title()));
     }
     error
-}
-
-impl Statement {
-    /// The first words of the statement, such as `CREATE INDEX ByCity`.
-    pub fn title(&self) -> String {
-        match self {
-            Statement::CreateTable(table) => format!("CREATE TABLE {}", table.name),
-            Statement::DropTable { name, .. } => format!("DROP TABLE {name}"),
-            Statement::AlterTable { name, .. } => format!("ALTER TABLE {name}"),
-            Statement::CreateIndex(index) => format!("CREATE INDEX {}", index.name),
-            Statement::AlterIndex(index) => format!("ALTER INDEX {}", index.name),
-            Statement::DropIndex { name, .. } => format!("DROP INDEX {name}"),
-            Statement::CreateObject(object) => {
-                let what = match object.kind {
-                    NewObject::View { .. } => "VIEW",
-                    NewObject::Sequence(_) => "SEQUENCE",
-                    NewObject::Schema => "SCHEMA",
-                };
-                format!("CREATE {what} {}", object.name)
-            }
-            Statement::AlterSequence { name, .. } => format!("ALTER SEQUENCE {name}"),
-            Statement::SetTimeZone(_) => "ALTER DATABASE".to_owned(),
-            Statement::DropObject { what, name, .. } => {
-                format!("DROP {} {name}", what.to_uppercase())
-            }
-            Statement::CreateRole(name) => format!("CREATE ROLE {name}"),
-            Statement::DropRole(name) | Statement::DropRoleIfExists(name) => {
-                format!("DROP ROLE {name}")
-            }
-            Statement::Grant(grant) if grant.is_revoked => "REVOKE".to_owned(),
-            Statement::Grant(_) => "GRANT".to_owned(),
-            Statement::CreateBundle(_) => "CREATE PROTO BUNDLE".to_owned(),
-            Statement::AlterBundle(_) => "ALTER PROTO BUNDLE".to_owned(),
-            Statement::DropBundle => "DROP PROTO BUNDLE".to_owned(),
-        }
-    }
 }

@@ -12,12 +12,12 @@
 
 mod alter;
 mod bundle;
+pub(crate) mod codec;
 mod column;
 mod constraint;
 mod defaults;
 mod dependents;
 mod draft;
-pub(crate) mod extended;
 mod fields;
 mod formula;
 mod function;
@@ -34,15 +34,16 @@ mod stream;
 mod table;
 
 pub use crate::catalog::changes::Changes;
+pub use codec::StoredChange;
 pub use draft::Draft;
-pub(crate) use extended::Change;
 pub use index::INDEXES_MAX;
 pub(crate) use list::named;
 pub(crate) use plan::Plan;
 pub use role::ROLES_MAX;
 pub use statement::{
-    AlterIndex, BundleChange, ColumnDefinition, CreateIndex, CreateObject, CreateTable, Expression,
-    GrantOrRevoke, Granted, NewCheck, NewForeignKey, NewObject, Skip, Statement, TableChange,
+    AlterIndex, BundleChange, Change, Clauses, ColumnDefinition, CreateIndex, CreateObject,
+    CreateTable, Element, Expression, GrantOrRevoke, Granted, NewCheck, NewForeignKey, NewObject,
+    NewOptions, NewSearchIndex, Skip, TableChange, Watched,
 };
 pub use table::{
     BYTES_MAX, COLUMNS_MAX, DEPTH_MAX, KEY_PARTS_MAX, NAME_CHARS_MAX, STRING_CHARS_MAX, TABLES_MAX,

@@ -3,8 +3,11 @@
 use super::draft::Draft;
 use super::statement::{CreateObject, NewObject, Skip};
 use super::table::check_name;
-use crate::catalog::spelling::{self, Spellings};
-use crate::catalog::{Column, Object, ObjectKind, Objects, Sequence, View, unknown_table};
+use crate::catalog::spelling;
+use crate::catalog::{
+    Column, Definition, ElementKind, Namespace, Object, ObjectKind, Objects, Sequence, View,
+    unknown_table,
+};
 use crate::error::{Code, Error, Result};
 
 impl Draft<'_> {
@@ -20,25 +23,54 @@ impl Draft<'_> {
         self.objects.extend(objects.iter().map(|object| (object.id, Some(object.clone()))));
     }
 
-    /// Returns a view, sequence or named schema by name.
+    /// Looks up an object that shares its namespace with tables.
     pub(super) fn object(&self, name: &str) -> Option<&Object> {
-        let mut objects = self.all_objects().filter(|object| object.role().is_none());
+        self.named(Namespace::Main, name)
+    }
+
+    pub(super) fn named(&self, namespace: Namespace, name: &str) -> Option<&Object> {
+        let mut objects = self.all_objects().filter(|object| object.namespace() == Some(namespace));
         objects.find(|object| object.name.eq_ignore_ascii_case(name))
+    }
+
+    /// Adds an object, or replaces the one with the id `old`.
+    pub(super) fn put_object(&mut self, old: Option<u32>, name: &str, kind: ObjectKind) {
+        let id = old.unwrap_or_else(|| self.take_id());
+        self.objects.insert(id, Some(Object::new(id, name, kind)));
+    }
+
+    /// Adds an object to the main namespace, or replaces the one with its name.
+    pub(super) fn put_named(&mut self, name: &str, kind: ObjectKind) {
+        self.put_object(self.object(name).map(|object| object.id), name, kind);
+    }
+
+    /// Describes a change stream or vector index that names a table, or one of its columns.
+    pub(super) fn object_using(&self, table: &Definition, column: Option<u32>) -> Option<String> {
+        let has = |ids: &[u32]| column.is_none_or(|column| ids.contains(&column));
+        let uses = |object: &&Object| match &object.kind {
+            ObjectKind::ChangeStream(stream) => stream.tables.iter().any(|(id, columns)| {
+                *id == table.id && has(columns.as_deref().unwrap_or_default())
+            }),
+            ObjectKind::VectorIndex(index) => {
+                index.table == table.id
+                    && [&index.columns, &index.storing, &index.filter]
+                        .into_iter()
+                        .any(|ids| has(ids))
+            }
+            _ => false,
+        };
+        self.all_objects().find(uses).map(Object::described)
     }
 
     pub(super) fn object_by_id(&self, id: u32) -> Option<&Object> {
         self.objects.get(&id).map_or_else(|| self.catalog.objects.by_id(id), Option::as_ref)
     }
 
-    pub(super) fn create_object(
-        &mut self,
-        statement: &CreateObject,
-        spellings: &Spellings,
-    ) -> Result<()> {
+    pub(super) fn create_object(&mut self, statement: &CreateObject) -> Result<()> {
         let name = &statement.name;
         let existing = self.object(name).map(|object| (object.id, object.what()));
         let kind = match &statement.kind {
-            NewObject::Schema => ObjectKind::Schema {},
+            NewObject::Schema => ObjectKind::Schema,
             NewObject::Sequence(sequence) => ObjectKind::Sequence(sequence.clone()),
             NewObject::View { query, is_definer, tables, names } => {
                 let uses = tables.iter().map(|table| self.id_of_source(table));
@@ -49,7 +81,7 @@ impl Draft<'_> {
             }
         };
         let mut expected = Object::new(0, name, kind);
-        spelling::set(&mut expected.unknown, spellings.clone());
+        expected.spellings = spelling::differing(statement.clauses.spellings.clone());
         let id = match existing {
             Some((_, what)) if statement.if_not_exists && what == expected.what() => return Ok(()),
             Some((id, what)) if statement.or_replace && what == expected.what() => {
@@ -117,29 +149,33 @@ impl Draft<'_> {
 
     pub(super) fn drop_object(
         &mut self,
-        message: &'static str,
+        kind: ElementKind,
         name: &str,
         if_exists: bool,
     ) -> Result<()> {
-        let Some(object) = self.object(name).filter(|object| object.what() == message) else {
-            return if if_exists { Ok(()) } else { Err(missing(message, name)) };
+        let Some(object) = self.object(name).filter(|object| object.element() == Some(kind)) else {
+            return if if_exists { Ok(()) } else { Err(missing(kind.words(), name)) };
         };
         let id = object.id;
         let is_schema = object.is_schema();
         if let Some(user) = self.numbered_by(id) {
-            let message = format!("cannot drop {message} `{name}`: {user} uses it");
+            let message = format!("cannot drop {kind} `{name}`: {user} uses it");
             return Err(Error::schema(message));
         }
         let prefix = format!("{}.", name.to_lowercase());
         let is_inside = |name: &str| is_schema && name.to_lowercase().starts_with(&prefix);
         let tables = self.tables().flat_map(|table| table.synonyms.iter().chain([&table.name]));
-        let mut names = tables.chain(self.all_objects().map(|object| &object.name));
+        let mut names = tables.chain(
+            self.all_objects()
+                .filter(|object| object.namespace() != Some(Namespace::LocalityGroups))
+                .map(|object| &object.name),
+        );
         if let Some(inside) = names.find(|name| is_inside(name)) {
             let message = format!("cannot drop schema `{name}`: it contains `{inside}`");
             return Err(Error::schema(message));
         }
         drop(names);
-        self.check_not_granted(message, name, id, None)?;
+        self.check_not_granted(kind.words(), name, id, None)?;
         self.objects.insert(id, None);
         Ok(())
     }

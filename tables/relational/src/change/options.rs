@@ -1,11 +1,10 @@
 //! Database options.
 
 use super::draft::Draft;
-use super::extended::{Element, NewOptions};
-use crate::catalog::extension::{DATABASE_OPTIONS, Extension, GROUP_PREFIX};
-use crate::catalog::extra::{self, Options};
-use crate::error::Error;
-use crate::error::Result;
+use super::statement::{Element, NewOptions};
+use crate::catalog::options::change_options;
+use crate::catalog::{Namespace, Object, ObjectKind, Options};
+use crate::error::{Error, Result};
 
 impl Draft<'_> {
     /// Returns the `default_time_zone` option, or `None` if it is not set.
@@ -45,9 +44,14 @@ impl Draft<'_> {
         self.check_locality_group(new)?;
         let mut table = match element {
             Element::Database => {
-                let mut options = self.stored_options(DATABASE_OPTIONS).unwrap_or_default();
-                extra::change_options(&mut options, new);
-                self.add_extension(DATABASE_OPTIONS, Extension::DatabaseOptions(options));
+                let mut objects = self.all_objects();
+                let stored =
+                    objects.find(|object| matches!(object.kind, ObjectKind::DatabaseOptions(_)));
+                let id = stored.map(|object| object.id);
+                let mut options = stored.and_then(options_of).cloned().unwrap_or_default();
+                drop(objects);
+                change_options(&mut options, new);
+                self.put_object(id, "", ObjectKind::DatabaseOptions(options));
                 return Ok(());
             }
             Element::LocalityGroup(name) => {
@@ -64,37 +68,30 @@ impl Draft<'_> {
         match element {
             Element::Column(_, name) => {
                 let position = super::alter::column(&table, name)?;
-                extra::set_options(&mut table.columns[position].unknown, new);
+                change_options(&mut table.columns[position].options, new);
             }
             Element::Index(name) => {
                 let named =
                     table.indexes.iter_mut().filter(|index| index.name.eq_ignore_ascii_case(name));
-                named.for_each(|index| extra::set_options(&mut index.unknown, new));
+                named.for_each(|index| change_options(&mut index.options, new));
             }
-            _ => extra::set_options(&mut table.unknown, new),
+            _ => change_options(&mut table.options, new),
         }
         self.set(table);
         Ok(())
     }
 
-    fn stored_options(&self, name: &str) -> Option<Options> {
-        match self.object(name)?.extension()? {
-            Extension::DatabaseOptions(options) | Extension::LocalityGroup(options) => {
-                Some(options)
-            }
-            _ => None,
-        }
-    }
-
     /// The options of a locality group. The group `default` always exists.
     fn locality_group(&self, name: &str) -> Result<Options> {
-        let options = self.stored_options(&group_name(name)).or((name == "default").then(Vec::new));
+        let stored = self.named(Namespace::LocalityGroups, name);
+        let options = stored.and_then(options_of).cloned().or((name == "default").then(Vec::new));
         options.ok_or_else(|| Error::unknown_object("locality group", name))
     }
 
     fn put_locality_group(&mut self, name: &str, mut options: Options, new: &NewOptions) {
-        extra::change_options(&mut options, new);
-        self.add_extension(&group_name(name), Extension::LocalityGroup(options));
+        change_options(&mut options, new);
+        let id = self.named(Namespace::LocalityGroups, name).map(|group| group.id);
+        self.put_object(id, name, ObjectKind::LocalityGroup(options));
     }
 
     /// Checks that the locality group which some options name exists.
@@ -123,9 +120,9 @@ impl Draft<'_> {
             let parts = table
                 .columns
                 .iter()
-                .map(|of| &of.unknown)
-                .chain(table.indexes.iter().map(|of| &of.unknown));
-            parts.chain([&table.unknown]).any(|map| extra::options_of(map).iter().any(is_named))
+                .map(|column| &column.options)
+                .chain(table.indexes.iter().map(|index| &index.options));
+            parts.chain([&table.options]).flatten().any(is_named)
         });
         if let Some(table) = user {
             return Err(Error::schema(format!(
@@ -133,13 +130,18 @@ impl Draft<'_> {
                 table.name
             )));
         }
-        self.drop_object("locality group", &group_name(name), true)
+        if let Some(id) = self.named(Namespace::LocalityGroups, name).map(|group| group.id) {
+            self.objects.insert(id, None);
+        }
+        Ok(())
     }
 }
 
 const LOCALITY_GROUP: &str = "locality_group";
 
-/// Locality groups have a namespace of their own.
-fn group_name(name: &str) -> String {
-    format!("{GROUP_PREFIX}{name}")
+fn options_of(object: &Object) -> Option<&Options> {
+    match &object.kind {
+        ObjectKind::DatabaseOptions(options) | ObjectKind::LocalityGroup(options) => Some(options),
+        _ => None,
+    }
 }

@@ -4,7 +4,8 @@ use super::draft::Draft;
 use super::statement::{GrantOrRevoke, Granted};
 use super::table::{check_name, limit};
 use crate::catalog::{
-    Grant, Object, ObjectKind, PUBLIC, Privilege, Role, SYSTEM_ROLES, is_system, unknown_column,
+    ElementKind, Grant, Object, ObjectKind, PUBLIC, Privilege, Role, SYSTEM_ROLES, is_system,
+    unknown_column,
 };
 use crate::error::{Error, Result};
 use crate::streams::stream_of_function;
@@ -93,7 +94,7 @@ impl Draft<'_> {
             Granted::Privileges { privileges, kind, names } => {
                 let mut grants = Vec::new();
                 for (name, (privilege, columns)) in pairs(names, privileges) {
-                    grants.push(self.privilege(kind, name, *privilege, columns)?);
+                    grants.push(self.privilege(*kind, name, *privilege, columns)?);
                 }
                 for role in &statement.roles {
                     self.change_privileges(role, &grants, statement.is_revoked)?;
@@ -154,33 +155,35 @@ impl Draft<'_> {
     /// Converts a declared privilege to a grant, which uses ids instead of names.
     fn privilege(
         &self,
-        kind: &'static str,
+        kind: ElementKind,
         name: &str,
         privilege: Privilege,
         columns: &[String],
     ) -> Result<Grant> {
         let is_possible = match kind {
-            "table" => privilege != Privilege::Usage,
-            "view" | "change stream" => privilege == Privilege::Select,
-            _ => privilege == Privilege::Usage,
+            ElementKind::Table => !matches!(privilege, Privilege::Usage | Privilege::Execute),
+            ElementKind::View | ElementKind::ChangeStream => privilege == Privilege::Select,
+            ElementKind::Function | ElementKind::TableFunction => privilege == Privilege::Execute,
+            ElementKind::Schema | ElementKind::Sequence => privilege == Privilege::Usage,
+            ElementKind::VectorIndex | ElementKind::LocalityGroup => false,
         };
         if !is_possible {
             let message = format!("{privilege} is not a privilege on a {kind}");
             return Err(Error::schema(message));
         }
-        if !columns.is_empty() && (kind != "table" || privilege == Privilege::Delete) {
+        if !columns.is_empty() && (kind != ElementKind::Table || privilege == Privilege::Delete) {
             let message = format!("{privilege} on a {kind} cannot be limited to columns");
             return Err(Error::schema(message));
         }
-        // `EXECUTE` on a stream's function is stored as `USAGE` on the stream.
-        if kind == "table function" {
+        // A privilege on a stream's function belongs to the stream.
+        if kind == ElementKind::TableFunction {
             let stream = stream_of_function(name).and_then(|name| self.stream(&name).ok());
-            let on = stream.ok_or_else(|| Error::unknown_object(kind, name))?.0.id;
+            let on = stream.ok_or_else(|| Error::unknown_object(kind.words(), name))?.0.id;
             return Ok(Grant { privilege, on, columns: Vec::new() });
         }
-        if kind != "table" {
-            let object = self.object(name).filter(|object| object.what() == kind);
-            let missing = || Error::unknown_object(kind, name);
+        if kind != ElementKind::Table {
+            let object = self.object(name).filter(|object| object.element() == Some(kind));
+            let missing = || Error::unknown_object(kind.words(), name);
             let on = object.ok_or_else(missing)?.id;
             return Ok(Grant { privilege, on, columns: Vec::new() });
         }
@@ -237,7 +240,7 @@ fn missing(role: &str) -> Error {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Statement;
+    use super::super::Change;
     use super::super::tests::table;
     use super::*;
     use crate::Prefix;
@@ -249,26 +252,21 @@ mod tests {
         names.iter().map(|name| (*name).to_owned()).collect()
     }
 
-    fn privileges(
-        privilege: Privilege,
-        columns: &[&str],
-        is_revoked: bool,
-        role: &str,
-    ) -> Statement {
+    fn privileges(privilege: Privilege, columns: &[&str], is_revoked: bool, role: &str) -> Change {
         let privileges = vec![(privilege, texts(columns))];
         let names = texts(&["t"]);
-        let what = Granted::Privileges { privileges, kind: "table", names };
-        Statement::Grant(GrantOrRevoke { is_revoked, what, roles: texts(&[role]) })
+        let what = Granted::Privileges { privileges, kind: ElementKind::Table, names };
+        Change::Grant(GrantOrRevoke { is_revoked, what, roles: texts(&[role]) })
     }
 
-    fn member(role: &str, of: &str, is_revoked: bool) -> Statement {
+    fn member(role: &str, of: &str, is_revoked: bool) -> Change {
         let what = Granted::Membership(texts(&[of]));
-        Statement::Grant(GrantOrRevoke { is_revoked, what, roles: texts(&[role]) })
+        Change::Grant(GrantOrRevoke { is_revoked, what, roles: texts(&[role]) })
     }
 
     /// Applies statements to a catalog with the table `t`. Returns the `CREATE ROLE` and `GRANT`
     /// statements for the resulting schema.
-    fn after(statements: &[Statement]) -> Result<Vec<String>> {
+    fn after(statements: &[Change]) -> Result<Vec<String>> {
         let record = Record::new(None, Timestamp::MIN, Some(table(7, "t")));
         let catalog = Catalog::new(Prefix::MAIN, Timestamp::MIN, &[record])?;
         let mut draft = Draft::new(&catalog, 8);
@@ -281,8 +279,8 @@ mod tests {
         Ok(Statements::new(&catalog).all().into_iter().filter(|s| s.contains("ROLE")).collect())
     }
 
-    fn create(role: &str) -> Statement {
-        Statement::CreateRole(role.to_owned())
+    fn create(role: &str) -> Change {
+        Change::CreateRole(role.to_owned())
     }
 
     #[test]
@@ -309,7 +307,7 @@ mod tests {
             privileges(Privilege::Select, &[], true, "b"),
             privileges(Privilege::Delete, &[], true, "b"),
             privileges(Privilege::Select, &[], true, "public"),
-            Statement::DropRole("A".into()),
+            Change::DropRole("A".into()),
             member("b", "spanner_sys_reader", true),
         ];
         assert_eq!(after(&[&statements[..], &undone].concat()), Ok(texts(&["CREATE ROLE B"])));
@@ -318,19 +316,19 @@ mod tests {
     #[test]
     fn what_is_granted_cannot_be_dropped() {
         let grant = [create("a"), privileges(Privilege::Update, &["k"], false, "a")];
-        let refused = |last: Statement| {
+        let refused = |last: Change| {
             let error = after(&[&grant[..], &[last]].concat()).expect_err("refused");
             error.message().to_owned()
         };
-        let drop = Statement::DropTable { name: "t".into(), if_exists: false };
+        let drop = Change::DropTable { name: "t".into(), if_exists: false };
         assert_eq!(refused(drop), "cannot drop table `t`: role `a` has privileges on it");
-        let drop = Statement::DropRole("a".into());
+        let drop = Change::DropRole("a".into());
         assert_eq!(refused(drop), "cannot drop role `a`: it has privileges");
     }
 
     #[test]
     fn system_roles_and_circles_are_refused() {
-        let refused = |statements: &[Statement]| {
+        let refused = |statements: &[Change]| {
             let roles = [create("a"), create("b"), member("b", "a", false)];
             after(&[&roles[..], statements].concat()).expect_err("refused").message().to_owned()
         };
@@ -349,8 +347,8 @@ mod tests {
         assert!(refused(&[privilege]).contains("cannot change"));
         assert!(refused(&[privileges(Privilege::Delete, &["k"], false, "a")]).contains("limited"));
         assert!(refused(&[privileges(Privilege::Usage, &[], false, "a")]).contains("USAGE is not"));
-        assert!(refused(&[Statement::DropRole("public".into())]).contains("system role"));
-        let many: Vec<Statement> = (0..ROLES_MAX).map(|n| create(&format!("r{n}"))).collect();
+        assert!(refused(&[Change::DropRole("public".into())]).contains("system role"));
+        let many: Vec<Change> = (0..ROLES_MAX).map(|n| create(&format!("r{n}"))).collect();
         assert!(refused(&many).contains("at most 100 roles"));
     }
 }

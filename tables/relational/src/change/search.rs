@@ -1,11 +1,11 @@
 //! `CREATE SEARCH INDEX` and `CREATE VECTOR INDEX`.
 
-use super::extended::{NewOptions, NewSearchIndex};
 use super::index::{check_count, check_schema_of_index, ids_of};
+use super::statement::{NewOptions, NewSearchIndex};
 use super::{CreateIndex, Draft};
-use crate::catalog::extension::{Extension, VectorIndex};
-use crate::catalog::extra::{self, Search};
+use crate::catalog::options::change_options;
 use crate::catalog::{Column, Definition, Index, KeyColumn, Object, Phase, Unknown};
+use crate::catalog::{ObjectKind, Search, VectorIndex};
 use crate::error::{Error, Result};
 
 const DISTANCES: [&str; 3] = ["COSINE", "EUCLIDEAN", "DOT_PRODUCT"];
@@ -62,11 +62,14 @@ impl Draft<'_> {
             interleaved_in: None,
             replaces: None,
             is_managed: false,
+            options: Vec::new(),
+            search: None,
+            filter: Vec::new(),
             unknown: Unknown::new(),
         };
-        index.set_filter(filter);
+        index.filter = filter;
         lay_out(&mut index, &table, search);
-        extra::set_options(&mut index.unknown, options);
+        change_options(&mut index.options, options);
         table.indexes.push(index);
         self.set(table);
         Ok(())
@@ -86,7 +89,7 @@ impl Draft<'_> {
             filter: ids_of(&table, &declared.not_null)?,
             options: Vec::new(),
         };
-        extra::change_options(&mut index.options, new);
+        change_options(&mut index.options, new);
         if table.column(index.columns[0]).is_none_or(|column| column.vector_length.is_none()) {
             let message = format!("the first column of vector index `{name}` has no vector_length");
             return Err(
@@ -102,7 +105,7 @@ impl Draft<'_> {
             return Err(Error::schema(format!("vector index `{name}` has no valid distance_type"))
                 .with_hint(hint));
         }
-        self.add_extension(name, Extension::VectorIndex(index));
+        self.put_named(name, ObjectKind::VectorIndex(index));
         Ok(())
     }
 }
@@ -110,18 +113,18 @@ impl Draft<'_> {
 /// Gives an index the clauses of a search index, and the key and stored columns that follow from them.
 fn lay_out(index: &mut Index, table: &Definition, search: Search) {
     let Search { lists, storing, partition, order, .. } = &search;
-    let mut used = [&lists[..], storing, partition, &index.filter()].concat();
+    let mut used = [&lists[..], storing, partition, &index.filter].concat();
     used.extend(order.iter().map(|(id, _)| *id));
     used.retain(|id| *id != lists[0] && table.key.iter().all(|part| part.column != *id));
     used.sort_unstable();
     used.dedup();
     (index.key, index.storing) = (vec![KeyColumn { column: lists[0], desc: false }], used);
-    index.set_search(search);
+    index.search = Some(search);
 }
 
 /// A search index with one column more or less. A `TOKENLIST` is indexed, and any other is stored.
 pub(super) fn altered(table: &Definition, old: &Index, id: u32, is_added: bool) -> Result<Index> {
-    let (mut new, mut search) = (old.clone(), old.search().unwrap_or_default());
+    let (mut new, mut search) = (old.clone(), old.search.clone().unwrap_or_default());
     let is_list = table.column(id).is_some_and(Column::is_tokenlist);
     let ids = if is_list { &mut search.lists } else { &mut search.storing };
     let problem = match (ids.contains(&id), is_added) {

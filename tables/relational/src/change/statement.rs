@@ -2,25 +2,18 @@
 //!
 //! The record of an unfinished batch contains them as JSON, so their names are a stored format.
 
-use super::extended::{NEW_KINDS, OLD_KINDS};
-use crate::catalog::{OnDelete, Privilege, Sequence};
+#![allow(missing_docs, reason = "variants and fields are named after statements and clauses")]
+
+use crate::catalog::record::LEVEL_5;
+use crate::catalog::spelling::Spellings;
+use crate::catalog::{ElementKind, Function, OnDelete, Privilege, Sequence};
 use crate::error::{Error, Result};
 use crate::value::{Type, type_text};
-use serde::de::Error as _;
-use serde::{Deserialize, Deserializer, Serialize};
-
-/// The kind of a named element. With this alias, serde does not try to borrow it from its input.
-type ElementKind = &'static str;
-
-fn element_kind<'d, D: Deserializer<'d>>(from: D) -> Result<ElementKind, D::Error> {
-    let text = String::deserialize(from)?;
-    let found = OLD_KINDS.into_iter().chain(NEW_KINDS).find(|kind| *kind == text);
-    found.ok_or_else(|| D::Error::custom(format!("unknown kind `{text}`")))
-}
+use serde::{Deserialize, Serialize};
 
 /// A schema change.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Statement {
+pub enum Change {
     /// `CREATE TABLE`.
     CreateTable(CreateTable),
     /// `DROP TABLE`.
@@ -36,6 +29,9 @@ pub enum Statement {
         name: String,
         /// The change.
         change: TableChange,
+        /// The further clauses.
+        #[serde(skip)]
+        clauses: Clauses,
     },
     /// `CREATE INDEX`.
     CreateIndex(CreateIndex),
@@ -65,10 +61,9 @@ pub enum Statement {
     /// …)`, with the time zone name. `None` stands for `NULL`, which removes the option. The `sql`
     /// crate has already validated the name.
     SetTimeZone(Option<String>),
-    /// `DROP VIEW`, `DROP SEQUENCE`, `DROP SCHEMA`.
+    /// `DROP` of an object.
     DropObject {
-        /// The object kind: `view`, `sequence` or `schema`.
-        #[serde(deserialize_with = "element_kind")]
+        /// The kind of object.
         what: ElementKind,
         /// The name.
         name: String,
@@ -89,6 +84,91 @@ pub enum Statement {
     AlterBundle(BundleChange),
     /// `DROP PROTO BUNDLE`.
     DropBundle,
+    /// `RENAME TABLE a TO b, c TO d`.
+    RenameTables(Vec<(String, String)>),
+    /// `SET INTERLEAVE IN`. Without `PARENT`, `on_delete` is `None`.
+    SetInterleave {
+        table: String,
+        parent: String,
+        on_delete: Option<OnDelete>,
+    },
+    /// `SET DEFAULT`, with an expression that contains a call of this sequence.
+    SetNumberedDefault {
+        table: String,
+        column: String,
+        default: Expression,
+        sequence: String,
+    },
+    /// `SET OPTIONS`, with options that have no effect.
+    SetOptions(Element, NewOptions),
+    CreateLocalityGroup(String, NewOptions),
+    CreateSearchIndex(NewSearchIndex),
+    CreateVectorIndex(CreateIndex, NewOptions),
+    CreateStream {
+        name: String,
+        if_not_exists: bool,
+        watched: Watched,
+        options: NewOptions,
+    },
+    AlterStream {
+        name: String,
+        watched: Option<Watched>,
+        options: NewOptions,
+    },
+    CreateFunction {
+        name: String,
+        or_replace: bool,
+        if_not_exists: bool,
+        function: Function,
+    },
+}
+
+/// Options to set. One without a value is removed.
+pub type NewOptions = Vec<(String, Option<String>)>;
+
+/// The clauses that several statements have. The record of a batch stores them beside a statement.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Clauses {
+    /// Whether new TIMESTAMP columns keep nanoseconds.
+    pub has_nanos: bool,
+    /// Whether `INTERLEAVE IN` lacks `PARENT`.
+    pub is_loose: bool,
+    /// The options of the table, the index, or the column with this name.
+    pub options: Vec<(Option<String>, NewOptions)>,
+    /// The record of a batch keeps these apart, so that older programs can read it.
+    #[serde(skip)]
+    pub spellings: Spellings,
+    /// Whether a row deletion policy comes with `ADD`, and so must not replace one. All statements
+    /// are checked before their batch is stored, so its record omits this.
+    #[serde(skip)]
+    pub adds_policy: bool,
+}
+
+/// What has options.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Element {
+    Database,
+    Table(String),
+    Column(String, String),
+    Index(String),
+    LocalityGroup(String),
+}
+
+/// `CREATE SEARCH INDEX`. The columns of `index` are its `TOKENLIST` columns.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct NewSearchIndex {
+    pub index: CreateIndex,
+    pub partition: Vec<String>,
+    pub order: Vec<(String, bool)>,
+    pub options: NewOptions,
+}
+
+/// The clause `FOR` of a change stream.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Watched {
+    All,
+    /// Tables, each with its columns if it has a list.
+    Tables(Vec<(String, Option<Vec<String>>)>),
 }
 
 /// A change to the range of numbers that a sequence skips.
@@ -160,8 +240,7 @@ pub enum Granted {
     Privileges {
         /// The privileges, each with its columns. An empty column list means the whole table.
         privileges: Vec<(Privilege, Vec<String>)>,
-        /// The kind of element that `names` refers to: `table`, `view` or `schema`.
-        #[serde(deserialize_with = "element_kind")]
+        /// The kind of element that `names` refers to.
         kind: ElementKind,
         /// The tables, views or named schemas.
         names: Vec<String>,
@@ -181,6 +260,9 @@ pub struct CreateObject {
     pub or_replace: bool,
     /// The content.
     pub kind: NewObject,
+    /// The further clauses.
+    #[serde(skip)]
+    pub clauses: Clauses,
 }
 
 /// The content of a new object.
@@ -235,6 +317,9 @@ pub struct CreateTable {
     /// `ROW DELETION POLICY`: the name of the timestamp column, and the age in days at which a row
     /// expires.
     pub deletion: Option<(String, u32)>,
+    /// The further clauses.
+    #[serde(skip)]
+    pub clauses: Clauses,
 }
 
 /// A declared `CHECK` constraint.
@@ -338,6 +423,9 @@ pub struct CreateIndex {
     pub not_null: Vec<String>,
     /// The name of the table that the index is interleaved in (`INTERLEAVE IN`).
     pub interleave_in: Option<String>,
+    /// The further clauses.
+    #[serde(skip)]
+    pub clauses: Clauses,
 }
 
 /// `ALTER INDEX … ADD STORED COLUMN` or `DROP STORED COLUMN`.
@@ -431,4 +519,122 @@ pub enum TableChange {
         /// The change to the skipped range.
         skip: Option<Skip>,
     },
+}
+
+impl Change {
+    /// The first words of the statement, such as `CREATE INDEX ByCity`.
+    pub fn title(&self) -> String {
+        match self {
+            Change::CreateTable(table) => format!("CREATE TABLE {}", table.name),
+            Change::DropTable { name, .. } => format!("DROP TABLE {name}"),
+            Change::AlterTable { name, .. } => format!("ALTER TABLE {name}"),
+            Change::CreateIndex(index) => format!("CREATE INDEX {}", index.name),
+            Change::AlterIndex(index) => format!("ALTER INDEX {}", index.name),
+            Change::DropIndex { name, .. } => format!("DROP INDEX {name}"),
+            Change::CreateObject(object) => {
+                let what = match object.kind {
+                    NewObject::View { .. } => "VIEW",
+                    NewObject::Sequence(_) => "SEQUENCE",
+                    NewObject::Schema => "SCHEMA",
+                };
+                format!("CREATE {what} {}", object.name)
+            }
+            Change::AlterSequence { name, .. } => format!("ALTER SEQUENCE {name}"),
+            Change::SetTimeZone(_) => "ALTER DATABASE".to_owned(),
+            Change::DropObject { what, name, .. } => {
+                format!("DROP {} {name}", what.words().to_uppercase())
+            }
+            Change::CreateRole(name) => format!("CREATE ROLE {name}"),
+            Change::DropRole(name) | Change::DropRoleIfExists(name) => {
+                format!("DROP ROLE {name}")
+            }
+            Change::Grant(grant) if grant.is_revoked => "REVOKE".to_owned(),
+            Change::Grant(_) => "GRANT".to_owned(),
+            Change::CreateBundle(_) => "CREATE PROTO BUNDLE".to_owned(),
+            Change::AlterBundle(_) => "ALTER PROTO BUNDLE".to_owned(),
+            Change::DropBundle => "DROP PROTO BUNDLE".to_owned(),
+            Change::RenameTables(_) => "RENAME TABLE".to_owned(),
+            Change::SetInterleave { table, .. }
+            | Change::SetNumberedDefault { table, .. }
+            | Change::SetOptions(Element::Table(table) | Element::Column(table, _), _) => {
+                format!("ALTER TABLE {table}")
+            }
+            Change::SetOptions(Element::Database, _) => "ALTER DATABASE".to_owned(),
+            Change::SetOptions(Element::Index(name), _) => format!("ALTER INDEX {name}"),
+            Change::SetOptions(Element::LocalityGroup(name), _) => {
+                format!("ALTER LOCALITY GROUP {name}")
+            }
+            Change::CreateLocalityGroup(name, _) => format!("CREATE LOCALITY GROUP {name}"),
+            Change::CreateSearchIndex(new) => format!("CREATE SEARCH INDEX {}", new.index.name),
+            Change::CreateVectorIndex(index, _) => format!("CREATE VECTOR INDEX {}", index.name),
+            Change::CreateStream { name, .. } => format!("CREATE CHANGE STREAM {name}"),
+            Change::AlterStream { name, .. } => format!("ALTER CHANGE STREAM {name}"),
+            Change::CreateFunction { name, .. } => format!("CREATE FUNCTION {name}"),
+        }
+    }
+
+    /// The further clauses, if the statement can have any.
+    pub fn clauses(&self) -> Option<&Clauses> {
+        match self {
+            Change::CreateTable(CreateTable { clauses, .. })
+            | Change::AlterTable { clauses, .. }
+            | Change::CreateIndex(CreateIndex { clauses, .. })
+            | Change::CreateObject(CreateObject { clauses, .. }) => Some(clauses),
+            _ => None,
+        }
+    }
+
+    /// Like [`clauses`](Self::clauses).
+    pub fn clauses_mut(&mut self) -> Option<&mut Clauses> {
+        match self {
+            Change::CreateTable(CreateTable { clauses, .. })
+            | Change::AlterTable { clauses, .. }
+            | Change::CreateIndex(CreateIndex { clauses, .. })
+            | Change::CreateObject(CreateObject { clauses, .. }) => Some(clauses),
+            _ => None,
+        }
+    }
+
+    /// Whether programs below level 5 cannot read the change.
+    pub fn needs_level_5(&self) -> bool {
+        use Change as C;
+        match self {
+            C::DropObject { what: kind, .. }
+            | C::Grant(GrantOrRevoke { what: Granted::Privileges { kind, .. }, .. }) => {
+                kind.level() >= LEVEL_5
+            }
+            C::CreateTable(_) | C::AlterTable { .. } | C::CreateIndex(_) | C::CreateObject(_) => {
+                self.clauses().is_some_and(Clauses::are_stored)
+            }
+            C::DropTable { .. }
+            | C::AlterIndex(_)
+            | C::DropIndex { .. }
+            | C::AlterSequence { .. }
+            | C::SetTimeZone(_)
+            | C::CreateRole(_)
+            | C::DropRole(_)
+            | C::DropRoleIfExists(_)
+            | C::Grant(_)
+            | C::CreateBundle(_)
+            | C::AlterBundle(_)
+            | C::DropBundle => false,
+            C::RenameTables(_)
+            | C::SetInterleave { .. }
+            | C::SetNumberedDefault { .. }
+            | C::SetOptions(..)
+            | C::CreateLocalityGroup(..)
+            | C::CreateSearchIndex(_)
+            | C::CreateVectorIndex(..)
+            | C::CreateStream { .. }
+            | C::AlterStream { .. }
+            | C::CreateFunction { .. } => true,
+        }
+    }
+}
+
+impl Clauses {
+    /// Whether the record of a batch has something to store beside the statement.
+    pub(crate) fn are_stored(&self) -> bool {
+        self.has_nanos || self.is_loose || !self.options.is_empty()
+    }
 }

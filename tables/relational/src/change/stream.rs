@@ -1,13 +1,12 @@
 //! `CREATE`, `ALTER` and `DROP CHANGE STREAM`.
 
 use super::Draft;
-use super::extended::{NewOptions, Watched};
 use super::index::ids_of;
+use super::statement::{NewOptions, Watched};
 use super::table::limit;
-use crate::catalog::extension::Extension;
-use crate::catalog::extra::change_options;
+use crate::catalog::options::change_options;
 use crate::catalog::stream::{Stream, Watch};
-use crate::catalog::{Column, Definition, Object};
+use crate::catalog::{Column, Definition, Object, ObjectKind};
 use crate::error::{Error, Result};
 
 /// The maximum number of streams of a database, and of a column (as in Cloud Spanner).
@@ -16,7 +15,8 @@ const PER_COLUMN_MAX: usize = 3;
 
 impl Draft<'_> {
     pub(super) fn stream(&self, name: &str) -> Result<(Object, Stream)> {
-        let found = self.object(name).and_then(|object| Some((object.clone(), object.stream()?)));
+        let found =
+            self.object(name).and_then(|object| Some((object.clone(), object.stream()?.clone())));
         found.ok_or_else(|| Error::unknown_object("change stream", name))
     }
 
@@ -36,7 +36,7 @@ impl Draft<'_> {
         if self.all_objects().filter_map(Object::stream).count() >= STREAMS_MAX {
             return Err(limit(format!("a database can have at most {STREAMS_MAX} change streams")));
         }
-        self.add_extension(name, Extension::Stream(Stream::default()));
+        self.put_named(name, ObjectKind::ChangeStream(Stream::default()));
         self.alter_stream(name, Some(watched), options)
     }
 
@@ -56,19 +56,18 @@ impl Draft<'_> {
                 (stream.is_for_all, stream.tables) = (false, self.resolve(named)?)
             }
         }
-        self.add_extension(&object.name, Extension::Stream(stream));
+        self.put_named(&object.name, ObjectKind::ChangeStream(stream));
         self.update_watches()
     }
 
-    /// The object stays under a name that no statement can use, until its records are deleted.
+    /// The object stays without a name until its records are deleted.
     pub(super) fn drop_stream(&mut self, name: &str, if_exists: bool) -> Result<()> {
         let id = match self.stream(name) {
             Err(_) if if_exists => return Ok(()),
             found => found?.0.id,
         };
         self.check_not_granted("change stream", name, id, None)?;
-        let dropped = Object::extended(id, &format!("${id}"), Extension::DroppedStream);
-        self.objects.insert(id, Some(dropped));
+        self.put_object(Some(id), "", ObjectKind::DroppedStream);
         self.update_watches()
     }
 
@@ -119,9 +118,9 @@ impl Draft<'_> {
                     column.name, table.name
                 )));
             }
-            if watches != table.watches() {
+            if watches != table.watches {
                 let mut table = table.clone();
-                table.set_watches(watches);
+                table.watches = watches;
                 changed.push(table);
             }
         }

@@ -58,7 +58,7 @@ impl Draft<'_> {
         }
         table.deletion = deletion(&table, statement.deletion.as_ref())?;
         self.follow_parent(&mut table);
-        table.set_watches(self.watches_of(&table));
+        table.watches = self.watches_of(&table);
         self.set(table);
         Ok(())
     }
@@ -98,7 +98,7 @@ impl Draft<'_> {
             let why = "other tables have foreign keys to it";
             return refuse(why, &referring, "drop those foreign keys first");
         }
-        if let Some(user) = self.extension_using(table, None) {
+        if let Some(user) = self.object_using(table, None) {
             return Err(Error::schema(format!(
                 "cannot drop table `{}`: {user} uses it",
                 table.name

@@ -35,7 +35,7 @@ impl Schema {
 
     /// Applies statements as one change. Returns whether it takes effect immediately, and the level
     /// it needs.
-    fn change(&mut self, statements: &[Statement]) -> Result<(bool, u32)> {
+    fn change(&mut self, statements: &[Change]) -> Result<(bool, u32)> {
         self.with(|draft| statements.iter().try_for_each(|statement| draft.apply(statement)))
     }
 
@@ -64,7 +64,7 @@ impl Schema {
         Ok((at_once, level))
     }
 
-    fn refusal(&mut self, statement: Statement) -> String {
+    fn refusal(&mut self, statement: Change) -> String {
         self.change(&[statement]).expect_err("it is refused").message().to_owned()
     }
 }
@@ -73,9 +73,9 @@ fn column(name: &str, data_type: Type, not_null: bool) -> ColumnDefinition {
     ColumnDefinition::new(name, data_type, not_null)
 }
 
-fn create(name: &str, parent: Option<&str>) -> Statement {
+fn create(name: &str, parent: Option<&str>) -> Change {
     let key = ["a", "b"][..if parent.is_some() { 2 } else { 1 }].iter();
-    Statement::CreateTable(CreateTable {
+    Change::CreateTable(CreateTable {
         name: name.to_owned(),
         columns: vec![
             column("a", Type::Int64, true),
@@ -98,15 +98,15 @@ fn index(name: &str, table: &str, columns: &[&str]) -> CreateIndex {
     }
 }
 
-fn alter(name: &str, change: TableChange) -> Statement {
-    Statement::AlterTable { name: name.to_owned(), change }
+fn alter(name: &str, change: TableChange) -> Change {
+    Change::AlterTable { name: name.to_owned(), change, clauses: Clauses::default() }
 }
 
 #[test]
 fn an_index_lives_through_its_phases() {
     let mut schema = Schema::new();
     assert_eq!(schema.change(&[create("t", None)]), Ok((true, 1)), "readable by the first release");
-    let by_c = Statement::CreateIndex(index("ByC", "t", &["c"]));
+    let by_c = Change::CreateIndex(index("ByC", "t", &["c"]));
     assert_eq!(schema.change(&[by_c]), Ok((false, 2)));
     let phase = |schema: &Schema| {
         schema.catalog().table("t").unwrap().indexes().first().map(|i| i.definition().phase)
@@ -122,7 +122,7 @@ fn an_index_lives_through_its_phases() {
     };
     assert_eq!(advance(&mut schema, Phase::Building, Some(Phase::Public)), Ok((true, 2)));
     assert_eq!(phase(&schema), Some(Phase::Public));
-    let drop = Statement::DropIndex { name: "BYC".into(), if_exists: false };
+    let drop = Change::DropIndex { name: "BYC".into(), if_exists: false };
     assert_eq!(schema.change(std::slice::from_ref(&drop)), Ok((false, 2)));
     assert_eq!(phase(&schema), Some(Phase::Leaving));
     assert_eq!(schema.refusal(drop), "index `BYC` does not exist");
@@ -134,7 +134,7 @@ fn an_index_lives_through_its_phases() {
 #[test]
 fn indexes_of_new_tables_are_public_at_once() {
     let mut schema = Schema::new();
-    let by_c = Statement::CreateIndex(index("ByC", "t", &["c"]));
+    let by_c = Change::CreateIndex(index("ByC", "t", &["c"]));
     assert_eq!(schema.change(&[create("t", None), by_c]), Ok((true, 2)));
     assert!(schema.catalog().table("t").unwrap().indexes()[0].is_public());
 }
@@ -142,9 +142,9 @@ fn indexes_of_new_tables_are_public_at_once() {
 #[test]
 fn each_rule_for_indexes_has_its_refusal() {
     let mut schema = Schema::new();
-    let by_c = Statement::CreateIndex(index("ByC", "t", &["c"]));
+    let by_c = Change::CreateIndex(index("ByC", "t", &["c"]));
     schema.change(&[create("t", None), create("u", Some("t")), by_c]).unwrap();
-    let refused = |index: CreateIndex| Statement::CreateIndex(index);
+    let refused = |index: CreateIndex| Change::CreateIndex(index);
     for (statement, message) in [
         (index("x", "v", &["c"]), "table `v` does not exist"),
         (index("T", "t", &["c"]), "table `T` already exists"),
@@ -167,7 +167,7 @@ fn each_rule_for_indexes_has_its_refusal() {
     ] {
         assert_eq!(schema.refusal(refused(statement)), message);
     }
-    let drop = |name: &str| Statement::DropTable { name: name.into(), if_exists: false };
+    let drop = |name: &str| Change::DropTable { name: name.into(), if_exists: false };
     schema.change(&[drop("u")]).unwrap();
     assert_eq!(schema.refusal(drop("t")), "cannot drop table `t` while it has indexes: ByC");
 }
@@ -175,7 +175,7 @@ fn each_rule_for_indexes_has_its_refusal() {
 #[test]
 fn columns_change() {
     let mut schema = Schema::new();
-    let by_c = Statement::CreateIndex(index("ByC", "t", &["c"]));
+    let by_c = Change::CreateIndex(index("ByC", "t", &["c"]));
     schema.change(&[create("t", None), by_c]).unwrap();
     let add = |added| TableChange::AddColumn { column: added, if_not_exists: false };
     let change = |schema: &mut Schema, change| schema.change(&[alter("t", change)]);
@@ -253,7 +253,7 @@ fn columns_change() {
 fn types_of_level_3_raise_the_level_of_their_table() {
     let mut schema = Schema::new();
     let table = |name: &str, data_type, key: &str| {
-        Statement::CreateTable(CreateTable {
+        Change::CreateTable(CreateTable {
             name: name.into(),
             columns: vec![column("a", Type::Int64, true), column("v", data_type, false)],
             primary_key: Some(vec![(key.into(), false)]),
@@ -277,7 +277,7 @@ fn types_of_level_3_raise_the_level_of_their_table() {
             "column `v` cannot be part of the primary key: its type is JSON",
         ),
         (
-            Statement::CreateIndex(index("x", "t", &["v"])),
+            Change::CreateIndex(index("x", "t", &["v"])),
             "column `v` cannot be part of index `x`: its type is ARRAY<STRING>",
         ),
         (
@@ -288,7 +288,7 @@ fn types_of_level_3_raise_the_level_of_their_table() {
         assert_eq!(schema.refusal(refused), message);
     }
     let storing = CreateIndex { storing: vec!["v".into()], ..index("x", "j", &["a"]) };
-    assert_eq!(schema.change(&[Statement::CreateIndex(storing)]), Ok((false, 3)));
+    assert_eq!(schema.change(&[Change::CreateIndex(storing)]), Ok((false, 3)));
     let shorter =
         TableChange::AlterColumn(column("v", Type::Array(Element::String(Some(5))), false));
     schema.change(&[alter("t", shorter)]).unwrap();
@@ -372,6 +372,6 @@ fn a_vector_length_is_stored_at_level_4() {
 #[test]
 fn an_index_in_its_own_table_is_stored_at_level_4() {
     let own = CreateIndex { interleave_in: Some("t".into()), ..index("x", "t", &["a", "b", "c"]) };
-    let statements = [create("t", None), Statement::CreateIndex(own)];
+    let statements = [create("t", None), Change::CreateIndex(own)];
     assert_eq!(Schema::new().change(&statements).unwrap().1, 4);
 }

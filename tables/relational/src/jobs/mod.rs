@@ -175,7 +175,7 @@ pub(crate) fn pending(table: &Definition) -> Vec<(Kind, u32)> {
     jobs.extend(filling.map(|column| (Kind::Compute, column.id)));
     let checks = table.checks.iter().map(|check| (check.phase, check.id));
     let keys = table.foreign_keys.iter().map(|key| (key.phase, key.id));
-    let parents = table.parent_rule().map(|rule| (rule.phase, rule.id));
+    let parents = table.parent_rule.map(|rule| (rule.phase, rule.id));
     let building = checks.chain(keys).chain(parents).filter(|(phase, _)| *phase == Phase::Building);
     jobs.extend(building.map(|(_, id)| (Kind::Validate, id)));
     jobs

@@ -33,7 +33,7 @@ pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> R
         if let Some(key) = key {
             missing_references(&snapshot, &schema.last(), table, key, &rows).await?;
         }
-        if table.definition().parent_rule().is_some_and(|rule| Some(rule.id) == job.element) {
+        if table.definition().parent_rule.is_some_and(|rule| Some(rule.id) == job.element) {
             check_parents(&snapshot, &schema.last(), table, &rows).await?;
         }
         next = page.next.clone();

@@ -189,10 +189,10 @@ impl Reader {
         };
         let object = object.ok_or_else(dropped)?;
         let stream = object.stream().ok_or_else(dropped)?;
-        pin.catalog().rights.iter().try_for_each(|rights| rights.check_extension(object))?;
+        pin.catalog().rights.iter().try_for_each(|rights| rights.check_call(object))?;
         let state = State::decode(state.as_ref())?;
         self.check_not_before(state.trimmed)?;
-        Ok((stream, state))
+        Ok((stream.clone(), state))
     }
 
     fn check_start(&self, stream: &Stream, now: Timestamp) -> Result<()> {

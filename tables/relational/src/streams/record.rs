@@ -42,7 +42,7 @@ impl Table {
     /// Whether a change stream watches the table.
     #[doc(hidden)]
     pub fn is_watched(&self) -> bool {
-        !self.watches.is_empty()
+        !self.definition().watches.is_empty()
     }
 }
 
@@ -104,7 +104,7 @@ pub(crate) async fn record(
     let mut streams: BTreeMap<u32, Vec<Record>> = BTreeMap::new();
     let mut bytes: BTreeMap<u32, usize> = BTreeMap::new();
     for note in net_changes(notes) {
-        for watch in &note.table.watches {
+        for watch in &note.table.definition().watches {
             let Some(record) = note.record(watch, author)? else { continue };
             append(
                 streams.entry(watch.stream).or_default(),

@@ -1,7 +1,7 @@
 //! The background work for change streams: new lanes, and the deletion of records (F8, F12).
 
 use super::lanes::{Keys, State};
-use crate::catalog::extension::Extension;
+use crate::catalog::ObjectKind;
 use crate::catalog::{Catalog, Object};
 use crate::error::{Error, Result};
 use crate::lease::Schema;
@@ -21,7 +21,7 @@ const LANES_MAX: u32 = 256;
 
 /// Whether an object is a stream, or was one and may still have records.
 pub(crate) fn needs_care(object: &Object) -> bool {
-    matches!(object.extension(), Some(Extension::Stream(_) | Extension::DroppedStream))
+    matches!(object.kind, ObjectKind::ChangeStream(_) | ObjectKind::DroppedStream)
 }
 
 #[doc(hidden)]
@@ -81,7 +81,7 @@ impl Schema {
         let client = self.client();
         let watched = catalog
             .tables()
-            .filter(|table| table.watches.iter().any(|of| of.stream == keys.stream));
+            .filter(|table| table.definition().watches.iter().any(|of| of.stream == keys.stream));
         let pieces = watched.flat_map(|table| client.placement().pieces_of(&table.range()));
         let groups: BTreeSet<GroupId> = pieces.map(|(group, _)| group).collect();
         let now = client.now()?.latest();

@@ -149,7 +149,7 @@ impl<'t> Ahead<'t> {
     }
 
     fn parent(&mut self, table: &Table, key: &Key) {
-        if let Some(parent) = self.catalog.parent(table).filter(|_| !table.definition().is_loose())
+        if let Some(parent) = self.catalog.parent(table).filter(|_| !table.definition().is_loose)
             && let Some(above) = table.layout().parent_key(key)
         {
             self.existing(parent.path().id(), Key::copy_from_slice(above));

@@ -50,7 +50,7 @@ pub(super) async fn below(
                     check(table, key, owner)?;
                     owner.check_writable()?;
                     let has_relations = !owner.indexes().is_empty()
-                        || !owner.watches.is_empty()
+                        || !owner.definition().watches.is_empty()
                         || !catalog.referring(owner.id()).is_empty();
                     if has_relations && let Some(values) = owner.decode(&row.key, &row.value)? {
                         below.related.push((owner.clone(), row.key.clone(), values));
@@ -72,7 +72,7 @@ fn independent<'t>(catalog: &Catalog, descendants: &'t [Arc<Table>]) -> Vec<&'t 
     // Parents come before their children.
     for table in descendants {
         let is_below_one = catalog.parent(table).is_some_and(|parent| ids.contains(&parent.id()));
-        if table.definition().is_loose() || is_below_one {
+        if table.definition().is_loose || is_below_one {
             ids.push(table.id());
             paths.extend(table.indexes().iter().map(|index| index.path()).chain([table.path()]));
         }

@@ -536,7 +536,7 @@ impl<'t> Writer<'t> {
 
     /// Checks that every row's parent exists, with one read per parent.
     async fn check_parents(&self, table: &Table, rows: &[Keyed]) -> Result<()> {
-        let parent = self.catalog.parent(table).filter(|_| !table.definition().is_loose());
+        let parent = self.catalog.parent(table).filter(|_| !table.definition().is_loose);
         let Some(parent) = parent else { return Ok(()) };
         let mut parents: BTreeMap<&[u8], &Row> = BTreeMap::new();
         for (key, row) in rows {
@@ -587,7 +587,7 @@ impl<'t> Writer<'t> {
     async fn remove(&mut self, table: &Arc<Table>, rows: Vec<Row>) -> Result<u64> {
         let keyed = rows.into_iter().map(|row| Ok((table.encode_key(&row)?, row)));
         let mut keyed = keyed.collect::<Result<BTreeMap<Key, Row>>>()?;
-        if !table.watches.is_empty() {
+        if !table.definition().watches.is_empty() {
             Box::pin(self.read_whole(table, &mut keyed)).await?;
         }
         let keys: Vec<&Key> = keyed.keys().collect();
@@ -645,7 +645,8 @@ impl<'t> Writer<'t> {
 
 /// Whether the table has an index or a change stream.
 pub(super) fn needs_old_rows(table: &Table) -> bool {
-    !table.watches.is_empty() || table.indexes().iter().any(|index| index.definition().is_written())
+    !table.definition().watches.is_empty()
+        || table.indexes().iter().any(|index| index.definition().is_written())
 }
 
 fn keys_of(rows: &[Keyed]) -> Vec<Key> {

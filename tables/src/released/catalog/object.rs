@@ -46,12 +46,20 @@ pub enum ObjectKind {
     Bundle(Bundle),
 }
 
-by_json!(Object => live::catalog::Object, ObjectKind => live::catalog::ObjectKind);
+by_json!(Object => live::catalog::Object);
 
 impl Object {
     /// Creates an object.
     pub fn new(id: u32, name: &str, kind: ObjectKind) -> Object {
-        live::catalog::Object::new(id, name, kind.to_live()).release()
+        use live::catalog::ObjectKind as Live;
+        let kind = match kind {
+            ObjectKind::View(view) => Live::View(view),
+            ObjectKind::Sequence(sequence) => Live::Sequence(sequence),
+            ObjectKind::Schema {} => Live::Schema,
+            ObjectKind::Role(role) => Live::Role(role.to_live()),
+            ObjectKind::Bundle(bundle) => Live::Bundle(bundle),
+        };
+        live::catalog::Object::new(id, name, kind).release()
     }
 
     /// Returns the view, if the object is a view.

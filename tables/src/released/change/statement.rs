@@ -5,6 +5,7 @@ use crate::catalog::Privilege;
 use crate::catalog::{OnDelete, Sequence};
 use crate::convert::{ToLive, by_json, recast};
 use crate::{Result, Type};
+use live::change::StoredChange;
 use serde::Deserializer;
 use serde::de::Error as _;
 use serde::{Deserialize, Serialize};
@@ -344,7 +345,7 @@ impl Statement {
 
     /// The live form. Fails for a column or a kind of object that no statement can declare.
     pub(crate) fn change(&self) -> Result<live::internal::Change> {
-        recast(self)
+        recast::<StoredChange>(self).map(Into::into)
     }
 
     pub(crate) fn changes(statements: &[Statement]) -> Result<Vec<live::internal::Change>> {
@@ -354,6 +355,6 @@ impl Statement {
     /// The released form of a change, if it has one.
     #[doc(hidden)]
     pub fn of(change: &live::internal::Change) -> Option<Statement> {
-        recast(change).ok()
+        recast(&StoredChange::from(change.clone())).ok()
     }
 }

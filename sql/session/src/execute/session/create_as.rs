@@ -15,9 +15,9 @@ use language::strict;
 use std::sync::Arc;
 use tables::Result;
 use tables::catalog::{Sequence, Table};
-use tables::change::{ColumnDefinition, CreateTable, Statement, TableChange};
+use tables::change::{Change, ColumnDefinition, CreateTable, TableChange};
+use tables::internal::Author;
 use tables::internal::Plan;
-use tables::internal::{Author, Change};
 use tables::write::{Mutation, MutationKind};
 use tables::{Code, Element, Error, Row, Type, Value};
 use txn::client::TimestampBound;
@@ -89,7 +89,11 @@ impl Session {
         self.record_rows(&table.name, name).await?;
         let change = TableChange::Rename { to: name.to_owned(), synonym: None };
         let receipt = self
-            .apply_changes(&[Statement::AlterTable { name: table.name.clone(), change }.into()])
+            .apply_changes(&[Change::AlterTable {
+                name: table.name.clone(),
+                change,
+                clauses: Default::default(),
+            }])
             .await?;
         Ok(ResultSet::changed(Command::CreateTable, count.unsigned_abs()).committed(receipt))
     }
@@ -115,7 +119,7 @@ impl Session {
 }
 
 fn creation(table: &CreateTable) -> Result<Change> {
-    let change = Ast::from(Change::from(Statement::CreateTable(table.clone()))).schema_change();
+    let change = Ast::from(Change::CreateTable(table.clone())).schema_change();
     change.ok_or_else(|| Error::internal("not a schema change"))
 }
 
@@ -204,7 +208,7 @@ fn definition(declared: &CreateTable, rows: &ResultSet) -> Result<CreateTable> {
 
 /// Drops an unfinished table. If that fails, the table stays, and its name says what it is.
 async fn drop_table(database: Arc<Database>, name: String) {
-    let change = Statement::DropTable { name: name.clone(), if_exists: true };
+    let change = Change::DropTable { name: name.clone(), if_exists: true };
     if let Err(error) = database.session().apply_changes(&[change.into()]).await {
         tracing::warn!(
             target: "sql::execute::session::create_as",

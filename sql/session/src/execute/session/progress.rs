@@ -6,7 +6,6 @@ use crate::query::result::{Command, ResultSet};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use tables::Result;
-use tables::change;
 use tables::internal::Change;
 use tables::jobs::{Kind, Progress};
 use tables::lease::Made;
@@ -54,10 +53,10 @@ impl Session {
         let Some(watcher) = &self.job_watcher else {
             return tables::internal::run(schema, changes, None).await;
         };
-        let filled = changes.iter().filter_map(|change| match (change, change.statement()) {
-            (Change::CreateSearchIndex(new), _) => Some(&new.index.table),
-            (_, Some(change::Statement::CreateIndex(index))) => Some(&index.table),
-            (_, Some(change::Statement::AlterTable { name, .. })) => Some(name),
+        let filled = changes.iter().filter_map(|change| match change {
+            Change::CreateSearchIndex(new) => Some(&new.index.table),
+            Change::CreateIndex(index) => Some(&index.table),
+            Change::AlterTable { name, .. } => Some(name),
             _ => None,
         });
         let catalog = schema.last();

@@ -62,7 +62,7 @@ pub(super) fn renewed(table: &Definition, types: &Types) -> Result<Definition> {
 }
 
 fn files_of(column: &Column) -> std::vec::IntoIter<FileDescriptorProto> {
-    column.fields().and_then(decoded).unwrap_or_default().file.into_iter()
+    column.fields.as_deref().and_then(decoded).unwrap_or_default().file.into_iter()
 }
 
 fn kept_names(column: &Column) -> Vec<String> {
@@ -80,7 +80,7 @@ impl Column {
 pub(super) fn set_files(column: &mut Column, whole: Vec<FileDescriptorProto>) {
     let file = files_of(column).filter(|file| file.name.is_none()).chain(whole).collect();
     let set = Some(FileDescriptorSet { file }).filter(|set| !set.file.is_empty());
-    column.set_fields(set.map(|set| BASE64_STANDARD.encode(set.encode_to_vec())));
+    column.fields = set.map(|set| BASE64_STANDARD.encode(set.encode_to_vec()));
 }
 
 impl Types {
@@ -135,7 +135,7 @@ mod tests {
             table
         };
         let new = pinned(&table, None);
-        assert_eq!(new.columns[0].fields(), Some(FIXTURE.trim()));
+        assert_eq!(new.columns[0].fields.as_deref(), Some(FIXTURE.trim()));
         assert_eq!((table.level(), new.level()), (4, 6));
         assert_eq!(pinned(&new, Some(&new)), new);
         assert_eq!(pinned(&table, Some(&table)), table);
