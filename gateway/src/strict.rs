@@ -13,7 +13,7 @@ pub(crate) fn check_sent(message: &prost_types::Value, value: &Value) -> Result<
         (Some(Kind::ListValue(list)), Value::Array(elements)) => {
             list.values.iter().zip(elements).try_for_each(|(sent, read)| check_sent(sent, read))
         }
-        (Some(Kind::StringValue(text)), Value::Timestamp(_) | Value::Struct(_))
+        (Some(Kind::StringValue(text)), Value::Timestamp(_))
             if *value != Value::PENDING_COMMIT_TIMESTAMP
                 && !(text.contains('T') && text.ends_with('Z')) =>
         {

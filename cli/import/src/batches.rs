@@ -65,7 +65,8 @@ pub fn hash_of(values: &[Value]) -> u64 {
             // Adding zero turns negative zero into positive zero.
             Value::Float64(float) => (float + 0.0).to_bits().hash(&mut hasher),
             Value::Float32(float) => (float + 0.0).to_bits().hash(&mut hasher),
-            Value::Int64(number) | Value::Timestamp(number) => number.hash(&mut hasher),
+            Value::Int64(number) => number.hash(&mut hasher),
+            Value::Timestamp(at) => at.hash(&mut hasher),
             Value::Date(days) => days.hash(&mut hasher),
             Value::String(text) => text.hash(&mut hasher),
             other => (other.is_null(), other.to_string()).hash(&mut hasher),

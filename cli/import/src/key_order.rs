@@ -7,9 +7,8 @@ use crate::batches::{Batch, Batches, FileRow};
 use crate::columns::{Columns, Matched};
 use crate::file::rows::ReadError;
 use crate::sort::Sorter;
+use sql::Row;
 use sql::catalog::Table;
-use sql::{Row, Value};
-use std::borrow::Cow;
 use std::collections::HashMap;
 use std::io;
 use std::sync::{Arc, OnceLock};
@@ -102,8 +101,7 @@ impl KeyOrder {
             // The table refuses a key that it cannot encode, wherever that row comes.
             let key = row.key.as_ref().and_then(|key| self.table.layout().encode(&key.values).ok());
             record.clear();
-            let (values, nanos) = split_nanos(&row.values);
-            let fields = (row.line, self.shape(&row.matched), values, nanos);
+            let fields = (row.line, self.shape(&row.matched), &row.values);
             record = postcard::to_extend(&fields, record).map_err(io::Error::other)?;
             sorter.push(&key.unwrap_or_default(), &record)?;
         }
@@ -132,9 +130,8 @@ impl KeyOrder {
                 && let Some((key_bytes, record)) = sorted.next()?
             {
                 bytes += key_bytes + record.len();
-                let (line, shape, mut values, nanos): (u64, usize, Row, Vec<u16>) =
+                let (line, shape, values): (u64, usize, Row) =
                     postcard::from_bytes(record).map_err(io::Error::other)?;
-                join_nanos(&mut values, &mut nanos.into_iter());
                 let matched = self.shapes[shape].clone();
                 rows.push(FileRow::new(line, String::new(), matched, values, &self.columns));
             }
@@ -142,36 +139,6 @@ impl KeyOrder {
             if batch.rows.is_empty() || sender.blocking_send(Ok(batch)).is_err() {
                 return Ok(());
             }
-        }
-    }
-}
-
-/// A value with nanoseconds cannot be serialised. Returns the row without them, and those of each of
-/// its timestamps if it has any.
-fn split_nanos(row: &[Value]) -> (Cow<'_, [Value]>, Vec<u16>) {
-    let elements = || {
-        row.iter().flat_map(|value| match value {
-            Value::Array(elements) => &elements[..],
-            _ => std::slice::from_ref(value),
-        })
-    };
-    if !elements().any(Value::has_nanos) {
-        return (row.into(), Vec::new());
-    }
-    let mut plain = row.to_vec();
-    plain.iter_mut().for_each(Value::drop_nanos);
-    (plain.into(), elements().filter_map(|value| Some(value.micros_and_nanos()?.1)).collect())
-}
-
-/// The inverse of [`split_nanos`].
-fn join_nanos(values: &mut [Value], nanos: &mut impl Iterator<Item = u16>) {
-    for value in values {
-        match value {
-            Value::Array(elements) => join_nanos(elements, nanos),
-            Value::Timestamp(micros) => {
-                *value = Value::timestamp_with_nanos(*micros, nanos.next().unwrap_or(0));
-            }
-            _ => {}
         }
     }
 }

@@ -492,7 +492,7 @@ fn row() -> impl Strategy<Value = Row> {
         proptest::option::of(TEXT),
         any::<Option<Vec<u8>>>(),
         proptest::option::of(days.prop_map(Value::Date)),
-        proptest::option::of(micros.prop_map(Value::Timestamp)),
+        proptest::option::of(micros.prop_map(Value::from_micros)),
     );
     let document = || {
         let texts = prop_oneof![Just("null"), Just("5"), Just("1.5"), Just("{\"a\":[1,\"b\"]}")];

@@ -78,7 +78,7 @@ async fn of_database(page: Page<'_>, name: &str) -> Result<Found, sql::Error> {
                 "key": key.to_string(),
                 "mode": mode.to_string(),
                 "transaction": transaction.to_string(),
-                "age_ms": age_ms(Timestamp::from_micros(since.cast_unsigned())),
+                "age_ms": age_ms(Timestamp::from_micros(since.micros.cast_unsigned())),
                 "blocked_by": Value::from_iter(blocked_by.split(", ")),
             }))
         }

@@ -123,7 +123,7 @@ fn compare(one: &str, other: &str) -> Ordering {
 
 fn micros(value: sql::Value) -> Option<i64> {
     match value {
-        sql::Value::Timestamp(micros) => Some(micros),
+        sql::Value::Timestamp(at) => Some(at.micros),
         _ => None,
     }
 }

@@ -36,9 +36,9 @@ pub(crate) fn type_message(of: &Field) -> Type {
         sql::Type::Bool => TypeCode::Bool,
         sql::Type::Int64 => TypeCode::Int64,
         sql::Type::Float64 => TypeCode::Float64,
-        sql::Type::String(_) if of.has_intervals() => TypeCode::Interval,
+        sql::Type::Interval => TypeCode::Interval,
         sql::Type::String(_) => TypeCode::String,
-        sql::Type::Bytes(_) => TypeCode::Bytes,
+        sql::Type::Bytes(_) | sql::Type::TokenList => TypeCode::Bytes,
         sql::Type::Date => TypeCode::Date,
         sql::Type::Timestamp => TypeCode::Timestamp,
         sql::Type::Float32 => TypeCode::Float32,
@@ -62,7 +62,7 @@ pub(crate) fn type_message(of: &Field) -> Type {
             };
         }
     };
-    let proto_type_fqn = of.proto.clone().filter(|_| !of.has_intervals()).unwrap_or_default();
+    let proto_type_fqn = of.proto.clone().unwrap_or_default();
     Type { code: code as i32, proto_type_fqn, ..Type::default() }
 }
 
@@ -85,7 +85,8 @@ pub(crate) fn read_type(message: &Type) -> Result<Option<sql::Type>, Status> {
         Ok(TypeCode::Float32) => sql::Type::Float32,
         Ok(TypeCode::Timestamp) => sql::Type::Timestamp,
         Ok(TypeCode::Date) => sql::Type::Date,
-        Ok(TypeCode::String | TypeCode::Interval) => sql::Type::String(None),
+        Ok(TypeCode::String) => sql::Type::String(None),
+        Ok(TypeCode::Interval) => sql::Type::Interval,
         Ok(TypeCode::Bytes | TypeCode::Proto) => sql::Type::Bytes(None),
         Ok(TypeCode::Numeric) => sql::Type::Numeric,
         Ok(TypeCode::Json) => sql::Type::Json,
@@ -116,15 +117,14 @@ pub(crate) fn write(value: &Value) -> prost_types::Value {
         Value::Array(elements) => {
             Kind::ListValue(ListValue { values: elements.iter().map(write).collect() })
         }
-        Value::Struct(_) if value.has_nanos() => {
-            Kind::StringValue(short_timestamp(value.to_string()))
-        }
         Value::Struct(of) => {
             Kind::ListValue(ListValue { values: of.values.iter().map(write).collect() })
         }
-        Value::Int64(_) | Value::Date(_) | Value::Numeric(_) | Value::Uuid(_) => {
-            Kind::StringValue(value.to_string())
-        }
+        Value::Int64(_)
+        | Value::Date(_)
+        | Value::Numeric(_)
+        | Value::Uuid(_)
+        | Value::Interval(_) => Kind::StringValue(value.to_string()),
     };
     prost_types::Value { kind: Some(kind) }
 }
@@ -195,6 +195,8 @@ fn read_text(text: &str, of: &sql::Type) -> Option<Value> {
             })
         }
         sql::Type::Timestamp => Value::parse_exact(text, of).ok(),
+        // The statement reads the text, as it does for a string in the place of an interval.
+        sql::Type::Interval => Some(text.into()),
         sql::Type::Bool | sql::Type::Array(_) | sql::Type::Struct => None,
         _ => Value::parse(text, of).ok(),
     }
@@ -277,7 +279,7 @@ mod tests {
             (Value::Float32(0.1), sql::Type::Float32),
             (Value::Bytes(vec![0, 255]), sql::Type::Bytes(None)),
             (Value::Date(17), sql::Type::Date),
-            (Value::Timestamp(1_700_000_000_120_000), sql::Type::Timestamp),
+            (Value::from_micros(1_700_000_000_120_000), sql::Type::Timestamp),
             (Value::Numeric(12_500_000_000), sql::Type::Numeric),
             (Value::Json("{\"a\":1}".into()), sql::Type::Json),
             (Value::Uuid([7; 16]), sql::Type::Uuid),
@@ -290,8 +292,8 @@ mod tests {
             let of = of.expect("it exists").expect("it is declared");
             assert_eq!(read(&write(&value), &of).expect("it is valid"), value);
         }
-        assert_eq!(write(&Value::Timestamp(1_120_000)), text("1970-01-01T00:00:01.12Z"));
-        assert_eq!(write(&Value::Timestamp(0)), text("1970-01-01T00:00:00Z"));
+        assert_eq!(write(&Value::from_micros(1_120_000)), text("1970-01-01T00:00:01.12Z"));
+        assert_eq!(write(&Value::from_micros(0)), text("1970-01-01T00:00:00Z"));
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use crate::convert::failure;
 use crate::convert::{self, read_type};
-use googleapis_tonic_google_spanner_v1::google::spanner::v1::{StructType, Type, TypeCode};
+use googleapis_tonic_google_spanner_v1::google::spanner::v1::{StructType, Type};
 use prost_types::value::Kind;
 use prost_types::{ListValue, Value};
 use sql::{Element, Field, Params, Struct};
@@ -110,9 +110,7 @@ fn read_fields(of: &StructType) -> Result<Arc<[Field]>, Status> {
 /// Describes a field or a parameter. `own` is as for [`read`].
 fn read_field(name: &str, own: sql::Type, declared: &Type) -> Result<Field, Status> {
     let fields = struct_type(&own, declared).map(read_fields).transpose()?;
-    let field = Field { fields: fields.unwrap_or_default(), ..Field::new(name, own) };
-    let element = declared.array_element_type.as_deref().unwrap_or(declared);
-    Ok(if element.code == TypeCode::Interval as i32 { field.of_intervals() } else { field })
+    Ok(Field { fields: fields.unwrap_or_default(), ..Field::new(name, own) })
 }
 
 /// Returns the declared parameters that have a complete type.

@@ -147,24 +147,23 @@ async fn evaluate(session: &Session, query: &Parsed, params: &Params) -> Result<
     let heartbeat = heartbeat.ok_or_else(|| {
         Status::out_of_range("heartbeat_milliseconds must be within min 100 and max 300000")
     })?;
-    let first = start
-        .micros_and_nanos()
-        .ok_or_else(|| failure::invalid("start_timestamp must not be null"))?;
-    let last = end.micros_and_nanos();
+    let first =
+        start.timestamp().ok_or_else(|| failure::invalid("start_timestamp must not be null"))?;
+    let last = end.timestamp();
     if last.is_some_and(|last| last < first) {
         return Err(failure::invalid(
             "If end_timestamp is specified, start_timestamp must be <= end_timestamp",
         ));
     }
     let at = |micros: i64| Timestamp::from_micros(micros.max(0).cast_unsigned());
-    let after = at(first.0 - i64::from(first.1 == 0));
+    let after = at(first.micros - i64::from(first.nanos == 0));
     if after.since(now) > AHEAD_MAX {
         return Err(Status::out_of_range("Specified start_timestamp is too far in the future"));
     }
     Ok(Arguments {
         start: start.clone(),
         after,
-        until: last.map_or(Timestamp::MAX, |(micros, _)| at(micros)),
+        until: last.map_or(Timestamp::MAX, |last| at(last.micros)),
         partition: (!partition.is_null()).then(|| partition.to_string()),
         heartbeat: Duration::from_millis(heartbeat),
     })

@@ -138,7 +138,7 @@ pub(super) fn spans(
             let column = &table.columns()[*position];
             let mut value = convert::read(value, &tables::unbounded(&column.data_type))?;
             if !column.has_nanos {
-                value.drop_nanos();
+                value.cut_to_micros();
             }
             Ok(value)
         });

@@ -76,18 +76,8 @@ impl Datum {
             }
     }
 
-    /// Converts a value of the type `of`, which supplies the names of fields. The result has the
-    /// type [`Type::stored`], so a TIMESTAMP loses its nanoseconds.
+    /// Converts a value of the type `of`, which supplies the names of fields.
     pub fn to_value(&self, of: &Type) -> Value {
-        self.converted(of, false)
-    }
-
-    /// As [`to_value`](Self::to_value), but a TIMESTAMP keeps its nanoseconds.
-    pub fn to_exact_value(&self, of: &Type) -> Value {
-        self.converted(of, true)
-    }
-
-    fn converted(&self, of: &Type, is_exact: bool) -> Value {
         match self {
             Datum::Null => Value::Null,
             Datum::Bool(value) => Value::Bool(*value),
@@ -98,14 +88,13 @@ impl Datum {
             Datum::String(text) => Value::String(text.as_str().to_owned()),
             Datum::Bytes(bytes) => Value::Bytes(bytes.to_vec()),
             Datum::Date(days) => Value::Date(*days),
-            Datum::Timestamp(at) if is_exact => Value::timestamp_with_nanos(at.micros, at.nanos),
-            Datum::Timestamp(at) => Value::Timestamp(at.micros),
-            Datum::Interval(interval) => Value::String(interval.to_string()),
+            Datum::Timestamp(at) => Value::Timestamp(*at),
+            Datum::Interval(interval) => Value::Interval(*interval),
             Datum::Json(text) => Value::Json(text.as_str().to_owned()),
             Datum::Uuid(bytes) => Value::Uuid(*bytes),
             Datum::Array(elements) => {
                 let of = of.element().unwrap_or(of);
-                let element = |element: &Datum| match element.converted(of, is_exact) {
+                let element = |element: &Datum| match element.to_value(of) {
                     Value::Array(_) => Value::String(nested_text(element)),
                     value => value,
                 };
@@ -114,13 +103,12 @@ impl Datum {
             Datum::Struct(values) => match of {
                 Type::Struct(fields) => {
                     let values = values.iter().zip(fields.iter());
-                    let values = values.map(|(value, field)| value.converted(&field.of, is_exact));
+                    let values = values.map(|(value, field)| value.to_value(&field.of));
                     Struct { fields: describe(fields), values: values.collect() }.into()
                 }
-                _ => Struct::unnamed(
-                    values.iter().map(|value| value.converted(of, is_exact)).collect(),
-                )
-                .into(),
+                _ => {
+                    Struct::unnamed(values.iter().map(|value| value.to_value(of)).collect()).into()
+                }
             },
         }
     }
@@ -144,14 +132,12 @@ impl From<&Value> for Datum {
             Value::String(text) => Datum::String(text.into()),
             Value::Bytes(bytes) => Datum::Bytes(bytes[..].into()),
             Value::Date(days) => Datum::Date(*days),
-            Value::Timestamp(micros) => Datum::from_micros(*micros),
+            Value::Timestamp(at) => Datum::Timestamp(*at),
+            Value::Interval(interval) => Datum::Interval(*interval),
             Value::Json(text) => Datum::Json(text.into()),
             Value::Uuid(bytes) => Datum::Uuid(*bytes),
             Value::Array(elements) => Datum::Array(elements.iter().map(Datum::from).collect()),
-            Value::Struct(of) => match value.micros_and_nanos() {
-                Some((micros, nanos)) => Datum::Timestamp(Timestamp { micros, nanos }),
-                None => Datum::Struct(of.values.iter().map(Datum::from).collect()),
-            },
+            Value::Struct(of) => Datum::Struct(of.values.iter().map(Datum::from).collect()),
         }
     }
 }
@@ -192,6 +178,6 @@ impl<T: Into<Datum>> From<Option<T>> for Datum {
 /// Shows a value as results and messages do.
 impl fmt::Display for Datum {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.to_exact_value(&Type::Int64).fmt(f)
+        self.to_value(&Type::Int64).fmt(f)
     }
 }

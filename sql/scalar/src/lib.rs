@@ -35,15 +35,12 @@ mod datum;
 pub mod declarations;
 mod function;
 pub mod functions;
-mod interval;
 pub mod order;
-mod timestamp;
 mod types;
 mod zone;
 
 pub use datum::Datum;
 pub use function::{Body, Call, Context, Function, Volatility};
-pub use interval::Interval;
-pub use timestamp::Timestamp;
+pub use tables::{Interval, Timestamp};
 pub use types::{Field, Type};
 pub use zone::Zone;

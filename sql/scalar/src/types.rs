@@ -69,7 +69,8 @@ impl Type {
             tables::Type::Float64 => Type::Float64,
             tables::Type::Numeric => Type::Numeric,
             tables::Type::String(_) => Type::String,
-            tables::Type::Bytes(_) => Type::Bytes,
+            tables::Type::Bytes(_) | tables::Type::TokenList => Type::Bytes,
+            tables::Type::Interval => Type::Interval,
             tables::Type::Date => Type::Date,
             tables::Type::Timestamp => Type::Timestamp,
             tables::Type::Json => Type::Json,
@@ -87,11 +88,7 @@ impl Type {
 
     /// The inverse of [`described`](Self::described).
     pub fn of_field(field: &tables::Field) -> Type {
-        match Type::of_stored(&field.data_type, &field.fields) {
-            Type::String if field.has_intervals() => Type::Interval,
-            Type::Array(_) if field.has_intervals() => Type::Interval.array(),
-            of => of,
-        }
+        Type::of_stored(&field.data_type, &field.fields)
     }
 
     /// Whether the type has more than `count` parts. STRUCTs of STRUCTs can have very many.
@@ -106,7 +103,7 @@ impl Type {
         !open.is_empty()
     }
 
-    /// The type that a result reports. A type that results cannot hold is reported as STRING.
+    /// The type that a result reports. The arrays in an array are reported as STRING.
     pub fn stored(&self) -> tables::Type {
         match self {
             Type::Bool => tables::Type::Bool,
@@ -114,7 +111,8 @@ impl Type {
             Type::Float32 => tables::Type::Float32,
             Type::Float64 => tables::Type::Float64,
             Type::Numeric => tables::Type::Numeric,
-            Type::String | Type::Interval => tables::Type::String(None),
+            Type::String => tables::Type::String(None),
+            Type::Interval => tables::Type::Interval,
             Type::Bytes => tables::Type::Bytes(None),
             Type::Date => tables::Type::Date,
             Type::Timestamp => tables::Type::Timestamp,
@@ -132,7 +130,6 @@ impl Type {
         let described = tables::Field::new(name, self.stored());
         match self.element().unwrap_or(self) {
             Type::Struct(fields) => tables::Field { fields: describe(fields), ..described },
-            Type::Interval => described.of_intervals(),
             _ => described,
         }
     }
@@ -151,7 +148,6 @@ impl From<&tables::Type> for Type {
 impl fmt::Display for Type {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Type::Interval => f.write_str("INTERVAL"),
             Type::Array(element) => write!(f, "ARRAY<{element}>"),
             other => f.write_str(&tables::kind_name(&other.stored())),
         }

@@ -56,7 +56,7 @@ impl Zone {
             (Value::String(text), Type::Timestamp) if Value::parse_exact(&text, column).is_ok() => {
                 // Nanoseconds stay text, so that a column with microseconds refuses them.
                 let at = read_timestamp(&text, Some(self))?;
-                Ok(if at.nanos == 0 { Value::Timestamp(at.micros) } else { at.to_string().into() })
+                Ok(if at.nanos == 0 { Value::Timestamp(at) } else { at.to_string().into() })
             }
             (Value::Array(elements), Type::Array(Element::Timestamp)) => {
                 let elements = elements.into_iter().map(|value| self.fit(value, &Type::Timestamp));

@@ -67,7 +67,7 @@ pub mod internal {
     pub use crate::catalog::spelling::{SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
     pub use crate::catalog::stream::{Capture, SWITCHES as STREAM_SWITCHES, Stream};
     pub use crate::catalog::uses::Uses;
-    pub use crate::catalog::{Function, Options, Parameter, Search, TOKENLIST, VectorIndex};
+    pub use crate::catalog::{Function, Options, Parameter, Search, VectorIndex};
     pub use crate::change::plan::Plan;
     pub use crate::change::{Change, Clauses, Element, NewOptions, NewSearchIndex, Watched};
     pub use crate::error::{GrpcCode, Request};
@@ -85,6 +85,6 @@ pub use encoding::Prefix;
 pub use error::{Code, Error, ErrorKind, Position, Result, nearest};
 pub use streams::{ChangeBatch, ChangeKind, RowChange};
 pub use value::{
-    Element, Field, Row, Struct, Type, Value, json, kind_name, numeric, timestamp_from_text,
-    timestamp_text, unbounded, unescape_bytes,
+    Element, Field, Interval, Row, Struct, Timestamp, Type, Value, json, kind_name, numeric,
+    timestamp_from_text, timestamp_text, unbounded, unescape_bytes,
 };

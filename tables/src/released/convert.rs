@@ -6,6 +6,8 @@ use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+pub use super::types::marker;
+
 /// Converts released data to its live form.
 pub trait ToLive {
     /// The live form.

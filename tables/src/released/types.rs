@@ -1,6 +1,6 @@
 //! The types of columns and of results.
 
-use crate::convert::{FromLive, Release, ToLive, recast};
+use crate::convert::{FromLive, Release, ToLive};
 use crate::{Result, SqlError};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -256,27 +256,79 @@ pub fn unbounded(of: &Type) -> Type {
 impl ToLive for Type {
     type Live = live::Type;
     fn to_live(&self) -> live::Type {
-        recast(self).expect("both forms have the same JSON")
+        match *self {
+            Type::Bool => live::Type::Bool,
+            Type::Int64 => live::Type::Int64,
+            Type::Float64 => live::Type::Float64,
+            Type::Date => live::Type::Date,
+            Type::Timestamp => live::Type::Timestamp,
+            Type::Float32 => live::Type::Float32,
+            Type::Numeric => live::Type::Numeric,
+            Type::Json => live::Type::Json,
+            Type::Uuid => live::Type::Uuid,
+            Type::Struct => live::Type::Struct,
+            Type::String(length) => live::Type::String(length),
+            Type::Bytes(length) => live::Type::Bytes(length),
+            Type::Array(element) => {
+                live::Type::Array(Type::from(element).to_live().as_element().expect(NO_NESTING))
+            }
+        }
     }
 }
 
 impl FromLive<live::Type> for Type {
     fn from_live(live: live::Type) -> Type {
-        recast(&live).expect("both forms have the same JSON")
+        match live {
+            live::Type::Bool => Type::Bool,
+            live::Type::Int64 => Type::Int64,
+            live::Type::Float64 => Type::Float64,
+            live::Type::Date => Type::Date,
+            live::Type::Timestamp => Type::Timestamp,
+            live::Type::Float32 => Type::Float32,
+            live::Type::Numeric => Type::Numeric,
+            live::Type::Json => Type::Json,
+            live::Type::Uuid => Type::Uuid,
+            live::Type::Struct => Type::Struct,
+            live::Type::String(length) => Type::String(length),
+            live::Type::Bytes(length) => Type::Bytes(length),
+            live::Type::Interval => Type::String(None),
+            live::Type::TokenList => Type::Bytes(None),
+            live::Type::Array(element) => {
+                Type::Array(Type::from_live(element.into()).as_element().expect(NO_NESTING))
+            }
+        }
     }
+}
+
+const NO_NESTING: &str = "an element is no array";
+/// In [`Field::proto`], this marks the strings that are the texts of intervals.
+const INTERVAL: &str = "INTERVAL";
+
+/// What stands for the name of a protocol buffer type, in a field of this type.
+pub fn marker(data_type: live::Type) -> Option<&'static str> {
+    matches!(data_type, live::Type::Interval | live::Type::Array(live::Element::Interval))
+        .then_some(INTERVAL)
 }
 
 impl ToLive for Field {
     type Live = live::Field;
     fn to_live(&self) -> live::Field {
         let Field { name, data_type, fields, proto } = self.clone();
-        live::Field { name, data_type: data_type.to_live(), fields: fields.to_live().into(), proto }
+        let (data_type, proto) = match (data_type, proto.as_deref()) {
+            (Type::String(_), Some(INTERVAL)) => (live::Type::Interval, None),
+            (Type::Array(Element::String(_)), Some(INTERVAL)) => {
+                (live::Type::Array(live::Element::Interval), None)
+            }
+            _ => (data_type.to_live(), proto),
+        };
+        live::Field { name, data_type, fields: fields.to_live().into(), proto }
     }
 }
 
 impl FromLive<live::Field> for Field {
     fn from_live(live::Field { name, data_type, fields, proto }: live::Field) -> Field {
         let fields = fields.iter().cloned().map(Field::from_live).collect();
+        let proto = marker(data_type).map(str::to_owned).or(proto);
         Field { name, data_type: data_type.release(), fields, proto }
     }
 }

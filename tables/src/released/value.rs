@@ -255,7 +255,7 @@ impl ToLive for Value {
             Value::Int64(value) => live::Value::Int64(*value),
             Value::Float64(value) => live::Value::Float64(*value),
             Value::Date(value) => live::Value::Date(*value),
-            Value::Timestamp(value) => live::Value::Timestamp(*value),
+            Value::Timestamp(value) => live::Value::from_micros(*value),
             Value::Float32(value) => live::Value::Float32(*value),
             Value::Numeric(value) => live::Value::Numeric(*value),
             Value::Uuid(value) => live::Value::Uuid(*value),
@@ -263,11 +263,13 @@ impl ToLive for Value {
             Value::Bytes(value) => live::Value::Bytes(value.clone()),
             Value::Json(value) => live::Value::Json(value.clone()),
             Value::Array(elements) => live::Value::Array(elements.to_live()),
-            Value::Struct(parts) => live::Struct {
-                fields: parts.fields.to_live().into(),
-                values: parts.values.to_live(),
-            }
-            .into(),
+            Value::Struct(parts) => match self.micros_and_nanos() {
+                Some((micros, nanos)) => live::Timestamp { micros, nanos }.into(),
+                None => {
+                    let fields = parts.fields.to_live().into();
+                    live::Struct { fields, values: parts.values.to_live() }.into()
+                }
+            },
         }
     }
 }
@@ -280,7 +282,8 @@ impl FromLive<live::Value> for Value {
             live::Value::Int64(value) => Value::Int64(value),
             live::Value::Float64(value) => Value::Float64(value),
             live::Value::Date(value) => Value::Date(value),
-            live::Value::Timestamp(value) => Value::Timestamp(value),
+            live::Value::Timestamp(at) => Value::timestamp_with_nanos(at.micros, at.nanos),
+            live::Value::Interval(interval) => Value::String(interval.to_string()),
             live::Value::Float32(value) => Value::Float32(value),
             live::Value::Numeric(value) => Value::Numeric(value),
             live::Value::Uuid(value) => Value::Uuid(value),

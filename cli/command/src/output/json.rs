@@ -45,7 +45,7 @@ pub(super) fn write_value(out: &mut dyn Write, value: &Value) -> io::Result<()> 
         Value::Float32(_) | Value::Json(_) => {
             return write!(out, "{}", sql::json::Json::from(value));
         }
-        Value::Array(_) | Value::Struct(_) if !value.has_nanos() => return write!(out, "{value}"),
+        Value::Array(_) | Value::Struct(_) => return write!(out, "{value}"),
         other => Json::from(other.to_string()),
     };
     write!(out, "{json}")

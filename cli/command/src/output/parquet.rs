@@ -50,8 +50,7 @@ impl Parquet {
     }
 
     pub fn row(&mut self, out: &mut dyn Write, row: Row) -> io::Result<()> {
-        for (column, mut value) in self.columns.iter_mut().zip(row) {
-            value.drop_nanos(); // nanoseconds in 64 bits end in the year 2262
+        for (column, value) in self.columns.iter_mut().zip(row) {
             self.bytes += size(&value);
             column.add(value);
         }
@@ -102,8 +101,8 @@ fn field(name: &str, data_type: Type) -> Result<Schema> {
         Type::Float64 => (Physical::DOUBLE, None),
         Type::Date => (Physical::INT32, Some(LogicalType::Date)),
         Type::Timestamp => (Physical::INT64, Some(LogicalType::timestamp(true, TimeUnit::MICROS))),
-        Type::String(_) => (Physical::BYTE_ARRAY, Some(LogicalType::String)),
-        Type::Bytes(_) => (Physical::BYTE_ARRAY, None),
+        Type::String(_) | Type::Interval => (Physical::BYTE_ARRAY, Some(LogicalType::String)),
+        Type::Bytes(_) | Type::TokenList => (Physical::BYTE_ARRAY, None),
         Type::Json | Type::Struct | Type::Array(_) => {
             (Physical::BYTE_ARRAY, Some(LogicalType::Json))
         }
@@ -173,7 +172,8 @@ impl Column {
             ColumnWriter::BoolColumnWriter(to) => write_as!(to, Value::Bool(truth) => *truth),
             ColumnWriter::Int32ColumnWriter(to) => write_as!(to, Value::Date(days) => *days),
             ColumnWriter::Int64ColumnWriter(to) => {
-                write_as!(to, Value::Int64(number) | Value::Timestamp(number) => *number);
+                // Nanoseconds in 64 bits would end in the year 2262.
+                write_as!(to, Value::Int64(number) => *number, Value::Timestamp(at) => at.micros);
             }
             ColumnWriter::FloatColumnWriter(to) => write_as!(to, Value::Float32(number) => *number),
             ColumnWriter::DoubleColumnWriter(to) => {

@@ -140,7 +140,9 @@ impl CellParser {
     fn spell(&self, cell: Cell<'_>, column: usize, data_type: Type) -> Result<String, CellError> {
         let text = cell.text.trim();
         match (cell.kind, data_type) {
-            (_, Type::Json | Type::Array(_) | Type::Struct) => Ok(text.to_owned()),
+            (_, Type::Json | Type::Array(_) | Type::Interval | Type::TokenList | Type::Struct) => {
+                Ok(text.to_owned())
+            }
             (Kind::Nested, _) => Err(CellError::new("it is an array or an object")),
             (Kind::Bytes, Type::Bytes(_)) => Ok(text.to_owned()),
             (Kind::Bytes, _) => match Value::parse(text, &Type::Bytes(None)) {
@@ -228,8 +230,8 @@ impl CellParser {
 }
 
 fn has_nanos(value: &Value) -> bool {
-    value.has_nanos()
-        || matches!(value, Value::Array(elements) if elements.iter().any(Value::has_nanos))
+    value.timestamp().is_some_and(|at| at.nanos != 0)
+        || matches!(value, Value::Array(elements) if elements.iter().any(has_nanos))
 }
 
 /// Parses `spelled`, which is the cell in SQL notation. Error messages show `text`, which is the

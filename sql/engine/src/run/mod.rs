@@ -80,8 +80,6 @@ pub struct Inputs {
     pub seed: u128,
     /// Whether the run keeps [`Figures`].
     pub is_measured: bool,
-    /// Whether a TIMESTAMP keeps its nanoseconds in the result.
-    pub is_exact: bool,
 }
 
 /// What one step of a plan has done, in all its runs together.
@@ -219,8 +217,7 @@ impl Run {
     }
 
     fn result(&self, row: &[Datum]) -> Row {
-        let convert = if self.inputs.is_exact { Datum::to_exact_value } else { Datum::to_value };
-        self.plan.outputs.iter().map(|(slot, data_type)| convert(&row[*slot], data_type)).collect()
+        self.plan.outputs.iter().map(|(slot, data_type)| row[*slot].to_value(data_type)).collect()
     }
 
     fn open<'r>(&'r self, node: &'r Node, outer: &'r Outer, start: Start) -> Batches<'r> {

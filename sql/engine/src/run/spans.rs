@@ -98,7 +98,7 @@ fn equals_no_key(value: &Datum) -> bool {
 }
 
 fn stored(value: &Datum) -> Value {
-    value.to_exact_value(&Type::Int64) // a key has no STRUCT, so the type does not matter
+    value.to_value(&Type::Int64) // a key has no STRUCT, so the type does not matter
 }
 
 /// No row has a key that is too long.

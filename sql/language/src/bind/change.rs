@@ -231,6 +231,7 @@ impl Binder<'_> {
                     is_hidden: declared.hidden,
                     needs_table: given.needs_name,
                     proto: declared.proto.clone(),
+                    has_tokens: declared.is_tokenlist(),
                     ..Named::new(given.name.unwrap_or_default(), &declared.name, value)
                 });
             }

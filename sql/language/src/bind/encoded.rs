@@ -24,7 +24,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::Result;
 use tables::catalog::{Bundle, Column, Object, ProtoKind, Table};
-use tables::internal::{TOKENLIST, Tokenizer};
+use tables::internal::Tokenizer;
 use tables::{Error, Value};
 
 /// How many `TOKENLIST` columns may lie between one and its text.
@@ -56,7 +56,6 @@ struct Descriptors {
 impl Binder<'_> {
     /// Remembers that a column has messages of a protocol buffer type.
     pub(super) fn note_proto(&mut self, column: Col, name: Option<&str>) {
-        let name = name.filter(|name| *name != TOKENLIST);
         self.encoded.extend(name.map(|name| (column, Encoded::Proto(name.to_owned()))));
     }
 

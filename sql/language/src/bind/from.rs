@@ -241,6 +241,7 @@ impl Binder<'_> {
             names.push(Named {
                 is_hidden: declared.hidden,
                 proto: declared.proto.clone(),
+                has_tokens: declared.is_tokenlist(),
                 ..Named::new(
                     alias,
                     &declared.name,

@@ -68,7 +68,8 @@ impl Binder<'_> {
         let proto = proto.map(str::to_owned);
         let table = column.map_or("", |named| &named.table);
         let text = name.map_or_else(|| expr.to_string(), |name| name.value.clone());
-        Ok(Named { is_named: name.is_some(), proto, ..Named::new(table, &text, value) })
+        let has_tokens = column.is_some_and(|named| named.has_tokens);
+        Ok(Named { is_named: name.is_some(), proto, has_tokens, ..Named::new(table, &text, value) })
     }
 
     /// The columns of `table.*`, or the fields of `value.*`.
@@ -142,7 +143,7 @@ impl Binder<'_> {
         locals: &Locals,
         computed: &mut Vec<(Col, Expr)>,
     ) -> Output {
-        let Named { table, name, value, is_named, is_alias, proto, .. } = item;
+        let Named { table, name, value, is_named, is_alias, proto, has_tokens, .. } = item;
         let is_flexible = match value.form {
             Form::Fixed => false,
             Form::Null | Form::EmptyArray => true,
@@ -159,7 +160,7 @@ impl Binder<'_> {
             });
         let flexible = constant
             .or_else(|| syntax::by_fields(value.form, Expr::column(column, data_type.clone())));
-        Output { table, name, is_named, is_alias, column, data_type, proto, flexible }
+        Output { table, name, is_named, is_alias, column, data_type, proto, has_tokens, flexible }
     }
 
     /// Makes one STRUCT of each row.

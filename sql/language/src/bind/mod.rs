@@ -64,7 +64,6 @@ use sqlparser::ast;
 use std::collections::{BTreeMap, BTreeSet};
 use tables::Result;
 use tables::catalog::{Catalog, Column};
-use tables::internal::TOKENLIST;
 use tables::{Code, Error, Field};
 
 /// The most uses of tables inside views and copies of `WITH` queries. Nesting can multiply them.
@@ -195,6 +194,8 @@ struct Output {
     data_type: Type,
     /// The protocol buffer type, if the output has one.
     proto: Option<String>,
+    /// Whether the output is a `TOKENLIST` column of a table.
+    has_tokens: bool,
     /// The value, if it is a literal or a parameter that can still change its type.
     flexible: Option<Operand>,
 }
@@ -213,6 +214,7 @@ impl Output {
             column,
             data_type,
             proto: None,
+            has_tokens: false,
             flexible: None,
         }
     }
@@ -243,6 +245,7 @@ impl Output {
         Named {
             is_named: output.is_named,
             proto: output.proto.clone(),
+            has_tokens: output.has_tokens,
             ..Named::new(table, &output.name, output.operand())
         }
     }
@@ -281,7 +284,7 @@ impl<'b> Binder<'b> {
     /// Binds the outermost query. Unlike a subquery, it cannot return a STRUCT column.
     fn result(&mut self, query: &ast::Query) -> Result<Relation> {
         let relation = self.query(query)?;
-        if relation.outputs.iter().any(|output| output.proto.as_deref() == Some(TOKENLIST)) {
+        if relation.outputs.iter().any(|output| output.has_tokens) {
             return Err(not_allowed("a TOKENLIST cannot be returned")
                 .with_hint("pass it to SEARCH or SCORE"));
         }
@@ -298,11 +301,9 @@ impl<'b> Binder<'b> {
         precision::cut_parameters(&mut rel, &self.micros);
         rel.defer_failures();
         let described = |output: &Output| ResultColumn {
-            field: match (output.data_type.described(&output.name), &output.proto) {
-                (field, None) => field,
-                (field, proto) => {
-                    Field { proto: proto.clone().filter(|name| name != TOKENLIST), ..field }
-                }
+            field: Field {
+                proto: output.proto.clone(),
+                ..output.data_type.described(&output.name)
             },
             is_named: output.is_named,
         };

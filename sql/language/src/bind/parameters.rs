@@ -167,7 +167,7 @@ impl Shape {
             Value::Null => return Shape::Null(Type::Int64),
             Value::Array(elements) => match elements.iter().find(|element| !element.is_null()) {
                 None => return Shape::EmptyArray,
-                Some(element @ Value::Struct(first)) if !element.has_nanos() => {
+                Some(Value::Struct(first)) => {
                     return Shape::of_structs(value, elements, first, Type::array);
                 }
                 Some(first) => match Shape::of(first) {
@@ -175,7 +175,7 @@ impl Shape {
                     _ => return Shape::Mixed,
                 },
             },
-            Value::Struct(row) if !value.has_nanos() => {
+            Value::Struct(row) => {
                 return Shape::of_structs(value, std::slice::from_ref(value), row, |data_type| {
                     data_type
                 });
@@ -212,8 +212,7 @@ impl Shape {
     }
 }
 
-/// Whether a value has a string where its type has an INTERVAL or a TIMESTAMP. A [`Value`] cannot hold
-/// these types exactly.
+/// Whether a value has a string where its type has an INTERVAL or a TIMESTAMP.
 fn has_texts(value: &Value, data_type: &Type) -> bool {
     match (value, data_type) {
         (Value::String(_), Type::Interval | Type::Timestamp) => true,
@@ -237,8 +236,7 @@ fn has_type(value: &Value, data_type: &Type) -> bool {
             row.values.len() == fields.len()
                 && row.values.iter().zip(&**fields).all(|(value, field)| has_type(value, &field.of))
         }
-        (_, Type::Timestamp) if value.has_nanos() => true,
         (Value::Array(_) | Value::Struct(_), _) => false,
-        _ => value.type_of() == Some(data_type.stored()) && *data_type != Type::Interval,
+        _ => value.type_of() == Some(data_type.stored()),
     }
 }

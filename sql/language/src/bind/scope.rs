@@ -36,6 +36,8 @@ pub(super) struct Named {
     /// Whether an earlier column has the same name and value, so that only `*` reaches it.
     pub is_repeat: bool,
     pub proto: Option<String>,
+    /// Whether it is a `TOKENLIST` column of a table.
+    pub has_tokens: bool,
 }
 
 impl Named {
@@ -51,6 +53,7 @@ impl Named {
             is_row: false,
             is_repeat: false,
             proto: None,
+            has_tokens: false,
         }
     }
 

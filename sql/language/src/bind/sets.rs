@@ -163,6 +163,7 @@ impl Binder<'_> {
                     .proto
                     .clone()
                     .filter(|_| all().all(|counterpart| counterpart.proto == leading.proto)),
+                has_tokens: all().all(|counterpart| counterpart.has_tokens),
                 flexible: is_null.then(Operand::null),
                 ..leading.clone()
             });

@@ -52,7 +52,7 @@ impl fmt::Display for Literal<'_> {
                 }
                 f.write_str("]")
             }
-            Value::Struct(_) if self.0.has_nanos() => write!(f, "TIMESTAMP '{}'", self.0),
+            Value::Interval(_) => write!(f, "CAST('{}' AS INTERVAL)", self.0),
             Value::Struct(of) => {
                 f.write_str("STRUCT(")?;
                 for (index, (name, value)) in of.iter().enumerate() {

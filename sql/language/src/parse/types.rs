@@ -7,7 +7,6 @@ use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::Result;
-use tables::internal::TOKENLIST;
 use tables::{Code, Error, Type};
 
 const TYPES: &str = "types are BOOL, INT64, FLOAT32, FLOAT64, NUMERIC, STRING(n|MAX), BYTES(n|MAX), \
@@ -66,10 +65,7 @@ pub(super) fn column_type(parser: &mut Parser<'_>, proto: &mut Option<String>) -
             *proto = Some(word.value.clone());
             Type::Bytes(None)
         }
-        "TOKENLIST" => {
-            *proto = Some(TOKENLIST.to_owned());
-            Type::Bytes(None)
-        }
+        "TOKENLIST" => Type::TokenList,
         "INTERVAL" => {
             return Err(refuse(format!("columns of type {name} are not supported")));
         }

@@ -120,7 +120,7 @@ impl Generator<'_> {
             (7..=9, Type::Bool) => format!("{not}{key}"),
             (7..=9, Type::Date) => {
                 let micros = self.random.pick(&[-1, 0, 1, 86_400_000_000]);
-                let time = self.written(Value::Timestamp(micros));
+                let time = self.written(Value::from_micros(micros));
                 format!("CAST({key} AS TIMESTAMP) {comparison} {time}")
             }
             (10, _) => format!("{value} {comparison} {key}"),

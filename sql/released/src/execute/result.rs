@@ -245,7 +245,8 @@ impl ResultSet {
     /// Returns the full name of a column's protocol buffer type, if the statement returns a table
     /// column of that type unchanged. The values are BYTES for a message, and INT64 for an enum.
     pub fn proto(&self, column: usize) -> Option<&str> {
-        self.live.proto(column)
+        tables::convert::marker(self.live.columns.get(column)?.data_type)
+            .or(self.live.proto(column))
     }
 
     /// Whether the statement gives the column a name. Otherwise its name is the text of its

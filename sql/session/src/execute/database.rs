@@ -263,7 +263,6 @@ impl Database {
             reader: Reader::Snapshot(self.client.snapshot(TimestampBound::Strong)?),
             params: &NO_PARAMS,
             is_measured: false,
-            is_exact: false,
         })
     }
 

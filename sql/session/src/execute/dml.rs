@@ -157,7 +157,6 @@ impl<'c> Change<'c> {
             reader: Reader::ReadWrite(self.before.clone(), LockMode::Shared),
             params: self.params,
             is_measured,
-            is_exact: true,
         }
     }
 

@@ -195,7 +195,6 @@ impl Partitioned<'_> {
             reader: Reader::Snapshot(snapshot.snapshot.clone()),
             params: self.params,
             is_measured: false,
-            is_exact: true,
         };
         let mut keys = pages(program.start(context, Vec::new()).await?);
         let mut starts: BTreeSet<Key> = BTreeSet::from([range.start.clone()]);

@@ -40,7 +40,7 @@ pub(crate) async fn move_keys(
     let columns = [
         ("versions", Type::Int64, int(versions)),
         ("bytes", Type::Int64, int(bytes)),
-        ("moved_at", Type::Timestamp, since.map_or(Value::Null, Value::Timestamp)),
+        ("moved_at", Type::Timestamp, since.map_or(Value::Null, Value::from_micros)),
         ("locked_ms", Type::Float64, Value::Float64(locked.as_micros() as f64 / 1e3)),
     ];
     let (columns, row) = columns

@@ -86,7 +86,7 @@ fn typed_bound(table: &Table, bound: Bound<Row>) -> Result<(Row, bool)> {
     for (value, part) in values.iter_mut().zip(table.key()) {
         let column @ Column { name, data_type, .. } = &table.columns()[part.column];
         if !column.has_nanos {
-            value.drop_nanos();
+            value.cut_to_micros();
         }
         // Maximum lengths do not matter in comparisons.
         *value = value

@@ -288,7 +288,6 @@ impl Transaction {
             reader: self.reader(LockMode::Shared),
             params,
             is_measured: parsed.is_profiled,
-            is_exact: true,
         };
         if let Some(result) = read_statement(context, parsed, &self.request_tag).await {
             return result;
@@ -511,7 +510,6 @@ impl ReadOnlyTransaction {
             reader: self.reader(),
             params,
             is_measured: parsed.is_profiled,
-            is_exact: true,
         };
         match read_statement(context, parsed, &self.request_tag).await {
             Some(result) => result,
@@ -608,7 +606,6 @@ async fn run_query(
     // A read of one key is too short to be worth listing among the active queries.
     let active = (!program.plan.reads_single_key())
         .then(|| begin(engine, catalog, parsed, context.is_locking(), tag));
-    // The result cuts timestamps itself, because its reader may still ask for their nanoseconds.
     Ok(program.query(context, active).await?)
 }
 

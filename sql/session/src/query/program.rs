@@ -53,8 +53,6 @@ pub(crate) struct StatementContext<'o> {
     pub(crate) reader: Reader,
     pub(crate) params: &'o Params,
     pub(crate) is_measured: bool,
-    /// See [`Inputs::is_exact`].
-    pub(crate) is_exact: bool,
 }
 
 impl StatementContext<'_> {
@@ -125,13 +123,12 @@ impl Program {
         context: StatementContext<'_>,
         given: Vec<Vec<Datum>>,
     ) -> Result<Arc<Run>> {
-        let StatementContext { engine, catalog, params, is_measured, is_exact, .. } = context;
+        let StatementContext { engine, catalog, params, is_measured, .. } = context;
         let mut system = Vec::new();
         if !self.system.is_empty() {
             system = Box::pin(system::load(&self.system, catalog, &engine.activity)).await?;
         }
-        let inputs =
-            Inputs { given, system, is_measured, is_exact, ..engine.ambient.inputs(params) };
+        let inputs = Inputs { given, system, is_measured, ..engine.ambient.inputs(params) };
         let host = Transactional::new(context, plan.has_subqueries());
         Ok(Run::new(plan, Box::new(host), inputs))
     }

@@ -137,11 +137,8 @@ impl Compiled for Stored {
     }
 
     fn evaluate(&self, rows: &[Row]) -> Result<Vec<Row>> {
-        let inputs = Inputs {
-            given: given(&self.program, rows)?,
-            is_exact: true,
-            ..self.ambient.inputs(&NO_PARAMS)
-        };
+        let inputs =
+            Inputs { given: given(&self.program, rows)?, ..self.ambient.inputs(&NO_PARAMS) };
         let mut found = self.program.plan.evaluate(inputs)?;
         let Some(zone) = &self.zone else { return Ok(found) };
         for (value, target) in found.iter_mut().flat_map(|row| row.iter_mut().zip(&self.targets)) {
@@ -200,11 +197,8 @@ pub(crate) fn constant(
     if !is_constant {
         return Ok(None);
     }
-    let inputs = Inputs {
-        parameters: params.values().map(Into::into).collect(),
-        is_exact: true,
-        ..Inputs::default()
-    };
+    let inputs =
+        Inputs { parameters: params.values().map(Into::into).collect(), ..Inputs::default() };
     let value =
         Program::new(bound, Vec::new(), Settings::default())?.plan.evaluate(inputs)?.concat().pop();
     match (value, zone) {

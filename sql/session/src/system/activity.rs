@@ -235,5 +235,5 @@ fn count(count: usize) -> Value {
 
 fn time(at: SystemTime) -> Value {
     let since = at.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    Value::Timestamp(i64::try_from(since.as_micros()).unwrap_or(i64::MAX))
+    Value::from_micros(i64::try_from(since.as_micros()).unwrap_or(i64::MAX))
 }

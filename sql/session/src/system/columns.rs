@@ -72,7 +72,7 @@ pub(super) fn of_views(catalog: &Catalog) -> Vec<Row> {
         let Some(Ok(fields)) = object.view().map(describe) else { continue };
         for (field, index) in fields.iter().zip(1..) {
             let plain = Column::new(0, &field.name, field.data_type, false);
-            let proto = field.proto.clone().filter(|_| !field.has_intervals());
+            let proto = field.proto.clone();
             let column = Column { proto, ..plain };
             rows.push(row(
                 in_schema(&object.name),

@@ -232,7 +232,7 @@ async fn two_precisions() -> Result<Arc<Database>, Error> {
 async fn a_parameter_loses_nanoseconds_only_at_a_column_with_microseconds() -> Result<(), Error> {
     let database = two_precisions().await?;
     let mut session = database.session();
-    let time = Value::timestamp_with_nanos(5, 7);
+    let time = Value::Timestamp(tables::Timestamp { micros: 5, nanos: 7 });
     let given = params(&[("t", time.clone()), ("times", Value::Array(vec![time]))]);
     for (sql, expected) in [
         ("INSERT coarse SELECT @t, CAST(CONCAT('2024', '-01-01') AS TIMESTAMP)", "(1 rows)"),

@@ -147,7 +147,7 @@ impl Record {
 
 impl ColumnRule {
     pub fn of(column: &crate::catalog::Column) -> ColumnRule {
-        let data_type = column.data_type;
+        let data_type = column.data_type.stored();
         let not_null = column.not_null;
         ColumnRule { data_type, not_null, commit_timestamp: column.commit_timestamp }
     }

@@ -47,9 +47,6 @@ impl Column {
     /// Returns the type as shown in `INFORMATION_SCHEMA`, such as `INT64` or
     /// `ARRAY<PROTO<shop.Item>>`.
     pub fn described_type(&self) -> String {
-        if self.is_tokenlist() {
-            return self.declared_type();
-        }
         let is_enum = matches!(self.data_type, Type::Int64 | Type::Array(Element::Int64));
         self.type_with(|name| format!("{}<{name}>", if is_enum { "ENUM" } else { "PROTO" }))
     }
@@ -65,7 +62,6 @@ impl Column {
                 Some(length) => format!("{data_type}(vector_length=>{length})"),
                 None => data_type.to_string(),
             },
-            _ if self.is_tokenlist() => "TOKENLIST".to_owned(),
             (Some(name), Type::Array(_)) => format!("ARRAY<{}>", write(name)),
             (Some(name), _) => write(name),
         }

@@ -3,7 +3,7 @@
 //! Definitions refer to columns by id, because positions change when a column is dropped.
 //! [`Table`](super::Table) uses positions.
 
-use super::json::{is_default, sorted};
+use super::codec::{is_default, sorted};
 use super::options::Options;
 use super::record::{LEVEL_3, LEVEL_4, LEVEL_5, LEVEL_6};
 use super::spelling::Spellings;
@@ -17,11 +17,9 @@ use std::collections::BTreeMap;
 /// rewritten.
 pub type Unknown = BTreeMap<String, serde_json::Value>;
 
-/// The name of the type `TOKENLIST` in [`Column::proto`]. No declared name has a dollar sign.
-pub const TOKENLIST: &str = "$TOKENLIST";
-
 /// A column of a table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub struct Column {
     /// The id, which is unique within the table and never reused.
     pub id: u32,
@@ -173,9 +171,9 @@ impl Column {
         self.has_nanos = has_nanos && self.has_timestamps();
     }
 
-    /// Whether the column has the type `TOKENLIST`. Its values are stored as BYTES.
+    /// Whether the column has the type `TOKENLIST`.
     pub fn is_tokenlist(&self) -> bool {
-        self.proto.as_deref() == Some(TOKENLIST)
+        self.data_type.has_tokens()
     }
 
     /// Converts a value to the column's type and precision, and checks its length.
@@ -186,7 +184,7 @@ impl Column {
         if self.has_nanos {
             value = value.read_times()?;
         } else if self.has_timestamps() {
-            value.drop_nanos();
+            value.cut_to_micros();
         }
         value.coerce(&self.data_type)
     }

@@ -10,13 +10,13 @@
 mod bundle;
 pub(crate) mod changes;
 mod claims;
+pub(crate) mod codec;
 mod definition;
 pub(crate) mod descriptors;
 pub(crate) mod dump;
 pub(crate) mod former;
 mod index;
 pub(crate) mod indexes;
-mod json;
 mod names;
 pub mod object;
 pub(crate) mod options;
@@ -40,7 +40,7 @@ pub mod v1;
 pub use bundle::{Bundle, ProtoKind};
 pub use definition::{
     Check, Column, Defaults, Definition, Deletion, ForeignKey, Formula, Index, Interleave,
-    KeyColumn, OnDelete, ParentRule, Phase, Rule, Search, TOKENLIST, Unknown,
+    KeyColumn, OnDelete, ParentRule, Phase, Rule, Search, Unknown,
 };
 pub use index::TableIndex;
 pub use names::quoted_name;

@@ -14,8 +14,8 @@
 
 use super::Switch;
 use super::changes::Changes;
+use super::codec::{is_default, sorted};
 use super::former::Former;
-use super::json::{is_default, sorted};
 use super::object::{Object, Objects};
 use super::record::{LEVEL_4, LEVEL_5, Needs, Record, unreadable};
 use super::repair;

@@ -13,7 +13,6 @@ use super::index::check_schema_of_index;
 use super::statement::{ColumnDefinition, Expression, TableChange};
 use super::table::{COLUMNS_MAX, check_column, check_name, deletion, limit};
 use crate::catalog::Phase;
-use crate::catalog::TOKENLIST;
 use crate::catalog::proven::length;
 use crate::catalog::{Column, Definition, OnDelete, Rule, unknown_column};
 use crate::error::{Code, Error, Result};
@@ -400,6 +399,9 @@ fn alter_column(
     let position = column(table, &expected.name)?;
     let name = table.columns[position].name.clone();
     let column = &table.columns[position];
+    if column.is_tokenlist() != expected.data_type.has_tokens() {
+        return Err(Error::schema(format!("cannot change column `{name}` to or from TOKENLIST")));
+    }
     if column.data_type == expected.data_type && column.not_null == expected.not_null {
         return Ok(());
     }
@@ -454,12 +456,6 @@ fn set_proto(table: &mut Definition, expected: &ColumnDefinition) -> Result<()> 
     let position = column(table, &expected.name)?;
     if table.columns[position].proto == expected.proto {
         return Ok(());
-    }
-    if table.columns[position].is_tokenlist() || expected.proto.as_deref() == Some(TOKENLIST) {
-        return Err(Error::schema(format!(
-            "cannot change column `{}` to or from TOKENLIST",
-            expected.name
-        )));
     }
     table.columns[position].proto.clone_from(&expected.proto);
     let changed = &table.columns[position];

@@ -3,7 +3,6 @@
 use super::draft::Draft;
 use super::statement::{BundleChange, ColumnDefinition};
 use super::table::{check_name, limit};
-use crate::catalog::TOKENLIST;
 use crate::catalog::descriptors::{Described, files, joined};
 use crate::catalog::{Bundle, Object, ObjectKind, ProtoKind};
 use crate::error::{Error, Result};
@@ -106,8 +105,7 @@ impl Draft<'_> {
     /// Returns a declared column with its final data type. A protocol buffer type is looked up in
     /// the bundle: a message becomes `BYTES`, and an enum becomes `INT64`.
     pub(super) fn resolved(&self, declared: &ColumnDefinition) -> Result<ColumnDefinition> {
-        let name = declared.proto.as_ref().filter(|name| *name != TOKENLIST);
-        let Some(name) = name else { return Ok(declared.clone()) };
+        let Some(name) = &declared.proto else { return Ok(declared.clone()) };
         let element = match self.bundle().and_then(|(_, bundle)| bundle.types.get(name)) {
             Some(ProtoKind::Message) => Element::Bytes(None),
             Some(ProtoKind::Enum) => Element::Int64,

@@ -1,8 +1,9 @@
 //! The stored form of a [`Change`], in the record of a batch.
 
-use super::statement::{Change, Clauses, GrantOrRevoke, Granted};
+use super::statement::{Change, Clauses, ColumnDefinition, GrantOrRevoke, Granted};
+use crate::catalog::codec::{restore_tokens, stored_proto};
 use crate::catalog::{ElementKind, Privilege};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// A change without its spellings. One without further clauses has the JSON of level 4.
 #[derive(Serialize, Deserialize)]
@@ -47,6 +48,21 @@ fn restore_execute(change: &mut Change) {
         {
             *privilege = Privilege::Execute;
         }
+    }
+}
+
+impl Serialize for ColumnDefinition {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let proto = stored_proto(self.data_type, &self.proto);
+        ColumnDefinition::serialize(&ColumnDefinition { proto, ..self.clone() }, to)
+    }
+}
+
+impl<'d> Deserialize<'d> for ColumnDefinition {
+    fn deserialize<D: Deserializer<'d>>(from: D) -> Result<ColumnDefinition, D::Error> {
+        let mut column = ColumnDefinition::deserialize(from)?;
+        restore_tokens(&mut column.data_type, &mut column.proto);
+        Ok(column)
     }
 }
 

@@ -3,7 +3,6 @@
 use super::constraint::formula;
 use super::draft::Draft;
 use super::statement::{ColumnDefinition, Expression};
-use crate::catalog::TOKENLIST;
 use crate::catalog::{Column, Definition, Formula, Object, ObjectKind, Sequence};
 use crate::error::{Code, Error, Result};
 use crate::value::{Element, Type};
@@ -37,8 +36,7 @@ impl Draft<'_> {
             (None, Some(identity)) => Some(self.identity(table.id, identity)),
             (None, None) => None,
         };
-        if declared.proto.as_deref() == Some(TOKENLIST) && !(generated.is_some() && declared.hidden)
-        {
+        if declared.data_type.has_tokens() && !(generated.is_some() && declared.hidden) {
             let message =
                 format!("column `{name}` is a TOKENLIST, so it must be generated and HIDDEN");
             return Err(Error::schema(message)

@@ -142,7 +142,7 @@ impl Types {
 }
 
 fn type_of(column: &Column) -> Option<String> {
-    column.proto.as_ref().filter(|_| !column.is_tokenlist()).map(|name| format!(".{name}"))
+    column.proto.as_ref().map(|name| format!(".{name}"))
 }
 
 /// The id of the generated column or the check that has an expression.

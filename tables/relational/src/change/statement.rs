@@ -350,6 +350,7 @@ pub struct NewForeignKey {
 
 /// A declared column.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub struct ColumnDefinition {
     /// The column name.
     pub name: String,

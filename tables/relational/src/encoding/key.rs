@@ -100,7 +100,9 @@ impl KeyLayout {
     #[doc(hidden)]
     pub fn append(&self, key: &mut Vec<u8>, index: usize, value: &Value, desc: bool) {
         match value {
-            Value::Timestamp(micros) if self.has_nanos(index) => encode_time(key, *micros, 0, desc),
+            Value::Timestamp(at) if self.has_nanos(index) => {
+                encode_time(key, at.micros, at.nanos, desc)
+            }
             _ => encode_part(key, value, desc),
         }
     }
@@ -308,9 +310,12 @@ pub fn encode_part(key: &mut Vec<u8>, value: &Value, desc: bool) {
             key.push(TAG_DATE);
             key.extend_from_slice(&((*days as u32) ^ (1 << 31)).to_be_bytes());
         }
-        Value::Timestamp(micros) => {
+        Value::Timestamp(at) if at.nanos != 0 => {
+            return encode_time(key, at.micros, at.nanos, desc);
+        }
+        Value::Timestamp(at) => {
             key.push(TAG_TIMESTAMP);
-            key.extend_from_slice(&flip(*micros).to_be_bytes());
+            key.extend_from_slice(&flip(at.micros).to_be_bytes());
         }
         Value::Float32(value) => {
             key.push(TAG_FLOAT32);
@@ -324,9 +329,8 @@ pub fn encode_part(key: &mut Vec<u8>, value: &Value, desc: bool) {
             key.push(TAG_16_BYTES);
             key.extend_from_slice(bytes);
         }
-        Value::Json(_) | Value::Array(_) | Value::Struct(_) => {
-            let (micros, nanos) = value.micros_and_nanos().expect("the catalog refuses such keys");
-            return encode_time(key, micros, nanos, desc);
+        Value::Json(_) | Value::Array(_) | Value::Interval(_) | Value::Struct(_) => {
+            unreachable!("the catalog refuses such keys")
         }
     }
     if desc {
@@ -376,11 +380,14 @@ fn decode_body(tag: u8, body: &[u8], data_type: Option<&Type>) -> Option<Value> 
         TAG_STRING => Value::String(String::from_utf8(unescape(body)?).ok()?),
         TAG_BYTES => Value::Bytes(unescape(body)?),
         TAG_DATE => Value::Date((u32::from_be_bytes(body.try_into().ok()?) ^ (1 << 31)) as i32),
-        TAG_TIMESTAMP => Value::Timestamp(unflip(u64::from_be_bytes(body.try_into().ok()?))),
+        TAG_TIMESTAMP => Value::from_micros(unflip(u64::from_be_bytes(body.try_into().ok()?))),
         TAG_NANOS => {
             let (micros, nanos) = body.split_first_chunk()?;
             let nanos = u16::from_be_bytes(nanos.try_into().ok()?);
-            Value::timestamp_with_nanos(unflip(u64::from_be_bytes(*micros)), nanos)
+            Value::Timestamp(crate::Timestamp {
+                micros: unflip(u64::from_be_bytes(*micros)),
+                nanos,
+            })
         }
         TAG_FLOAT32 => Value::Float32(float32_of(u32::from_be_bytes(body.try_into().ok()?))),
         TAG_16_BYTES => match data_type? {
@@ -576,7 +583,7 @@ mod tests {
                 .boxed(),
             4 => bytes().prop_map(Value::Bytes).boxed(),
             5 => any::<i32>().prop_map(Value::Date).boxed(),
-            6 => any::<i64>().prop_map(Value::Timestamp).boxed(),
+            6 => any::<i64>().prop_map(Value::from_micros).boxed(),
             7 => floats().prop_map(|float| Value::Float32(float as f32)).boxed(),
             8 => numerics().prop_map(Value::Numeric).boxed(),
             _ => any::<[u8; 16]>().prop_map(Value::Uuid).boxed(),

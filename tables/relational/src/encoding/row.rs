@@ -14,6 +14,7 @@
 //! reader skip values in dropped columns even if it does not know their type. An array is encoded
 //! as a varint count, followed by each element's tag and value.
 
+use crate::value::Timestamp;
 use crate::value::Value;
 use crate::{Error, ErrorKind, Result};
 
@@ -86,9 +87,16 @@ fn write_value(bytes: &mut Vec<u8>, value: &Value) -> Result<()> {
             bytes.push(TAG_DATE);
             bytes.extend_from_slice(&days.to_le_bytes());
         }
-        Value::Timestamp(micros) => {
+        Value::Timestamp(Timestamp { micros, nanos: 0 }) => {
             bytes.push(TAG_TIMESTAMP);
             bytes.extend_from_slice(&micros.to_le_bytes());
+        }
+        Value::Timestamp(Timestamp { micros, nanos }) => {
+            write_text(
+                bytes,
+                TAG_NANOS,
+                &[&micros.to_le_bytes()[..], &nanos.to_le_bytes()].concat(),
+            )?;
         }
         Value::Float32(value) => write_text(bytes, TAG_FLOAT32, &value.to_le_bytes())?,
         Value::Numeric(units) => write_text(bytes, TAG_NUMERIC, &units.to_le_bytes())?,
@@ -105,16 +113,8 @@ fn write_value(bytes: &mut Vec<u8>, value: &Value) -> Result<()> {
             }
             write_text(bytes, TAG_ARRAY, &array)?;
         }
-        Value::Struct(_) => {
-            let Some((micros, nanos)) = value.micros_and_nanos() else {
-                return Err(Error::type_error("a column cannot contain a STRUCT"));
-            };
-            write_text(
-                bytes,
-                TAG_NANOS,
-                &[&micros.to_le_bytes()[..], &nanos.to_le_bytes()].concat(),
-            )?;
-        }
+        Value::Interval(_) => return Err(Error::type_error("a column cannot contain an INTERVAL")),
+        Value::Struct(_) => return Err(Error::type_error("a column cannot contain a STRUCT")),
     }
     Ok(())
 }
@@ -149,7 +149,7 @@ pub enum Cell<'r> {
     Bytes(&'r [u8]),
     /// See [`Value::Date`].
     Date(i32),
-    /// See [`Value::Timestamp`].
+    /// The microseconds of a [`Value::Timestamp`]. [`Cells::read_exact`] also has the nanoseconds.
     Timestamp(i64),
     /// See [`Value::Float32`].
     Float32(f32),
@@ -174,7 +174,7 @@ impl Cell<'_> {
             Cell::String(text) => Value::String(text.to_owned()),
             Cell::Bytes(bytes) => Value::Bytes(bytes.to_vec()),
             Cell::Date(days) => Value::Date(days),
-            Cell::Timestamp(micros) => Value::Timestamp(micros),
+            Cell::Timestamp(micros) => Value::from_micros(micros),
             Cell::Float32(value) => Value::Float32(value),
             Cell::Numeric(units) => Value::Numeric(units),
             Cell::Json(text) => Value::Json(text.to_owned()),
@@ -292,7 +292,7 @@ impl<'r> Cells<'r> {
     pub fn read_exact(&mut self) -> Result<Value> {
         let nanos = self.peek_nanos();
         Ok(match self.read_value()? {
-            Cell::Timestamp(micros) => Value::timestamp_with_nanos(micros, nanos),
+            Cell::Timestamp(micros) => Value::Timestamp(Timestamp { micros, nanos }),
             Cell::Array(Elements { count, bytes }) => {
                 let mut elements = Cells { rest: bytes };
                 Value::Array((0..count).map(|_| elements.read_exact()).collect::<Result<_>>()?)
@@ -456,7 +456,7 @@ mod tests {
                 Some((Test::OneOf(vec![own.to_vec().into()]), Test::OneOf(Vec::new())))
             };
             let tests = match &value {
-                Value::Int64(int) | Value::Timestamp(int) => integer((*int).into()),
+                Value::Int64(int) | Value::Timestamp(Timestamp { micros: int, nanos: 0 }) => integer((*int).into()),
                 Value::Date(days) => integer((*days).into()),
                 Value::Numeric(units) => integer(*units),
                 Value::String(own) => text(own.as_bytes()),

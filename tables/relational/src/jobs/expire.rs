@@ -74,7 +74,7 @@ fn limit(now: Timestamp, policy: Deletion) -> i64 {
 
 fn is_expired(table: &Table, row: &[Value], policy: Deletion, before: i64) -> bool {
     let index = table.columns().iter().position(|column| column.id == policy.column);
-    index.and_then(|index| row[index].micros_and_nanos()).is_some_and(|(at, _)| at < before)
+    index.and_then(|index| row[index].timestamp()).is_some_and(|at| at.micros < before)
 }
 
 /// Whether the error means that other rows prevent a row from being deleted.

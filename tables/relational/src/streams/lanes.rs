@@ -73,7 +73,7 @@ impl Keys {
 pub(super) fn stamp_of(key: &[u8]) -> Result<Timestamp> {
     let part = key.len().checked_sub(2 * PART_BYTES).map(|at| &key[at..at + PART_BYTES]);
     match part.and_then(decode_part) {
-        Some(Value::Timestamp(micros)) => Ok(Timestamp::from_micros(micros.cast_unsigned())),
+        Some(Value::Timestamp(at)) => Ok(Timestamp::from_micros(at.micros.cast_unsigned())),
         _ => Err(Error::internal("the key of a change record is damaged")),
     }
 }

@@ -5,23 +5,27 @@
 //! | [`types`] | types and their names |
 //! | [`values`] | values, and their conversion to a column type |
 //! | [`structs`] | values with named fields, in queries |
+//! | [`timestamp`], [`interval`] | points in time, and lengths of time |
 //! | [`text`] | the text form of values |
 //! | [`numeric`] | NUMERIC: decimal arithmetic |
 //! | [`json`] | JSON documents |
 
+mod interval;
 pub mod json;
-mod nanos;
 pub mod numeric;
 mod structs;
 mod text;
+mod timestamp;
 mod types;
 mod values;
 
 #[cfg(test)]
 pub(crate) mod tests;
 
+pub use interval::Interval;
 pub use structs::{Field, Struct};
 pub use text::{timestamp_from_text, timestamp_text, unescape_bytes};
+pub use timestamp::Timestamp;
 pub(crate) use types::type_text;
 pub use types::{Element, Type, kind_name, unbounded};
 pub use values::{Row, Value};

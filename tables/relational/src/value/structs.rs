@@ -1,12 +1,9 @@
 //! STRUCT values, which have named fields. They exist only in queries; no column can have this
 //! type.
 
-use super::types::{Element, Type};
+use super::types::Type;
 use super::values::Value;
 use std::sync::Arc;
-
-/// [`Type`] has no variant for intervals.
-const INTERVAL: &str = "INTERVAL";
 
 /// A STRUCT field, or a result column.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,7 +15,7 @@ pub struct Field {
     /// The fields of a STRUCT, or of the STRUCTs in an array. Empty for all other types.
     pub fields: Arc<[Field]>,
     /// The full protocol buffer type name, if a query returns a table column of that type
-    /// unchanged. It is `INTERVAL` for a STRING that is the text of an interval.
+    /// unchanged.
     pub proto: Option<String>,
 }
 
@@ -26,20 +23,6 @@ impl Field {
     /// Creates a field of a type other than STRUCT and ARRAY of STRUCT.
     pub fn new(name: impl Into<String>, data_type: Type) -> Field {
         Field { name: name.into(), data_type, fields: Arc::new([]), proto: None }
-    }
-
-    /// Declares that the strings of this field are the texts of intervals.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn of_intervals(self) -> Field {
-        Field { proto: Some(INTERVAL.to_owned()), ..self }
-    }
-
-    /// See [`of_intervals`](Self::of_intervals).
-    #[doc(hidden)]
-    pub fn has_intervals(&self) -> bool {
-        matches!(self.data_type, Type::String(_) | Type::Array(Element::String(_)))
-            && self.proto.as_deref() == Some(INTERVAL)
     }
 }
 
@@ -56,7 +39,7 @@ impl Struct {
     /// Creates a STRUCT from values. Its fields have no names, and each has the type of its value.
     pub fn unnamed(values: Vec<Value>) -> Struct {
         let fields_of = |value: &Value| match value {
-            Value::Struct(of) if !value.has_nanos() => Some(of.fields.clone()),
+            Value::Struct(of) => Some(of.fields.clone()),
             _ => None,
         };
         let field = |value: &Value| {

@@ -181,7 +181,7 @@ pub(crate) fn scalars() -> impl Strategy<Value = Value> {
         any::<String>().prop_map(Value::String),
         any::<Vec<u8>>().prop_map(Value::Bytes),
         (-719_162i32..2_932_896).prop_map(Value::Date),
-        MICROS.prop_map(Value::Timestamp),
+        MICROS.prop_map(Value::from_micros),
         any::<f32>().prop_map(Value::Float32),
         (-numeric::MAX..=numeric::MAX).prop_map(Value::Numeric),
         documents.prop_map(|json| Value::Json(json.to_string())),

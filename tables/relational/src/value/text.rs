@@ -40,19 +40,20 @@ impl fmt::Display for Value {
                 }
                 None => write!(f, "DATE({days})"),
             },
-            Value::Timestamp(i64::MAX) => f.write_str("PENDING_COMMIT_TIMESTAMP()"),
-            Value::Timestamp(micros) => write_timestamp(f, *micros),
+            Value::Timestamp(at) if at.micros == i64::MAX => {
+                f.write_str("PENDING_COMMIT_TIMESTAMP()")
+            }
+            Value::Timestamp(at) if at.nanos == 0 => write_timestamp(f, at.micros),
+            Value::Timestamp(at) => {
+                let text = Value::from_micros(at.micros).to_string();
+                write!(f, "{}{:03}Z", text.trim_end_matches('Z'), at.nanos)
+            }
+            Value::Interval(interval) => interval.fmt(f),
             Value::Float32(value) => write_float(f, &format!("{value:?}")),
             Value::Numeric(units) => f.write_str(&numeric::text(*units)),
             Value::Json(text) => f.write_str(text),
             Value::Uuid(bytes) => write!(f, "{}", Uuid::from_bytes(*bytes)),
-            Value::Array(_) | Value::Struct(_) => match self.micros_and_nanos() {
-                Some((micros, nanos)) => {
-                    let text = Value::Timestamp(micros).to_string();
-                    write!(f, "{}{nanos:03}Z", text.trim_end_matches('Z'))
-                }
-                None => write_json(f, self),
-            },
+            Value::Array(_) | Value::Struct(_) => write_json(f, self),
         }
     }
 }
@@ -69,7 +70,6 @@ fn write_json(f: &mut fmt::Formatter<'_>, value: &Value) -> fmt::Result {
             }
             f.write_str("]")
         }
-        time if time.has_nanos() => write!(f, "\"{time}\""),
         Value::Struct(of) => {
             f.write_str("{")?;
             for (name, value) in of.iter() {

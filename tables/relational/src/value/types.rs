@@ -1,13 +1,12 @@
 //! Column types and their names.
 
 use crate::{Error, Result};
-use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::mem::discriminant;
 use std::str::FromStr;
 
 /// The type of a column.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Type {
     /// `true` or `false`.
     Bool,
@@ -21,7 +20,7 @@ pub enum Type {
     Bytes(Option<u32>),
     /// A calendar day, 0001-01-01 to 9999-12-31.
     Date,
-    /// Microseconds since the Unix epoch, years 1 to 9999.
+    /// A point in time in the years 1 to 9999. A column keeps nanoseconds or microseconds.
     Timestamp,
     /// IEEE single.
     Float32,
@@ -33,12 +32,16 @@ pub enum Type {
     Uuid,
     /// A list of values of one type, which may include NULLs.
     Array(Element),
+    /// A length of time. No column has this type.
+    Interval,
+    /// The tokens of a text, for search. Its values are `Value::Bytes`, and no result has them.
+    TokenList,
     /// Values with named fields ([`Struct`](super::Struct)). No column has this type.
     Struct,
 }
 
 /// An array's element type, which can be any type except ARRAY.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Element {
     /// See [`Type::Bool`].
     Bool,
@@ -62,6 +65,10 @@ pub enum Element {
     Json,
     /// See [`Type::Uuid`].
     Uuid,
+    /// See [`Type::Interval`].
+    Interval,
+    /// See [`Type::TokenList`].
+    TokenList,
     /// See [`Type::Struct`].
     Struct,
 }
@@ -80,6 +87,8 @@ impl From<Element> for Type {
             Element::Numeric => Type::Numeric,
             Element::Json => Type::Json,
             Element::Uuid => Type::Uuid,
+            Element::Interval => Type::Interval,
+            Element::TokenList => Type::TokenList,
             Element::Struct => Type::Struct,
         }
     }
@@ -108,14 +117,30 @@ impl Type {
             Type::Numeric => Element::Numeric,
             Type::Json => Element::Json,
             Type::Uuid => Element::Uuid,
+            Type::Interval => Element::Interval,
+            Type::TokenList => Element::TokenList,
             Type::Struct => Element::Struct,
             Type::Array(_) => return None,
         })
     }
 
+    /// Whether this is `TOKENLIST`, or an array of it.
+    pub fn has_tokens(&self) -> bool {
+        matches!(self, Type::TokenList | Type::Array(Element::TokenList))
+    }
+
+    /// The type whose encoding the values have.
+    pub fn stored(&self) -> Type {
+        match self {
+            Type::TokenList => Type::Bytes(None),
+            Type::Array(Element::TokenList) => Type::Array(Element::Bytes(None)),
+            other => *other,
+        }
+    }
+
     /// Whether the values can be sorted, so that columns of this type can be part of a key.
     pub fn has_order(&self) -> bool {
-        !matches!(self, Type::Json | Type::Array(_) | Type::Struct)
+        !matches!(self, Type::Json | Type::Array(_) | Type::TokenList | Type::Struct)
     }
 
     /// Returns the level that a program must support to read rows and records with this type.
@@ -134,6 +159,7 @@ impl Type {
             | Type::Uuid
             | Type::Array(_)
             | Type::Struct => 3,
+            Type::Interval | Type::TokenList => 5,
         }
     }
 }
@@ -179,7 +205,7 @@ pub(crate) mod type_text {
     use serde::ser::Serializer;
 
     pub fn serialize<S: Serializer>(data_type: &Type, to: S) -> Result<S::Ok, S::Error> {
-        to.collect_str(data_type)
+        to.collect_str(&data_type.stored())
     }
 
     pub fn deserialize<'d, D: Deserializer<'d>>(from: D) -> Result<Type, D::Error> {
@@ -204,6 +230,8 @@ impl fmt::Display for Type {
             Type::Json => f.write_str("JSON"),
             Type::Uuid => f.write_str("UUID"),
             Type::Array(element) => write!(f, "ARRAY<{}>", Type::from(*element)),
+            Type::Interval => f.write_str("INTERVAL"),
+            Type::TokenList => f.write_str("TOKENLIST"),
             Type::Struct => f.write_str("STRUCT"),
         }
     }

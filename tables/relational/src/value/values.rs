@@ -5,6 +5,7 @@ use super::numeric::{self, Digits};
 use super::structs::Struct;
 use super::text::{parse_array, parse_bytes, parse_date, parse_float, parse_timestamp, parse_uuid};
 use super::types::{Element, Type, kind_name};
+use super::{Interval, Timestamp};
 use crate::error::{Code, Error, Result};
 use serde::{Deserialize, Serialize};
 
@@ -27,8 +28,8 @@ pub enum Value {
     Bytes(Vec<u8>),
     /// Days since 1970-01-01.
     Date(i32),
-    /// Microseconds since 1970-01-01T00:00:00Z.
-    Timestamp(i64),
+    /// See [`Type::Timestamp`].
+    Timestamp(Timestamp),
     /// See [`Type::Float32`].
     Float32(f32),
     /// The number in units of 10⁻⁹, with at most 38 digits ([`numeric`]).
@@ -39,6 +40,8 @@ pub enum Value {
     Uuid([u8; 16]),
     /// The array elements. They all have the same non-ARRAY type, or are NULL.
     Array(Vec<Value>),
+    /// See [`Type::Interval`]. Such values are never stored.
+    Interval(Interval),
     /// See [`Type::Struct`]. Such values are never stored.
     #[serde(skip)]
     Struct(Box<Struct>),
@@ -67,6 +70,7 @@ impl PartialEq for Value {
             (Value::Json(a), Value::Json(b)) => a == b,
             (Value::Uuid(a), Value::Uuid(b)) => a == b,
             (Value::Array(a), Value::Array(b)) => a == b,
+            (Value::Interval(a), Value::Interval(b)) => a == b,
             (Value::Struct(a), Value::Struct(b)) => a == b,
             _ => false,
         }
@@ -78,7 +82,27 @@ impl Eq for Value {}
 impl Value {
     /// A placeholder for columns with `allow_commit_timestamp`. It is replaced by the commit
     /// timestamp.
-    pub const PENDING_COMMIT_TIMESTAMP: Value = Value::Timestamp(i64::MAX);
+    pub const PENDING_COMMIT_TIMESTAMP: Value = Value::from_micros(i64::MAX);
+
+    /// The TIMESTAMP that is a number of microseconds after the start of 1970.
+    pub const fn from_micros(micros: i64) -> Value {
+        Value::Timestamp(Timestamp::from_micros(micros))
+    }
+
+    /// Returns the time, if the value is a TIMESTAMP.
+    pub fn timestamp(&self) -> Option<Timestamp> {
+        if let Value::Timestamp(at) = self { Some(*at) } else { None }
+    }
+
+    /// Rounds all timestamps in the value down to microseconds.
+    pub fn cut_to_micros(&mut self) {
+        match self {
+            Value::Timestamp(at) => at.nanos = 0,
+            Value::Array(values) => values.iter_mut().for_each(Value::cut_to_micros),
+            Value::Struct(parts) => parts.values.iter_mut().for_each(Value::cut_to_micros),
+            _ => {}
+        }
+    }
 
     /// Whether the value is NULL.
     pub fn is_null(&self) -> bool {
@@ -105,7 +129,7 @@ impl Value {
                 let element = elements.iter().find_map(|value| value.type_of()?.as_element());
                 Type::Array(element.unwrap_or(Element::Int64))
             }
-            Value::Struct(_) if self.has_nanos() => Type::Timestamp,
+            Value::Interval(_) => Type::Interval,
             Value::Struct(_) => Type::Struct,
         })
     }
@@ -124,7 +148,7 @@ impl Value {
             Type::Int64 => Value::Int64(text.parse().map_err(|_| refuse())?),
             Type::Float64 => Value::Float64(parse_float(text).ok_or_else(refuse)?),
             Type::String(_) => Value::String(text.to_owned()),
-            Type::Bytes(_) => Value::Bytes(parse_bytes(text).ok_or_else(refuse)?),
+            Type::Bytes(_) | Type::TokenList => Value::Bytes(parse_bytes(text).ok_or_else(refuse)?),
             Type::Date => Value::Date(parse_date(text).ok_or_else(refuse)?),
             Type::Timestamp => {
                 let (micros, nanos) = parse_timestamp(text).ok_or_else(refuse)?;
@@ -132,7 +156,7 @@ impl Value {
                     return Err(refuse()
                         .with_hint("a timestamp has at most six digits after the decimal point"));
                 }
-                Value::Timestamp(micros)
+                Value::from_micros(micros)
             }
             Type::Float32 => Value::Float32(parse_float(text).ok_or_else(refuse)?),
             Type::Numeric => Value::Numeric(numeric::parse(text, Digits::Exact).map_err(
@@ -152,10 +176,39 @@ impl Value {
                     refuse().with_hint("write an array as JSON: [1,2] or [\"a\",null]")
                 })??)
             }
-            Type::Struct => return Err(refuse()),
+            Type::Interval | Type::Struct => return Err(refuse()),
         };
         value.check_length(expected)?;
         Ok(value)
+    }
+
+    /// Like [`parse`](Self::parse), but a TIMESTAMP may have nine digits after the point.
+    ///
+    /// # Errors
+    /// The text is no value of the type.
+    pub fn parse_exact(text: &str, expected: &Type) -> Result<Value> {
+        match expected {
+            Type::Timestamp => {
+                let (micros, nanos) =
+                    parse_timestamp(text).ok_or_else(|| unreadable(text, expected))?;
+                Ok(Value::Timestamp(Timestamp { micros, nanos }))
+            }
+            Type::Array(Element::Timestamp) => {
+                Value::parse(text, &Type::Array(Element::String(None)))?.read_times()
+            }
+            _ => Value::parse(text, expected),
+        }
+    }
+
+    /// Reads a string, or the strings of an array, as exact timestamps.
+    pub(crate) fn read_times(self) -> Result<Value> {
+        match self {
+            Value::String(text) => Value::parse_exact(&text, &Type::Timestamp),
+            Value::Array(values) => {
+                values.into_iter().map(Value::read_times).collect::<Result<_>>().map(Value::Array)
+            }
+            other => Ok(other),
+        }
     }
 
     /// Converts a value to a column's type, and checks its length. INT64 converts to the other
@@ -167,6 +220,7 @@ impl Value {
     pub fn coerce(self, expected: &Type) -> Result<Value> {
         let value = match (self, expected) {
             (Value::Null, _) => return Ok(Value::Null),
+            (tokens @ Value::Bytes(_), Type::TokenList) => return Ok(tokens),
             (Value::Int64(int), Type::Float64) => Value::Float64(int as f64),
             (Value::Int64(int), Type::Float32) => Value::Float32(int as f32),
             (Value::Int64(int), Type::Numeric) => Value::Numeric(numeric::from_int(int)),
@@ -250,11 +304,11 @@ macro_rules! value_from {
     )*};
 }
 
-value_from!(bool => Bool, i64 => Int64, i32 => Int64, f64 => Float64, f32 => Float32, &str => String, String => String, Vec<u8> => Bytes);
+value_from!(bool => Bool, i64 => Int64, i32 => Int64, f64 => Float64, f32 => Float32, &str => String, String => String, Vec<u8> => Bytes, Timestamp => Timestamp);
 
 impl From<truetime::Timestamp> for Value {
     fn from(at: truetime::Timestamp) -> Value {
-        Value::Timestamp(i64::try_from(at.micros()).unwrap_or(i64::MAX))
+        Value::from_micros(i64::try_from(at.micros()).unwrap_or(i64::MAX))
     }
 }
 

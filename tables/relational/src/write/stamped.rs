@@ -127,8 +127,8 @@ pub(crate) fn past(
     column: &Column,
     value: &Value,
 ) -> Result<Timestamp> {
-    let micros = match value.micros_and_nanos() {
-        Some((micros, _)) if column.commit_timestamp => micros,
+    let micros = match value.timestamp() {
+        Some(at) if column.commit_timestamp => at.micros,
         _ => return Ok(Timestamp::MIN),
     };
     if *value == Value::PENDING_COMMIT_TIMESTAMP {

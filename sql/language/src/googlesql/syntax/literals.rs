@@ -178,7 +178,7 @@ mod tests {
             any::<Vec<u8>>().prop_map(Value::Bytes),
             marks.prop_map(|text| Value::Bytes(text.into())),
             (-719_162..2_932_896).prop_map(Value::Date),
-            (-62_135_596_800_000_000_i64..253_402_300_800_000_000).prop_map(Value::Timestamp),
+            (-62_135_596_800_000_000_i64..253_402_300_800_000_000).prop_map(Value::from_micros),
         ]
     }
 

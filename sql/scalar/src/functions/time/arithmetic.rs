@@ -69,7 +69,7 @@ fn moved_time(mut at: Timestamp, step: &Interval, clocks: Clocks) -> Result<Time
         let date = by_calendar(local.date(), step).ok_or_else(|| outside("TIMESTAMP"))?;
         at.micros = clocks.timestamp(micros_of(date.and_time(local.time())))?;
     }
-    Timestamp::from_nanos(at.total_nanos() + step.nanos())
+    super::from_nanos(at.total_nanos() + step.nanos())
 }
 
 /// Adds the months of an interval, and then its days.

@@ -8,7 +8,7 @@ use super::{as_date, as_timestamp, day, in_range, micros_of, outside, to_date, z
 use crate::declarations::Declaration;
 use crate::functions::arrays::GENERATED_MAX;
 use crate::functions::{casts, out_of_range, unchecked};
-use crate::{Call, Datum, Function, Timestamp, Type};
+use crate::{Call, Datum, Function, Type};
 use chrono::{Datelike, Days, Months, NaiveDate, TimeDelta, Weekday};
 use tables::Result;
 
@@ -227,7 +227,7 @@ fn moved_time(call: &Call<'_>, of: &[Datum], sign: i128) -> Result<Datum> {
     let at = as_timestamp(call, &of[0])?;
     let length = unit(&of[2])?.nanos().ok_or_else(unchecked)?;
     let nanos = sign * i128::from(count(&of[1])?) * i128::from(length);
-    Timestamp::from_nanos(at.total_nanos() + nanos).map(Datum::Timestamp)
+    super::from_nanos(at.total_nanos() + nanos).map(Datum::Timestamp)
 }
 
 /// Adds days, weeks or months. If the resulting month has too few days, clamps the date to its last

@@ -85,6 +85,12 @@ pub(crate) fn outside(kind: &str) -> Error {
     out_of_range(format!("the result is not a {kind} of the years 1 to 9999"))
 }
 
+/// The time that is a number of nanoseconds after the start of 1970, in the years 1 to 9999.
+pub(crate) fn from_nanos(nanos: i128) -> Result<Timestamp> {
+    let micros = in_range(nanos.div_euclid(1_000))?;
+    Ok(Timestamp { micros, nanos: nanos.rem_euclid(1_000) as u16 })
+}
+
 /// Checks that a number of microseconds since 1970 is a TIMESTAMP.
 pub(crate) fn in_range(micros: impl TryInto<i64>) -> Result<i64> {
     let micros = micros.try_into().ok().filter(|at| (MICROS_MIN..=MICROS_MAX).contains(at));

@@ -108,7 +108,7 @@ fn split(text: &str) -> (&str, &str) {
 /// Parses a timestamp as a column does. The zone defaults to UTC.
 fn plain(text: &str) -> Result<i64> {
     match Value::parse(text, &Type::Timestamp)? {
-        Value::Timestamp(micros) => Ok(micros),
+        Value::Timestamp(at) => Ok(at.micros),
         _ => Err(unchecked()),
     }
 }

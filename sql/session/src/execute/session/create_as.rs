@@ -74,6 +74,7 @@ impl Session {
         while let Some(mut batch) = rows.next_batch().await? {
             for row in &mut batch {
                 count += 1;
+                row.iter_mut().for_each(spell_intervals);
                 row.resize(table.columns.len(), Value::Int64(count));
             }
             let written = first.clone().write(batch).await;
@@ -191,7 +192,12 @@ fn definition(declared: &CreateTable, rows: &ResultSet) -> Result<CreateTable> {
             ))
             .with_hint("convert it with TO_JSON"));
         }
-        table.columns.push(ColumnDefinition::new(&column.name, column.data_type, false));
+        let data_type = match column.data_type {
+            Type::Interval => Type::String(None),
+            Type::Array(Element::Interval) => Type::Array(Element::String(None)),
+            other => other,
+        };
+        table.columns.push(ColumnDefinition::new(&column.name, data_type, false));
     }
     if table.primary_key.is_none() {
         let mut name = "rowid".to_owned();
@@ -206,10 +212,19 @@ fn definition(declared: &CreateTable, rows: &ResultSet) -> Result<CreateTable> {
     Ok(table)
 }
 
+/// No column has the type INTERVAL, so the table gets its text.
+fn spell_intervals(value: &mut Value) {
+    match value {
+        Value::Interval(interval) => *value = Value::String(interval.to_string()),
+        Value::Array(elements) => elements.iter_mut().for_each(spell_intervals),
+        _ => {}
+    }
+}
+
 /// Drops an unfinished table. If that fails, the table stays, and its name says what it is.
 async fn drop_table(database: Arc<Database>, name: String) {
     let change = Change::DropTable { name: name.clone(), if_exists: true };
-    if let Err(error) = database.session().apply_changes(&[change.into()]).await {
+    if let Err(error) = database.session().apply_changes(&[change]).await {
         tracing::warn!(
             target: "sql::execute::session::create_as",
             %error, table = name, "cannot drop an unfinished table"

@@ -5,8 +5,8 @@
 
 use super::{Function, Object, ObjectKind, Sequence, VectorIndex, View};
 use crate::catalog::bundle::Bundle;
+use crate::catalog::codec::{is_default, sorted};
 use crate::catalog::definition::Unknown;
-use crate::catalog::json::{is_default, sorted};
 use crate::catalog::options::Options;
 use crate::catalog::record::Needs;
 use crate::catalog::role::{Privilege, Role};

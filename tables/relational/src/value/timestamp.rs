@@ -1,13 +1,12 @@
 //! Points in time, to the nanosecond.
 
-use crate::functions::time::{in_range, micros_of};
+use super::Value;
 use chrono::{NaiveDateTime, Timelike};
+use serde::{Deserialize, Serialize};
 use std::fmt;
-use tables::Result;
-use tables::Value;
 
-/// A TIMESTAMP in an expression.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// The value of a TIMESTAMP.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Timestamp {
     /// The whole microseconds since 1970.
     pub micros: i64,
@@ -21,19 +20,16 @@ impl Timestamp {
         Timestamp { micros, nanos: 0 }
     }
 
-    /// The inverse of [`total_nanos`](Self::total_nanos), for the years 1 to 9999.
-    pub(crate) fn from_nanos(nanos: i128) -> Result<Timestamp> {
-        let micros = in_range(nanos.div_euclid(1_000))?;
-        Ok(Timestamp { micros, nanos: nanos.rem_euclid(1_000) as u16 })
-    }
-
     /// The time with this date and time of day in UTC.
-    pub(crate) fn from_utc(at: NaiveDateTime) -> Timestamp {
-        Timestamp { micros: micros_of(at), nanos: (at.nanosecond() % 1_000) as u16 }
+    pub fn from_utc(at: NaiveDateTime) -> Timestamp {
+        Timestamp {
+            micros: at.and_utc().timestamp_micros(),
+            nanos: (at.nanosecond() % 1_000) as u16,
+        }
     }
 
     /// The nanoseconds since 1970.
-    pub(crate) fn total_nanos(self) -> i128 {
+    pub fn total_nanos(self) -> i128 {
         i128::from(self.micros) * 1_000 + i128::from(self.nanos)
     }
 }
@@ -41,6 +37,6 @@ impl Timestamp {
 /// Writes the time in UTC. The fraction has six digits, or nine if it needs them.
 impl fmt::Display for Timestamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        Value::timestamp_with_nanos(self.micros, self.nanos).fmt(f)
+        Value::Timestamp(*self).fmt(f)
     }
 }

@@ -6,9 +6,8 @@
 //! | ISO 8601 | `P1Y2M3DT-4H-5M-6.5S` | results and `TO_JSON` |
 
 use super::{HOUR, Interval, MINUTE, SECOND};
+use crate::{Code, Error, Result};
 use std::fmt;
-use tables::Result;
-use tables::{Code, Error};
 
 /// The units of the form with numbers, each with its separator. Units with the same separator form
 /// a group with one sign. Spaces separate the groups.
@@ -46,7 +45,7 @@ impl Interval {
     }
 
     /// Writes the form with numbers.
-    pub(crate) fn numbers(self) -> String {
+    pub fn numbers(self) -> String {
         let [months, days, nanos] = self.fields();
         let sign = |field: i128| if field < 0 { "-" } else { "" };
         let date = format!("{}{}-{} {days}", sign(months), months.abs() / 12, months.abs() % 12);

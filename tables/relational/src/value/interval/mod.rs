@@ -3,14 +3,12 @@
 mod text;
 mod words;
 
-use crate::functions::out_of_range;
-use crate::functions::time::DAY_NANOS;
-use tables::Result;
+use crate::{Code, Error, Result};
 
 const SECOND: i128 = 1_000_000_000;
 const MINUTE: i128 = 60 * SECOND;
 const HOUR: i128 = 60 * MINUTE;
-const DAY: i128 = DAY_NANOS as i128;
+const DAY: i128 = 24 * HOUR;
 
 /// The days of a month, where two intervals are compared or a month is divided.
 const MONTH_DAYS: i128 = 30;
@@ -19,22 +17,22 @@ const MONTH_DAYS: i128 = 30;
 const FIELDS_MAX: [i128; 3] = [120_000, 3_660_000, 3_660_000 * DAY];
 
 /// A length of time. Months, days and the rest are kept apart, because their lengths vary.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Interval {
     /// The months.
     pub months: i32,
     /// The days.
     pub days: i32,
-    /// The rest. An `i128` of nanoseconds would make every [`Datum`](crate::Datum) larger.
+    /// The rest. An `i128` of nanoseconds would make every value larger.
     seconds: i64,
     fraction: i32,
 }
 
 impl Interval {
     /// The inverse of [`fields`](Self::fields).
-    pub(crate) fn new(fields: [i128; 3]) -> Result<Interval> {
+    pub fn new(fields: [i128; 3]) -> Result<Interval> {
         if fields.iter().zip(FIELDS_MAX).any(|(field, most)| !(-most..=most).contains(field)) {
-            return Err(out_of_range("the interval is too long"));
+            return Err(Error::new(Code::OutOfRange, "the interval is too long"));
         }
         let [months, days, nanos] = fields;
         Ok(Interval {
@@ -46,33 +44,35 @@ impl Interval {
     }
 
     /// The months, the days and the nanoseconds. Each has its own sign.
-    pub(crate) fn fields(self) -> [i128; 3] {
+    pub fn fields(self) -> [i128; 3] {
         [self.months.into(), self.days.into(), self.nanos()]
     }
 
     /// The hours and all smaller units, in nanoseconds.
-    pub(crate) fn nanos(self) -> i128 {
+    pub fn nanos(self) -> i128 {
         i128::from(self.seconds) * SECOND + i128::from(self.fraction)
     }
 
     /// The length in nanoseconds, with 30 days to a month.
-    pub(crate) fn length(self) -> i128 {
+    pub fn length(self) -> i128 {
         let [months, days, nanos] = self.fields();
         (months * MONTH_DAYS + days) * DAY + nanos
     }
 
-    pub(crate) fn plus(self, other: Interval) -> Result<Interval> {
+    /// The sum.
+    pub fn plus(self, other: Interval) -> Result<Interval> {
         Interval::new([0, 1, 2].map(|index| self.fields()[index] + other.fields()[index]))
     }
 
-    pub(crate) fn times(self, factor: i64) -> Result<Interval> {
+    /// The multiple.
+    pub fn times(self, factor: i64) -> Result<Interval> {
         Interval::new(self.fields().map(|field| field.saturating_mul(factor.into())))
     }
 
     /// Divides [`fields`](Self::fields), or a sum of them. The remainder of each goes to the next.
-    pub(crate) fn quotient([months, days, nanos]: [i128; 3], divisor: i64) -> Result<Interval> {
+    pub fn quotient([months, days, nanos]: [i128; 3], divisor: i64) -> Result<Interval> {
         if divisor == 0 {
-            return Err(out_of_range("division by zero"));
+            return Err(Error::new(Code::OutOfRange, "division by zero"));
         }
         let divisor = i128::from(divisor);
         let days = days + months % divisor * MONTH_DAYS;
@@ -81,21 +81,21 @@ impl Interval {
     }
 
     /// Turns each 30 days into a month.
-    pub(crate) fn with_whole_months(self) -> Result<Interval> {
+    pub fn with_whole_months(self) -> Result<Interval> {
         let [months, days, nanos] = self.fields();
         let days = months * MONTH_DAYS + days;
         Interval::new([days / MONTH_DAYS, days % MONTH_DAYS, nanos])
     }
 
     /// Turns each 24 hours into a day.
-    pub(crate) fn with_whole_days(self) -> Result<Interval> {
+    pub fn with_whole_days(self) -> Result<Interval> {
         let [months, days, nanos] = self.fields();
         let nanos = days * DAY + nanos;
         Interval::new([months, nanos / DAY, nanos % DAY])
     }
 
     /// Has whole months and whole days, and one sign for all fields.
-    pub(crate) fn justified(self) -> Result<Interval> {
+    pub fn justified(self) -> Result<Interval> {
         let days = self.length() / DAY;
         Interval::new([days / MONTH_DAYS, days % MONTH_DAYS, self.length() % DAY])
     }

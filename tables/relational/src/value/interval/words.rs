@@ -2,7 +2,7 @@
 
 use super::text::unreadable;
 use super::{DAY, HOUR, Interval, MINUTE, MONTH_DAYS, SECOND};
-use tables::Result;
+use crate::Result;
 
 /// The maximum number of digits after the point in an amount.
 const FRACTION_DIGITS: usize = 15;
@@ -45,7 +45,7 @@ impl Interval {
     }
 
     /// Writes the fields that are not zero: `14 mons 3 days 4 hours 5 mins 6.500000000 secs`.
-    pub(crate) fn words(self) -> String {
+    pub fn words(self) -> String {
         let [months, days, nanos] = self.fields();
         let counts = [
             (months, "mons"),
