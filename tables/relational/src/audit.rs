@@ -2,9 +2,9 @@
 //! break a rule, and objects that use what no longer exists.
 
 use crate::catalog::dump::Dump;
+use crate::catalog::formula::Formulas;
 use crate::catalog::{Catalog, Table};
 use crate::error::{Error, Result};
-use crate::formula::Formulas;
 use crate::jobs::{check_parents, is_violation};
 use crate::read::pages;
 use crate::value::Row;

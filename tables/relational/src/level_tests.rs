@@ -16,7 +16,7 @@ const CATALOGS: &str = include_str!("../../../tests/levels/4/rows.txt");
 const BATCHES: &str = include_str!("../../../tests/levels/batches/rows.txt");
 
 /// The files that define the types in [`CATALOGS`].
-const CATALOG_TYPES: [&str; 11] = [
+const CATALOG_TYPES: [&str; 10] = [
     include_str!("catalog/bundle.rs"),
     include_str!("catalog/definition.rs"),
     include_str!("catalog/object/mod.rs"),
@@ -26,8 +26,7 @@ const CATALOG_TYPES: [&str; 11] = [
     include_str!("catalog/store.rs"),
     include_str!("databases/names.rs"),
     include_str!("databases/retention.rs"),
-    include_str!("jobs/claim.rs"),
-    include_str!("jobs/mod.rs"),
+    include_str!("catalog/work.rs"),
 ];
 const BATCH_TYPES: [&str; 2] =
     [include_str!("batch/record.rs"), include_str!("change/statement.rs")];

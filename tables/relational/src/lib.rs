@@ -4,20 +4,27 @@
 //! rows into keys and values for [`txn::client`], and keeps indexes and schemas consistent while
 //! clients are running. It does not parse SQL or run queries; `sql` does that.
 //!
+//! Each module uses only those above it in this list. A test checks that.
+//!
 //! ```text
-//! value      types and values                encoding   the bytes of keys and rows
-//! catalog    the tables at a timestamp       change     applies DDL to definitions
-//! formula    expressions in the schema       sequence   numbers for new rows
-//! lease      how long a client may use a catalog; schema changes
-//! read       access paths: the primary key or an index, and key ranges
-//! write      rows, index entries, parents, children
-//! jobs       background work that adapts stored data to a new schema
-//! batch      runs a list of statements as a series of changes and jobs
-//! databases  create, drop and list the databases of a universe
-//! streams    change streams: the records of changes, and their reader
-//! search     the stored form of tokens, and the terms of a search index
-//! verify     compares indexes with tables
-//! audit      compares rows and objects with the schema
+//! error         the one error type
+//! value         types and values
+//! kernel_error  the errors of transactions, in the words of SQL
+//! encoding      the bytes of keys and rows
+//! search        the stored form of tokens, and the terms of a search index
+//! catalog       the tables and objects at a timestamp
+//! read          access paths: the primary key or an index, and key ranges
+//! verify        compares indexes with tables
+//! change        applies DDL to definitions
+//! capture       records the changes of a transaction for change streams
+//! lease         how long a client may use a catalog; schema changes
+//! sequence      numbers for new rows
+//! streams       the reader and the upkeep of change streams
+//! write         rows, index entries, parents, children
+//! jobs          background work that adapts stored data to a new schema
+//! batch         runs a list of statements as a series of changes and jobs
+//! databases     create, drop and list the databases of a universe
+//! audit         compares rows and objects with the schema
 //! ```
 //!
 //! ## Concepts
@@ -37,13 +44,14 @@
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 mod audit;
 mod batch;
+mod capture;
 pub mod catalog;
 pub mod change;
 pub mod databases;
 pub mod encoding;
 mod error;
-pub mod formula;
 pub mod jobs;
+mod kernel_error;
 pub mod lease;
 #[cfg(test)]
 mod level_tests;
@@ -60,12 +68,14 @@ pub mod write;
 pub mod internal {
     pub use crate::audit::{Audit, audit};
     pub use crate::batch::{RESULT_KEPT, is_idle, run, run_once};
+    pub use crate::capture::{Author, ChangeRecord, ChangedColumn};
     pub use crate::catalog::dump::{Broken, Dump};
     pub use crate::catalog::indexes::options_text;
     pub use crate::catalog::role::{ALL_READER, ROLE_SEPARATOR};
     pub use crate::catalog::rules::NEXT_NUMBER;
     pub use crate::catalog::spelling::{SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
     pub use crate::catalog::stream::{Capture, SWITCHES as STREAM_SWITCHES, Stream};
+    pub use crate::catalog::stream::{function_of_stream, stream_of_function};
     pub use crate::catalog::uses::Uses;
     pub use crate::catalog::{Function, Options, Parameter, Search, VectorIndex};
     pub use crate::change::plan::Plan;
@@ -75,15 +85,14 @@ pub mod internal {
     pub use crate::search::{
         ANY as ANY_TERM, Grams, TokenList, Tokenizer, grams, key_of as term_key,
     };
-    pub use crate::streams::{
-        Author, ChangeRecord, ChangedColumn, Reader, function_of_stream, stream_of_function,
-    };
+    pub use crate::streams::Reader;
     pub use proto::ranges::RangeRead;
 }
 
+pub use capture::{ChangeBatch, ChangeKind, RowChange};
+pub use catalog::formula;
 pub use encoding::Prefix;
 pub use error::{Code, Error, ErrorKind, Position, Result, nearest};
-pub use streams::{ChangeBatch, ChangeKind, RowChange};
 pub use value::{
     Element, Field, Interval, Row, Struct, Timestamp, Type, Value, json, kind_name, numeric,
     timestamp_from_text, timestamp_text, unbounded, unescape_bytes,

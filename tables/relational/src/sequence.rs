@@ -7,13 +7,12 @@
 //! A crash leaves a gap, but no value is handed out twice (C4). Values are bit-reversed, so that
 //! consecutive values land in different parts of the key range. All numbers are positive.
 
+use crate::catalog::counter::counter_key;
 use crate::catalog::store::{Head, head_key};
 use crate::catalog::{Catalog, Object, Sequence};
-use crate::encoding::Prefix;
 use crate::lease::{Schema, changed};
 use crate::{Error, ErrorKind, Result};
 use futures::future::BoxFuture;
-use parking_lot::Mutex;
 use proto::request::LockMode;
 use proto::{Key, codec};
 use std::collections::BTreeMap;
@@ -28,27 +27,6 @@ const BLOCK: u64 = 1_000;
 const SKIPPED_MAX: u64 = 100_000;
 /// The exclusive upper bound of the counter, because sequence numbers have 63 bits.
 const COUNTER_MAX: u64 = 1 << 63;
-
-/// The blocks that a process has reserved, keyed by sequence id, each with the timestamp of that.
-#[derive(Default)]
-pub(crate) struct Blocks(Mutex<BTreeMap<u32, (Range<u64>, Timestamp)>>);
-
-/// The key of a sequence's counter.
-fn counter_key(prefix: Prefix, id: u32) -> Key {
-    prefix.key(&[&id.to_be_bytes()[..], &[0]].concat())
-}
-
-/// Resets a sequence's counter to its start value. The caller does this only if the sequence is new
-/// or has a new start. `object` is `None` for a dropped sequence, whose counter is deleted.
-pub(crate) fn restart(txn: &ReadWrite, prefix: Prefix, id: u32, object: Option<&Object>) {
-    match object.map(Object::sequence) {
-        Some(Some(sequence)) => {
-            txn.put(counter_key(prefix, id), codec::encode(&sequence.start.max(1)).into());
-        }
-        Some(None) => {}
-        None => txn.delete(counter_key(prefix, id)),
-    }
-}
 
 /// Returns the next value of each sequence's counter, keyed by sequence id. Every sequence number
 /// stored in a row at the snapshot's timestamp was generated from a smaller counter value, unless
@@ -165,36 +143,6 @@ impl Schema {
     }
 }
 
-impl Blocks {
-    /// Takes up to `expected` values from the block for sequence `id`. Returns `None` if the process
-    /// has no values left for that sequence.
-    fn take(&self, id: u32, expected: u64) -> Option<Range<u64>> {
-        let mut all = self.0.lock();
-        let (block, _) = all.get_mut(&id).filter(|(block, _)| !block.is_empty())?;
-        let taken = block.start..block.end.min(block.start.saturating_add(expected));
-        block.start = taken.end;
-        Some(taken)
-    }
-
-    fn add(&self, id: u32, block: (Range<u64>, Timestamp)) {
-        // Another statement may have added a block in the meantime. That block's unused values
-        // become a gap.
-        self.0.lock().insert(id, block);
-    }
-
-    fn forget_older(&self, id: u32, than: Timestamp) {
-        let mut all = self.0.lock();
-        if all.get(&id).is_some_and(|(_, reserved)| *reserved < than) {
-            all.remove(&id);
-        }
-    }
-
-    /// Discards a block, so that an altered sequence counts from its new start.
-    pub(crate) fn forget(&self, id: u32) {
-        self.0.lock().remove(&id);
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -207,14 +155,5 @@ mod tests {
         let skipping = Sequence { skip: Some((0, 1 << 61)), ..plain };
         let numbers: Vec<i64> = (1..5).filter_map(|value| number(&skipping, value)).collect();
         assert_eq!(numbers, [1 << 62, 3 << 61]);
-    }
-
-    #[test]
-    fn a_block_is_handed_out_once() {
-        let blocks = Blocks::default();
-        assert_eq!(blocks.take(1, 5), None);
-        blocks.add(1, (10..13, Timestamp::MIN));
-        assert_eq!((blocks.take(1, 2), blocks.take(1, 2)), (Some(10..12), Some(12..13)));
-        assert_eq!((blocks.take(1, 2), blocks.take(2, 1)), (None, None));
     }
 }

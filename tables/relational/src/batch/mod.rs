@@ -21,7 +21,7 @@ pub(crate) use runner::Runner;
 
 use crate::change::Change;
 use crate::error::Result;
-use crate::jobs::{self, Watcher};
+use crate::jobs::{self, Job, Watcher};
 use crate::lease::{Made, Schema};
 use futures::future::BoxFuture;
 use std::sync::Arc;
@@ -128,4 +128,34 @@ pub(crate) async fn resume(schema: &Arc<Schema>, batches: Vec<record::Unfinished
         }
     }
     result
+}
+
+impl Schema {
+    /// Runs statements with the effect that they have one after another, and runs their jobs.
+    /// Returns the last change.
+    ///
+    /// # Errors
+    /// If a statement violates a schema rule, nothing is changed. If the stored rows violate a new
+    /// rule, that statement is undone, and no later one runs. Also fails if the catalog cannot be
+    /// read or written.
+    pub fn apply<'a>(self: &'a Arc<Self>, statements: &'a [Change]) -> BoxFuture<'a, Result<Made>> {
+        Box::pin(async move { run(self, statements, None).await })
+    }
+
+    /// Like [`apply`](Self::apply), but returns the jobs of the last statement instead of running
+    /// them.
+    ///
+    /// # Errors
+    /// The same as for [`apply`](Self::apply).
+    pub fn begin<'a>(
+        self: &'a Arc<Self>,
+        statements: &'a [Change],
+    ) -> BoxFuture<'a, Result<(Made, Vec<Job>)>> {
+        Box::pin(async move {
+            let mut runner = Runner::new(self, None, statements);
+            let first = runner.step().await?;
+            let made = runner.apply_all().await?.unwrap_or(first);
+            runner.failure().map_or_else(|| Ok((made, runner.jobs())), Err)
+        })
+    }
 }

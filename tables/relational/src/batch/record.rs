@@ -167,7 +167,7 @@ impl AwaitedJob {
             return false;
         };
         self.kind != Kind::Clear
-            && crate::jobs::pending(table.definition()).contains(&(self.kind, element))
+            && crate::catalog::work::pending(table.definition()).contains(&(self.kind, element))
     }
 
     /// Whether a job that has ended has succeeded. The catalog decides, because the job's own

@@ -2,9 +2,9 @@
 
 use super::record::{AwaitedJob, ColumnRule, Failure, Record};
 use crate::catalog::Catalog;
+use crate::catalog::formula::Formulas;
 use crate::change::{Change, Draft, Plan, named};
 use crate::error::{Error, Result};
-use crate::formula::Formulas;
 use crate::jobs::Kind;
 use proto::plant::{Fault, has_fault};
 use std::sync::Arc;

@@ -7,8 +7,8 @@
 //! refer to.
 
 use super::{Catalog, Object, Statements, Table};
+use crate::catalog::formula::Formulas;
 use crate::error::{Error, ErrorKind, Result};
-use crate::formula::Formulas;
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
 use std::sync::Arc;

@@ -11,10 +11,12 @@ mod bundle;
 pub(crate) mod changes;
 mod claims;
 pub(crate) mod codec;
+pub(crate) mod counter;
 mod definition;
 pub(crate) mod descriptors;
 pub(crate) mod dump;
 pub(crate) mod former;
+pub mod formula;
 mod index;
 pub(crate) mod indexes;
 mod names;
@@ -36,6 +38,7 @@ pub mod timeline;
 pub mod transfer;
 pub(crate) mod uses;
 pub mod v1;
+pub(crate) mod work;
 
 pub use bundle::{Bundle, ProtoKind};
 pub use definition::{

@@ -6,8 +6,8 @@
 
 use super::definition::{Column, Definition, Formula};
 use super::table::place_of;
+use crate::catalog::formula::{Compiled, Formulas, Text};
 use crate::error::{Error, ErrorKind, Result};
-use crate::formula::{Compiled, Formulas, Text};
 use crate::value::{Row, Type, Value, kind_name};
 use std::collections::BTreeSet;
 use std::sync::Arc;

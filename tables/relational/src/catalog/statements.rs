@@ -8,7 +8,7 @@ use super::role::Privilege;
 use super::spelling::{SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
 use super::stream::Stream;
 use super::{Catalog, Grant, Object, ObjectKind, Sequence, Table, TableIndex, is_system};
-use crate::streams::function_of_stream;
+use crate::catalog::stream::function_of_stream;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::once;

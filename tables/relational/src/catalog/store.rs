@@ -22,8 +22,7 @@ use super::repair;
 use super::timeline::Timeline;
 use crate::encoding::Prefix;
 
-use crate::read::pages;
-use crate::sequence;
+use super::counter;
 use crate::{Error, Result};
 use proto::keys::{Row, prefix_end};
 use proto::request::LockMode;
@@ -260,7 +259,7 @@ fn newest(rows: &[Row]) -> Timestamp {
 /// The read failed.
 pub async fn written(snapshot: &Snapshot, prefix: Prefix) -> Result<Timestamp> {
     let range = KeyRange::prefix(&head_key(prefix));
-    Ok(newest(&pages::first(snapshot, &range, 1).await?.rows))
+    Ok(newest(&snapshot.scan_all(&range).await?))
 }
 
 /// Like [`written`], but in a transaction that also locks the head. Every schema change writes that
@@ -359,7 +358,7 @@ impl Locked {
     pub(crate) fn write_from(&self, txn: &ReadWrite, changes: &Changes, from: Timestamp) {
         let mut head = self.stored.head.clone();
         for id in head.take_former().into_iter().flat_map(|former| former.counters) {
-            sequence::restart(txn, self.prefix, id, self.stored.objects.by_id(id));
+            counter::restart(txn, self.prefix, id, self.stored.objects.by_id(id));
         }
         if let Some((switch, is_on)) = self.switch.get() {
             head = head.switched(*switch, *is_on);
@@ -403,7 +402,7 @@ fn write(txn: &ReadWrite, prefix: Prefix, head: Head, changes: &Changes, former:
         }
         let is_in_use = former.as_ref().is_some_and(|former| former.counters.contains(id));
         if changes.resets_counter(*id) && !is_in_use {
-            sequence::restart(txn, prefix, *id, object.as_ref());
+            counter::restart(txn, prefix, *id, object.as_ref());
         }
     }
     for note in &changes.notes {

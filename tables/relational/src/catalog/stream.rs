@@ -177,3 +177,20 @@ impl Objects {
         self.iter().map(|object| object.with_stream(add)).collect()
     }
 }
+
+const READ: &str = "READ_";
+
+/// The name of the table function that reads a stream.
+pub fn function_of_stream(stream: &str) -> String {
+    match stream.split_once('.') {
+        Some((schema, name)) => format!("{schema}.{READ}{name}"),
+        None => format!("{READ}{stream}"),
+    }
+}
+
+/// The inverse of [`function_of_stream`].
+pub fn stream_of_function(function: &str) -> Option<String> {
+    let start = function.rfind('.').map_or(0, |dot| dot + 1);
+    let (word, name) = function[start..].split_at_checked(READ.len())?;
+    word.eq_ignore_ascii_case(READ).then(|| format!("{}{name}", &function[..start]))
+}

@@ -6,12 +6,12 @@
 use super::draft::Draft;
 use super::statement::{CreateObject, NewObject};
 use super::{Change, TableChange};
+use crate::catalog::formula::Formulas;
 use crate::catalog::uses::Uses;
+use crate::catalog::work::pending;
 use crate::catalog::{Catalog, Definition, Object, quoted_name};
 use crate::catalog::{Function, ObjectKind};
 use crate::error::{Code, Error, ErrorKind, Result};
-use crate::formula::Formulas;
-use crate::jobs::pending;
 use crate::value::Field;
 use proto::plant::{Fault, has_fault};
 use std::collections::BTreeSet;

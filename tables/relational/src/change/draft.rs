@@ -3,13 +3,13 @@
 use super::list::Base;
 use super::statement::{Change, Clauses, TableChange};
 use crate::catalog::changes::Changes;
+use crate::catalog::formula::NoFormulas;
 use crate::catalog::options::change_options;
 use crate::catalog::store::Stored;
 use crate::catalog::{
     Catalog, Definition, ElementKind, Index, Object, ObjectKind, Record, unknown_table,
 };
 use crate::error::{Code, Error, Result};
-use crate::formula::NoFormulas;
 use proto::keys::Write;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};

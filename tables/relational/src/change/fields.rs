@@ -8,9 +8,9 @@
 mod whole;
 
 use super::draft::Draft;
+use crate::catalog::formula::Formulas;
 use crate::catalog::{Column, Definition, Formula};
 use crate::error::{Error, Result};
-use crate::formula::Formulas;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use prost::Message;
 use prost_types::{

@@ -8,9 +8,9 @@
 
 use super::draft::Draft;
 use super::table::in_definition;
+use crate::catalog::formula::{Formulas, InZone, Text};
 use crate::catalog::{Column, Definition, Rules, repair, unknown_column};
 use crate::error::{Code, Error, Result};
-use crate::formula::{Formulas, InZone, Text};
 use crate::value::Value;
 
 impl Draft<'_> {

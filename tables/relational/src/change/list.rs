@@ -3,9 +3,9 @@
 use super::Change;
 use super::draft::Draft;
 use crate::catalog::Catalog;
+use crate::catalog::formula::{Formulas, NoFormulas};
+use crate::catalog::work::{Kind, pending};
 use crate::error::{Error, Result};
-use crate::formula::{Formulas, NoFormulas};
-use crate::jobs::{Kind, pending};
 use proto::plant::{Fault, has_fault};
 use std::ops::Deref;
 use std::sync::Arc;

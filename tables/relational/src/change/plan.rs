@@ -3,9 +3,9 @@
 use super::Change;
 use super::draft::Draft;
 use super::list::Base;
+use crate::catalog::formula::Formulas;
 use crate::catalog::{Catalog, Definition};
 use crate::error::Result;
-use crate::formula::Formulas;
 use std::sync::Arc;
 
 /// The schema that a list of statements leaves if no stored row breaks a rule. It is never written.

@@ -3,12 +3,12 @@
 use super::draft::Draft;
 use super::statement::{GrantOrRevoke, Granted};
 use super::table::{check_name, limit};
+use crate::catalog::stream::stream_of_function;
 use crate::catalog::{
     ElementKind, Grant, Object, ObjectKind, PUBLIC, Privilege, Role, SYSTEM_ROLES, is_system,
     unknown_column,
 };
 use crate::error::{Error, Result};
-use crate::streams::stream_of_function;
 
 /// The maximum number of roles per database, excluding system roles (as in Cloud Spanner).
 pub const ROLES_MAX: usize = 100;

@@ -206,7 +206,7 @@ impl Copy<'_> {
         on_progress: &(dyn Fn(CopyProgress) + Sync),
     ) -> Result<Timestamp> {
         let start = self.source.key(&prefix_end(&ROOT_PREFIX));
-        let end = crate::streams::range(self.source).start;
+        let end = crate::capture::range(self.source).start;
         let mut next = Some(start);
         let mut bytes = 0;
         let mut writing = FuturesOrdered::new();

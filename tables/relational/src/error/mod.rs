@@ -349,44 +349,6 @@ impl Retryable for Error {
     }
 }
 
-impl From<proto::Error> for Error {
-    fn from(error: proto::Error) -> Error {
-        use proto::Error as E;
-        let message = error.to_string();
-        match error {
-            E::Aborted { .. } => Error::new(ErrorKind::Aborted, message)
-                .with_hint("nothing was written; run the whole transaction again"),
-            E::OutcomeUnknown { .. } => Error::new(ErrorKind::OutcomeUnknown, message)
-                .with_hint("read the rows to see whether the commit happened"),
-            E::SnapshotTooOld { at, horizon } => Error::new(
-                ErrorKind::SnapshotTooOld,
-                format!(
-                    "read timestamp {} is older than the oldest version kept ({})",
-                    crate::value::timestamp_text(at),
-                    crate::value::timestamp_text(horizon)
-                ),
-            ),
-            E::FailedPrecondition(_) => Error::new(ErrorKind::TransactionState, message),
-            E::TimestampInFuture { at, now } => Error::new(
-                ErrorKind::FutureTimestamp,
-                format!(
-                    "read timestamp {} lies in the future (now is {})",
-                    crate::value::timestamp_text(at),
-                    crate::value::timestamp_text(now)
-                ),
-            ),
-            E::InvalidArgument(_) => Error::new(ErrorKind::Limit, message),
-            E::DeadlineExceeded(_) => Error::new(ErrorKind::DeadlineExceeded, message),
-            E::NotLeader { .. }
-            | E::StaleBallot { .. }
-            | E::StaleRoute { .. }
-            | E::Moved { .. }
-            | E::ClockUnavailable { .. }
-            | E::ResourceExhausted(_) => Error::new(ErrorKind::Unavailable, message),
-        }
-    }
-}
-
 /// Returns the closest match for a misspelled name, if any candidate is close enough.
 pub fn nearest<'a>(written: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let written = written.to_lowercase();

@@ -5,10 +5,10 @@
 //! fills an index or computes a column, the new worker resumes at the recorded key. Other jobs
 //! start over.
 //!
-//! Job records need level 2. In a universe at a lower level, progress is kept only [in
-//! memory](super::running) (E2). Two processes may then run the same job, which is harmless (J6).
+//! Job records need level 2. In a universe at a lower level, progress is kept only in
+//! memory (E2). Two processes may then run the same job, which is harmless (J6).
 
-use super::{Job, Kind};
+use super::{Job, Kind, Progress};
 use crate::catalog::record::{LEVEL, Record};
 use crate::catalog::{Catalog, Unknown};
 use crate::encoding::Prefix;
@@ -17,7 +17,6 @@ use crate::lease::Schema;
 use futures::future::BoxFuture;
 use proto::keys::Write;
 use proto::{Key, KeyRange, root_rows};
-use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::time::Duration;
 use truetime::Timestamp;
@@ -31,38 +30,6 @@ const NOTED: Duration = Duration::from_secs(1);
 const KEPT: Duration = Duration::from_secs(3_600);
 /// The error message for a cancelled job.
 const CANCELLED: &str = "cancelled";
-
-/// A job record.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Progress {
-    /// The job's [id](Job::id), which is stored in the record's key.
-    #[serde(skip)]
-    pub id: String,
-    /// The id of the job's table.
-    #[serde(skip)]
-    pub table: u32,
-    /// The job kind.
-    pub kind: Kind,
-    /// The [name](Job::name) of the table, index, column or constraint.
-    pub name: String,
-    /// The number of rows that the job has processed.
-    pub rows: u64,
-    /// When the job began.
-    pub began: Timestamp,
-    /// The worker that has claimed the job.
-    pub worker: u64,
-    /// The time when the claim expires. For a failed job, the time when the record is deleted.
-    pub until: Timestamp,
-    /// The key at which to resume, in hexadecimal.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    next: Option<String>,
-    /// Why the job did not succeed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub error: Option<String>,
-    /// Fields written by newer programs.
-    #[serde(flatten)]
-    unknown: Unknown,
-}
 
 impl Progress {
     /// Creates the progress for a job that has not started yet.

@@ -1,10 +1,10 @@
 //! Deletes rows that have expired under their table's row deletion policy (C5).
 
+use crate::capture::Author;
 use crate::catalog::{Deletion, Table};
 use crate::error::{Error, ErrorKind, Result};
 use crate::lease::Schema;
 use crate::read::pages;
-use crate::streams::Author;
 use crate::value::{Row, Value};
 use crate::write::Writer;
 use futures::future::BoxFuture;

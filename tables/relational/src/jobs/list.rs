@@ -1,6 +1,6 @@
 //! `SHOW JOBS`.
 
-use super::claim::{self, Progress};
+use super::{Progress, claim};
 use super::{id, needed};
 use crate::error::Result;
 use crate::lease::{Schema, dropped};

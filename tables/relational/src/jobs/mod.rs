@@ -29,64 +29,31 @@ mod fill;
 mod list;
 pub(crate) mod pace;
 mod place;
-mod running;
 mod validate;
 mod wait;
 
-pub use claim::Progress;
 pub use list::list;
 pub(crate) use place::place_new_indexes;
-pub(crate) use running::Running;
 pub(crate) use validate::check_parents;
 pub use wait::Watcher;
 pub(crate) use wait::{Current, is_temporary, persist};
 
-use crate::batch::{self, Runner};
-use crate::catalog::{Catalog, Definition, Phase, Table};
-use crate::change::Change;
+use crate::catalog::work::pending;
+pub use crate::catalog::work::{Kind, Progress};
+use crate::catalog::{Catalog, Phase, Table};
 use crate::change::Draft;
 use crate::error::{Error, ErrorKind, Result};
-use crate::lease::{Made, Schema};
+use crate::lease::Schema;
 use claim::Claim;
 use futures::future::BoxFuture;
 use proto::keys::Write;
 use proto::plant::{Fault, has_fault};
-use serde::{Deserialize, Serialize};
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// How long to wait before retrying a job, either after a transient error or while another worker
 /// has claimed it.
 const LOOK_AGAIN: Duration = Duration::from_millis(200);
-
-/// The kind of a job.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Kind {
-    /// Writes the entries of an index.
-    Fill,
-    /// Checks the values of a column.
-    Check,
-    /// Deletes the rows of a table, or the entries of an index.
-    Clear,
-    /// Computes the values of a new column.
-    Compute,
-    /// Checks the rows against a new constraint.
-    Validate,
-}
-
-impl fmt::Display for Kind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Kind::Fill => "fill",
-            Kind::Check => "check",
-            Kind::Clear => "clear",
-            Kind::Compute => "compute",
-            Kind::Validate => "validate",
-        })
-    }
-}
 
 /// Work that the schema requires on a table, an index, a column or a constraint.
 #[derive(Clone, Debug)]
@@ -159,28 +126,6 @@ pub fn needed(catalog: &Catalog) -> Vec<Job> {
     jobs
 }
 
-/// Returns the kind and the element of each job that a table in use needs.
-pub(crate) fn pending(table: &Definition) -> Vec<(Kind, u32)> {
-    let mut jobs = Vec::new();
-    for index in &table.indexes {
-        match index.phase {
-            Phase::Building => jobs.push((Kind::Fill, index.id)),
-            Phase::Leaving => jobs.push((Kind::Clear, index.id)),
-            Phase::Public => {}
-        }
-    }
-    let unchecked = table.columns.iter().filter(|column| column.unchecked.is_some());
-    jobs.extend(unchecked.map(|column| (Kind::Check, column.id)));
-    let filling = table.columns.iter().filter(|column| column.filling);
-    jobs.extend(filling.map(|column| (Kind::Compute, column.id)));
-    let checks = table.checks.iter().map(|check| (check.phase, check.id));
-    let keys = table.foreign_keys.iter().map(|key| (key.phase, key.id));
-    let parents = table.parent_rule.map(|rule| (rule.phase, rule.id));
-    let building = checks.chain(keys).chain(parents).filter(|(phase, _)| *phase == Phase::Building);
-    jobs.extend(building.map(|(_, id)| (Kind::Validate, id)));
-    jobs
-}
-
 /// Returns the needed jobs, except those on tables that only a newer program may write (E7).
 pub(crate) fn possible(catalog: &Catalog) -> Vec<Job> {
     needed(catalog).into_iter().filter(|job| job.table.check_writable().is_ok()).collect()
@@ -199,34 +144,6 @@ pub fn start(schema: &Arc<Schema>) {
 }
 
 impl Schema {
-    /// Runs statements with the effect that they have one after another, and runs their jobs.
-    /// Returns the last change.
-    ///
-    /// # Errors
-    /// If a statement violates a schema rule, nothing is changed. If the stored rows violate a new
-    /// rule, that statement is undone, and no later one runs. Also fails if the catalog cannot be
-    /// read or written.
-    pub fn apply<'a>(self: &'a Arc<Self>, statements: &'a [Change]) -> BoxFuture<'a, Result<Made>> {
-        Box::pin(async move { batch::run(self, statements, None).await })
-    }
-
-    /// Like [`apply`](Self::apply), but returns the jobs of the last statement instead of running
-    /// them.
-    ///
-    /// # Errors
-    /// The same as for [`apply`](Self::apply).
-    pub fn begin<'a>(
-        self: &'a Arc<Self>,
-        statements: &'a [Change],
-    ) -> BoxFuture<'a, Result<(Made, Vec<Job>)>> {
-        Box::pin(async move {
-            let mut runner = Runner::new(self, None, statements);
-            let first = runner.step().await?;
-            let made = runner.apply_all().await?.unwrap_or(first);
-            runner.failure().map_or_else(|| Ok((made, runner.jobs())), Err)
-        })
-    }
-
     /// Completes a change's jobs. If rows violate several new rules, returns the first error.
     pub(crate) async fn complete_all(self: &Arc<Self>, jobs: &[Job]) -> Result<()> {
         let mut broken = Ok(());

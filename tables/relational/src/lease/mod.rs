@@ -28,10 +28,12 @@
 //!
 //! See `docs/internals/decisions/0010-schema-leases.md` for the rationale.
 
+pub(crate) mod blocks;
 mod change;
 mod gate;
 mod pin;
 mod renewal;
+mod running;
 mod snapshot;
 
 pub use change::{Made, Raise};
@@ -39,21 +41,21 @@ pub(crate) use change::{remembered, start_of};
 pub use pin::SchemaPin;
 pub use snapshot::SnapshotSchema;
 
+use crate::capture::Lanes;
+use crate::catalog::formula::Formulas;
 use crate::catalog::timeline::Timeline;
 use crate::catalog::{Catalog, Rights, store};
 use crate::encoding::Prefix;
-use crate::formula::Formulas;
-use crate::jobs::Running;
-use crate::sequence::Blocks;
-use crate::streams::Lanes;
 use crate::{Error, ErrorKind, Result};
 use arc_swap::ArcSwap;
+use blocks::Blocks;
 use futures::future::BoxFuture;
 use gate::Gate;
 use parking_lot::Mutex;
 use proto::Key;
 use proto::plant::{Fault, has_fault};
 use renewal::Renewal;
+use running::Running;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
@@ -227,6 +229,7 @@ impl Schema {
         let eras = timeline.entries().iter().map(|_| Arc::default()).collect();
         let name = timeline.database().to_owned();
         let known = Known { timeline, eras, read_at: Mark::default() };
+        let lanes = Lanes::new(client.clone());
         let schema = Schema {
             client: client.clone(),
             prefix,
@@ -240,7 +243,7 @@ impl Schema {
             gate: Arc::default(),
             level: AtomicU32::new(1),
             blocks: Blocks::default(),
-            lanes: Lanes::default(),
+            lanes,
             running: Running::default(),
         };
         schema.known.load().confirm(read_at, schema.before(read_at));

@@ -1,9 +1,9 @@
 //! The schema that a statement or a transaction relies on.
 
 use super::{Era, READS_MAX, Schema, changed, plus, too_slow};
+use crate::capture::{self, Author};
 use crate::catalog::{Catalog, Rights, store};
 use crate::error::{Code, Error, ErrorKind, Result};
-use crate::streams::{self, Author};
 use proto::plant::{Fault, has_fault};
 use std::sync::Arc;
 use std::time::Duration;
@@ -98,7 +98,8 @@ impl SchemaPin {
     pub async fn bind_as(&self, txn: &ReadWrite, author: &Author) -> Result<()> {
         let notes = txn.take_notes();
         if !notes.is_empty() {
-            Box::pin(streams::record(&self.schema, txn, notes, author)).await?;
+            Box::pin(capture::record(&self.schema.lanes, self.schema.prefix(), txn, notes, author))
+                .await?;
         }
         let is_long = txn.written_bytes() > LONG_BYTES;
         let before = match self.schema.settings.lease {

@@ -7,9 +7,9 @@
 //! A replica answers at T only when no commit at or below T can follow (R1). So the reader never
 //! passes a record that appears later (F10).
 
-use super::batch::ChangeBatch;
-use super::chunk::Chunk;
-use super::lanes::{Keys, State, stamp_of};
+use crate::capture::batch::ChangeBatch;
+use crate::capture::chunk::Chunk;
+use crate::capture::lanes::{Keys, State, stamp_of};
 use crate::catalog::stream::Stream;
 use crate::error::{Error, ErrorKind, Result};
 use crate::lease::Schema;

@@ -1,6 +1,6 @@
 //! The background work for change streams: new lanes, and the deletion of records (F8, F12).
 
-use super::lanes::{Keys, State};
+use crate::capture::lanes::{Keys, State};
 use crate::catalog::ObjectKind;
 use crate::catalog::{Catalog, Object};
 use crate::error::{Error, Result};
@@ -86,14 +86,14 @@ impl Schema {
         let groups: BTreeSet<GroupId> = pieces.map(|(group, _)| group).collect();
         let now = client.now()?.latest();
         let known = self.lanes.known(keys.stream);
-        if groups.iter().all(|group| self.lane_in(keys, known, *group, now).is_some()) {
+        if groups.iter().all(|group| self.lanes.lane_in(keys, known, *group, now).is_some()) {
             return Ok(());
         }
         client.look_up_layout().await?;
         for group in groups {
-            let count = self.state_of(keys).await?.lanes;
+            let count = self.lanes.state_of(keys).await?.lanes;
             self.lanes.learn(keys.stream, count, now);
-            if count < LANES_MAX && self.lane_in(keys, count, group, now).is_none() {
+            if count < LANES_MAX && self.lanes.lane_in(keys, count, group, now).is_none() {
                 client.move_range(&keys.lane(count), group, &|_| {}).await?;
                 self.raise_state(keys, State { lanes: count + 1, trimmed: Timestamp::MIN }).await?;
                 self.lanes.learn(keys.stream, count + 1, now);

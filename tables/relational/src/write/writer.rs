@@ -10,11 +10,11 @@ use super::children::{Below, below};
 use super::entries::Entries;
 use super::references::{References, referring};
 use super::stamped;
+use crate::capture;
+use crate::catalog::formula::NoFormulas;
 use crate::catalog::{Access, Catalog, Rules, Table};
 use crate::error::{Error, ErrorKind, Result};
-use crate::formula::NoFormulas;
 use crate::lease::Schema;
-use crate::streams;
 use crate::value::{Row, Value};
 use checks::Suspects;
 use futures::future::try_join_all;
@@ -380,7 +380,7 @@ impl<'t> Writer<'t> {
         self.check_parents(table, &keyed).await?;
         for ((key, new), old) in keyed.into_iter().zip(old) {
             check_kept(table, rules, &key, &new)?;
-            streams::note(self.txn, table, &key, old.as_deref(), Some(&new), columns);
+            capture::note(self.txn, table, &key, old.as_deref(), Some(&new), columns);
             self.put(table, key, old.as_deref(), &new)?;
         }
         Ok(count)
@@ -463,7 +463,7 @@ impl<'t> Writer<'t> {
         for (old, new) in old.iter().zip(&new) {
             let key = table.encode_key(old)?;
             check_kept(table, rules, &key, new)?;
-            streams::note(self.txn, table, &key, Some(old), Some(new), set);
+            capture::note(self.txn, table, &key, Some(old), Some(new), set);
             self.put(table, key, Some(old), new)?;
         }
         Ok(())
@@ -505,7 +505,7 @@ impl<'t> Writer<'t> {
             self.check_rows(table, &rows)?;
         }
         for (key, row) in rows {
-            streams::note(self.txn, table, &key, None, Some(&row), &[]);
+            capture::note(self.txn, table, &key, None, Some(&row), &[]);
             self.put(table, key, None, &row)?;
         }
         Ok(count)
@@ -597,7 +597,7 @@ impl<'t> Writer<'t> {
                 for Below { keys, related } in try_join_all(searches).await? {
                     for (child, key, row) in related {
                         if !has_fault(Fault::CascadeUnrecorded) {
-                            streams::note(self.txn, &child, &key, Some(&row), None, &[]);
+                            capture::note(self.txn, &child, &key, Some(&row), None, &[]);
                         }
                         self.entries.change(&child, &key, Some(&row), None)?;
                         self.references.change(self.catalog, &child, &key, Some(&row), None)?;
@@ -613,7 +613,7 @@ impl<'t> Writer<'t> {
         for (key, row) in keyed {
             self.entries.change(table, &key, Some(&row), None)?;
             self.references.change(self.catalog, table, &key, Some(&row), None)?;
-            streams::note(self.txn, table, &key, Some(&row), None, &[]);
+            capture::note(self.txn, table, &key, Some(&row), None, &[]);
             stamped::delete(self.txn, table.path(), key);
         }
         self.txn.check_size()?;

@@ -3,7 +3,7 @@
 //! A level 1 universe has no job [records](Progress), so only the process that runs a job knows its
 //! progress.
 
-use super::claim::Progress;
+use crate::catalog::work::Progress;
 use parking_lot::Mutex;
 use proto::Key;
 use std::collections::BTreeMap;

@@ -12,7 +12,7 @@ use truetime::Timestamp;
 
 /// Some records of one transaction.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Chunk {
+pub(crate) struct Chunk {
     /// The client and the number of the attempt.
     pub transaction: (u64, u64),
     pub tag: String,
@@ -25,7 +25,7 @@ pub(super) struct Chunk {
 
 /// Changes of one kind to one table, with the same columns.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Record {
+pub(crate) struct Record {
     pub table: String,
     pub kind: ChangeKind,
     pub capture: Capture,

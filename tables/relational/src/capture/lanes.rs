@@ -3,7 +3,6 @@
 use crate::encoding::Prefix;
 use crate::encoding::key::{decode_part, encode_part};
 use crate::error::{Error, Result};
-use crate::lease::Schema;
 use crate::value::Value;
 use parking_lot::Mutex;
 use proto::directory::STREAMS_TABLE;
@@ -12,12 +11,12 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use truetime::Timestamp;
-use txn::client::TimestampBound;
+use txn::client::{Client, TimestampBound};
 
 /// The lane of large commits over several groups. They lock it exclusively (F7).
 const OF_LARGE_COMMITS: u32 = 0;
 /// The lane of a group without its own.
-pub(super) const FIRST_ORDINARY: u32 = 1;
+pub(crate) const FIRST_ORDINARY: u32 = 1;
 /// The bytes of a key part for an INT64 or a TIMESTAMP.
 const PART_BYTES: usize = 9;
 /// How often a writer whose coordinator has no lane looks for new ones.
@@ -30,7 +29,7 @@ pub(crate) fn range(prefix: Prefix) -> KeyRange {
 
 /// The keys of one stream.
 #[derive(Clone, Copy)]
-pub(super) struct Keys {
+pub(crate) struct Keys {
     pub prefix: Prefix,
     pub stream: u32,
 }
@@ -70,7 +69,7 @@ impl Keys {
 }
 
 /// The commit timestamp in the key of a chunk.
-pub(super) fn stamp_of(key: &[u8]) -> Result<Timestamp> {
+pub(crate) fn stamp_of(key: &[u8]) -> Result<Timestamp> {
     let part = key.len().checked_sub(2 * PART_BYTES).map(|at| &key[at..at + PART_BYTES]);
     match part.and_then(decode_part) {
         Some(Value::Timestamp(at)) => Ok(Timestamp::from_micros(at.micros.cast_unsigned())),
@@ -80,7 +79,7 @@ pub(super) fn stamp_of(key: &[u8]) -> Result<Timestamp> {
 
 /// What the worker has done to a stream. A new stream has no such row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct State {
+pub(crate) struct State {
     /// The number of lanes. It never falls.
     pub lanes: u32,
     /// The records up to this timestamp may be deleted.
@@ -100,35 +99,40 @@ impl State {
     }
 }
 
-/// For each stream, the number of lanes that this process knows, and when it has read it (F8).
-#[derive(Default)]
-pub(crate) struct Lanes(Mutex<BTreeMap<u32, (u32, Timestamp)>>);
-
-impl Lanes {
-    pub(super) fn known(&self, stream: u32) -> u32 {
-        self.0.lock().get(&stream).map_or(State::NEW.lanes, |(count, _)| *count)
-    }
-
-    pub(super) fn learn(&self, stream: u32, count: u32, now: Timestamp) {
-        self.0.lock().insert(stream, (count, now));
-    }
+/// Chooses the lanes of a database's streams.
+pub(crate) struct Lanes {
+    pub client: Client,
+    /// For each stream, the number of lanes that this process knows, and when it has read it (F8).
+    counts: Mutex<BTreeMap<u32, (u32, Timestamp)>>,
 }
 
-impl Schema {
+impl Lanes {
+    pub(crate) fn new(client: Client) -> Lanes {
+        Lanes { client, counts: Mutex::default() }
+    }
+
+    pub(crate) fn known(&self, stream: u32) -> u32 {
+        self.counts.lock().get(&stream).map_or(State::NEW.lanes, |(count, _)| *count)
+    }
+
+    pub(crate) fn learn(&self, stream: u32, count: u32, now: Timestamp) {
+        self.counts.lock().insert(stream, (count, now));
+    }
+
     /// The first of `count` lanes whose end is in a group.
-    pub(super) fn lane_in(
+    pub(crate) fn lane_in(
         &self,
         keys: Keys,
         count: u32,
         group: GroupId,
         now: Timestamp,
     ) -> Option<u32> {
-        let placement = self.client().placement();
+        let placement = self.client.placement();
         (FIRST_ORDINARY..count).find(|lane| placement.group_of(&keys.from(*lane, now)) == group)
     }
 
     /// Chooses the lane for a commit. The choice affects only its cost (F7).
-    pub(super) async fn lane_for(
+    pub(crate) async fn lane_for(
         &self,
         keys: Keys,
         coordinator: Option<GroupId>,
@@ -136,7 +140,7 @@ impl Schema {
     ) -> Result<u32> {
         let Some(group) = coordinator else { return Ok(OF_LARGE_COMMITS) };
         let (mut count, must_read) = {
-            let mut all = self.lanes.0.lock();
+            let mut all = self.counts.lock();
             let (count, read_at) =
                 all.entry(keys.stream).or_insert((State::NEW.lanes, Timestamp::MIN));
             if let Some(lane) = self.lane_in(keys, *count, group, now) {
@@ -148,14 +152,14 @@ impl Schema {
         };
         if must_read {
             count = self.state_of(keys).await?.lanes;
-            self.lanes.learn(keys.stream, count, now);
-            self.client().look_up_layout().await?;
+            self.learn(keys.stream, count, now);
+            self.client.look_up_layout().await?;
         }
         Ok(self.lane_in(keys, count, group, now).unwrap_or(FIRST_ORDINARY))
     }
 
-    pub(super) async fn state_of(&self, keys: Keys) -> Result<State> {
-        let snapshot = self.client().snapshot(TimestampBound::Strong)?;
+    pub(crate) async fn state_of(&self, keys: Keys) -> Result<State> {
+        let snapshot = self.client.snapshot(TimestampBound::Strong)?;
         State::decode(snapshot.get_many(&[keys.state()]).await?[0].as_ref())
     }
 }

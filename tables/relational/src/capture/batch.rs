@@ -9,8 +9,8 @@ use truetime::Timestamp;
 /// stream has no other change up to its timestamp.
 #[derive(Clone, Debug)]
 pub struct ChangeBatch {
-    pub(super) timestamp: Timestamp,
-    pub(super) records: Vec<ChangeRecord>,
+    pub(crate) timestamp: Timestamp,
+    pub(crate) records: Vec<ChangeRecord>,
 }
 
 /// The kind of a change.

@@ -2,12 +2,12 @@
 
 use super::batch::{ChangeKind, ChangedColumn};
 use super::chunk::{Chunk, Record};
-use super::lanes::Keys;
+use super::lanes::{Keys, Lanes};
 use crate::catalog::Table;
 use crate::catalog::stream::{Capture, Watch};
+use crate::encoding::Prefix;
 use crate::encoding::row;
 use crate::error::Result;
-use crate::lease::Schema;
 use crate::value::{Row, Value};
 use proto::{Key, codec};
 use std::collections::btree_map::Entry;
@@ -96,7 +96,8 @@ fn size(value: &Value) -> usize {
 
 /// Buffers the chunks for the notes of a transaction.
 pub(crate) async fn record(
-    schema: &Schema,
+    lanes: &Lanes,
+    prefix: Prefix,
     txn: &ReadWrite,
     notes: Vec<Note>,
     author: &Author,
@@ -113,12 +114,12 @@ pub(crate) async fn record(
             );
         }
     }
-    let now = schema.client().now()?.latest();
+    let now = lanes.client.now()?.latest();
     let all_bytes = streams.values().flatten().map(Record::bytes).sum();
     let coordinator = txn.coordinator_with(all_bytes, now);
     for (stream, records) in streams {
-        let keys = Keys { prefix: schema.prefix(), stream };
-        let lane = schema.lane_for(keys, coordinator, now).await?;
+        let keys = Keys { prefix, stream };
+        let lane = lanes.lane_for(keys, coordinator, now).await?;
         for (number, chunk) in chunks(txn, author, records).iter().enumerate() {
             let (key, place) = keys.chunk(lane, number);
             txn.put_stamped(key, codec::encode(chunk).into(), vec![place]);
