@@ -15,21 +15,25 @@
 
 mod batch;
 mod bulk;
+mod control;
 mod create_as;
 mod progress;
 mod savepoints;
+mod schema;
+mod settings;
 mod timeout;
+mod universe;
 
 use super::database::Database;
 use super::locate::locate;
 use super::transaction::{ReadOnlyTransaction, Transaction};
-use super::{placement, show, strict, users};
+use super::{show, users};
+use crate::parser::Ast;
 use crate::parser::session::staleness_text;
-use crate::parser::{Ast, Name, TransactionKind, Variable};
-use crate::parser::{DatabaseCommand, PlacementCommand, SchemaCommand, SessionCommand};
+use crate::parser::{SchemaCommand, SessionCommand};
+use crate::query::Params;
 use crate::query::parsed::Parsed;
 use crate::query::result::{Command, ResultSet};
-use crate::query::{NO_PARAMS, Params};
 use batch::Batch;
 use engine::Settings;
 use futures::future::BoxFuture;
@@ -40,11 +44,10 @@ use savepoints::Savepoint;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::Result;
-use tables::internal::{Change, Element, Plan};
-use tables::{Error, ErrorKind, Value, timestamp_text};
+use tables::{Error, ErrorKind};
 use tokio::task::AbortHandle;
 use truetime::Timestamp;
-use txn::client::{MovedRange, ReadWrite, Retryable, SessionToken, TimestampBound};
+use txn::client::{MovedRange, ReadWrite, SessionToken, TimestampBound};
 
 /// The keep-alive interval for an open transaction.
 const KEEP_ALIVE: Duration = Duration::from_secs(3);
@@ -324,345 +327,6 @@ impl Session {
                 .with_hint("run COMMIT or ROLLBACK first"));
         }
         Ok(())
-    }
-
-    /// Starts the transaction that `BEGIN` has announced.
-    async fn start_transaction(&mut self) -> Result<()> {
-        match &self.state {
-            State::Begun(Characteristics { kind: Some(TransactionKind::ReadOnly), .. }) => {
-                let transaction = self.database.begin_read_only(self.bound()).await?;
-                self.state = State::ReadOnly(Box::new(transaction));
-            }
-            State::Begun(wanted) => {
-                let transaction = self.database.begin().await?;
-                if wanted.is_repeatable_read == Some(true) {
-                    transaction.ask_for_repeatable_read();
-                }
-                let keep_alive = KeepAlive::start(transaction.txn.clone());
-                self.state = State::ReadWrite(Box::new(transaction), keep_alive);
-            }
-            _ => {}
-        }
-        Ok(())
-    }
-
-    /// Runs a statement that reads or writes rows, or shows the schema.
-    async fn data(&mut self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
-        self.start_transaction().await?;
-        match &self.state {
-            State::Idle => Box::pin(self.autocommit(parsed, params)).await,
-            State::ReadWrite(transaction, _) => {
-                let result = transaction.run_any(parsed, params).await;
-                if let Err(error) = &result
-                    && error.is_aborted()
-                {
-                    transaction.txn.rollback().await;
-                    self.state = State::Failed(error.message().to_owned());
-                }
-                result
-            }
-            State::ReadOnly(transaction) => {
-                let result = transaction.run_any(parsed, params).await;
-                if let Some(at) = transaction.snapshot.fixed() {
-                    self.has_read(at);
-                }
-                result
-            }
-            State::Failed(reason) => Err(failed(reason)),
-            State::Begun(_) => Err(Error::internal("the transaction has begun")),
-        }
-    }
-
-    async fn autocommit(&mut self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
-        let changes = parsed.is_dml();
-        if !changes {
-            let transaction = self.database.begin_read_only(self.bound()).await?;
-            let result = transaction.run_any(parsed, params).await?;
-            if matches!(result.command, Command::Select | Command::Explain) {
-                self.has_read(transaction.timestamp());
-            }
-            return Ok(result);
-        }
-        let run = self.database.run(|txn| {
-            Box::pin(async move {
-                txn.inner().assume_new_keys(); // safe: the result is used only after the commit
-                txn.run_any(parsed, params).await
-            })
-        });
-        let (result, receipt) = run.await?;
-        self.has_committed(receipt.clone());
-        Ok(result.committed(receipt))
-    }
-
-    fn begin(&mut self, wanted: Characteristics) -> Result<ResultSet> {
-        match &self.state {
-            State::Idle => {
-                self.savepoints.clear();
-                self.state = State::Begun(wanted);
-                Ok(ResultSet::done(Command::Begin))
-            }
-            State::Failed(reason) => Err(failed(reason)),
-            _ => Err(state_error("a transaction is already open")
-                .with_hint("end it with COMMIT or ROLLBACK")),
-        }
-    }
-
-    fn set_transaction(&mut self, wanted: Characteristics) -> Result<ResultSet> {
-        match &mut self.state {
-            State::Begun(known) => {
-                known.kind = wanted.kind.or(known.kind);
-                known.is_repeatable_read = wanted.is_repeatable_read.or(known.is_repeatable_read);
-                Ok(ResultSet::done(Command::Set))
-            }
-            State::Idle => Err(state_error("SET TRANSACTION needs an open transaction")
-                .with_hint("start one with BEGIN")),
-            State::Failed(reason) => Err(failed(reason)),
-            _ => Err(state_error("the transaction has already read or written")
-                .with_hint("SET TRANSACTION must follow BEGIN directly")),
-        }
-    }
-
-    fn set_staleness(&mut self, bound: TimestampBound) -> Result<ResultSet> {
-        if self.in_transaction() {
-            return Err(state_error("READ_ONLY_STALENESS cannot change inside a transaction")
-                .with_hint("run COMMIT or ROLLBACK first"));
-        }
-        self.staleness = bound;
-        Ok(ResultSet::done(Command::Set))
-    }
-
-    async fn set_role(&mut self, role: Option<&Name>) -> Result<ResultSet> {
-        if let Some(own) = &self.role {
-            let message = format!("the session began with role `{own}`, and cannot change it");
-            return Err(Error::new(ErrorKind::PermissionDenied, message));
-        }
-        if self.in_transaction() {
-            return Err(state_error("the role cannot change inside a transaction")
-                .with_hint("run COMMIT or ROLLBACK first"));
-        }
-        self.database = match role {
-            Some(role) => {
-                let limited = self.database.as_role(&role.text).await;
-                limited.map_err(|error| error.at(role.position))?
-            }
-            None => Box::pin(self.database.widened()).await?,
-        };
-        Ok(ResultSet::done(Command::Set))
-    }
-
-    async fn show(&self, variable: Variable) -> Result<ResultSet> {
-        let none = |what: &str, when: &str| {
-            Error::new(ErrorKind::TransactionState, format!("this session has no {what} yet"))
-                .with_hint(format!("it is set by {when}"))
-        };
-        let at = |at: Timestamp| Value::from(timestamp_text(at));
-        Ok(match variable {
-            Variable::CommitTimestamp => {
-                let receipt = self
-                    .commit
-                    .as_ref()
-                    .ok_or_else(|| none("commit timestamp", "a change or COMMIT"))?;
-                show::variable("COMMIT_TIMESTAMP", at(receipt.timestamp))
-            }
-            Variable::ReadTimestamp => {
-                let read = self.read.ok_or_else(|| none("read timestamp", "a read-only query"))?;
-                show::variable("READ_TIMESTAMP", at(read))
-            }
-            Variable::ReadOnlyStaleness => {
-                show::variable("READ_ONLY_STALENESS", Value::from(staleness_text(self.staleness)))
-            }
-            Variable::SessionToken => {
-                show::variable("SESSION_TOKEN", Value::from(self.token.to_string()))
-            }
-            Variable::VersionRetentionPeriod => placement::retention(&self.database).await?,
-        })
-    }
-
-    async fn commit(&mut self) -> Result<ResultSet> {
-        match std::mem::replace(&mut self.state, State::Idle) {
-            State::Idle => {
-                Err(state_error("there is no transaction to commit")
-                    .with_hint("start one with BEGIN"))
-            }
-            State::Begun(_) | State::ReadOnly(_) => Ok(ResultSet::done(Command::Commit)),
-            State::ReadWrite(transaction, keep_alive) => {
-                let committed = transaction.commit().await;
-                drop(keep_alive);
-                let receipt = committed?;
-                self.has_committed(receipt.clone());
-                Ok(ResultSet::done(Command::Commit).committed(receipt))
-            }
-            State::Failed(reason) => {
-                let error = failed(&reason);
-                self.state = State::Failed(reason);
-                Err(error)
-            }
-        }
-    }
-
-    async fn rollback(&mut self) -> Result<ResultSet> {
-        match std::mem::replace(&mut self.state, State::Idle) {
-            State::Idle => Err(state_error("there is no transaction to roll back")),
-            State::ReadWrite(transaction, _keep_alive) => {
-                self.give_up(&transaction).await;
-                Ok(ResultSet::done(Command::Rollback))
-            }
-            _ => Ok(ResultSet::done(Command::Rollback)),
-        }
-    }
-
-    async fn change_schema(&mut self, parsed: &Parsed) -> Result<ResultSet> {
-        if self.in_transaction() {
-            return Err(state_error("the schema cannot change inside a transaction")
-                .with_hint("run COMMIT or ROLLBACK first"));
-        }
-        let change = parsed.schema_change();
-        let change = change.ok_or_else(|| Error::internal("not a schema change"))?;
-        self.check_supported(&change).await?;
-        let schema = &self.database.schema;
-        if self.database.is_strict() {
-            strict::check_change(parsed, &Plan::new(schema.newest().await), schema.formulas())?;
-        }
-        let tag = Command::of(&change);
-        let position = match parsed.statement() {
-            Ast::Schema(SchemaCommand::DropTable { name, .. }) => name.position,
-            _ => None,
-        };
-        let receipt = self.apply_changes(&[change]).await.map_err(|error| error.at(position))?;
-        Ok(ResultSet::done(tag).committed(receipt))
-    }
-
-    async fn apply_changes(&mut self, changes: &[Change]) -> Result<Receipt> {
-        let receipt = self.run_changes(changes).await?.effective_receipt();
-        self.has_committed(receipt.clone());
-        Ok(receipt)
-    }
-
-    /// Refuses a new view or function that Meridian cannot run. Only a batch accepts one.
-    async fn check_supported(&self, change: &Change) -> Result<()> {
-        let Some(name) = change.declared_text() else { return Ok(()) };
-        let schema = &self.database.schema;
-        let before = schema.newest().await;
-        let mut plan = Plan::new(before.clone());
-        plan.add(change, schema.formulas())?;
-        let catalog = plan.catalog()?;
-        let former = before.objects.find(name);
-        let declared = catalog.objects.find(name).filter(|new| Some(*new) != former);
-        declared.map_or(Ok(()), |object| schema.formulas().resolve(&catalog, object).map(drop))
-    }
-
-    /// Runs a database-level statement.
-    async fn database_command(&mut self, command: &DatabaseCommand) -> Result<ResultSet> {
-        if !matches!(command, DatabaseCommand::Show) {
-            self.check_idle()?;
-        }
-        let databases = self.database.databases.clone();
-        match command {
-            DatabaseCommand::Create { name, like, if_not_exists } => {
-                let there = databases.list().await?;
-                let is_there = there.iter().any(|there| there.eq_ignore_ascii_case(&name.text));
-                if !(is_there && *if_not_exists) {
-                    let created = match like {
-                        Some(model) => databases.create_like(&name.text, &model.text).await,
-                        None => databases.create(&name.text, &[]).await,
-                    };
-                    created.map_err(|error| error.at(name.position))?;
-                }
-                Ok(ResultSet::done(Command::CreateDatabase))
-            }
-            DatabaseCommand::Drop { name, if_exists } => {
-                if self.database.name().eq_ignore_ascii_case(&name.text) {
-                    let message = format!("this session uses database `{}`", self.database.name());
-                    return Err(Error::schema(message)
-                        .at(name.position)
-                        .with_hint("run USE main first"));
-                }
-                let there = databases.list().await?;
-                let is_there = there.iter().any(|there| there.eq_ignore_ascii_case(&name.text));
-                if is_there || !if_exists {
-                    let dropped = databases.drop_database(&name.text).await;
-                    dropped.map_err(|error| error.at(name.position))?;
-                }
-                Ok(ResultSet::done(Command::DropDatabase))
-            }
-            DatabaseCommand::Use(name) => {
-                let opened = databases.open(&name.text).await;
-                let mut opened = opened.map_err(|error| error.at(name.position))?;
-                if let Some(user) = &self.database.user {
-                    opened = opened.as_user(user).await?;
-                    opened.check_entry()?;
-                }
-                self.database = opened;
-                Ok(ResultSet::done(Command::Use))
-            }
-            DatabaseCommand::SetSwitch { database, switch, is_on } => {
-                let prefix = self.prefix_of(database.as_ref()).await?;
-                let receipt =
-                    databases.schema_of(prefix).await?.set_switch(*switch, *is_on).await?;
-                self.has_committed(receipt.clone());
-                Ok(ResultSet::done(Command::Alter).committed(receipt))
-            }
-            DatabaseCommand::Tune { database, options, others } => {
-                let prefix = self.prefix_of(database.as_ref()).await?;
-                if let Some(set) = others {
-                    placement::set_options(&self.database, set, &NO_PARAMS).await?;
-                }
-                let change = [Change::SetOptions(Element::Database, options.clone())];
-                let made =
-                    tables::internal::run(&databases.schema_of(prefix).await?, &change, None)
-                        .await?;
-                self.has_committed(made.receipt.clone());
-                Ok(ResultSet::done(Command::Alter).committed(made.receipt))
-            }
-            DatabaseCommand::Show => show::databases(&self.database).await,
-        }
-    }
-
-    /// The prefix of the database that `ALTER DATABASE` means.
-    async fn prefix_of(&self, database: Option<&Name>) -> Result<tables::Prefix> {
-        let Some(name) = database else { return Ok(self.database.prefix()) };
-        Ok(self
-            .database
-            .databases
-            .prefix_of(&name.text)
-            .await
-            .map_err(|error| error.at(name.position))?)
-    }
-
-    /// Runs a key placement statement.
-    async fn placement_command(
-        &mut self,
-        command: &PlacementCommand,
-        params: &Params,
-    ) -> Result<ResultSet> {
-        if !matches!(command, PlacementCommand::ShowRanges(_) | PlacementCommand::ShowPlacements) {
-            self.check_idle()?;
-        }
-        let db = &*self.database;
-        let result = match command {
-            PlacementCommand::Move(requested) => {
-                let on_progress = |done| {
-                    if let Some(watcher) = &self.watcher {
-                        watcher(done);
-                    }
-                };
-                let (result, at) =
-                    placement::move_keys(db, requested, params, &on_progress).await?;
-                self.token.observe(at);
-                result
-            }
-            PlacementCommand::SetOptions(set) => placement::set_options(db, set, params).await?,
-            PlacementCommand::Define(define) => placement::define(db, define).await?,
-            PlacementCommand::Drop { name, if_exists } => {
-                placement::drop(db, name, *if_exists).await?
-            }
-            PlacementCommand::ShowRanges(table) => placement::ranges(db, table.as_ref()).await?,
-            PlacementCommand::ShowPlacements => placement::placements(db).await?,
-        };
-        if let Some(receipt) = &result.receipt {
-            self.has_committed(receipt.clone());
-        }
-        Ok(result)
     }
 }
 

@@ -1,0 +1,146 @@
+//! `BEGIN`, `COMMIT` and `ROLLBACK`, and the statements that read or write rows.
+
+use super::{KeepAlive, Session, State, failed, state_error};
+use crate::parser::TransactionKind;
+use crate::query::Params;
+use crate::query::parsed::Parsed;
+use crate::query::result::{Command, ResultSet};
+use language::parse::Characteristics;
+use tables::Error;
+use tables::Result;
+use txn::client::Retryable;
+
+impl Session {
+    /// Starts the transaction that `BEGIN` has announced.
+    pub(super) async fn start_transaction(&mut self) -> Result<()> {
+        match &self.state {
+            State::Begun(Characteristics { kind: Some(TransactionKind::ReadOnly), .. }) => {
+                let transaction = self.database.begin_read_only(self.bound()).await?;
+                self.state = State::ReadOnly(Box::new(transaction));
+            }
+            State::Begun(wanted) => {
+                let transaction = self.database.begin().await?;
+                if wanted.is_repeatable_read == Some(true) {
+                    transaction.ask_for_repeatable_read();
+                }
+                let keep_alive = KeepAlive::start(transaction.txn.clone());
+                self.state = State::ReadWrite(Box::new(transaction), keep_alive);
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Runs a statement that reads or writes rows, or shows the schema.
+    pub(super) async fn data(&mut self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
+        self.start_transaction().await?;
+        match &self.state {
+            State::Idle => Box::pin(self.autocommit(parsed, params)).await,
+            State::ReadWrite(transaction, _) => {
+                let result = transaction.run_any(parsed, params).await;
+                if let Err(error) = &result
+                    && error.is_aborted()
+                {
+                    transaction.txn.rollback().await;
+                    self.state = State::Failed(error.message().to_owned());
+                }
+                result
+            }
+            State::ReadOnly(transaction) => {
+                let result = transaction.run_any(parsed, params).await;
+                if let Some(at) = transaction.snapshot.fixed() {
+                    self.has_read(at);
+                }
+                result
+            }
+            State::Failed(reason) => Err(failed(reason)),
+            State::Begun(_) => Err(Error::internal("the transaction has begun")),
+        }
+    }
+
+    pub(super) async fn autocommit(
+        &mut self,
+        parsed: &Parsed,
+        params: &Params,
+    ) -> Result<ResultSet> {
+        let changes = parsed.is_dml();
+        if !changes {
+            let transaction = self.database.begin_read_only(self.bound()).await?;
+            let result = transaction.run_any(parsed, params).await?;
+            if matches!(result.command, Command::Select | Command::Explain) {
+                self.has_read(transaction.timestamp());
+            }
+            return Ok(result);
+        }
+        let run = self.database.run(|txn| {
+            Box::pin(async move {
+                txn.inner().assume_new_keys(); // safe: the result is used only after the commit
+                txn.run_any(parsed, params).await
+            })
+        });
+        let (result, receipt) = run.await?;
+        self.has_committed(receipt.clone());
+        Ok(result.committed(receipt))
+    }
+
+    pub(super) fn begin(&mut self, wanted: Characteristics) -> Result<ResultSet> {
+        match &self.state {
+            State::Idle => {
+                self.savepoints.clear();
+                self.state = State::Begun(wanted);
+                Ok(ResultSet::done(Command::Begin))
+            }
+            State::Failed(reason) => Err(failed(reason)),
+            _ => Err(state_error("a transaction is already open")
+                .with_hint("end it with COMMIT or ROLLBACK")),
+        }
+    }
+
+    pub(super) fn set_transaction(&mut self, wanted: Characteristics) -> Result<ResultSet> {
+        match &mut self.state {
+            State::Begun(known) => {
+                known.kind = wanted.kind.or(known.kind);
+                known.is_repeatable_read = wanted.is_repeatable_read.or(known.is_repeatable_read);
+                Ok(ResultSet::done(Command::Set))
+            }
+            State::Idle => Err(state_error("SET TRANSACTION needs an open transaction")
+                .with_hint("start one with BEGIN")),
+            State::Failed(reason) => Err(failed(reason)),
+            _ => Err(state_error("the transaction has already read or written")
+                .with_hint("SET TRANSACTION must follow BEGIN directly")),
+        }
+    }
+
+    pub(super) async fn commit(&mut self) -> Result<ResultSet> {
+        match std::mem::replace(&mut self.state, State::Idle) {
+            State::Idle => {
+                Err(state_error("there is no transaction to commit")
+                    .with_hint("start one with BEGIN"))
+            }
+            State::Begun(_) | State::ReadOnly(_) => Ok(ResultSet::done(Command::Commit)),
+            State::ReadWrite(transaction, keep_alive) => {
+                let committed = transaction.commit().await;
+                drop(keep_alive);
+                let receipt = committed?;
+                self.has_committed(receipt.clone());
+                Ok(ResultSet::done(Command::Commit).committed(receipt))
+            }
+            State::Failed(reason) => {
+                let error = failed(&reason);
+                self.state = State::Failed(reason);
+                Err(error)
+            }
+        }
+    }
+
+    pub(super) async fn rollback(&mut self) -> Result<ResultSet> {
+        match std::mem::replace(&mut self.state, State::Idle) {
+            State::Idle => Err(state_error("there is no transaction to roll back")),
+            State::ReadWrite(transaction, _keep_alive) => {
+                self.give_up(&transaction).await;
+                Ok(ResultSet::done(Command::Rollback))
+            }
+            _ => Ok(ResultSet::done(Command::Rollback)),
+        }
+    }
+}
