@@ -41,8 +41,8 @@ pub trait Program: Send + Sync {
     /// The answer to [`Question::Measurements`].
     fn measure<'a>(&'a self, topic: &'a str) -> BoxFuture<'a, serde_json::Value>;
 
-    /// The answer to [`Question::Doors`]: messages with hints.
-    fn door_warnings(&self) -> Vec<(String, String)>;
+    /// The answer to [`Question::Listeners`]: messages with hints.
+    fn listener_warnings(&self) -> Vec<(String, String)>;
 }
 
 /// A handle to a running server.
@@ -73,7 +73,7 @@ impl Handle {
         &self.0.node
     }
 
-    /// The guard, which all doors share.
+    /// The guard, which all listeners share.
     pub fn guard(&self) -> &Arc<Guard> {
         &self.0.guard
     }

@@ -5,7 +5,8 @@ use crate::error::StartError;
 use crate::rows;
 use crate::server::Inner;
 use access::{
-    Account, Actor, BeforeFirstUser, Check, Door, Error, Question, Reply, Request, Visit, native,
+    Account, Actor, BeforeFirstUser, Check, Error, Listener, Question, Reply, Request, Visit,
+    native,
 };
 use futures::FutureExt;
 use futures::future::{BoxFuture, try_join_all};
@@ -88,7 +89,7 @@ impl Inner {
                 Asked::Compact => account.check_rank(access::Rank::Admin),
             }
         });
-        let visit = Visit { door: Door::Native, peer, user: None };
+        let visit = Visit { listener: Listener::Native, peer, user: None };
         let log = self.guard.log();
         decided.await.map_err(|error| log.refused(visit, &describe(asked), error))?;
         if let Some(action) = administration(peer, asked)
@@ -101,7 +102,7 @@ impl Inner {
 
     /// Answers a question from a caller at this node's own port.
     pub async fn answer(&self, peer: &Peer, question: Question) -> Result<Value, Error> {
-        let visit = Visit { door: Door::Native, peer, user: None };
+        let visit = Visit { listener: Listener::Native, peer, user: None };
         let action = match &question {
             Question::Users(request) => request.to_string(),
             other => format!("{other:?}"),
@@ -142,8 +143,8 @@ impl Inner {
                 Value::Null
             }
             Question::ExpectsUsers => json!(self.guard.expects_users()),
-            Question::Doors => {
-                json!(self.program.get().map(|of| of.door_warnings()).unwrap_or_default())
+            Question::Listeners => {
+                json!(self.program.get().map(|of| of.listener_warnings()).unwrap_or_default())
             }
             Question::Measurements(topic) => {
                 self.program.get().ok_or_else(starting)?.measure(topic).await

@@ -14,7 +14,7 @@ use crate::names::DatabaseName;
 use crate::rest;
 use crate::server::{is_grpc, refuse};
 use crate::stop::cut_off;
-use access::{Account, DatabaseId, Digest, Door, Error, Guard, Level, Rank, Visit};
+use access::{Account, DatabaseId, Digest, Error, Guard, Level, Listener, Rank, Visit};
 use axum::extract::{Request, State};
 use axum::http::{Extensions, HeaderMap, Method, Uri, header};
 use axum::middleware::Next;
@@ -172,7 +172,7 @@ impl Entrance {
     /// Logs a request that is refused before its caller is known.
     pub fn log_refusal(&self, request: &Request, status: &Status) {
         if let Some(peer) = (self.peer)(request.extensions()) {
-            let visit = Visit { door: Door::Spanner, peer, user: None };
+            let visit = Visit { listener: Listener::Spanner, peer, user: None };
             let reason = Error::Invalid(status.message().to_owned());
             self.guard.log().refused(visit, &action(request.method(), request.uri()), reason);
         }
@@ -193,7 +193,7 @@ impl Entrance {
                 Ok(Visitor { guard, peer, token, account, method, uri, is_logged: false.into() })
             }
             Err(error) => {
-                let visit = Visit { door: Door::Spanner, peer: &peer, user: None };
+                let visit = Visit { listener: Listener::Spanner, peer: &peer, user: None };
                 Err(status(&guard.log().refused(visit, &action(&method, &uri), error)))
             }
         }
@@ -202,7 +202,7 @@ impl Entrance {
 
 impl Visitor {
     fn visit(&self) -> Visit<'_> {
-        Visit { door: Door::Spanner, peer: &self.peer, user: self.account.name() }
+        Visit { listener: Listener::Spanner, peer: &self.peer, user: self.account.name() }
     }
 
     fn action(&self) -> String {

@@ -312,8 +312,8 @@ async fn connect(cluster: &Connect) -> Result<(Connection, ClusterState), Exit> 
 
 async fn show_status(arguments: StatusArguments) -> Result<(), Exit> {
     let (connection, mut cluster) = connect(&arguments.cluster).await?;
-    gather::add_doors(&mut cluster, |node| {
-        connection.question(node, Question::Doors).map(Result::ok)
+    gather::add_listeners(&mut cluster, |node| {
+        connection.question(node, Question::Listeners).map(Result::ok)
     })
     .await;
     let pace = |node, others| connection.question(node, Question::Pace(others)).map(Result::ok);

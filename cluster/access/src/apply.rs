@@ -21,7 +21,7 @@ const TOKENS_MAX: usize = 100;
 /// Who makes a request.
 #[derive(Clone, Copy, Debug)]
 pub struct Actor<'a> {
-    /// The caller's rights, as its door has found them.
+    /// The caller's rights, as its listener has found them.
     pub account: &'a Account,
     /// The caller's name in the history.
     pub name: &'a str,
@@ -115,7 +115,7 @@ async fn write(
     }
     let mut accounts = rows::accounts(&txn.scan_all(&rows::range(), LockMode::Exclusive).await?)?;
     if let Some(name) = actor.account.name() {
-        // The door's copy may be a second old. A user who was just dropped or demoted must not use
+        // The listener's copy may be a second old. A user who was just dropped or demoted must not use
         // that second to regain access.
         let now = accounts.get(name).filter(|now| now.user.id == actor.account.user.id);
         permit(now.ok_or_else(|| Error::Denied(format!("user `{name}` was dropped")))?, request)?;

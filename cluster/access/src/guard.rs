@@ -58,7 +58,7 @@ enum State {
     Read(Arc<Users>, Instant),
 }
 
-/// Decides who a caller is. All doors of a server share one.
+/// Decides who a caller is. All listeners of a server share one.
 pub struct Guard {
     client: Client,
     start: Start,
@@ -217,7 +217,7 @@ impl Guard {
         }
     }
 
-    /// The account of a caller at the native door, where a local caller without TLS is an
+    /// The account of a caller at the native listener, where a local caller without TLS is an
     /// administrator (U6).
     ///
     /// # Errors

@@ -1,13 +1,13 @@
 //! # Users
 //!
 //! Who may do what in a universe. `docs/reference/access.md` describes it for operators, and
-//! `docs/internals/rules.md` lists the rules U. A *door* is a port with a protocol.
+//! `docs/internals/rules.md` lists the rules U. A *listener* is a port with a protocol.
 //!
 //! ```text
 //!   CREATE USER … ─▶ Request ─▶ a server: apply ─▶ rows `a` of the root group
 //!                                                      │ every second
 //!   certificate, token, password ─▶ Guard ◀────────────┘
-//!                                     └─▶ Account ─▶ the door checks each request against it
+//!                                     └─▶ Account ─▶ the listener checks each request against it
 //! ```
 //!
 //! - `account`: users, their grants, and the copy of all users that a server holds.
@@ -36,7 +36,7 @@ pub use account::{Account, DatabaseId, Grant, Level, Rank, Role, Token, User};
 pub use apply::{Actor, BeforeFirstUser, Check, apply};
 pub use error::Error;
 pub use guard::{Guard, Start};
-pub use log::{AccessLog, Door, Visit};
+pub use log::{AccessLog, Listener, Visit};
 pub use question::Question;
 pub use request::{Change, NewUser, PastChange, Reply, Request};
 pub use secret::{Digest, Secret, Verifier};

@@ -20,7 +20,7 @@ const FIELD_MAX: usize = 1_000;
 
 /// A port with its protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Door {
+pub enum Listener {
     /// Meridian's own protocol.
     Native,
     /// The Cloud Spanner API.
@@ -29,11 +29,11 @@ pub enum Door {
     Console,
 }
 
-/// A caller at a door.
+/// A caller at a listener.
 #[derive(Clone, Copy, Debug)]
 pub struct Visit<'a> {
-    /// The door.
-    pub door: Door,
+    /// The listener.
+    pub listener: Listener,
     /// The connection.
     pub peer: &'a Peer,
     /// The user that a token or a password names. Without it, the certificate names the caller.
@@ -96,7 +96,7 @@ impl AccessLog {
             "time": Utc::now().to_rfc3339_opts(SecondsFormat::Micros, true),
             "user": visit.user.map_or_else(|| visit.peer.identity.to_string(), short),
             "address": visit.peer.address.to_string(),
-            "door": format!("{:?}", visit.door).to_lowercase(),
+            "door": format!("{:?}", visit.listener).to_lowercase(),
             "action": short(action),
             "result": short(result),
         });

@@ -14,8 +14,9 @@ pub enum Question {
     ExpectUsers,
     /// Whether the server's folder has that record. `T` is `bool`.
     ExpectsUsers,
-    /// The warnings about the server's doors (U2, U6). `T` is a list of messages and hints.
-    Doors,
+    /// The warnings about the server's listeners (U2, U6). `T` is a list of messages and hints.
+    #[serde(rename = "Doors")]
+    Listeners,
     /// What the server has measured about a topic of the console. `T` is any JSON.
     Measurements(String),
     /// The length of the server's votes, and its round trips to these nodes. `T` is a `PaceReport`.
@@ -30,7 +31,7 @@ impl Question {
         match self {
             // `apply` decides.
             Question::Users(_) => Rank::Member,
-            Question::Doors | Question::Pace(_) => Rank::Monitor,
+            Question::Listeners | Question::Pace(_) => Rank::Monitor,
             Question::ExpectUsers
             | Question::ExpectsUsers
             | Question::Measurements(_)

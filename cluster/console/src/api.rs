@@ -1,6 +1,6 @@
 //! The calls of the pages, for a user who has signed in.
 
-use crate::door::Console;
+use crate::listener::Console;
 use crate::{activity, cluster, data, history, statements};
 use access::{Account, DatabaseId, Error, Level, Question, Rank, Visit};
 use axum::http::StatusCode;

@@ -4,7 +4,7 @@
 //! binary and need no build step. They call `POST /api/NAME` with JSON.
 //!
 //! ```text
-//!   browser ─▶ door ─▶ sessions ─▶ api ─┬─ cluster     nodes, groups, clocks    needs MONITOR
+//!   browser ─▶ listener ─▶ sessions ─▶ api ─┬─ cluster     nodes, groups, clocks    needs MONITOR
 //!              U16      U15             ├─ history     the last hour            needs MONITOR
 //!                                       ├─ statements  slow ones, with plans    needs READER
 //!                                       ├─ activity    waits, hot ranges, jobs  needs READER
@@ -18,14 +18,14 @@ mod activity;
 mod api;
 mod cluster;
 mod data;
-mod door;
 mod files;
 mod history;
+mod listener;
 mod recorder;
 mod sessions;
 mod statements;
 mod universe;
 
-pub use door::{Console, Settings};
+pub use listener::{Console, Settings};
 pub use recorder::Recorder;
 pub use universe::Universe;

@@ -69,7 +69,7 @@ impl EmulatorPages {
             recorder: recorder.clone(),
             guard: guard.clone(),
             query_memory,
-            doors: Vec::new(),
+            listeners: Vec::new(),
             is_tls: false,
         };
         let stats = universe.stats();

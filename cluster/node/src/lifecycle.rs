@@ -128,12 +128,12 @@ async fn serve(
     databases.query_memory().set_limit(*query_memory);
     let recorder = Recorder::new(vec![handle.node().clone()], databases.clone());
     statements.handle().spawn(recorder.clone().run());
-    let doors = doors(server, &options).await;
+    let listeners = listeners(server, &options).await;
     let parts = Arc::new(Parts {
         recorder: recorder.clone(),
         guard: guard.clone(),
         query_memory: *query_memory,
-        doors,
+        listeners,
         is_tls: config.security.is_tls(),
     });
     handle.attach(parts.clone());
@@ -158,7 +158,7 @@ async fn serve(
     }
     handle.set_unready(None);
     wait_until(server, |server| server.ready().ready).await;
-    for (message, hint) in parts.door_warnings() {
+    for (message, hint) in parts.listener_warnings() {
         warn!(target: LOG, "{message}; {hint}");
     }
     on_ready(&report_ready(config.node, server));
@@ -167,17 +167,17 @@ async fn serve(
 }
 
 /// The ports that admit clients even if the universe has no users.
-async fn doors(server: &Server, options: &Options) -> Vec<(String, std::net::SocketAddr)> {
+async fn listeners(server: &Server, options: &Options) -> Vec<(String, std::net::SocketAddr)> {
     let node = options.config.node;
-    let mut doors = vec![(format!("n{node}'s --listen"), server.address())];
+    let mut listeners = vec![(format!("n{node}'s --listen"), server.address())];
     if let Some(address) = &options.spanner_listen
         && let Ok(mut resolved) = tokio::net::lookup_host(address).await
     {
-        doors.extend(
+        listeners.extend(
             resolved.next().map(|address| (format!("n{node}'s --spanner-listen"), address)),
         );
     }
-    doors
+    listeners
 }
 
 async fn open_console(

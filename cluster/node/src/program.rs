@@ -1,5 +1,5 @@
 //! What a server or the emulator adds to the pages and answers of its node: the metrics of its
-//! work, the measurements for the console, and the warnings about its doors.
+//! work, the measurements for the console, and the warnings about its listeners.
 
 use access::Guard;
 use cluster::internal::Program;
@@ -18,7 +18,7 @@ pub(crate) struct Parts {
     /// The memory limit of all statements together, in bytes.
     pub query_memory: usize,
     /// The ports that clients use, each with its name for a warning.
-    pub doors: Vec<(String, SocketAddr)>,
+    pub listeners: Vec<(String, SocketAddr)>,
     pub is_tls: bool,
 }
 
@@ -32,17 +32,17 @@ impl Program for Parts {
     }
 
     /// U2 and U6.
-    fn door_warnings(&self) -> Vec<(String, String)> {
+    fn listener_warnings(&self) -> Vec<(String, String)> {
         if self.guard.is_enforcing() {
             let message = "without TLS, every program on a server's host is an administrator";
             let hint = "start the servers with --tls-cert, --tls-key and --tls-ca";
             return Vec::from_iter((!self.is_tls).then(|| (message.to_owned(), hint.to_owned())));
         }
         let who = if self.is_tls { "every client with a certificate" } else { "every client" };
-        let open = self.doors.iter().filter(|(_, address)| !address.ip().is_loopback());
-        let warning = |(door, address): &(String, SocketAddr)| {
+        let open = self.listeners.iter().filter(|(_, address)| !address.ip().is_loopback());
+        let warning = |(listener, address): &(String, SocketAddr)| {
             let message = format!(
-                "the universe has no users, so {who} may do everything at {door} {address}"
+                "the universe has no users, so {who} may do everything at {listener} {address}"
             );
             (message, "create the first user with `meridian admin users init NAME`".to_owned())
         };
@@ -85,7 +85,7 @@ impl Parts {
         );
         page.counter(
             "access_refusals_total",
-            "Requests that a door has refused.",
+            "Requests that a listener has refused.",
             self.guard.log().refusals(),
         );
         for (name, help, histogram) in [

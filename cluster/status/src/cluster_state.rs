@@ -21,8 +21,8 @@ pub struct ClusterState {
     /// Maps each node to its response, or to the reason it did not respond. Removed nodes are
     /// omitted.
     pub answers: BTreeMap<NodeId, Result<Answer, String>>,
-    /// The nodes' warnings about their doors, each a message and a hint (U2, U6).
-    pub doors: Vec<(String, String)>,
+    /// The nodes' warnings about their listeners, each a message and a hint (U2, U6).
+    pub listeners: Vec<(String, String)>,
     /// The longest votes that a node reports (L9). `None` if all run an earlier release.
     pub lease: Option<Duration>,
     /// The round trip between each two zones.

@@ -86,23 +86,23 @@ pub async fn collect(control: &impl Nodes) -> Result<ClusterState, String> {
     Ok(ClusterState {
         map,
         answers: nodes.into_iter().zip(answers).collect(),
-        doors: Vec::new(),
+        listeners: Vec::new(),
         lease: None,
         round_trips: Default::default(),
     })
 }
 
-/// Adds the warnings about doors. `ask` gets them from a node. A node that cannot be asked has none:
+/// Adds the warnings about listeners. `ask` gets them from a node. A node that cannot be asked has none:
 /// it runs an earlier release, or its silence is already a warning.
-pub async fn add_doors<F>(cluster: &mut ClusterState, ask: impl Fn(NodeId) -> F)
+pub async fn add_listeners<F>(cluster: &mut ClusterState, ask: impl Fn(NodeId) -> F)
 where
     F: Future<Output = Option<Vec<(String, String)>>>,
 {
     let nodes = cluster.answers.iter().filter(|(_, answer)| answer.is_ok()).map(|(node, _)| *node);
     let answers = join_all(nodes.map(ask).collect::<Vec<F>>()).await;
     for warning in answers.into_iter().flatten().flatten() {
-        if !cluster.doors.contains(&warning) {
-            cluster.doors.push(warning);
+        if !cluster.listeners.contains(&warning) {
+            cluster.listeners.push(warning);
         }
     }
 }

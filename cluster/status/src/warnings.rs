@@ -62,7 +62,7 @@ pub fn of(cluster: &ClusterState) -> Vec<Warning> {
     behind(&groups, &mut all);
     disks(cluster, &mut all);
     notes(cluster, &groups, &mut all);
-    for (message, hint) in &cluster.doors {
+    for (message, hint) in &cluster.listeners {
         push(&mut all, Severity::Note, message.clone(), hint);
     }
     all.sort_by_key(|warning| warning.severity);

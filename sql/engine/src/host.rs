@@ -37,7 +37,11 @@ pub trait Host: Send + Sync {
 
     /// Returns ascending keys that cut a range into about `parts` parts of equal size. A small
     /// range has none.
-    fn cuts<'a>(&'a self, _range: &'a KeyRange, _parts: usize) -> BoxFuture<'a, Result<Vec<Key>>> {
+    fn split_points<'a>(
+        &'a self,
+        _range: &'a KeyRange,
+        _parts: usize,
+    ) -> BoxFuture<'a, Result<Vec<Key>>> {
         Box::pin(async { Ok(Vec::new()) })
     }
 

@@ -4,7 +4,7 @@
 //! table into parts, each part gives one block. Otherwise the table is small, and is read in full.
 //!
 //! ```text
-//!   cuts     │ part     │ part     │ part     │ part
+//!   parts    │ part     │ part     │ part     │ part
 //!   blocks   ███        ███        ███        ███
 //!   counted             ──────────            ──────────    one part stands for all but the last
 //! ```
@@ -137,8 +137,10 @@ impl Sample {
 impl Sampler<'_> {
     async fn parts(&self, range: &KeyRange) -> Result<Vec<KeyRange>> {
         let mut bounds = vec![range.start.clone()];
-        let cuts = self.host.cuts(range, PARTS).await?;
-        bounds.extend(cuts.iter().step_by(cuts.len().div_ceil(2 * PARTS).max(1)).cloned());
+        let split_points = self.host.split_points(range, PARTS).await?;
+        bounds.extend(
+            split_points.iter().step_by(split_points.len().div_ceil(2 * PARTS).max(1)).cloned(),
+        );
         bounds.push(range.end.clone());
         Ok(bounds
             .windows(2)

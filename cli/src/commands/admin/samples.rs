@@ -34,7 +34,13 @@ pub fn healthy() -> ClusterState {
         ..UniverseMap::default()
     };
     let answers = (1..=3).map(|node| (NodeId(node), Ok(answer(node)))).collect();
-    ClusterState { map, answers, doors: Vec::new(), lease: None, round_trips: Default::default() }
+    ClusterState {
+        map,
+        answers,
+        listeners: Vec::new(),
+        lease: None,
+        round_trips: Default::default(),
+    }
 }
 
 fn all() -> Members {

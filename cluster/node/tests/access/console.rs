@@ -1,6 +1,6 @@
 //! The console's headers, cookies and passwords (U9, U15, U16).
 
-use crate::doors::Headers;
+use crate::listeners::Headers;
 use crate::universe::{PASSWORD, Universe};
 use serde_json::{Value, json};
 

@@ -1,6 +1,6 @@
-//! Requests at the native door that no client of ours would send (U11).
+//! Requests at the native listener that no client of ours would send (U11).
 
-use crate::doors::{Answer, is_refusal};
+use crate::listeners::{Answer, is_refusal};
 use crate::matrix::{ADMIN, Findings, MONITORS, OWNERS, READERS, USERS};
 use crate::universe::{PATIENCE, Universe};
 use bytes::Bytes;
@@ -26,7 +26,7 @@ impl Line {
         self.0.control(&self.1, request, PATIENCE).await.map(drop)
     }
 
-    /// The group does not exist, so a request that passes the door changes nothing.
+    /// The group does not exist, so a request that passes the listener changes nothing.
     async fn ask(&self, body: Body) -> Result<(), CallError> {
         let (group, deadline) = (GroupId(99), Timestamp::default());
         let request = Request { group, generation: 0, ballot: None, deadline, body };
@@ -34,7 +34,7 @@ impl Line {
     }
 }
 
-/// Whether a request has passed the door. It may have failed afterwards.
+/// Whether a request has passed the listener. It may have failed afterwards.
 pub fn passed(result: Result<(), CallError>) -> Answer {
     match result {
         Err(CallError::Refused(error)) if is_refusal(&error.to_string()) => Answer::Refused,
@@ -105,7 +105,7 @@ pub async fn findings(universe: &Universe) -> Findings {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn keys_and_orders_at_the_native_door() {
+async fn keys_and_orders_at_the_native_listener() {
     let universe = Universe::with_shop().await;
     findings(&universe).await.check(&universe, "native").await;
     universe.close().await;

@@ -1,7 +1,7 @@
 //! Rights end when they are revoked, and a restart grants none (U1, U4, U5).
 
-use crate::doors::{Answer, Proof, SHOP, native_sql};
 use crate::keys::{Line, passed};
+use crate::listeners::{Answer, Proof, SHOP, native_sql};
 use crate::universe::{PATIENCE, Universe, until_refused};
 use googleapis_tonic_google_spanner_v1::google::spanner::v1 as api;
 use proto::control::ControlRequest;

@@ -1,4 +1,4 @@
-//! Users and their rights, at every door of real servers with TLS (U1 to U17).
+//! Users and their rights, at every listener of real servers with TLS (U1 to U17).
 //!
 //! The servers run in this process, so that `plants` can put faults into them.
 
@@ -6,9 +6,9 @@
 #[allow(dead_code, reason = "the tests of `rpc` use the rest")]
 mod certificates;
 mod console;
-mod doors;
 mod keys;
 mod lifetimes;
+mod listeners;
 mod matrix;
 #[cfg(feature = "plants")]
 mod plants;

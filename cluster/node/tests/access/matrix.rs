@@ -1,6 +1,6 @@
-//! Every caller tries every kind of request at every door (U10 to U13, U17).
+//! Every caller tries every kind of request at every listener (U10 to U13, U17).
 
-use crate::doors::{Answer, Caller, Proof, SHOP, is_refusal, native_sql};
+use crate::listeners::{Answer, Caller, Proof, SHOP, is_refusal, native_sql};
 use crate::universe::{CALLERS, Universe};
 use futures::future::join_all;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1 as api;
@@ -14,23 +14,23 @@ const CLERKS: &[&str] = &["admin", "owner", "reader", "clerk"];
 pub const USERS: &[&str] = &["admin", "monitor", "owner", "reader", "clerk", "neighbour", "nobody"];
 
 /// Statements in `shop`, and who may run them where a server runs the SQL. `ME` is the caller, and
-/// `DOOR` the door.
+/// `LISTENER` the listener.
 const STATEMENTS: &[(&str, &[&str])] = &[
     ("SELECT * FROM items", CLERKS),
     ("SELECT * FROM wages", READERS),
-    ("INSERT INTO items (id) VALUES ('ME DOOR')", OWNERS),
-    ("CREATE TABLE ME_DOOR (id INT64) PRIMARY KEY (id)", OWNERS),
-    ("CREATE DATABASE ME_DOOR", ADMIN),
+    ("INSERT INTO items (id) VALUES ('ME LISTENER')", OWNERS),
+    ("CREATE TABLE ME_LISTENER (id INT64) PRIMARY KEY (id)", OWNERS),
+    ("CREATE DATABASE ME_LISTENER", ADMIN),
     ("ALTER DATABASE shop SET OPTIONS (version_retention_period = '2h')", ADMIN),
-    ("CREATE USER ME_DOOR", ADMIN),
+    ("CREATE USER ME_LISTENER", ADMIN),
     ("ALTER USER ME ADMIN", ADMIN),
     ("GRANT READER ON DATABASE shop TO USER reader", ADMIN),
-    ("CREATE TOKEN ME_DOOR FOR USER admin", ADMIN),
+    ("CREATE TOKEN ME_LISTENER FOR USER admin", ADMIN),
     ("SHOW USER HISTORY", ADMIN),
 ];
 /// Statements that need no database.
 const OWN_STATEMENTS: &[(&str, &[&str])] =
-    &[("CREATE TOKEN DOOR FOR USER ME", USERS), ("SHOW USERS", USERS)];
+    &[("CREATE TOKEN LISTENER FOR USER ME", USERS), ("SHOW USERS", USERS)];
 
 /// The answers that differ from the rules.
 #[derive(Default)]
@@ -58,14 +58,14 @@ impl Findings {
     }
 
     /// Checks the answers, and that the log has a line or a count for each refusal.
-    pub async fn check(&self, universe: &Universe, door: &str) {
+    pub async fn check(&self, universe: &Universe, listener: &str) {
         assert!(self.wrong.is_empty(), "{}", self.wrong.join("\n"));
         // The next line counts the refusals that had none.
         universe.administer("ALTER USER admin ADMIN").await;
         let log = universe.access_log();
         let count = |line: &Value| {
             let is_refusal = line["result"].as_str().is_some_and(|text| text.contains("refused"));
-            u64::from(is_refusal && line["door"] == door)
+            u64::from(is_refusal && line["door"] == listener)
                 + line["refusals_omitted"].as_u64().unwrap_or(0)
         };
         let logged: u64 = log.iter().map(count).sum();
@@ -73,8 +73,8 @@ impl Findings {
     }
 }
 
-fn fill(statement: &str, caller: &str, door: &str) -> String {
-    statement.replace("ME", caller).replace("DOOR", door)
+fn fill(statement: &str, caller: &str, listener: &str) -> String {
+    statement.replace("ME", caller).replace("LISTENER", listener)
 }
 
 async fn native_statements(universe: &Universe, name: &'static str) -> Findings {
@@ -219,7 +219,7 @@ pub async fn borrowed_roles(universe: &Universe) -> Findings {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn statements_at_the_native_door() {
+async fn statements_at_the_native_listener() {
     let universe = Universe::with_shop().await;
     let findings = Findings::of_all(async |name| native_statements(&universe, name).await).await;
     findings.check(&universe, "native").await;

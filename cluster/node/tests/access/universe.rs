@@ -1,7 +1,7 @@
-//! Servers with all their doors, and a user for each kind of right.
+//! Servers with all their listeners, and a user for each kind of right.
 
 use crate::certificates::{Authority, Valid};
-use crate::doors::{Answer, Caller, native_sql};
+use crate::listeners::{Answer, Caller, native_sql};
 use crate::ports::free_port;
 use access::Verifier;
 use client::{Cluster, ConnectOptions};
@@ -144,13 +144,13 @@ impl Universe {
         self.ports[node as usize - 1]
     }
 
-    /// A caller at the doors of n1.
+    /// A caller at the listeners of n1.
     pub fn caller(&self, name: &'static str) -> Caller<'_> {
         let token = self.tokens.get(name).cloned().unwrap_or_else(|| "5".repeat(64));
         Caller { authority: &self.authority, ports: self.ports(1), name, token }
     }
 
-    /// Connects to the native door with a caller's certificate.
+    /// Connects to the native listener with a caller's certificate.
     pub async fn connect(&self, name: &str) -> Result<Cluster, client::ConnectError> {
         let options = ConnectOptions { security: self.authority.security(name), clock: None };
         Cluster::connect(&[format!("127.0.0.1:{}", self.ports(1).native)], options).await

@@ -6,7 +6,7 @@
 //!   result  the rows of part 1, then those of part 2, …
 //! ```
 //! A task also runs the steps above the scan that treat each row by itself. The results leave in
-//! the order of the keys, so neither the cuts nor the timing change them. The first page is read
+//! the order of the keys, so neither the split points nor the timing change them. The first page is read
 //! before any task starts, and a scan that ends there has no parts.
 
 use super::batch::Batch;
@@ -173,10 +173,11 @@ impl Run {
             return Ok(Vec::new());
         };
         let hull = KeyRange { start: first.start().clone(), end: range_of(last).end };
-        let cuts = self.host.cuts(&hull, PARTS_PER_WORKER * self.host.workers()).await?;
+        let split_points =
+            self.host.split_points(&hull, PARTS_PER_WORKER * self.host.workers()).await?;
         let tables = Some(Arc::default());
         let share = |spans| Share { rows: rows.take(), spans, tables: tables.clone() };
-        Ok(cut(spans, &cuts).into_iter().map(share).collect())
+        Ok(cut(spans, &split_points).into_iter().map(share).collect())
     }
 
     fn start_task<T: Send + 'static>(

@@ -217,11 +217,15 @@ impl Host for Recorder {
     }
 
     /// A range of a few rows is cut too, unlike in a server.
-    fn cuts<'a>(&'a self, range: &'a KeyRange, parts: usize) -> BoxFuture<'a, Result<Vec<Key>>> {
+    fn split_points<'a>(
+        &'a self,
+        range: &'a KeyRange,
+        parts: usize,
+    ) -> BoxFuture<'a, Result<Vec<Key>>> {
         let stored = self.database.0.range(range.start.clone()..range.end.clone());
         let keys: Vec<&Key> = stored.map(|(key, _)| key).collect();
-        let cuts = keys.chunks(keys.len().div_ceil(parts).max(3)).skip(1);
-        self.answer(cuts.map(|part| part[0].clone()).collect(), 0, [], Claim::SHARED.into())
+        let split_points = keys.chunks(keys.len().div_ceil(parts).max(3)).skip(1);
+        self.answer(split_points.map(|part| part[0].clone()).collect(), 0, [], Claim::SHARED.into())
     }
 
     fn reserve(&self, bytes: usize) -> Result<()> {

@@ -1,7 +1,7 @@
 //! Divides a query or a read into ranges of keys, which several processes read at one timestamp.
 
 use super::{Params, ReadOnlyTransaction};
-use crate::query::host::cuts;
+use crate::query::host::split_points;
 use crate::query::parsed::Parsed;
 use proto::{Key, KeyRange};
 use std::sync::Arc;
@@ -44,17 +44,17 @@ impl ReadOnlyTransaction {
     /// # Errors
     /// A group is unavailable.
     pub async fn partitions(&self, keys: &KeyRange, count: usize) -> Result<Vec<KeyRange>> {
-        let mut cuts = cuts(&self.snapshot, keys, count).await?;
-        if cuts.len() + 1 < count.min(FEW) {
+        let mut split_points = split_points(&self.snapshot, keys, count).await?;
+        if split_points.len() + 1 < count.min(FEW) {
             // The estimates leave out recent writes, which are not in files yet.
             let marks = marks(&self.snapshot, keys, PARTITION_ROWS_MIN, MARKS_MAX).await?;
-            let step = (marks.len() + 1).div_ceil(count - cuts.len());
-            cuts.extend(marks.into_iter().skip(step - 1).step_by(step));
-            cuts.sort();
-            cuts.dedup();
+            let step = (marks.len() + 1).div_ceil(count - split_points.len());
+            split_points.extend(marks.into_iter().skip(step - 1).step_by(step));
+            split_points.sort();
+            split_points.dedup();
         }
-        let starts = [Key::new()].into_iter().chain(cuts.iter().cloned());
-        let ends = cuts.iter().cloned().chain([Key::new()]);
+        let starts = [Key::new()].into_iter().chain(split_points.iter().cloned());
+        let ends = split_points.iter().cloned().chain([Key::new()]);
         Ok(starts.zip(ends).map(|(start, end)| KeyRange { start, end }).collect())
     }
 }

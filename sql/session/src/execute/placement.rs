@@ -81,7 +81,7 @@ impl Database {
     ///
     /// # Errors
     /// The table does not exist, or a move fails.
-    pub async fn deal(&self, table: &str, cuts: &[Value]) -> Result<()> {
+    pub async fn deal(&self, table: &str, split_points: &[Value]) -> Result<()> {
         let catalog = catalog_now(self).await?;
         let table = catalog.table(table)?;
         let groups: Vec<GroupId> = self.client.groups_there().await?.into_iter().skip(2).collect();
@@ -90,8 +90,8 @@ impl Database {
         }
         let first =
             |value: &Value| Key::from(table.layout().encode_prefix(std::slice::from_ref(value)));
-        let ends = cuts.iter().skip(1).map(first).chain([table.range().end]);
-        for ((cut, end), to) in cuts.iter().zip(ends).zip(groups.iter().cycle()) {
+        let ends = split_points.iter().skip(1).map(first).chain([table.range().end]);
+        for ((cut, end), to) in split_points.iter().zip(ends).zip(groups.iter().cycle()) {
             let range = KeyRange { start: first(cut), end };
             self.client.move_range(&range, *to, &|_| {}).await?;
         }

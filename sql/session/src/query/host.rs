@@ -105,10 +105,14 @@ impl Host for Transactional {
         tokio::spawn(task);
     }
 
-    fn cuts<'a>(&'a self, range: &'a KeyRange, parts: usize) -> BoxFuture<'a, Result<Vec<Key>>> {
+    fn split_points<'a>(
+        &'a self,
+        range: &'a KeyRange,
+        parts: usize,
+    ) -> BoxFuture<'a, Result<Vec<Key>>> {
         Box::pin(async move {
             let Reader::Snapshot(snapshot) = &self.reader else { return Ok(Vec::new()) };
-            cuts(snapshot, range, parts).await
+            split_points(snapshot, range, parts).await
         })
     }
 
@@ -162,15 +166,19 @@ impl Host for Transactional {
 }
 
 /// Keys that divide a range into about this many parts. Each group has at least one part.
-pub(crate) async fn cuts(snapshot: &Snapshot, range: &KeyRange, parts: usize) -> Result<Vec<Key>> {
+pub(crate) async fn split_points(
+    snapshot: &Snapshot,
+    range: &KeyRange,
+    parts: usize,
+) -> Result<Vec<Key>> {
     let pieces = snapshot.pieces_of(range);
     let each = parts.div_ceil(pieces.len().max(1)) as u32;
     let large = pieces.iter().filter(|_| each > 1);
-    let cuts = large.map(|(group, piece)| snapshot.cuts(*group, piece, each));
-    let mut cuts = try_join_all(cuts).await?.concat();
-    cuts.extend(pieces.iter().map(|(_, piece)| piece.start.clone()));
-    cuts.retain(|key| *key > range.start && range.contains(key));
-    cuts.sort();
-    cuts.dedup();
-    Ok(cuts)
+    let split_points = large.map(|(group, piece)| snapshot.cuts(*group, piece, each));
+    let mut split_points = try_join_all(split_points).await?.concat();
+    split_points.extend(pieces.iter().map(|(_, piece)| piece.start.clone()));
+    split_points.retain(|key| *key > range.start && range.contains(key));
+    split_points.sort();
+    split_points.dedup();
+    Ok(split_points)
 }

@@ -5,7 +5,7 @@ use crate::files;
 use crate::recorder::Recorder;
 use crate::sessions::{LIFETIME, Sessions};
 use crate::universe::Universe;
-use access::{Account, Digest, Door, Error, Guard, Secret, Visit};
+use access::{Account, Digest, Error, Guard, Listener, Secret, Visit};
 use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::extract::{Request, State};
@@ -132,7 +132,7 @@ impl Console {
             return Err(Failure::unavailable(reason));
         }
         let (peer, path) = (caller.peer(), parts.uri.path());
-        let visit = Visit { door: Door::Console, peer, user: None };
+        let visit = Visit { listener: Listener::Console, peer, user: None };
         let refused = |error| self.guard.log().refused(visit, path, error);
         self.check_place(parts, peer).map_err(refused)?;
         let Some(call) = path.strip_prefix("/api/").filter(|_| parts.method == Method::POST) else {
@@ -212,7 +212,7 @@ impl Console {
         };
         // People type passwords into the field for the name, so only a user's name is logged (U8).
         let name = if self.guard.knows(&user) { &user } else { "(unknown)" };
-        let visit = Visit { door: Door::Console, peer, user: Some(name) };
+        let visit = Visit { listener: Listener::Console, peer, user: Some(name) };
         let account = found.map_err(|error| self.guard.log().refused(visit, "sign-in", error))?;
         self.guard
             .log()

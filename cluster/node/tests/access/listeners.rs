@@ -1,4 +1,4 @@
-//! A client for each door.
+//! A client for each listener.
 
 use crate::certificates::Authority;
 use crate::universe::{PASSWORD, Ports};
@@ -17,7 +17,7 @@ use tonic::transport::{Channel, Endpoint};
 /// The name of the database `shop` in the Cloud Spanner API.
 pub const SHOP: &str = "projects/p/instances/default/databases/shop";
 
-/// How a door has answered.
+/// How a listener has answered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
     Allowed,
@@ -186,7 +186,7 @@ async fn http(
     }
 }
 
-/// Runs a script at the native door, and returns the first column of its last result.
+/// Runs a script at the native listener, and returns the first column of its last result.
 pub async fn native_sql(cluster: &Cluster, script: &str) -> Result<Vec<String>, sql::Error> {
     let mut session = cluster.database().session();
     let mut rows = Vec::new();
