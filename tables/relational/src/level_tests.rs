@@ -2,7 +2,7 @@
 
 use crate::batch::record::Record as Batch;
 use crate::catalog::store::Head;
-use crate::catalog::{Object, Record};
+use crate::catalog::{Object, Record, Unknown};
 use crate::databases::Named;
 use crate::databases::retention::Asked;
 use crate::encoding::Prefix;
@@ -15,8 +15,16 @@ use truetime::Timestamp;
 const CATALOGS: &str = include_str!("../../../tests/levels/4/rows.txt");
 const BATCHES: &str = include_str!("../../../tests/levels/batches/rows.txt");
 
-/// The files that define the types in [`CATALOGS`].
-const CATALOG_TYPES: [&str; 10] = [
+/// A row of a table, an object or a batch for each property and statement of level 5.
+const LEVEL_5: &str = include_str!("level_tests.txt");
+/// Heads with options. `store` and `former` test them.
+const HEADS: [&str; 2] = [
+    include_str!("../../../tests/levels/5/rows.txt"),
+    include_str!("../../../tests/levels/announced/head.txt"),
+];
+
+/// The files that define the stored types.
+const TYPES: [&str; 13] = [
     include_str!("catalog/bundle.rs"),
     include_str!("catalog/definition.rs"),
     include_str!("catalog/object/mod.rs"),
@@ -27,9 +35,10 @@ const CATALOG_TYPES: [&str; 10] = [
     include_str!("databases/names.rs"),
     include_str!("databases/retention.rs"),
     include_str!("catalog/work.rs"),
+    include_str!("batch/record.rs"),
+    include_str!("change/codec.rs"),
+    include_str!("change/statement.rs"),
 ];
-const BATCH_TYPES: [&str; 2] =
-    [include_str!("batch/record.rs"), include_str!("change/statement.rs")];
 
 fn json(value: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(value).expect("a record has text keys only")
@@ -74,25 +83,51 @@ fn stored_rows_keep_their_bytes() {
     }
 }
 
+#[test]
+fn rows_of_level_5_keep_their_bytes() {
+    for row in LEVEL_5.lines() {
+        let members: Unknown = serde_json::from_str(row).expect("an object");
+        let rewritten = if members.contains_key("statements") {
+            let (key, value) = (proto::Key::new(), row.as_bytes().to_vec().into());
+            let batch = Batch::decode(&Row { key: key.clone(), value, written: Timestamp::MAX });
+            let Batch { commits, .. } = serde_json::from_str(row).expect("a batch");
+            Batch { commits, ..batch.expect("a batch") }.write(&key).value.expect("a row").to_vec()
+        } else if members.contains_key("after") {
+            Record::decode(row.as_bytes()).expect("a table").encode().1
+        } else {
+            Object::decode(row.as_bytes()).expect("an object").encode()
+        };
+        assert_eq!(String::from_utf8_lossy(&rewritten), row);
+    }
+}
+
 /// Returns the stored names of the fields and variants of a file's serialisable types, in lower
 /// case.
 fn stored_names(source: &str) -> Vec<String> {
     let mut names = Vec::new();
     for item in source.split("Serialize, Deserialize)]\n").skip(1) {
+        if item.starts_with("#[serde(from") {
+            continue; // the codec has the names
+        }
         let lines = item.lines().take_while(|line| *line != "}");
-        let mut attribute = "";
+        let mut attribute = String::new();
         for line in lines.filter(|line| line.starts_with(' ')).map(str::trim) {
-            if line.starts_with("#[") {
-                attribute = line;
+            if line.starts_with("#[") || !(attribute.is_empty() || attribute.ends_with(']')) {
+                attribute.push_str(line);
             } else if line.starts_with(char::is_alphabetic) {
-                let name = line.trim_start_matches("pub ").split([':', '(', ',', ' ']).next();
+                let name = line
+                    .trim_start_matches("pub(crate) ")
+                    .trim_start_matches("pub ")
+                    .split([':', '(', ',', ' '])
+                    .next();
                 let renamed = attribute
                     .split_once("rename = \"")
                     .and_then(|(_, rest)| rest.split('"').next());
-                if !["#[serde(skip)]", "#[serde(flatten)]"].contains(&attribute) {
-                    names.extend(renamed.or(name).map(str::to_lowercase));
+                let is_unnamed = ["(skip)", "(flatten)", "(untagged)", "skip_deserializing"];
+                if !is_unnamed.iter().any(|word| attribute.contains(word)) {
+                    names.extend(renamed.or(name).map(|name| name.to_lowercase().replace('_', "")));
                 }
-                attribute = "";
+                attribute.clear();
             }
         }
     }
@@ -100,7 +135,7 @@ fn stored_names(source: &str) -> Vec<String> {
 }
 
 fn without_fixture(sources: &[&str], rows: &str) -> Vec<String> {
-    let rows = rows.to_lowercase();
+    let rows = rows.to_lowercase().replace('_', "");
     let names = sources.iter().flat_map(|source| stored_names(source));
     names.filter(|name| !rows.contains(&format!("\"{name}\""))).collect()
 }
@@ -108,8 +143,8 @@ fn without_fixture(sources: &[&str], rows: &str) -> Vec<String> {
 /// A renamed field would pass the test above, because unknown fields are written back.
 #[test]
 fn every_stored_field_and_variant_has_a_fixture() {
-    assert_eq!(without_fixture(&CATALOG_TYPES, CATALOGS), [""; 0]);
-    assert_eq!(without_fixture(&BATCH_TYPES, BATCHES), [""; 0]);
-    let renamed = CATALOG_TYPES[1].replace("pub hidden:", "pub invisible:");
-    assert_eq!(without_fixture(&[&renamed], CATALOGS), ["invisible"]);
+    let rows = [CATALOGS, BATCHES, LEVEL_5, HEADS[0], HEADS[1]].concat();
+    assert_eq!(without_fixture(&TYPES, &rows), [""; 0]);
+    let renamed = TYPES[1].replace("pub hidden:", "pub invisible:");
+    assert_eq!(without_fixture(&[&renamed], &rows), ["invisible"]);
 }
