@@ -1,4 +1,4 @@
-//! A universe's clocks: one for each node, and one for the clients (T6).
+//! A universe's clocks: one for each node, and one for the clients.
 //!
 //! Each node has its own clock, even if all nodes run in one process. A simulated fault therefore
 //! affects only one clock, just as it would if the nodes ran in separate processes.
@@ -69,7 +69,7 @@ pub enum ClockChangeError {
     /// The name is neither a node nor `client`.
     #[error("unknown node `{0}`")]
     Unknown(String),
-    /// The change would make the clock's error bound too wide for the leases (L7).
+    /// The change would make the clock's error bound too wide for the leases.
     #[error("{0}")]
     TooWide(String),
 }
@@ -95,7 +95,7 @@ pub struct NodeClock {
     pub whose: Whose,
     /// The clock's settings.
     pub spec: ClockSpec,
-    /// The current interval, or why the clock has no bound (T5).
+    /// The current interval, or why the clock has no bound.
     pub reading: Result<Reading, ClockError>,
     /// The clock's time sources.
     pub sources: Sources,
@@ -120,7 +120,7 @@ pub struct Clocks {
 struct Inner {
     clocks: BTreeMap<Whose, OpenClock>,
     faults_allowed: bool,
-    /// The lease settings, which limit ε (L7).
+    /// The lease settings, which limit ε.
     settings: Settings,
 }
 
@@ -205,12 +205,10 @@ impl Clocks {
     }
 
     /// Waits until the clients and a majority of the nodes have a clock bound. Without such a
-    /// majority, no group can elect a leader. The other nodes join in as soon as they have a bound
-    /// (T5).
+    /// majority, no group can elect a leader. The other nodes join in as soon as they have a bound.
     ///
     /// # Errors
-    /// Returns `NoTime` if `limit` expires, or `Invalid` if a bound is too wide for the leases
-    /// (L7).
+    /// Returns `NoTime` if `limit` expires, or `Invalid` if a bound is too wide for the leases.
     pub(crate) async fn wait(
         &self,
         limit: Duration,
@@ -246,7 +244,7 @@ impl Clocks {
         }
     }
 
-    /// Checks that the leases are long enough for the current ε and its expected growth (L7).
+    /// Checks that the leases are long enough for the current ε and its expected growth.
     fn check_leases(&self, all: &[NodeClock]) -> Result<(), OpenError> {
         let worst_us = |clock: &NodeClock| {
             let now_us = clock.reading.as_ref().map_or(0, |reading| reading.interval.epsilon_us());

@@ -66,7 +66,7 @@ pub enum OpenError {
         /// The error from the clock provider.
         source: OpenClockError,
     },
-    /// The clocks did not get a bound within the time limit (T5).
+    /// The clocks did not get a bound within the time limit.
     #[error("no clock bound within {} s: {reason}", waited.as_secs())]
     NoTime {
         /// The time limit.

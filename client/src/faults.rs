@@ -113,7 +113,7 @@ impl<T: Network> Faulty<T> {
     }
 
     /// Aborts a commit instead of sending it. The coordinator logs the abort, and tells the other
-    /// groups (X9).
+    /// groups.
     fn abort(&self, txn: TxnId, node: NodeId, call: Call) -> Sent {
         let group = call.group;
         let faults = self.faults.clone();

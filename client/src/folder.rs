@@ -33,7 +33,7 @@ const KEY_DRAFT: &str = "certificate.key.new";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Description {
     format: u32,
-    /// The level of the universe. The folder contains no data that needs a newer level (E4).
+    /// The level of the universe. The folder contains no data that needs a newer level.
     #[serde(default = "first_level", skip_serializing_if = "is_first_level")]
     pub level: u32,
     /// The identity of the universe.
@@ -44,7 +44,7 @@ pub(crate) struct Description {
     pub groups: u32,
     /// How long old versions are kept.
     pub retention_s: u64,
-    /// Whether the universe may have users (U4). They count when a server opens a port for it.
+    /// Whether the universe may have users. They count when a server opens a port for it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub users: bool,
 }
@@ -121,7 +121,7 @@ impl Folder {
     }
 
     /// Writes the settings, which completes the creation of a universe. Later calls record a newer
-    /// level before any data needs it (E4).
+    /// level before any data needs it.
     pub fn describe(&self, description: &Description) -> Result<(), OpenError> {
         let format = if is_first_level(&description.level) { FORMAT } else { FORMAT_LEVELS };
         let description = Description { format, ..description.clone() };
@@ -131,7 +131,7 @@ impl Folder {
         io(|| format!("writing {}", file.display()), written)
     }
 
-    /// Raises the universe's level before data of that level is written (E4). Does nothing if
+    /// Raises the universe's level before data of that level is written. Does nothing if
     /// `level` is lower than the current level. Returns the resulting level.
     pub fn raise(&self, level: u32) -> Result<u32, OpenError> {
         let _one_at_a_time = self.describing.lock();
@@ -144,14 +144,14 @@ impl Folder {
         }
     }
 
-    /// Records that the universe has users, before the first one commits (U4).
+    /// Records that the universe has users, before the first one commits.
     pub fn expect_users(&self) -> Result<(), OpenError> {
         let _one_at_a_time = self.describing.lock();
         let description = self.description(NEWEST)?;
         description.map_or(Ok(()), |known| self.describe(&Description { users: true, ..known }))
     }
 
-    /// Reads the key that seals certificates (X13), and creates it if the file is missing.
+    /// Reads the key that seals certificates, and creates it if the file is missing.
     /// Certificates sealed with a lost key can no longer be verified.
     pub fn certificate_key(&self) -> Result<Key, OpenError> {
         let file = self.path.join(KEY);

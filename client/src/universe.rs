@@ -350,7 +350,7 @@ impl Universe {
         self._folder.path()
     }
 
-    /// Returns a fingerprint of the key that seals this universe's certificates (X13). The key
+    /// Returns a fingerprint of the key that seals this universe's certificates. The key
     /// itself is stored as `certificate.key` in the folder.
     pub fn key_fingerprint(&self) -> &str {
         &self.key_fingerprint
@@ -424,7 +424,7 @@ pub fn nodes(universe: &Universe) -> &[Arc<Node>] {
     &universe.nodes
 }
 
-/// Whether the folder recorded users when it was opened (U4).
+/// Whether the folder recorded users when it was opened.
 pub fn has_users(universe: &Universe) -> bool {
     universe.description.users
 }

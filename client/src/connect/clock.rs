@@ -1,4 +1,4 @@
-//! The clock that a cluster client uses (T1, T4–T6).
+//! The clock that a cluster client uses.
 
 use super::map_cache::{MapCache, present};
 use super::wire::Wire;
@@ -102,8 +102,7 @@ impl ClockUpdater {
             tokio::time::sleep(UPDATE_EVERY).await;
             idle = if self.used.swap(false, Ordering::Relaxed) { 0 } else { idle + 1 };
             if idle % IDLE_TURNS == 0 {
-                // Ignore errors. If no node answers, ε grows, and the clock readings reflect that
-                // (T3, T5).
+                // Ignore errors. If no node answers, ε grows, and the clock readings reflect that.
                 let _ = self.update(REQUEST_TIMEOUT).await;
             }
         }

@@ -83,7 +83,7 @@ impl Control {
         }
     }
 
-    /// Returns the function that raises the level of the universe when a statement needs it (E4).
+    /// Returns the function that raises the level of the universe when a statement needs it.
     pub fn raise(self) -> Raise {
         Arc::new(move |level| {
             let control = self.clone();

@@ -35,7 +35,7 @@ pub enum ConnectError {
         /// An address that belongs to a different universe.
         other: (String, String),
     },
-    /// No clock has a bound (T5).
+    /// No clock has a bound.
     #[error("no clock bound: {0}")]
     NoTime(String),
     /// The chosen clock cannot be opened.

@@ -1,4 +1,4 @@
-//! The client's copy of the universe map (S4, X12).
+//! The client's copy of the universe map.
 
 use arc_swap::ArcSwap;
 use proto::NodeId;

@@ -10,8 +10,8 @@
 //!
 //! SQL, transactions and two-phase commit run in this process, as with a local [`Universe`]. Only
 //! the transport differs. A request never waits for a lookup. Locations come from a copy of the
-//! map, which the servers correct ([`Remote`], X12). The time comes from a clock that
-//! [`ClockUpdater`] maintains in the background (T3).
+//! map, which the servers correct ([`Remote`]). The time comes from a clock that
+//! [`ClockUpdater`] maintains in the background.
 //!
 //! [`Universe`]: crate::Universe
 
@@ -198,7 +198,7 @@ impl Cluster {
     /// Reads this client's clock.
     ///
     /// # Errors
-    /// The clock has no bound (T5).
+    /// The clock has no bound.
     pub fn clock(&self) -> Result<Reading, ClockError> {
         self.clock.read()
     }

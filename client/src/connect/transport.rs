@@ -27,7 +27,7 @@ const REFRESH_EVERY: Duration = Duration::from_secs(30);
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The transport that a cluster client uses. Group locations come from the cached map, never from a
-/// lookup during a request (S4).
+/// lookup during a request.
 pub(super) struct Remote {
     wire: Arc<dyn Wire>,
     map: Arc<MapCache>,

@@ -1,4 +1,4 @@
-//! Sends statements about users to a server, which knows who the caller is (U10).
+//! Sends statements about users to a server, which knows who the caller is.
 
 use super::map_cache::{MapCache, present};
 use access::{Error, Question, Reply, Request};

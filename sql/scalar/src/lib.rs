@@ -4,8 +4,8 @@
 //! checks, generated columns and `THEN RETURN` all call these bodies.
 //!
 //! - A [`Datum`] is a value while a statement runs, and a [`Type`] describes it. They differ from
-//!   the stored [`tables::Value`] and [`tables::Type`], which are frozen: a `Datum` clones without
-//!   allocating, and a `Type` nests.
+//!   [`tables::Value`] and [`tables::Type`], which rows and results have: a `Datum` clones without
+//!   allocating, and leaves the names of fields to its `Type`, which nests.
 //! - A [`Function`] computes one value from the values of one row. Operators and casts are
 //!   functions too. A function trusts the types of its arguments, because the binder has converted
 //!   them.

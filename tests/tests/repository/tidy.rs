@@ -16,6 +16,10 @@
 //! | [`modes::new_files_are_private`] | other users of a machine must not read rows |
 //! | [`printing::commands_print_safely`] | stored text must not control the terminal |
 //! | [`open_types::new_public_types_are_open`] | a new variant or field must not break programs |
+//! | [`released::live_code_uses_no_released_shape`] | a released type cannot grow |
+//! | [`layers::modules_of_tables_import_one_way`] | a reader can take one module after another |
+//! | [`rules::cited_rules_are_defined`] | a reader must be able to look a rule up |
+//! | [`rules::rustdoc_for_users_cites_no_rule`] | users do not know the numbers |
 //! | [`wording::messages_are_plain`] | users read messages without seeing the source |
 //! | [`wording::commit_subjects_are_short`] | `git log --oneline` stays readable |
 //! | [`writer::rows_have_one_writer`] | a row that is written elsewhere lacks its index entries |
@@ -31,6 +35,8 @@ mod modes;
 mod open_types;
 mod parser;
 mod printing;
+mod released;
+mod rules;
 mod wording;
 mod writer;
 

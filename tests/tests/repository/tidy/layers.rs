@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, bail, ensure};
 
-use super::{members, read, report};
+use super::{code_of, is_test_module, members, read, report, sources, without_tests};
 
 /// The first line of the table in `ARCHITECTURE.md`.
 const HEADER: &str = "| crate | may use | in its tests also |";
@@ -49,6 +49,41 @@ fn crates_name_only_those_below_them() -> Result<()> {
     }
     findings.extend(without_crate.iter().map(|row| format!("ARCHITECTURE.md: no crate is {row}")));
     report(findings)
+}
+
+#[test]
+fn modules_of_tables_import_one_way() -> Result<()> {
+    const FOLDER: &str = "tables/relational/src/";
+    let chapter = read(&format!("{FOLDER}lib.rs"))?;
+    let list = chapter.split("```").nth(1).context("the chapter lists no modules")?;
+    let order: Vec<&str> = list.lines().filter_map(|line| line.split_whitespace().nth(1)).collect();
+    let mut findings = Vec::new();
+    for path in sources(FOLDER.trim_end_matches('/'))?.iter().filter(|path| !is_test_module(path)) {
+        let module = path[FOLDER.len()..].split(['/', '.']).next().unwrap_or_default();
+        if module != "lib" {
+            let found = check_imports(&order, module, &read(path)?);
+            findings.extend(found.iter().map(|finding| format!("{path}: {finding}")));
+        }
+    }
+    report(findings)
+}
+
+/// Finds the uses of modules that come after `module` in `order`.
+fn check_imports(order: &[&str], module: &str, text: &str) -> Vec<String> {
+    let Some(place) = order.iter().position(|listed| *listed == module) else {
+        return vec![format!("the chapter does not list {module}")];
+    };
+    let code: String = without_tests(text).lines().map(code_of).collect();
+    let is_used = |later: &&&str| super::names(&code, &format!("crate::{later}"));
+    order[place + 1..].iter().filter(is_used).map(|later| format!("uses {later}")).collect()
+}
+
+#[test]
+fn import_rule_fires() {
+    let order = ["catalog", "lease"];
+    assert_eq!(check_imports(&order, "catalog", "use crate::lease::Schema;"), ["uses lease"]);
+    assert_eq!(check_imports(&order, "lease", "use crate::catalog::Table;"), [""; 0]);
+    assert_eq!(check_imports(&order, "jobs", ""), ["the chapter does not list jobs"]);
 }
 
 /// Reads the table. A cell lists crates in backticks, or says `all above`.

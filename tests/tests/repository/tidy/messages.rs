@@ -12,7 +12,7 @@ use super::{code_of, is_test_module, members, read, report, sources, without_tes
 /// The files and folders that may read messages, each with the reason.
 const READERS: &[(&str, &str)] = &[
     (
-        "tables/relational/src/frozen/error.rs",
+        "tables/src/released/error.rs",
         "the released `SqlError` has no fields for a table or a column",
     ),
     ("sql/language/src/parse/mod.rs", "translates the errors of sqlparser, which are text"),

@@ -19,7 +19,7 @@ const WITHOUT_API: &[&str] = &["cli", "tests"];
 /// The files and folders of inner crates whose types a released package exports. The first folder of
 /// each path is that package.
 const EXPORTED: &[&str] = &[
-    "sql/session/src/",
+    "sql/released/src/",
     "sql/fuzz/src/",
     "sql/language/src/parse/database.rs",
     "sql/language/src/parse/ddl.rs",

@@ -28,10 +28,7 @@ const FOLDERS: &[&str] = &[
 const WRITERS: &[(&str, &str)] = &[
     ("tables/relational/src/write/", "rows and entries: this is the row writer"),
     ("tables/relational/src/catalog/store.rs", "the catalog"),
-    (
-        "tables/relational/src/frozen/catalog.rs",
-        "the values of rows, for callers of the released `encode_row`",
-    ),
+    ("tables/relational/src/catalog/counter.rs", "the counters of new and restarted sequences"),
     ("tables/relational/src/sequence.rs", "the counters of sequences"),
     ("tables/relational/src/batch/record.rs", "the records of batches"),
     ("tables/relational/src/jobs/claim.rs", "the records of jobs"),
@@ -44,7 +41,8 @@ const WRITERS: &[(&str, &str)] = &[
     ("tables/relational/src/databases/names.rs", "the names of databases"),
     ("tables/relational/src/databases/restored.rs", "the catalogs and names of restored databases"),
     ("tables/relational/src/databases/retention.rs", "the retention periods of databases"),
-    ("tables/relational/src/streams/", "the records and the states of change streams"),
+    ("tables/relational/src/capture/", "the records of change streams"),
+    ("tables/relational/src/streams/", "the states of change streams, and deletions of records"),
     ("backup/src/restore.rs", "rows with their entries, into a universe that is not in use"),
     ("backup/src/source.rs", "the mark of a backup"),
     ("cluster/access/src/apply.rs", "users, their grants and the record of their changes"),
