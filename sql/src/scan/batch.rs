@@ -1,7 +1,7 @@
 //! Converts stored rows to Arrow record batches, and decodes only the requested columns.
 
+use super::Result;
 use super::convert::{NUMERIC, arrow_type};
-use crate::internal::refuse_pending;
 use datafusion::arrow::array::{
     ArrayRef, BinaryBuilder, BooleanBuilder, Date32Builder, Decimal128Builder,
     FixedSizeBinaryBuilder, Float32Builder, Float64Builder, Int64Builder, LargeStringBuilder,
@@ -10,11 +10,11 @@ use datafusion::arrow::array::{
 };
 use datafusion::arrow::buffer::{NullBuffer, OffsetBuffer};
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use meridian_session::internal::refuse_pending;
 use std::sync::Arc;
 use tables::catalog::{Column, Path, Table};
 use tables::encoding::key::{decode_part_as, plain_bytes};
 use tables::encoding::row::{Cell, Cells};
-use tables::internal::Result;
 use tables::read::Way;
 use tables::{Error, SqlError};
 use tables::{Row, Type, Value};
@@ -278,7 +278,7 @@ impl Builder {
             }
             (Builder::Date(builder), Cell::Date(days)) => builder.append_value(days),
             (Builder::Timestamp(builder), Cell::Timestamp(micros)) => {
-                refuse_pending(&Value::Timestamp(micros))?;
+                refuse_pending(&meridian_session::Value::from_micros(micros))?;
                 builder.append_value(micros);
             }
             (Builder::Array { elements, lengths, valid, .. }, Cell::Array(cells)) => {

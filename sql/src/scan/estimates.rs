@@ -9,6 +9,7 @@
 //! [exact](Precision::Exact) counts, and all estimates are inexact.
 
 use super::Reader;
+use super::Result;
 use super::batch::Projection;
 use super::parts::Part;
 use super::stream::{PAGE_ROWS, batches};
@@ -22,7 +23,6 @@ use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::Arc;
 use tables::catalog::Table;
-use tables::internal::Result;
 use tables::read::Way;
 
 /// The maximum number of tables to keep an estimate for.

@@ -141,7 +141,7 @@ fn alternatives(table: &Table, filter: &Expr) -> Option<(usize, Vec<Value>)> {
 /// If the expression is a column, returns its position in the table.
 fn position(table: &Table, expr: &Expr) -> Option<usize> {
     match expr {
-        Expr::Column(column) => table.try_column(&column.name).ok(),
+        Expr::Column(column) => table.column(&column.name).ok(),
         Expr::Alias(alias) => position(table, &alias.expr),
         _ => None,
     }

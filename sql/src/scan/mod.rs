@@ -20,3 +20,5 @@ pub mod ranges;
 pub mod stream;
 
 pub use tables::read::Reader;
+
+type Result<T, E = tables::Error> = std::result::Result<T, E>;

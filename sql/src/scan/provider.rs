@@ -141,7 +141,7 @@ impl TableProvider for TableScan {
         let columns = projection.unwrap_or(&all);
         if let Some(rights) = &self.rights {
             // Filters are `Inexact`, so their columns are in the projection too.
-            rights.try_check(&self.table, Access::Select(columns)).map_err(external)?;
+            rights.live().check(self.table.live(), Access::Select(columns)).map_err(external)?;
         }
         let schema = Arc::new(self.schema.project(columns)?);
         let known = constraints(&self.table, filters);
