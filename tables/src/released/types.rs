@@ -206,7 +206,12 @@ pub(crate) mod type_text {
     }
 
     pub fn deserialize<'d, D: Deserializer<'d>>(from: D) -> Result<Type, D::Error> {
-        String::deserialize(from)?.parse().map_err(D::Error::custom)
+        // No column has these types, but a program can ask for such a column.
+        match &String::deserialize(from)?[..] {
+            "STRUCT" => Ok(Type::Struct),
+            "ARRAY<STRUCT>" => Ok(Type::Array(super::Element::Struct)),
+            text => text.parse().map_err(D::Error::custom),
+        }
     }
 }
 

@@ -50,7 +50,8 @@ impl Parquet {
     }
 
     pub fn row(&mut self, out: &mut dyn Write, row: Row) -> io::Result<()> {
-        for (column, value) in self.columns.iter_mut().zip(row) {
+        for (column, mut value) in self.columns.iter_mut().zip(row) {
+            value.cut_to_micros(); // nanoseconds in 64 bits end in the year 2262
             self.bytes += size(&value);
             column.add(value);
         }
@@ -172,7 +173,6 @@ impl Column {
             ColumnWriter::BoolColumnWriter(to) => write_as!(to, Value::Bool(truth) => *truth),
             ColumnWriter::Int32ColumnWriter(to) => write_as!(to, Value::Date(days) => *days),
             ColumnWriter::Int64ColumnWriter(to) => {
-                // Nanoseconds in 64 bits would end in the year 2262.
                 write_as!(to, Value::Int64(number) => *number, Value::Timestamp(at) => at.micros);
             }
             ColumnWriter::FloatColumnWriter(to) => write_as!(to, Value::Float32(number) => *number),

@@ -52,7 +52,8 @@ impl fmt::Display for Literal<'_> {
                 }
                 f.write_str("]")
             }
-            Value::Interval(_) => write!(f, "CAST('{}' AS INTERVAL)", self.0),
+            // A table stores an interval as a string.
+            Value::Interval(_) => write!(f, "'{}'", self.0),
             Value::Struct(of) => {
                 f.write_str("STRUCT(")?;
                 for (index, (name, value)) in of.iter().enumerate() {

@@ -139,7 +139,7 @@ async fn a_transaction_ends_when_the_schema_changes_under_it() {
         });
         let (done, ()) = futures::join!(run, run_script(&mut a, "DROP TABLE q"));
         let error = done.expect_err("it is gone");
-        assert_eq!((attempts, error.message()), (2, "table `q` does not exist".into()));
+        assert_eq!((attempts, error.message()), (2, "table `q` does not exist"));
     })
     .await;
 }

@@ -233,7 +233,7 @@ async fn a_change_that_would_damage_the_catalog_is_refused() {
     };
     let refused = schema.expect("it loads").change(&lose_column).await.expect_err("it is invalid");
     let message = "the change would damage the catalog: index `i` of table `t` lacks a column";
-    assert_eq!((refused.kind(), &refused.message()[..]), (ErrorKind::Internal, message));
+    assert_eq!((refused.kind(), refused.message()), (ErrorKind::Internal, message));
 }
 
 /// Makes a database's only table its own parent, which no repair can undo.

@@ -90,7 +90,7 @@ async fn queries_read_only_granted_columns() {
     assert_eq!(result_text(&mut owner, "SELECT salary FROM staff WHERE id = 1").await, "100");
     let unknown = owner.database().as_role("nobody").await.err().expect("unknown");
     assert_eq!(
-        (unknown.kind(), &unknown.message()[..]),
+        (unknown.kind(), unknown.message()),
         (ErrorKind::PermissionDenied, "role not found: `nobody`",)
     );
 }

@@ -41,7 +41,7 @@ async fn rows(session: &mut Session, sql: &str) -> Vec<Row> {
 async fn queried(session: &mut Session, text: &str) -> Option<Call> {
     let result = session.execute(&format!("SELECT {text} FROM t ORDER BY id")).await.ok()?;
     // No column holds an interval.
-    if result.proto(0) == Some("INTERVAL") {
+    if result.columns[0].data_type == sql::Type::Interval {
         return Box::pin(queried(session, &format!("CAST({text} AS STRING)"))).await;
     }
     let data_type = result.columns[0].data_type.to_string();

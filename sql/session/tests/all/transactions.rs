@@ -381,7 +381,7 @@ async fn parameters_are_bound_by_name_on_every_path() {
     ] {
         let error = s.execute_with(sql, &bound).await.expect_err("not bound");
         assert_eq!(
-            (error.kind(), &error.message()[..]),
+            (error.kind(), error.message()),
             (ErrorKind::Parameter, "parameter @no has no value")
         );
     }

@@ -8,7 +8,7 @@ use super::definition::{Column, Definition, Formula};
 use super::table::place_of;
 use crate::catalog::formula::{Compiled, Formulas, Text};
 use crate::error::{Error, ErrorKind, Result};
-use crate::value::{Row, Type, Value, kind_name};
+use crate::value::{Element, Row, Type, Value, kind_name};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -264,6 +264,11 @@ impl Rules {
 /// Whether values of type `found` can be stored in a column of type `expected`.
 fn fits(found: &Type, expected: &Type) -> bool {
     found.same_kind(expected)
+        || matches!(
+            (found, expected),
+            (Type::Interval, Type::String(_))
+                | (Type::Array(Element::Interval), Type::Array(Element::String(_)))
+        )
         || matches!((found, expected), (Type::Int64, Type::Float64 | Type::Float32 | Type::Numeric))
         || matches!((found, expected), (Type::String(_), Type::Date | Type::Timestamp | Type::Uuid))
 }

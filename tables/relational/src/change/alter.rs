@@ -399,9 +399,6 @@ fn alter_column(
     let position = column(table, &expected.name)?;
     let name = table.columns[position].name.clone();
     let column = &table.columns[position];
-    if column.is_tokenlist() != expected.data_type.has_tokens() {
-        return Err(Error::schema(format!("cannot change column `{name}` to or from TOKENLIST")));
-    }
     if column.data_type == expected.data_type && column.not_null == expected.not_null {
         return Ok(());
     }
@@ -424,6 +421,9 @@ fn alter_column(
         return Err(Error::new(Code::InvalidDefinition, message)
             .with_column(&name)
             .with_hint("STRING can become BYTES and back; lengths and NOT NULL can change"));
+    }
+    if column.is_tokenlist() != expected.data_type.has_tokens() {
+        return Err(Error::schema(format!("cannot change column `{name}` to or from TOKENLIST")));
     }
     let only_grows = !is_recoded
         && expected.not_null == column.not_null

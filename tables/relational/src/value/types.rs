@@ -95,9 +95,9 @@ impl From<Element> for Type {
 }
 
 impl Type {
-    /// Whether two types are equal except for their lengths.
+    /// Whether two types have the same values, except for their lengths.
     pub fn same_kind(&self, other: &Type) -> bool {
-        match (self, other) {
+        match (&self.stored(), &other.stored()) {
             (Type::Array(one), Type::Array(other)) => discriminant(one) == discriminant(other),
             (one, other) => discriminant(one) == discriminant(other),
         }
@@ -209,7 +209,12 @@ pub(crate) mod type_text {
     }
 
     pub fn deserialize<'d, D: Deserializer<'d>>(from: D) -> Result<Type, D::Error> {
-        String::deserialize(from)?.parse().map_err(D::Error::custom)
+        // No column has these types, but a program can ask for such a column.
+        match &String::deserialize(from)?[..] {
+            "STRUCT" => Ok(Type::Struct),
+            "ARRAY<STRUCT>" => Ok(Type::Array(super::Element::Struct)),
+            text => text.parse().map_err(D::Error::custom),
+        }
     }
 }
 

@@ -212,18 +212,18 @@ impl Value {
     }
 
     /// Converts a value to a column's type, and checks its length. INT64 converts to the other
-    /// numeric types, NUMERIC and FLOAT32 to FLOAT64, and STRING to DATE, TIMESTAMP and UUID. Array
-    /// elements convert in the same way.
+    /// numeric types, NUMERIC and FLOAT32 to FLOAT64, STRING to DATE, TIMESTAMP and UUID, and
+    /// INTERVAL to STRING. Array elements convert in the same way.
     ///
     /// # Errors
     /// `Type`, `OutOfRange`.
     pub fn coerce(self, expected: &Type) -> Result<Value> {
         let value = match (self, expected) {
             (Value::Null, _) => return Ok(Value::Null),
-            (tokens @ Value::Bytes(_), Type::TokenList) => return Ok(tokens),
             (Value::Int64(int), Type::Float64) => Value::Float64(int as f64),
             (Value::Int64(int), Type::Float32) => Value::Float32(int as f32),
             (Value::Int64(int), Type::Numeric) => Value::Numeric(numeric::from_int(int)),
+            (Value::Interval(interval), Type::String(_)) => Value::String(interval.to_string()),
             (Value::Float32(float), Type::Float64) => Value::Float64(float.into()),
             (Value::Numeric(units), Type::Float64) => Value::Float64(numeric::to_float(units)),
             (Value::String(text), Type::Date | Type::Timestamp | Type::Uuid) => {

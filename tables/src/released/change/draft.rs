@@ -3,7 +3,7 @@
 use crate::catalog::Phase;
 use crate::catalog::{Catalog, Definition, Object, Objects, Record};
 use crate::change::Statement;
-use crate::convert::{FromLive, Release, ToLive, recast};
+use crate::convert::{FromLive, Release, ToLive};
 use crate::formula::{Formulas, live_formulas};
 use crate::{Result, SqlError};
 use proto::keys::Write;
@@ -80,8 +80,8 @@ impl Changes {
 #[derive(Clone)]
 pub struct Draft<'c> {
     pub(crate) live: live::change::Draft<'c>,
-    /// The definitions, until the next change.
-    views: OnceLock<Vec<Definition>>,
+    /// The definitions that were asked for since the last change.
+    views: OnceLock<BTreeMap<u32, OnceLock<Definition>>>,
 }
 
 impl<'c> FromLive<live::change::Draft<'c>> for Draft<'c> {
@@ -134,18 +134,19 @@ impl<'c> Draft<'c> {
 
     /// Returns the current definitions of all tables.
     pub fn tables(&self) -> impl Iterator<Item = &Definition> {
-        let all = || self.live.tables().map(|table| table.clone().release()).collect();
-        self.views.get_or_init(all).iter()
+        self.live.tables().filter_map(|table| self.by_id(table.id))
     }
 
     /// Looks up a table's current definition by id.
     pub fn by_id(&self, id: u32) -> Option<&Definition> {
-        self.tables().find(|table| table.id == id)
+        let places = || self.live.tables().map(|table| (table.id, OnceLock::new())).collect();
+        let (place, live) = (self.views.get_or_init(places).get(&id)?, self.live.by_id(id)?);
+        Some(place.get_or_init(|| live.clone().release()))
     }
 
     /// Applies a statement.
     pub fn apply(&mut self, statement: &Statement) -> Result<()> {
-        Ok(self.changed().apply(&recast(statement)?)?)
+        Ok(self.changed().apply(&statement.change()?)?)
     }
 
     /// Applies a list of statements.

@@ -74,7 +74,6 @@ impl Session {
         while let Some(mut batch) = rows.next_batch().await? {
             for row in &mut batch {
                 count += 1;
-                row.iter_mut().for_each(spell_intervals);
                 row.resize(table.columns.len(), Value::Int64(count));
             }
             let written = first.clone().write(batch).await;
@@ -192,6 +191,7 @@ fn definition(declared: &CreateTable, rows: &ResultSet) -> Result<CreateTable> {
             ))
             .with_hint("convert it with TO_JSON"));
         }
+        // No column has the type INTERVAL, so the table gets its text.
         let data_type = match column.data_type {
             Type::Interval => Type::String(None),
             Type::Array(Element::Interval) => Type::Array(Element::String(None)),
@@ -210,15 +210,6 @@ fn definition(declared: &CreateTable, rows: &ResultSet) -> Result<CreateTable> {
         table.primary_key = Some(vec![(name, false)]);
     }
     Ok(table)
-}
-
-/// No column has the type INTERVAL, so the table gets its text.
-fn spell_intervals(value: &mut Value) {
-    match value {
-        Value::Interval(interval) => *value = Value::String(interval.to_string()),
-        Value::Array(elements) => elements.iter_mut().for_each(spell_intervals),
-        _ => {}
-    }
 }
 
 /// Drops an unfinished table. If that fails, the table stays, and its name says what it is.
