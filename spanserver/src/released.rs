@@ -1,14 +1,12 @@
 //! The inputs that released programs give to a server.
 
-use crate::runtime::Node;
 use crate::server::{Actions, Input, Message, Output, Server};
 use crate::snapshot::{Chunk, Pins};
 use crate::storage::{Engine, StorageError};
 use bytes::Bytes;
 use paxos::{Base, ChunkContent, ChunkId, ChunkWanted, SnapshotId};
-use proto::request::{Found, Reply, Request};
-use proto::{Error, GroupId, NodeId};
-use tokio::sync::oneshot;
+use proto::request::{Found, Request};
+use proto::{GroupId, NodeId};
 use truetime::Interval;
 use txn::server::{ReadTag, RequestId};
 
@@ -104,13 +102,5 @@ impl Pins {
         let Chunk { group, id, base, content } = self.read_chunk(engine, group, wanted)?;
         let (ChunkId { snapshot: id, index }, ChunkContent { data, last }) = (id, content);
         Ok(Event::ChunkRead { group, id, index, base, data, last })
-    }
-}
-
-impl Node {
-    /// Sends a client's request. The returned receiver gets the reply, or an error if the node
-    /// stops.
-    pub fn ask(&self, request: Request) -> oneshot::Receiver<Result<Reply, Error>> {
-        self.serve(request.into())
     }
 }

@@ -25,6 +25,7 @@ mod meters;
 mod node;
 mod polling;
 mod reader;
+mod released;
 mod shard;
 #[cfg(test)]
 mod space_tests;

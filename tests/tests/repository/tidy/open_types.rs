@@ -24,7 +24,6 @@ const EXPORTED: &[&str] = &[
     "sql/language/src/parse/database.rs",
     "sql/language/src/parse/ddl.rs",
     "sql/language/src/parse/dml.rs",
-    "sql/language/src/parse/literal.rs",
     "sql/language/src/parse/placement.rs",
     "sql/language/src/parse/schema.rs",
     "sql/language/src/parse/session.rs",
@@ -35,6 +34,9 @@ const EXPORTED: &[&str] = &[
     "sim/lab/src/experiments/",
     "sim/lab/src/report/",
 ];
+
+/// The modules with `#[doc(hidden)]` whose types are live, and therefore closed.
+const HIDDEN: &[&str] = &["proto/src/operation.rs"];
 
 #[test]
 fn new_public_types_are_open() -> Result<()> {
@@ -53,7 +55,7 @@ fn new_public_types_are_open() -> Result<()> {
         let is_exported =
             |path: &str| EXPORTED.iter().chain([&&own[..]]).any(|start| path.starts_with(start));
         for path in sources(&name)? {
-            if is_exported(&path) && !is_test_module(&path) {
+            if is_exported(&path) && !is_test_module(&path) && !HIDDEN.contains(&&path[..]) {
                 findings.extend(check_types(&path, &read(&path)?, &mut released));
             }
         }
