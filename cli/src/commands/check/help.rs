@@ -104,7 +104,7 @@ The exit code is 1 when a row or an object is wrong.";
 
 pub const QUERIES: &str = "\
 Each seed fills three small tables and runs about forty statements on them, in a temporary
-universe. Some use copies of the tables with dates, strings or floats. Six properties are checked:
+universe. Some use copies of the tables with dates, strings or floats. Seven properties are checked:
 
   - a query returns the rows that a naive evaluator computes from the same tables
   - the rows of p, NOT p and p IS NULL together are all rows
@@ -112,6 +112,7 @@ universe. Some use copies of the tables with dates, strings or floats. Six prope
   - each index of a table gives the same rows as its primary key
   - a function has the same values for literals, parameters and columns
   - ORDER BY sorts the rows, also after window functions with frames
+  - a query with ARRAY(SELECT …) in each row returns the evaluator's rows
 
 Each seed also writes four queries over a larger table in eight forms. All forms must give the
 same answer, and read about as many rows:

@@ -23,7 +23,7 @@ pub(crate) static DECLARATIONS: &[Declaration] = {
             .help(
                 Group::Json,
                 "document",
-                "a JSON array of booleans as ARRAY<BOOL>; fails otherwise",
+                "a JSON array of booleans as `ARRAY<BOOL>`; fails otherwise",
             )
             .example("BOOL_ARRAY(JSON '[true, false]')", "[true,false]")
             .scalar(&[signature(&[Json], Array(&Bool), &BOOL_ARRAY)])
@@ -65,7 +65,7 @@ pub(crate) static DECLARATIONS: &[Declaration] = {
             .help(
                 Group::Json,
                 "document",
-                "a JSON array of integers as ARRAY<INT64>; fails otherwise",
+                "a JSON array of integers as `ARRAY<INT64>`; fails otherwise",
             )
             .example("INT64_ARRAY(JSON '[5, 6]')", "[5,6]")
             .scalar(&[signature(&[Json], Array(&Int64), &INT64_ARRAY)])
@@ -99,7 +99,7 @@ pub(crate) static DECLARATIONS: &[Declaration] = {
             .help(
                 Group::Json,
                 "document",
-                "a JSON array of strings as ARRAY<STRING>; fails otherwise",
+                "a JSON array of strings as `ARRAY<STRING>`; fails otherwise",
             )
             .example(r#"STRING_ARRAY(JSON '["a", "b"]')"#, r#"["a","b"]"#)
             .scalar(&[signature(&[Json], Array(&String), &STRING_ARRAY)])
