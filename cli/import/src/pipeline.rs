@@ -82,7 +82,7 @@ impl Ended {
                 Exit::failed(format!("--rejects: {error}\n{committed_note}"))
             }
             Ended::Refused { error, .. } if is_sorted => {
-                Exit::failed(format!("{shown}: {}\n{committed_note}", full_message(&error.into())))
+                Exit::failed(format!("{shown}: {}\n{committed_note}", full_message(&error)))
             }
             Ended::Refused { rows, lines, error, .. } => Exit::failed(format!(
                 "{shown}, rows {} to {} (lines {} to {}): {}\n{committed_note}\n\
@@ -91,7 +91,7 @@ impl Ended {
                 rows.1,
                 lines.0,
                 lines.1,
-                full_message(&error.into())
+                full_message(&error)
             )),
         })
     }

@@ -125,7 +125,7 @@ impl Writer {
             refused = self.isolate(&rows, refused_max, &mut counts).await?;
         }
         let reason = |error: Error| {
-            if collect_rejected { error.message().to_owned() } else { full_message(&error.into()) }
+            if collect_rejected { error.message().to_owned() } else { full_message(&error) }
         };
         let refused = refused.into_iter().map(|(row, error)| row.rejected(reason(error)));
         Ok(Written { counts, refused: refused.collect() })

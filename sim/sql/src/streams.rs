@@ -158,7 +158,7 @@ async fn follow(
 }
 
 fn failure(error: sql::Error) -> Failure {
-    Failure::of("the change stream")(error.into())
+    Failure::of("the change stream")(error)
 }
 
 /// Restores the database as it was in the middle of the run, and then deletes the older records.

@@ -33,6 +33,7 @@ pub type Answer = oneshot::Sender<Result<Reply, Error>>;
 pub type LevelsAnswer = oneshot::Sender<Result<Levels, Error>>;
 
 /// What a client asks of the world.
+#[allow(clippy::large_enum_variant, reason = "most errands are calls")]
 pub(crate) enum Errand {
     /// A client's call to a node, with the channel for its answer unless that is ignored.
     Call(u32, NodeId, Call, Option<Answer>),

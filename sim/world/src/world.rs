@@ -803,6 +803,7 @@ impl World {
             if began {
                 self.executor.run_ready();
             }
+            // The trace of each seed depends on this order.
             errands.sort_by_key(|errand| match errand {
                 Errand::Sleep(..) => 0,
                 Errand::Call(_, _, call, _) => 1 + u8::from(call.operation.has_terms()),

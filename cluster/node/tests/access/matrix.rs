@@ -89,7 +89,7 @@ async fn native_statements(universe: &Universe, name: &'static str) -> Findings 
     for (script, allowed) in in_shop.chain(own) {
         let found = match native_sql(&cluster, &fill(&script, name, "native")).await {
             Ok(_) => Answer::Allowed,
-            Err(error) if is_refusal(&error.message()) => Answer::Refused,
+            Err(error) if is_refusal(error.message()) => Answer::Refused,
             Err(error) => Answer::Failed(error.message().to_owned()),
         };
         // Roles count only where a server runs the SQL.
@@ -225,7 +225,7 @@ async fn statements_at_the_native_listener() {
     findings.check(&universe, "native").await;
     let owner = universe.connect("owner").await.expect("it connects");
     let error = native_sql(&owner, "DROP DATABASE shop").await.expect_err("it needs ADMIN");
-    assert!(is_refusal(&error.message()), "{error}");
+    assert!(is_refusal(error.message()), "{error}");
     assert!(!universe.administer("USE shop; SELECT * FROM items").await.is_empty());
     universe.close().await;
 }

@@ -110,7 +110,7 @@ fn is_mistake(run: &Run<'_>, error: &Error) -> bool {
 
 fn only_reads(database: &Database, script: &Script) -> Result<bool, Halt> {
     script.iter().try_fold(true, |so_far, (origin, sql)| {
-        let parsed = database.parse(sql).map_err(|error| invalid((origin, error.into())))?;
+        let parsed = database.parse(sql).map_err(|error| invalid((origin, error)))?;
         if parsed.only_reads() || parsed.is_dml() {
             return Ok(so_far && parsed.only_reads());
         }

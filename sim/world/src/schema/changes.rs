@@ -60,7 +60,7 @@ impl SchemaScenario for Changes {
                 ..CreateTable::default()
             };
             let (_, schema) = process.databases.open(MAIN).await?;
-            schema.apply(&[Change::CreateTable(table).into()]).await.map(drop)
+            schema.apply(&[Change::CreateTable(table)]).await.map(drop)
         }
         .boxed()
     }
@@ -102,11 +102,7 @@ async fn change(mut process: Process, rows: u32) {
         let is_idle = process.rng.random_bool(0.3);
         let done = process.risk(|_, databases| async move {
             let (_, schema) = databases.open(MAIN).await?;
-            if is_idle {
-                schema.work().await
-            } else {
-                schema.apply(&[statement.into()]).await.map(drop)
-            }
+            if is_idle { schema.work().await } else { schema.apply(&[statement]).await.map(drop) }
         });
         let _: Option<Result<()>> = done.await;
     }
@@ -133,7 +129,7 @@ async fn part_twins(process: &mut Process, rows: u32) {
     let done = process.risk(|client, databases| async move {
         let (_, schema) = databases.open(MAIN).await?;
         let drop_it = Change::DropIndex { name: index.name.clone(), if_exists: true };
-        schema.apply(&[drop_it.into()]).await?;
+        schema.apply(&[drop_it]).await?;
         apply(&client, &schema, &twins).await?;
         let part = async {
             client.pause(pause).await;

@@ -54,7 +54,7 @@ async fn work(mut process: Process, notes: SharedNotes) {
         let id = process.rng.random_range(0..ROWS);
         let done = process.risk(|client, databases| async move {
             if action < 3 {
-                return databases.create(&name, &[table().into()]).await.map(drop);
+                return databases.create(&name, &[table()]).await.map(drop);
             }
             if action == 6 {
                 return databases.clear().await;

@@ -106,7 +106,7 @@ async fn change(mut process: Process) {
             Change::AlterTable { name: BOOKS.into(), change, clauses: Default::default() };
         let done = process.risk(|_, databases| async move {
             let (_, schema) = databases.open(MAIN).await?;
-            schema.apply(&[statement.into()]).await.map(drop)
+            schema.apply(&[statement]).await.map(drop)
         });
         let _: Option<Result<()>> = done.await;
     }

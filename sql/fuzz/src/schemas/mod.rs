@@ -249,10 +249,10 @@ impl Case<'_> {
                 match self.batch.iter().map(|sql| Ddl::parse(sql)).collect::<Result<Vec<Ddl>, _>>()
                 {
                     Ok(batch) => batch,
-                    Err(error) => return (Some(0), Some(error.into())),
+                    Err(error) => return (Some(0), Some(error)),
                 };
             let (commits, result) = run_batch_once(database, "checked", &batch).await;
-            return (Some(commits.len()), result.err().map(Error::from));
+            return (Some(commits.len()), result.err());
         }
         let mut session = database.session();
         let statements = self.batch.iter().map(String::as_str);

@@ -26,7 +26,7 @@ impl Binder<'_> {
             self.privileges.add_view(&name);
         }
         let (mut values, mut names) = (Vec::new(), Vec::new());
-        for (parameter, given) in parameters.iter().zip(arguments(&name, &parameters, call)?) {
+        for (parameter, given) in parameters.iter().zip(arguments(&name, parameters, call)?) {
             let what = format!("parameter `{}` of function `{name}`", parameter.name);
             let operand = match (given, &parameter.default) {
                 (Some(value), _) => self.expr(value)?,
@@ -44,10 +44,10 @@ impl Binder<'_> {
             ));
             values.push((column, value));
         }
-        let result = self.expanding(object, |binder| binder.closed(&body, names))?;
+        let result = self.expanding(object, |binder| binder.closed(body, names))?;
         let result = match returns {
             Some(type_name) => {
-                self.typed(result, &type_name, &format!("the result of function `{name}`"))?
+                self.typed(result, type_name, &format!("the result of function `{name}`"))?
             }
             None => result.expr,
         };

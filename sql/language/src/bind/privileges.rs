@@ -69,7 +69,7 @@ impl Privileges {
             return Ok(());
         }
         let needed = "SELECT on all tables that the statement reads, to get a profile";
-        Err(rights.refuse("view", view, needed).into())
+        Err(rights.refuse("view", view, needed))
     }
 
     /// The order of an index tells about its columns, even if the result has none of them.

@@ -109,7 +109,7 @@ impl Database {
     /// # Errors
     /// `PermissionDenied`: the role does not exist.
     pub fn as_role<'a>(&'a self, role: &'a str) -> BoxFuture<'a, Result<Arc<Database>>> {
-        Box::pin(async move { Ok(self.narrowed(role).await?) })
+        Box::pin(async move { self.narrowed(role).await })
     }
 
     /// Returns a handle to this database whose sessions and transactions run with `role`, or
@@ -314,7 +314,7 @@ impl Database {
         let snapshot = self.client.snapshot(TimestampBound::Strong)?;
         let catalog = self.schema.fresh_at(&snapshot).await?;
         let audited = Box::pin(audit(&snapshot, &catalog, self.schema.formulas(), on_progress));
-        Ok(self.client.pinned_while(snapshot.timestamp(), audited).await??)
+        self.client.pinned_while(snapshot.timestamp(), audited).await?
     }
 
     async fn verify_at(

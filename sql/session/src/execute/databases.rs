@@ -138,9 +138,9 @@ impl Databases {
         time_zone: &'a str,
         statements: &'a [&'a str],
     ) -> BoxFuture<'a, Result<Arc<Database>>> {
-        Box::pin(async move {
-            Ok(self.create_from(name, time_zone, &ddl::parse_all(statements)?).await?)
-        })
+        Box::pin(
+            async move { self.create_from(name, time_zone, &ddl::parse_all(statements)?).await },
+        )
     }
 
     /// Like [`create_in`](Self::create_in), for parsed statements.
@@ -156,7 +156,7 @@ impl Databases {
             let zoned = statements.iter().map(|ddl| ddl.clone().with_default_zone(time_zone));
             let changes = ddl::changes(&zoned.collect::<Vec<Ddl>>())?;
             let (named, schema) = self.known.create_in(name, Some(time_zone), &changes).await?;
-            Ok(self.database(named, schema)?)
+            self.database(named, schema)
         })
     }
 
@@ -271,7 +271,7 @@ impl Databases {
         zone: Option<String>,
     ) -> Result<Receipt> {
         let schema = self.schema_of(database).await?;
-        let (made, _) = schema.begin(&[Change::SetTimeZone(zone).into()]).await?;
+        let (made, _) = schema.begin(&[Change::SetTimeZone(zone)]).await?;
         Ok(made.receipt)
     }
 

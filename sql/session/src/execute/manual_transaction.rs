@@ -176,7 +176,7 @@ impl Transaction {
         access: Access<'_>,
     ) -> Result<TableRows> {
         check_span_access(self.catalog(), table, index, spans, access)?;
-        TableRows::within(self.reader(mode), table.clone(), index, spans).map_err(Error::from)
+        TableRows::within(self.reader(mode), table.clone(), index, spans)
     }
 
     /// Like [`rows_within`](Self::rows_within), but locks only the columns at these
@@ -193,7 +193,7 @@ impl Transaction {
         let claim = Claim::reader(path.id(), table.columns_to_read(columns));
         let txn = self.txn.as_of(self.txn.visible_writes()).claiming(claim).viewing();
         let reader = Reader::ReadWrite(txn, LockMode::Shared);
-        TableRows::within(reader, table.clone(), index, spans).map_err(Error::from)
+        TableRows::within(reader, table.clone(), index, spans)
     }
 }
 
@@ -221,7 +221,7 @@ impl ReadOnlyTransaction {
     ) -> Result<TableRows> {
         check_span_access(self.schema.catalog(), table, index, spans, Access::Select(columns))?;
         let reader = Reader::Snapshot(self.snapshot.clone());
-        TableRows::within(reader, table.clone(), index, spans).map_err(Error::from)
+        TableRows::within(reader, table.clone(), index, spans)
     }
 }
 

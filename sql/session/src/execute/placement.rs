@@ -351,7 +351,7 @@ pub(crate) async fn placements(db: &Database) -> Result<ResultSet> {
 
 /// Returns the current schema.
 async fn catalog_now(db: &Database) -> Result<Arc<Catalog>> {
-    db.schema.fresh_at(&db.client.snapshot(TimestampBound::Strong)?).await.map_err(Error::from)
+    db.schema.fresh_at(&db.client.snapshot(TimestampBound::Strong)?).await
 }
 
 /// Returns the key ranges that a statement refers to. A table's range is followed by its index

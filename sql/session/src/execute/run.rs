@@ -262,7 +262,7 @@ impl<E> From<proto::Error> for Failure<E> {
 
 impl<E> From<Error> for Failure<E> {
     fn from(error: Error) -> Self {
-        Failure::Database(error.into())
+        Failure::Database(error)
     }
 }
 

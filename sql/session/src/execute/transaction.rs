@@ -581,7 +581,7 @@ fn encode(table: &Table, key: &[Value]) -> Result<proto::Key> {
     }
     let parts = table.key().iter().zip(key);
     let values = parts.map(|(part, value)| table.columns()[part.column].coerce(value.clone()));
-    table.layout().encode(&values.collect::<Result<Row>>()?).map_err(Error::from)
+    table.layout().encode(&values.collect::<Result<Row>>()?)
 }
 
 /// Lists a statement in `SPANNER_SYS` until the returned [`Active`] is dropped.
@@ -606,7 +606,7 @@ async fn run_query(
     // A read of one key is too short to be worth listing among the active queries.
     let active = (!program.plan.reads_single_key())
         .then(|| begin(engine, catalog, parsed, context.is_locking(), tag));
-    Ok(program.query(context, active).await?)
+    program.query(context, active).await
 }
 
 /// Runs a read-only statement. Returns `None` if the statement changes rows.

@@ -73,9 +73,9 @@ impl Host for Transactional {
             if !self.gathers_reads
                 && let Some(values) = read.as_mut().now_or_never()
             {
-                return Ok(values?);
+                return values;
             }
-            Ok(read.await?)
+            read.await
         })
     }
 
@@ -143,7 +143,7 @@ impl Host for Transactional {
                 let hint = "use it as the DEFAULT of a column";
                 return Err(Error::unsupported(message).with_hint(hint));
             }
-            Ok(schema.numbers(&self.catalog, sequence, count).await?)
+            schema.numbers(&self.catalog, sequence, count).await
         })
     }
 

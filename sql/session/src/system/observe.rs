@@ -20,7 +20,7 @@ impl Databases {
     /// All databases with their prefixes, `main` first.
     #[doc(hidden)]
     pub fn named(&self) -> BoxFuture<'_, Result<Vec<Named>>> {
-        Box::pin(async { Ok(self.known.list().await?) })
+        Box::pin(async { self.known.list().await })
     }
 
     /// The statements that this process has run.

@@ -43,7 +43,7 @@ pub(super) fn check(table: &SystemTable, catalog: &Catalog) -> Result<()> {
     match &catalog.rights {
         Some(rights) if table.schema == SPANNER_SYS && !rights.includes(SYS_READER) => {
             let name = format!("{}.{}", table.schema, table.name);
-            Err(rights.refuse("table", &name, &format!("membership in {SYS_READER}")).into())
+            Err(rights.refuse("table", &name, &format!("membership in {SYS_READER}")))
         }
         _ => Ok(()),
     }

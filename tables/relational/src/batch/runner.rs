@@ -167,7 +167,7 @@ impl Runner {
         let work = |locked: &Locked, from: &dyn Fn(bool) -> Timestamp| {
             let catalog = locked.timeline.last();
             if catalog.is_dropped {
-                return Err(dropped().into());
+                return Err(dropped());
             }
             let found = self.stored_record(locked)?;
             let mut record = found.as_ref().unwrap_or(&self.record).clone();

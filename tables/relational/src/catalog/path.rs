@@ -10,7 +10,7 @@
 use super::definition::Column;
 use crate::encoding::key::KeyLayout;
 use crate::encoding::row::{self, Cells};
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::value::{Row, Type, Value};
 use proto::{Key, KeyRange};
 
@@ -111,7 +111,7 @@ impl Path {
     /// # Errors
     /// `Limit` if the key is too long.
     pub fn encode_key(&self, row: &[Value]) -> Result<Key> {
-        self.layout.encode(&self.key_values(row)).map_err(Error::from)
+        self.layout.encode(&self.key_values(row))
     }
 
     /// Encodes the value of a row.
@@ -132,7 +132,7 @@ impl Path {
         }));
         encoded.map(proto::Value::from).map_err(|error| {
             let name = &columns[last].name;
-            Error::from(error).within(format!("column `{name}`")).with_column(name)
+            error.within(format!("column `{name}`")).with_column(name)
         })
     }
 

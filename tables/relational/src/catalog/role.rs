@@ -226,7 +226,8 @@ impl Rights {
             Access::Delete => (Privilege::Delete, &[][..]),
         };
         if !self.has(privilege, table.id(), None) {
-            return Err(Error::from(self.refuse("table", table.name(), &privilege.to_string()))
+            return Err(self
+                .refuse("table", table.name(), &privilege.to_string())
                 .with_table(table.name()));
         }
         let columns = places.iter().map(|index| &table.columns()[*index]);
@@ -234,7 +235,7 @@ impl Rights {
         match missing.next() {
             Some(column) => {
                 let needed = format!("{privilege} on column `{}`", column.name);
-                let error = Error::from(self.refuse("table", table.name(), &needed));
+                let error = self.refuse("table", table.name(), &needed);
                 Err(error.with_table(table.name()).with_column(&column.name))
             }
             None => Ok(()),
@@ -250,7 +251,7 @@ impl Rights {
         if self.has(Privilege::Select, view.id, None) {
             Ok(())
         } else {
-            Err(self.refuse("view", &view.name, "SELECT").into())
+            Err(self.refuse("view", &view.name, "SELECT"))
         }
     }
 
@@ -262,10 +263,10 @@ impl Rights {
         self.check_schema(&object.name)?;
         let (what, name) = (object.what(), &object.name);
         if object.stream().is_some() && !self.has(Privilege::Select, object.id, None) {
-            return Err(self.refuse(what, name, "SELECT").into());
+            return Err(self.refuse(what, name, "SELECT"));
         }
         if !self.has(Privilege::Execute, object.id, None) {
-            return Err(self.refuse(what, name, "EXECUTE on its function").into());
+            return Err(self.refuse(what, name, "EXECUTE on its function"));
         }
         Ok(())
     }
@@ -274,7 +275,7 @@ impl Rights {
     fn check_schema(&self, name: &str) -> Result<()> {
         let schema = name.split_once('.').and_then(|(schema, _)| self.objects.find(schema));
         match schema.filter(|schema| !self.has(Privilege::Usage, schema.id, None)) {
-            Some(schema) => Err(self.refuse("schema", &schema.name, "USAGE").into()),
+            Some(schema) => Err(self.refuse("schema", &schema.name, "USAGE")),
             None => Ok(()),
         }
     }

@@ -81,7 +81,7 @@ impl Databases {
         let copy = Copy { client, source: saved.prefix, prefix, lease };
         let until = write_rows(&copy, rows, until, on_progress).await?;
         let catalog = transfer::restored(&stored, saved.at, prefix, name);
-        if copy.publish(name, &catalog, until).await? { Ok(()) } else { Err(exists(name).into()) }
+        if copy.publish(name, &catalog, until).await? { Ok(()) } else { Err(exists(name)) }
     }
 
     /// Rejects a name that is invalid or taken. If the name belongs to a database whose drop was
@@ -90,11 +90,11 @@ impl Databases {
         check_name(name)?;
         let taken = || exists(name).with_hint("restore it under another name");
         if name.eq_ignore_ascii_case(MAIN) {
-            return Err(taken().into());
+            return Err(taken());
         }
         let Some(named) = names::find(&self.client, name).await? else { return Ok(()) };
         if !names::is_dropped(&self.client, &named).await? {
-            return Err(taken().into());
+            return Err(taken());
         }
         names::forget(&self.client, &named).await
     }

@@ -120,7 +120,7 @@ impl Databases {
             return Ok(named);
         }
         let all = self.list().await?;
-        let error = Error::from(unknown(name));
+        let error = unknown(name);
         Err(match nearest(name, all.iter().map(|named| &named.name[..])) {
             Some(meant) => error.with_hint(format!("did you mean `{meant}`?")),
             None => error.with_hint("SHOW DATABASES lists the databases; CREATE DATABASE adds one"),
@@ -150,7 +150,7 @@ impl Databases {
             let loaded = Schema::load(&self.client, named.prefix, self.settings.clone()).await;
             let schema = match loaded {
                 Err(error) if named.prefix == Prefix::MAIN => {
-                    return self.unread_main(error.into());
+                    return self.unread_main(error);
                 }
                 loaded => loaded?,
             };
@@ -259,7 +259,7 @@ impl Databases {
             let catalog = schema.newest().await;
             schema.check_valid()?;
             if catalog.is_dropped {
-                return Err(unknown(model).into());
+                return Err(unknown(model));
             }
             let empty = Catalog::default();
             let mut draft = Draft::new(&empty, next_id(&catalog));
@@ -267,7 +267,7 @@ impl Databases {
             let catalog = catalog.proven()?;
             catalog.tables().for_each(|table| draft.set(table.definition().clone().at_rest()));
             draft.copy_objects(&catalog.objects.with_empty_streams(None));
-            Ok(self.create_with(name, draft.finish(Timestamp::MIN)).await?)
+            self.create_with(name, draft.finish(Timestamp::MIN)).await
         })
     }
 

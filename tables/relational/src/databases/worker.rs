@@ -83,7 +83,7 @@ impl Databases {
                 failures.add("delete the rows of dropped databases", &error);
             }
             if let Err(error) = claim::expire(&self.client).await {
-                failures.add("delete the records of old jobs", &error.into());
+                failures.add("delete the records of old jobs", &error);
             }
             failures.end_search();
             if look == 0

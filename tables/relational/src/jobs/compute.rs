@@ -54,7 +54,7 @@ fn compute<'a>(
             let mut writer = Writer::new(&txn, pin.catalog()).with(schema);
             writer.compute(table, column, rows).await?;
             writer.finish().await?;
-            Ok::<(), Error>(pin.bind(&txn).await?)
+            pin.bind(&txn).await
         };
         schema.client().run(write).await.map(drop)
     })

@@ -79,7 +79,7 @@ fn fill<'a>(
             write_entries(&txn, pin.catalog(), table, index, found).await?;
             // `bind` limits the commit timestamp. Otherwise, an entry could be written after the
             // index is dropped, and would never be deleted (J6).
-            Ok::<(), Error>(pin.bind(&txn).await?)
+            pin.bind(&txn).await
         };
         if !page.rows.is_empty() {
             schema.client().run(write).await?;

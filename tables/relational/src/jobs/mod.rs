@@ -261,7 +261,7 @@ impl Schema {
     /// so, or has cancelled the job. If the job has failed, `failure` is the write of its record.
     async fn advance(self: &Arc<Self>, job: &Job, failure: Option<Write>) -> Result<bool> {
         if job.element.is_none() {
-            return self.forget(job.table.id()).await.map(|()| true).map_err(Error::from);
+            return self.forget(job.table.id()).await.map(|()| true);
         }
         let change = |draft: &mut Draft<'_>| {
             if settle(draft, job, failure.is_none()) {

@@ -56,7 +56,7 @@ impl Schema {
                 _ => self.complete_all(jobs).await,
             };
             let last = statements.len().saturating_sub(1);
-            Ok(completed.map_err(|error| named(error, statements, last))?)
+            completed.map_err(|error| named(error, statements, last))
         })
     }
 

@@ -317,7 +317,7 @@ impl Schema {
         let change = |txn: ReadWrite| async move {
             let mut locked = store::lock_unchecked(&txn, self.prefix).await?;
             if locked.stored.head.name != self.name {
-                return Err(dropped().into()); // the rows are gone, or belong to another database
+                return Err(dropped()); // the rows are gone, or belong to another database
             }
             let now = self.client.now()?;
             if let Some(at) = locked.timeline.pending(now) {

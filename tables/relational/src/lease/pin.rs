@@ -150,7 +150,7 @@ impl SchemaPin {
             // A schema change may have committed since the check above, so check the era again.
             if !Arc::ptr_eq(&schema.known.load().current_era(), &self.era) {
                 flight.land();
-                return Err(changed().into());
+                return Err(changed());
             }
             txn.commit_before(before);
             txn.when_settled(Box::new(|| flight.land()));
@@ -170,9 +170,9 @@ impl SchemaPin {
         self.hold(Duration::ZERO).await?;
         let known = schema.known.load();
         if known.timeline.since() == written {
-            known.end_of(&self.era).ok_or_else(changed).map_err(Error::from)
+            known.end_of(&self.era).ok_or_else(changed)
         } else {
-            Err(changed().into())
+            Err(changed())
         }
     }
 
@@ -181,7 +181,7 @@ impl SchemaPin {
         schema.settled().await?;
         if schema.settings.lease.is_none() {
             let is_current = Arc::ptr_eq(&schema.known.load().current_era(), &self.era);
-            return if is_current { Ok(()) } else { Err(changed().into()) };
+            return if is_current { Ok(()) } else { Err(changed()) };
         }
         for read in 0..READS_MAX {
             let latest = schema.client.now()?.latest();
@@ -194,12 +194,12 @@ impl SchemaPin {
             if latest < schema.before(known.read_at.get()) {
                 let (_, era) = known.current(known.timeline.place_at(latest))?;
                 if !Arc::ptr_eq(&era, &self.era) {
-                    return Err(changed().into());
+                    return Err(changed());
                 }
             }
             Box::pin(schema.renew()).await?;
         }
-        Err(too_slow().into())
+        Err(too_slow())
     }
 
     /// Returns a newer catalog that the transaction may use, after a statement has failed because
@@ -220,7 +220,7 @@ impl SchemaPin {
         }
         match (newest.since > catalog.since, Arc::ptr_eq(&era, &self.era)) {
             (true, true) => self.limited(newest),
-            (true, false) => Err(changed().into()),
+            (true, false) => Err(changed()),
             (false, _) => Err(error),
         }
     }

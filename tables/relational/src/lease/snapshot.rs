@@ -104,7 +104,7 @@ impl SnapshotSchema {
                 self.settled.get_or_init(|| limited(catalog, self.rights.as_ref()));
                 counts.then_some(outcome)
             }
-            Err(error) => Some(Err(error.into())),
+            Err(error) => Some(Err(error)),
         }
     }
 

@@ -95,7 +95,7 @@ fn to_digits(
 }
 
 fn in_range(units: Option<i128>) -> Result<Datum> {
-    units.map(Datum::Numeric).ok_or_else(|| numeric::overflow().into())
+    units.map(Datum::Numeric).ok_or_else(numeric::overflow)
 }
 
 fn rounded(number: f64, digits: i64, round: fn(f64) -> f64) -> f64 {

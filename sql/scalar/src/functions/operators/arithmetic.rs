@@ -249,7 +249,7 @@ fn int(result: Option<i64>) -> Result<Datum> {
 }
 
 fn units(result: Option<i128>) -> Result<Datum> {
-    result.map(Datum::Numeric).ok_or_else(|| numeric::overflow().into())
+    result.map(Datum::Numeric).ok_or_else(numeric::overflow)
 }
 
 /// Checks the result of `a operator b`.

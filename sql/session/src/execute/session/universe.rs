@@ -84,12 +84,7 @@ impl Session {
     /// The prefix of the database that `ALTER DATABASE` means.
     async fn prefix_of(&self, database: Option<&Name>) -> Result<tables::Prefix> {
         let Some(name) = database else { return Ok(self.database.prefix()) };
-        Ok(self
-            .database
-            .databases
-            .prefix_of(&name.text)
-            .await
-            .map_err(|error| error.at(name.position))?)
+        self.database.databases.prefix_of(&name.text).await.map_err(|error| error.at(name.position))
     }
 
     /// Runs a key placement statement.

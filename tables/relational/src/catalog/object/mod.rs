@@ -349,9 +349,9 @@ impl Object {
         let Header { needs } = serde_json::from_slice(bytes).map_err(damaged)?;
         if needs.read > level::NEWEST {
             let text = "written by a newer program: it needs level";
-            return Err(unreadable(format!("{text} {}", needs.read)).into());
+            return Err(unreadable(format!("{text} {}", needs.read)));
         }
-        serde_json::from_slice(bytes).map_err(damaged).map_err(Error::from)
+        serde_json::from_slice(bytes).map_err(damaged)
     }
 }
 

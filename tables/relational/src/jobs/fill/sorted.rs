@@ -12,7 +12,7 @@
 
 use super::{current, write_entries};
 use crate::catalog::{Table, TableIndex};
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::jobs::claim::Claim;
 use crate::jobs::pace::Pace;
 use crate::lease::Schema;
@@ -165,7 +165,7 @@ impl Fill<'_> {
             let found = txn.get_many(&rows, LockMode::Shared).await?;
             let found = rows.into_iter().zip(found).filter_map(|(key, value)| Some((key, value?)));
             write_entries(&txn, pin.catalog(), table, index, found.collect()).await?;
-            Ok::<(), Error>(pin.bind(&txn).await?)
+            pin.bind(&txn).await
         };
         Box::pin(async move { self.schema.client().run(write).await.map(|_| batch.len()) })
     }
