@@ -1,6 +1,6 @@
 //! Schema changes as data.
 
-use super::{AlterIndex, BundleChange, CreateObject, Expression, NewCheck, NewForeignKey};
+use super::{AlterIndex, BundleChange, Expression, NewCheck, NewForeignKey, NewObject};
 use crate::catalog::Privilege;
 use crate::catalog::{OnDelete, Sequence};
 use crate::convert::{ToLive, by_json, recast};
@@ -143,6 +143,19 @@ pub enum Granted {
     },
     /// Membership in these roles, which confers their privileges.
     Membership(Vec<String>),
+}
+
+/// A new view, sequence or named schema.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct CreateObject {
+    /// The name.
+    pub name: String,
+    /// Whether the statement has `IF NOT EXISTS`.
+    pub if_not_exists: bool,
+    /// Whether the statement has `OR REPLACE`.
+    pub or_replace: bool,
+    /// The content.
+    pub kind: NewObject,
 }
 
 /// A `CREATE TABLE` statement.
