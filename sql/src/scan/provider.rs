@@ -239,7 +239,7 @@ impl DisplayAs for TabletScan {
             self.projection.schema().fields().iter().map(|field| &field.name()[..]).collect();
         write!(f, "columns=[{}], ", columns.join(", "))?;
         let path = way.path(&self.table);
-        let key = |bytes: &[u8]| engine::key_text(&self.table, path, bytes);
+        let key = |bytes: &[u8]| engine::key_text(self.table.live(), path.live(), bytes);
         let mut groups: BTreeSet<GroupId> = BTreeSet::new();
         for part in &self.parts {
             match part {

@@ -1,7 +1,21 @@
 //! Tests `sql::scan` on simulated groups.
 
-#[path = "../../session/tests/all/fake_groups.rs"]
+#[path = "../../session/tests/all/fake_groups/groups.rs"]
 #[allow(dead_code, reason = "the tests of sessions use the rest")]
 mod fake_groups;
 mod pages;
 mod ranges;
+
+use sql::{Database, Session};
+use std::sync::Arc;
+
+async fn database() -> (Arc<fake_groups::Groups>, Arc<Database>) {
+    let (groups, client) = fake_groups::groups();
+    (groups, Database::open(client).await.expect("opens"))
+}
+
+async fn run_script(session: &mut Session, script: &str) {
+    for sql in script.split(';').filter(|sql| !sql.trim().is_empty()) {
+        session.execute(sql).await.expect(sql);
+    }
+}

@@ -1,6 +1,6 @@
 //! The module `ranges` works as it did in 5c79e31.
 
-use crate::fake_groups::{database, run_script};
+use crate::{database, run_script};
 use datafusion::prelude::{col, lit};
 use sql::scan::ranges::{KeySet, is_useful, key_set};
 use sql::{Result, Value};

@@ -126,7 +126,8 @@ impl Rights {
         self.live.refuse(what, name, needed).into()
     }
 
-    pub(crate) fn live(&self) -> &Arc<live::catalog::Rights> {
+    #[doc(hidden)]
+    pub fn live(&self) -> &Arc<live::catalog::Rights> {
         &self.live
     }
 }

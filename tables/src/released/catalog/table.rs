@@ -357,7 +357,8 @@ impl Path {
         self.live.decode(&self.live_columns(columns), key, value).release()
     }
 
-    pub(crate) fn live(&self) -> &live::catalog::Path {
+    #[doc(hidden)]
+    pub fn live(&self) -> &live::catalog::Path {
         &self.live
     }
 
