@@ -285,7 +285,7 @@ pub(super) fn key_columns(
 
 /// Checks that the column `name` has a type that keys can contain. `of` describes the key.
 pub(super) fn check_ordered(of: &str, name: &str, column: &Column) -> Result<()> {
-    if column.data_type.has_order() && !column.is_message() {
+    if column.data_type.has_order() && !column.is_message() && !column.is_tokenlist() {
         return Ok(());
     }
     let kind = match column.proto {

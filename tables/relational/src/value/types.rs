@@ -140,7 +140,7 @@ impl Type {
 
     /// Whether the values can be sorted, so that columns of this type can be part of a key.
     pub fn has_order(&self) -> bool {
-        !matches!(self, Type::Json | Type::Array(_) | Type::TokenList | Type::Struct)
+        !matches!(self, Type::Json | Type::Array(_) | Type::Struct)
     }
 
     /// Returns the level that a program must support to read rows and records with this type.
