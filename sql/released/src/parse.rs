@@ -232,7 +232,7 @@ fn released(change: Change) -> Result<change::Statement> {
 /// Displays a value as a GoogleSQL literal.
 ///
 /// ```
-/// let literal = |value: tables::Value| meridian_language::parse::Literal(&value).to_string();
+/// let literal = |value: tables::Value| meridian_sql_released::parse::Literal(&value).to_string();
 /// assert_eq!(literal("it's\n".into()), r"'it\'s\n'");
 /// assert_eq!(literal(f64::NAN.into()), "CAST('NaN' AS FLOAT64)");
 /// ```

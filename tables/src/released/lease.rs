@@ -240,7 +240,7 @@ impl Schema {
         Ok(self.live().work().await?)
     }
 
-    /// Cancels a job by its [id](super::Job::id). The new index, constraint or column is dropped,
+    /// Cancels a job by its [id](crate::jobs::Job::id). The new index, constraint or column is dropped,
     /// or the column reverts to its former rule.
     pub fn cancel<'a>(self: &'a Arc<Self>, id: &'a str) -> BoxFuture<'a, Result<(), SqlError>> {
         Box::pin(async move { Ok(self.live().cancel(id).await?) })

@@ -24,7 +24,7 @@ impl Session {
     /// Runs exactly one statement.
     ///
     /// # Errors
-    /// Returns an error if the statement is invalid or fails. [`SqlError::render`] shows the
+    /// Returns an error if the statement is invalid or fails. [`render`](crate::SqlError::render) shows the
     /// error's position.
     pub async fn execute(&mut self, sql: &str) -> Result<ResultSet> {
         self.execute_with(sql, &Params::new()).await
@@ -60,7 +60,7 @@ impl Session {
         })
     }
 
-    /// Makes results keep the nanoseconds of timestamps; see [`Value::timestamp_with_nanos`].
+    /// Makes results keep the nanoseconds of timestamps; see [`crate::Value::timestamp_with_nanos`].
     pub fn show_nanos(&mut self) {
         self.shows_nanos = true;
     }

@@ -16,7 +16,8 @@ pub fn params(pairs: &[(&str, Value)]) -> Params {
     pairs.iter().map(|(name, value)| (name.to_lowercase(), value.clone())).collect()
 }
 
-/// A statement from [`Database::prepare`]. Sessions and transactions [`run`](Session::run) it any
+/// A statement from [`prepare`](crate::Database::prepare). Sessions and transactions
+/// [`run`](crate::Session::run) it any
 /// number of times. Each run uses the schema of its transaction.
 #[derive(Clone)]
 pub struct Prepared {
@@ -48,7 +49,7 @@ impl Prepared {
     }
 
     /// The result columns of a query or of `THEN RETURN`, under the schema at the time of
-    /// [`prepare`](Database::prepare). Empty for other statements.
+    /// [`prepare`](crate::Database::prepare). Empty for other statements.
     pub fn columns(&self) -> &[Field] {
         &self.columns
     }

@@ -16,7 +16,7 @@ use truetime::Timestamp;
 use txn::client::ReadWrite;
 
 /// A read-write transaction, from [`Database::run`](super::Database::run) or
-/// [`Database::begin_transaction`](super::Database::begin_transaction). Clones refer to the same
+/// [`crate::Database::begin_transaction`](super::Database::begin_transaction). Clones refer to the same
 /// transaction.
 #[derive(Clone)]
 pub struct Transaction {
@@ -258,7 +258,7 @@ impl Transaction {
         self.live.rows_within(table.live(), index, &spans.to_live(), mode, access).release()
     }
 
-    /// Commits a transaction from [`Database::begin_transaction`].
+    /// Commits a transaction from [`crate::Database::begin_transaction`].
     ///
     /// # Errors
     /// `Aborted` means that no write took effect, so retry the transaction. `OutcomeUnknown` means
@@ -267,7 +267,7 @@ impl Transaction {
         Box::pin(async move { Ok(self.live.commit().await?) })
     }
 
-    /// Rolls back a transaction from [`Database::begin_transaction`].
+    /// Rolls back a transaction from [`crate::Database::begin_transaction`].
     pub async fn rollback(&self) {
         self.live.rollback().await
     }

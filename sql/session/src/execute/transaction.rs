@@ -69,7 +69,7 @@ pub struct ReadOnlyTransaction {
 }
 
 impl Transaction {
-    /// Like [`try_read`](Self::try_read), but timestamps keep their nanoseconds.
+    /// Reads a row by its primary key, under a shared lock.
     pub fn read<'a>(
         &'a self,
         table: &'a str,
@@ -87,7 +87,7 @@ impl Transaction {
         })
     }
 
-    /// Like [`try_read_to_change`](Self::try_read_to_change), but timestamps keep their nanoseconds.
+    /// Reads rows by their primary keys, under exclusive locks.
     pub fn read_to_change<'a>(
         &'a self,
         table: &'a str,
@@ -371,7 +371,7 @@ impl Drop for Undo<'_> {
 }
 
 impl ReadOnlyTransaction {
-    /// Like [`try_read`](Self::try_read), but timestamps keep their nanoseconds.
+    /// Reads a row by its primary key.
     pub fn read<'a>(
         &'a self,
         table: &'a str,

@@ -230,7 +230,7 @@ impl Table {
     }
 
     /// Returns the `CREATE TABLE` statement. `parent` is the name of the parent table. References
-    /// to other tables and to sequences are left out; [`Statements::table`] includes them.
+    /// to other tables and to sequences are left out; [`super::Statements::table`] includes them.
     pub fn create_statement(&self, parent: Option<&str>) -> String {
         self.0.create_statement(parent)
     }

@@ -64,7 +64,7 @@ impl KeyLayout {
     }
 
     /// Returns the positions at which the commit timestamp will be written into a key
-    /// ([`Value::PENDING_COMMIT_TIMESTAMP`]), in the format that [`stamp`] defines.
+    /// ([`Value::PENDING_COMMIT_TIMESTAMP`]), in the format that [`proto::stamp`] defines.
     pub fn pending(&self, key: &[u8]) -> Vec<u32> {
         self.0.pending(key)
     }
