@@ -2,8 +2,8 @@
 
 use crate::{Clock, ClockError, Interval, Reading, Sources, Status, Timestamp};
 use std::fmt;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 /// A node's clock. The node uses it for leases, commit wait and timestamps (T6). Clones share their
@@ -29,6 +29,9 @@ struct Inner {
     /// The highest `earliest` and `latest` returned so far, in microseconds.
     earliest: AtomicU64,
     latest: AtomicU64,
+    /// Whether `doubt` has a value. Readings check this instead of taking the lock.
+    is_doubted: AtomicBool,
+    doubt: Mutex<Option<(Status, String)>>,
 }
 
 impl TrueTime {
@@ -39,9 +42,8 @@ impl TrueTime {
 
     /// Like [`new`](Self::new), with a boxed provider.
     pub fn from_boxed(clock: Box<dyn Clock>) -> TrueTime {
-        let earliest = AtomicU64::new(0);
-        let latest = AtomicU64::new(0);
-        TrueTime { inner: Arc::new(Inner { clock, earliest, latest }) }
+        let (earliest, latest, is_doubted, doubt) = Default::default();
+        TrueTime { inner: Arc::new(Inner { clock, earliest, latest, is_doubted, doubt }) }
     }
 
     /// Returns the current interval.
@@ -57,7 +59,32 @@ impl TrueTime {
     /// # Errors
     /// [`ClockError`] if the clock has no bound (T5).
     pub fn read(&self) -> Result<Reading, ClockError> {
-        let Inner { clock, earliest, latest } = self.inner.as_ref();
+        let reading = self.read_own()?;
+        if self.inner.is_doubted.load(Ordering::Acquire)
+            && let Some((status, reason)) =
+                self.inner.doubt.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        {
+            return Err(ClockError { status, reason, provider: reading.provider });
+        }
+        Ok(reading)
+    }
+
+    /// Withdraws the bound for a reason that the provider cannot know (Y13). `None` restores it.
+    #[doc(hidden)]
+    pub fn set_doubt(&self, doubt: Option<(Status, String)>) {
+        let mut known = self.inner.doubt.lock().unwrap_or_else(PoisonError::into_inner);
+        self.inner.is_doubted.store(doubt.is_some(), Ordering::Release);
+        *known = doubt;
+    }
+
+    /// Like [`read`](Self::read), in spite of a [doubt](Self::set_doubt). Use it only to compare
+    /// clocks.
+    ///
+    /// # Errors
+    /// [`ClockError`] if the provider has no bound (T5).
+    #[doc(hidden)]
+    pub fn read_own(&self) -> Result<Reading, ClockError> {
+        let Inner { clock, earliest, latest, .. } = self.inner.as_ref();
         // Load both values before reading the clock. Otherwise a concurrent call could raise them
         // after this reading, and the reading would appear to go back in time.
         let floor = earliest.load(Ordering::Relaxed);
@@ -191,6 +218,17 @@ mod tests {
         assert_eq!(now, before);
         absolute.fetch_add(10_000_000, Ordering::Relaxed);
         assert_eq!(tt.now().unwrap(), Interval::new(t(1_008_100), t(1_010_100)));
+    }
+
+    #[test]
+    fn a_doubted_clock_has_no_bound_but_can_be_compared() {
+        let tt = TrueTime::new(clock(0).1);
+        let now = tt.now().unwrap();
+        tt.clone().set_doubt(Some((Status::Broken, "it contradicts n2".into())));
+        assert_eq!(tt.now().unwrap_err().reason, "it contradicts n2");
+        assert_eq!(tt.read_own().unwrap().interval, now);
+        tt.set_doubt(None);
+        assert_eq!(tt.now().unwrap(), now);
     }
 
     #[test]
