@@ -18,6 +18,7 @@ use crate::message::{
     Write,
 };
 use crate::progress::{Mode, Sending};
+use crate::refill::ANY_SNAPSHOT;
 use crate::replica::{Replica, Role};
 use proto::plant::{Fault, has_fault};
 use proto::round_trip::window_factor;
@@ -70,6 +71,27 @@ impl Replica {
     /// Starts a snapshot for a member that needs truncated entries, if the limits allow it.
     pub(crate) fn snapshot_if_needed(&mut self, now: Interval, to: NodeId, out: &mut Output) {
         let base = self.acceptor.log.base().slot;
+        let Role::Leader(leading) = &mut self.role else { return };
+        let Some(peer) = leading.peers.get_mut(&to) else { return };
+        let there = !now.after(peer.heard.plus_micros(2 * self.config.lease_ms * 1_000));
+        if !(there && matches!(peer.mode, Mode::Probe { .. }) && peer.next <= base) {
+            return;
+        }
+        if let Some(sending) = peer.refill.take().or_else(|| self.begin_snapshot(now, to, out))
+            && let Role::Leader(leading) = &mut self.role
+            && let Some(peer) = leading.peers.get_mut(&to)
+        {
+            peer.mode = Mode::Snapshot(sending);
+        }
+    }
+
+    /// Asks the server for the first part of a new snapshot, unless this leader cannot send one now.
+    pub(crate) fn begin_snapshot(
+        &mut self,
+        now: Interval,
+        to: NodeId,
+        out: &mut Output,
+    ) -> Option<Sending> {
         let witness = self.acceptor.log.configuration().is_witness(to);
         // A witness has no tablet, so it can only send a snapshot to another witness, which needs
         // no content. The receiver learns whether it is a witness from the last applied
@@ -78,20 +100,17 @@ impl Replica {
         // its empty tablet.
         let told =
             self.acceptor.log.in_force_at(self.applied).configuration.is_witness(to) == witness;
-        let can = told && (!self.is_witness() || witness);
+        let can = told && (witness || !(self.is_witness() || self.wants_tablet));
         let again_after = self.again_after(now);
-        let Role::Leader(leading) = &mut self.role else { return };
+        let Role::Leader(leading) = &mut self.role else { return None };
         let under_way = leading.peers.values_mut().filter_map(|peer| peer.sending()).count();
-        let Some(peer) = leading.peers.get_mut(&to) else { return };
-        let there = !now.after(peer.heard.plus_micros(2 * self.config.lease_ms * 1_000));
-        let lost = there && matches!(peer.mode, Mode::Probe { .. }) && peer.next <= base;
-        if !lost || under_way >= SNAPSHOTS_MAX || !can {
-            return;
+        if under_way >= SNAPSHOTS_MAX || !can {
+            return None;
         }
         leading.snapshots += 1;
         let id = SnapshotId { ballot: leading.ballot, number: leading.snapshots };
-        peer.mode = Mode::Snapshot(Sending { id, index: 0, covers: None, again_after });
         out.read.push(ChunkWanted { id, index: 0, empty: witness });
+        Some(Sending { id, index: 0, covers: None, again_after })
     }
 
     fn again_after(&self, now: Interval) -> Timestamp {
@@ -144,6 +163,9 @@ impl Replica {
             return;
         };
         peer.hear(now);
+        if id.number == ANY_SNAPSHOT {
+            return self.on_tablet_wanted(now, from, out);
+        }
         let Some(sending) = peer.sending().filter(|sending| sending.id == id) else { return };
         if next == sending.index {
             return; // already sent; the timer resends this part if it was lost
@@ -176,6 +198,7 @@ impl Replica {
             };
             if silent {
                 out.forget.push(sending.id);
+                peer.refill = None;
                 peer.probe(next);
                 continue;
             }
@@ -189,7 +212,7 @@ impl Replica {
         let Role::Leader(leading) = &self.role else { return Timestamp::MAX };
         let due = leading.peers.values().filter_map(|peer| match &peer.mode {
             Mode::Snapshot(sending) => Some(sending.again_after),
-            _ => None,
+            _ => peer.refill.as_ref().map(|refill| refill.again_after),
         });
         due.min().unwrap_or(Timestamp::MAX)
     }
@@ -246,6 +269,7 @@ impl Replica {
         let slot = base.position.slot;
         self.acceptor.install(base, out);
         self.applied = slot;
+        self.wants_tablet = false;
         self.chosen = self.chosen.max(slot).min(self.acceptor.log.last_slot());
         out.send_after.push((self.config.node, self.durable_message()));
         self.check();

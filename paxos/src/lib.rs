@@ -72,7 +72,8 @@
 //! ## Damage (`acceptor`, [`Repair`])
 //! A replica with damaged entries has lost values that it accepted. It keeps its other entries, and
 //! does not promise to any candidate that may be missing the lost ones. Once a leader has resent
-//! the lost entries, the replica is a normal voter again.
+//! the lost entries, the replica is a normal voter again. A replica with a damaged *tablet* has lost
+//! nothing that it promised. It votes and accepts as before, and asks for a snapshot (`refill`).
 //!
 //! ## Sleep (`sleep`)
 //! An idle group has no timers. Its lease is renewed by a single server-to-server heartbeat that
@@ -118,6 +119,7 @@ mod own_disk;
 mod progress;
 mod proposer;
 pub mod quorum;
+mod refill;
 mod replica;
 mod rivals;
 mod sleep;

@@ -64,6 +64,10 @@ pub(crate) struct Progress {
     /// Number of snapshots that were outdated on arrival, because the log had been truncated
     /// further.
     pub outdated_snapshots: u32,
+    /// Whether the member has reported a damaged tablet, and has applied nothing since.
+    pub wants_tablet: bool,
+    /// The snapshot that replaces that tablet. Entries flow meanwhile.
+    pub refill: Option<Sending>,
     /// The last slot and size of each unacknowledged message.
     in_flight: VecDeque<(Slot, usize)>,
     in_flight_bytes: usize,
@@ -81,6 +85,8 @@ impl Progress {
             heard: now,
             answered: false,
             outdated_snapshots: 0,
+            wants_tablet: false,
+            refill: None,
             in_flight: VecDeque::new(),
             in_flight_bytes: 0,
         }
@@ -153,7 +159,15 @@ impl Progress {
     pub fn sending(&mut self) -> Option<&mut Sending> {
         match &mut self.mode {
             Mode::Snapshot(sending) => Some(sending),
-            _ => None,
+            _ => self.refill.as_mut(),
         }
+    }
+
+    /// Records how far the member has applied the log. Returns a refill that it needs no longer.
+    pub fn applied(&mut self, upto: Slot) -> Option<SnapshotId> {
+        self.wants_tablet &= upto <= self.applied;
+        self.applied = upto.max(self.applied);
+        let done = self.refill.take_if(|refill| refill.covers.is_some_and(|slot| slot <= upto));
+        done.map(|refill| refill.id)
     }
 }

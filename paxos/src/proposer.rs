@@ -315,6 +315,7 @@ impl Replica {
                 let asleep = sleep && !self.acceptor.is_released() && self.fall_asleep();
                 let accepted = Accepted { ballot, upto, applied, asleep, sent };
                 out.send_after.push((from, Message::Accepted(accepted)));
+                self.ask_for_tablet(from, ballot, out);
                 if wrote {
                     out.send_after.push((self.config.node, self.durable_message()));
                 }
@@ -365,7 +366,7 @@ impl Replica {
             leading.own_accepted = upto.max(leading.own_accepted);
         } else if let Some(peer) = leading.peers.get_mut(&from) {
             peer.hear(now);
-            peer.applied = applied.max(peer.applied);
+            out.forget.extend(peer.applied(applied));
             // Ignore `asleep` in a stale reply, because new entries or other activity have since
             // woken the member.
             peer.asleep |= asleep && upto == held && leading.quiet > 0;

@@ -95,6 +95,8 @@ pub struct Replica {
     pub(crate) retiring: bool,
     /// Whether this replica cannot apply the next entry; see [`stand_still`](Self::stand_still).
     pub(crate) stands_still: bool,
+    /// Whether the tablet is damaged; see `refill`.
+    pub(crate) wants_tablet: bool,
     /// A slow disk is tolerated until this time; see [`be_patient`](Self::be_patient).
     pub(crate) patient_until: Timestamp,
     /// Messages that wait for the entry at their key; see `early`.
@@ -144,6 +146,7 @@ impl Replica {
             asleep: false,
             retiring: false,
             stands_still: false,
+            wants_tablet: false,
             patient_until: Timestamp::MIN,
             early: BTreeMap::new(),
             receiving: None,
@@ -527,7 +530,7 @@ impl Replica {
         if !alone {
             jitter_us = self.rng.random_range(0..=self.config.election_jitter_ms * 1_000);
         }
-        if self.is_witness() || self.stands_still {
+        if self.is_witness() || self.is_stuck() {
             // If this replica won, it would have to hand over immediately. Wait longer, to give a
             // head start to replicas that could remain leader.
             jitter_us += 2 * self.config.election_jitter_ms * 1_000 + self.round_trip_us;
@@ -550,6 +553,7 @@ impl Replica {
         self.chosen = Slot::ZERO;
         self.applied = Slot::ZERO;
         self.receiving = None;
+        self.wants_tablet = false;
         self.follow(now, None, out);
         out.writes.push(Write::Rebirth(self.seat, self.invited));
     }

@@ -90,7 +90,7 @@ impl Replica {
     /// Returns whether the next heartbeat should ask the members to sleep.
     pub(crate) fn time_to_sleep(&mut self) -> bool {
         let last = self.acceptor.log.last_slot();
-        let done = self.idle && self.applied == last && !self.retiring;
+        let done = self.idle && self.applied == last && !self.retiring && !self.wants_tablet;
         let Role::Leader(leading) = &mut self.role else { return false };
         let busy = leading.change.is_some() || leading.transfer.is_some();
         let level =
@@ -105,7 +105,8 @@ impl Replica {
     /// fully applied. Returns whether the replica is now asleep.
     pub(crate) fn fall_asleep(&mut self) -> bool {
         let last = self.acceptor.log.last_slot();
-        self.asleep = self.applied == last && self.acceptor.held == last && self.leader.is_some();
+        let is_level = self.applied == last && self.acceptor.held == last;
+        self.asleep = is_level && self.leader.is_some() && !self.wants_tablet;
         self.asleep
     }
 }

@@ -58,6 +58,9 @@ impl Replica {
         if !fit {
             return Err(format!("{to} cannot lead: it is not a voter with a tablet"));
         }
+        if leading.peers.get(&to).is_some_and(|peer| peer.wants_tablet) {
+            return Err(format!("{to} cannot lead: its replica is damaged"));
+        }
         if leading.transfer.is_some() {
             return Err("another transfer is under way".into());
         }
@@ -128,7 +131,7 @@ impl Replica {
         let last = self.acceptor.log.last_slot();
         let level = transfer.to == self.config.node
             || leading.peers.get(&transfer.to).is_some_and(|peer| peer.accepted == last);
-        level && (self.applied == last || transfer.hurried || self.stands_still)
+        level && (self.applied == last || transfer.hurried || self.is_stuck())
     }
 
     /// Gives up the lease, releases the votes, and tells the target, if any, to campaign. The
@@ -171,7 +174,7 @@ impl Replica {
     pub(crate) fn tick_transfer(&mut self, now: Interval) {
         let Configured { at, configuration } = self.acceptor.log.in_force();
         let gone = !configuration.is_voter(self.config.node) && at.slot <= self.applied;
-        let unfit = self.is_witness() || self.stands_still;
+        let unfit = self.is_witness() || self.is_stuck();
         let Role::Leader(leading) = &mut self.role else { return };
         if leading.transfer.is_some_and(|transfer| now.after(transfer.give_up_after)) {
             leading.transfer = None;
@@ -183,7 +186,8 @@ impl Replica {
         }
         let fit =
             |node: &NodeId| configuration.voters.contains(node) && !configuration.is_witness(*node);
-        let candidates = leading.peers.iter().filter(|(node, _)| fit(node));
+        let candidates =
+            leading.peers.iter().filter(|(node, peer)| fit(node) && !peer.wants_tablet);
         if let Some((to, _)) = candidates.max_by_key(|(_, peer)| (peer.accepted, peer.heard)) {
             let to = *to;
             let _ = self.transfer(now, to);
