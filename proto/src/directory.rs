@@ -45,6 +45,13 @@ pub const TAG_16_BYTES: u8 = TAG_SIZED + 16;
 /// bytes.
 const TAG_SIZED: u8 = 0x20;
 
+/// Returns whether `key` belongs to a catalog, or to another row that no table has.
+#[doc(hidden)]
+pub fn is_of_system(key: &[u8]) -> bool {
+    let prefix = if key.first().is_some_and(|first| *first >= 0x80) { 4 } else { 0 };
+    key.get(prefix..).is_some_and(|rest| rest.starts_with(&crate::layout::ROOT_PREFIX))
+}
+
 /// Returns the directory of `key`. This is its root row's key, which is a prefix of the key of
 /// every row interleaved in that row. For a catalog key in a database other than `main`, returns
 /// the catalog prefix. Returns `None` if `key` has no directory, as is the case for some range

@@ -39,6 +39,10 @@ pub enum Suite {
     Batches,
     /// The checkers of queries.
     Queries,
+    /// The simulator's tests of sick servers.
+    Sickness,
+    /// The tests of backups and of salvage.
+    Recovery,
 }
 
 impl Suite {

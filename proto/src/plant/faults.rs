@@ -297,4 +297,24 @@ faults! {
         /// A plan uses a NULL_FILTERED index that lacks rows of the query.
         NullFilterIgnored "null-filter-ignored" "A2",
     }
+    Sickness {
+        /// A node that has returned from an old copy of its disk votes.
+        RollbackIgnored "rollback-ignored" "Y2",
+        /// A damaged replica leads and serves as before.
+        DamageIgnored "damage-ignored" "Y4",
+        /// Nodes do not compare their clocks.
+        ClocksUncompared "clocks-uncompared" "Y13",
+        /// Clocks are compared as if an answer took no time.
+        RoundTripIgnored "round-trip-ignored" "Y13",
+        /// A node that nobody can call keeps its leaderships.
+        ClosedPortIgnored "closed-port-ignored" "Y14",
+        /// Leaders accept new data although the disks are nearly full.
+        ReserveIgnored "reserve-ignored" "Y19",
+        /// Salvage omits the entries that a replica has accepted but not applied.
+        SalvageSkipsTail "salvage-skips-tail" "Y7",
+    }
+    Recovery {
+        /// A schedule advances its pin before the manifest is stored.
+        PinBeforeManifest "pin-before-manifest" "Y11",
+    }
 }

@@ -19,6 +19,7 @@ use super::read_only::unexpected;
 use super::read_write::ReadWrite;
 use super::{Inner, Limits};
 use futures::future::{self, Either, join_all};
+use proto::absent;
 use proto::claim::{Change, Columns};
 use proto::command::Handover;
 use proto::keys::{Key, Write};
@@ -29,8 +30,8 @@ use proto::stamp::{self, Stamps};
 use proto::{Ballot, Error, GroupId, TxnId};
 use std::collections::BTreeMap;
 use std::pin::pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use truetime::Timestamp;
 
@@ -142,6 +143,8 @@ struct Attempt {
     parts: BTreeMap<GroupId, Part>,
     /// Whether a group answered `Moved` without naming the group that now holds the keys.
     lost: AtomicBool,
+    /// Why a participant has refused, if another attempt would meet the same refusal.
+    refusal: OnceLock<Error>,
 }
 
 /// A commit that has been sent but has no known outcome yet. Dropping this value makes the groups
@@ -288,7 +291,8 @@ impl ReadWrite {
         let txn = self.shared.txn;
         let age = self.shared.age;
         let lost = AtomicBool::new(false);
-        let request = Attempt { txn, age, coordinator, participants, before, parts, lost };
+        let refusal = OnceLock::new();
+        let request = Attempt { txn, age, coordinator, participants, before, parts, lost, refusal };
         if has_fault(Fault::RetryNewId) {
             return Box::pin(retry_under_new_ids(inner, request, self.shared.limits)).await;
         }
@@ -297,7 +301,9 @@ impl ReadWrite {
             Ok(receipt) => Ok(receipt),
             // `Aborted` is final. If the transaction had committed, even a resent request would
             // have returned the receipt.
-            Err(error @ Error::Aborted { .. }) => Err(error),
+            Err(error @ Error::Aborted { .. }) => {
+                Err(request.refusal.get().cloned().unwrap_or(error))
+            }
             Err(Error::Moved { fragment }) => {
                 request.lost.fetch_or(fragment.is_none(), Ordering::Relaxed);
                 Err(Error::aborted("keys that it writes have moved"))
@@ -454,10 +460,15 @@ impl Attempt {
             let has_answered = matches!(answer, Ok(Some(_)) | Err(Error::Aborted { .. }));
             part.has_answered.fetch_or(has_answered, Ordering::Relaxed);
             match answer {
-                Err(Error::FailedPrecondition(_)) if !prepare.writes.absent.is_empty() => {
-                    // The leader may be too old for the condition. Send a plain prepare that claims
-                    // to hold locks under a ballot that no leader has. The group refuses it and
-                    // tells the coordinator, which aborts immediately.
+                Err(error @ Error::FailedPrecondition(_)) if !prepare.writes.rows.is_empty() => {
+                    // The disks are nearly full (Y19), or the leader is too old for the condition.
+                    if prepare.writes.absent.is_empty()
+                        || inner.router.level_of_leader(group) >= absent::LEVEL
+                    {
+                        let _ = self.refusal.set(error);
+                    }
+                    // Send a plain prepare that claims to hold locks under a ballot that no leader
+                    // has. The group refuses it and tells the coordinator, which aborts immediately.
                     locked = Some(Ballot::default());
                     let writes = Writes::default();
                     prepare = Prepare { holds_locks: true, writes, handover: None, ..prepare };

@@ -100,4 +100,26 @@ impl Leader<'_> {
             Then::Read(_) => {} // a read has no such keys
         }
     }
+
+    /// Ends the request whose keys could not be read.
+    pub(super) fn check_failed(
+        &mut self,
+        now: Interval,
+        tag: ReadTag,
+        ticket: Ticket,
+        error: Error,
+        out: &mut Effects,
+    ) {
+        let Some(txn) = tag.txn.filter(|_| self.leading.ballot == tag.ballot) else { return };
+        let reason = error.to_string();
+        match self.leading.waiting.remove(&(txn, ticket)) {
+            Some(Then::Read(read)) => out.reply.push((read.id, Err(error))),
+            Some(Then::Prepare(preparing)) => {
+                self.refuse_prepare(txn, &preparing, Error::aborted(&reason), out);
+                self.give_up(now, txn, &reason, out);
+            }
+            Some(Then::Decide) => self.give_up(now, txn, &reason, out),
+            None => {}
+        }
+    }
 }

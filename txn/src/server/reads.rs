@@ -282,6 +282,17 @@ impl Manager {
         out.reply.push((id, answer));
     }
 
+    /// Fails the request of a read that has met damage on the disk (Y4).
+    #[doc(hidden)]
+    pub fn read_failed(&mut self, now: Interval, tag: ReadTag, error: Error, out: &mut Effects) {
+        match tag.purpose {
+            Purpose::Answer(id) => out.reply.push((id, Err(error))),
+            Purpose::Check(ticket) => {
+                self.as_leader(|leader| leader.check_failed(now, tag, ticket, error, out));
+            }
+        }
+    }
+
     /// Raises the horizon of a history page to the group's horizon. The page's own horizon may be
     /// too old, because versions may have been collected before the tablet moved to this disk (R5).
     fn with_horizon(&self, found: Found) -> Found {
