@@ -1,5 +1,6 @@
 //! A message between servers, with what the frozen [`Message`] has no field for.
 
+use crate::peers::Run;
 use crate::server::Message;
 use proto::codec::CodecError;
 use proto::extended::Extended;
@@ -25,6 +26,7 @@ impl Pace {
 #[derive(Serialize, Deserialize)]
 enum Extra {
     Pace(Pace),
+    Run(Run),
 }
 
 /// A message and the pace of its sender.
@@ -36,42 +38,52 @@ pub struct Envelope {
     /// `None` from or to an older program. Its votes last [`lease_ms`](crate::Settings::lease_ms),
     /// and no vote is shorter. So it is always safe to leave the pace out.
     pub pace: Option<Pace>,
+    /// The sender's run (Y2). `None` within a process, and from or to an older program.
+    pub run: Option<Run>,
 }
 
 impl Envelope {
     /// Puts a message into an envelope.
     pub fn new(message: Message, pace: Pace) -> Envelope {
-        Envelope { message, pace: Some(pace) }
+        Envelope { message, pace: Some(pace), run: None }
     }
 
     /// Removes what a program of this level cannot read (E2).
     #[must_use]
     pub fn for_level(self, level: u32) -> Envelope {
-        Envelope { pace: self.pace.filter(|_| level >= Pace::LEVEL), ..self }
+        if level >= Pace::LEVEL { self } else { self.message.into() }
     }
 
-    /// Decodes a message with or without a pace.
+    /// Decodes a message with or without extras.
     ///
     /// # Errors
     /// The bytes are damaged, or from a newer program.
     pub fn decode(bytes: &[u8]) -> Result<Envelope, CodecError> {
-        let (message, mut extras) = Extended::decode(bytes)?.into_parts();
-        Ok(Envelope { message, pace: extras.pop().map(|Extra::Pace(pace)| pace) })
+        let (message, extras): (Message, _) = Extended::decode(bytes)?.into_parts();
+        let mut envelope = Envelope::from(message);
+        for extra in extras {
+            match extra {
+                Extra::Pace(pace) => envelope.pace = Some(pace),
+                Extra::Run(run) => envelope.run = Some(run),
+            }
+        }
+        Ok(envelope)
     }
 }
 
 impl From<Message> for Envelope {
     fn from(message: Message) -> Envelope {
-        Envelope { message, pace: None }
+        Envelope { message, pace: None, run: None }
     }
 }
 
 impl Encoded for Envelope {
     fn level(&self) -> u32 {
-        self.pace.map_or(self.message.level(), |_| Pace::LEVEL)
+        if self.pace.is_some() || self.run.is_some() { Pace::LEVEL } else { self.message.level() }
     }
 
     fn encoded(&self) -> Vec<u8> {
-        Extended::new(&self.message, Vec::from_iter(self.pace.map(Extra::Pace))).encode()
+        let extras = self.pace.map(Extra::Pace).into_iter().chain(self.run.map(Extra::Run));
+        Extended::new(&self.message, extras.collect()).encode()
     }
 }

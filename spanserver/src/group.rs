@@ -3,6 +3,7 @@
 
 mod leadership;
 mod safe_time;
+mod sickness;
 mod unreadable;
 #[cfg(test)]
 mod unreadable_tests;
@@ -29,7 +30,7 @@ use proto::{Ballot, Command, Error, GroupId, NodeId, Slot};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use safe_time::Questions;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use truetime::{Interval, Timestamp};
 use txn::server::{Effects, Manager, ReadTag, Replicated, RequestId, Scan};
 
@@ -236,17 +237,19 @@ impl Group {
         self.carry_out(fx, out, mine);
     }
 
-    /// Processes a client's request.
+    /// Processes a client's request. `full` has the nodes whose disks are below their reserve.
     pub(crate) fn request(
         &mut self,
         now: Interval,
         id: RequestId,
         call: Call,
+        full: &BTreeSet<NodeId>,
         out: &mut Output,
         mine: &mut GroupOutput,
     ) {
         let Call { ballot, deadline, operation, generation, .. } = call;
-        let allowed = self.levels.check(&operation);
+        let allowed =
+            self.levels.check(&operation).and_then(|()| self.check_space(&operation, full));
         let proposes = proposes(&operation);
         match operation {
             Operation::Status => {
@@ -406,7 +409,8 @@ impl Group {
         self.replica.flush(now, &mut px);
         self.take(px, mine);
         self.settle(now, out, mine);
-        let head = self.heads.front().and_then(|(_, head)| head.wait_for());
+        let head = self.heads.front().filter(|_| !self.replica.wants_tablet());
+        let head = head.and_then(|(_, head)| head.wait_for());
         let quiet = self.replica.asleep().and_then(|_| self.manager.quiet_until());
         let tick = self.manager.serving().map(|_| quiet.unwrap_or(self.tick_at).max(self.tick_at));
         let hand_over = self.replica.may_hand_over().then(|| self.manager.bound_until()).flatten();
@@ -423,12 +427,13 @@ impl Group {
             && self.manager.serving().is_some()
             && self.manager.serving() == self.replica.leading()
             && !self.replica.steps_down()
+            && !self.replica.wants_tablet()
     }
 
     /// Applies chosen entries and handles leadership changes until the state is stable.
     fn settle(&mut self, now: Interval, out: &mut Output, mine: &mut GroupOutput) {
         self.follow_role(now, out, mine);
-        loop {
+        while !self.replica.wants_tablet() {
             self.take_chosen(now, out, mine);
             let Some((slot, head)) = self.heads.pop_front() else { break };
             let early = head.wait_for().is_some_and(|at| !now.after(at));
@@ -682,7 +687,7 @@ impl Group {
             members,
             joint: configuration.is_joint(),
             changing: self.changing(),
-            repairing: self.replica.is_in_repair(),
+            repairing: self.replica.is_in_repair() || self.replica.wants_tablet(),
             generation: self.descriptor.generation,
             asleep: self.replica.asleep().is_some(),
             removed: self.replica.is_removed(),

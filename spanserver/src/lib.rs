@@ -19,6 +19,8 @@
 //!   P5).
 //! - `beats`: one heartbeat per pair of servers, on behalf of all sleeping groups.
 //! - `pacer`: the length of votes, which follows the distances. `envelope` tells it to leaders.
+//! - `peers`: probes between nodes, which expose old disks, wrong clocks and closed ports.
+//! - `salvage`: the rows on the disks that are left after the loss of a majority.
 //! - `levels`: which commands a server reads and writes during an upgrade.
 //! - [`meta`]: the keys of on-disk records; [`found`] prepares a founding member's disk.
 //! - [`snapshot`]: snapshot contents, for replicas that need truncated log entries (P7).
@@ -40,10 +42,14 @@ mod level_tests;
 mod levels;
 pub mod meta;
 mod pacer;
+#[doc(hidden)]
+pub mod peers;
 mod released;
 // Only `runtime` and `storage` may use threads, clocks and files.
 #[allow(clippy::disallowed_types, clippy::disallowed_methods)]
 pub mod runtime;
+#[doc(hidden)]
+pub mod salvage;
 pub mod server;
 mod settings;
 pub mod snapshot;

@@ -17,7 +17,10 @@
 //! | `o` | the outcome of a transaction |
 //! | `t` | the stamps of prepared transactions that have any (`proto::stamp`); from level 3 on |
 //! | `v` | expiry of the votes that sleeping groups gave a node; key: the shard's first group |
+//! | `w` | how much another node has synced (Y2); key: that node |
+//! | `x` | the node that has seen a newer state of this disk (Y3); key: the root group |
 
+use crate::peers::Seen;
 use crate::server::LONG_BYTES;
 use crate::storage::{Engine, LogRecord, MetaRecord, StorageError, WriteOp};
 use bytes::Bytes;
@@ -43,6 +46,8 @@ const HOLDINGS: u8 = b'k';
 const RETENTION: u8 = b'r';
 const HORIZON: u8 = b'g';
 const GRANTED: u8 = b'v';
+const SEEN: u8 = b'w';
+const WITNESS: u8 = b'x';
 const ALL: [u8; 11] = [
     IDENTITY,
     HARD_STATE,
@@ -263,6 +268,24 @@ pub fn granted(engine: &dyn Engine) -> Result<BTreeMap<NodeId, Timestamp>, Stora
     Ok(all)
 }
 
+pub(crate) fn seen_op(node: NodeId, seen: Seen) -> WriteOp {
+    let key = [&[SEEN][..], &node.0.to_be_bytes()].concat();
+    WriteOp::PutMeta { key, value: codec::encode(&(node, seen)) }
+}
+
+pub(crate) fn seen(engine: &dyn Engine) -> Result<Vec<(NodeId, Seen)>, StorageError> {
+    let records = engine.read_meta(&[SEEN])?;
+    records.iter().map(|(_, value)| decode("record of a peer", GroupId::ROOT, value)).collect()
+}
+
+pub(crate) fn witness_op(witness: NodeId) -> WriteOp {
+    put(WITNESS, GroupId::ROOT, &witness)
+}
+
+pub(crate) fn witness(engine: &dyn Engine) -> Result<Option<NodeId>, StorageError> {
+    one(engine, "witness", WITNESS, GroupId::ROOT)
+}
+
 /// Returns the operation that writes a replica's promises and votes.
 pub fn hard_state_op(group: GroupId, hard: HardState) -> WriteOp {
     put(HARD_STATE, group, &hard)
@@ -292,8 +315,8 @@ pub fn recover(engine: &dyn Engine, group: GroupId) -> Result<Recovered, Storage
     }
     if log.damaged_until.is_some() && base.configuration.members.len() == 1 {
         let message = format!(
-            "the log of {group} is damaged or incomplete, and no other replica has a copy: restore a \
-             backup into a new folder"
+            "the log of {group} is damaged or incomplete, and no other replica has a copy: keep this \
+             folder, and run `meridian salvage` on it, or restore a backup into a new folder"
         );
         return Err(StorageError::Corruption(message));
     }

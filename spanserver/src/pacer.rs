@@ -138,7 +138,7 @@ mod tests {
         let at = Timestamp::from_micros(at_s * 1_000_000);
         let message = Message::AskMinNext { group: GroupId(1), at };
         let pace = round_trip_ms.map(|round_trip_ms| Pace { vote_ms: 500, round_trip_ms });
-        pacer.hear(Interval::new(at, at), NodeId(from), &Envelope { message, pace });
+        pacer.hear(Interval::new(at, at), NodeId(from), &Envelope { message, pace, run: None });
         pacer.update(Interval::new(at, at));
         pacer.lease_ms
     }

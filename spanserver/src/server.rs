@@ -188,6 +188,10 @@ pub enum Input {
         /// The result.
         found: Found,
     },
+    /// A read has met damage on the disk (Y4).
+    ReadFailed(GroupId, ReadTag),
+    /// A group's tablet has rows in a damaged file (Y4).
+    Damaged(GroupId),
     /// A part of a snapshot was read.
     ChunkRead(Chunk),
     /// The process is shutting down gracefully. The server steps down in every group as soon as all
@@ -277,6 +281,8 @@ pub struct Server {
     clock: Option<(&'static str, Status)>,
     /// The locations of groups, including those without a replica here.
     places: Arc<Places>,
+    /// The nodes whose disks are below their reserve (Y19).
+    full: BTreeSet<NodeId>,
     unrelayed: Unrelayed,
     certificate_key: Option<Key>,
     levels: Levels,
@@ -330,6 +336,7 @@ impl Server {
             clock_mended: false,
             clock: None,
             places: Arc::default(),
+            full: BTreeSet::new(),
             unrelayed: Unrelayed::default(),
             certificate_key: settings.certificate_key.clone(),
             levels: settings.levels,
@@ -379,6 +386,12 @@ impl Server {
     /// replica on this server (X6, X10).
     pub fn set_places(&mut self, places: Arc<Places>) {
         self.places = places;
+    }
+
+    /// Sets the nodes whose disks are below their reserve (Y19).
+    #[doc(hidden)]
+    pub fn set_full(&mut self, full: BTreeSet<NodeId>) {
+        self.full = full;
     }
 
     /// Sets the length of leases that the universe asks for (L9).
@@ -465,6 +478,16 @@ impl Server {
                 Input::ReadDone { group: id, tag, found } => {
                     if let Some(group) = self.awake(id) {
                         group.read_done(now, tag, found, &mut out, touched.entry(id).or_default());
+                    }
+                }
+                Input::ReadFailed(id, tag) => {
+                    if let Some(group) = self.awake(id) {
+                        group.read_failed(now, tag, &mut out, touched.entry(id).or_default());
+                    }
+                }
+                Input::Damaged(id) => {
+                    if let Some(group) = self.awake(id) {
+                        group.damaged(now, touched.entry(id).or_default());
                     }
                 }
                 Input::Retire => self.retire(now, &mut out, &mut touched),
@@ -615,8 +638,11 @@ impl Server {
         touched: &mut BTreeMap<GroupId, GroupOutput>,
     ) {
         let to = call.group;
-        match self.awake(to) {
-            Some(group) => group.request(now, id, call, out, touched.entry(to).or_default()),
+        self.awake(to);
+        match self.groups.get_mut(&to) {
+            Some(group) => {
+                group.request(now, id, call, &self.full, out, touched.entry(to).or_default());
+            }
             None => {
                 let error = Error::StaleRoute { descriptor: None };
                 out.reply.push(Answer { id, result: Err(error), lease_end: None });

@@ -53,10 +53,10 @@ impl Group {
 
     /// Whether the replica has a tablet that may be read. A replica has no tablet if it is a
     /// witness, was removed, or is not a member yet. If a replica has stopped applying its log
-    /// (E6), its tablet is out of date.
+    /// (E6), its tablet is out of date. A damaged one may lack rows (Y4).
     fn has_tablet(&self) -> bool {
         let blank = self.replica.configuration().1.members.is_empty();
-        let stopped = self.unreadable.is_some();
+        let stopped = self.unreadable.is_some() || self.replica.wants_tablet();
         !blank && !stopped && !self.replica.is_witness() && !self.replica.is_removed()
     }
 

@@ -1,15 +1,16 @@
 //! The thread that frees disk space. It removes rows that no group holds any more, raises the
 //! engine's horizon (R5, R10), and compacts deleted rows (R11). It also marks how much of the log is
-//! synced (Y1). No other thread waits for it.
+//! synced (Y1), verifies the files (Y6) and follows the repair of damage (Y5). No other thread waits
+//! for it.
 //!
 //! All work is done in short steps. Between two steps the thread can stop, or accept a request to
 //! compact the whole disk.
 
 use super::node::Shared;
 use super::shard::ShardEvent;
-use super::{fatal, spawn};
+use super::spawn;
 use crate::server::Horizons;
-use crate::storage::{Engine, mark_syncs};
+use crate::storage::{Damage, Engine, StorageError, mark_syncs};
 use crossbeam::channel::{self, Receiver, RecvTimeoutError, Sender};
 use proto::Error;
 use std::sync::Arc;
@@ -44,7 +45,7 @@ struct Compaction {
 }
 
 struct Housekeeper<'a> {
-    shared: &'a Shared,
+    shared: &'a Arc<Shared>,
     engine: &'a dyn Engine,
     /// What the shards reported in the previous round.
     reported: Horizons,
@@ -60,7 +61,7 @@ pub(super) fn start(
 ) -> JoinHandle<()> {
     let name = format!("{}-house", shared.node);
     spawn(name, move || {
-        let shared = shared.as_ref();
+        let shared = &shared;
         let engine = engine.as_ref();
         let reported = Horizons::default();
         Housekeeper { shared, engine, reported, compaction: None }.run(&requests, collect_every);
@@ -81,6 +82,7 @@ impl Housekeeper<'_> {
             }
             if marked.elapsed() >= MARK_EVERY {
                 mark_syncs(self.engine);
+                self.follow_damage();
                 marked = Instant::now();
             }
             if collected.elapsed() >= collect_every {
@@ -94,7 +96,8 @@ impl Housekeeper<'_> {
     /// Does one step of the pending work. Returns whether more may be left.
     fn step(&mut self) -> bool {
         let sweeps = self.engine.sweep();
-        let sweeps = sweeps.unwrap_or_else(|error| fatal("removing rows of moved ranges", &error));
+        let sweeps =
+            sweeps.unwrap_or_else(|error| self.fail("removing rows of moved ranges", &error));
         // A compaction ends if its caller has left.
         self.compaction.take_if(|compaction| compaction.reply.is_closed());
         // A requested compaction follows the sweep, so that it frees the swept rows too.
@@ -107,7 +110,34 @@ impl Housekeeper<'_> {
             tracing::warn!(%error, "cannot free the space of deleted rows");
             false
         });
-        sweeps || reclaims
+        self.verify() || sweeps || reclaims
+    }
+
+    /// Reminds the groups of their damage, and removes a damaged file that none of them needs.
+    fn follow_damage(&self) {
+        self.shared.report_damage(self.engine);
+        if self.engine.damage().is_removable {
+            self.shared.remove_damage();
+        }
+    }
+
+    /// Does one step of a verification. Returns whether more is left. Known damage pauses it.
+    fn verify(&self) -> bool {
+        let step = self.shared.verification.lock().next_step();
+        let Some((from, bytes)) = step.filter(|_| self.engine.damage() == Damage::default()) else {
+            return false;
+        };
+        match self.engine.verify(&from, bytes) {
+            Ok(next) => self.shared.verification.lock().advance(&from, next),
+            Err(error) => self.shared.read_failed(self.engine, "verifying the files", &error),
+        }
+        true
+    }
+
+    /// Handles an error of a write. Returns `false`, because no work is left.
+    fn fail(&self, doing: &str, error: &StorageError) -> bool {
+        self.shared.write_failed(self.engine, doing, error);
+        false
     }
 
     /// Raises the engine's horizon to what the shards reported in the previous round (R5). Since
@@ -118,7 +148,7 @@ impl Housekeeper<'_> {
         let previous = std::mem::replace(&mut self.reported, horizons);
         self.raise(previous);
         if let Err(error) = self.engine.note_deletions(horizons.newest_write()) {
-            fatal("flushing deletions", &error);
+            self.fail("flushing deletions", &error);
         }
     }
 
@@ -126,7 +156,7 @@ impl Housekeeper<'_> {
         if let Some(horizon) = horizons.of_disk()
             && let Err(error) = self.engine.keep_history_from(horizon)
         {
-            fatal("collecting old versions", &error);
+            self.fail("collecting old versions", &error);
         }
     }
 

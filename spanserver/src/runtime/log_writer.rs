@@ -5,8 +5,8 @@
 use super::meters::micros;
 use super::node::Shared;
 use super::shard::ShardEvent;
-use super::{fatal, spawn};
-use crate::storage::{Durability, Engine, WriteOp, mark_syncs};
+use super::spawn;
+use crate::storage::{Durability, Engine, StorageError, WriteOp, mark_syncs};
 use crate::{Envelope, Input, Persist};
 use crossbeam::channel::Receiver;
 use proto::NodeId;
@@ -37,25 +37,26 @@ pub(super) fn start(
 ) -> JoinHandle<()> {
     let name = format!("{}-log", shared.node);
     spawn(name, move || {
-        run(&shared, engine.as_ref(), &jobs);
-        note_syncs(engine.as_ref());
+        let ended = run(&shared, engine.as_ref(), &jobs).and_then(|()| engine.note_syncs());
+        if let Err(error) = ended {
+            shared.write_failed(engine.as_ref(), "writing the log", &error);
+        }
         // The process may exit without dropping the engine.
         mark_syncs(engine.as_ref());
     })
 }
 
-fn note_syncs(engine: &dyn Engine) {
-    if let Err(error) = engine.note_syncs() {
-        fatal("writing the log", &error);
+/// Waits for the next job.
+fn next(engine: &dyn Engine, jobs: &Receiver<Job>) -> Result<Option<Job>, StorageError> {
+    if let Ok(job) = jobs.recv_timeout(NOTE_WITHIN) {
+        return Ok(Some(job));
     }
+    engine.note_syncs()?;
+    Ok(jobs.recv().ok())
 }
 
-fn run(shared: &Shared, engine: &dyn Engine, jobs: &Receiver<Job>) {
-    let after_pause = || {
-        note_syncs(engine);
-        jobs.recv()
-    };
-    while let Ok(first) = jobs.recv_timeout(NOTE_WITHIN).or_else(|_| after_pause()) {
+fn run(shared: &Shared, engine: &dyn Engine, jobs: &Receiver<Job>) -> Result<(), StorageError> {
+    while let Some(first) = next(engine, jobs)? {
         let mut ops: Vec<WriteOp> = Vec::new();
         let mut answers = Vec::new();
         let mut messages = Vec::new();
@@ -68,13 +69,11 @@ fn run(shared: &Shared, engine: &dyn Engine, jobs: &Receiver<Job>) {
                     ops.extend(persist.ops);
                     answers.push((shard, persist.batch));
                 }
-                Job::Stop => return,
+                Job::Stop => return Ok(()),
             }
         }
         let began = Instant::now();
-        if let Err(error) = engine.write(&ops, Durability::Synced) {
-            fatal("writing the log", &error);
-        }
+        engine.write(&ops, Durability::Synced)?;
         let took = micros(began.elapsed());
         shared.meters.lock().syncs.record(took);
         shared.long_writes.fetch_sub(long, Ordering::Relaxed);
@@ -85,4 +84,5 @@ fn run(shared: &Shared, engine: &dyn Engine, jobs: &Receiver<Job>) {
             let _ = shared.inboxes[shard].send(ShardEvent::Core(Input::Persisted { batch }));
         }
     }
+    Ok(())
 }

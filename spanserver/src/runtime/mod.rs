@@ -16,7 +16,8 @@
 //! threads are unbounded channels. In practice their length is limited by the number of client
 //! requests, which is at most [`REQUESTS_MAX`], and by Paxos flow control.
 //!
-//! A disk error terminates the process (P1).
+//! A failed write terminates the process (P1). Damage to rows or logs is repaired (`crew`).
+mod crew;
 mod housekeeper;
 mod in_process;
 mod log_writer;
@@ -29,6 +30,7 @@ mod released;
 mod shard;
 #[cfg(test)]
 mod space_tests;
+mod verification;
 mod version_writer;
 
 pub use in_process::{InProcess, TokioClock};
@@ -95,7 +97,10 @@ struct EndOnPanic;
 impl Drop for EndOnPanic {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            eprintln!("fatal: an invariant of the protocol failed; see above");
+            let hint = "keep the data folder, and report this fault; if it repeats at each start, \
+                        replace the node, or run `meridian salvage`";
+            let words = "fatal: an invariant of the protocol failed; see above";
+            let _ = writeln!(io::stderr(), "{words}\nhint: {hint}");
             std::process::abort();
         }
     }
@@ -104,7 +109,11 @@ impl Drop for EndOnPanic {
 /// Terminates the process after a disk error, because a process that cannot write must not reply
 /// (P1). Does not retry or clean up; the next start recovers from disk.
 fn fatal(description: &str, error: &StorageError) -> ! {
-    let hint = "if the disk is full, free some space; then start the server again";
+    let hint = match error {
+        StorageError::Corruption(_) => "check the disk, and delete none of the folder's files",
+        StorageError::Full(_) => "free some space outside the folder; then start the server again",
+        _ => "if the disk is full, free some space; then start the server again",
+    };
     // The log may be on the same disk. `eprintln!` would then panic, and change the exit code.
     let _ = writeln!(io::stderr(), "fatal: {description}: {error}\nhint: {hint}");
     std::process::exit(EXIT_DISK);

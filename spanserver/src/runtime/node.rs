@@ -1,11 +1,11 @@
 //! One server: its shards, log writer, readers and engine.
 
+use super::crew::{Crew, Plan};
 use super::long_messages::LongMessages;
 use super::meters::{self, Meters};
-use super::shard::{Inbox, Shard, ShardEvent};
-use super::{
-    INBOX_MAX, Outbound, REQUESTS_MAX, Responder, housekeeper, log_writer, reader, version_writer,
-};
+use super::shard::ShardEvent;
+use super::verification::Verification;
+use super::{INBOX_MAX, Outbound, REQUESTS_MAX, Responder, housekeeper};
 use crate::server::{Message, Server};
 use crate::storage::{Engine, StorageError};
 use crate::{Envelope, Places, Settings};
@@ -14,10 +14,9 @@ use parking_lot::{Mutex, RwLock};
 use proto::operation::Call;
 use proto::request::{GroupStatus, Reply};
 use proto::{Error, GroupId, KeyRange, NodeId};
-use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 use truetime::TrueTime;
@@ -56,6 +55,26 @@ pub struct NodeStats {
     pub bytes_written: u64,
 }
 
+/// What the program has told a node. Each new [`Server`] of a shard gets all of it.
+#[derive(Default)]
+pub(super) struct Told {
+    places: Option<Arc<Places>>,
+    folder_level: Option<u32>,
+    universe_level: Option<u32>,
+    lease_ms: Option<u64>,
+    full: BTreeSet<NodeId>,
+}
+
+impl Told {
+    pub fn pass_to(&self, server: &mut Server) {
+        self.places.iter().for_each(|places| server.set_places(places.clone()));
+        self.folder_level.iter().for_each(|level| server.folder_names(*level));
+        self.universe_level.iter().for_each(|level| server.may_write(*level));
+        self.lease_ms.iter().for_each(|lease_ms| server.set_lease(*lease_ms));
+        server.set_full(self.full.clone());
+    }
+}
+
 /// State shared by a node's threads.
 pub(super) struct Shared {
     pub node: NodeId,
@@ -66,6 +85,15 @@ pub(super) struct Shared {
     /// while this is nonzero, shards hand version writes to the version writer instead of blocking.
     pub long_writes: AtomicUsize,
     pub meters: Mutex<Meters>,
+    pub told: Mutex<Told>,
+    pub verification: Mutex<Verification>,
+    /// `None` once the node has stopped. It is locked while the storage is opened again.
+    pub crew: Mutex<Option<Crew>>,
+    pub is_reopening: AtomicBool,
+    /// `None` once the node has stopped, so that the engine is dropped and its folder is released.
+    pub engine: Mutex<Option<Arc<dyn Engine>>>,
+    /// Requests to the housekeeper. It stops when this value is dropped.
+    pub house: Mutex<Option<Sender<housekeeper::Compact>>>,
     next_request: AtomicU64,
     overrun: AtomicU64,
     /// Sends messages to other nodes; `None` until it is set.
@@ -93,6 +121,24 @@ impl Outbound for Neighbours {
 impl Shared {
     pub fn inbox(&self, group: GroupId) -> &Sender<ShardEvent> {
         &self.inboxes[group.0 as usize % self.inboxes.len()]
+    }
+
+    /// Sends an event to every shard.
+    pub fn tell(&self, event: impl Fn() -> ShardEvent) {
+        for inbox in &self.inboxes {
+            let _ = inbox.send(event()); // fails during shutdown
+        }
+    }
+
+    /// Asks each shard to step down in all groups that it leads. Each shard replies when it is
+    /// done.
+    pub fn retire(&self) -> Vec<Receiver<()>> {
+        let ask = |inbox: &Sender<ShardEvent>| {
+            let (sender, told) = channel::bounded(1);
+            let _ = inbox.send(ShardEvent::Retire(sender)); // fails when the node has stopped
+            told
+        };
+        self.inboxes.iter().map(ask).collect()
     }
 
     /// Sends a message to a node. The message is lost if the node is not running.
@@ -138,14 +184,6 @@ impl Shared {
 /// A running server. Dropping it stops its threads; all acknowledged writes are on disk.
 pub struct Node {
     shared: Arc<Shared>,
-    /// `None` once the node has stopped, so that the engine is dropped and its folder is released.
-    engine: Mutex<Option<Arc<dyn Engine>>>,
-    threads: Mutex<Vec<JoinHandle<()>>>,
-    log: Sender<log_writer::Job>,
-    reads: Sender<reader::Job>,
-    versions: Sender<version_writer::Job>,
-    /// Requests to the housekeeper. It stops when this value is dropped.
-    house: Mutex<Option<Sender<housekeeper::Compact>>>,
 }
 
 impl Node {
@@ -163,11 +201,7 @@ impl Node {
         collect_every: Duration,
     ) -> Result<Node, StorageError> {
         let NodeConfig { node, groups, settings, engine, clock, shards, readers } = config;
-        let shards = shards.max(1);
-        let (inboxes, queues): (Vec<_>, Vec<_>) = (0..shards).map(|_| channel::unbounded()).unzip();
-        let (log, log_jobs) = channel::unbounded();
-        let (reads, read_jobs) = channel::unbounded();
-        let (versions, version_jobs) = channel::unbounded();
+        let (inboxes, queues) = (0..shards.max(1)).map(|_| channel::unbounded()).unzip();
         let shared = Arc::new(Shared {
             node,
             clock,
@@ -175,35 +209,21 @@ impl Node {
             in_flight: AtomicUsize::new(0),
             long_writes: AtomicUsize::new(0),
             meters: Mutex::default(),
+            told: Mutex::default(),
+            verification: Mutex::default(),
+            crew: Mutex::default(),
+            is_reopening: AtomicBool::new(false),
+            engine: Mutex::default(),
+            house: Mutex::default(),
             next_request: AtomicU64::new(1),
             overrun: AtomicU64::new(0),
             outbound: RwLock::new(None),
         });
-        let (house, compactions) = channel::bounded(1);
-        let mut threads = vec![
-            log_writer::start(shared.clone(), engine.clone(), log_jobs),
-            version_writer::start(shared.clone(), engine.clone(), version_jobs),
-            housekeeper::start(shared.clone(), engine.clone(), compactions, collect_every),
-        ];
-        threads.extend(
-            (0..readers.max(1))
-                .map(|_| reader::start(shared.clone(), engine.clone(), read_jobs.clone())),
-        );
-        for (index, queue) in queues.into_iter().enumerate() {
-            let mine = groups.iter().copied().filter(|g| g.0 as usize % shards == index);
-            let shard = GroupId(u32::try_from(index).unwrap_or(u32::MAX));
-            let engine = engine.clone();
-            let server = Server::recover_shard(node, shard, mine, &settings, engine.as_ref())?;
-            let log = log.clone();
-            let reads = reads.clone();
-            let versions = versions.clone();
-            let inbox = Inbox { index, queue, log, reads, versions };
-            threads.push(Shard::start(shared.clone(), engine, server, settings.clone(), inbox));
-        }
-        let engine = Mutex::new(Some(engine));
-        let threads = Mutex::new(threads);
-        let house = Mutex::new(Some(house));
-        Ok(Node { shared, engine, threads, log, reads, versions, house })
+        let mut crew = shared.crew.lock();
+        let plan = Plan { settings, queues, readers, collect_every };
+        *crew = Some(Crew::start(&shared, plan, &groups, &engine)?);
+        drop(crew);
+        Ok(Node { shared })
     }
 
     /// The id of the node.
@@ -230,31 +250,23 @@ impl Node {
     /// Sets the locations of all groups. They are needed to reach groups that have no replica on
     /// this node.
     pub fn set_places(&self, places: &Arc<Places>) {
-        for inbox in &self.shared.inboxes {
-            let _ = inbox.send(ShardEvent::Places(places.clone())); // fails during shutdown
-        }
+        self.change(|told| told.places = Some(places.clone()));
     }
 
     /// Lets other transactions take the locks of a client that has lost its connection (X25).
     #[doc(hidden)]
     pub fn client_left(&self, client: u64) {
-        for inbox in &self.shared.inboxes {
-            let _ = inbox.send(ShardEvent::ClientLeft(client)); // fails during shutdown
-        }
+        self.shared.tell(|| ShardEvent::ClientLeft(client));
     }
 
     /// Sets the level that is recorded in the data folder (E4).
     pub fn folder_names(&self, level: u32) {
-        for inbox in &self.shared.inboxes {
-            let _ = inbox.send(ShardEvent::FolderNames(level)); // fails during shutdown
-        }
+        self.change(|told| told.folder_level = Some(level));
     }
 
     /// Sets the universe level, up to which data may be written (E2).
     pub fn may_write(&self, level: u32) {
-        for inbox in &self.shared.inboxes {
-            let _ = inbox.send(ShardEvent::MayWrite(level)); // fails during shutdown
-        }
+        self.change(|told| told.universe_level = Some(level));
     }
 
     /// Receives a message from another node, whose identity the caller has verified. The message
@@ -272,9 +284,38 @@ impl Node {
     /// Sets the length of leases that the universe asks for (L9).
     #[doc(hidden)]
     pub fn set_lease(&self, lease_ms: u64) {
-        for inbox in &self.shared.inboxes {
-            let _ = inbox.send(ShardEvent::Lease(lease_ms)); // fails during shutdown
+        self.change(|told| told.lease_ms = Some(lease_ms));
+    }
+
+    /// Sets the nodes whose disks are below their reserve (Y19).
+    #[doc(hidden)]
+    pub fn set_full(&self, full: BTreeSet<NodeId>) {
+        if self.shared.told.lock().full != full {
+            self.change(|told| told.full = full);
         }
+    }
+
+    fn change(&self, change: impl FnOnce(&mut Told)) {
+        change(&mut self.shared.told.lock());
+        self.shared.tell(|| ShardEvent::Told);
+    }
+
+    /// The storage, unless it is closed. Drop it soon: a repair waits for that.
+    #[doc(hidden)]
+    pub fn engine(&self) -> Option<Arc<dyn Engine>> {
+        self.shared.engine.lock().clone()
+    }
+
+    /// Begins to verify all files, faster than the weekly pass does (Y6).
+    #[doc(hidden)]
+    pub fn verify(&self) {
+        self.shared.verification.lock().hurry();
+    }
+
+    /// Whether a verification is under way, and how long ago the last one ended.
+    #[doc(hidden)]
+    pub fn verification(&self) -> (bool, Option<Duration>) {
+        self.shared.verification.lock().state()
     }
 
     /// Sends a client's call. The receiver gets the reply, or an error if the node stops.
@@ -293,7 +334,7 @@ impl Node {
 
     /// The approximate size of a range in bytes; 0 after the node has stopped.
     pub fn range_bytes(&self, group: GroupId, range: &KeyRange) -> u64 {
-        let engine = self.engine.lock().clone();
+        let engine = self.shared.engine.lock().clone();
         engine.map_or(0, |engine| engine.range_bytes(group, range))
     }
 
@@ -305,7 +346,7 @@ impl Node {
     #[doc(hidden)]
     pub async fn compact(&self) -> Result<(u64, u64), Error> {
         let (reply, replied) = oneshot::channel();
-        match self.house.lock().as_ref() {
+        match self.shared.house.lock().as_ref() {
             Some(house) => drop(house.try_send(reply)), // a failure drops `reply`
             None => drop(reply),
         }
@@ -385,7 +426,7 @@ impl Node {
 
     /// The node's counters; zero after it has stopped.
     pub fn stats(&self) -> NodeStats {
-        let Some(engine) = self.engine.lock().clone() else { return NodeStats::default() };
+        let Some(engine) = self.shared.engine.lock().clone() else { return NodeStats::default() };
         let stats = engine.stats();
         NodeStats {
             syncs: stats.syncs,
@@ -405,7 +446,8 @@ impl Node {
         // voters. The second round waits until every node has persisted the releases that it
         // received from the others.
         for _ in 0..2 {
-            let told: Vec<Receiver<()>> = nodes.iter().flat_map(|node| node.retire()).collect();
+            let told: Vec<Receiver<()>> =
+                nodes.iter().flat_map(|node| node.shared.retire()).collect();
             if told.iter().any(|told| told.recv_deadline(deadline).is_err()) {
                 break;
             }
@@ -413,35 +455,13 @@ impl Node {
         nodes.iter().for_each(|node| node.stop());
     }
 
-    /// Asks each shard to step down in all groups that it leads. Each shard replies when it is
-    /// done.
-    fn retire(&self) -> Vec<Receiver<()>> {
-        let ask = |inbox: &Sender<ShardEvent>| {
-            let (sender, told) = channel::bounded(1);
-            let _ = inbox.send(ShardEvent::Retire(sender)); // fails when the node has stopped
-            told
-        };
-        self.shared.inboxes.iter().map(ask).collect()
-    }
-
     /// Stops the threads and waits for them. Pending requests get no reply.
     pub fn stop(&self) {
-        for inbox in &self.shared.inboxes {
-            let _ = inbox.send(ShardEvent::Stop);
-        }
-        let _ = self.log.send(log_writer::Job::Stop);
-        let _ = self.versions.send(version_writer::Job::Stop);
-        self.house.lock().take();
-        let mut threads = self.threads.lock();
-        for _ in 0..threads.len() {
-            let _ = self.reads.send(reader::Job::Stop);
-        }
-        for thread in threads.drain(..) {
-            let _ = thread.join();
-        }
+        let mut crew = self.shared.crew.lock();
+        drop(crew.take().map(|crew| crew.stop(&self.shared)));
         let outbound = self.shared.outbound.write().take();
         drop(outbound); // dropped here, after the lock was released
-        self.engine.lock().take();
+        self.shared.engine.lock().take();
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::node::Shared;
 use super::shard::ShardEvent;
-use super::{fatal, spawn};
+use super::spawn;
 use crate::Input;
 use crate::storage::{Engine, PointReads, StorageError};
 use crossbeam::channel::Receiver;
@@ -43,9 +43,13 @@ pub(super) fn start(
                 }
                 Ok(Job::Stop) | Err(_) => return,
             };
-            // Like a write error, a read error terminates the process.
-            let found = found.unwrap_or_else(|error| fatal("reading versions", &error));
-            let done = Input::ReadDone { group, tag, found };
+            let done = match found {
+                Ok(found) => Input::ReadDone { group, tag, found },
+                Err(error) => {
+                    shared.read_failed(&*engine, "reading versions", &error);
+                    Input::ReadFailed(group, tag)
+                }
+            };
             let _ = shared.inbox(group).send(ShardEvent::Core(done));
         }
     })
@@ -82,16 +86,14 @@ pub fn execute_scan(
     }))
 }
 
-/// Runs a read of a few keys on the calling thread, with that thread's reusable cursor. A read
-/// error terminates the process.
+/// Runs a read of a few keys on the calling thread, with that thread's reusable cursor.
 pub(super) fn run_short(
     points: &mut dyn PointReads,
     group: GroupId,
     job: &ReadJob,
     keys: &[Key],
-) -> Found {
-    let found = look_up(job, keys, &mut |keys| points.get_many(group, keys, job.tag.at));
-    or_collected(found).unwrap_or_else(|error| fatal("reading versions", &error))
+) -> Result<Found, StorageError> {
+    or_collected(look_up(job, keys, &mut |keys| points.get_many(group, keys, job.tag.at)))
 }
 
 fn or_collected(found: Result<Found, StorageError>) -> Result<Found, StorageError> {

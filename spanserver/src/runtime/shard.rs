@@ -3,10 +3,10 @@
 use super::in_process::unavailable;
 use super::node::Shared;
 use super::polling::Polling;
-use super::{GROUPS_MAX, Responder, fatal, log_writer, reader, spawn, version_writer};
+use super::{GROUPS_MAX, Responder, log_writer, reader, spawn, version_writer};
 use crate::server::{Actions, Answer, Horizons, Input, LONG_BYTES, Output};
-use crate::storage::{Durability, Engine, PointReads, WriteOp};
-use crate::{Envelope, Message, Pins, Places, Server, Settings};
+use crate::storage::{Durability, Engine, PointReads, StorageError, WriteOp};
+use crate::{Envelope, Message, Pins, Server, Settings};
 use crossbeam::channel::{Receiver, RecvTimeoutError, Sender};
 use proto::operation::Call;
 use proto::request::ReadSet;
@@ -36,8 +36,8 @@ const READS_REST_US: u64 = 1_000_000;
 pub(super) enum ShardEvent {
     Core(Input),
     Envelope(NodeId, Envelope),
-    /// The length of leases that the universe asks for, in milliseconds.
-    Lease(u64),
+    /// The program has changed [`Shared::told`].
+    Told,
     Request {
         id: RequestId,
         call: Call,
@@ -46,12 +46,6 @@ pub(super) enum ShardEvent {
     },
     /// The client with this id has lost its connection.
     ClientLeft(u64),
-    /// Updated group locations.
-    Places(Arc<Places>),
-    /// The level that is recorded in the data folder.
-    FolderNames(u32),
-    /// The universe level, up to which data may be written (E2).
-    MayWrite(u32),
     /// Asks for the horizons of the groups.
     Horizons(Sender<Horizons>),
     /// Drops the cached cursor, then replies.
@@ -68,6 +62,14 @@ pub(super) enum ShardEvent {
     /// Steps down in all groups, then replies.
     Retire(Sender<()>),
     Stop,
+}
+
+impl ShardEvent {
+    /// Whether the event is still valid after the storage has been opened again.
+    pub fn outlives_crew(&self) -> bool {
+        use ShardEvent::{Core, Retire, Stop, Written};
+        !matches!(self, Core(_) | Written | Retire(_) | Stop)
+    }
 }
 
 /// A shard's queues.
@@ -111,6 +113,8 @@ pub(super) struct Shard<'e> {
     clock_was_wrong: bool,
     /// Callers waiting for the server to retire.
     closing: Vec<Sender<()>>,
+    /// Whether a write has failed. Nothing more may leave the shard then (P1).
+    has_failed: bool,
 }
 
 impl Shard<'_> {
@@ -136,16 +140,19 @@ impl Shard<'_> {
                 pins: Pins::default(),
                 wake_after: Timestamp::MIN,
                 late: VecDeque::new(),
-                deferred: Vec::new(),
+                deferred: engine.damage().groups.into_iter().map(Input::Damaged).collect(),
                 clock_was_wrong: false,
                 closing: Vec::new(),
+                has_failed: false,
             };
+            shard.shared.told.lock().pass_to(&mut shard.server);
             shard.run();
+            shard.shared.in_flight.fetch_sub(shard.responders.len(), Ordering::Relaxed);
         })
     }
 
     fn run(&mut self) {
-        loop {
+        while !self.has_failed {
             let Some(events) = self.next_events() else { return };
             let Some(Admitted { now, inputs }) = self.admit(events) else { continue };
             if now.after(self.read_at.plus_micros(READS_REST_US)) {
@@ -184,8 +191,13 @@ impl Shard<'_> {
             Err(RecvTimeoutError::Disconnected) => return None,
         }
         events.extend(self.inbox.queue.try_iter().take(BATCH_MAX));
-        let stop = events.iter().any(|event| matches!(event, ShardEvent::Stop));
-        (!stop).then_some(events)
+        if !events.iter().any(|event| matches!(event, ShardEvent::Stop)) {
+            return Some(events);
+        }
+        for event in events.into_iter().filter(ShardEvent::outlives_crew) {
+            let _ = self.shared.inboxes[self.inbox.index].send(event); // for the next crew, if any
+        }
+        None
     }
 
     fn sleep(&mut self) -> Duration {
@@ -224,11 +236,8 @@ impl Shard<'_> {
                     admitted.push(Input::Envelope(from, envelope));
                 }
                 ShardEvent::Core(input) => admitted.push(input),
-                ShardEvent::Lease(lease_ms) => self.server.set_lease(lease_ms),
+                ShardEvent::Told => self.shared.told.lock().pass_to(&mut self.server),
                 ShardEvent::ClientLeft(client) => admitted.push(Input::ClientLeft(client)),
-                ShardEvent::Places(places) => self.server.set_places(places),
-                ShardEvent::FolderNames(level) => self.server.folder_names(level),
-                ShardEvent::MayWrite(level) => self.server.may_write(level),
                 ShardEvent::Found { group, voters } => self.found(group, &voters),
                 ShardEvent::Horizons(asked) => {
                     let _ = asked.send(self.server.horizons()); // fails while stopping
@@ -277,7 +286,7 @@ impl Shard<'_> {
         let made = crate::found(self.engine, [group], voters);
         let made = made.and_then(|()| self.server.open(group, &self.settings, self.engine));
         if let Err(error) = made {
-            fatal("creating a group", &error);
+            self.fail("creating a group", &error);
         }
     }
 
@@ -290,8 +299,13 @@ impl Shard<'_> {
             && self.server.groups().count() < GROUPS_MAX
             && let Err(error) = self.server.open(id, &self.settings, self.engine)
         {
-            fatal("opening a group", &error);
+            self.fail("opening a group", &error);
         }
+    }
+
+    fn fail(&mut self, doing: &str, error: &StorageError) {
+        self.shared.write_failed(self.engine, doing, error);
+        self.has_failed = true;
     }
 
     /// Executes the parts of an output that do not have to wait for a long write. Returns events
@@ -358,7 +372,10 @@ impl Shard<'_> {
         if !out.apply.is_empty()
             && let Err(error) = self.engine.write(&out.apply, Durability::Buffered)
         {
-            fatal("writing versions", &error);
+            self.fail("writing versions", &error);
+        }
+        if self.has_failed {
+            return Vec::new();
         }
         if let Some(persist) = out.persist {
             let is_long = bytes(&persist.ops) >= LONG_BYTES as u64;
@@ -380,7 +397,7 @@ impl Shard<'_> {
             self.pins.set_round_trip(self.server.round_trip());
             match self.pins.read_chunk(self.engine, group, wanted) {
                 Ok(chunk) => done.push(Input::ChunkRead(chunk)),
-                Err(error) => fatal("reading a snapshot", &error),
+                Err(error) => self.shared.read_failed(self.engine, "reading a snapshot", &error),
             }
         }
         for (group, scan) in scans {
@@ -404,8 +421,22 @@ impl Shard<'_> {
                 ReadSet::Keys(keys) if keys.len() <= INLINE_KEYS_MAX => {
                     reader::run_short(self.points.as_mut(), group, &job, keys)
                 }
-                _ => {
+                what => {
+                    if matches!(what, ReadSet::History { after, .. } if *after > Timestamp::MIN)
+                        && let Ok(now) = self.now()
+                    {
+                        self.engine.follow_writes(now.latest());
+                    }
                     let _ = self.inbox.reads.send(reader::Job::Read { group, job: Box::new(job) });
+                    continue;
+                }
+            };
+            let found = match found {
+                Ok(found) => found,
+                Err(error) => {
+                    self.points.rest();
+                    self.shared.read_failed(self.engine, "reading versions", &error);
+                    done.push(Input::ReadFailed(group, tag));
                     continue;
                 }
             };

@@ -13,7 +13,7 @@
 
 use super::node::Shared;
 use super::shard::ShardEvent;
-use super::{fatal, spawn};
+use super::spawn;
 use crate::server::LONG_BYTES;
 use crate::storage::{Engine, Step, StorageError, WriteOp};
 use crossbeam::channel::Receiver;
@@ -37,7 +37,7 @@ pub(super) fn start(
     spawn(name, move || {
         while let Ok(Job::Write { shard, ops }) = jobs.recv() {
             if let Err(error) = write(engine.as_ref(), ops) {
-                fatal("writing versions", &error);
+                return shared.write_failed(engine.as_ref(), "writing versions", &error);
             }
             let _ = shared.inboxes[shard].send(ShardEvent::Written); // fails during shutdown
         }

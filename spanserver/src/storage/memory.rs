@@ -44,7 +44,7 @@ pub struct Memory {
 /// 2. The versions of a key are sorted by timestamp, without duplicates; no key has an empty list.
 /// 3. Versions are collected only while `unsynced` is empty, because a crash can make hidden
 ///    versions visible again.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Disk {
     logs: BTreeMap<GroupId, BTreeMap<Slot, Entry>>,
     meta: Meta,
@@ -64,6 +64,7 @@ type Versions = Vec<(Timestamp, Option<Value>)>;
 
 /// An undo record, which restores one item of the disk to its previous state. If the outermost
 /// `Option` is `None`, the item did not exist before.
+#[derive(Clone)]
 enum Undo {
     Log(GroupId, Slot, Option<Entry>),
     LogRemoved(GroupId, BTreeMap<Slot, Entry>),
@@ -115,6 +116,14 @@ impl Memory {
     /// Replaces the disk with an empty one.
     pub fn wipe(&self) {
         *self.disk.lock() = Disk::default();
+    }
+
+    /// Returns a copy of what would survive a power failure.
+    #[doc(hidden)]
+    pub fn durable_copy(&self) -> Memory {
+        let copy = Memory { disk: Mutex::new(self.disk.lock().clone()) };
+        copy.crash(0);
+        copy
     }
 
     /// The number of batches that a power failure could lose.

@@ -274,6 +274,22 @@ pub struct EngineStats {
     pub bytes_written: u64,
 }
 
+/// Damage that an engine has found (Y4).
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct Damage {
+    /// The names of the damaged files.
+    pub files: Vec<String>,
+    /// The groups whose tablets may have rows in them.
+    pub groups: Vec<GroupId>,
+    /// Whether opening the storage again would remove a damaged file.
+    pub is_removable: bool,
+}
+
+/// See [`Engine::reopener`].
+#[doc(hidden)]
+pub type Reopener = Box<dyn FnOnce() -> Result<std::sync::Arc<dyn Engine>, StorageError>>;
+
 /// The storage of one spanserver, shared by its threads.
 pub trait Engine: Send + Sync {
     /// Writes a batch atomically.
@@ -466,6 +482,47 @@ pub trait Engine: Send + Sync {
     fn mark_syncs(&self) -> Result<(), StorageError> {
         Ok(())
     }
+
+    /// A number that grows with the synced writes, and that no crash lowers (Y2).
+    #[doc(hidden)]
+    fn synced(&self) -> u64 {
+        self.stats().syncs
+    }
+
+    /// Records the damage that an error of this engine reports (Y4). Returns whether a repair is
+    /// possible. If the error came from a write, the engine must then be [reopened](Self::reopener).
+    #[doc(hidden)]
+    fn note_damage(&self, _error: &StorageError) -> bool {
+        false
+    }
+
+    /// The damage that was noted and is not repaired yet.
+    #[doc(hidden)]
+    fn damage(&self) -> Damage {
+        Damage::default()
+    }
+
+    /// Returns a function that opens the same storage again, once this engine is dropped. That
+    /// removes the damaged files that no tablet needs (Y5).
+    #[doc(hidden)]
+    fn reopener(&self) -> Option<Reopener> {
+        None
+    }
+
+    /// Verifies the checksums of about `bytes` (Y6). `from` is empty for the first part. Returns
+    /// `from` for the next part, or `None` after the last.
+    ///
+    /// # Errors
+    /// I/O errors and corruption.
+    #[doc(hidden)]
+    fn verify(&self, _from: &[u8], _bytes: usize) -> Result<Option<Vec<u8>>, StorageError> {
+        Ok(None)
+    }
+
+    /// Announces a call of [`history`](Self::history) for recent versions. The engine may then
+    /// remember the written keys for later calls (Y11). No stored version is newer than `now`.
+    #[doc(hidden)]
+    fn follow_writes(&self, _now: Timestamp) {}
 
     /// Removes some rows from replaced tablets and dropped ranges. Returns whether more may be
     /// left.

@@ -34,6 +34,7 @@
 //! - *Damage in `log` is repaired*: the other replicas have the same entries. Reads skip the damage
 //!   ([`log`]), and opening the database moves all logs to a new family without damaged blocks
 //!   ([`heal`]). That family's name alternates between `log` and `log2`.
+//! - *Damage in `versions` is recorded*, until other replicas have replaced the tablets ([`damage`]).
 //! - *Tablets are replaced atomically*: by updating the record in `tablets` ([`tablets`]). A read
 //!   holds a shared lock on that record while it creates its cursor, or the snapshot that its
 //!   cursors share. A change needs the exclusive lock. After the change, no new read needs the old
@@ -46,6 +47,7 @@
 //! because an additional checksum would have to be computed for each row of each scan.
 
 mod batch;
+mod damage;
 mod gaps;
 mod garbage;
 mod heal;
@@ -54,6 +56,7 @@ mod keys;
 mod log;
 mod log_starts;
 mod mark;
+mod open;
 mod options;
 mod parts;
 mod pin;
@@ -64,27 +67,31 @@ mod size;
 mod space;
 mod tablets;
 mod torn_tail;
+mod verify;
 mod versions;
+mod written;
 mod zeros;
 
 use self::batch::Batch;
+use self::damage::Damaged;
 use self::gaps::Gaps;
 use self::garbage::Garbage;
 use self::keys::{bounds, timestamp, unseal};
 use self::log_starts::LogStarts;
 use self::mark::Mark;
+use self::open::existing_families;
 use self::parts::Part;
 use self::pin::{PinCount, View};
 use self::points::Points;
 use self::space::Space;
 use self::tablets::Tablets;
+use self::written::Written;
 use self::zeros::Zeros;
-use super::folder::create_folder;
 use super::memory::below_horizon;
 use super::page::{PageInProgress, Wanted};
 use super::{
-    Durability, Engine, EngineStats, LogRecord, MetaRecord, Pinned, PointReads, StorageError,
-    VersionPage, WriteOp,
+    Damage, Durability, Engine, EngineStats, LogRecord, MetaRecord, Pinned, PointReads, Reopener,
+    StorageError, VersionPage, WriteOp,
 };
 use super::{cut, each_range, load};
 use parking_lot::{Mutex, RwLock};
@@ -94,13 +101,13 @@ use proto::request::Versioned;
 use proto::{GroupId, Key, KeyRange, Page, Slot};
 use rocksdb::statistics::Ticker;
 use rocksdb::{
-    Cache, ColumnFamily, ColumnFamilyDescriptor, DBRawIteratorWithThreadMode, DBRecoveryMode,
-    DBWithThreadMode, Options, ReadOptions, SingleThreaded, WriteBatch,
+    ColumnFamily, DBRawIteratorWithThreadMode, DBWithThreadMode, Options, ReadOptions,
+    SingleThreaded, WriteBatch,
 };
 use std::borrow::Cow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use truetime::Timestamp;
 
 /// The database. Its column families are fixed when it is opened, so looking up a family needs no
@@ -116,9 +123,9 @@ const TABLETS: &str = "tablets";
 const VERSIONS: &str = "versions";
 
 /// The advice shown to the user when damage cannot be repaired locally.
-const ADVICE: &str = "this replica cannot use this folder any more: remove the replica and add it \
-                      again with an empty folder (acknowledged data is safe while a majority of \
-                      the replicas is healthy)";
+const ADVICE: &str = "keep this folder; if a majority of the replicas is healthy, replace the node \
+                      (`meridian admin replace-node`), otherwise run `meridian salvage` or restore \
+                      a backup";
 
 /// Maximum number of rows that one call to [`Engine::sweep`] removes.
 const SWEPT_ROWS_MAX: usize = 1_024;
@@ -143,6 +150,10 @@ pub struct Rocks {
     gaps: Mutex<Gaps>,
     space: Mutex<Space>,
     zeros: Mutex<Zeros>,
+    written: Mutex<Written>,
+    damaged: Mutex<Damaged>,
+    /// Whether damage was found in a file of the log since the opening, which repairs it.
+    has_damaged_log: AtomicBool,
     /// The options of a file for [`ingest`]. They are locked while one is written.
     ingesting: Mutex<Options>,
     horizon: AtomicU64,
@@ -151,6 +162,8 @@ pub struct Rocks {
     pins: Arc<AtomicUsize>,
     /// The last sequence number that a finished sync has covered (P12).
     synced: AtomicU64,
+    /// The last sequence number at the opening.
+    recovered: u64,
     /// The last mark that was written (Y1).
     mark: Mutex<Mark>,
     syncs: AtomicU64,
@@ -168,48 +181,6 @@ enum Order {
 }
 
 impl Rocks {
-    /// Opens the database in a folder, and creates the folder if it does not exist. Discards staged
-    /// tablets and repairs a damaged log (`heal`).
-    ///
-    /// # Errors
-    /// [`StorageError::InUse`] if the folder is already open, in this process or another;
-    /// [`StorageError::Corruption`] if there is other damage to data that may have been
-    /// acknowledged.
-    pub fn open(path: &Path) -> Result<Rocks, StorageError> {
-        create_folder(path).map_err(|e| world(path, &e))?;
-        let cache = options::cache();
-        let (mut db, options) = recover(path, &cache)?;
-        // A recovery moves all that it finds into synced table files.
-        let mark = Mark::begin(path, db.latest_sequence_number())?;
-        ingest::remove_draft(path)?;
-        let log_starts = heal::make_whole(&mut db, &options::log(&cache))?;
-        // The result is empty if the horizon was never raised.
-        let stored = db.get_full_history_ts_low(family(&db, VERSIONS)).map_err(storage_error)?;
-        let horizon = <[u8; 8]>::try_from(stored).map_or(0, u64::from_le_bytes);
-        let tablets = forget_stages(&db)?;
-        Ok(Rocks {
-            garbage: Mutex::new(Garbage::find(&db, &tablets)?),
-            gaps: Mutex::default(),
-            space: Mutex::default(),
-            zeros: Mutex::default(),
-            ingesting: Mutex::new(options::versions(&cache).map_err(storage_error)?),
-            tablets: RwLock::new(tablets),
-            log_starts: Mutex::new(log_starts),
-            db: Arc::new(db),
-            options,
-            path: path.to_path_buf(),
-            horizon: AtomicU64::new(horizon),
-            raising: Mutex::new(Timestamp::from_micros(horizon)),
-            pins: Arc::default(),
-            synced: AtomicU64::new(0),
-            mark: Mutex::new(mark),
-            syncs: AtomicU64::new(0),
-            batches: AtomicU64::new(0),
-            bytes_logged: AtomicU64::new(0),
-            bytes_ingested: AtomicU64::new(0),
-        })
-    }
-
     /// Runs a read at a timestamp, after checking the timestamp against the horizon. If the horizon
     /// passes the timestamp during the read, RocksDB refuses to create the next cursor. That
     /// failure is reported as a read below the horizon, not as a disk error (R5).
@@ -301,6 +272,7 @@ impl Rocks {
     }
 
     fn write_batch(&self, mut batch: WriteBatch, ops: &[WriteOp]) -> Result<(), StorageError> {
+        self.written.lock().note(ops);
         self.log_starts.lock().note(ops, &mut batch);
         self.zeros.lock().written(batch.size_in_bytes());
         self.db.write(batch).map_err(|error| self.refused(storage_error(error)))
@@ -323,16 +295,45 @@ impl Rocks {
     /// Adds advice to a write error caused by corruption. Once a compaction has found damage,
     /// RocksDB fails all writes.
     fn refused(&self, error: StorageError) -> StorageError {
+        let file = damage::file_of(&self.db, &error);
         let StorageError::Corruption(words) = error else { return error };
-        let files = self.db.live_files().unwrap_or_default();
-        let damaged = files.iter().find(|file| words.contains(&file.name));
-        match damaged.map(|file| &file.column_family_name[..]) {
+        match file.as_ref().map(|file| &file.column_family_name[..]) {
             Some(name) if LOGS.contains(&name) => StorageError::Corruption(format!(
                 "{words}, a file of the log: restart the process to repair the log"
             )),
             Some(name) => beyond_repair(format!("{words}, a file of {name}")),
             None => beyond_repair(words),
         }
+    }
+
+    /// Whether a file of `versions` is damaged. Nothing may then compact that family.
+    fn is_damaged(&self) -> bool {
+        !self.damaged.lock().is_empty()
+    }
+
+    fn set_compaction(&self, is_on: bool) -> Result<(), StorageError> {
+        let option = ("disable_auto_compactions", if is_on { "false" } else { "true" });
+        self.db.set_options_cf(family(&self.db, VERSIONS), &[option]).map_err(storage_error)
+    }
+
+    /// Reads the changes of a range at the keys that were written, if these are known.
+    fn written_history(
+        &self,
+        group: GroupId,
+        page: PageInProgress,
+    ) -> Option<Result<VersionPage, StorageError>> {
+        let ((after, upto), mut rest) = (page.wanted.window, page.wanted.range.clone());
+        let is_complete = || after > Timestamp::MIN && self.written.lock().is_complete(after);
+        if !is_complete() {
+            return None;
+        }
+        let keys = std::iter::from_fn(|| self.written.lock().next(group, &mut rest, after));
+        let cursors = keys.flat_map(|key| {
+            let window = |options: &mut _| versions::find_all(options, after, upto);
+            self.cursors(group, &key, Order::Ascending, window).collect::<Vec<_>>()
+        });
+        let page = versions::read(group, cursors, page);
+        is_complete().then_some(page)
     }
 }
 
@@ -379,7 +380,53 @@ impl Engine for Rocks {
     }
 
     fn load(&self, versions: &[WriteOp]) -> Result<(), StorageError> {
+        if self.is_damaged() {
+            return self.write(versions, Durability::Buffered); // a load reads the stored keys
+        }
         load::load(self, versions, ingest::RUN_BYTES)
+    }
+
+    fn synced(&self) -> u64 {
+        self.synced.load(Ordering::Acquire).max(self.recovered)
+    }
+
+    fn note_damage(&self, error: &StorageError) -> bool {
+        let Some(file) = damage::file_of(&self.db, error) else { return false };
+        if LOGS.contains(&&file.column_family_name[..]) {
+            self.has_damaged_log.store(true, Ordering::Relaxed);
+            return true;
+        }
+        let (VERSIONS, Ok(groups)) = (&file.column_family_name[..], crate::hosted(self)) else {
+            return false;
+        };
+        let tablets = self.tablets.read();
+        let mut damaged = self.damaged.lock();
+        if !damaged.add(&file, &groups, &tablets) {
+            return true;
+        }
+        tracing::error!(file = &file.name[1..], "a file of rows is damaged");
+        let _ = self.set_compaction(false); // fails if a compaction has stopped all writes
+        damaged.write(&self.path).is_ok()
+    }
+
+    fn damage(&self) -> Damage {
+        let tablets = self.tablets.read();
+        let mut damage = self.damaged.lock().report(&tablets);
+        damage.is_removable |= self.has_damaged_log.load(Ordering::Relaxed);
+        damage
+    }
+
+    fn reopener(&self) -> Option<Reopener> {
+        let path = self.path.clone();
+        Some(Box::new(move || Ok(Arc::new(Rocks::open(&path)?))))
+    }
+
+    fn verify(&self, from: &[u8], bytes: usize) -> Result<Option<Vec<u8>>, StorageError> {
+        verify::step(&self.db, from, bytes)
+    }
+
+    fn follow_writes(&self, now: Timestamp) {
+        self.written.lock().follow(now);
     }
 
     fn read_log(&self, group: GroupId, from: Slot) -> Result<Vec<LogRecord>, StorageError> {
@@ -459,6 +506,10 @@ impl Engine for Rocks {
     ) -> Result<VersionPage, StorageError> {
         let wanted = Wanted::new(range, window, resume);
         wanted.check(self.horizon())?;
+        let page = PageInProgress::new(wanted.clone(), self.horizon(), max_bytes);
+        if let Some(page) = self.written_history(group, page) {
+            return wanted.check(self.horizon()).and(page);
+        }
         let cursors = self.cursors(group, &wanted.range, Order::Ascending, |options| {
             versions::find_all(options, window.0, window.1)
         });
@@ -487,6 +538,9 @@ impl Engine for Rocks {
     }
 
     fn sweep(&self) -> Result<bool, StorageError> {
+        if self.is_damaged() {
+            return Ok(false);
+        }
         let Some(part) = self.garbage.lock().take() else { return Ok(false) };
         // Do not hold the lock here: skipping deleted rows is slow, and writers need the lock.
         let rest = garbage::sweep(&self.db, part, SWEPT_ROWS_MAX)?;
@@ -511,16 +565,24 @@ impl Engine for Rocks {
     }
 
     fn note_deletions(&self, newest_write: Timestamp) -> Result<(), StorageError> {
+        self.written.lock().tidy();
         self.space.lock().note(&self.db, newest_write)
     }
 
     fn reclaim(&self) -> Result<bool, StorageError> {
+        if self.is_damaged() {
+            return Ok(false);
+        }
         // Compaction follows RocksDB's horizon, which lags while a view is pinned.
         let horizon = *self.raising.lock();
         self.space.lock().step(&self.db, horizon)
     }
 
     fn compact_from(&self, from: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {
+        if self.is_damaged() {
+            let words = "a damaged file prevents compaction; `meridian admin status` has more";
+            return Err(StorageError::Corruption(words.into()));
+        }
         self.space.lock().compact_from(&self.db, from)
     }
 
@@ -565,78 +627,6 @@ fn read_meta(
     }
     finish(&cursor, || format!("meta records {}", prefix.escape_ascii()))?;
     Ok(records)
-}
-
-/// Reads the tablets of all groups and discards staged ones.
-fn forget_stages(db: &Db) -> Result<Tablets, StorageError> {
-    let mut tablets = Tablets::read(db, ReadOptions::default())?;
-    let mut batch = WriteBatch::default();
-    for group in tablets.drop_stages() {
-        tablets.record(db, group, &mut batch);
-    }
-    // Discard the list of dropped tablets. `Garbage::find` finds their rows by scanning the
-    // database.
-    tablets.take_dropped();
-    // This write needs no sync: if it is lost, it is repeated when the database is next opened.
-    db.write(batch).map_err(storage_error)?;
-    Ok(tablets)
-}
-
-/// Opens the database, unless it has lost a synced write.
-fn recover(path: &Path, cache: &Cache) -> Result<(Db, Options), StorageError> {
-    let is_torn = || torn_tail::is_only_damage(path).map_err(|e| world(path, &e));
-    // Look for missing records before the database is opened, because opening replaces the
-    // write-ahead log with the records that RocksDB has read.
-    let gap = torn_tail::find_silent_gap(path).map_err(|e| world(path, &e))?;
-    if let Some((file, at)) = &gap
-        && !is_torn()?
-    {
-        let file = file.display();
-        return Err(beyond_repair(format!("{file}: records are missing from byte {at} on")));
-    }
-    let mark = Mark::read(path)?;
-    if let Some(mark) = &mark {
-        mark.check(path)?;
-    }
-    if let Some((file, at)) = gap {
-        torn_tail::expose_gap(&file, at).map_err(|e| world(path, &e))?;
-        // The recovery now ends at the gap.
-        mark.map_or(Ok(()), |mark| mark.check(path))?;
-    }
-    match open_db(path, cache, DBRecoveryMode::AbsoluteConsistency) {
-        Err(StorageError::Corruption(damage)) if !is_torn()? => Err(beyond_repair(damage)),
-        Err(StorageError::Corruption(_)) => open_db(path, cache, DBRecoveryMode::PointInTime),
-        opened => opened,
-    }
-}
-
-fn open_db(
-    path: &Path,
-    cache: &Cache,
-    recovery: DBRecoveryMode,
-) -> Result<(Db, Options), StorageError> {
-    let options = options::database(recovery);
-    let families = existing_families(path, &options, cache)?;
-    let db = Db::open_cf_descriptors(&options, path, families).map_err(storage_error)?;
-    Ok((db, options))
-}
-
-/// The families of the database in a folder, or those of a new one.
-fn existing_families(
-    path: &Path,
-    options: &Options,
-    cache: &Cache,
-) -> Result<Vec<ColumnFamilyDescriptor>, StorageError> {
-    // Without a `CURRENT` file, the folder has no database yet, and listing its families would
-    // fail.
-    let begun = path.join("CURRENT").exists();
-    let existing = if begun { Db::list_cf(options, path).map_err(storage_error)? } else { vec![] };
-    let mut logs = LOGS.to_vec();
-    logs.retain(|name| existing.iter().any(|existing| existing == name));
-    if logs.is_empty() {
-        logs.push(LOGS[0]);
-    }
-    options::families(cache, &logs).map_err(storage_error)
 }
 
 fn family<'a>(db: &'a Db, name: &str) -> &'a ColumnFamily {

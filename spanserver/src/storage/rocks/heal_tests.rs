@@ -23,7 +23,8 @@ fn damaged_folder() -> (tempfile::TempDir, PathBuf) {
 
 /// Opens the folder with RocksDB only, without repair.
 fn raw(folder: &Path) -> Db {
-    open_db(folder, &options::cache(), DBRecoveryMode::AbsoluteConsistency).unwrap().0
+    let recovery = rocksdb::DBRecoveryMode::AbsoluteConsistency;
+    open::open_db(folder, &options::cache(), recovery, options::Checks::Strict).unwrap().0
 }
 
 fn compact_log(db: &Db) {
@@ -301,6 +302,6 @@ fn other_damage_is_an_error_that_says_what_to_do() {
     for (error, index) in [(scanned, &file[..]), (written, "versions"), (meta, "meta record m")] {
         let words = error.to_string();
         assert!(matches!(error, StorageError::Corruption(_)), "{words}");
-        assert!(words.contains(index) && words.contains("with an empty folder"), "{words}");
+        assert!(words.contains(index) && words.contains("keep this folder"), "{words}");
     }
 }

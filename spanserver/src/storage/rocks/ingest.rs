@@ -51,6 +51,7 @@ impl Ingests for Rocks {
         write_file(&draft, &options, &tablet.prefix(), run).map_err(storage_error)?;
         // I2: the file survives a crash, so the batch that has created its tablet must too.
         self.make_durable(Durability::Synced)?;
+        self.written.lock().note(run);
         let mut how = IngestExternalFileOptions::default();
         how.set_move_files(true);
         how.set_allow_global_seqno(false);

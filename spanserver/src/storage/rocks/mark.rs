@@ -5,6 +5,7 @@
 //! names only what is durable, so it stays true after a crash, and after an older program has used
 //! the folder without updating it.
 
+use super::options::Checks;
 use super::{Db, existing_families, options, storage_error, torn_tail, world};
 use crate::storage::StorageError;
 use crate::storage::folder::write_whole;
@@ -14,8 +15,8 @@ use std::io;
 use std::path::Path;
 
 pub(super) const FILE: &str = "SYNCED";
-const ADVICE: &str =
-    "keep this folder, and put the lost file back; otherwise replace the node, or restore a backup";
+const ADVICE: &str = "keep this folder, and put the lost file back; otherwise replace the node, \
+                      restore a backup, or run `meridian salvage`";
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Mark {
@@ -50,6 +51,10 @@ impl Mark {
         written.map_err(|error| world(&folder.join(FILE), &error))
     }
 
+    pub fn sequence(&self) -> u64 {
+        self.sequence
+    }
+
     /// Writes a new mark, if the database has advanced.
     pub fn advance(&mut self, folder: &Path, synced: u64) -> Result<(), StorageError> {
         let failed = |error| world(&folder.join(FILE), &error);
@@ -61,7 +66,7 @@ impl Mark {
     }
 
     /// Refuses a folder that has less than the mark says. Changes no file.
-    pub fn check(&self, folder: &Path) -> Result<(), StorageError> {
+    pub fn check(&self, folder: &Path, checks: Checks) -> Result<(), StorageError> {
         let (manifest, bytes) = manifest(folder).map_err(|error| match error.kind() {
             io::ErrorKind::NotFound => lost(folder, "CURRENT, or the file that it names, is lost"),
             _ => world(folder, &error),
@@ -70,7 +75,7 @@ impl Mark {
             let loss = format!("{manifest} has {bytes} of {} synced bytes", self.manifest_bytes);
             return Err(lost(folder, &loss));
         }
-        match last_sequence(folder) {
+        match last_sequence(folder, checks) {
             Err(StorageError::Corruption(damage)) => {
                 Err(lost(folder, &format!("a log or table file is lost or damaged: {damage}")))
             }
@@ -123,15 +128,15 @@ impl Mark {
 }
 
 /// The name and the length of the live manifest.
-fn manifest(folder: &Path) -> io::Result<(String, u64)> {
+pub(super) fn manifest(folder: &Path) -> io::Result<(String, u64)> {
     let current = fs::read_to_string(folder.join("CURRENT"))?;
     let name = current.strip_suffix('\n').ok_or(io::ErrorKind::NotFound)?;
     Ok((name.to_owned(), fs::metadata(folder.join(name))?.len()))
 }
 
 /// The last sequence number that a recovery would reach.
-fn last_sequence(folder: &Path) -> Result<u64, StorageError> {
-    let options = options::database(DBRecoveryMode::PointInTime);
+fn last_sequence(folder: &Path, checks: Checks) -> Result<u64, StorageError> {
+    let options = options::database(DBRecoveryMode::PointInTime, checks);
     let families = existing_families(folder, &options, &options::cache())?;
     let db = Db::open_cf_descriptors_read_only(&options, folder, families, false);
     Ok(db.map_err(storage_error)?.latest_sequence_number())
@@ -145,7 +150,7 @@ fn lost(folder: &Path, loss: &str) -> StorageError {
 mod tests {
     use super::super::damage_tests::image;
     use super::super::tests::{G, entry, newest_log, put};
-    use super::super::{Rocks, log_family, open_db};
+    use super::super::{Rocks, log_family, open::open_db};
     use super::*;
     use crate::storage::{Durability, Engine, WriteOp};
     use proto::{KeyRange, Slot};
@@ -251,7 +256,7 @@ mod tests {
             engine.mark_syncs().unwrap();
             let [killed, reopened] = [(); 2].map(|()| marked_image(folder.path()));
             let strict = DBRecoveryMode::AbsoluteConsistency;
-            drop(open_db(reopened.path(), &options::cache(), strict).unwrap());
+            drop(open_db(reopened.path(), &options::cache(), strict, Checks::Strict).unwrap());
             engine.db.disable_file_deletions().unwrap();
             engine.db.flush().unwrap();
             engine.settle(true);

@@ -24,9 +24,19 @@ const BLOCK_BYTES: usize = 8 * 1024;
 const SKIPPED_MAX: u64 = 256;
 const BLOOM_BITS_PER_KEY: f64 = 10.0;
 
+/// How RocksDB treats damage that it finds while it opens a database.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Checks {
+    /// It fails.
+    Strict,
+    /// It skips damaged records of the write-ahead log, and table files fail only when they are read.
+    Lenient,
+}
+
 /// The database options.
-pub fn database(recovery: DBRecoveryMode) -> Options {
+pub fn database(recovery: DBRecoveryMode, checks: Checks) -> Options {
     let mut options = Options::default();
+    options.set_paranoid_checks(checks == Checks::Strict);
     options.create_if_missing(true);
     options.create_missing_column_families(true);
     options.set_wal_recovery_mode(recovery);
@@ -56,8 +66,8 @@ pub fn cache() -> Cache {
     Cache::new_lru_cache(BLOCK_CACHE_BYTES)
 }
 
-/// Descriptors for all families, sharing one cache. The families in `logs` are opened without
-/// compaction, until they have been checked for damage (`super::heal`).
+/// Descriptors for all families, sharing one cache. `versions` and the families in `logs` are
+/// opened without compaction, because they may be damaged (`super::damage`, `super::heal`).
 ///
 /// # Errors
 /// Fails if this RocksDB build lacks the timestamp comparator.
@@ -73,7 +83,9 @@ pub fn families(cache: &Cache, logs: &[&str]) -> Result<Vec<ColumnFamilyDescript
         [DEFAULT_COLUMN_FAMILY_NAME, META, TABLETS]
             .map(|name| ColumnFamilyDescriptor::new(name, small())),
     );
-    families.push(ColumnFamilyDescriptor::new(VERSIONS, versions(cache)?));
+    let mut versions = versions(cache)?;
+    versions.set_disable_auto_compactions(true);
+    families.push(ColumnFamilyDescriptor::new(VERSIONS, versions));
     Ok(families)
 }
 

@@ -244,12 +244,14 @@ fn end_of_step(files: &[File], from: &[u8]) -> Option<Vec<u8>> {
     last.map(|file| file.span.last.clone())
 }
 
+/// The stored key in a bound of a file of `versions`.
+pub fn without_timestamp(mut key: Vec<u8>) -> Vec<u8> {
+    key.truncate(key.len().saturating_sub(TIMESTAMP_BYTES));
+    key
+}
+
 /// The files of `versions`.
 fn files(db: &Db) -> Result<Vec<File>, StorageError> {
-    let without_timestamp = |mut key: Vec<u8>| {
-        key.truncate(key.len().saturating_sub(TIMESTAMP_BYTES));
-        key
-    };
     let describe = |file: LiveFile| {
         let first = without_timestamp(file.start_key?);
         let last = without_timestamp(file.end_key?);

@@ -243,7 +243,8 @@ fn damage_of_synced_bytes_is_refused() {
 fn assert_missed(folder: &Path, log: &Path, from: u64, to: u64) {
     overwrite(log, from, &vec![0; usize::try_from(to - from).unwrap()]);
     let copy = image(folder);
-    let strict = open_db(copy.path(), &options::cache(), DBRecoveryMode::AbsoluteConsistency);
+    let recovery = rocksdb::DBRecoveryMode::AbsoluteConsistency;
+    let strict = open::open_db(copy.path(), &options::cache(), recovery, options::Checks::Strict);
     assert!(strict.is_ok(), "RocksDB detects this now, so `find_silent_gap` can be removed");
     match Rocks::open(folder) {
         Err(StorageError::Corruption(what)) => {

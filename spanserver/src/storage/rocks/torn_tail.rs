@@ -127,6 +127,57 @@ pub fn expose_gap(path: &Path, gap: usize) -> io::Result<()> {
     file.sync_all()
 }
 
+/// Whether the write-ahead log has no damage at all, apart from zeros at the end of its last file.
+pub fn is_intact(folder: &Path) -> io::Result<bool> {
+    let mut files = log_files(folder)?.into_iter();
+    let mut recovered = 0;
+    while let Some(path) = files.next() {
+        let bytes = std::fs::read(path)?;
+        let (last, end) = intact_start(&bytes);
+        recovered = last.map_or(recovered, |batch| batch.last_sequence);
+        if let Some(end) = end
+            && !is_mere_tail(&bytes[end..], recovered, files.as_slice())?
+        {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// Removes the first damage in the write-ahead log, and all that follows it. Use this only on a copy.
+pub fn cut_at_damage(folder: &Path) -> io::Result<()> {
+    let mut files = log_files(folder)?.into_iter();
+    let mut recovered = 0;
+    while let Some(path) = files.next() {
+        let bytes = std::fs::read(&path)?;
+        let (last, end) = intact_start(&bytes);
+        recovered = last.map_or(recovered, |batch| batch.last_sequence);
+        let Some(end) = end else { continue };
+        File::options().write(true).open(path)?.set_len(end as u64)?;
+        if !is_mere_tail(&bytes[end..], recovered, files.as_slice())? {
+            return files.try_for_each(std::fs::remove_file);
+        }
+    }
+    Ok(())
+}
+
+/// Appends a short record to a file of this format, and syncs it.
+pub fn append(path: &Path, record: &[u8]) -> io::Result<()> {
+    let fragment = |kind: u8, payload: &[u8]| {
+        let checksum = masked(crc32c(&[&[kind], payload].concat())).to_le_bytes();
+        [&checksum[..], &(payload.len() as u16).to_le_bytes(), &[kind], payload].concat()
+    };
+    let mut file = File::options().append(true).open(path)?;
+    let left = BLOCK_BYTES - file.metadata()?.len() as usize % BLOCK_BYTES;
+    let bytes = match left.checked_sub(HEADER_BYTES) {
+        None => [vec![0; left], fragment(FULL, record)].concat(),
+        Some(room) if room >= record.len() => fragment(FULL, record),
+        Some(room) => [fragment(FIRST, &record[..room]), fragment(LAST, &record[room..])].concat(),
+    };
+    file.write_all(&bytes)?;
+    file.sync_all()
+}
+
 /// The write-ahead log files in order: `000012.log`, …
 pub fn log_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
