@@ -5,6 +5,7 @@ use crate::checkers::durability::ReplicaId;
 use crate::checkers::{lease_disjoint, receipt, visibility};
 use crate::history::Violation;
 use crate::node::{Action, PendingFault, SimNode};
+use crate::sickness::OWN_REQUEST;
 use crate::surroundings::Party;
 use crate::world::World;
 use paxos::{Accepted, ChunkWanted, Message as Paxos, Position, SnapshotId};
@@ -12,7 +13,7 @@ use proto::plant::{Fault, has_fault};
 use proto::request::{Found, Reply, ReplyBody};
 use proto::{Error, GroupId, NodeId, Seat};
 use rand::Rng;
-use spanserver::storage::{Step, WriteOp};
+use spanserver::storage::{Durability, Engine, Step, WriteOp};
 use spanserver::{Actions, Answer, Envelope, Input, Message, Output, Persist, Server};
 use std::collections::VecDeque;
 use truetime::{ClockError, Status};
@@ -95,6 +96,7 @@ impl World {
                 let stamped = self.watch.stamps.stored(node, step.ops());
                 self.judge(stamped)?;
                 step.run(self.node(node).engine.as_ref()).expect("memory writes");
+                self.note_stored(node, step.ops());
                 if self.contents_every == u64::MAX || self.loads {
                     return Ok(());
                 }
@@ -118,8 +120,9 @@ impl World {
             }
             Effect::Send(to, envelope) => {
                 let reads = |node| self.nodes[&node].levels.program;
-                let envelope = envelope.for_level(reads(node).min(reads(to)));
+                let envelope = self.sign(node, envelope).for_level(reads(node).min(reads(to)));
                 let message = &envelope.message;
+                self.check_sender(node, message)?;
                 self.record_promises(node, message)?;
                 let lines = self.network.lines.as_mut().filter(|_| to != node);
                 let leaves = lines.map_or(0, |lines| lines.take(now_ns, node, message));
@@ -135,6 +138,10 @@ impl World {
             }
             Effect::Forget(group, id) => {
                 self.node(node).pins.forget(group, id);
+                Ok(())
+            }
+            Effect::Chunk(group, _) if self.meets_damage(node, group) => {
+                self.schedule(0, Action::Come { node, life, input: Input::Damaged(group) });
                 Ok(())
             }
             Effect::Chunk(group, desired) => {
@@ -155,7 +162,16 @@ impl World {
                 self.schedule(delay, Action::Scan { node, life, group, scan });
                 Ok(())
             }
+            Effect::Reply(answer) if answer.id == OWN_REQUEST => Ok(()),
             Effect::Reply(answer) => self.reply(node, answer),
+        }
+    }
+
+    /// Makes this batch and all earlier ones durable. Called when the disk has written the batch.
+    pub(crate) fn disk_done(&mut self, node: NodeId, batch: u64) {
+        while let Some((_, ops)) = self.node(node).writing.pop_front_if(|(b, _)| *b <= batch) {
+            self.node(node).engine.write(&ops, Durability::Synced).expect("memory writes");
+            self.note_stored(node, &ops);
         }
     }
 
@@ -238,7 +254,7 @@ impl World {
     pub(crate) fn refuse(&mut self, node: NodeId, inputs: Vec<Input>, error: &ClockError) {
         for input in inputs {
             match input {
-                Input::Envelope(..) => {}
+                Input::Envelope(..) | Input::Call(OWN_REQUEST, _) => {}
                 Input::Call(id, _) => self.answer(node, id, Err(unavailable(error))),
                 other => self.node(node).deferred.push(other),
             }

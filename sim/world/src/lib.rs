@@ -35,16 +35,16 @@
 //!   run or are collected.
 //! - `surroundings`: the seam for a laboratory's own network and clocks. `recording`: messages and
 //!   clock readings for pictures. `subjects`: the transactions that a message is about.
+//! - `sickness`: old disks, damaged blocks, wrong clocks, closed ports and full disks.
 //! - [`timekeeping`]: clocks that time daemons synchronize with masters, which may lie.
 //! - [`program`]: a world that a program uses through the `client` crate.
 //! - [`run`]: runs many seeds in parallel. [`tally`]: counters. [`trace`]: the trace notation.
 //!   `shrink`: reduces a failing run.
 //!
 //! ## What is absent, on purpose
-//! The world does not simulate full disks, or network cuts between clients and servers. This crate
+//! The world does not simulate a write that fails, or network cuts between clients and servers. This crate
 //! runs no SQL: the scenario `sql` is a [`program`] in the crate `meridian-sim-sql`.
-//! Clock errors exceed their bound only in the laboratory and for programs, never
-//! in scenarios.
+//! Clock errors exceed their bound only in the laboratory, for programs, and in `sickness`.
 
 pub use ::history;
 
@@ -81,6 +81,8 @@ pub mod scenario;
 pub mod schema;
 mod shrink;
 mod shutdowns;
+#[doc(hidden)]
+pub mod sickness;
 pub mod stage;
 mod state;
 mod step_checks;

@@ -8,7 +8,7 @@ use crate::timekeeping::NodeTime;
 use proto::operation::Call;
 use proto::request::Reply;
 use proto::{Error, GroupId, NodeId};
-use spanserver::storage::{Durability, Engine, Memory, WriteOp};
+use spanserver::storage::{Memory, WriteOp};
 use spanserver::{Envelope, Input, Levels, Pins, Server};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -115,6 +115,8 @@ pub(crate) enum Action {
         node: NodeId,
     },
     Fault(Kind),
+    /// An event of a world with sick servers, and the process that handles it.
+    Sick(Option<NodeId>, crate::sickness::Event),
 }
 
 impl Action {
@@ -129,6 +131,7 @@ impl Action {
             | Action::Come { node, .. }
             | Action::Collect { node, .. }
             | Action::Wake { node, .. } => Some(*node),
+            Action::Sick(process, _) => *process,
             _ => None,
         }
     }
@@ -206,14 +209,6 @@ impl SimNode {
             clock_was_wrong: false,
             stalled: None,
             pending_fault: None,
-        }
-    }
-
-    /// Makes this batch and all earlier ones durable. Called when the disk has written the batch.
-    pub fn disk_done(&mut self, batch: u64) {
-        while self.writing.front().is_some_and(|(b, _)| *b <= batch) {
-            let Some((_, ops)) = self.writing.pop_front() else { break };
-            self.engine.write(&ops, Durability::Synced).expect("memory writes");
         }
     }
 

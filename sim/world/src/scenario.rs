@@ -225,12 +225,12 @@ pub fn run_with(options: Options, seed: u64, trace: bool) -> Result<Report, Viol
     let workload = workloads::of(&options);
     let mut world = World::new(seed, options, trace);
     world.listen_to(plants::only(scenario));
-    play(world, seed, workload)
+    play(&mut world, seed, workload)
 }
 
 /// Runs a workload in a new world, through all phases of the world's scenario.
 pub(crate) fn play(
-    mut world: World,
+    world: &mut World,
     seed: u64,
     workload: Arc<dyn Workload>,
 ) -> Result<Report, Violation> {
@@ -238,9 +238,8 @@ pub(crate) fn play(
     let scenario = options.scenario;
     let bounds = scenario.bounds(&options);
     let history: History = Arc::new(Mutex::new(Vec::new()));
-    let mut workers: Vec<_> = (0..=options.clients)
-        .map(|number| Worker::new(seed, number, &mut world, &history))
-        .collect();
+    let mut workers: Vec<_> =
+        (0..=options.clients).map(|number| Worker::new(seed, number, world, &history)).collect();
 
     // One client opens the accounts, and the other clients start once they are open. In the bank
     // scenario, faults occur even while the accounts are being opened.
@@ -259,19 +258,19 @@ pub(crate) fn play(
     let desk = Desk::default();
     let done = Arc::new(Mutex::new(Done::default()));
     if scenario == Scenario::Placement {
-        let driver = Driver::new(&mut world, seed, desk.clone(), done.clone());
+        let driver = Driver::new(world, seed, desk.clone(), done.clone());
         world.spawn(driver.work().boxed());
     } else if scenario != Scenario::Bank {
         let keys = workload.opening().into_iter().map(|(key, _)| key).collect();
-        let operator = Operator::new(&mut world, seed, keys, desk.clone(), done.clone());
+        let operator = Operator::new(world, seed, keys, desk.clone(), done.clone());
         world.spawn(operator.work().boxed());
     }
-    let upgrade = (scenario == Scenario::Upgrade).then(|| Upgrade::begin(&mut world, seed));
+    let upgrade = (scenario == Scenario::Upgrade).then(|| Upgrade::begin(world, seed));
     for worker in workers {
         world.spawn(worker.work(workload.clone()).boxed());
     }
     let finished = world.run(options.safety_us)?;
-    calm_down(&mut world, &desk, &options)?;
+    calm_down(world, &desk, &options)?;
     let probe = world.start_probe();
     if !finished {
         let done = world.run(bounds.finish_us)?;
@@ -280,17 +279,17 @@ pub(crate) fn play(
     if options.mortality > 0.0 {
         // X4, X9, X10: wait until the servers have ended the dead clients' transactions. They must
         // do so even though no client asks for the outcomes.
-        rest_until_level(&mut world, bounds)?;
+        rest_until_level(world, bounds)?;
     }
-    let last = Worker::new(seed, options.clients + 1, &mut world, &history);
+    let last = Worker::new(seed, options.clients + 1, world, &history);
     let settling = settling::settle(last, workload.clone(), world.asked(), history.clone());
     world.spawn(settling.boxed());
     let settled = world.run(bounds.finish_us)?;
     bounds.finished(settled, "to settle unknown outcomes and read the final state")?;
-    rest_until_level(&mut world, bounds)?;
+    rest_until_level(world, bounds)?;
 
     let history = history.lock();
-    judge(&mut world, &history, workload.as_ref())?;
+    judge(world, &history, workload.as_ref())?;
     if let Orders::Placed(placed) = &*desk.lock() {
         world.judge(spread::check(placed, driver::REPLICAS))?;
     }
@@ -300,7 +299,7 @@ pub(crate) fn play(
         world.judge(upgrade.judge())?;
         (operator.programs, operator.too_new) = upgrade.counts();
     }
-    Ok(report(&world, options, operator, &history))
+    Ok(report(world, options, operator, &history))
 }
 
 /// Ends all faults, waits for the operator's current membership change to complete, and then starts

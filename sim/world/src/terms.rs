@@ -80,7 +80,7 @@ pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violati
     }
     let control = CONTROLS.iter().find(|(fault, ..)| has_fault(*fault));
     world.listen_to(control.map(|(.., checker)| *checker));
-    guarded(|| scenario::play(world, seed, workload))
+    guarded(|| scenario::play(&mut world, seed, workload))
 }
 
 #[cfg(test)]

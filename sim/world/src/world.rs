@@ -10,6 +10,7 @@ use crate::network::Network;
 use crate::node::{Action, SimNode};
 use crate::options::Options;
 use crate::recording::{Hop, Recording, answer_label, request_label};
+use crate::sickness::Sickness;
 use crate::step_checks::Watch;
 use crate::surroundings::{Party, Replicas, Surroundings};
 use crate::tally::{FastPaths, Fault, Tally};
@@ -33,7 +34,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use truetime::providers::{Drift, Simulated};
 use truetime::{ClockError, Interval, Timestamp, TrueTime};
-use txn::server::{Origin, RequestId};
+use txn::server::{Origin, ReadJob, RequestId, Scan};
 
 /// The number of events after which a run is considered an infinite loop. A run of a few seconds
 /// has tens of thousands of events.
@@ -85,6 +86,8 @@ pub struct World {
     /// The origin of each request. Requests are numbered from 1.
     callers: Vec<Caller>,
     pub(crate) disturbances: Disturbances,
+    /// The ailments of servers. Nodes exchange probes only in a world that has this.
+    pub(crate) sickness: Option<Box<Sickness>>,
     pub(crate) watch: Watch,
     pub(crate) tally: Tally,
     pub(crate) fast_paths: FastPaths,
@@ -213,6 +216,7 @@ impl World {
             snapshots: BTreeSet::new(),
             callers: Vec::new(),
             disturbances: Disturbances::default(),
+            sickness: None,
             watch: Watch::default(),
             tally: Tally::default(),
             fast_paths: FastPaths::default(),
@@ -392,22 +396,34 @@ impl World {
 
     fn act(&mut self, action: Action) -> Result<(), Violation> {
         let process = action.process();
-        if let Some(this) = process.and_then(|node| self.nodes.get_mut(&node))
-            && this.stalled.is_some()
+        if let Some(node) = process
+            && self.nodes.get(&node).is_some_and(|this| this.stalled.is_some())
         {
             if let Action::DiskDone { life, batch, .. } = action
-                && this.life == life
+                && self.node(node).life == life
             {
-                this.disk_done(batch); // the disk keeps working during a pause
+                self.disk_done(node, batch); // the disk keeps working during a pause
             }
-            if let Some(waiting) = &mut this.stalled {
+            if let Some(waiting) = &mut self.node(node).stalled {
                 waiting.push(action);
             }
             return Ok(());
         }
         let Some(action) = self.disturb_on_arrival(action) else { return Ok(()) };
         match action {
-            Action::Deliver { to, from, envelope } if self.up(to) => {
+            Action::Request { to, id, .. } if self.refuses_calls(to) => {
+                self.answer(to, id, Err(Error::NotLeader { hint: None }));
+                Ok(())
+            }
+            Action::Read { node, life, group, job: ReadJob { tag, .. } }
+            | Action::Scan { node, life, group, scan: Scan { tag, .. } }
+                if self.alive(node, life) && self.meets_damage(node, group) =>
+            {
+                self.advance(node, vec![Input::Damaged(group), Input::ReadFailed(group, tag)])
+            }
+            Action::Deliver { to, from, envelope }
+                if self.up(to) && self.admits(to, from, &envelope) =>
+            {
                 let message = &envelope.message;
                 let filter = self.filter.as_mut();
                 let subjects = filter.map(|filter| filter.subjects.of_message(from, to, message));
@@ -431,7 +447,7 @@ impl World {
             }
             Action::DiskDone { node, life, batch } if self.alive(node, life) => {
                 self.note(|| format!("{node} disk holds batch {batch}"));
-                self.node(node).disk_done(batch);
+                self.disk_done(node, batch);
                 self.send_held(node, batch)?;
                 self.advance(node, vec![Input::Persisted { batch }])
             }
@@ -504,6 +520,7 @@ impl World {
             Action::Join { partition } => self.network.join(partition),
             Action::ClockBack { node } => self.node(node).skew.set(|skew| skew.lost = false),
             Action::Fault(kind) => self.inject(kind),
+            Action::Sick(_, event) => self.sick_event(event)?,
             Action::Keep { node } => self.keep(node, None),
             Action::AskMaster { node, ask } => self.ask_master(node, ask),
             Action::HearMaster { node, ask, kind, content } => {
@@ -555,7 +572,7 @@ impl World {
         node: NodeId,
     ) -> Result<Result<Interval, ClockError>, Violation> {
         let reading = self.nodes[&node].clock.now();
-        if let Ok(now) = &reading {
+        if let (Ok(now), false) = (&reading, self.has_wrong_clock(node)) {
             self.record(|recording| recording.reading(Party::Server(node), self.now_ns(), *now));
             self.judge(truetime_contains::check(self.now_ns(), *now))?;
         }
@@ -572,6 +589,7 @@ impl World {
             }
         };
         let now_ns = self.now_ns();
+        let has_old_disk = self.has_old_disk(node);
         let this = self.nodes.get_mut(&node).expect("the nodes of a world are fixed");
         let Some(server) = this.server.as_mut() else { return Ok(()) };
         let mut admitted = std::mem::take(&mut this.deferred);
@@ -586,9 +604,10 @@ impl World {
             _ => None,
         });
         let actions = server.advance(now, admitted);
-        let leader_events = self.watch.check(now_ns, now, node, server)?;
-        for event in leader_events {
-            self.ambush(event);
+        if !has_old_disk {
+            for event in self.watch.check(now_ns, now, node, server)? {
+                self.ambush(event);
+            }
         }
         self.schedule_wake(node, now, actions.output.wake_after);
         let mut effects = in_order(actions, self.loads);
@@ -621,6 +640,7 @@ impl World {
             return Ok(());
         }
         self.rot(node);
+        self.start_probes(node);
         let engine = self.node(node).engine.clone();
         let settings = self.settings_of(node);
         let server = Server::recover(node, self.groups_of(node), &settings, engine.as_ref())
@@ -631,14 +651,16 @@ impl World {
         server.set_places(self.places.clone());
         server.may_write(self.options.level);
         let now_ns = self.now_ns();
-        self.watch.restarted(now_ns, node, &server)?;
+        if !self.has_old_disk(node) {
+            self.watch.restarted(now_ns, node, &server)?;
+        }
         self.node(node).server = Some(server);
         self.note(|| format!("{node} starts"));
         self.collect(node);
         if !self.loads {
             self.compare_contents(node, 1)?;
         }
-        self.advance(node, Vec::new())
+        self.advance(node, self.damage_reports(node))
     }
 
     /// The groups of which a node has a replica, or may get one.

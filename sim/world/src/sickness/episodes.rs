@@ -1,0 +1,85 @@
+//! Ailments whose remedy is a change of behaviour, each as a short story on three nodes.
+
+use super::violation;
+use crate::history::Violation;
+use crate::options::Options;
+use crate::stage::{Stage, key_in};
+use crate::world::World;
+use bytes::Bytes;
+use futures::FutureExt;
+use parking_lot::Mutex;
+use proto::{Error, GroupId, NodeId};
+use std::sync::Arc;
+
+const GROUPS: u32 = 2;
+const SECOND_US: u64 = 1_000_000;
+
+/// Three nodes that probe each other. The seed chooses the one that leads both groups.
+fn stage(seed: u64) -> Result<(Stage, NodeId), Violation> {
+    let leader = NodeId(1 + (seed % 3) as u32);
+    let options = Options { epsilon_us: 100, groups: GROUPS, ..Options::quiet() };
+    let mut world = World::new(seed, options, false);
+    world.fall_sick(None, seed);
+    Ok((Stage::around(seed, world, &[leader; GROUPS as usize])?, leader))
+}
+
+/// Stores or deletes a row in the first groups, in one transaction.
+fn write(stage: &mut Stage, stores: &[bool]) -> Result<Option<Result<(), Error>>, Violation> {
+    let (client, stores, ended) = (stage.client(), stores.to_vec(), Arc::new(Mutex::new(None)));
+    let result = ended.clone();
+    let work = async move {
+        let stores = &stores;
+        let change = client.run(|txn| async move {
+            for (group, stores) in (1..).map(GroupId).zip(stores) {
+                let key = key_in(group, GROUPS, "row");
+                if *stores { txn.put(key, Bytes::from("value")) } else { txn.delete(key) }
+            }
+            Ok::<(), Error>(())
+        });
+        let changed = change.await.map(drop);
+        *result.lock() = Some(changed);
+    };
+    stage.world.spawn(work.boxed());
+    stage.world.run(30 * SECOND_US)?;
+    Ok(ended.lock().take())
+}
+
+/// Y14: the leader's port refuses all calls, while its links work. Clients write again.
+///
+/// # Errors
+/// The first violation.
+pub fn closed_port(seed: u64) -> Result<(), Violation> {
+    let (mut stage, leader) = stage(seed)?;
+    stage.world.patient(leader).is_closed = true;
+    match write(&mut stage, &[true, true])? {
+        Some(Ok(())) => Ok(()),
+        other => Err(violation("Y14", format!("no write while {leader} is closed: {other:?}"))),
+    }
+}
+
+/// Y19: new data is refused while most disks are below their reserve, and deletions are not.
+///
+/// # Errors
+/// The first violation.
+pub fn full_disks(seed: u64) -> Result<(), Violation> {
+    let (mut stage, _) = stage(seed)?;
+    for full in [1, 2, 3, 0] {
+        for node in stage.world.node_ids() {
+            stage.world.patient(node).is_full = node.0 <= full;
+        }
+        stage.world.run_for(2 * SECOND_US)?;
+        for stores in [&[true][..], &[false, true], &[true, false], &[false, false]] {
+            let ended = write(&mut stage, stores)?;
+            let is_right = if full >= 2 && stores.contains(&true) {
+                matches!(ended, Some(Err(Error::FailedPrecondition(_))))
+            } else {
+                ended == Some(Ok(()))
+            };
+            if !is_right {
+                let message = format!("{full} disks are full, and {stores:?} ends with {ended:?}");
+                return Err(violation("Y19", message));
+            }
+        }
+    }
+    Ok(())
+}

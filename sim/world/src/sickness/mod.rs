@@ -1,0 +1,299 @@
+//! Servers that are partly wrong, and do not know it (Y2 to Y19).
+//!
+//! | ailment | what happens | what must hold |
+//! |---|---|---|
+//! | `OldDisk` | a node restarts from an earlier copy of its disk | it never votes, and exits |
+//! | `Damage` | blocks of tablets become unreadable | all are replaced |
+//! | `WrongClock` | a node restarts with a clock that is seconds or hours off | no anomaly |
+//! | `Salvage` | all disks but one are lost, at many moments | its commits return |
+//!
+//! Each run also has the usual faults and checkers, and its nodes exchange probes. No delay may
+//! take the bound from a right clock. [`episodes`] adds a closed port and full disks.
+
+pub mod episodes;
+mod probes;
+mod salvage;
+
+pub(crate) use probes::OWN_REQUEST;
+
+use crate::history::Violation;
+use crate::node::Action;
+use crate::options::Lasting;
+use crate::run::guarded;
+use crate::scenario::{self, Report, Scenario};
+use crate::workloads;
+use crate::world::{World, stream};
+use proto::{GroupId, NodeId};
+use rand::Rng;
+use rand::rngs::SmallRng;
+use rand::seq::IndexedRandom;
+use spanserver::peers::Peers;
+use spanserver::storage::{Engine, Memory, WriteOp};
+use spanserver::{Input, Message};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// How a server is wrong; see the [module documentation](self).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+#[expect(missing_docs, reason = "the module's table describes each")]
+pub enum Ailment {
+    OldDisk,
+    Damage,
+    WrongClock,
+    Salvage,
+}
+
+/// An event of this module.
+pub(crate) enum Event {
+    /// The ailment takes its next step.
+    Worsen,
+    Probe(probes::Step),
+}
+
+/// What is wrong with a machine, and what its process knows about the others.
+#[derive(Default)]
+pub(crate) struct Patient {
+    peers: Option<Peers>,
+    /// The number of the open call to each node.
+    calls: BTreeMap<NodeId, u64>,
+    /// The tablets with an unreadable block, and whether the node has found it.
+    damaged: BTreeMap<GroupId, bool>,
+    has_old_disk: bool,
+    has_wrong_clock: bool,
+    /// Whether the port refuses calls. The node's links still work.
+    is_closed: bool,
+    is_full: bool,
+}
+
+/// The state of a world with sick servers.
+pub(crate) struct Sickness {
+    ailment: Option<Ailment>,
+    rng: SmallRng,
+    patients: BTreeMap<NodeId, Patient>,
+    /// The earlier copy of a disk, and the right clock of a node that has a wrong one.
+    copy: Option<(NodeId, Memory)>,
+    right_clock: Option<(NodeId, truetime::providers::Skew)>,
+    salvaged: Vec<salvage::Sample>,
+    /// How often the ailment has struck.
+    cases: u64,
+}
+
+/// Runs one seed. Returns its report, and how often the ailment has struck.
+///
+/// # Errors
+/// The first violation.
+pub fn run(ailment: Ailment, seed: u64, trace: bool) -> Result<(Report, u64), Violation> {
+    let like = if ailment == Ailment::Salvage { Scenario::SplitMerge } else { Scenario::Bank };
+    let mut options = scenario::options(like, seed);
+    if ailment != Ailment::Salvage {
+        options.rot = 0.0; // the ailment already takes one node of a minority
+        options.lasting = Lasting::Nothing;
+    }
+    let workload = workloads::of(&options);
+    let mut world = World::new(seed, options, trace);
+    world.fall_sick(Some(ailment), seed);
+    guarded(|| {
+        let report = scenario::play(&mut world, seed, workload)?;
+        world.check_recovery()?;
+        Ok((report, world.sick().cases))
+    })
+}
+
+fn violation(rule: &str, message: String) -> Violation {
+    Violation::new("sickness", rule, message)
+}
+
+impl World {
+    /// Turns probes on. Call this before the first event.
+    pub(crate) fn fall_sick(&mut self, ailment: Option<Ailment>, seed: u64) {
+        let patients = self.node_ids().into_iter().map(|node| (node, Patient::default())).collect();
+        let (rng, salvaged) = (stream(seed, 65), Vec::new());
+        let (copy, right_clock) = (None, None);
+        let sickness = Sickness { ailment, rng, patients, copy, right_clock, salvaged, cases: 0 };
+        self.sickness = Some(Box::new(sickness));
+        self.schedule(0, Action::Sick(None, Event::Worsen));
+    }
+
+    fn sick(&mut self) -> &mut Sickness {
+        self.sickness.as_mut().expect("only a sick world has these events")
+    }
+
+    fn patient(&mut self, node: NodeId) -> &mut Patient {
+        self.sick().patients.entry(node).or_default()
+    }
+
+    fn is(&self, node: NodeId, state: impl Fn(&Patient) -> bool) -> bool {
+        self.sickness.as_ref().and_then(|sick| sick.patients.get(&node)).is_some_and(state)
+    }
+
+    pub(crate) fn has_old_disk(&self, node: NodeId) -> bool {
+        self.is(node, |patient| patient.has_old_disk)
+    }
+
+    pub(crate) fn has_wrong_clock(&self, node: NodeId) -> bool {
+        self.is(node, |patient| patient.has_wrong_clock)
+    }
+
+    pub(crate) fn refuses_calls(&self, node: NodeId) -> bool {
+        self.is(node, |patient| patient.is_closed)
+    }
+
+    pub(crate) fn sick_event(&mut self, event: Event) -> Result<(), Violation> {
+        match event {
+            Event::Probe(step) => self.probe_step(step),
+            Event::Worsen => {
+                let lease_ns = self.options.lease_ms * 1_000_000;
+                let pause_ns = self.sick().rng.random_range(lease_ns / 8..2 * lease_ns);
+                self.schedule(pause_ns, Action::Sick(None, Event::Worsen));
+                let nodes = self.node_ids();
+                let node = *nodes.choose(&mut self.sick().rng).expect("a world has nodes");
+                match self.sick().ailment {
+                    Some(Ailment::OldDisk) => self.roll_back(node),
+                    Some(Ailment::Damage) => self.damage_tablet(node),
+                    Some(Ailment::WrongClock) => self.change_clock(node),
+                    Some(Ailment::Salvage) => self.salvage_from(node)?,
+                    None => {}
+                }
+                Ok(())
+            }
+        }
+    }
+
+    /// Copies a disk. Puts the copy back once every peer has stored that the node has gone further.
+    fn roll_back(&mut self, node: NodeId) {
+        if !self.faults.injecting || self.nodes.len() < 3 || self.sick().cases > 0 {
+            return;
+        }
+        let Some((node, copy)) = self.sick().copy.take() else {
+            self.sick().copy = Some((node, self.nodes[&node].engine.durable_copy()));
+            return;
+        };
+        let mut others = self.nodes.iter().filter(|(other, _)| **other != node);
+        let has_seen = |disk: &Memory| {
+            let peers = Peers::recover(&disk.durable_copy(), 0).expect("memory reads");
+            peers.seen_synced(node) > copy.synced()
+        };
+        if !others.all(|(_, other)| has_seen(&other.engine)) {
+            self.sick().copy = Some((node, copy));
+            return;
+        }
+        self.note(|| format!("{node} gets an old copy of its disk"));
+        self.crash(node);
+        self.node(node).engine = Arc::new(copy);
+        self.patient(node).has_old_disk = true;
+        self.sick().cases += 1;
+    }
+
+    /// Y2: a node with an old disk gives no vote and accepts no entry.
+    pub(crate) fn check_sender(
+        &mut self,
+        node: NodeId,
+        message: &Message,
+    ) -> Result<(), Violation> {
+        use paxos::Message::{Accepted, Promise};
+        let votes = matches!(message, Message::Paxos { message: Promise { .. } | Accepted(_), .. });
+        if votes && self.has_old_disk(node) {
+            return Err(violation("Y2", format!("{node} votes with an old copy of its disk")));
+        }
+        Ok(())
+    }
+
+    /// Damages a block, unless it is in a group's last intact tablet. Also does what the
+    /// housekeepers do: they find damage (Y6), and repeat their reports.
+    fn damage_tablet(&mut self, node: NodeId) {
+        let groups = self.groups.clone();
+        let group = *groups.choose(&mut self.sick().rng).expect("a world has groups");
+        // Only a replica that is level can replace the others after any crash.
+        let is_intact = |other: &NodeId| !self.is(*other, |of| of.damaged.contains_key(&group));
+        let last = |node| self.replica(node, group).map(|replica| replica.slots().last);
+        let longest = self.node_ids().into_iter().filter_map(last).max();
+        let mut others = self.members(group).into_iter().filter(|other| *other != node);
+        let is_spare = others.any(|other| is_intact(&other) && last(other) == longest);
+        if self.faults.injecting && is_spare && is_intact(&node) {
+            self.note(|| format!("a block of {group} on {node} is damaged"));
+            self.patient(node).damaged.insert(group, false);
+            self.sick().cases += 1;
+            // A leader that does not know its damage may truncate what the last intact replica needs.
+            let patients = self.sick().patients.values_mut();
+            let mut all = Vec::from_iter(patients.filter_map(|of| of.damaged.get_mut(&group)));
+            if all.len() > 1 {
+                all.iter_mut().for_each(|found| **found = true);
+            }
+        }
+        for node in self.node_ids() {
+            let verifies = self.sick().rng.random_bool(0.3) || !self.faults.injecting;
+            self.patient(node).damaged.values_mut().for_each(|found| *found |= verifies);
+            let life = self.node(node).life;
+            for input in self.damage_reports(node) {
+                self.schedule(0, Action::Come { node, life, input });
+            }
+        }
+    }
+
+    /// The inputs that tell a server which of its tablets are known to be damaged.
+    pub(crate) fn damage_reports(&self, node: NodeId) -> Vec<Input> {
+        let patient = self.sickness.as_ref().and_then(|sick| sick.patients.get(&node));
+        let found = patient.into_iter().flat_map(|of| &of.damaged).filter(|(_, found)| **found);
+        found.map(|(group, _)| Input::Damaged(*group)).collect()
+    }
+
+    /// Whether a read of a tablet meets damage. The node then knows of it.
+    pub(crate) fn meets_damage(&mut self, node: NodeId, group: GroupId) -> bool {
+        let Some(sick) = &mut self.sickness else { return false };
+        let damaged = sick.patients.get_mut(&node).and_then(|of| of.damaged.get_mut(&group));
+        let met = damaged.filter(|_| sick.rng.random_bool(0.5));
+        met.map(|found| *found = true).is_some()
+    }
+
+    /// Notes operations that have reached a disk.
+    pub(crate) fn note_stored(&mut self, node: NodeId, ops: &[WriteOp]) {
+        for op in ops {
+            if let WriteOp::InstallStage { group } | WriteOp::DropTablet { group } = op
+                && self.sickness.is_some()
+            {
+                self.patient(node).damaged.remove(group);
+            }
+        }
+    }
+
+    /// Restarts a node with a wrong clock, or the node that has one with its right clock.
+    fn change_clock(&mut self, node: NodeId) {
+        let is_injecting = self.faults.injecting;
+        let is_mended = !is_injecting || self.sick().rng.random_bool(0.3);
+        if let Some((node, right)) = self.sick().right_clock.take_if(|_| is_mended) {
+            self.node(node)
+                .skew
+                .set(|skew| *skew = truetime::providers::Skew { lost: false, ..right });
+            self.patient(node).has_wrong_clock = false;
+            self.note(|| format!("{node} gets its right clock again"));
+            self.crash(node);
+            self.schedule(0, Action::Restart { node });
+        } else if is_injecting && self.nodes.len() >= 3 && self.sick().right_clock.is_none() {
+            let off_s = *[-7_200, -30, 30, 7_200].choose(&mut self.sick().rng).expect("not empty");
+            let (right, now_ns) = (self.node(node).skew.skew(), self.now_ns());
+            self.note(|| format!("{node} gets a clock that is off by {off_s} s"));
+            self.crash(node);
+            self.node(node).skew.set(|skew| skew.set_offset(now_ns, off_s * 1_000_000_000));
+            self.sick().right_clock = Some((node, right));
+            self.patient(node).has_wrong_clock = true;
+            self.sick().cases += 1;
+        }
+    }
+
+    /// Checks the end of a run.
+    fn check_recovery(&mut self) -> Result<(), Violation> {
+        self.run_for(20 * self.options.lease_ms * 1_000)?;
+        let running = BTreeSet::from_iter(self.servers().map(|(node, _)| node));
+        for (node, patient) in &self.sick().patients {
+            if let Some(group) = patient.damaged.keys().next() {
+                return Err(violation("Y5", format!("{group} on {node} is still damaged")));
+            }
+            if patient.has_old_disk && running.contains(node) {
+                return Err(violation("Y3", format!("{node} still runs on its old disk")));
+            }
+        }
+        let commits = self.commits();
+        self.sick().salvaged.iter().try_for_each(|sample| sample.check(&commits))
+    }
+}

@@ -1,0 +1,50 @@
+//! Tests sick servers in the simulator, and that each planted fault is detected.
+//!
+//! There is a single test, because a planted fault applies to the whole process.
+
+#[path = "../../../tests/tests/support/seeds.rs"]
+mod seeds;
+
+use meridian_world::history::Violation;
+use meridian_world::sickness::{self, Ailment, episodes};
+use proto::plant::{Fault, Suite, plant_fault};
+
+const AILMENTS: [Ailment; 4] =
+    [Ailment::OldDisk, Ailment::Damage, Ailment::WrongClock, Ailment::Salvage];
+
+/// The run that must expose a fault.
+fn expose(fault: Fault, seed: u64) -> Result<(), Violation> {
+    let run = |ailment| sickness::run(ailment, seed, false).map(drop);
+    match fault {
+        Fault::RollbackIgnored => run(Ailment::OldDisk),
+        Fault::DamageIgnored | Fault::RoundTripIgnored => run(Ailment::Damage),
+        Fault::ClocksUncompared => run(Ailment::WrongClock),
+        Fault::SalvageSkipsTail => run(Ailment::Salvage),
+        Fault::ClosedPortIgnored => episodes::closed_port(seed),
+        Fault::ReserveIgnored => episodes::full_disks(seed),
+        other => panic!("nothing exposes {}", other.name()),
+    }
+}
+
+/// `SICK_SEEDS` sets the number of seeds for each ailment.
+#[test]
+fn sick_servers_do_no_harm_unless_a_fault_is_planted() {
+    let seeds = std::env::var("SICK_SEEDS").map_or(12, |count| count.parse().unwrap());
+    for ailment in AILMENTS {
+        let cases = (0..seeds).map(|seed| match sickness::run(ailment, seed, false) {
+            Ok((_, cases)) => cases,
+            Err(violation) => panic!("{ailment:?}, seed {seed}: {violation}"),
+        });
+        assert!(cases.sum::<u64>() >= seeds / 3, "{ailment:?} is too rare");
+    }
+    for seed in 0..3 {
+        assert_eq!(episodes::closed_port(seed), Ok(()), "seed {seed}");
+        assert_eq!(episodes::full_disks(seed), Ok(()), "seed {seed}");
+    }
+    for fault in Suite::Sickness.faults() {
+        plant_fault(Some(fault));
+        let seed = seeds::search(fault.name(), 100, |seed| expose(fault, seed).is_err());
+        plant_fault(None);
+        assert_eq!(expose(fault, seed), Ok(()), "seed {seed} without {}", fault.name());
+    }
+}
