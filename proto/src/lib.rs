@@ -64,6 +64,8 @@ pub mod request;
 pub mod root_rows;
 #[doc(hidden)]
 pub mod round_trip;
+#[doc(hidden)]
+pub mod schedule;
 pub mod seal;
 pub mod stamp;
 pub mod universe;

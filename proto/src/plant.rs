@@ -41,7 +41,7 @@ pub enum Suite {
     Queries,
     /// The simulator's tests of sick servers.
     Sickness,
-    /// The tests of backups and of salvage.
+    /// The tests of backup schedules.
     Recovery,
 }
 
@@ -71,14 +71,14 @@ mod chosen {
         OF_PROCESS.store(fault.map_or(NONE, |fault| fault as usize), Ordering::Relaxed);
     }
 
-    /// Plants a fault of queries or batches in this thread, so that other tests can run beside it.
+    /// Plants a fault of queries, batches or backups in this thread, so that other tests can run beside it.
     pub fn plant_in_thread(fault: Option<Fault>) {
         assert!(fault.is_none_or(may_be_in_thread), "{fault:?} needs the whole process");
         OF_THREAD.set(fault);
     }
 
     const fn may_be_in_thread(fault: Fault) -> bool {
-        matches!(fault.suite(), Suite::Queries | Suite::Batches)
+        matches!(fault.suite(), Suite::Queries | Suite::Batches | Suite::Recovery)
     }
 
     /// Whether this fault is planted.

@@ -13,10 +13,12 @@
 //! | `m` database:u32 name | a batch of schema statements; older programs never read it | `tables` |
 //! | `ag` database:u32 user | what a user may do in a database (level 5) | `access` |
 //! | `au` name | a user (level 5) | `access` |
+//! | `ay` time:u64 id:u64 | a change of a schema; older programs never read it | `access` |
 //! | `az` time:u64 id:u64 | a change of users (level 5) | `access` |
 //! | `b` | progress of a restore | `backup` |
 //! | `d` mark:u64 | a backup is complete | `backup` |
 //! | `e` | the length of leaders' leases (level 6) | `cluster` |
+//! | `f` name | a schedule of backups (level 6) | [`schedule`](crate::schedule) |
 //! | `l` | the universe's [level](crate::level) | `cluster` |
 //! | `uf` | options that the universe was created with | `cluster` |
 //! | `ug` group:u32 | location of a group | `cluster` |
@@ -69,6 +71,12 @@ pub const USER: &[u8] = b"au";
 /// The kind tag for rows that record a change of users.
 #[doc(hidden)]
 pub const USER_CHANGE: &[u8] = b"az";
+/// The kind tag for rows that record a change of a schema.
+#[doc(hidden)]
+pub const SCHEMA_CHANGE: &[u8] = b"ay";
+/// The kind tag for rows that describe a schedule of backups.
+#[doc(hidden)]
+pub const SCHEDULE: &[u8] = b"f";
 /// The first letter of every kind tag in the universe map. A second letter completes the tag.
 pub const MAP: &[u8] = b"u";
 /// The kind tag for the row that holds the universe's creation options.

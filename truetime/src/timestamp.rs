@@ -51,6 +51,12 @@ impl Timestamp {
         Timestamp(self.0.saturating_sub(micros))
     }
 
+    /// Returns this timestamp plus a duration. The duration is rounded down to microseconds.
+    #[must_use]
+    pub fn plus(self, duration: Duration) -> Self {
+        self.plus_micros(u64::try_from(duration.as_micros()).unwrap_or(u64::MAX))
+    }
+
     /// Returns this timestamp minus a duration. The duration is rounded down to microseconds.
     #[must_use]
     pub fn minus(self, duration: Duration) -> Self {
