@@ -33,6 +33,8 @@ const HTTP2: u8 = b'P';
 const HANDSHAKE: Duration = Duration::from_secs(5);
 /// Maximum number of concurrent handshakes. Further connections wait in the kernel's accept queue.
 const HANDSHAKES_MAX: usize = 256;
+/// How long a connection to a port with users stays open without an admitted request (Y18).
+const AUTHENTICATE_WITHIN: Duration = Duration::from_secs(10);
 /// How long to wait for a peer to close its end of a connection after this server has closed its
 /// own.
 const READ_REST_TIMEOUT: Duration = Duration::from_millis(500);
@@ -148,7 +150,8 @@ pub(crate) fn accept(
                     }
                 };
                 let refusal = counted.refusal();
-                let cut = wait_for_cut(cut, refusal.clone()).boxed();
+                let stranger = (clients == Clients::MaybeCertified).then(|| caller.clone());
+                let cut = wait_for_cut(cut, refusal.clone(), stranger).boxed();
                 let accepted = Accepted {
                     stream,
                     protocol,
@@ -164,7 +167,11 @@ pub(crate) fn accept(
     (accepted, accepting)
 }
 
-async fn wait_for_cut(mut cut: watch::Receiver<bool>, refusal: Option<Arc<ExcessConnection>>) {
+async fn wait_for_cut(
+    mut cut: watch::Receiver<bool>,
+    refusal: Option<Arc<ExcessConnection>>,
+    stranger: Option<Caller>,
+) {
     let stopped = async {
         if cut.wait_for(|cut| *cut).await.is_err() {
             // The `cut` sender was dropped, which is always the case in `connections()`. Such a
@@ -172,12 +179,21 @@ async fn wait_for_cut(mut cut: watch::Receiver<bool>, refusal: Option<Arc<Excess
             std::future::pending().await
         }
     };
-    match refusal {
-        None => stopped.await,
-        Some(refusal) => tokio::select! {
-            () = stopped => {}
-            () = refusal.closed() => {}
-        },
+    let unwelcome = async {
+        if let Some(refusal) = refusal {
+            return refusal.closed().await;
+        }
+        if let Some(caller) = stranger {
+            sleep(AUTHENTICATE_WITHIN).await;
+            if !caller.is_known() {
+                return;
+            }
+        }
+        std::future::pending().await
+    };
+    tokio::select! {
+        () = stopped => {}
+        () = unwelcome => {}
     }
 }
 

@@ -2,7 +2,7 @@
 //! without free descriptors the process could not even write its log.
 //!
 //! A client over the limit stays connected briefly, so that it can be told why it is refused. Nodes
-//! are exempt, so even a full server handles their heartbeats and keeps their links. If
+//! and administrators are exempt, so even a full server keeps its links, and can be inspected. If
 //! `REFUSED_MAX` connections are already over the limit, every new connection is closed
 //! immediately, even a node's.
 

@@ -1,14 +1,15 @@
-//! Both ends of the `Questions` service (`proto/question.proto`). Questions are rare, so each has
-//! its own connection.
+//! Both ends of the `Questions` service (`proto/question.proto`). Most questions are rare, so
+//! each has its own connection.
 
 use crate::connection::CallError;
-use crate::dial::{Target, channel};
+use crate::dial::{Dialled, Target, channel};
 use crate::security::Security;
 use crate::server::{Backend, caller};
 use proto::Error;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout};
+use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status, async_trait};
 use wire::questions_client::QuestionsClient;
 use wire::questions_server::{Questions, QuestionsServer};
@@ -36,25 +37,62 @@ pub async fn ask(
     within: Duration,
 ) -> Result<Option<String>, CallError> {
     let began = Instant::now();
-    let late = |limit: Duration| format!("no answer within {} ms", limit.as_millis());
-    let limit = CONNECT_WITHIN.min(within);
-    let dialled = timeout_at(began + limit, channel(to, security)).await;
-    let dialled = dialled.unwrap_or_else(|_| Err(late(limit)));
-    let dialled = dialled.map_err(|reason| CallError::Unreachable { to: to.clone(), reason })?;
-    let mut client =
-        QuestionsClient::new(dialled.client).max_decoding_message_size(ANSWER_BYTES_MAX);
-    let asked = client.ask(Question { cluster: cluster.to_owned(), text });
-    let lost = |reason| CallError::Lost { to: to.clone(), reason };
-    match timeout_at(began + within, asked).await.map_err(|_| lost(late(within)))? {
-        Ok(answer) => Ok(Some(answer.into_inner().text)),
-        Err(status) if status.code() == Code::Unimplemented => Ok(None),
-        Err(status) if status.code() == Code::FailedPrecondition => {
-            Err(Error::FailedPrecondition(status.message().to_owned()).into())
-        }
-        Err(status) => {
-            Err(lost(dialled.state.broken().unwrap_or_else(|| status.message().to_owned())))
+    let mut line = Line::open(to, security, within).await?;
+    line.ask(cluster, text, within.saturating_sub(began.elapsed())).await
+}
+
+/// A connection for several questions.
+pub struct Line {
+    to: Target,
+    dialled: Dialled<Channel>,
+}
+
+impl Line {
+    /// Connects to a server.
+    ///
+    /// # Errors
+    /// [`CallError::Unreachable`].
+    pub async fn open(
+        to: &Target,
+        security: &Security,
+        within: Duration,
+    ) -> Result<Line, CallError> {
+        let limit = CONNECT_WITHIN.min(within);
+        let dialled =
+            timeout(limit, channel(to, security)).await.unwrap_or_else(|_| Err(late(limit)));
+        let dialled =
+            dialled.map_err(|reason| CallError::Unreachable { to: to.clone(), reason })?;
+        Ok(Line { to: to.clone(), dialled })
+    }
+
+    /// Like [`ask`], on this connection.
+    ///
+    /// # Errors
+    /// See [`CallError`].
+    pub async fn ask(
+        &mut self,
+        cluster: &str,
+        text: String,
+        within: Duration,
+    ) -> Result<Option<String>, CallError> {
+        let Dialled { client, state } = &self.dialled;
+        let mut client =
+            QuestionsClient::new(client.clone()).max_decoding_message_size(ANSWER_BYTES_MAX);
+        let asked = client.ask(Question { cluster: cluster.to_owned(), text });
+        let lost = |reason| CallError::Lost { to: self.to.clone(), reason };
+        match timeout(within, asked).await.map_err(|_| lost(late(within)))? {
+            Ok(answer) => Ok(Some(answer.into_inner().text)),
+            Err(status) if status.code() == Code::Unimplemented => Ok(None),
+            Err(status) if status.code() == Code::FailedPrecondition => {
+                Err(Error::FailedPrecondition(status.message().to_owned()).into())
+            }
+            Err(status) => Err(lost(state.broken().unwrap_or_else(|| status.message().to_owned()))),
         }
     }
+}
+
+fn late(limit: Duration) -> String {
+    format!("no answer within {} ms", limit.as_millis())
 }
 
 /// The service that passes questions to `handler`.
@@ -70,9 +108,7 @@ pub(crate) struct Service {
 impl Questions for Service {
     async fn ask(&self, request: Request<Question>) -> Result<Response<Answer>, Status> {
         let caller = caller(&request)?;
-        if let Some(reason) = caller.refusal_reason() {
-            return Err(Status::failed_precondition(reason));
-        }
+        // A full server answers too: its peers' probes must not take it for unreachable.
         let Question { cluster, text } = request.get_ref();
         if *cluster != self.handler.cluster() {
             return Err(Status::failed_precondition("the server belongs to another universe"));

@@ -13,16 +13,18 @@
 //! option ([`Security::check_listen`]).
 
 mod caller;
+mod own;
 mod reason;
 
 pub use caller::{Caller, node_name};
 pub(crate) use reason::explain;
 
 use parking_lot::Mutex;
-use rustls::client::Resumption;
+use proto::NodeId;
+use rustls::client::{Resumption, WebPkiServerVerifier};
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::{self, PemObject};
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer};
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::version::TLS13;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
@@ -35,7 +37,7 @@ use thiserror::Error;
 
 /// Minimum interval between checks for changed certificate and key files. The check runs when a
 /// connection is opened.
-const CHECK_EVERY: Duration = Duration::from_secs(60);
+const CHECK_EVERY: Duration = Duration::from_secs(5);
 /// The protocol that TLS negotiates: HTTP/2.
 const ALPN: &[u8] = b"h2";
 /// The protocol of most clients that speak JSON.
@@ -194,10 +196,24 @@ struct Loaded {
     client: Arc<ClientConfig>,
     stamps: Stamps,
     looked: Instant,
+    role: Role,
+    /// When a node's certificate expires.
+    expires: Option<SystemTime>,
+    /// Why the changed files are not in use.
+    refusal: Option<String>,
+}
+
+/// What a server adds to its files.
+#[derive(Clone, Default)]
+struct Role {
+    /// The node that the certificate must identify.
+    node: Option<NodeId>,
+    /// The file with the lists of revoked certificates.
+    revoked: Option<PathBuf>,
 }
 
 /// The modification time and length of each file, to detect changes.
-type Stamps = [Option<(SystemTime, u64)>; 3];
+type Stamps = [Option<(SystemTime, u64)>; 4];
 
 impl Tls {
     /// Reads the PEM files.
@@ -205,7 +221,7 @@ impl Tls {
     /// # Errors
     /// Reports which file is invalid, and why.
     pub fn read(files: TlsFiles) -> Result<Tls, SecurityError> {
-        let loaded = load(&files)?;
+        let loaded = load(&files, Role::default())?;
         Ok(Tls { files, loaded: Mutex::new(loaded) })
     }
 
@@ -217,15 +233,35 @@ impl Tls {
     pub fn refresh(&self) -> Result<bool, SecurityError> {
         let mut loaded = self.loaded.lock();
         loaded.looked = Instant::now();
-        let found = stamps(&self.files);
+        let found = stamps(&self.files, &loaded.role);
         if found == loaded.stamps {
             return Ok(false);
         }
         // Store the new modification times before loading the files. If a file is invalid, it is
-        // then reported once instead of every minute.
+        // then reported once instead of at every check.
         loaded.stamps = found;
-        *loaded = load(&self.files)?;
+        let new = load(&self.files, loaded.role.clone());
+        *loaded = new.inspect_err(|error| loaded.refusal = Some(error.to_string()))?;
         Ok(true)
+    }
+
+    /// Requires a valid certificate of this node, now and at each reload (Y16). Peers whose
+    /// certificates are listed in the file `revoked` are refused.
+    ///
+    /// # Errors
+    /// Reports which file is invalid, and why.
+    #[doc(hidden)]
+    pub fn serve_as(&self, node: NodeId, revoked: Option<PathBuf>) -> Result<(), SecurityError> {
+        *self.loaded.lock() = load(&self.files, Role { node: Some(node), revoked })?;
+        Ok(())
+    }
+
+    /// When the node's certificate expires, and why changed files are not in use.
+    #[doc(hidden)]
+    pub fn state(&self) -> (Option<SystemTime>, Option<String>) {
+        self.check_files();
+        let loaded = self.loaded.lock();
+        (loaded.expires, loaded.refusal.clone())
     }
 
     /// The configuration for incoming connections.
@@ -260,46 +296,68 @@ impl fmt::Debug for Tls {
     }
 }
 
-fn stamps(files: &TlsFiles) -> Stamps {
-    [&files.cert, &files.key, &files.ca].map(|path| {
-        let metadata = std::fs::metadata(path).ok()?;
+fn stamps(files: &TlsFiles, role: &Role) -> Stamps {
+    [Some(&files.cert), Some(&files.key), Some(&files.ca), role.revoked.as_ref()].map(|path| {
+        let metadata = std::fs::metadata(path?).ok()?;
         Some((metadata.modified().ok()?, metadata.len()))
     })
 }
 
-fn load(files: &TlsFiles) -> Result<Loaded, SecurityError> {
+/// Whom a process trusts.
+struct Trust {
+    roots: Arc<RootCertStore>,
+    revoked: Vec<CertificateRevocationListDer<'static>>,
+}
+
+fn load(files: &TlsFiles, role: Role) -> Result<Loaded, SecurityError> {
     // Read the modification times before the contents. If a file changes in between, the next check
     // notices the change.
-    let stamps = stamps(files);
+    let stamps = stamps(files, &role);
     let chain = certificates(&files.cert)?;
     let key = key(&files.key)?;
-    let roots = Arc::new(roots(&files.ca)?);
+    let revoked = role.revoked.as_deref().map(revocations).transpose()?.unwrap_or_default();
+    let trust = Trust { roots: Arc::new(roots(&files.ca)?), revoked };
     let provider = Arc::new(ring::default_provider());
+    let verifier =
+        WebPkiServerVerifier::builder_with_provider(trust.roots.clone(), provider.clone())
+            .with_crls(trust.revoked.clone())
+            .allow_unknown_revocation_status()
+            .build()
+            .map_err(|error| unusable(role.revoked.as_ref().unwrap_or(&files.ca), &error))?;
     let server = |clients| {
-        server_config(files, &provider, &roots, clients, chain.clone(), key.clone_key())
+        server_config(files, &provider, &trust, clients, chain.clone(), key.clone_key())
             .map(Arc::new)
     };
+    let server =
+        [server(Clients::Certified)?, server(Clients::MaybeCertified)?, server(Clients::Browsers)?];
+    let verified = role.node.map(|node| {
+        let refused =
+            |error| unusable(&files.cert, &format!("peers would refuse it as {node}: {error}"));
+        own::verify(&verifier, &chain, node_name(node)).map_err(refused)
+    });
     Ok(Loaded {
-        server: [
-            server(Clients::Certified)?,
-            server(Clients::MaybeCertified)?,
-            server(Clients::Browsers)?,
-        ],
-        client: Arc::new(client_config(files, &provider, roots, chain, key)?),
+        server,
+        expires: verified.transpose()?,
+        client: Arc::new(client_config(files, &provider, verifier, chain, key)?),
         stamps,
         looked: Instant::now(),
+        role,
+        refusal: None,
     })
 }
 
 fn server_config(
     files: &TlsFiles,
     provider: &Arc<CryptoProvider>,
-    roots: &Arc<RootCertStore>,
+    trust: &Trust,
     clients: Clients,
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
 ) -> Result<ServerConfig, SecurityError> {
-    let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone());
+    let verifier =
+        WebPkiClientVerifier::builder_with_provider(trust.roots.clone(), provider.clone())
+            .with_crls(trust.revoked.clone())
+            .allow_unknown_revocation_status();
     let verifier = match clients {
         Clients::Certified => verifier.build(),
         Clients::MaybeCertified => verifier.allow_unauthenticated().build(),
@@ -321,14 +379,14 @@ fn server_config(
 fn client_config(
     files: &TlsFiles,
     provider: &Arc<CryptoProvider>,
-    roots: Arc<RootCertStore>,
+    verifier: Arc<WebPkiServerVerifier>,
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
 ) -> Result<ClientConfig, SecurityError> {
     let mut config = ClientConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&[&TLS13])
         .map_err(|error| unusable(&files.cert, &error))?
-        .with_root_certificates(roots)
+        .with_webpki_verifier(verifier)
         .with_client_auth_cert(chain, key)
         .map_err(|error| key_error(files, error))?;
     config.alpn_protocols = vec![ALPN.to_vec()];
@@ -356,6 +414,16 @@ fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, SecurityErr
     let found = found.map_err(|error| damaged(path, &error))?;
     if found.is_empty() {
         return Err(SecurityError::NoCertificate { path: path.to_owned() });
+    }
+    Ok(found)
+}
+
+fn revocations(path: &Path) -> Result<Vec<CertificateRevocationListDer<'static>>, SecurityError> {
+    let text = read(path)?;
+    let found: Result<Vec<_>, _> = CertificateRevocationListDer::pem_slice_iter(&text).collect();
+    let found = found.map_err(|error| damaged(path, &error))?;
+    if found.is_empty() {
+        return Err(unusable(path, &"it has no line -----BEGIN X509 CRL-----"));
     }
     Ok(found)
 }

@@ -65,6 +65,11 @@ pub enum Asked<'a> {
 #[doc(hidden)]
 #[async_trait]
 pub trait Backend: Send + Sync + 'static {
+    /// Whether a caller may use the connections that are reserved for administrators (Y18).
+    fn is_administrator(&self, _caller: &Caller) -> bool {
+        false
+    }
+
     /// Executes a call to a group. `within` is the caller's timeout, if any. The future is dropped
     /// when the timeout elapses or when the caller gives up.
     async fn serve(&self, call: Call, within: Option<Duration>) -> Result<Reply, Error>;
@@ -313,7 +318,7 @@ impl Service {
         lockers: Option<&Lockers>,
     ) -> Result<Envelope, Status> {
         let (call, encoder) = self.open(&envelope, Call::decode)?;
-        if let Some(refusal) = caller.refusal() {
+        if let Some(refusal) = self.refusal(caller) {
             return Ok(encoder.encode::<Reply>(&Err(refused(refusal))));
         }
         if self.is_foreign(&envelope) {
@@ -351,7 +356,7 @@ impl Service {
         let (operation, encoder) = self.open(&envelope, NodeOperation::decode)?;
         let is_from_a_node =
             matches!(&operation, NodeOperation::Control(request) if is_from_a_node(request));
-        if let Some(refusal) = caller.refusal().filter(|_| !is_from_a_node) {
+        if let Some(refusal) = self.refusal(caller).filter(|_| !is_from_a_node) {
             return Ok(encoder.encode::<ControlReply>(&Err(refused(refusal))));
         }
         if self.is_foreign(&envelope) {
@@ -399,6 +404,16 @@ impl Service {
             )));
         }
         Ok((request, ReplyEncoder { level: envelope.version, ours }))
+    }
+
+    /// The reason to refuse a caller whose connection is over the limit.
+    fn refusal<'c>(&self, caller: &'c Caller) -> Option<&'c ExcessConnection> {
+        let refusal = caller.refusal()?;
+        if self.handler.is_administrator(caller) {
+            refusal.keep_open();
+            return None;
+        }
+        Some(refusal)
     }
 
     fn is_foreign(&self, envelope: &Envelope) -> bool {

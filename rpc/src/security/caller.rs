@@ -6,6 +6,7 @@ use proto::identity::{Identity, Peer};
 use rustls::pki_types::{CertificateDer, ServerName};
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use webpki::EndEntityCert;
 
 /// The name in a node's certificate: `n3.node.meridian`.
@@ -23,13 +24,15 @@ pub struct Caller {
     refusal: Option<Arc<ExcessConnection>>,
     /// The newest level that the caller can read.
     speaks: u32,
+    /// Whether a request on this connection has been admitted (Y18).
+    is_known: Arc<AtomicBool>,
 }
 
 impl Caller {
     /// A caller without a certificate: it uses plaintext, or is in the same process.
     pub fn unchecked(address: SocketAddr) -> Caller {
         let peer = Peer { address, identity: Identity::Plaintext };
-        Caller { peer, certificate: None, refusal: None, speaks: 1 }
+        Caller { peer, certificate: None, refusal: None, speaks: 1, is_known: Arc::default() }
     }
 
     /// A caller after a TLS handshake, which has verified its certificate if it has one.
@@ -42,7 +45,13 @@ impl Caller {
             Some(Err(_)) => Identity::Unnamed,
             None => Identity::Anonymous,
         };
-        Caller { peer: Peer { address, identity }, certificate, refusal: None, speaks: 1 }
+        Caller {
+            peer: Peer { address, identity },
+            certificate,
+            refusal: None,
+            speaks: 1,
+            is_known: Arc::default(),
+        }
     }
 
     /// Returns this caller with its newest readable level set to `speaks`.
@@ -53,6 +62,16 @@ impl Caller {
     /// The newest level that the caller can read.
     pub fn speaks(&self) -> u32 {
         self.speaks
+    }
+
+    /// Records that the caller has authenticated, so that its connection stays open (Y18).
+    #[doc(hidden)]
+    pub fn set_known(&self) {
+        self.is_known.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_known(&self) -> bool {
+        self.is_known.load(Ordering::Relaxed)
     }
 
     /// Returns this caller with its refusal reason set to `refusal`.

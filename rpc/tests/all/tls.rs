@@ -229,6 +229,38 @@ async fn renewed_certificates_are_used_without_a_restart() {
 }
 
 #[test]
+fn a_server_takes_only_a_valid_certificate_of_its_node() {
+    let authority = Authority::new("own");
+    let Security::Tls(tls) = authority.node(1) else { panic!("it is TLS") };
+    assert!(tls.serve_as(NodeId(2), None).is_err());
+    tls.serve_as(NodeId(1), None).expect("its own");
+    let (expires, _) = tls.state();
+    let end = expires.and_then(|end| end.duration_since(std::time::UNIX_EPOCH).ok());
+    assert_eq!(end, Some(Duration::from_secs(4_733_510_400)), "2120-01-01");
+    for (node, valid) in [(1, Valid::Before), (1, Valid::Later), (22, Valid::Now)] {
+        fs::remove_file(authority.path("n1.crt")).expect("removed");
+        assert!(tls.refresh().is_err());
+        authority.sign("n1", &[node_name(NodeId(node))], valid);
+        let refusal = tls.refresh().expect_err("it is refused").to_string();
+        assert!(refusal.contains("peers would refuse it as n1"), "{refusal}");
+        assert_eq!(tls.state(), (expires, Some(refusal)));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_revoked_certificate_is_refused() {
+    let authority = Authority::new("revoking");
+    let security = authority.node(1);
+    let Security::Tls(tls) = security.clone() else { panic!("it is TLS") };
+    tls.serve_as(NodeId(1), Some(authority.revoke("client"))).expect("good files");
+    let node = Node::start(Plan::new(1).security(security)).await;
+    let to = Target::address(node.address());
+    let reason = refused(authority.client(), &to).await;
+    assert!(reason.to_lowercase().contains("revoked"), "{reason}");
+    assert!(connections(authority.node(2)).ask(&to, &request(GroupId(1)), LONG).await.is_ok());
+}
+
+#[test]
 fn invalid_files_are_named() {
     let authority = Authority::new("files");
     authority.sign("a", &["a.example".into()], Valid::Now);

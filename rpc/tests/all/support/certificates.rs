@@ -2,7 +2,8 @@
 
 use proto::NodeId;
 use rcgen::{
-    BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, date_time_ymd,
+    BasicConstraints, CertificateParams, CertificateRevocationListParams, CertifiedIssuer, DnType,
+    IsCa, KeyIdMethod, KeyPair, RevokedCertParams, SerialNumber, date_time_ymd,
 };
 use rpc::Security;
 use rpc::security::node_name;
@@ -24,6 +25,10 @@ pub enum Valid {
     Before,
     /// The certificate is not valid yet.
     Later,
+}
+
+fn serial(name: &str) -> SerialNumber {
+    SerialNumber::from_slice(&name.as_bytes()[..name.len().min(20)])
 }
 
 impl Authority {
@@ -51,10 +56,32 @@ impl Authority {
             Valid::Before => (date_time_ymd(2020, 1, 1), date_time_ymd(2021, 1, 1)),
             Valid::Later => (date_time_ymd(2119, 1, 1), date_time_ymd(2120, 1, 1)),
         };
+        params.serial_number = Some(serial(name));
         let key = KeyPair::generate().expect("a key");
         let certificate = params.signed_by(&key, &self.issuer).expect("signed");
         fs::write(self.path(&format!("{name}.crt")), certificate.pem()).expect("written");
         fs::write(self.path(&format!("{name}.key")), key.serialize_pem()).expect("written");
+    }
+
+    /// Writes a list that revokes the certificate `name`, and returns its path.
+    pub fn revoke(&self, name: &str) -> PathBuf {
+        let revoked = RevokedCertParams {
+            serial_number: serial(name),
+            revocation_time: date_time_ymd(2021, 1, 1),
+            reason_code: None,
+            invalidity_date: None,
+        };
+        let list = CertificateRevocationListParams {
+            this_update: date_time_ymd(2021, 1, 1),
+            next_update: date_time_ymd(2120, 1, 1),
+            crl_number: 1.into(),
+            issuing_distribution_point: None,
+            revoked_certs: vec![revoked],
+            key_identifier_method: KeyIdMethod::Sha256,
+        };
+        let list = list.signed_by(&self.issuer).and_then(|list| list.pem()).expect("signed");
+        fs::write(self.path("revoked.crl"), list).expect("written");
+        self.path("revoked.crl")
     }
 
     /// The configuration with the certificate `name`, trusting this authority.
