@@ -113,6 +113,8 @@ impl Cluster {
         let addresses = check_addresses(addresses.collect())?;
         let wire = Arc::new(wire::Grpc::new(options.security.clone()));
         let cluster = Cluster::connect_over(wire, addresses, options.clock).await?;
+        let servers = users::servers(cluster.control.map.clone(), options.security.clone());
+        cluster.databases().live().set_server_service(servers);
         let users = users::service(cluster.control.map.clone(), options.security);
         cluster.databases().live().set_user_service(users);
         Ok(cluster)

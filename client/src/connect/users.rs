@@ -3,17 +3,44 @@
 use super::map_cache::{MapCache, present};
 use access::{Error, Question, Reply, Request};
 use futures::FutureExt;
+use proto::universe::NodeInfo;
 use rpc::security::Security;
 use rpc::{CallError, Target};
-use sql::live::internal::UserService;
+use sql::live::internal::{ServerService, UserService};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// How long a server may take. The first user needs an answer from every node.
 const ANSWER_WITHIN: Duration = Duration::from_secs(60);
+/// How long each server may take to answer a question to all.
+const EACH_WITHIN: Duration = Duration::from_secs(5);
 
 pub(super) fn service(map: Arc<MapCache>, security: Security) -> UserService {
     Arc::new(move |_, request| ask(map.clone(), security.clone(), request).boxed())
+}
+
+/// Returns the service that puts a question to all nodes.
+pub(super) fn servers(map: Arc<MapCache>, security: Security) -> ServerService {
+    Arc::new(move |question| {
+        let (map, security) = (map.get(), security.clone());
+        let question = serde_json::to_string(&question).expect("keys are text");
+        let ask = move |info: &NodeInfo, cluster: String| {
+            let (node, to) = (info.node, Target::node(info.node, &info.address));
+            let (security, question) = (security.clone(), question.clone());
+            async move {
+                let asked =
+                    rpc::question::ask(&to, &security, &cluster, question, EACH_WITHIN).await;
+                let text = asked.map_err(|error| Error::Invalid(error.to_string()));
+                let unread = || Error::Invalid(format!("{to} cannot answer this: upgrade it"));
+                let answer = text.and_then(|text| {
+                    text.and_then(|text| serde_json::from_str(&text).ok()).ok_or_else(unread)?
+                });
+                (node, answer)
+            }
+        };
+        let asked = present(&map).map(|info| ask(info, map.founding.cluster.clone()));
+        futures::future::join_all(Vec::from_iter(asked)).boxed()
+    })
 }
 
 /// Asks the nodes in turn, until one is reached.

@@ -10,6 +10,7 @@ use proto::request::LockMode;
 use proto::root_rows;
 use serde::Deserialize;
 use std::collections::BTreeMap;
+use truetime::Timestamp;
 use txn::client::{Client, ReadWrite, TimestampBound};
 
 /// The longest name of a user or token. A user's name is a label of a DNS name (U10).
@@ -17,6 +18,8 @@ const NAME_MAX: usize = 63;
 const USERS_MAX: usize = 10_000;
 /// The maximum number of tokens of one user.
 const TOKENS_MAX: usize = 100;
+/// The record of a schema change keeps this many characters.
+const ACTION_MAX: usize = 1_000;
 
 /// Who makes a request.
 #[derive(Clone, Copy, Debug)]
@@ -50,8 +53,14 @@ pub fn apply<'a>(
     Box::pin(async move {
         permit(actor.account, request)?;
         let snapshot = client.snapshot(TimestampBound::Strong)?;
-        if *request == Request::History {
-            let past = snapshot.scan_all(&rows::history()).await?;
+        let history = match request {
+            Request::History => Some(rows::history()),
+            Request::SchemaHistory => Some(rows::schema_history()),
+            Request::NoteSchemaChange { at, .. } => return note(client, actor, *at, request).await,
+            _ => None,
+        };
+        if let Some(range) = history {
+            let past = snapshot.scan_all(&range).await?;
             return past.iter().map(rows::decode).collect::<Result<_, _>>().map(Reply::History);
         }
         let mut accounts = rows::accounts(&snapshot.scan_all(&rows::range()).await?)?;
@@ -74,6 +83,32 @@ pub fn apply<'a>(
     })
 }
 
+/// Stores the record of a schema change.
+async fn note(
+    client: &Client,
+    actor: Actor<'_>,
+    at: Timestamp,
+    request: &Request,
+) -> Result<Reply, Error> {
+    let by = actor.account.name().unwrap_or_default().to_owned();
+    let record =
+        PastChange { at, by, action: request.to_string().chars().take(ACTION_MAX).collect() };
+    let row = &(rows::schema_change_key(at, client.unique()), rows::encode(&record));
+    let write = |txn: ReadWrite| async move {
+        txn.put(row.0.clone(), row.1.clone());
+        Ok::<_, Error>(Reply::Done)
+    };
+    Ok(client.run(write).await?.0)
+}
+
+/// Reads the users from the root group's rows, with their secrets, for a backup.
+///
+/// # Errors
+/// A row is damaged.
+pub fn saved_accounts(rows: &[proto::keys::Row]) -> Result<Vec<Account>, Error> {
+    Ok(rows::accounts(rows)?.into_values().collect())
+}
+
 /// Administrators may do everything. Other users may see themselves, and change their own password
 /// and tokens.
 fn permit(account: &Account, request: &Request) -> Result<(), Error> {
@@ -82,6 +117,9 @@ fn permit(account: &Account, request: &Request) -> Result<(), Error> {
     };
     match request {
         Request::List => Ok(()),
+        Request::NoteSchemaChange { database, .. } if account.has(Level::Owner, database.1) => {
+            Ok(())
+        }
         Request::Alter { user, changes }
             if account.name() == Some(user) && changes.iter().all(is_credential) =>
         {
@@ -156,11 +194,18 @@ fn change(accounts: &mut Accounts, request: &Request) -> Result<(), Error> {
     let had_none = accounts.is_empty();
     let unknown = |user: &str| Error::Invalid(format!("user `{user}` does not exist"));
     match request {
-        Request::List | Request::History => {}
-        Request::Init(_) if !had_none => {
+        Request::List
+        | Request::History
+        | Request::NoteSchemaChange { .. }
+        | Request::SchemaHistory => {}
+        Request::Init(_) | Request::Restore(_) if !had_none => {
             return Err(Error::Invalid("the universe already has users".into()));
         }
         Request::Init(users) => users.iter().try_for_each(|user| create(accounts, user))?,
+        Request::Restore(saved) => {
+            accounts
+                .extend(saved.iter().map(|account| (account.user.name.clone(), account.clone())));
+        }
         Request::Create { user, if_not_exists: true } if accounts.contains_key(&user.name) => {}
         Request::Create { user, .. } => create(accounts, user)?,
         Request::Drop { user, if_exists } => {

@@ -33,7 +33,7 @@ mod secret;
 mod throttle;
 
 pub use account::{Account, DatabaseId, Grant, Level, Rank, Role, Token, User};
-pub use apply::{Actor, BeforeFirstUser, Check, apply};
+pub use apply::{Actor, BeforeFirstUser, Check, apply, saved_accounts};
 pub use error::Error;
 pub use guard::{Guard, Start};
 pub use log::{AccessLog, Listener, Visit};

@@ -32,6 +32,7 @@ const OPERATOR_ROWS: &[(&[u8], &str)] =
 const SHARED_ROWS: &[(&[u8], &str)] = &[
     (DATABASE, "create, restore or drop a database"),
     (KEPT, "set retention"),
+    (root_rows::SCHEDULE, "change a backup schedule"),
     (root_rows::RETENTION, "pin or release a snapshot, as a backup or dump does"),
     (MAP, "change placement"),
 ];

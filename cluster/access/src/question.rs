@@ -23,6 +23,16 @@ pub enum Question {
     Pace(Vec<NodeId>),
     /// Sets the universe's length of leases, in milliseconds (L9). `T` is `()`.
     SetLease(u64),
+    /// Another node's probe (Y2, Y13). The probe and `T` are a `spanserver::peers::Probe`.
+    Probe(NodeId, serde_json::Value),
+    /// What is wrong with the server. `T` is a list of `cluster::internal::Condition`.
+    Conditions,
+    /// Whether the server is verifying its files (Y6); `true` begins that. `T` is `bool`.
+    Verify(bool),
+    /// The statements that the server runs. `T` is a list of `sql::internal::RunningQuery`.
+    Queries,
+    /// Ends the statement with this id, if the server runs it (Y17). `T` is `bool`.
+    CancelQuery(u64),
 }
 
 impl Question {
@@ -31,10 +41,14 @@ impl Question {
         match self {
             // `apply` decides.
             Question::Users(_) => Rank::Member,
-            Question::Listeners | Question::Pace(_) => Rank::Monitor,
+            Question::Listeners | Question::Pace(_) | Question::Conditions => Rank::Monitor,
             Question::ExpectUsers
             | Question::ExpectsUsers
             | Question::Measurements(_)
+            | Question::Probe(..)
+            | Question::Verify(_)
+            | Question::Queries
+            | Question::CancelQuery(_)
             | Question::SetLease(_) => Rank::Admin,
         }
     }

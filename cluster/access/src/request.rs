@@ -36,6 +36,19 @@ pub enum Request {
         /// The changes, which are made together.
         changes: Vec<Change>,
     },
+    /// Creates the users of a backup, in a universe that has none (Y12).
+    Restore(Vec<Account>),
+    /// Records a change of a schema that the caller has made (Y12).
+    NoteSchemaChange {
+        /// The database, by name and id.
+        database: (String, DatabaseId),
+        /// When the change took effect.
+        at: Timestamp,
+        /// Its statements.
+        text: String,
+    },
+    /// Lists those records, oldest first.
+    SchemaHistory,
 }
 
 /// A user to create.
@@ -103,9 +116,10 @@ pub struct PastChange {
 }
 
 impl Request {
-    /// Whether the request changes nothing.
-    pub fn only_reads(&self) -> bool {
-        matches!(self, Request::List | Request::History)
+    /// Whether the request leaves all users as they are.
+    pub fn changes_no_user(&self) -> bool {
+        use Request::{History, List, NoteSchemaChange, SchemaHistory};
+        matches!(self, List | History | NoteSchemaChange { .. } | SchemaHistory)
     }
 
     /// The users that the request creates.
@@ -129,6 +143,11 @@ impl fmt::Display for Request {
                     |user: &NewUser| format!("CREATE USER {}{}", user.name, rank(user.rank));
                 self.new_users().iter().map(create).collect()
             }
+            Request::Restore(accounts) => vec![format!("restore {} users", accounts.len())],
+            Request::NoteSchemaChange { database, text, .. } => {
+                vec![format!("{}: {text}", database.0)]
+            }
+            Request::SchemaHistory => vec!["SHOW SCHEMA HISTORY".into()],
             Request::Drop { user, .. } => vec![format!("DROP USER {user}")],
             Request::Alter { user, changes } => {
                 changes.iter().map(|change| describe(user, change)).collect()

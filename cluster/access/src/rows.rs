@@ -30,6 +30,16 @@ pub(crate) fn change_key(at: Timestamp, id: u64) -> Key {
     root_rows::key(root_rows::USER_CHANGE, &[at.micros().to_be_bytes(), id.to_be_bytes()].concat())
 }
 
+/// The records of schema changes.
+pub(crate) fn schema_history() -> KeyRange {
+    KeyRange::prefix(&root_rows::key(root_rows::SCHEMA_CHANGE, b""))
+}
+
+pub(crate) fn schema_change_key(at: Timestamp, id: u64) -> Key {
+    let rest = [at.micros().to_be_bytes(), id.to_be_bytes()].concat();
+    root_rows::key(root_rows::SCHEMA_CHANGE, &rest)
+}
+
 pub(crate) fn encode(record: &impl Serialize) -> Value {
     serde_json::to_vec(record).expect("a record has text keys only").into()
 }
@@ -106,5 +116,8 @@ mod tests {
         let change: crate::PastChange = decode(&past[0]).unwrap();
         assert_eq!(change_key(change.at, 1), past[0].key);
         assert_eq!(encode(&change), past[0].value);
+        let stored = row(include_str!("../../../tests/levels/6/schema_change.txt").trim());
+        let change: crate::PastChange = decode(&stored).unwrap();
+        assert_eq!((schema_change_key(change.at, 1), encode(&change)), (stored.key, stored.value));
     }
 }
