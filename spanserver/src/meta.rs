@@ -507,6 +507,24 @@ mod tests {
     use proto::Ballot;
     use truetime::Interval;
 
+    #[test]
+    fn the_records_about_peers_keep_their_bytes() {
+        let bytes = |text: &str| {
+            let byte = |at| u8::from_str_radix(&text[at..at + 2], 16).unwrap();
+            Vec::from_iter((0..text.len()).step_by(2).map(byte))
+        };
+        let stored = include_str!("../../tests/levels/marks/peers.txt").lines().map(|line| {
+            let (key, value) = line.split_once(' ').unwrap();
+            WriteOp::PutMeta { key: bytes(key), value: bytes(value).into() }
+        });
+        let (stored, engine) = (Vec::from_iter(stored), Memory::default());
+        engine.write(&stored, Durability::Synced).unwrap();
+        let ((node, seen), witness) =
+            (seen(&engine).unwrap()[0], witness(&engine).unwrap().unwrap());
+        assert_eq!((node, witness), (NodeId(2), NodeId(3)));
+        assert_eq!(stored, [seen_op(node, seen), witness_op(witness)]);
+    }
+
     /// Recovers a log that ends at slot `last`, in which the given slots are damaged. Returns
     /// whether the usable log begins after the last applied slot, its length, and where the damage
     /// ends.

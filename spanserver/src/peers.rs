@@ -286,6 +286,12 @@ impl Peers {
         off.map(|(node, compared)| (node, compared.ahead_us, compared.binds)).collect()
     }
 
+    /// The nodes that have kept calling this one, while no call to them has succeeded.
+    pub fn uncallable(&self) -> Vec<NodeId> {
+        let closed = self.present().filter(|(_, peer)| peer.unanswered >= CLOSED_AFTER);
+        closed.map(|(node, _)| node).collect()
+    }
+
     /// Whether most of the nodes that answer cannot call this one (Y14).
     pub fn is_closed(&self) -> bool {
         let answering = self.present().filter(|(_, peer)| peer.is_answering == Some(true));

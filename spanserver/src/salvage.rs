@@ -96,6 +96,14 @@ impl Tablet<'_> {
 }
 
 impl<'e> Salvage<'e> {
+    /// Checks that the records of a disk's groups can be read. Without them, its rows are useless.
+    ///
+    /// # Errors
+    /// I/O errors and corruption.
+    pub fn check(disk: &dyn Engine) -> Result<(), StorageError> {
+        disk.read_meta(&[]).map(drop)
+    }
+
     /// Brings every group to its last state.
     ///
     /// # Errors
@@ -126,7 +134,7 @@ impl<'e> Salvage<'e> {
     /// Reads the start of a range that a group holds.
     ///
     /// # Errors
-    /// I/O errors.
+    /// An error other than damage or a missing file.
     pub fn read(&self, group: GroupId, range: &KeyRange) -> Result<Stretch, StorageError> {
         let scan = |range: &KeyRange| {
             self.page(group, |disk, rows| disk.scan(group, range, Timestamp::MAX, rows, PAGE_BYTES))
@@ -164,7 +172,7 @@ impl<'e> Salvage<'e> {
         for rows in [PAGE_ROWS, 64, 1] {
             for disk in self.disks.get(&group).into_iter().flatten() {
                 match read(*disk, rows) {
-                    Err(StorageError::Corruption(_)) => {}
+                    Err(StorageError::Corruption(_) | StorageError::Io(_)) => {}
                     page => return page.map(Some),
                 }
             }
@@ -184,7 +192,9 @@ fn newest_tablets<'e>(
         let (log, is_removed) = match meta::recover(engine, group).map(|found| found.stored) {
             Ok(Some(of)) => (Log { base: of.base.position, entries: of.entries }, of.removed),
             // The only replica has a damaged log. Its tablet still counts.
-            Ok(None) | Err(StorageError::Corruption(_)) => (Log::default(), false),
+            Ok(None) | Err(StorageError::Corruption(_) | StorageError::Io(_)) => {
+                (Log::default(), false)
+            }
             Err(error) => return Err(error),
         };
         let (_, configuration) = meta::configuration(engine, group)?;

@@ -9,9 +9,6 @@ use meridian_world::history::Violation;
 use meridian_world::sickness::{self, Ailment, episodes};
 use proto::plant::{Fault, Suite, plant_fault};
 
-const AILMENTS: [Ailment; 4] =
-    [Ailment::OldDisk, Ailment::Damage, Ailment::WrongClock, Ailment::Salvage];
-
 /// The run that must expose a fault.
 fn expose(fault: Fault, seed: u64) -> Result<(), Violation> {
     let run = |ailment| sickness::run(ailment, seed, false).map(drop);
@@ -30,7 +27,7 @@ fn expose(fault: Fault, seed: u64) -> Result<(), Violation> {
 #[test]
 fn sick_servers_do_no_harm_unless_a_fault_is_planted() {
     let seeds = std::env::var("SICK_SEEDS").map_or(12, |count| count.parse().unwrap());
-    for ailment in AILMENTS {
+    for ailment in Ailment::ALL {
         let cases = (0..seeds).map(|seed| match sickness::run(ailment, seed, false) {
             Ok((_, cases)) => cases,
             Err(violation) => panic!("{ailment:?}, seed {seed}: {violation}"),

@@ -110,7 +110,10 @@ impl Drop for EndOnPanic {
 /// (P1). Does not retry or clean up; the next start recovers from disk.
 fn fatal(description: &str, error: &StorageError) -> ! {
     let hint = match error {
-        StorageError::Corruption(_) => "check the disk, and delete none of the folder's files",
+        StorageError::Corruption(_) => {
+            "check the disk, and delete none of the folder's files; replace the node, or run \
+             `meridian salvage` if no other has its data"
+        }
         StorageError::Full(_) => "free some space outside the folder; then start the server again",
         _ => "if the disk is full, free some space; then start the server again",
     };

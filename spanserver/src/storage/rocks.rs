@@ -143,6 +143,7 @@ pub struct Rocks {
     /// The options with which the database was opened. They are kept because RocksDB's statistics
     /// are read through them.
     options: Options,
+    cache: rocksdb::Cache,
     path: PathBuf,
     log_starts: Mutex<LogStarts>,
     tablets: RwLock<Tablets>,
@@ -327,7 +328,7 @@ impl Rocks {
         if !is_complete() {
             return None;
         }
-        let keys = std::iter::from_fn(|| self.written.lock().next(group, &mut rest, after));
+        let keys = std::iter::from_fn(|| self.written.lock().next(group, &mut rest, (after, upto)));
         let cursors = keys.flat_map(|key| {
             let window = |options: &mut _| versions::find_all(options, after, upto);
             self.cursors(group, &key, Order::Ascending, window).collect::<Vec<_>>()
@@ -422,6 +423,10 @@ impl Engine for Rocks {
     }
 
     fn verify(&self, from: &[u8], bytes: usize) -> Result<Option<Vec<u8>>, StorageError> {
+        if from.is_empty() {
+            // A cached block would hide the damage of its copy in the file.
+            options::empty(&self.cache);
+        }
         verify::step(&self.db, from, bytes)
     }
 

@@ -79,6 +79,29 @@ pub(crate) struct Sickness {
     cases: u64,
 }
 
+impl Ailment {
+    /// All ailments.
+    pub const ALL: [Ailment; 4] =
+        [Ailment::OldDisk, Ailment::Damage, Ailment::WrongClock, Ailment::Salvage];
+
+    /// The ailment that [`one`] gives to a seed.
+    pub fn of(seed: u64) -> Ailment {
+        Ailment::ALL[(seed % 4) as usize]
+    }
+}
+
+/// Runs the ailment of a seed. Every eighth seed also runs both [`episodes`].
+///
+/// # Errors
+/// The first violation.
+pub fn one(seed: u64, trace: bool) -> Result<Report, Violation> {
+    if seed.is_multiple_of(8) {
+        episodes::closed_port(seed)?;
+        episodes::full_disks(seed)?;
+    }
+    run(Ailment::of(seed), seed, trace).map(|(report, _)| report)
+}
+
 /// Runs one seed. Returns its report, and how often the ailment has struck.
 ///
 /// # Errors

@@ -104,6 +104,7 @@ impl Rocks {
             log_starts: Mutex::new(log_starts),
             db: Arc::new(db),
             options,
+            cache: cache.clone(),
             path: path.to_path_buf(),
             horizon: AtomicU64::new(horizon),
             raising: Mutex::new(Timestamp::from_micros(horizon)),

@@ -26,7 +26,7 @@ const BLOOM_BITS_PER_KEY: f64 = 10.0;
 
 /// How RocksDB treats damage that it finds while it opens a database.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Checks {
+pub(crate) enum Checks {
     /// It fails.
     Strict,
     /// It skips damaged records of the write-ahead log, and table files fail only when they are read.
@@ -64,6 +64,13 @@ pub fn database(recovery: DBRecoveryMode, checks: Checks) -> Options {
 /// The block cache for all families.
 pub fn cache() -> Cache {
     Cache::new_lru_cache(BLOCK_CACHE_BYTES)
+}
+
+/// Removes all blocks that are not in use from the cache.
+pub fn empty(cache: &Cache) {
+    let mut cache = cache.clone();
+    cache.set_capacity(0);
+    cache.set_capacity(BLOCK_CACHE_BYTES);
 }
 
 /// Descriptors for all families, sharing one cache. `versions` and the families in `logs` are

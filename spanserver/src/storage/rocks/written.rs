@@ -12,7 +12,7 @@ use truetime::Timestamp;
 /// The list is dropped when it is larger than this.
 const BYTES_MAX: usize = 64 << 20;
 /// The memory of an entry besides its key.
-const ENTRY_BYTES: usize = 96;
+const ENTRY_BYTES: usize = 104;
 /// The list is dropped after this many calls of [`Written::tidy`] without a read.
 const IDLE_ROUNDS_MAX: u32 = 90;
 
@@ -26,8 +26,10 @@ pub struct Written {
 
 #[derive(Default)]
 struct List {
-    /// Each key with the newest timestamp that was written to it.
-    keys: BTreeMap<(GroupId, Key), Timestamp>,
+    /// Each key with the two newest timestamps that were written to it, the newest first.
+    keys: BTreeMap<(GroupId, Key), [Timestamp; 2]>,
+    /// The newest of those timestamps in each group.
+    groups: BTreeMap<GroupId, Timestamp>,
     /// The list has every key with a version above this timestamp.
     complete_after: Timestamp,
     /// The start of the last window that was read.
@@ -71,11 +73,20 @@ impl Written {
         })
     }
 
-    /// Returns the first key of a range that has a version above `after`, and moves the range past it.
-    pub fn next(&self, group: GroupId, rest: &mut KeyRange, after: Timestamp) -> Option<KeyRange> {
-        let following = self.list.as_ref()?.keys.range((group, rest.start.clone())..);
+    /// Returns the first key of a range that may have a version in the window, and moves the range past it.
+    pub fn next(
+        &self,
+        group: GroupId,
+        rest: &mut KeyRange,
+        (after, upto): (Timestamp, Timestamp),
+    ) -> Option<KeyRange> {
+        let list = self.list.as_ref().filter(|list| list.groups.get(&group) > Some(&after))?;
+        let following = list.keys.range((group, rest.start.clone())..);
         let mut inside = following.take_while(|((of, key), _)| *of == group && rest.contains(key));
-        let ((_, key), _) = inside.find(|(_, at)| **at > after)?;
+        // A large write after the window must not cost a seek for each of its keys.
+        let may_have =
+            |[newest, former]: [Timestamp; 2]| after < if newest <= upto { newest } else { former };
+        let ((_, key), _) = inside.find(|(_, times)| may_have(**times))?;
         rest.start = key_after(key);
         Some(KeyRange { start: key.clone(), end: rest.start.clone() })
     }
@@ -86,7 +97,7 @@ impl Written {
         list.idle_rounds += 1;
         if list.asked > list.complete_after {
             list.complete_after = list.asked;
-            list.keys.retain(|_, at| *at > list.asked);
+            list.keys.retain(|_, [newest, _]| *newest > list.asked);
             list.bytes = list.keys.keys().map(|(_, key)| key.len() + ENTRY_BYTES).sum();
         }
         self.list.take_if(|list| list.idle_rounds > IDLE_ROUNDS_MAX);
@@ -96,10 +107,12 @@ impl Written {
 impl List {
     fn add(&mut self, group: GroupId, key: &Key, at: Timestamp) {
         // The key is copied, because it may be a slice of a whole log entry.
-        let newest = self.keys.entry((group, Key::copy_from_slice(key))).or_insert_with(|| {
+        let times = self.keys.entry((group, Key::copy_from_slice(key))).or_insert_with(|| {
             self.bytes += key.len() + ENTRY_BYTES;
-            at
+            [Timestamp::MIN; 2]
         });
+        *times = [at.max(times[0]), at.min(times[0]).max(times[1])];
+        let newest = self.groups.entry(group).or_default();
         *newest = at.max(*newest);
     }
 }
