@@ -41,11 +41,12 @@ pub(crate) async fn measure_health(inner: Arc<Inner>) {
     }
 }
 
-/// Transfers leaderships to other nodes for as long as this node is marked as draining.
+/// Transfers leaderships to other nodes for as long as this node is marked as draining, or
+/// cannot be called (Y14).
 pub(crate) async fn drain_while_marked(inner: Arc<Inner>, links: Links) {
     let mut hand_over = HandOver::new(&inner.node, &inner.map_cache, &links);
     loop {
-        if inner.map_cache.own_state() == NodeState::Draining {
+        if inner.is_uncallable() || inner.map_cache.own_state() == NodeState::Draining {
             hand_over.start_transfers(&BTreeSet::new()).await;
         }
         tokio::time::sleep(DRAIN_EVERY).await;

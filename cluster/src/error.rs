@@ -100,6 +100,9 @@ impl StartError {
             StartError::Nowhere { .. } => Some(
                 "--init founds a universe (once, on the first node), --join HOST:PORT joins one",
             ),
+            StartError::Storage(StorageError::Corruption(_)) => {
+                Some("see `meridian admin replace-node --help` and `meridian salvage --help`")
+            }
             StartError::Storage(StorageError::Full(_)) => Some("free some space and try again"),
             _ => None,
         }

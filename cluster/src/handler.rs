@@ -3,6 +3,7 @@
 use crate::driver;
 use crate::root::check_clocks;
 use crate::server::Inner;
+use access::Question;
 use async_trait::async_trait;
 use bytes::Bytes;
 use proto::control::{ControlReply, ControlRequest};
@@ -57,8 +58,19 @@ impl Backend for Service {
     async fn answer(&self, caller: &Caller, question: &str) -> Result<String, Error> {
         // The parser's message could quote a verifier.
         let unknown = |_| Error::InvalidArgument("this server does not know the question".into());
-        let question = serde_json::from_str(question).map_err(unknown)?;
-        Ok(serde_json::json!(self.inner.answer(caller.peer(), question).await).to_string())
+        let answer = match serde_json::from_str(question).map_err(unknown)? {
+            // The guard may need the root group, which needs probes.
+            Question::Probe(from, probe) => {
+                caller.may_speak_as(from).map_err(Error::FailedPrecondition)?;
+                self.inner.answer_probe(from, probe).await
+            }
+            question => self.inner.answer(caller.peer(), question).await,
+        };
+        Ok(serde_json::json!(answer).to_string())
+    }
+
+    fn is_administrator(&self, caller: &Caller) -> bool {
+        self.inner.guard.is_enforcing() && self.sees_keys(caller)
     }
 
     fn disconnected(&self, clients: Vec<u64>) {
@@ -154,7 +166,10 @@ impl Backend for Service {
                 decoded
             };
             match decoded {
-                Ok(envelope) => self.inner.node.receive(from, envelope),
+                Ok(envelope) if self.inner.probes.peers.lock().admits(from, envelope.run) => {
+                    self.inner.node.receive(from, envelope);
+                }
+                Ok(_) => {} // Y2, Y13
                 Err(error) => {
                     // Treat the message as lost. Its frame had a correct checksum, so the fault is
                     // in the sender's encoding, not in the network.

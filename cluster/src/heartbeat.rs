@@ -4,6 +4,7 @@
 use crate::join;
 use crate::map_cache::MapCache;
 use crate::root::Root;
+use crate::server::Inner;
 use crate::transport::NodeTransport;
 use crate::usage::UsageMeter;
 use proto::control::{ControlReply, ControlRequest, Heartbeat, JoinRequest, RangeUsage};
@@ -16,7 +17,6 @@ use spanserver::runtime::Node;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
-use tokio::sync::watch;
 
 /// The intervals between checks of this node's groups while active and while idle. The sender is
 /// active for `ACTIVE_FOR` after a change that must be reported, or after a failed attempt to join.
@@ -43,8 +43,7 @@ pub(crate) struct HeartbeatSender {
     pub join_addresses: Vec<String>,
     /// Whether this node is about to stop.
     pub stopping: Arc<AtomicBool>,
-    /// Why the universe removed this node, or `None` while it is still a member.
-    pub expelled: watch::Sender<Option<String>>,
+    pub inner: Arc<Inner>,
 }
 
 /// The groups that a node leads.
@@ -128,7 +127,8 @@ impl HeartbeatSender {
             changing: led.changing,
             usage,
             has_time: self.node.clock().now().is_ok(),
-            stopping: self.stopping.load(Ordering::Relaxed),
+            // A node that nobody can call gets no leaderships either (Y14).
+            stopping: self.stopping.load(Ordering::Relaxed) || self.inner.is_uncallable(),
         };
         let mut next = *master;
         for node in self.candidates() {
@@ -227,7 +227,7 @@ impl HeartbeatSender {
         let ours = *cluster == self.map_cache.get().founding.cluster;
         if ours {
             tracing::error!(reason, "the universe refused this node");
-            self.expelled.send_replace(Some(reason.clone()));
+            self.inner.expelled.send_replace(Some(reason.clone()));
         }
         ours
     }

@@ -34,6 +34,8 @@
 //!   creation. `operation_state`: their progress.
 //! - `hand_over`: transfers leaderships before a node stops (P10). `leader_backoff`: a node that
 //!   hands leaderships back gets no new ones for a minute.
+//! - `probes`: calls between all nodes, which expose wrong clocks, old disks and closed ports.
+//!   `reserve`: the free space that a node keeps. `conditions`: what is wrong with this node.
 //! - [`http`], [`metrics`], `health`: monitoring. `catch_up`: whether the node's voters have the
 //!   entries of their leaders. `host`: the host's clock, disk space and memory.
 //!
@@ -51,6 +53,7 @@ mod adopt;
 mod audit;
 mod background;
 mod catch_up;
+mod conditions;
 pub mod config;
 mod driver;
 mod embedded;
@@ -71,7 +74,9 @@ pub mod metrics;
 mod operation_state;
 mod operations;
 mod pace;
+mod probes;
 mod program;
+mod reserve;
 mod root;
 mod rows;
 mod server;
@@ -82,6 +87,7 @@ mod users;
 /// Items for the other crates of Meridian. They can change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::conditions::Condition;
     pub use crate::embedded::Embedded;
     pub use crate::pace::PaceReport;
     pub use crate::program::{Extras, Handle, Program};

@@ -1,6 +1,7 @@
 //! What the program around a [`Server`] adds to it, and what it may use of it: `meridian server`
 //! adds SQL, the Cloud Spanner API and the console.
 
+use crate::conditions::Condition;
 use crate::handler::Service;
 use crate::server::{Inner, Server};
 use access::{Account, Guard, Question, Reply, Request};
@@ -31,6 +32,10 @@ pub struct Extras {
     pub access_log: Option<PathBuf>,
     /// Whether the program creates the first user. No client is admitted before that (U3).
     pub creates_users: bool,
+    /// The file with the lists of revoked certificates (Y16).
+    pub revoked: Option<PathBuf>,
+    /// The free bytes below which the disk counts as full, in place of the default (Y19).
+    pub disk_reserve: Option<u64>,
 }
 
 /// The parts of the program that answer through the server's ports.
@@ -43,6 +48,18 @@ pub trait Program: Send + Sync {
 
     /// The answer to [`Question::Listeners`]: messages with hints.
     fn listener_warnings(&self) -> Vec<(String, String)>;
+
+    /// The program's part of the answer to [`Question::Conditions`].
+    fn conditions(&self) -> Vec<Condition>;
+
+    /// The program's threads that do not answer, in words (Y15).
+    fn stalls(&self) -> Vec<String>;
+
+    /// The answer to [`Question::Queries`].
+    fn queries(&self) -> BoxFuture<'_, serde_json::Value>;
+
+    /// The answer to [`Question::CancelQuery`].
+    fn cancel_query(&self, id: u64) -> bool;
 }
 
 /// A handle to a running server.

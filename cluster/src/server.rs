@@ -19,7 +19,9 @@ use crate::host::{disk_free, memory};
 use crate::http::{Health, Observed};
 use crate::level::Levels;
 use crate::map_cache::MapCache;
+use crate::probes::Probes;
 use crate::program::{Extras, Program};
+use crate::reserve::Reserve;
 use crate::root::Root;
 use access::Guard;
 use futures::FutureExt;
@@ -64,9 +66,13 @@ pub(crate) struct Inner {
     pub program: OnceLock<Arc<dyn Program>>,
     connections: Arc<ConnectionLimit>,
     pub health: HealthMonitor,
-    clock: Opened,
+    pub probes: Probes,
+    pub reserve: Reserve,
+    /// Why this node must end, or `None` while it is a member.
+    pub expelled: watch::Sender<Option<String>>,
+    pub clock: Opened,
     zone: String,
-    address: String,
+    pub address: String,
     folder: std::path::PathBuf,
     allow_faults: bool,
     stopping: Arc<AtomicBool>,
@@ -80,7 +86,6 @@ pub struct Server {
     service: Option<rpc::server::Server>,
     address: SocketAddr,
     http: Option<SocketAddr>,
-    expelled: watch::Receiver<Option<String>>,
     tasks: Vec<JoinHandle<()>>,
     stop_http: Option<oneshot::Sender<()>>,
     _folder: Folder,
@@ -160,10 +165,10 @@ impl Server {
         self.inner.node.groups().await
     }
 
-    /// Completes when the universe has removed this node, and returns the reason. The caller must
+    /// Completes when the universe has removed or refused this node, and returns the reason. The caller must
     /// then stop the server.
     pub async fn expelled(&self) -> String {
-        let mut expelled = self.expelled.clone();
+        let mut expelled = self.inner.expelled.subscribe();
         let reason = expelled.wait_for(Option::is_some).await.ok().and_then(|why| why.clone());
         match reason {
             Some(reason) => reason,
@@ -290,6 +295,7 @@ impl Observed for Inner {
     fn health(&self) -> Health {
         let mut health = self.health_as(self.map_cache.own_state());
         health.reasons.extend(self.health.shortcomings());
+        health.reasons.extend(self.ailments());
         if !self.guard.is_ready() {
             health.reasons.push("the node has not read the users".to_owned());
         }
@@ -309,7 +315,10 @@ impl Observed for Inner {
     }
 
     fn more_metrics(&self) -> BoxFuture<'_, String> {
-        self.program.get().map_or_else(|| ready(String::new()).boxed(), |program| program.metrics())
+        let program = self.program.get();
+        let more =
+            program.map_or_else(|| ready(String::new()).boxed(), |program| program.metrics());
+        more.map(|more| self.condition_metrics() + &more).boxed()
     }
 
     fn differing(&self) -> u64 {

@@ -113,7 +113,8 @@ impl Inner {
             account.check_rank(question.rank()).map(|()| account)
         });
         let account = decided.await.map_err(refused)?;
-        if let Question::SetLease(_) = question {
+        if let Question::SetLease(_) | Question::CancelQuery(_) | Question::Verify(true) = question
+        {
             self.guard.log().allowed(visit, &action);
         }
         let Question::Users(request) = &question else { return self.answer_here(&question).await };
@@ -122,7 +123,7 @@ impl Inner {
             Err(error @ Error::Denied(_)) => Err(refused(error)),
             Err(error) => Err(error),
             Ok(reply) => {
-                if !request.only_reads() {
+                if !request.changes_no_user() {
                     self.guard.log().allowed(visit, &action);
                 }
                 Ok(json!(reply))
@@ -151,7 +152,18 @@ impl Inner {
             }
             Question::Pace(nodes) => json!(self.pace(nodes).await),
             Question::SetLease(lease_ms) => self.set_lease(*lease_ms).await?.into(),
-            Question::Users(_) => {
+            Question::Conditions => json!(self.conditions()),
+            Question::Verify(begins) => {
+                if *begins {
+                    self.node.verify();
+                }
+                json!(self.node.verification().0)
+            }
+            Question::Queries => self.program.get().ok_or_else(starting)?.queries().await,
+            Question::CancelQuery(id) => {
+                json!(self.program.get().is_some_and(|of| of.cancel_query(*id)))
+            }
+            Question::Users(_) | Question::Probe(..) => {
                 return Err(Error::Invalid("this question needs a caller".into()));
             }
         })
@@ -182,7 +194,7 @@ impl Inner {
     ) -> Result<Reply, Error> {
         let reply =
             access::apply(&self.root.client, self, Actor { account, name }, request).await?;
-        if !request.only_reads() {
+        if !request.changes_no_user() {
             self.guard.refresh().await;
         }
         Ok(reply)

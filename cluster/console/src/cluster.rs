@@ -21,10 +21,7 @@ const CLOCK_READINGS: usize = 3;
 pub(crate) async fn status(page: Page<'_>) -> Result<Value, Failure> {
     let universe = &*page.console.universe;
     let mut state = gather::collect(&Asked(universe)).await.map_err(Failure::unavailable)?;
-    let listeners = |node| async move {
-        serde_json::from_value(universe.ask(node, Question::Listeners).await?).ok()
-    };
-    gather::add_listeners(&mut state, listeners).await;
+    gather::add_warnings(&mut state, |node, question| universe.ask(node, question)).await;
     let pace = |node, others| async move {
         serde_json::from_value(universe.ask(node, Question::Pace(others)).await?).ok()
     };

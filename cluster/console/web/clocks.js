@@ -65,8 +65,7 @@ function intervals(nodes) {
   );
   const legend = [["bound", "Offset ± ε"], ["trip", "Error of the measurement"], ["common", "True time is here"]];
   return [
-    earliest > latest && notice("critical", "The intervals do not overlap, so at least one clock is outside its bound. " +
-      "Transactions may be out of real-time order."),
+    earliest > latest && notice("critical", "The intervals do not overlap. The overview names the clocks, and what helps."),
     card("Intervals", h("ul.legend", {}, legend.map(([kind, text]) => h("li", {}, h(`span.swatch.${kind}`), text))),
       h("div.intervals", {}, earliest <= latest && span("div.overlap", earliest, latest), ticks, rows),
       h("p.footnote", {}, "Zero is the middle of the interval of the server that serves this console.")),

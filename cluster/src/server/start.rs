@@ -17,7 +17,9 @@ use crate::join;
 use crate::level::keep_level;
 use crate::map_cache::MapCache;
 use crate::pace::follow_lease;
+use crate::probes::{Probes, old_disk, probe_all};
 use crate::program::Extras;
+use crate::reserve::{Reserve, watch_disk};
 use crate::root::Root;
 use crate::transport::NodeTransport;
 use crate::{adopt, audit, users};
@@ -27,7 +29,8 @@ use proto::control::JoinRequest;
 use proto::universe::{Descriptor, Founding, NodeInfo, NodeState, UniverseMap};
 use proto::{GroupId, NodeId};
 use rpc::links::{Links, LinksConfig};
-use rpc::{ConnectionLimit, Connections, Faults, Hello, Versions};
+use rpc::{ConnectionLimit, Connections, Faults, Hello, Security, Versions};
+use spanserver::peers::{Peers, Run};
 use spanserver::runtime::{Node, NodeConfig, Outbound, TokioClock, readers_for_all_cores};
 use spanserver::storage::{Engine, Rocks};
 use spanserver::{Envelope, Message, Settings};
@@ -40,6 +43,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{oneshot, watch};
 use truetime::key::Key;
 use truetime::providers::{Opened, SharedHostTime, boot_id};
+use truetime::spec::ClockSpec;
 use txn::client::{Client, ClientConfig, SharedLayout};
 use txn::server::Origin;
 
@@ -58,6 +62,10 @@ pub(super) async fn start(
 ) -> Result<Server, StartError> {
     config.check()?;
     let me = NodeId(config.node);
+    if let Security::Tls(tls) = &config.security {
+        tls.serve_as(me, extras.revoked.clone())?;
+    }
+    let is_full = Reserve::of(&config.data, extras.disk_reserve).is_touched();
     adopt::if_embedded(&config, versions.max).await?;
     let folder = Folder::lock(&config.data, me, versions.max)?;
     let (host, clock) = open_clock(&config.clock)?;
@@ -69,7 +77,8 @@ pub(super) async fn start(
         Some(shared) => format!("{boot}:{}", shared.host().offset_ns()),
         None => boot,
     };
-    let start = Start { versions, config, me, folder, clock, advertised, host: host_name, extras };
+    let start =
+        Start { versions, config, me, folder, clock, advertised, host: host_name, extras, is_full };
     start.run(listener, address, pages, host).await
 }
 
@@ -84,6 +93,8 @@ struct Start {
     /// The node's host, as in [`NodeInfo::host`].
     host: String,
     extras: Extras,
+    /// Whether the disk was below its reserve at the start.
+    is_full: bool,
 }
 
 impl Start {
@@ -106,8 +117,9 @@ impl Start {
             return Err(users::insecure());
         }
         let key = self.folder.key()?;
-        let node = self.start_node(&map.founding, engine, key.clone())?;
         let map_cache = Arc::new(MapCache::new(self.me, self.folder.path().to_owned(), map));
+        let probes = self.probes(&engine, &map_cache)?;
+        let node = self.start_node(&map_cache.get().founding, engine, key.clone())?;
         let transport = Arc::new(NodeTransport {
             node: node.clone(),
             map_cache: map_cache.clone(),
@@ -148,6 +160,9 @@ impl Start {
             program: OnceLock::new(),
             connections: ConnectionLimit::new(connections_max()),
             health: HealthMonitor::new(self.extras.unready),
+            probes,
+            reserve: Reserve::of(self.folder.path(), self.extras.disk_reserve),
+            expelled: watch::Sender::new(None),
             clock: self.clock.clone(),
             zone: self.config.zone.clone(),
             address: self.advertised.clone(),
@@ -294,6 +309,18 @@ impl Start {
         Ok(Rocks::open(&self.folder.database())?)
     }
 
+    /// Begins this run, and withholds the clock until it has been compared (Y13).
+    fn probes(&self, engine: &Rocks, map_cache: &MapCache) -> Result<Probes, StartError> {
+        let mut peers = Peers::recover(engine, rand::random())?;
+        if let Some(witness) = peers.witness() {
+            return Err(StartError::Refused { node: self.me, reason: old_disk(self.me, witness) });
+        }
+        peers.set_others(map_cache.peers().into_keys().collect());
+        self.clock.clock.set_doubt(peers.doubt());
+        let keeps_clock = matches!(&self.config.clock, ClockSpec::Masters(spec) if !spec.evict);
+        Ok(Probes::new(peers, keeps_clock, self.is_full))
+    }
+
     fn start_node(
         &self,
         founding: &Founding,
@@ -365,7 +392,8 @@ impl Start {
             inner.faults.clone(),
             LinksConfig { seed: rand::random(), ..LinksConfig::default() },
         );
-        inner.node.connect_over(Arc::new(LinkOutbound(links.clone())));
+        let run = inner.probes.peers.lock().run();
+        inner.node.connect_over(Arc::new(LinkOutbound(links.clone(), run)));
         let _ = inner.links.set(links.clone());
         links.set_peers(inner.map_cache.peers());
         let limit = inner.connections.clone();
@@ -373,13 +401,14 @@ impl Start {
             .map_err(StartError::io("serving"))?;
         let http = pages.as_ref().and_then(|pages| pages.local_addr().ok());
         let (stop_http, http_stopped) = oneshot::channel::<()>();
-        let (expelled, is_expelled) = watch::channel(None);
         let mut tasks = vec![
             tokio::spawn(driver::run(inner.root.clone())),
             tokio::spawn(audit::audit(inner.root.clone())),
             tokio::spawn(update_locations(inner.clone(), links.clone())),
             tokio::spawn(inner.map_cache.clone().save_changes()),
             tokio::spawn(measure_health(inner.clone())),
+            tokio::spawn(probe_all(inner.clone())),
+            tokio::spawn(watch_disk(inner.clone())),
             tokio::spawn(follow_voters(inner.clone())),
             tokio::spawn(drain_while_marked(inner.clone(), links)),
             tokio::spawn(keep_level(inner.root.clone())),
@@ -394,7 +423,7 @@ impl Start {
             info: self.info(),
             join_addresses: self.join_addresses(),
             stopping: inner.stopping.clone(),
-            expelled,
+            inner: inner.clone(),
         };
         tasks.push(tokio::spawn(heartbeat.run()));
         if self.folder.identity.founder {
@@ -414,7 +443,6 @@ impl Start {
             service: Some(service),
             address,
             http,
-            expelled: is_expelled,
             tasks,
             stop_http: Some(stop_http),
             _folder: self.folder,
@@ -437,14 +465,15 @@ impl Start {
 }
 
 /// Sends the node's messages to other nodes over links.
-struct LinkOutbound(Links);
+struct LinkOutbound(Links, Run);
 
 impl Outbound for LinkOutbound {
     fn send(&self, to: NodeId, message: Message) {
         self.post(to, message.into());
     }
 
-    fn post(&self, to: NodeId, envelope: Envelope) {
+    fn post(&self, to: NodeId, mut envelope: Envelope) {
+        envelope.run = Some(self.1);
         let envelope = envelope.for_level(self.0.level(to));
         self.0.tell(to, &envelope, envelope.message.overtakes());
     }

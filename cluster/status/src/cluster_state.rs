@@ -5,6 +5,7 @@
 //! one with the higher ballot is the newer leader. This module sends no requests, so tests can
 //! build their own states.
 
+pub use cluster::internal::Condition;
 use proto::control::NodeReport;
 use proto::request::{GroupStatus, Members};
 use proto::universe::{Descriptor, NodeInfo, NodeState, PlacementOptions, UniverseMap};
@@ -23,6 +24,8 @@ pub struct ClusterState {
     pub answers: BTreeMap<NodeId, Result<Answer, String>>,
     /// The nodes' warnings about their listeners, each a message and a hint (U2, U6).
     pub listeners: Vec<(String, String)>,
+    /// What the nodes report to be wrong with themselves and their peers.
+    pub conditions: Vec<Condition>,
     /// The longest votes that a node reports (L9). `None` if all run an earlier release.
     pub lease: Option<Duration>,
     /// The round trip between each two zones.

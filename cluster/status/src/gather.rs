@@ -1,14 +1,17 @@
 //! Collects the cluster state by querying every node.
 
 use crate::cluster_state::{Answer, ClusterState, Group};
+use access::Question;
 use cluster::internal::PaceReport;
-use futures::future::{join_all, join3};
+use futures::future::{join, join_all, join3};
 use proto::control::{ControlReply, ControlRequest};
 use proto::operation::{Call, Operation, Readiness};
 use proto::request::{ReadSet, Reply, ReplyBody};
 use proto::universe::{NodeState, UniverseMap};
 use proto::{Error, GroupId, NodeId};
 use rpc::CallError;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use truetime::Timestamp;
@@ -87,24 +90,38 @@ pub async fn collect(control: &impl Nodes) -> Result<ClusterState, String> {
         map,
         answers: nodes.into_iter().zip(answers).collect(),
         listeners: Vec::new(),
+        conditions: Vec::new(),
         lease: None,
         round_trips: Default::default(),
     })
 }
 
-/// Adds the warnings about listeners. `ask` gets them from a node. A node that cannot be asked has none:
-/// it runs an earlier release, or its silence is already a warning.
-pub async fn add_listeners<F>(cluster: &mut ClusterState, ask: impl Fn(NodeId) -> F)
+/// Adds the nodes' conditions, and their warnings about listeners. `ask` puts a question to a node.
+/// A node that cannot be asked has none: it runs an earlier release, or its silence is already a
+/// warning.
+pub async fn add_warnings<F>(cluster: &mut ClusterState, ask: impl Fn(NodeId, Question) -> F)
 where
-    F: Future<Output = Option<Vec<(String, String)>>>,
+    F: Future<Output = Option<Value>>,
 {
     let nodes = cluster.answers.iter().filter(|(_, answer)| answer.is_ok()).map(|(node, _)| *node);
-    let answers = join_all(nodes.map(ask).collect::<Vec<F>>()).await;
-    for warning in answers.into_iter().flatten().flatten() {
-        if !cluster.listeners.contains(&warning) {
-            cluster.listeners.push(warning);
+    let ask_all = |question: Question| {
+        join_all(Vec::from_iter(nodes.clone().map(|node| ask(node, question.clone()))))
+    };
+    let (listeners, conditions) =
+        join(ask_all(Question::Listeners), ask_all(Question::Conditions)).await;
+    cluster.listeners = distinct(listeners);
+    cluster.conditions = distinct(conditions);
+}
+
+fn distinct<T: DeserializeOwned + PartialEq>(answers: Vec<Option<Value>>) -> Vec<T> {
+    let lists = answers.into_iter().filter_map(|list| serde_json::from_value::<Vec<T>>(list?).ok());
+    let mut all = Vec::new();
+    for item in lists.flatten() {
+        if !all.contains(&item) {
+            all.push(item);
         }
     }
+    all
 }
 
 /// Adds the lease and the round trips. `ask` lets one node of each zone measure other nodes.

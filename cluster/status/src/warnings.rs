@@ -1,6 +1,6 @@
 //! Warnings about a cluster, with hints.
 
-use crate::cluster_state::{ClusterState, Group};
+use crate::cluster_state::{ClusterState, Condition, Group};
 use meridian_command::output::units;
 use proto::universe::NodeState;
 use proto::{GroupId, NodeId};
@@ -51,6 +51,10 @@ pub fn of(cluster: &ClusterState) -> Vec<Warning> {
     let groups = cluster.groups();
     let mut all = Vec::new();
     leaderless(cluster, &groups, &mut all);
+    for Condition { is_note, message, hint, .. } in &cluster.conditions {
+        let severity = if *is_note { Severity::Note } else { Severity::Warning };
+        push(&mut all, severity, message.clone(), hint);
+    }
     silent(cluster, &mut all);
     clocks(cluster, &mut all);
     missing_replicas(cluster, &groups, &mut all);
@@ -90,7 +94,12 @@ fn leaderless(cluster: &ClusterState, groups: &[Group<'_>], all: &mut Vec<Warnin
             "{} cannot be served: more than half of the voters do not answer",
             name_groups(&stuck),
         );
-        push(all, Severity::Critical, message, format!("start {} again", names(nodes)));
+        let hint = format!(
+            "start {} again; if those disks are lost, stop the other servers and run `meridian \
+             salvage`",
+            names(nodes)
+        );
+        push(all, Severity::Critical, message, hint);
     }
     if !electing.is_empty() {
         let no_clock = cluster.answers.values().flatten().all(|answer| answer.now.is_none());
@@ -109,10 +118,17 @@ fn silent(cluster: &ClusterState, all: &mut Vec<Warning>) {
         let address = cluster.map.nodes.get(node).map_or("?", |info| info.address.as_str());
         let message =
             format!("{node} (zone {}, {address}) does not answer: {reason}", cluster.zone(*node));
-        let hint = format!(
-            "start it again with its data folder; if the folder is lost, start a new node and run \
-             `meridian admin replace-node {node}`"
-        );
+        let mut links =
+            cluster.answers.values().flatten().filter_map(|of| of.report.peers.get(node));
+        let hint = if links.any(|link| link.connected) {
+            "other nodes have links to it: check that it is not paused, and that its port is open"
+                .to_owned()
+        } else {
+            format!(
+                "start it again with its data folder; if the folder is lost, start a new node and run \
+                 `meridian admin replace-node {node}`"
+            )
+        };
         push(all, Severity::Warning, message, hint);
     }
 }

@@ -1,0 +1,157 @@
+//! Calls every other node twice a second, and acts on what [`Peers`] concludes (Y2, Y13, Y14, Y19).
+
+use crate::server::Inner;
+use access::{Error, Question};
+use parking_lot::Mutex;
+use proto::NodeId;
+use rpc::Target;
+use rpc::question::Line;
+use serde_json::{Value, json};
+use spanserver::peers::{PROBE_EVERY, PROBE_WITHIN, Peers, Probe, Vitals};
+use spanserver::storage::Durability;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+use tokio::sync::Notify;
+use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
+use tokio::time::{sleep, timeout};
+
+/// A connection serves this many probes. A firewall may keep old connections and refuse new ones.
+const PROBES_PER_LINE: u32 = 4;
+/// The least pause between two probes to one node.
+const PAUSE_MIN: Duration = Duration::from_millis(20);
+
+/// A node's probes.
+pub(crate) struct Probes {
+    pub peers: Mutex<Peers>,
+    /// Whether the clock has `evict=off`, unless it is simulated.
+    keeps_clock: bool,
+    /// Whether this node's disk is below its reserve.
+    pub is_full: AtomicBool,
+    /// The last known synced number, for the moments in which the storage is closed.
+    synced: AtomicU64,
+    /// Ends the pause before the next probe to a node.
+    hurry: Mutex<BTreeMap<NodeId, Arc<Notify>>>,
+}
+
+impl Probes {
+    pub fn new(peers: Peers, keeps_clock: bool, is_full: bool) -> Probes {
+        let (peers, is_full) = (Mutex::new(peers), is_full.into());
+        Probes { peers, keeps_clock, is_full, synced: 0.into(), hurry: Mutex::default() }
+    }
+}
+
+/// Keeps one task for each other node.
+pub(crate) async fn probe_all(inner: Arc<Inner>) {
+    let mut changes = inner.map_cache.subscribe();
+    let mut tasks = JoinSet::new();
+    let mut running: BTreeMap<NodeId, AbortHandle> = BTreeMap::new();
+    loop {
+        let others = BTreeSet::from_iter(inner.map_cache.peers().into_keys());
+        running.extract_if(.., |node, _| !others.contains(node)).for_each(|(_, task)| task.abort());
+        for node in &others {
+            running.entry(*node).or_insert_with(|| tasks.spawn(probe(inner.clone(), *node)));
+        }
+        inner.probes.peers.lock().set_others(others);
+        inner.conclude().await;
+        if changes.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+async fn probe(inner: Arc<Inner>, node: NodeId) {
+    let hurry = inner.probes.hurry.lock().entry(node).or_default().clone();
+    let mut line = None;
+    for count in 0_u32.. {
+        line.take_if(|_| count.is_multiple_of(PROBES_PER_LINE));
+        if inner.call(node, &mut line).await.is_none() {
+            line = None;
+            inner.probes.peers.lock().failed(node);
+        }
+        inner.conclude().await;
+        sleep(PAUSE_MIN).await;
+        let _ = timeout(PROBE_EVERY - PAUSE_MIN, hurry.notified()).await;
+    }
+}
+
+impl Inner {
+    fn vitals(&self) -> Vitals {
+        let Probes { keeps_clock, is_full, synced, .. } = &self.probes;
+        synced.fetch_max(self.node.engine().map_or(0, |of| of.synced()), Ordering::Relaxed);
+        let simulated = self.clock.simulated.as_ref();
+        Vitals {
+            synced: synced.load(Ordering::Relaxed),
+            clock: self.clock.clock.read_own().ok().map(|reading| reading.interval),
+            keeps_clock: simulated
+                .map_or(*keeps_clock, |of| !of.with_check(&Default::default()).evict),
+            is_full: is_full.load(Ordering::Relaxed),
+        }
+    }
+
+    /// Sends one probe. Returns `None` if no probe comes back.
+    async fn call(&self, node: NodeId, line: &mut Option<Line>) -> Option<()> {
+        let line = match line {
+            Some(line) => line,
+            None => {
+                let target = Target::node(node, self.map_cache.address(node)?);
+                line.insert(Line::open(&target, &self.security, PROBE_WITHIN).await.ok()?)
+            }
+        };
+        let before = self.vitals();
+        let probe = self.probes.peers.lock().probe(node, before);
+        let question = json!(Question::Probe(self.node.id(), json!(probe))).to_string();
+        let cluster = self.map_cache.get().founding.cluster.clone();
+        let answer = line.ask(&cluster, question, PROBE_WITHIN).await.ok()??;
+        let after = self.vitals();
+        let answer: Result<(NodeId, Probe), Error> = serde_json::from_str(&answer).ok()?;
+        // Without TLS, another node may have taken over the address.
+        let (_, answer) = answer.ok().filter(|(from, _)| *from == node)?;
+        self.probes.peers.lock().answered(node, before, &answer, after);
+        Some(())
+    }
+
+    /// Answers another node's probe.
+    pub async fn answer_probe(&self, from: NodeId, probe: Value) -> Result<Value, Error> {
+        let probe =
+            serde_json::from_value(probe).map_err(|error| Error::Invalid(error.to_string()))?;
+        if self.probes.peers.lock().called(from, &probe) {
+            self.probes.hurry.lock().entry(from).or_default().notify_one();
+        }
+        self.conclude().await;
+        let vitals = self.vitals();
+        Ok(json!((self.node.id(), self.probes.peers.lock().probe(from, vitals))))
+    }
+
+    /// Passes the conclusions on to the clock, the groups and the disk.
+    pub async fn conclude(&self) {
+        let (writes, witness) = {
+            let mut peers = self.probes.peers.lock();
+            self.clock.clock.set_doubt(peers.doubt());
+            let mut full = peers.full();
+            full.extend(self.probes.is_full.load(Ordering::Relaxed).then_some(self.node.id()));
+            self.node.set_full(full);
+            (peers.take_writes(), peers.witness())
+        };
+        if let Some(engine) = self.node.engine().filter(|_| !writes.is_empty()) {
+            let durability = witness.map_or(Durability::Buffered, |_| Durability::Synced);
+            // The log writer meets the same error, and handles it.
+            let written = spawn_blocking(move || drop(engine.write(&writes, durability)));
+            // A stalled disk must not delay the probes.
+            if let Some(witness) = witness {
+                let _ = written.await;
+                self.expelled.send_replace(Some(old_disk(self.node.id(), witness)));
+            }
+        }
+    }
+}
+
+/// Y3: why a node with an old disk ends.
+pub(crate) fn old_disk(node: NodeId, witness: NodeId) -> String {
+    format!(
+        "{witness} has seen a newer state of {node}, so this folder is an old copy, and has \
+         forgotten votes; put the newest folder back, or keep this one, start a new node and run \
+         `meridian admin replace-node {node}`; if most nodes are lost, run `meridian salvage`"
+    )
+}
