@@ -13,15 +13,21 @@
 use crate::disk::Disk;
 use crate::error::{BackupError, Result};
 use crate::folder::{check_sizes, manifest, read_part};
-use crate::manifest::{About, Manifest};
+use crate::manifest::{About, Extras, Manifest};
 use crate::part::Record;
 use crate::store::Store;
+use crate::time::{span_text, text};
 use proto::keys::Row;
 use proto::{Key, KeyRange};
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+use std::collections::binary_heap::PeekMut;
 use std::iter::Peekable;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::vec::IntoIter;
+use truetime::Timestamp;
 
 /// One backup in its folder.
 #[derive(Clone, Debug)]
@@ -35,14 +41,18 @@ pub struct Link {
 /// A backup with all its bases.
 #[derive(Clone, Debug)]
 pub struct Chain {
+    /// The identity of the state that the chain shows.
+    about: About,
     /// The backups, starting with the newest and ending with the full backup. Never empty.
     links: Vec<Link>,
+    /// One for each link.
+    extras: Vec<Extras>,
     store: Arc<dyn Store>,
 }
 
 impl Chain {
-    /// Reads the manifests of a backup and its bases. Looks for each base first in its original
-    /// folder, then in the folders next to the backup.
+    /// Reads the manifests of a backup and its bases. Looks for each base in its original
+    /// folder, and in the folders next to the backup.
     ///
     /// # Errors
     /// If the folder has no backup, or if a base is missing or damaged.
@@ -53,17 +63,58 @@ impl Chain {
     /// Like [`open`](Self::open), for a folder of any store.
     #[doc(hidden)]
     pub fn open_in(store: Arc<dyn Store>, folder: &Path) -> Result<Chain> {
-        let mut links =
-            vec![Link { folder: folder.to_owned(), manifest: manifest(&*store, folder)? }];
-        while let Some(base) = find_base(&*store, &links[links.len() - 1])? {
+        let (manifest, extras) = manifest(&*store, folder)?;
+        let about = manifest.about.clone();
+        let (mut links, mut extras) =
+            (vec![Link { folder: folder.to_owned(), manifest }], vec![extras]);
+        while let Some((base, more)) = find_base(&*store, &links[links.len() - 1])? {
             links.push(base);
+            extras.push(more);
         }
-        Ok(Chain { links, store })
+        Ok(Chain { about, links, extras, store })
+    }
+
+    /// Returns the state at an earlier time (Y10).
+    ///
+    /// # Errors
+    /// The time is not among the [restorable ones](Self::times).
+    #[doc(hidden)]
+    pub fn at(mut self, at: Timestamp) -> Result<Chain> {
+        let times = self.times();
+        if !times.iter().any(|times| times.contains(&at)) {
+            return Err(outside(at, &times));
+        }
+        let later =
+            self.links.iter().take_while(|link| link.manifest.about.timestamp >= at).count();
+        self.links.drain(..later - 1);
+        self.extras.drain(..later - 1);
+        let levels = self.links.iter().map(|link| link.manifest.about.level);
+        let level = levels.max().unwrap_or(self.about.level);
+        self.about = About { timestamp: at, level, ..self.links[0].manifest.about.clone() };
+        Ok(self)
+    }
+
+    /// The times that can be restored, oldest first.
+    #[doc(hidden)]
+    pub fn times(&self) -> Vec<RangeInclusive<Timestamp>> {
+        let mut times: Vec<RangeInclusive<Timestamp>> = Vec::new();
+        for (link, extras) in self.links.iter().zip(&self.extras).rev() {
+            let end = link.manifest.about.timestamp;
+            let start = times.pop_if(|_| extras.has_history).map_or(end, |before| *before.start());
+            times.push(start..=end);
+        }
+        times
+    }
+
+    /// What the newest manifest has beyond [`Manifest`].
+    #[doc(hidden)]
+    pub fn extras(&self) -> &Extras {
+        &self.extras[0]
     }
 
     /// Returns the backup's universe, timestamp and base.
     pub fn about(&self) -> &About {
-        &self.links[0].manifest.about
+        &self.about
     }
 
     /// Returns the backups in the chain, newest first.
@@ -100,9 +151,9 @@ impl Chain {
     /// # Errors
     /// Returns an error for the first missing or damaged file.
     pub fn check(&self, mut on_progress: impl FnMut(u64)) -> Result<()> {
-        for link in &self.links {
+        for (link, extras) in self.links.iter().zip(&self.extras) {
             for part in &link.manifest.parts {
-                read_part(&*self.store, &link.folder, part)?;
+                read_part(&*self.store, &link.folder, part, extras)?;
                 on_progress(part.bytes);
             }
         }
@@ -121,8 +172,12 @@ impl Chain {
 
     /// Returns the rows as of the backup's timestamp, starting at `start`.
     pub fn rows_from(&self, start: &Key) -> Rows<'_> {
-        let cursor = |link| Cursor::new(&*self.store, link, start);
-        Rows { cursors: self.links.iter().map(cursor).collect() }
+        let cursors = (0..self.links.len()).map(|index| Cursor::new(self, index, start));
+        Rows {
+            cursors: cursors.collect(),
+            heads: BinaryHeap::new(),
+            unread: (0..self.links.len()).collect(),
+        }
     }
 
     /// Returns the rows in `range` as of the backup's timestamp. Errors name the missing or damaged
@@ -142,26 +197,46 @@ impl Chain {
     }
 }
 
-fn find_base(store: &dyn Store, link: &Link) -> Result<Option<Link>> {
+/// The error for a time that a backup cannot restore.
+pub(crate) fn outside(at: Timestamp, times: &[RangeInclusive<Timestamp>]) -> BackupError {
+    let times = Vec::from_iter(times.iter().map(span_text)).join(", ");
+    BackupError::Catalog(format!(
+        "the backup does not have the state at {}; it has {times}",
+        text(at)
+    ))
+}
+
+fn find_base(store: &dyn Store, link: &Link) -> Result<Option<(Link, Extras)>> {
     let About { universe, timestamp, base, .. } = &link.manifest.about;
     let Some(base) = base else { return Ok(None) };
     let fits = |found: &Manifest| {
         (&found.about.universe, found.about.timestamp) == (universe, base.timestamp)
     };
-    let was = manifest(store, &base.folder);
-    let was = match was {
-        Ok(manifest) if fits(&manifest) => {
-            return Ok(Some(Link { folder: base.folder.clone(), manifest }));
+    let here = store.absolute(&link.folder);
+    // A chain that has moved as a whole needs no search.
+    let moved = base.folder.file_name().map(|name| here.with_file_name(name));
+    if let Some(folder) = moved.filter(|folder| *folder != base.folder)
+        && let Ok((manifest, extras)) = manifest(store, &folder)
+        && fits(&manifest)
+    {
+        return Ok(Some((Link { folder, manifest }, extras)));
+    }
+    let was = match manifest(store, &base.folder) {
+        Ok((manifest, extras)) if fits(&manifest) => {
+            return Ok(Some((Link { folder: base.folder.clone(), manifest }, extras)));
+        }
+        // A store that fails is not searched, so that the message names the cause.
+        Err(error @ BackupError::File { .. }) if here.parent() == base.folder.parent() => {
+            return Err(error);
         }
         was => was,
     };
     let mut damaged = was.err().filter(|error| matches!(error, BackupError::Damaged { .. }));
-    let here = store.absolute(&link.folder);
     let beside = here.parent().and_then(|parent| store.list(parent).ok());
     for folder in beside.into_iter().flatten().map(|(name, _)| here.with_file_name(name)) {
         match manifest(store, &folder) {
-            Ok(manifest) if fits(&manifest) => {
-                return Ok(Some(Link { folder, manifest }));
+            Ok((manifest, extras)) if fits(&manifest) => {
+                return Ok(Some((Link { folder, manifest }, extras)));
             }
             Err(error @ BackupError::Damaged { .. }) => damaged = damaged.or(Some(error)),
             _ => {}
@@ -179,8 +254,9 @@ fn find_base(store: &dyn Store, link: &Link) -> Result<Option<Link>> {
 
 /// Reads one backup's rows in key order, one part at a time.
 struct Cursor<'a> {
-    store: &'a dyn Store,
-    link: &'a Link,
+    chain: &'a Chain,
+    /// The index of its link.
+    index: usize,
     next_part: usize,
     rows: Peekable<IntoIter<Record>>,
     start: Key,
@@ -189,20 +265,28 @@ struct Cursor<'a> {
 }
 
 impl<'a> Cursor<'a> {
-    fn new(store: &'a dyn Store, link: &'a Link, start: &Key) -> Cursor<'a> {
+    fn new(chain: &'a Chain, index: usize, start: &Key) -> Cursor<'a> {
+        let link = &chain.links[index];
         let next_part = link.manifest.parts.partition_point(|part| part.is_before(start));
         let seen = link.manifest.parts[..next_part].iter().map(|part| part.rows).sum();
         let rows = Vec::new().into_iter().peekable();
-        Cursor { store, link, next_part, rows, start: start.clone(), seen }
+        Cursor { chain, index, next_part, rows, start: start.clone(), seen }
     }
 
     fn peek(&mut self) -> Result<Option<&Key>> {
         while self.rows.peek().is_none() {
-            let Some(part) = self.link.manifest.parts.get(self.next_part) else { return Ok(None) };
-            let mut rows = read_part(self.store, &self.link.folder, part)?;
-            let before = rows.partition_point(|row| row.key < self.start);
-            rows.drain(..before);
-            self.seen += before as u64;
+            let (link, extras) = (&self.chain.links[self.index], &self.chain.extras[self.index]);
+            let Some(part) = link.manifest.parts.get(self.next_part) else { return Ok(None) };
+            let mut rows = read_part(&*self.chain.store, &link.folder, part, extras)?;
+            rows.drain(..rows.partition_point(|row| row.key < self.start));
+            if extras.has_history {
+                // Keep the newest version of each key up to the chain's time.
+                rows.retain(|row| row.written <= self.chain.about.timestamp);
+                rows.reverse();
+                rows.dedup_by(|older, newer| older.key == newer.key);
+                rows.reverse();
+            }
+            self.seen += part.rows - rows.len() as u64;
             self.rows = rows.into_iter().peekable();
             self.next_part += 1;
         }
@@ -212,7 +296,7 @@ impl<'a> Cursor<'a> {
     /// Skips the rows below `key`. Parts that lie entirely below `key` are not read, and no part is
     /// read twice.
     fn skip_to(&mut self, key: &Key) {
-        let later = Cursor::new(self.store, self.link, key);
+        let later = Cursor::new(self.chain, self.index, key);
         if later.next_part >= self.next_part {
             *self = later;
         }
@@ -232,6 +316,10 @@ impl<'a> Cursor<'a> {
 pub struct Rows<'a> {
     /// One cursor per backup, newest first.
     cursors: Vec<Cursor<'a>>,
+    /// The next key of each cursor with its index, smallest first.
+    heads: BinaryHeap<Reverse<(Key, usize)>>,
+    /// The cursors whose next key is not in `heads` yet.
+    unread: Vec<usize>,
 }
 
 impl Rows<'_> {
@@ -243,18 +331,16 @@ impl Rows<'_> {
     /// Skips the rows below `key`.
     pub(crate) fn skip_to(&mut self, key: &Key) {
         self.cursors.iter_mut().for_each(|cursor| cursor.skip_to(key));
+        self.heads.clear();
+        self.unread = (0..self.cursors.len()).collect();
     }
 
     fn first_key(&mut self) -> Result<Option<Key>> {
-        let mut first: Option<Key> = None;
-        for cursor in &mut self.cursors {
-            if let Some(key) = cursor.peek()?
-                && first.as_ref().is_none_or(|first| key < first)
-            {
-                first = Some(key.clone());
-            }
+        while let Some(&index) = self.unread.last() {
+            self.heads.extend(self.cursors[index].peek()?.map(|key| Reverse((key.clone(), index))));
+            self.unread.pop();
         }
-        Ok(first)
+        Ok(self.heads.peek().map(|Reverse((key, _))| key.clone()))
     }
 }
 
@@ -268,8 +354,12 @@ impl Iterator for Rows<'_> {
                 Ok(first) => first?,
                 Err(error) => return Some(Err(error)),
             };
-            let same = self.cursors.iter_mut().filter_map(|cursor| cursor.next_if(&first));
-            let newest = same.reduce(|newest, _| newest);
+            let mut newest = None;
+            while let Some(head) = self.heads.peek_mut().filter(|head| head.0.0 == first) {
+                let Reverse((_, index)) = PeekMut::pop(head);
+                newest = newest.or(self.cursors[index].next_if(&first));
+                self.unread.push(index);
+            }
             if let Some(row) = newest.filter(|row| row.value.is_some()) {
                 return Some(Ok(row));
             }

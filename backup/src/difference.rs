@@ -46,6 +46,20 @@ fn version(version: Version) -> Record {
     Record { key: version.key, value: version.value, written: version.at }
 }
 
+/// Reads every version after `since` at the start of a range. `None` if some may be gone (Y10).
+pub(crate) async fn history(
+    client: &Client,
+    snapshot: &Snapshot,
+    range: &KeyRange,
+    since: Timestamp,
+) -> Result<Option<Changes>> {
+    let found = source::changes(client, snapshot, range, since, true).await?;
+    Ok(found.map(|(versions, resume)| {
+        let records: Vec<Record> = versions.into_iter().map(version).collect();
+        Changes { read: records.len() as u64, records, resume }
+    }))
+}
+
 /// Finds the changes since a base; see the [module documentation](self).
 pub(crate) struct Difference<'a> {
     base: &'a Chain,
@@ -83,7 +97,9 @@ impl<'a> Difference<'a> {
         let part = KeyRange { start: range.start.clone(), end };
         if self.remembers && self.rest.is_none() {
             let since = self.base.about().timestamp;
-            if let Some((changed, rest)) = source::changes(client, snapshot, &part, since).await? {
+            if let Some((changed, rest)) =
+                source::changes(client, snapshot, &part, since, false).await?
+            {
                 let records: Vec<Record> = changed.into_iter().map(version).collect();
                 return Ok(Changes { read: records.len() as u64, records, resume: rest.or(near) });
             }

@@ -14,7 +14,8 @@ pub(crate) const NEW: &str = "new";
 
 /// The local file system. Only their owner can open new files.
 #[derive(Debug)]
-pub(crate) struct Disk;
+#[doc(hidden)]
+pub struct Disk;
 
 impl Store for Disk {
     fn put(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
@@ -46,6 +47,10 @@ impl Store for Disk {
 
     fn delete(&self, file: &Path) -> io::Result<()> {
         fs::remove_file(file)
+    }
+
+    fn delete_folder(&self, folder: &Path) -> io::Result<()> {
+        fs::remove_dir(folder)
     }
 
     fn claim(&self, folder: &Path) -> Result<Box<dyn Send + Sync>> {

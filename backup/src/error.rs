@@ -181,7 +181,7 @@ impl BackupError {
                 "restore into a new universe; existing data is never overwritten"
             }
             BackupError::OtherRestore { .. } => {
-                "run that restore again to finish it, or restore into a new universe"
+                "run that restore again to finish it, with that time as --at, or restore into a new universe"
             }
             BackupError::Universe(proto::Error::FailedPrecondition(_))
             | BackupError::File { .. }

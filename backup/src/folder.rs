@@ -13,8 +13,8 @@
 
 use crate::disk::NEW;
 use crate::error::{BackupError, Result, on};
-use crate::manifest::{About, Manifest, Part};
-use crate::part::{Draft, Record, decode};
+use crate::manifest::{About, Extras, Manifest, Part, Stored};
+use crate::part::{Draft, Record, decode, expand};
 use crate::seal;
 use crate::store::Store;
 use proto::Key;
@@ -101,29 +101,36 @@ impl<'a> Folder<'a> {
         self.write_whole(JOURNAL, lines.as_bytes())
     }
 
-    /// Writes a part and records it. Parts are numbered from 1.
+    /// Writes a part. Parts are numbered from 1.
     pub fn add(
         &self,
-        about: &About,
+        extras: &Extras,
         number: usize,
         range: (Key, Key),
         draft: &Draft,
     ) -> Result<Part> {
-        let part = Part {
-            file: format!("{PART}{number:06}"),
-            from: range.0,
-            to: range.1,
-            rows: draft.rows(),
-            bytes: draft.len() as u64,
-            sha256: seal::sha256(draft.bytes()),
-        };
-        self.write_whole(&part.file, draft.bytes())?;
-        self.write_whole(&note_name(about, number), seal::line(&part).as_bytes())?;
-        Ok(part)
+        let file = extras.part_name(number);
+        let compressed = extras.is_compressed.then(|| draft.compressed()).transpose();
+        let compressed = on(&self.path.join(&file), "compressed", compressed)?;
+        let bytes = compressed.as_deref().unwrap_or(draft.bytes());
+        self.write_whole(&file, bytes)?;
+        let (rows, sha256) = (draft.rows(), seal::sha256(bytes));
+        Ok(Part { file, from: range.0, to: range.1, rows, bytes: bytes.len() as u64, sha256 })
+    }
+
+    /// Records a part, so that another process can continue after it.
+    pub fn record(&self, about: &About, number: usize, part: &Part) -> Result<()> {
+        self.write_whole(&note_name(about, number), seal::line(part).as_bytes())
+    }
+
+    /// Writes the manifest, which completes a backup without a journal.
+    pub fn seal(&self, stored: &Stored) -> Result<()> {
+        let file = self.path.join(MANIFEST);
+        on(&file, "written", self.store.create(&file, seal::text(stored).as_bytes()))
     }
 
     /// Completes the backup: writes the manifest, and removes the journal.
-    pub fn finish(&self, manifest: &Manifest) -> Result<()> {
+    pub fn finish(&self, manifest: &Stored) -> Result<()> {
         self.begin(&manifest.about, &manifest.parts)?;
         // Remove the notes, and the parts of an earlier process that the manifest does not list.
         let listed: BTreeSet<&str> = manifest.parts.iter().map(|part| &part.file[..]).collect();
@@ -133,7 +140,7 @@ impl<'a> Folder<'a> {
                 self.remove(&name)?;
             }
         }
-        self.write_whole(MANIFEST, seal::text(manifest).as_bytes())?;
+        self.seal(manifest)?;
         self.remove(JOURNAL)
     }
 
@@ -158,7 +165,7 @@ fn note_name(about: &About, number: usize) -> String {
 ///
 /// # Errors
 /// If the manifest is missing or damaged.
-pub(crate) fn manifest(store: &dyn Store, folder: &Path) -> Result<Manifest> {
+pub(crate) fn manifest(store: &dyn Store, folder: &Path) -> Result<(Manifest, Extras)> {
     let file = folder.join(MANIFEST);
     let text = match store.get(&file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -167,9 +174,25 @@ pub(crate) fn manifest(store: &dyn Store, folder: &Path) -> Result<Manifest> {
         }
         text => on(&file, "read", text)?,
     };
-    let manifest: std::result::Result<Manifest, String> = seal::open(&text);
-    let checked = manifest.and_then(|manifest| manifest.check().map(|()| manifest));
+    let checked = seal::open(&text).and_then(|Stored { about, parts, extras }| {
+        let manifest = Manifest { about, parts };
+        manifest.check().map(|()| (manifest, extras))
+    });
     checked.map_err(|what| BackupError::Damaged { file, what })
+}
+
+/// Removes the files of a backup, its manifest first, and then its folder.
+pub(crate) fn remove(store: &dyn Store, folder: &Path) -> Result<()> {
+    let files = on(folder, "read", store.list(folder))?;
+    let names = files.keys().map(|name| name.to_string_lossy());
+    // The names are sorted, so the manifest comes first.
+    for name in
+        names.filter(|name| [MANIFEST, JOURNAL, PART].iter().any(|ours| name.starts_with(ours)))
+    {
+        let file = folder.join(&*name);
+        on(&file, "removed", store.delete(&file))?;
+    }
+    on(folder, "removed", store.delete_folder(folder))
 }
 
 /// Checks that all parts exist and have the right size.
@@ -199,7 +222,12 @@ fn has_length(file: &Path, bytes: u64, part: &Part) -> Result<()> {
 ///
 /// # Errors
 /// If the part is missing or damaged.
-pub(crate) fn read_part(store: &dyn Store, folder: &Path, part: &Part) -> Result<Vec<Record>> {
+pub(crate) fn read_part(
+    store: &dyn Store,
+    folder: &Path,
+    part: &Part,
+    extras: &Extras,
+) -> Result<Vec<Record>> {
     let file = folder.join(&part.file);
     let bytes = match store.get(&file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -212,7 +240,8 @@ pub(crate) fn read_part(store: &dyn Store, folder: &Path, part: &Part) -> Result
     if seal::sha256(&bytes) != part.sha256 {
         return damaged("the checksum is wrong".into());
     }
-    match decode(bytes.into()) {
+    let bytes = if extras.is_compressed { expand(&bytes) } else { Some(bytes) };
+    match bytes.and_then(|bytes| decode(bytes.into(), extras.has_history)) {
         Some(records) if records.len() as u64 == part.rows => Ok(records),
         _ => damaged("the rows cannot be decoded".into()),
     }

@@ -3,6 +3,7 @@
 
 use crate::catalog::{Catalog, OTHER_DATABASES, PREFIX_BYTES};
 use crate::error::Result;
+use crate::part::Record;
 use crate::source;
 use proto::keys::prefix_end;
 use proto::{Key, KeyRange};
@@ -36,6 +37,18 @@ pub(crate) async fn needed(
         next = prefix_end(prefix);
     }
     Ok(level)
+}
+
+/// Returns the level that a universe needs to store one row.
+pub(crate) fn of_record(catalog: &Catalog, record: &Record) -> u32 {
+    let is_main = record.key.first().is_none_or(|first| *first < OTHER_DATABASES);
+    let (least, prefix) = if is_main { (1, 0) } else { (RECORDS_LEVEL, PREFIX_BYTES) };
+    let is_of_catalog = record.key.get(prefix..).is_some_and(|rest| catalog.range.contains(rest));
+    record
+        .value
+        .as_ref()
+        .filter(|_| is_of_catalog)
+        .map_or(least, |value| level_of(value).max(least))
 }
 
 /// Returns the highest level recorded in any row of a catalog.

@@ -25,15 +25,17 @@
 //!   backups that share both contain the same rows.
 //! - **One database** ([`back_up_database`]) is saved as if it were the only database in its
 //!   universe. [`Chain::catalogs`] and [`Chain::rows_in`] extract one database from any backup.
+//! - **History**: an incremental backup can keep every version, so that any time since its base can
+//!   be restored. `schedule` takes such backups continuously, and `series` arranges their folders.
+//!   `salvaged` writes the rows of stopped servers.
 //! - **Interruptions** are harmless at any point: run the same backup or restore again to resume
 //!   it. A backup tracks its progress in a journal in its folder. A restore tracks its progress in
 //!   a row in the target universe.
 //!
 //! ## Deliberately absent
 //! This crate does not handle SQL: it treats rows as bytes, and the functions in [`Catalog`]
-//! interpret the catalog rows. Threads and sockets are left to the client. For compression and
-//! encryption, run other programs on the finished files. History is not saved: a backup holds the
-//! rows at one timestamp, so a restored universe has no older versions.
+//! interpret the catalog rows. Threads and sockets are left to the client. S3 and encryption are
+//! stores of the crate `meridian-stores`. A restored universe has no older versions.
 
 mod catalog;
 mod chain;
@@ -46,11 +48,15 @@ mod level;
 mod manifest;
 mod part;
 mod restore;
+mod salvaged;
+mod schedule;
 mod seal;
+mod series;
 mod source;
 mod store;
 mod take;
 mod time;
+mod writer;
 
 pub use catalog::{Catalog, Writes};
 pub use chain::{Chain, Link, Rows};
@@ -64,8 +70,15 @@ pub use time::{from_text, text};
 /// Backups in other places than local folders. These items can change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::disk::Disk;
+    pub use crate::manifest::Extras;
+    pub use crate::restore::unfinished_restore;
+    pub use crate::salvaged::write_salvaged;
+    pub use crate::schedule::{Scheduler, schedules};
+    pub use crate::series::{open_all, open_at};
     pub use crate::store::Store;
     pub use crate::take::{Output, back_up_to};
+    pub use crate::time::span_text;
 }
 
 #[cfg(test)]

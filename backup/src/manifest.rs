@@ -9,6 +9,7 @@ use crate::catalog::tables;
 use crate::seal::Seal;
 use crate::time;
 use proto::Key;
+use proto::keys::Row;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::path::PathBuf;
 use truetime::Timestamp;
@@ -55,6 +56,60 @@ impl Seal for Manifest {
     fn format(&self) -> u32 {
         self.about.format()
     }
+}
+
+impl Seal for Stored {
+    fn format(&self) -> u32 {
+        if self.extras.is_plain() { self.about.format() } else { 3 }
+    }
+}
+
+/// What format 3 adds to a manifest.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[doc(hidden)]
+pub struct Extras {
+    /// Whether the parts are compressed with Zstandard.
+    pub is_compressed: bool,
+    /// Whether the parts have every version since the base (Y10).
+    pub has_history: bool,
+    /// Whether the groups may end at different times (Y8).
+    pub is_salvaged: bool,
+    /// Whether the universe had users.
+    pub is_protected: bool,
+    /// The rows of the users and their grants, if they were saved: each key in hexadecimal, and its JSON.
+    pub users: Vec<(String, String)>,
+}
+
+impl Extras {
+    fn is_plain(&self) -> bool {
+        *self == Extras::default()
+    }
+
+    /// The saved rows of users.
+    pub fn user_rows(&self) -> Vec<Row> {
+        let row = |(key, value): &(String, String)| {
+            let (key, value) = (hex::decode(key).ok()?.into(), value.clone().into());
+            Some(Row { key, value, written: Timestamp::MIN })
+        };
+        self.users.iter().filter_map(row).collect()
+    }
+
+    /// The name of a part's file. It shows how the part was written.
+    pub(crate) fn part_name(&self, number: usize) -> String {
+        let history = if self.has_history { ".history" } else { "" };
+        format!("part-{number:06}{history}{}", if self.is_compressed { ".zst" } else { "" })
+    }
+}
+
+/// A manifest as it is stored. Without extras, it has the bytes of a [`Manifest`].
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Stored {
+    pub about: About,
+    pub parts: Vec<Part>,
+    #[serde(default, skip_serializing_if = "Extras::is_plain")]
+    pub extras: Extras,
 }
 
 /// The earlier backup that an incremental backup is based on.

@@ -8,11 +8,15 @@
 //! `written` is the row's commit timestamp, or 0 if unknown. To find changed rows, an incremental
 //! backup compares `written` with the current row's commit timestamp.
 //!
+//! With history, a key has a record for each version, oldest first. A compressed part is one
+//! Zstandard frame with these bytes.
+//!
 //! A part is read whole, and its checksum is verified before it is decoded. Its size must therefore
 //! be limited; see [`PART_BYTES`].
 
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
 use proto::keys::{Key, Value};
+use std::io::Read;
 use truetime::Timestamp;
 
 /// Size at which a part is closed, in bytes. A part can exceed this size by up to one read
@@ -22,6 +26,9 @@ pub const PART_BYTES: usize = 8 << 20;
 const MAGIC: &[u8; 16] = b"MERIDIAN PART 1\n";
 const HEAD: usize = 16;
 const GONE: u32 = u32::MAX;
+const COMPRESSION_LEVEL: i32 = 1;
+/// A compressed part is refused if it is larger than this without compression.
+const EXPANDED_BYTES_MAX: u64 = 4 << 30;
 
 /// A row in a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,10 +82,24 @@ impl Draft {
     pub fn bytes(&self) -> &[u8] {
         &self.bytes
     }
+
+    /// Returns the contents of a compressed file.
+    pub fn compressed(&self) -> std::io::Result<Vec<u8>> {
+        zstd::bulk::compress(&self.bytes, COMPRESSION_LEVEL)
+    }
+}
+
+/// Undoes [`Draft::compressed`].
+pub(crate) fn expand(bytes: &[u8]) -> Option<Vec<u8>> {
+    let mut expanded = Vec::new();
+    let decoder = zstd::Decoder::with_buffer(bytes).ok()?;
+    let length = decoder.take(EXPANDED_BYTES_MAX).read_to_end(&mut expanded).ok()?;
+    ((length as u64) < EXPANDED_BYTES_MAX).then_some(expanded)
 }
 
 /// Decodes the rows in a part. Returns `None` if they are invalid.
-pub(crate) fn decode(mut bytes: Bytes) -> Option<Vec<Record>> {
+pub(crate) fn decode(mut bytes: Bytes, has_history: bool) -> Option<Vec<Record>> {
+    use bytes::Buf;
     if !bytes.starts_with(MAGIC) {
         return None;
     }
@@ -96,7 +117,9 @@ pub(crate) fn decode(mut bytes: Bytes) -> Option<Vec<Record>> {
             GONE => None,
             length => Some(take(&mut bytes, length)?),
         };
-        if records.last().is_some_and(|last| last.key >= key) {
+        let is_later_version =
+            |last: &Record| has_history && last.key == key && last.written < written;
+        if records.last().is_some_and(|last| last.key >= key && !is_later_version(last)) {
             return None;
         }
         records.push(Record { key, value, written });
@@ -125,11 +148,11 @@ mod tests {
         records.iter().for_each(|record| draft.add(record));
         assert_eq!(draft.rows(), 3);
         let bytes = Bytes::copy_from_slice(draft.bytes());
-        assert_eq!(decode(bytes.clone()), Some(records));
-        assert_eq!(decode(Bytes::copy_from_slice(Draft::default().bytes())), Some(vec![]));
+        assert_eq!(decode(bytes.clone(), false), Some(records));
+        assert_eq!(decode(Bytes::copy_from_slice(Draft::default().bytes()), false), Some(vec![]));
         for end in 1..bytes.len() {
             let whole = [MAGIC.len(), MAGIC.len() + 18, MAGIC.len() + 18 + 17].contains(&end);
-            assert_eq!(decode(bytes.slice(..end)).is_some(), whole, "cut at {end}");
+            assert_eq!(decode(bytes.slice(..end), false).is_some(), whole, "cut at {end}");
         }
     }
 
@@ -138,7 +161,7 @@ mod tests {
         for keys in [["b", "a"], ["a", "a"]] {
             let mut draft = Draft::default();
             keys.into_iter().for_each(|key| draft.add(&record(key, Some("1"))));
-            assert_eq!(decode(Bytes::copy_from_slice(draft.bytes())), None, "{keys:?}");
+            assert_eq!(decode(Bytes::copy_from_slice(draft.bytes()), true), None, "{keys:?}");
         }
     }
 }

@@ -111,6 +111,18 @@ pub async fn restore(
     Ok(Restored { rows: written, already: false })
 }
 
+/// Describes the backup whose restore has begun in this universe and has not ended (Y12).
+///
+/// # Errors
+/// The root group cannot be read.
+#[doc(hidden)]
+pub async fn unfinished_restore(client: &Client) -> Result<Option<String>> {
+    let row = source::now(client)?.get(&journal_key()).await?;
+    let state =
+        row.and_then(|row| codec::decode::<Restoring>(&row).ok()).filter(|state| !state.done);
+    Ok(state.map(|state| format!("universe {} at {}", state.universe, text(state.timestamp))))
+}
+
 /// Returns the next rows to write.
 fn next_chunk(rows: &mut Rows<'_>) -> Result<Vec<Write>> {
     let mut chunk = Vec::new();

@@ -4,14 +4,15 @@
 //! {"format": 1, "sha256": "…", "backup": { … }}       SHA-256 of `backup` as compact JSON
 //! ```
 //! The first release used format 1. A backup uses format 2 if its rows need a [level](proto::level)
-//! that the first release cannot read. The `level` field then holds that level.
+//! that the first release cannot read. The `level` field then holds that level. Format 3 adds
+//! [`Extras`](crate::manifest::Extras).
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 /// The newest format that this program can read.
-const NEWEST: u32 = 2;
+const NEWEST: u32 = 3;
 
 /// A value that can be sealed, that is, written with a checksum.
 pub(crate) trait Seal: Serialize {
@@ -101,8 +102,8 @@ mod tests {
                 }
             }
         }
-        let newer = line(&said).replace("\"format\":1", "\"format\":3");
-        assert!(open::<Vec<String>>(newer.as_bytes()).unwrap_err().contains("format 3"));
+        let newer = line(&said).replace("\"format\":1", "\"format\":4");
+        assert!(open::<Vec<String>>(newer.as_bytes()).unwrap_err().contains("format 4"));
     }
 
     #[test]

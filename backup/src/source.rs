@@ -3,8 +3,8 @@
 use crate::catalog::mark_key;
 use crate::error::{BackupError, Result};
 use crate::manifest::About;
-use proto::keys::{Row, Value, Version};
-use proto::{Error, GroupId, Key, KeyRange, Page};
+use proto::keys::{Row, Value, Version, prefix_end};
+use proto::{Error, GroupId, Key, KeyRange, Page, root_rows};
 use std::time::Duration;
 use truetime::Timestamp;
 use txn::client::{Client, Pinned, ReadWrite, Snapshot, TimestampBound};
@@ -34,17 +34,22 @@ pub(crate) struct PinnedSnapshot<'a> {
 }
 
 impl<'a> PinnedSnapshot<'a> {
-    /// Pins the backup's timestamp, replacing any pin left by an earlier process. `begun` says
+    /// Pins the versions from `at` on, replacing any pin left by an earlier process. `begun` says
     /// whether an earlier process started the backup, which determines the hint in a `TooOld`
     /// error.
     ///
     /// # Errors
     /// If the timestamp is too old or in the future (R5).
-    pub async fn pin(client: &'a Client, about: &About, begun: bool) -> Result<PinnedSnapshot<'a>> {
-        let at = about.timestamp;
+    pub async fn pin(
+        client: &'a Client,
+        about: &About,
+        at: Timestamp,
+        begun: bool,
+    ) -> Result<PinnedSnapshot<'a>> {
         let mark = about.mark;
         let explain = |error| explain(error, begun);
-        let snapshot = client.snapshot(TimestampBound::ReadTimestamp(at)).map_err(explain)?;
+        let snapshot = client.snapshot(TimestampBound::ReadTimestamp(about.timestamp));
+        let snapshot = snapshot.map_err(explain)?;
         let pin = || async move { client.pin_as(mark, at, PINNED_FOR).await.map_err(explain) };
         Ok(PinnedSnapshot { client, snapshot, pinned: retry(client, pin).await?, mark })
     }
@@ -97,6 +102,14 @@ pub(crate) async fn has_mark(client: &Client, about: &About) -> Result<bool> {
     retry(client, read).await
 }
 
+/// Returns the rows of the users and their grants.
+pub(crate) async fn users(client: &Client, snapshot: &Snapshot) -> Result<Vec<Row>> {
+    let end = prefix_end(&root_rows::key(root_rows::USER, b""));
+    let range = &KeyRange { start: root_rows::key(root_rows::GRANT, b""), end };
+    retry(client, || async { snapshot.scan_all(range).await.map_err(|error| explain(error, true)) })
+        .await
+}
+
 /// Returns the first rows in `range`, sorted by key, and the key to resume from.
 pub(crate) async fn page(client: &Client, snapshot: &Snapshot, range: &KeyRange) -> Result<Page> {
     page_of(client, snapshot, range, u32::MAX).await
@@ -134,13 +147,14 @@ async fn page_of(
 }
 
 /// Scans the first keys in `range`, and returns the newest version of each key that changed after
-/// `since`, along with the key to resume from. Returns `None` if the universe no longer has all
+/// `since`, or with `keeps_all` every such version, and the key to resume from. Returns `None` if the universe no longer has all
 /// versions after `since`.
 pub(crate) async fn changes(
     client: &Client,
     snapshot: &Snapshot,
     range: &KeyRange,
     since: Timestamp,
+    keeps_all: bool,
 ) -> Result<Option<(Vec<Version>, Option<Key>)>> {
     let mut newest: Vec<Version> = Vec::new();
     let mut behind = None;
@@ -154,7 +168,7 @@ pub(crate) async fn changes(
             page => page?,
         };
         for version in page.versions {
-            newest.pop_if(|last| last.key == version.key);
+            newest.pop_if(|last| last.key == version.key && !keeps_all);
             newest.push(version);
         }
         match page.resume {
@@ -162,9 +176,9 @@ pub(crate) async fn changes(
             Some((key, Timestamp::MIN)) => return Ok(Some((newest, Some(key)))),
             // The page ends partway through the versions of its last key. Leave that key for the
             // next call. If it is the only key so far, read the next page instead.
-            Some(_) if newest.len() > 1 => {
-                let last = newest.pop().map(|last| last.key);
-                return Ok(Some((newest, last)));
+            Some((last, _)) if newest.first().is_some_and(|first| first.key != last) => {
+                newest.retain(|version| version.key != last);
+                return Ok(Some((newest, Some(last))));
             }
             more => behind = more,
         }

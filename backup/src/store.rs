@@ -13,6 +13,12 @@ pub trait Store: Debug + Send + Sync + RefUnwindSafe {
     /// Writes a file atomically and durably, replacing any existing one.
     fn put(&self, file: &Path, bytes: &[u8]) -> io::Result<()>;
 
+    /// Like [`put`](Self::put), but fails if another writer has stored the file. The default suits
+    /// a store in which [`claim`](Self::claim) keeps other writers out.
+    fn create(&self, file: &Path, bytes: &[u8]) -> io::Result<()> {
+        self.put(file, bytes)
+    }
+
     /// Reads a file. The error for a missing one is `NotFound`.
     fn get(&self, file: &Path) -> io::Result<Vec<u8>>;
 
@@ -21,6 +27,11 @@ pub trait Store: Debug + Send + Sync + RefUnwindSafe {
 
     /// Removes a file. It may reappear after a power failure.
     fn delete(&self, file: &Path) -> io::Result<()>;
+
+    /// Removes an empty folder, if the store has folders.
+    fn delete_folder(&self, _folder: &Path) -> io::Result<()> {
+        Ok(())
+    }
 
     /// Reserves a folder for one writer, until the result is dropped.
     fn claim(&self, _folder: &Path) -> Result<Box<dyn Send + Sync>> {

@@ -6,21 +6,23 @@
 use crate::catalog::Catalog;
 use crate::chain::Chain;
 use crate::database;
-use crate::difference::Difference;
+use crate::difference::{self, Difference};
 use crate::disk::Disk;
 use crate::error::{BackupError, Result};
 use crate::folder::{Folder, UnfinishedBackup};
 use crate::level;
-use crate::manifest::{About, Base, Manifest, Part};
-use crate::part::{Draft, PART_BYTES, Record};
+use crate::manifest::{About, Base, Extras, Manifest, Stored};
+use crate::part::PART_BYTES;
 use crate::source::{self, PinnedSnapshot};
 use crate::store::Store;
 use crate::time::text;
+use crate::writer::Writer;
+use proto::keys::Row;
 use proto::{Key, KeyRange};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use truetime::Timestamp;
-use txn::client::Client;
+use txn::client::{Client, Snapshot};
 
 /// Backup options.
 #[derive(Clone, Debug, Default)]
@@ -52,6 +54,34 @@ pub struct Output {
     pub store: Arc<dyn Store>,
     /// Size at which a part is closed, in bytes.
     pub part_bytes: usize,
+    /// Whether parts are compressed. Earlier releases cannot read such a backup.
+    pub compresses: bool,
+    /// Whether an incremental backup keeps every version (Y10).
+    pub keeps_history: bool,
+    /// Whether the users are saved.
+    pub saves_users: bool,
+}
+
+impl Output {
+    /// An output in the formats of earlier releases.
+    pub fn plain(store: Arc<dyn Store>) -> Output {
+        let part_bytes = PART_BYTES;
+        Output { store, part_bytes, compresses: false, keeps_history: false, saves_users: false }
+    }
+
+    /// The extras of a backup of this snapshot.
+    pub(crate) async fn extras(&self, client: &Client, snapshot: &Snapshot) -> Result<Extras> {
+        let (is_compressed, has_history) = (self.compresses, self.keeps_history);
+        let mut extras = Extras { is_compressed, has_history, ..Extras::default() };
+        if is_compressed || has_history || self.saves_users {
+            let users = source::users(client, snapshot).await?;
+            extras.is_protected = !users.is_empty();
+            let text =
+                |row: &Row| (hex::encode(&row.key), String::from_utf8_lossy(&row.value).into());
+            extras.users = users.iter().filter(|_| self.saves_users).map(text).collect();
+        }
+        Ok(extras)
+    }
 }
 
 /// Writes a backup to a folder, or resumes an unfinished one there. It is safe to interrupt at any
@@ -66,7 +96,7 @@ pub async fn back_up(
     folder: &Path,
     on_progress: &(dyn Fn(Progress) + Sync),
 ) -> Result<Manifest> {
-    let output = Output { store: Arc::new(Disk), part_bytes: PART_BYTES };
+    let output = Output::plain(Arc::new(Disk));
     back_up_to(&output, client, catalog, wanted, None, folder, on_progress).await
 }
 
@@ -83,7 +113,7 @@ pub async fn back_up_database(
     folder: &Path,
     on_progress: &(dyn Fn(Progress) + Sync),
 ) -> Result<Manifest> {
-    let output = Output { store: Arc::new(Disk), part_bytes: PART_BYTES };
+    let output = Output::plain(Arc::new(Disk));
     back_up_to(&output, client, catalog, wanted, Some(name), folder, on_progress).await
 }
 
@@ -115,51 +145,65 @@ pub async fn back_up_to(
     }
     let unfinished = unfinished?;
     let continues = unfinished.is_some();
-    let UnfinishedBackup { about, parts } = match unfinished {
+    let UnfinishedBackup { about, mut parts } = match unfinished {
         Some(unfinished) => check_unfinished(unfinished, wanted, base.as_ref(), path)?,
         None => UnfinishedBackup {
             about: begin(&*output.store, client, catalog, wanted, name, base.as_ref()).await?,
             parts: Vec::new(),
         },
     };
-    let mut pinned = PinnedSnapshot::pin(client, &about, continues).await?;
+    let remembers = match &base {
+        Some(base) => source::has_mark(client, base.about()).await?,
+        None => false,
+    };
+    let history = base.as_ref().filter(|_| output.keeps_history);
+    let since = history.map(|base| base.about().timestamp);
+    let gone = || history_is_gone(history.map_or(path, |base| &base.links()[0].folder));
+    if output.keeps_history && !remembers {
+        return Err(gone());
+    }
+    let pinned = PinnedSnapshot::pin(client, &about, since.unwrap_or(about.timestamp), continues);
+    let mut pinned = match pinned.await {
+        Err(BackupError::TooOld { .. }) if since.is_some() => return Err(gone()),
+        pinned => pinned?,
+    };
     let keys = database::keys(client, name, about.timestamp).await?;
+    let extras = output.extras(client, &pinned.snapshot).await?;
+    // Parts that were written with other options are written again.
+    let same =
+        parts.iter().zip(1..).take_while(|(part, number)| part.file == extras.part_name(*number));
+    parts.truncate(same.count());
     folder.begin(&about, &parts)?;
 
-    let bytes = parts.iter().map(|part| part.bytes).sum();
-    let mut writer =
-        Writer { folder: &folder, about: &about, parts, bytes, draft: Draft::default(), output };
-    let mut progress = Progress::default();
-    let mut next = writer.next();
-    let mut difference = match &base {
-        Some(base) => Some(Difference::to(base, source::has_mark(client, base.about()).await?)),
-        None => None,
-    };
-    while let Some(from) = next {
-        let range = catalog.range_from(&from.max(keys.start.clone())).common(&keys);
-        let range = range.expect("a part begins after the last key");
-        let found = match &mut difference {
-            Some(difference) => difference.read(client, &pinned.snapshot, &range).await?,
-            None => source::page(client, &pinned.snapshot, &range).await?.into(),
+    let stored = Stored { about, parts, extras };
+    let mut writer = Writer::new(&folder, catalog, keys, stored, output.part_bytes);
+    writer.has_journal = true;
+    let mut difference = base.as_ref().map(|base| Difference::to(base, remembers));
+    let mut rows = 0;
+    while let Some(range) = writer.next_range() {
+        let snapshot = &pinned.snapshot;
+        let found = match (since, &mut difference) {
+            (Some(since), _) => {
+                difference::history(client, snapshot, &range, since).await?.ok_or_else(gone)?
+            }
+            (None, Some(difference)) => difference.read(client, snapshot, &range).await?,
+            (None, None) => source::page(client, snapshot, &range).await?.into(),
         };
-        progress.rows += found.read;
-        let end = found.resume.unwrap_or(range.end);
-        // After the last key to back up, use the empty key, which means "no end". The last part is
-        // always unbounded, even if keys from other databases follow.
-        let end = if keys.contains(&end) { end } else { Key::new() };
-        next = (!end.is_empty()).then(|| end.clone());
-        // Close the part where the catalog ends, so that table rows can be counted separately.
-        let closes = end.is_empty() || end == catalog.range.end;
-        writer.add(&found.records, end, closes)?;
-        progress.bytes = writer.bytes + writer.draft.len() as u64;
-        on_progress(progress);
+        rows += found.read;
+        writer.add(range, found)?;
+        on_progress(Progress { rows, bytes: writer.bytes() });
         pinned.renew().await?;
     }
-    source::write_mark(client, &about).await?;
-    let manifest = Manifest { parts: writer.parts, about };
-    folder.finish(&manifest)?;
+    source::write_mark(client, &writer.stored.about).await?;
+    folder.finish(&writer.stored)?;
     pinned.release().await;
-    Ok(manifest)
+    Ok(Manifest { about: writer.stored.about, parts: writer.stored.parts })
+}
+
+/// The error for a base since which the universe may not have every version.
+pub(crate) fn history_is_gone(base: &Path) -> BackupError {
+    let what = "the universe no longer has every version since then, so --history would have gaps";
+    BackupError::WrongBase { folder: base.to_owned(), what: what.into() }
 }
 
 /// Creates the identity of a new backup.
@@ -232,40 +276,5 @@ fn check_unfinished(
         Ok(unfinished)
     } else {
         Err(BackupError::OtherBegun { folder: folder.to_owned(), begun: was, wanted: is })
-    }
-}
-
-/// Writes rows to parts.
-struct Writer<'a> {
-    folder: &'a Folder<'a>,
-    about: &'a About,
-    parts: Vec<Part>,
-    /// Size of all finished parts, in bytes.
-    bytes: u64,
-    draft: Draft,
-    output: &'a Output,
-}
-
-impl Writer<'_> {
-    /// Returns the key at which the unfinished part starts, or `None` after the last part.
-    fn next(&self) -> Option<Key> {
-        match self.parts.last() {
-            None => Some(Key::new()),
-            Some(last) => (!last.to.is_empty()).then(|| last.to.clone()),
-        }
-    }
-
-    /// Adds the rows for all keys up to `end`. If `closes` is set, the part ends at `end` even if
-    /// it is not full.
-    fn add(&mut self, records: &[Record], end: Key, closes: bool) -> Result<()> {
-        records.iter().for_each(|record| self.draft.add(record));
-        if closes || self.draft.len() >= self.output.part_bytes {
-            let from = self.next().expect("a part after the last one");
-            let draft = std::mem::take(&mut self.draft);
-            let part = self.folder.add(self.about, self.parts.len() + 1, (from, end), &draft)?;
-            self.bytes += part.bytes;
-            self.parts.push(part);
-        }
-        Ok(())
     }
 }

@@ -10,6 +10,13 @@ pub fn text(at: Timestamp) -> String {
     time.map_or(at.to_string(), |time| time.to_rfc3339_opts(SecondsFormat::Micros, true))
 }
 
+/// Formats one time, or a span of times.
+#[doc(hidden)]
+pub fn span_text(times: &std::ops::RangeInclusive<Timestamp>) -> String {
+    let (start, end) = (text(*times.start()), text(*times.end()));
+    if start == end { start } else { format!("{start} to {end}") }
+}
+
 /// Parses an RFC 3339 timestamp. Digits beyond microseconds are truncated.
 pub fn from_text(text: &str) -> Option<Timestamp> {
     let time = DateTime::parse_from_rfc3339(text).ok()?;

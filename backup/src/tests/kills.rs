@@ -70,7 +70,7 @@ impl Store for Killed {
 /// Returns the manifest without its random `mark`, and the name and content of every other file.
 /// The journal is left out, because a finished backup does not use it.
 fn contents(folder: &Path) -> (Manifest, Vec<(String, Vec<u8>)>) {
-    let mut manifest = manifest(&Disk, folder).expect("no manifest");
+    let (mut manifest, _) = manifest(&Disk, folder).expect("no manifest");
     manifest.about.mark = 0;
     let name = |path: &Path| {
         path.file_name().expect("a path without a name").to_string_lossy().into_owned()

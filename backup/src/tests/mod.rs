@@ -4,6 +4,7 @@ mod damage;
 mod histories;
 mod kills;
 mod memory;
+mod schedules;
 
 use crate::disk::Disk;
 use crate::error::Result;
@@ -70,7 +71,7 @@ fn back_up_on(
     folder: &Path,
     wanted: &Wanted,
 ) -> Result<Manifest> {
-    let output = Output { store: Arc::new(store), part_bytes: PART_BYTES };
+    let output = Output { part_bytes: PART_BYTES, ..Output::plain(Arc::new(store)) };
     let client = world.client(1, u64::MAX);
     block_on(back_up_to(&output, &client, &catalog(), wanted, None, folder, &|_| ()))
 }

@@ -66,7 +66,7 @@ impl Cast<'_> {
         let (folder, catalog) = (PathBuf::from(self.archive.new_name()), catalog());
         let wanted =
             Wanted { since: last_backup.replace(Some(folder.clone())), ..Wanted::default() };
-        let output = Output { store: store.clone(), part_bytes: PART_BYTES };
+        let output = Output { part_bytes: PART_BYTES, ..Output::plain(store.clone()) };
         let take = async || {
             Ok(back_up_to(
                 &output,

@@ -1,0 +1,150 @@
+//! The backups of a schedule, in its target (Y11).
+//!
+//! ```text
+//!   2026-03-01T000000.000000Z/                   a chain
+//!     2026-03-01T000000.000000Z/                 its full backup
+//!     2026-03-01T000100.000000Z/ …               every version since the backup before
+//!   2026-03-02T000000.000000Z/ …                 the next chain begins where this one ends
+//! ```
+//! A folder without a manifest is a failed attempt, and does not count.
+
+use crate::chain::{Chain, outside};
+use crate::error::{BackupError, Result, on};
+use crate::folder::{manifest, remove};
+use crate::store::Store;
+use crate::time::{from_text, text};
+use proto::schedule::Taken;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use truetime::Timestamp;
+
+/// The folder of a backup.
+pub(crate) fn folder_of(target: &Path, backup: Taken) -> PathBuf {
+    target.join(name(backup.chain)).join(name(backup.at))
+}
+
+/// Some file systems have no colons.
+fn name(at: Timestamp) -> String {
+    text(at).replace(':', "")
+}
+
+/// The times that name the folders in a folder, oldest first.
+fn times_in(store: &dyn Store, folder: &Path) -> Result<Vec<Timestamp>> {
+    let time = |found: &str| {
+        let (hour, minute, rest) = (found.get(..13)?, found.get(13..15)?, found.get(15..)?);
+        from_text(&format!("{hour}:{minute}:{rest}")).filter(|at| name(*at) == found)
+    };
+    let names = on(folder, "read", store.list(folder))?;
+    Ok(names.keys().filter_map(|found| time(found.to_str()?)).collect())
+}
+
+/// Opens the first finished backup among those of a chain.
+fn first_finished(
+    store: &Arc<dyn Store>,
+    target: &Path,
+    chain: Timestamp,
+    times: impl Iterator<Item = Timestamp>,
+) -> Result<Option<Chain>> {
+    for at in times {
+        match Chain::open_in(store.clone(), &folder_of(target, Taken { chain, at })) {
+            Err(BackupError::None { .. }) => {}
+            opened => return opened.map(Some),
+        }
+    }
+    Ok(None)
+}
+
+/// Opens the backup in a folder, or each chain of a schedule's target at its end, oldest first.
+///
+/// # Errors
+/// The folder has no backup, or a manifest is missing or damaged.
+pub fn open_all(store: &Arc<dyn Store>, folder: &Path) -> Result<Vec<Chain>> {
+    let absent = match Chain::open_in(store.clone(), folder) {
+        Err(absent @ BackupError::None { .. }) => absent,
+        opened => return Ok(vec![opened?]),
+    };
+    let mut chains = Vec::new();
+    for chain in times_in(&**store, folder).unwrap_or_default() {
+        let times = times_in(&**store, &folder.join(name(chain)))?;
+        chains.extend(first_finished(store, folder, chain, times.into_iter().rev())?);
+    }
+    if chains.is_empty() { Err(absent) } else { Ok(chains) }
+}
+
+/// Opens the state at a time, or the newest one, in the folder of a backup or a schedule's target.
+///
+/// # Errors
+/// The same as [`open_all`], or the time cannot be restored.
+pub fn open_at(store: &Arc<dyn Store>, folder: &Path, at: Option<Timestamp>) -> Result<Chain> {
+    let absent = match (Chain::open_in(store.clone(), folder), at) {
+        (Err(absent @ BackupError::None { .. }), _) => absent,
+        (opened, Some(at)) => return opened?.at(at),
+        (opened, None) => return opened,
+    };
+    let chains = times_in(&**store, folder).unwrap_or_default();
+    for chain in chains.into_iter().rev().filter(|chain| at.is_none_or(|at| *chain <= at)) {
+        let mut times = times_in(&**store, &folder.join(name(chain)))?;
+        match at {
+            Some(at) => times.retain(|end| *end >= at),
+            None => times.reverse(),
+        }
+        if let Some(found) = first_finished(store, folder, chain, times.into_iter())? {
+            return if let Some(at) = at { found.at(at) } else { Ok(found) };
+        }
+    }
+    let Some(at) = at else { return Err(absent) };
+    Err(outside(at, &Vec::from_iter(open_all(store, folder)?.iter().flat_map(Chain::times))))
+}
+
+/// Refuses a target with backups of another universe or another key, which a restore could not
+/// tell apart.
+pub(crate) fn check_owner(store: &dyn Store, target: &Path, universe: &str) -> Result<()> {
+    let chains = match times_in(store, target) {
+        Err(BackupError::File { source, .. }) if source.kind() == ErrorKind::NotFound => Vec::new(),
+        chains => chains?,
+    };
+    for chain in chains {
+        let other = match manifest(store, &folder_of(target, Taken { chain, at: chain })) {
+            Err(BackupError::None { .. }) => continue,
+            found => found?.0.about.universe,
+        };
+        if other != universe {
+            let target = target.display();
+            let message =
+                format!("{target} has backups of universe {other}; choose another target");
+            return Err(BackupError::Catalog(message));
+        }
+    }
+    Ok(())
+}
+
+/// Removes the universe's chains that no restore from `keep_from` on needs. The last one stays.
+pub(crate) fn expire(
+    store: &dyn Store,
+    target: &Path,
+    universe: &str,
+    keep_from: Timestamp,
+) -> Result<()> {
+    let mut is_covered = false;
+    for chain in times_in(store, target)?.into_iter().rev().filter(|chain| *chain <= keep_from) {
+        let full = folder_of(target, Taken { chain, at: chain });
+        match manifest(store, &full) {
+            Ok((found, _)) if found.about.universe != universe => continue,
+            Ok(_) if !std::mem::replace(&mut is_covered, true) => continue,
+            Err(BackupError::None { .. }) if !is_covered => continue,
+            Ok(_) | Err(BackupError::None { .. }) => remove_chain(store, target, chain)?,
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
+}
+
+/// Removes a chain from its end, so that an interruption leaves a shorter one.
+pub(crate) fn remove_chain(store: &dyn Store, target: &Path, chain: Timestamp) -> Result<()> {
+    let folder = target.join(name(chain));
+    for at in times_in(store, &folder)?.into_iter().rev() {
+        remove(store, &folder_of(target, Taken { chain, at }))?;
+    }
+    on(&folder, "removed", store.delete_folder(&folder))
+}

@@ -1,0 +1,141 @@
+//! S3 and compatible services. The variables `AWS_*` configure the client.
+
+use backup::internal::Store;
+use object_store::aws::{AmazonS3, AmazonS3Builder};
+use object_store::path::Path as Name;
+use object_store::{Error, ObjectStore, ObjectStoreExt, PutMode, RetryConfig};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::panic::AssertUnwindSafe;
+use std::path::Path;
+use std::sync::{LazyLock, mpsc};
+use std::time::Duration;
+use std::{env, io};
+use tokio::runtime::{Builder, Runtime};
+
+/// How the URL of a backup in S3 begins.
+pub const SCHEME: &str = "s3://";
+/// With this variable set to `true`, the client may ask the host's metadata service for credentials.
+const INSTANCE_CREDENTIALS: &str = "MERIDIAN_S3_INSTANCE_CREDENTIALS";
+/// A failed request is repeated this often, within this time.
+const RETRIES_MAX: usize = 4;
+const RETRY_WITHIN: Duration = Duration::from_secs(20);
+
+/// The thread of all requests. A [`Store`] blocks its caller, whose runtime could then not run them.
+static RUNTIME: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
+    Builder::new_multi_thread().worker_threads(1).thread_name("s3").enable_all().build()
+});
+
+/// Whether a path is such a URL.
+pub fn is_url(path: &Path) -> bool {
+    path.to_str().is_some_and(|text| text.starts_with(SCHEME))
+}
+
+/// The clients of the buckets that were used.
+#[derive(Debug, Default)]
+pub(crate) struct S3(AssertUnwindSafe<Mutex<BTreeMap<String, AmazonS3>>>);
+
+fn connect(bucket: &str) -> io::Result<AmazonS3> {
+    let has_key = env::var_os("AWS_ACCESS_KEY_ID").is_some();
+    if !has_key && !env::var(INSTANCE_CREDENTIALS).is_ok_and(|value| value == "true") {
+        return Err(io::Error::other(format!(
+            "no credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or \
+             {INSTANCE_CREDENTIALS}=true"
+        )));
+    }
+    let is_plain = |name| env::var(name).is_ok_and(|url| url.starts_with("http://"));
+    let is_plain =
+        ["AWS_ENDPOINT", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"].into_iter().any(is_plain);
+    if is_plain && env::var_os("AWS_ALLOW_HTTP").is_none() {
+        return Err(io::Error::other("the endpoint has no TLS; set AWS_ALLOW_HTTP=true to use it"));
+    }
+    let retry =
+        RetryConfig { max_retries: RETRIES_MAX, retry_timeout: RETRY_WITHIN, ..Default::default() };
+    AmazonS3Builder::from_env().with_bucket_name(bucket).with_retry(retry).build().map_err(convert)
+}
+
+/// Keeps the innermost cause, which the client's own message omits.
+fn convert(error: Error) -> io::Error {
+    let kind = match error {
+        Error::NotFound { .. } => io::ErrorKind::NotFound,
+        Error::AlreadyExists { .. } => io::ErrorKind::AlreadyExists,
+        _ => io::ErrorKind::Other,
+    };
+    let outer: &dyn std::error::Error = &error;
+    let cause = std::iter::successors(Some(outer), |error| error.source()).last().unwrap_or(outer);
+    let (text, cause) = (error.to_string(), cause.to_string());
+    let text = if text.ends_with(&cause) { text } else { format!("{text}: {cause}") };
+    io::Error::new(kind, Vec::from_iter(text.split_whitespace()).join(" "))
+}
+
+impl S3 {
+    /// Sends a request about the object at a URL, and waits for its result.
+    fn request<T, F>(&self, url: &Path, request: impl FnOnce(AmazonS3, Name) -> F) -> io::Result<T>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T, Error>> + Send + 'static,
+    {
+        let url = url.to_str().and_then(|url| url.strip_prefix(SCHEME)).unwrap_or_default();
+        let (bucket, name) = url.split_once('/').unwrap_or((url, ""));
+        let is_valid = |letter: char| letter.is_ascii_alphanumeric() || "-._".contains(letter);
+        if bucket.is_empty() || !bucket.chars().all(is_valid) {
+            return Err(io::Error::other("invalid bucket; write s3://bucket/prefix"));
+        }
+        let name = Name::parse(name).map_err(io::Error::other)?;
+        let runtime = RUNTIME.as_ref().map_err(|error| io::Error::other(error.to_string()))?;
+        let known = self.0.lock().get(bucket).cloned();
+        let client = known.map_or_else(|| connect(bucket), Ok)?;
+        self.0.lock().insert(bucket.to_owned(), client.clone());
+        let (sender, result) = mpsc::channel();
+        let request = request(client, name);
+        runtime.spawn(async move { sender.send(request.await).is_ok() });
+        result
+            .recv()
+            .map_err(|_| io::Error::other("the request has failed; check the variables AWS_*"))?
+            .map_err(convert)
+    }
+
+    fn write(&self, file: &Path, bytes: &[u8], mode: PutMode) -> io::Result<()> {
+        let payload = bytes.to_vec().into();
+        self.request(
+            file,
+            |s3, name| async move { s3.put_opts(&name, payload, mode.into()).await },
+        )?;
+        Ok(())
+    }
+}
+
+impl Store for S3 {
+    fn put(&self, file: &Path, bytes: &[u8]) -> io::Result<()> {
+        self.write(file, bytes, PutMode::Overwrite)
+    }
+
+    fn create(&self, file: &Path, bytes: &[u8]) -> io::Result<()> {
+        match self.write(file, bytes, PutMode::Create) {
+            // A repeated request finds what the first one has stored.
+            Err(error)
+                if error.kind() == io::ErrorKind::AlreadyExists && self.get(file)? == bytes =>
+            {
+                Ok(())
+            }
+            written => written,
+        }
+    }
+
+    fn get(&self, file: &Path) -> io::Result<Vec<u8>> {
+        self.request(file, |s3, name| async move { Ok(s3.get(&name).await?.bytes().await?.into()) })
+    }
+
+    fn list(&self, folder: &Path) -> io::Result<BTreeMap<OsString, u64>> {
+        let found = self
+            .request(folder, |s3, name| async move { s3.list_with_delimiter(Some(&name)).await })?;
+        let files = found.objects.iter().map(|object| (&object.location, object.size));
+        let all = files.chain(found.common_prefixes.iter().map(|folder| (folder, 0)));
+        Ok(all.filter_map(|(name, size)| Some((name.filename()?.into(), size))).collect())
+    }
+
+    fn delete(&self, file: &Path) -> io::Result<()> {
+        self.request(file, |s3, name| async move { s3.delete(&name).await })
+    }
+}
