@@ -6,7 +6,7 @@ use crate::read::pages;
 use crate::value::Row;
 use futures::future::BoxFuture;
 use proto::Key;
-use txn::client::Snapshot;
+use txn::client::{Client, ReadWrite, Snapshot, TimestampBound};
 
 const PAGE_ROWS: u32 = 1_024;
 /// Maximum number of differences that `Verified` describes.
@@ -45,13 +45,49 @@ pub fn verify<'a>(
     index: &'a TableIndex,
     tell: &'a (dyn Fn(u64) + Sync),
 ) -> BoxFuture<'a, Result<Verified>> {
+    compare(snapshot, table, index, None, tell)
+}
+
+/// Like [`verify`], and also corrects each difference (Y8). Nobody else may write the table.
+///
+/// # Errors
+/// A read or a write has failed.
+#[doc(hidden)]
+pub async fn rebuild(client: &Client, table: &Table, index: &TableIndex) -> Result<Verified> {
+    let snapshot = client.snapshot(TimestampBound::Strong)?;
+    let compared = compare(&snapshot, table, index, Some(client), &|_| ());
+    client.pinned_while(snapshot.timestamp(), compared).await?
+}
+
+/// Stores or deletes entries, if there is a `writer`.
+async fn correct(writer: Option<&Client>, entries: &[(Key, Option<proto::Value>)]) -> Result<()> {
+    let Some(client) = writer.filter(|_| !entries.is_empty()) else { return Ok(()) };
+    let write = |txn: ReadWrite| async move {
+        for (key, value) in entries.iter().cloned() {
+            match value {
+                Some(value) => txn.put(key, value),
+                None => txn.delete(key),
+            }
+        }
+        Ok::<_, crate::Error>(())
+    };
+    client.run(write).await.map(drop)
+}
+
+fn compare<'a>(
+    snapshot: &'a Snapshot,
+    table: &'a Table,
+    index: &'a TableIndex,
+    writer: Option<&'a Client>,
+    tell: &'a (dyn Fn(u64) + Sync),
+) -> BoxFuture<'a, Result<Verified>> {
     Box::pin(async move {
         let mut verified = Verified::default();
         let mut found = 0;
         let mut next = Some(table.range().start);
         while let Some(from) = next.take() {
             let page = pages::at(snapshot, table.path(), &from, PAGE_ROWS).await?;
-            found += rows(snapshot, table, index, &page.rows, &mut verified).await?;
+            found += rows(snapshot, table, index, &page.rows, &mut verified, writer).await?;
             tell(verified.rows);
             next = page.next;
         }
@@ -59,10 +95,13 @@ pub fn verify<'a>(
         if !index.lists().is_empty() && count(snapshot, index).await? == found {
             return Ok(Verified { entries: found, ..verified });
         }
+        // A corrected entry of a `UNIQUE` index has the key of the wrong one, and must stay.
+        let corrected = writer.map(|client| client.snapshot(TimestampBound::Strong)).transpose()?;
+        let snapshot = corrected.as_ref().unwrap_or(snapshot);
         let mut next = Some(index.path().range().start);
         while let Some(from) = next.take() {
             let page = pages::at(snapshot, index.path(), &from, PAGE_ROWS).await?;
-            entries(snapshot, table, index, &page.rows, &mut verified).await?;
+            entries(snapshot, table, index, &page.rows, &mut verified, writer).await?;
             tell(verified.rows + verified.entries);
             next = page.next;
         }
@@ -86,6 +125,7 @@ async fn rows(
     index: &TableIndex,
     stored: &[proto::keys::Row],
     verified: &mut Verified,
+    writer: Option<&Client>,
 ) -> Result<u64> {
     let (mut keys, mut expected): (Vec<Key>, Vec<(Row, proto::Value)>) = (Vec::new(), Vec::new());
     for row in stored {
@@ -101,14 +141,17 @@ async fn rows(
         found.extend(snapshot.get_many(keys).await?);
     }
     let before = verified.differences;
-    for ((row, value), found) in expected.into_iter().zip(found) {
+    let mut missing = Vec::new();
+    for (((row, value), found), key) in expected.into_iter().zip(found).zip(&keys) {
         let problem = match found {
             Some(found) if found == value => continue,
             Some(_) => "has an entry with other values",
             None => "has no entry",
         };
         verified.tell(|| format!("row {} {problem}", table.key_text(&row)));
+        missing.push((key.clone(), Some(value)));
     }
+    correct(writer, &missing).await?;
     Ok(keys.len() as u64 - (verified.differences - before))
 }
 
@@ -119,6 +162,7 @@ async fn entries(
     index: &TableIndex,
     stored: &[proto::keys::Row],
     verified: &mut Verified,
+    writer: Option<&Client>,
 ) -> Result<()> {
     let (mut keys, mut from): (Vec<Key>, Vec<(&Key, Row)>) = (Vec::new(), Vec::new());
     for entry in stored {
@@ -129,6 +173,7 @@ async fn entries(
         from.push((&entry.key, values));
     }
     let found = if keys.is_empty() { Vec::new() } else { snapshot.get_many(&keys).await? };
+    let mut stray = Vec::new();
     for (((entry, values), key), found) in from.into_iter().zip(&keys).zip(found) {
         let row = found.map(|value| table.decode(key, &value)).transpose()?.flatten();
         let computed = row.as_ref().map(|row| index.entries(table.columns(), row)).transpose()?;
@@ -137,6 +182,7 @@ async fn entries(
             _ if row.is_none() => "does not exist",
             _ => "has other values",
         };
+        stray.push((entry.clone(), None));
         verified.tell(|| {
             let entry = index.values(&values);
             let row = table.key_values(&values);
@@ -145,5 +191,5 @@ async fn entries(
             format!("entry {entry} names row {row}, which {problem}")
         });
     }
-    Ok(())
+    correct(writer, &stray).await
 }

@@ -214,7 +214,7 @@ impl Stored {
         Ok(stored)
     }
 
-    fn timeline(&self, prefix: Prefix, rows: &[Row]) -> Result<Timeline> {
+    pub(crate) fn timeline(&self, prefix: Prefix, rows: &[Row]) -> Result<Timeline> {
         let mut records: Vec<Record> = self.records.values().cloned().collect();
         let repairs = repair::mend_records(&mut records);
         let zone = self.head.time_zone.as_deref();

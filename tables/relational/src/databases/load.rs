@@ -9,7 +9,7 @@ use super::{Databases, MAIN, check_name, exists, names};
 use crate::Result;
 use crate::catalog::record::LEVEL;
 use crate::catalog::store::{Head, Stored, head_key};
-use crate::catalog::transfer;
+use crate::catalog::{Catalog, transfer};
 use crate::encoding::Prefix;
 use crate::jobs::pace::Pace;
 use futures::future::try_join_all;
@@ -17,6 +17,7 @@ use proto::KeyRange;
 use proto::keys::{Row, prefix_end};
 use proto::layout::ROOT_PREFIX;
 use std::iter::Peekable;
+use std::sync::Arc;
 use truetime::Timestamp;
 
 /// The per-transaction limits on rows and bytes. A single row may exceed the byte limit.
@@ -47,6 +48,16 @@ impl SavedDatabase {
         let Some(row) = self.catalog.iter().find(|row| row.key == key) else { return Ok(None) };
         let head = Head::decode(&row.value)?;
         Ok((!transfer::is_dropped(&head, self.at)).then_some(head.name))
+    }
+
+    /// Returns the database's tables at the time of the backup.
+    ///
+    /// # Errors
+    /// `Internal` if the catalog is damaged, or was written by a newer program.
+    #[doc(hidden)]
+    pub fn tables(&self) -> Result<Arc<Catalog>> {
+        let stored = Stored::decode(self.prefix, &self.catalog)?;
+        Ok(stored.timeline(self.prefix, &self.catalog)?.at(self.at).clone())
     }
 
     /// Returns the key range in the backup that holds the database's rows, index entries and

@@ -92,6 +92,10 @@ pub enum Code {
     PermissionDenied,
     /// A documented limit was exceeded.
     Limit,
+    /// The server has more work than it can do in time, and has refused the statement (Y17).
+    Overloaded,
+    /// `CANCEL QUERY` has ended the statement.
+    Cancelled,
     /// No response arrived within the time limit. No commit was sent.
     DeadlineExceeded,
     /// The universe cannot handle the request right now. Try again later.
@@ -117,11 +121,13 @@ pub enum Request {
 #[non_exhaustive]
 #[allow(missing_docs, reason = "gRPC defines them")]
 pub enum GrpcCode {
+    Cancelled = 1,
     InvalidArgument = 3,
     DeadlineExceeded = 4,
     NotFound = 5,
     AlreadyExists = 6,
     PermissionDenied = 7,
+    ResourceExhausted = 8,
     FailedPrecondition = 9,
     Aborted = 10,
     OutOfRange = 11,
@@ -201,6 +207,8 @@ impl Code {
             Code::OutcomeUnknown            => (K::OutcomeUnknown,   [Unavailable; 3]),
             Code::PermissionDenied          => (K::PermissionDenied, [PermissionDenied; 3]),
             Code::Limit                     => (K::Limit,            [Invalid; 3]),
+            Code::Overloaded                => (K::Unavailable,      [GrpcCode::ResourceExhausted; 3]),
+            Code::Cancelled                 => (K::Limit,            [GrpcCode::Cancelled; 3]),
             Code::DeadlineExceeded          => (K::DeadlineExceeded, [DeadlineExceeded; 3]),
             Code::Unavailable               => (K::Unavailable,      [Unavailable; 3]),
             Code::Internal                  => (K::Internal,         [Internal; 3]),

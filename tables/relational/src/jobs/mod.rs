@@ -55,6 +55,9 @@ use std::time::Duration;
 /// has claimed it.
 const LOOK_AGAIN: Duration = Duration::from_millis(200);
 
+/// A worker gives up after this many refusals in a row, as with a full disk or damaged rows.
+const REFUSALS_MAX: u32 = 25;
+
 /// Work that the schema requires on a table, an index, a column or a constraint.
 #[derive(Clone, Debug)]
 pub struct Job {
@@ -187,6 +190,7 @@ impl Schema {
     }
 
     async fn try_to_complete(self: &Arc<Self>, job: &Job) -> Result<()> {
+        let mut refusals = 0;
         loop {
             self.newest().await;
             let catalog = self.last();
@@ -201,11 +205,13 @@ impl Schema {
             if let Some(claim) = Claim::take(self, &job).await? {
                 match self.do_job(&job, claim).await {
                     // Another worker has claimed the job, or the schema has changed again.
-                    Err(error)
-                        if matches!(
-                            error.kind(),
-                            ErrorKind::Aborted | ErrorKind::TransactionState
-                        ) => {}
+                    Err(error) if error.kind() == ErrorKind::Aborted => refusals = 0,
+                    Err(error) if error.kind() == ErrorKind::TransactionState => {
+                        refusals += 1;
+                        if refusals == REFUSALS_MAX {
+                            return Err(error.with_hint("the job continues later; see SHOW JOBS"));
+                        }
+                    }
                     done => return done,
                 }
             }
