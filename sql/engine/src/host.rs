@@ -55,6 +55,19 @@ pub trait Host: Send + Sync {
     /// must not follow real time.
     fn elapsed(&self) -> Duration;
 
+    /// Waits until the run may use a processor for another turn (Y17).
+    fn next_turn(&self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Whether the run must end its turn early, and wait for the next one.
+    fn must_wait(&self) -> bool {
+        false
+    }
+
+    /// Announces that the run now waits for the reader of its rows.
+    fn rest(&self) {}
+
     /// Reports rows that a scan has read.
     fn count_rows(&self, rows: usize);
 

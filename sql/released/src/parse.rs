@@ -149,6 +149,7 @@ pub fn parse(sql: &str) -> Result<Statement> {
             return Err(parser::session::needs_session().into());
         }
         Ast::Database(DatabaseCommand::Tune { .. }) => return Err(needs_session("this option")),
+        Ast::Operator(_) => return Err(needs_session("a statement of an operator")),
         Ast::User(_) => return Err(needs_session("a statement about users")),
         Ast::Database(DatabaseCommand::SetSwitch { switch, .. }) => {
             return Err(needs_session(&format!("the option {}", switch.name())));

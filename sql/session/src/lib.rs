@@ -64,9 +64,11 @@ pub mod internal {
     pub use crate::execute::databases::protection::{REGISTRY, RESOURCES};
     pub use crate::execute::databases::{finish_batch, run_batch_once};
     pub use crate::execute::ddl::Ddl;
+    pub use crate::execute::operator::{RunningQuery, ServerService};
     pub use crate::execute::prepared::example_value;
     pub use crate::execute::users::UserService;
     pub use crate::query::NO_PARAMS;
+    pub use crate::query::admission::Load;
     pub use crate::query::failures::{PANIC, from_panic, text_of_panic};
     pub use crate::query::lines::CONTINUATION;
     pub use crate::query::memory::{Memory, Share};

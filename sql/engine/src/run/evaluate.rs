@@ -103,7 +103,7 @@ impl Run {
     ) -> Result<(Batch, Reservation<'_>)> {
         let first_seed = self.seeds.fetch_add(rows.len() as u64, Relaxed);
         if let Some(copies) = self.copies(codes, rows, outer) {
-            self.pause(rows.len()).await;
+            self.pause(rows.len()).await?;
             return Ok((copies, self.reservation()));
         }
         let mut values = Vec::new();
@@ -127,7 +127,7 @@ impl Run {
                     again.push(index);
                 }
                 if let Some(work) = meter.end_row(bytes.unwrap_or(0))? {
-                    self.pause(work).await;
+                    self.pause(work).await?;
                 }
             }
             if again.is_empty() {
@@ -216,7 +216,7 @@ impl Run {
                 let run = |outer| self.subquery(subplan, outer, starts.next()).map(count);
                 let runs: Vec<_> = outers.iter().map(Vec::as_slice).map(run).collect();
                 let found = try_join_all(runs).await?;
-                self.pause(found.len()).await;
+                self.pause(found.len()).await?;
                 answers.extend(found.into_iter().zip(&mut keys).map(|(answer, key)| (key, answer)));
             }
             Ok(())

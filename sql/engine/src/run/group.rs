@@ -100,7 +100,7 @@ impl Run {
             }
             Input::Parts(parts) => {
                 let Some(later) = parts.try_next().await? else { return Ok(false) };
-                self.pause(later.index.len()).await;
+                self.pause(later.index.len()).await?;
                 groups.merge(grouping, later)?;
                 memory.set(groups.bytes)?;
             }
@@ -164,7 +164,7 @@ impl Run {
                 }
             }
         }
-        self.pause(batch.len()).await;
+        self.pause(batch.len()).await?;
         Ok(())
     }
 
@@ -186,7 +186,7 @@ impl Run {
                     }
                 }
                 left -= rows;
-                self.pause(rows).await;
+                self.pause(rows).await?;
                 yield Batch::from_values(width, rows, values);
             }
         })

@@ -189,7 +189,7 @@ impl Run {
     async fn check(&self, join: &mut Joining<'_>, outer: &Outer) -> Result<Batch> {
         let mut pairs = join.pairs.take();
         let partners = std::mem::take(&mut join.partners);
-        self.pause(pairs.len()).await;
+        self.pause(pairs.len()).await?;
         if join.is_plain() {
             return Ok(pairs);
         }
@@ -228,7 +228,7 @@ impl Run {
             let mut found = Partners::default();
             table.find(&probe, &mut found);
             for part in found.positions.chunks(self.batch_rows()) {
-                self.pause(part.len()).await;
+                self.pause(part.len()).await?;
                 let rows = part.iter().map(|position| table.rows.row(*position).iter().cloned());
                 yield Batch::of(hashed.input.columns.len(), rows);
             }

@@ -54,7 +54,7 @@ impl Run {
                         is_alone |= has_fault(Fault::WrongLookup) && kind == JoinKind::Left;
                         is_alone &= partners.len() == 0;
                         partners.rows().for_each(|partner| joined.push_pair(row, partner));
-                        self.pause(partners.len()).await;
+                        self.pause(partners.len()).await?;
                         if joined.len() >= full {
                             yield joined.take();
                         }

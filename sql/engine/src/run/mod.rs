@@ -186,7 +186,8 @@ impl Run {
                 let mut rows = batch.rows().peekable();
                 while rows.peek().is_some() {
                     let page = self.page(&mut rows, &mut memory)?;
-                    self.pause(page.len()).await;
+                    self.pause(page.len()).await?;
+                    self.host.rest();
                     yield page;
                 }
             }
@@ -314,7 +315,7 @@ impl Run {
         Box::pin(try_stream! {
             let missing = || Error::internal("a system table was not loaded");
             for rows in self.inputs.system.get(index).ok_or_else(missing)?.chunks(self.batch_rows()) {
-                self.pause(rows.len()).await;
+                self.pause(rows.len()).await?;
                 let rows = rows.iter().map(|row| positions.iter().map(|position| row[*position].clone()));
                 yield Batch::of(positions.len(), rows);
             }
@@ -328,7 +329,7 @@ impl Run {
             memory.grow(memory::own_size(&array))?;
             let mut offsets = 0_i64..;
             for part in array.parts().unwrap_or_default().chunks(self.batch_rows()) {
-                self.pause(part.len()).await;
+                self.pause(part.len()).await?;
                 let rows = part.iter().zip(&mut offsets);
                 yield Batch::of(2, rows.map(|(element, offset)| [element.clone(), offset.into()]));
             }

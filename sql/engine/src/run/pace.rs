@@ -9,6 +9,7 @@ use super::sort::Keyed;
 use futures::future::poll_fn;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::task::Poll;
+use tables::Result;
 
 /// A turn ends after this many rows, or after this many milliseconds.
 const TURN_ROWS: usize = 8_192;
@@ -38,9 +39,9 @@ impl Run {
     }
 
     /// Counts work, and lets other tasks run after enough of it.
-    pub(super) async fn pause(&self, rows: usize) {
+    pub(super) async fn pause(&self, rows: usize) -> Result<()> {
         if !self.ends_turn(rows + 1) && !self.pace.is_pausing.load(Relaxed) {
-            return;
+            return Ok(());
         }
         self.pace.is_pausing.store(true, Relaxed);
         let mut has_paused = false;
@@ -53,6 +54,7 @@ impl Run {
         })
         .await;
         self.pace.is_pausing.store(false, Relaxed);
+        self.host.next_turn().await
     }
 
     fn ends_turn(&self, rows: usize) -> bool {
@@ -62,7 +64,8 @@ impl Run {
             return false;
         }
         let now_ms = self.host.elapsed().as_millis() as u64;
-        let is_over = passes(TURN_ROWS) || now_ms >= self.pace.paused_ms.load(Relaxed) + TURN_MS;
+        let is_late = now_ms >= self.pace.paused_ms.load(Relaxed) + TURN_MS;
+        let is_over = passes(TURN_ROWS) || is_late || self.host.must_wait();
         if is_over {
             self.pace.paused_ms.store(now_ms, Relaxed);
         }
@@ -70,7 +73,7 @@ impl Run {
     }
 
     /// Sorts rows in turns, and keeps the order of equal ones.
-    pub(super) async fn sort_keyed(&self, rows: &mut Vec<Keyed>) {
+    pub(super) async fn sort_keyed(&self, rows: &mut Vec<Keyed>) -> Result<()> {
         let mut ends = Vec::new();
         let mut start = 0;
         while start < rows.len() {
@@ -82,7 +85,7 @@ impl Run {
             };
             let end = start + rows[start..].iter().take_while(fits).count();
             rows[start..end].sort_by(|left, right| left.0.cmp(&right.0));
-            self.pause(work).await;
+            self.pause(work).await?;
             ends.push(end);
             start = end;
         }
@@ -92,25 +95,31 @@ impl Run {
                 let start = merged.len();
                 let pieces = &mut rows[start..pair[pair.len() - 1]];
                 let (left, right) = pieces.split_at_mut(pair[0] - start);
-                self.merge(left, right, &mut merged).await;
+                self.merge(left, right, &mut merged).await?;
             }
             ends = ends.chunks(2).map(|pair| pair[pair.len() - 1]).collect();
             *rows = merged;
         }
+        Ok(())
     }
 
     /// Moves the rows of two sorted pieces to `merged`.
-    async fn merge(&self, left: &mut [Keyed], right: &mut [Keyed], merged: &mut Vec<Keyed>) {
+    async fn merge(
+        &self,
+        left: &mut [Keyed],
+        right: &mut [Keyed],
+        merged: &mut Vec<Keyed>,
+    ) -> Result<()> {
         let mut left = left.iter_mut().peekable();
         let mut right = right.iter_mut().peekable();
         let mut work = 0;
         loop {
             let earlier = right.next_if(|right| left.peek().is_none_or(|left| right.0 < left.0));
-            let Some(row) = earlier.or_else(|| left.next()) else { return };
+            let Some(row) = earlier.or_else(|| left.next()) else { return Ok(()) };
             work += work_of(row);
             merged.push(std::mem::take(row));
             if work >= STEP_ROWS {
-                self.pause(std::mem::take(&mut work)).await;
+                self.pause(std::mem::take(&mut work)).await?;
             }
         }
     }

@@ -193,7 +193,7 @@ impl<'r> Cursor<'r> {
         self.seen_memory.set(self.seen.as_ref().map_or(0, BTreeSet::len) * ENTRY_BYTES)?;
         run.host.count_rows(found.batch.len());
         run.record(node, |figures| figures.rows += found.batch.len());
-        run.pause(found.batch.len() + REQUEST_ROWS).await;
+        run.pause(found.batch.len() + REQUEST_ROWS).await?;
         Ok(Some(found.batch))
     }
 

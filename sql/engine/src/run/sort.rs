@@ -105,14 +105,14 @@ impl Run {
                     if is_done { std::mem::take(&mut held) } else { sort.take_complete(&mut held) };
                 let is_pruned = held.len() / 2 > limit.max(self.batch_rows());
                 if is_pruned {
-                    self.sort_keyed(&mut held).await;
+                    self.sort_keyed(&mut held).await?;
                     held.truncate(limit);
                 }
                 if !is_done && (is_pruned || !complete.is_empty()) {
                     tally = Tally::default();
                     memory.set(held.iter().map(|keyed| added_size(keyed, &mut tally)).sum())?;
                 }
-                self.sort_keyed(&mut complete).await;
+                self.sort_keyed(&mut complete).await?;
                 complete.truncate(limit);
                 let mut rows = complete.into_iter().map(|(_, row)| row).peekable();
                 while rows.peek().is_some() {

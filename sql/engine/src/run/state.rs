@@ -103,11 +103,11 @@ impl State {
 
     pub async fn finish(mut self, run: &Run) -> Result<Datum> {
         if let Some(mut clauses) = self.clauses {
-            run.sort_keyed(&mut clauses.held).await;
+            run.sort_keyed(&mut clauses.held).await?;
             for (_, arguments) in clauses.held.into_iter().take(clauses.limit.unwrap_or(usize::MAX))
             {
                 self.accumulator.add(&arguments)?;
-                run.pause(0).await;
+                run.pause(0).await?;
             }
         }
         self.accumulator.result()

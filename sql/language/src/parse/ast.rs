@@ -40,6 +40,8 @@ pub enum Ast {
     Database(DatabaseCommand),
     Placement(PlacementCommand),
     User(UserCommand),
+    /// A statement of a cluster's operator.
+    Operator(super::operator::OperatorCommand),
 }
 
 /// A change of rows, which a read-write transaction runs.

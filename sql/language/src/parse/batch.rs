@@ -35,7 +35,7 @@ pub(super) fn run(parser: &mut Parser<'_>) -> Result<Ast> {
 pub(super) fn cancel(parser: &mut Parser<'_>) -> Result<Ast> {
     parser.next_token();
     if !eat(parser, "JOB") {
-        return Err(expected(parser, "JOB"));
+        return Err(expected(parser, "JOB or QUERY"));
     }
     Ok(Ast::Schema(SchemaCommand::CancelJob(Name::parse(parser)?)))
 }

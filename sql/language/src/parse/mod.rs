@@ -41,6 +41,7 @@ mod lexer;
 mod literal;
 pub mod nested;
 mod object;
+pub mod operator;
 mod options;
 mod paths;
 pub mod pending;
@@ -229,6 +230,11 @@ fn statement(parser: &mut Parser<'_>) -> Result<Ast> {
     };
     if matches!(keyword, Keyword::CREATE | Keyword::ALTER | Keyword::DROP | Keyword::SHOW)
         && let Some(statement) = user::statement(parser)?
+    {
+        return Ok(statement);
+    }
+    if keyword != Keyword::SELECT
+        && let Some(statement) = operator::statement(parser)?
     {
         return Ok(statement);
     }

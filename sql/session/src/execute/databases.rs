@@ -30,6 +30,8 @@ pub struct Databases {
     pub(crate) known: databases::Databases,
     /// Executes statements about users, if the universe can.
     pub(super) users: Mutex<Option<UserService>>,
+    /// Asks the servers of a cluster. An embedded universe has none.
+    pub(super) servers: Mutex<Option<super::operator::ServerService>>,
 }
 
 impl Databases {
@@ -87,7 +89,13 @@ impl Databases {
         };
         let known = databases::Databases::new(client.clone(), settings)
             .with_log(|line| tracing::warn!(target: "repair", "{line}"));
-        Arc::new(Databases { client, engine, known, users: Mutex::default() })
+        Arc::new(Databases {
+            client,
+            engine,
+            known,
+            users: Mutex::default(),
+            servers: Mutex::default(),
+        })
     }
 
     /// Opens a database by name, ignoring case. Every universe has a `main` database.

@@ -13,6 +13,8 @@ pub(crate) mod ddl;
 pub(crate) mod dml;
 mod locate;
 pub(crate) mod manual_transaction;
+mod mend;
+pub(crate) mod operator;
 mod parameters;
 mod partitioned;
 mod partitions;

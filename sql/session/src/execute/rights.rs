@@ -140,7 +140,7 @@ impl Database {
                 ..
             })) => owns(database).await?,
             Ast::Placement(PlacementCommand::ShowRanges(_) | PlacementCommand::ShowPlacements) => {}
-            Ast::Database(_) | Ast::Placement(_) => {
+            Ast::Database(_) | Ast::Placement(_) | Ast::Operator(_) => {
                 user.check_rank(Rank::Admin).map_err(|error| denied(&error))?;
             }
             _ => {}

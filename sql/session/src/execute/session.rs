@@ -27,7 +27,7 @@ mod universe;
 use super::database::Database;
 use super::locate::locate;
 use super::transaction::{ReadOnlyTransaction, Transaction};
-use super::{show, users};
+use super::{operator, show, users};
 use crate::parser::Ast;
 use crate::parser::session::staleness_text;
 use crate::parser::{SchemaCommand, SessionCommand};
@@ -281,6 +281,10 @@ impl Session {
             Ast::User(command) => {
                 self.check_idle()?;
                 Box::pin(users::run(&self.database, command)).await
+            }
+            Ast::Operator(command) => {
+                self.check_idle()?;
+                Box::pin(operator::run(&self.database, command)).await
             }
             Ast::Query(_)
             | Ast::Explain { .. }

@@ -15,7 +15,7 @@ use crate::query::program::StatementContext;
 use crate::query::result::{Aborted, ResultSet};
 use crate::system::activity::{Active, Tag as RequestTag, Work};
 use crate::system::statements::Execution;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, Either, select};
 use proto::request::LockMode;
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, OnceLock};
@@ -306,10 +306,10 @@ impl Transaction {
 
     async fn change(&self, statement: Statement<'_>) -> Result<ResultSet> {
         let undo = Undo::new(&self.txn);
-        let _active =
+        let active =
             begin(&self.engine, statement.catalog, statement.parsed, true, &self.request_tag);
-        let result =
-            Change::new(&self.engine, &self.txn, self.pin().schema(), statement).run().await;
+        let change = Change::new(&self.engine, &self.txn, self.pin().schema(), statement);
+        let result = unless(&mut active.cancelled(), Box::pin(change.run())).await;
         // These checks compare rows of the snapshot with the newest rows (X29).
         let is_mixed = |error: &Error| {
             matches!(error.kind(), ErrorKind::AlreadyExists | ErrorKind::ForeignKey)
@@ -604,9 +604,24 @@ async fn run_query(
     let StatementContext { engine, catalog, params, .. } = context;
     let program = parsed.query_program(catalog, params, context.is_locking())?;
     // A read of one key is too short to be worth listing among the active queries.
-    let active = (!program.plan.reads_single_key())
-        .then(|| begin(engine, catalog, parsed, context.is_locking(), tag));
-    program.query(context, active).await
+    if program.plan.reads_single_key() {
+        return program.query(context, ()).await;
+    }
+    let active = begin(engine, catalog, parsed, context.is_locking(), tag);
+    let mut cancelled = active.cancelled();
+    let result = unless(&mut cancelled, Box::pin(program.query(context, active))).await?;
+    Ok(result.until(cancelled))
+}
+
+/// Awaits a statement's work, and drops it if the statement is cancelled first.
+async fn unless(
+    cancelled: &mut BoxFuture<'static, Error>,
+    work: BoxFuture<'_, Result<ResultSet>>,
+) -> Result<ResultSet> {
+    match select(cancelled, work).await {
+        Either::Left((error, _)) => Err(error),
+        Either::Right((done, _)) => done,
+    }
 }
 
 /// Runs a read-only statement. Returns `None` if the statement changes rows.

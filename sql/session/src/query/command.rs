@@ -87,6 +87,12 @@ pub enum Command {
     DropPlacement,
     /// `CANCEL JOB`.
     CancelJob,
+    /// `CANCEL QUERY`.
+    CancelQuery,
+    /// `CREATE BACKUP SCHEDULE`.
+    CreateSchedule,
+    /// `DROP BACKUP SCHEDULE`.
+    DropSchedule,
     /// `ANALYZE`.
     Analyze,
     /// `START BATCH DDL`.
@@ -191,6 +197,9 @@ impl fmt::Display for Command {
             Command::CreatePlacement => "CREATE PLACEMENT",
             Command::DropPlacement => "DROP PLACEMENT",
             Command::CancelJob => "CANCEL JOB",
+            Command::CancelQuery => "CANCEL QUERY",
+            Command::CreateSchedule => "CREATE BACKUP SCHEDULE",
+            Command::DropSchedule => "DROP BACKUP SCHEDULE",
             Command::Analyze => "ANALYZE",
             Command::StartBatch => "START BATCH",
             Command::Batched => "added to the batch",

@@ -24,6 +24,7 @@ pub(crate) struct Engine {
     parsed: Mutex<BTreeMap<String, Arc<Parsed>>>,
     pub(crate) samples: Samples,
     pub(crate) activity: Arc<Activity>,
+    pub(crate) admission: Arc<super::admission::Admission>,
     /// The number of rows that queries have read from tables.
     pub(crate) rows_read: Arc<AtomicU64>,
     /// The number of rows that statements have handed to the row writer.
@@ -40,6 +41,7 @@ impl Engine {
         Ok(Engine {
             ambient: Arc::new(Ambient::new(simulated)?),
             memory,
+            admission: Arc::default(),
             parsed: Mutex::default(),
             samples: Samples::default(),
             activity: Arc::default(),

@@ -36,12 +36,14 @@ pub(super) struct Transactional {
     started: Option<Instant>,
     /// Whether other reads of the run may join a read's request.
     gathers_reads: bool,
+    ticket: Option<super::admission::Ticket>,
 }
 
 impl Transactional {
     pub(super) fn new(context: StatementContext<'_>, gathers_reads: bool) -> Transactional {
         let StatementContext { engine, catalog, schema, reader, .. } = context;
         Transactional {
+            ticket: engine.admission.ticket(matches!(reader, Reader::ReadWrite(..))),
             reader,
             catalog: catalog.clone(),
             schema: schema.cloned(),
@@ -55,6 +57,7 @@ impl Transactional {
     fn reader(&self, need: Need) -> Cow<'_, Reader> {
         match &self.reader {
             Reader::ReadWrite(txn, _) => {
+                self.rest(); // the read may wait for a lock
                 Cow::Owned(Reader::ReadWrite(txn.claiming(need), need.claim.mode()))
             }
             reader => Cow::Borrowed(reader),
@@ -99,6 +102,23 @@ impl Host for Transactional {
         // A simulation must be deterministic, so its statements start no tasks.
         let runtime = self.started.and_then(|_| Handle::try_current().ok());
         runtime.map_or(1, |runtime| runtime.metrics().num_workers().min(WORKERS_MAX))
+    }
+
+    fn next_turn(&self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async {
+            match &self.ticket {
+                Some(ticket) => ticket.turn().await,
+                None => Ok(()),
+            }
+        })
+    }
+
+    fn must_wait(&self) -> bool {
+        self.ticket.as_ref().is_some_and(|ticket| ticket.must_wait())
+    }
+
+    fn rest(&self) {
+        self.ticket.iter().for_each(|ticket| ticket.rest());
     }
 
     fn spawn(&self, task: BoxFuture<'static, ()>) {

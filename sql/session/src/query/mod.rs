@@ -11,6 +11,7 @@
 //! uses        what the views and functions of a schema depend on
 //! ```
 
+pub(crate) mod admission;
 mod ambient;
 pub(crate) mod cache;
 mod command;

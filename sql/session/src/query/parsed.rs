@@ -8,6 +8,7 @@ use super::result::Command;
 use super::stack;
 use crate::parser::conflict::OnConflict;
 use crate::parser::hints::StatementHints;
+use crate::parser::operator::OperatorCommand;
 use crate::parser::user::{UserCommand, holds_secret};
 use crate::parser::{
     self, Ast, DatabaseCommand, Delete, Dml, InsertSource, Name, PlacementCommand, SchemaCommand,
@@ -322,6 +323,11 @@ impl Parsed {
                     | Ast::Show(_)
                     | Ast::Schema(SchemaCommand::ShowJobs)
                     | Ast::Database(DatabaseCommand::Show)
+                    | Ast::Operator(
+                        OperatorCommand::ShowQueries
+                            | OperatorCommand::ShowSchedules
+                            | OperatorCommand::ShowSchemaHistory
+                    )
                     | Ast::User(UserCommand::Show | UserCommand::ShowHistory)
                     | Ast::Placement(
                         PlacementCommand::ShowRanges(_) | PlacementCommand::ShowPlacements

@@ -7,6 +7,7 @@
 use super::Rows;
 use super::attempts::Attempts;
 use super::statements::{Statements, Totals};
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -14,7 +15,8 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant, SystemTime};
 use tables::internal::Author;
 use tables::lease::Schema;
-use tables::{Prefix, Row, Value};
+use tables::{Code, Error, Prefix, Row, Value};
+use tokio::sync::oneshot;
 use truetime::Timestamp;
 use txn::minutes::Minutes;
 
@@ -61,6 +63,8 @@ pub(super) struct Past {
 struct Running {
     last: u64,
     entries: BTreeMap<u64, Entry>,
+    /// Ends the statement with this id.
+    cancels: BTreeMap<u64, oneshot::Sender<()>>,
 }
 
 /// A running query or transaction.
@@ -145,7 +149,40 @@ impl Activity {
     }
 }
 
+impl Activity {
+    /// Numbers later statements from `first` on.
+    pub(crate) fn number_from(&self, first: u64) {
+        self.running.lock().last = first;
+    }
+
+    /// The running statements: id, database, start and text.
+    pub(crate) fn running_queries(&self) -> Vec<(u64, Prefix, SystemTime, Arc<str>)> {
+        let query = |(id, entry): (&u64, &Entry)| match &entry.work {
+            Work::Query { text, .. } => Some((*id, entry.database, entry.began, text.clone())),
+            Work::Transaction(_) => None,
+        };
+        self.running.lock().entries.iter().filter_map(query).collect()
+    }
+
+    /// Ends a statement. Returns whether it was running.
+    pub(crate) fn cancel(&self, id: u64) -> bool {
+        self.running.lock().cancels.remove(&id).is_some_and(|cancel| cancel.send(()).is_ok())
+    }
+}
+
 impl Active {
+    /// Completes with the statement's error if `CANCEL QUERY` ends it (Y17).
+    pub(crate) fn cancelled(&self) -> BoxFuture<'static, Error> {
+        let (cancel, cancelled) = oneshot::channel();
+        self.activity.running.lock().cancels.insert(self.id, cancel);
+        Box::pin(async {
+            if cancelled.await.is_err() {
+                return std::future::pending().await; // it has ended by itself
+            }
+            Error::new(Code::Cancelled, "an administrator has cancelled the statement")
+        })
+    }
+
     pub(crate) fn author(&self) -> Author {
         self.author.lock().clone()
     }
@@ -169,7 +206,9 @@ impl Active {
 
 impl Drop for Active {
     fn drop(&mut self) {
-        self.activity.running.lock().entries.remove(&self.id);
+        let mut running = self.activity.running.lock();
+        running.entries.remove(&self.id);
+        running.cancels.remove(&self.id);
     }
 }
 

@@ -106,7 +106,7 @@ impl<'p> Pass<'p> {
             *bytes += size(&results);
             out.push(self.partition.row(self.next).iter().cloned().chain(results.drain(..)));
             self.next += 1;
-            self.run.pause(0).await;
+            self.run.pause(0).await?;
         }
         Ok(false)
     }

@@ -78,7 +78,7 @@ impl<'p> Slider<'p> {
                 both.result()?
             }
         };
-        self.run.pause(result.size() / STATE_BYTES).await;
+        self.run.pause(result.size() / STATE_BYTES).await?;
         self.back = Some(back);
         self.last = Some((frame, result.clone()));
         Ok(result)
@@ -109,7 +109,7 @@ impl<'p> Slider<'p> {
         operands: &Operands<'_>,
         position: usize,
     ) -> Result<()> {
-        self.run.pause(0).await;
+        self.run.pause(0).await?;
         self.arguments.clear();
         self.arguments.extend(operands.at(position).cloned());
         if operands.call.is_distinct {

@@ -9,6 +9,7 @@ use crate::execute::strict;
 use crate::parser::{Ast, BatchCommand, SchemaCommand};
 use crate::query::parsed::Parsed;
 use crate::query::result::{Command, ResultSet};
+use std::sync::Arc;
 use tables::Result;
 use tables::internal::Change;
 use tables::internal::Plan;
@@ -16,6 +17,7 @@ use tables::internal::Plan;
 /// The schema changes between `START BATCH DDL` and `RUN BATCH`.
 pub(super) struct Batch {
     statements: Vec<Change>,
+    texts: Vec<Arc<str>>,
     plan: Plan,
 }
 
@@ -53,6 +55,7 @@ impl Session {
             }
             batch.plan.add(&change, formulas)?;
             batch.statements.push(change);
+            batch.texts.push(parsed.text.clone());
         }
         Ok(ResultSet::done(Command::Batched))
     }
@@ -66,7 +69,8 @@ impl Session {
             return Err(state_error("a batch is already open").with_hint(END));
         }
         let catalog = self.database.schema.newest().await;
-        self.batch = Some(Batch { statements: Vec::new(), plan: Plan::new(catalog) });
+        self.batch =
+            Some(Batch { statements: Vec::new(), texts: Vec::new(), plan: Plan::new(catalog) });
         Ok(ResultSet::done(Command::StartBatch))
     }
 
@@ -79,7 +83,7 @@ impl Session {
         if batch.statements.is_empty() {
             return Ok(ResultSet::done(Command::RunBatch));
         }
-        let receipt = self.apply_changes(&batch.statements).await?;
+        let receipt = self.apply_noted(&batch.statements, batch.texts.join("; ")).await?;
         Ok(ResultSet::done(Command::RunBatch).committed(receipt))
     }
 }

@@ -29,13 +29,29 @@ impl Session {
             Ast::Schema(SchemaCommand::DropTable { name, .. }) => name.position,
             _ => None,
         };
-        let receipt = self.apply_changes(&[change]).await.map_err(|error| error.at(position))?;
+        let applied = self.apply_noted(&[change], parsed.text.to_string()).await;
+        let receipt = applied.map_err(|error| error.at(position))?;
         Ok(ResultSet::done(tag).committed(receipt))
     }
 
     pub(super) async fn apply_changes(&mut self, changes: &[Change]) -> Result<Receipt> {
         let receipt = self.run_changes(changes).await?.effective_receipt();
         self.has_committed(receipt.clone());
+        Ok(receipt)
+    }
+
+    /// Applies changes, and records their text for `SHOW SCHEMA HISTORY` if they have an effect.
+    pub(super) async fn apply_noted(
+        &mut self,
+        changes: &[Change],
+        text: String,
+    ) -> Result<Receipt> {
+        let made = self.run_changes(changes).await?;
+        let receipt = made.effective_receipt();
+        self.has_committed(receipt.clone());
+        if made.from.is_some() {
+            Box::pin(self.database.note_schema_change(receipt.timestamp, text)).await;
+        }
         Ok(receipt)
     }
 

@@ -30,6 +30,11 @@ impl Session {
                         None => databases.create(&name.text, &[]).await,
                     };
                     created.map_err(|error| error.at(name.position))?;
+                    let (at, text) = (
+                        self.database.client.now()?.latest(),
+                        format!("CREATE DATABASE {}", name.text),
+                    );
+                    Box::pin(self.database.note_schema_change(at, text)).await;
                 }
                 Ok(ResultSet::done(Command::CreateDatabase))
             }
@@ -43,8 +48,13 @@ impl Session {
                 let there = databases.list().await?;
                 let is_there = there.iter().any(|there| there.eq_ignore_ascii_case(&name.text));
                 if is_there || !if_exists {
+                    let (at, text) = (
+                        self.database.client.now()?.latest(),
+                        format!("DROP DATABASE {}", name.text),
+                    );
                     let dropped = databases.drop_database(&name.text).await;
                     dropped.map_err(|error| error.at(name.position))?;
+                    Box::pin(self.database.note_schema_change(at, text)).await;
                 }
                 Ok(ResultSet::done(Command::DropDatabase))
             }

@@ -1,0 +1,69 @@
+//! Makes a database consistent whose groups were salvaged at different times (Y8).
+
+use super::database::Database;
+use crate::query::NO_PARAMS;
+use tables::catalog::{Table, quoted_name};
+use tables::{Result, Value, verify};
+use txn::client::TimestampBound;
+
+impl Database {
+    /// Rebuilds all indexes. Returns a sentence for each index that has changed, and for each
+    /// foreign key with broken references. Nobody else may write meanwhile.
+    ///
+    /// # Errors
+    /// A read or a write has failed.
+    #[doc(hidden)]
+    pub async fn mend(&self) -> Result<Vec<String>> {
+        let catalog = self.schema.fresh_at(&self.client.snapshot(TimestampBound::Strong)?).await?;
+        let mut findings = Vec::new();
+        for table in catalog.tables() {
+            for index in table.indexes() {
+                let changed = verify::rebuild(&self.client, table, index).await?.differences;
+                if changed == 0 {
+                    continue;
+                }
+                let name = index.name();
+                findings.push(format!("index {name}: corrected {changed} entries"));
+                let left = verify::rebuild(&self.client, table, index).await?;
+                findings.extend(left.told.first().map(|first| {
+                    format!(
+                        "index {name} is UNIQUE, but several rows have the same values: {first}"
+                    )
+                }));
+            }
+        }
+        for table in catalog.tables() {
+            for key in &table.definition().foreign_keys {
+                let Some(parent) = catalog.by_id(key.table) else { continue };
+                let query = broken_references(table, &key.columns, parent, &key.referenced);
+                let count = self.parse(&format!("SELECT COUNT(*) {query}"))?;
+                let rows =
+                    self.new_session().run_parsed(&count, &NO_PARAMS).await?.collect().await?;
+                if let Some([Value::Int64(broken @ 1..)]) = rows.first().map(Vec::as_slice) {
+                    let name = &key.name;
+                    findings.push(format!(
+                        "foreign key {name} is broken in {broken} rows: SELECT * {query}"
+                    ));
+                }
+            }
+        }
+        Ok(findings)
+    }
+}
+
+/// The clauses of a query for the rows that refer to a missing one.
+fn broken_references(table: &Table, columns: &[u32], parent: &Table, referenced: &[u32]) -> String {
+    let name = |table: &Table, id: &u32| {
+        let column = table.columns().iter().find(|column| column.id == *id);
+        column.map(|column| quoted_name(&column.name).into_owned()).unwrap_or_default()
+    };
+    let given = columns.iter().map(|id| format!("c.{} IS NOT NULL AND ", name(table, id)));
+    let equal = |(own, other)| format!("p.{} = c.{}", name(parent, other), name(table, own));
+    format!(
+        "FROM {} c WHERE {}NOT EXISTS (SELECT 1 FROM {} p WHERE {})",
+        quoted_name(table.name()),
+        String::from_iter(given),
+        quoted_name(parent.name()),
+        Vec::from_iter(columns.iter().zip(referenced).map(equal)).join(" AND "),
+    )
+}
