@@ -31,6 +31,8 @@ pub struct Gateway {
     pub(crate) web_pages: Arc<WebPages>,
     /// The runtime for SQL statements, if it is not that of the connections.
     pub(crate) statements: Option<tokio::runtime::Handle>,
+    /// The memory for large requests, if it is limited.
+    pub(crate) bodies: Option<Arc<crate::bodies::Bodies>>,
     /// Whether each call is logged.
     pub(crate) logs_requests: bool,
     pub(crate) entrance: Option<Entrance>,
@@ -61,6 +63,7 @@ impl Gateway {
             stop: Arc::default(),
             web_pages: Arc::default(),
             statements: None,
+            bodies: None,
             logs_requests: false,
             entrance: None,
             visitor: None,

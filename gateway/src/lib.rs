@@ -29,6 +29,7 @@
 
 mod admin;
 mod ambient;
+mod bodies;
 mod convert;
 mod data;
 mod deadline;

@@ -1,6 +1,7 @@
 //! Serves all services, as gRPC and as JSON, over network connections.
 
 use crate::Gateway;
+use crate::bodies::{self, Bodies};
 use crate::convert::failure;
 use crate::deadline;
 use crate::faults::FaultService;
@@ -44,6 +45,9 @@ const PING_ANSWER: Duration = Duration::from_secs(20);
 /// Maximum number of calls per connection that the client may cancel before the server has read
 /// them. If there are more, the server closes the connection.
 const CANCELLED_MAX: usize = 10_000;
+/// The unread bytes of one HTTP/2 connection. Each request that waits for memory takes up to 1 MiB
+/// of them, and must not hold up the others.
+const CONNECTION_WINDOW_BYTES: u32 = 128 << 20;
 
 /// Creates a gRPC service with the message size limits. The service accepts gzip.
 macro_rules! service {
@@ -86,6 +90,13 @@ impl Gateway {
         Gateway { statements: Some(runtime), ..self }
     }
 
+    /// Limits the total size of the large requests that are in progress.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_request_bytes(self, bytes: usize) -> Gateway {
+        Gateway { bodies: Some(Arc::new(Bodies::new(bytes))), ..self }
+    }
+
     /// Serves connections from a listener until `stop` completes, and then waits for calls in
     /// progress. Clients can use gRPC, or JSON over HTTP.
     ///
@@ -125,6 +136,7 @@ impl Gateway {
         let router = routes
             .into_axum_router()
             .layer(from_fn_with_state(self.statements.clone(), run_statements_apart))
+            .layer(from_fn_with_state(self.bodies.clone(), bodies::reserve))
             .layer(from_fn_with_state(self.stop.clone(), stop::guard))
             .layer(from_fn_with_state(Arc::new(self.clone()), users::guard))
             .layer(from_fn_with_state(Arc::new(self.clone()), web_pages::guard))
@@ -133,6 +145,7 @@ impl Gateway {
         let routes = Routes::from(with_refusals::<C::ConnectInfo>(router, refusal));
         let served = tonic::transport::Server::builder()
             .accept_http1(true)
+            .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .http2_keepalive_interval(Some(PING_EVERY))
             .http2_keepalive_timeout(Some(PING_ANSWER))
             .http2_max_pending_accept_reset_streams(Some(CANCELLED_MAX))

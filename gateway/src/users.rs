@@ -54,6 +54,8 @@ pub(crate) struct Entrance {
     guard: Arc<Guard>,
     /// Finds the other end of a request's connection.
     peer: fn(&Extensions) -> Option<&Peer>,
+    /// Tells the connection that one of its requests was admitted (Y18).
+    admitted: fn(&Extensions),
 }
 
 /// The authenticated caller of one call.
@@ -72,8 +74,13 @@ impl Gateway {
     /// Lets `guard` decide who may call. `peer` finds the other end of a request's connection.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_guard(self, guard: Arc<Guard>, peer: fn(&Extensions) -> Option<&Peer>) -> Gateway {
-        Gateway { entrance: Some(Entrance { guard, peer }), ..self }
+    pub fn with_guard(
+        self,
+        guard: Arc<Guard>,
+        peer: fn(&Extensions) -> Option<&Peer>,
+        admitted: fn(&Extensions),
+    ) -> Gateway {
+        Gateway { entrance: Some(Entrance { guard, peer, admitted }), ..self }
     }
 
     /// Whether callers need to be users.
@@ -260,6 +267,7 @@ pub(crate) async fn guard(
         Ok(visitor) => Arc::new(visitor),
         Err(status) => return refuse(is_grpc, status),
     };
+    (entrance.admitted)(request.extensions());
     request.extensions_mut().insert(visitor.clone());
     if !visitor.guard.expects_users() {
         return next.run(request).await;

@@ -218,6 +218,10 @@ async fn run(
             } else {
                 finish_batch(database, &name).await
             };
+            if let Some(first) = commits.first() {
+                let texts = rest.iter().take(commits.len()).map(|ddl| ddl.parsed().text());
+                database.note_schema_change(*first, Vec::from_iter(texts).join("; ")).await;
+            }
             metadata.commit_timestamps.extend(commits.into_iter().map(convert::write_timestamp));
             result.map_err(schema_status)?;
         }

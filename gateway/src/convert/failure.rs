@@ -56,7 +56,11 @@ fn describe(error: &Error, request: Request, sql: &str) -> Status {
         };
         text.push_str(&format!("{end}{}", capitalised(hint)));
     }
-    if code == Code::Aborted { aborted(&text) } else { Status::new(code, limited(text)) }
+    match code {
+        Code::Aborted => aborted(&text),
+        Code::ResourceExhausted => overloaded(&text),
+        _ => Status::new(code, limited(text)),
+    }
 }
 
 /// Returns an error's message, including the phrases that Cloud Spanner applications match on.

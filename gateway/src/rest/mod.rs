@@ -103,6 +103,7 @@ pub(crate) fn error(status: &Status) -> Response {
         Code::InvalidArgument | Code::FailedPrecondition | Code::OutOfRange => {
             StatusCode::BAD_REQUEST
         }
+        Code::Cancelled => StatusCode::from_u16(499).expect("a valid code"),
         Code::Unauthenticated => StatusCode::UNAUTHORIZED,
         Code::PermissionDenied => StatusCode::FORBIDDEN,
         Code::NotFound => StatusCode::NOT_FOUND,

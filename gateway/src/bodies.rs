@@ -1,0 +1,76 @@
+//! Reserves memory for a large request before its body is read (Y18).
+
+use crate::convert::failure;
+use crate::server::{is_grpc, refuse};
+use axum::body::{Body, HttpBody};
+use axum::extract::{Request, State};
+use axum::middleware::Next;
+use axum::response::Response;
+use futures::{StreamExt, stream};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+
+/// A smaller body needs no reservation.
+const SMALL_BYTES: usize = 256 << 10;
+/// The assumed size of a body that does not state its own.
+const UNKNOWN_BYTES: usize = 10 << 20;
+/// How long a request waits for the memory.
+const WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// The memory for the bodies of all requests in progress, in KiB.
+pub(crate) struct Bodies {
+    free: Semaphore,
+    total: u32,
+}
+
+impl Bodies {
+    pub fn new(bytes: usize) -> Bodies {
+        let total = u32::try_from(bytes >> 10).unwrap_or(u32::MAX);
+        Bodies { free: Semaphore::new(total as usize), total }
+    }
+}
+
+/// Holds a request back until its body fits. A body above the limit waits until it is alone.
+pub(crate) async fn reserve(
+    State(bodies): State<Option<Arc<Bodies>>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let Some(bodies) = bodies else { return next.run(request).await };
+    let is_grpc = is_grpc(request.headers());
+    let (head, body) = request.into_parts();
+    let (bytes, body) = match body.size_hint().exact() {
+        Some(bytes) => (usize::try_from(bytes).unwrap_or(usize::MAX), body),
+        None if is_grpc => message_bytes(body).await,
+        None => (UNKNOWN_BYTES, body),
+    };
+    let request = Request::from_parts(head, body);
+    if bytes < SMALL_BYTES {
+        return next.run(request).await;
+    }
+    let needed = u32::try_from(bytes >> 10).unwrap_or(u32::MAX).min(bodies.total);
+    match timeout(WAIT_MAX, bodies.free.acquire_many(needed)).await {
+        Ok(_reserved) => next.run(request).await,
+        Err(_) => refuse(is_grpc, failure::overloaded("the server has too many large requests")),
+    }
+}
+
+/// Reads the length that begins a gRPC message, and returns it with the whole body.
+async fn message_bytes(body: Body) -> (usize, Body) {
+    let mut rest = body.into_data_stream();
+    let (mut read, mut prefix) = (Vec::new(), Vec::new());
+    while prefix.len() < 5
+        && let Some(part) = rest.next().await
+    {
+        let is_broken = part.as_ref().map(|part| prefix.extend(part.iter().take(5))).is_err();
+        read.push(part);
+        if is_broken {
+            break;
+        }
+    }
+    let length = prefix.get(1..5).and_then(|length| length.try_into().ok());
+    let bytes = length.map_or(0, u32::from_be_bytes) as usize;
+    (bytes, Body::from_stream(stream::iter(read).chain(rest)))
+}
