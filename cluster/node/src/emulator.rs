@@ -40,10 +40,13 @@ pub fn embedded_guard(universe: &client::Universe) -> Arc<Guard> {
             if !request.new_users().is_empty() {
                 told.expect_users();
             }
+            let is_change = !request.changes_no_user();
             let (reply, guard) = (service(account, request), told.clone());
             Box::pin(async move {
                 let reply = reply.await;
-                guard.refresh().await;
+                if is_change {
+                    guard.refresh().await;
+                }
                 reply
             })
         })
@@ -71,6 +74,7 @@ impl EmulatorPages {
             query_memory,
             listeners: Vec::new(),
             is_tls: false,
+            server: None,
         };
         let stats = universe.stats();
         let founding = Founding {

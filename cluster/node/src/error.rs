@@ -34,6 +34,6 @@ pub enum Error {
         cause: String,
     },
     /// The universe no longer has this node, for the given reason.
-    #[error("this node was removed from the universe: {0}")]
+    #[error("this node cannot stay in the universe: {0}")]
     Removed(String),
 }

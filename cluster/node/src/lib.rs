@@ -16,6 +16,7 @@
 //!
 //! This crate is a part of the `meridian` command, and offers no API to programs.
 
+mod backups;
 mod console;
 mod emulator;
 mod error;
@@ -28,5 +29,6 @@ mod threads;
 pub use emulator::{EmulatorPages, embedded_guard};
 pub use error::Error;
 pub use lifecycle::{LOG, Options, Stop, run};
+pub use program::DroppedLines;
 pub use spanner_api::{serve_spanner_api, spanner_gateway};
 pub use threads::Threads;

@@ -1,18 +1,24 @@
 //! Runs a server from startup to shutdown.
 
+use crate::backups::Backups;
 use crate::console::{Cluster, ConsolePort};
 use crate::port::Port;
-use crate::program::Parts;
+use crate::program::{DroppedLines, Parts, ServerParts};
 use crate::spanner_api::Api;
 use crate::{Error, Threads, spanner_gateway};
-use access::{Account, NewUser, Rank, Request, Verifier};
+use access::{Account, NewUser, Question, Rank, Request, Verifier};
+use backup::internal::Scheduler;
 use cluster::Server;
 use cluster::config::Config;
 use cluster::internal::{Extras, Handle, Program};
 use futures::FutureExt;
-use futures::future::{BoxFuture, select_all};
+use futures::future::{BoxFuture, join_all, select_all};
 use gateway::Origin;
+use meridian_command::backups::catalog;
 use meridian_console::{Console, Recorder};
+use proto::NodeId;
+use proto::universe::NodeState;
+use serde_json::Value;
 use sql::Databases;
 use std::future::pending;
 use std::path::PathBuf;
@@ -32,6 +38,8 @@ const LOG_EVERY: Duration = Duration::from_secs(5);
 const GRACE_MAX: Duration = Duration::from_secs(5);
 /// The pause between two attempts to create the first user.
 const RETRY_EVERY: Duration = Duration::from_secs(1);
+/// The long statements that compute at once, for each core (Y17).
+const SLOTS_PER_CORE: usize = 2;
 
 /// The parts of a node.
 pub struct Options {
@@ -51,6 +59,12 @@ pub struct Options {
     pub admin_password: Option<Verifier>,
     /// The file of the access log, if it is not in the data folder.
     pub access_log: Option<PathBuf>,
+    /// The file with the lists of revoked certificates.
+    pub revoked: Option<PathBuf>,
+    /// The free bytes below which the disk counts as full, in place of the default.
+    pub disk_reserve: Option<u64>,
+    /// See [`DroppedLines`].
+    pub dropped_lines: DroppedLines,
 }
 
 /// A request to stop a node.
@@ -78,6 +92,8 @@ pub async fn run(
         unready: Some("the node has not opened all its ports"),
         access_log: options.access_log.clone(),
         creates_users: options.admin_password.is_some(),
+        revoked: options.revoked.clone(),
+        disk_reserve: options.disk_reserve,
     };
     let server = tokio::select! {
         started = start_server(options.config.clone(), extras) => started?,
@@ -124,18 +140,11 @@ async fn serve(
     let Options { config, spanner_listen, origins, query_memory, admin_password, .. } = &options;
     let handle = server.handle();
     let guard = handle.guard().clone();
-    let databases = databases(server);
+    let databases = databases(server)?;
     databases.query_memory().set_limit(*query_memory);
     let recorder = Recorder::new(vec![handle.node().clone()], databases.clone());
     statements.handle().spawn(recorder.clone().run());
-    let listeners = listeners(server, &options).await;
-    let parts = Arc::new(Parts {
-        recorder: recorder.clone(),
-        guard: guard.clone(),
-        query_memory: *query_memory,
-        listeners,
-        is_tls: config.security.is_tls(),
-    });
+    let parts = parts(server, &options, &recorder, statements).await;
     handle.attach(parts.clone());
     // The console opens first, because it must show a cluster that cannot serve.
     let mut serving = vec![pending().boxed()];
@@ -147,13 +156,15 @@ async fn serve(
     if let Some(password) = admin_password {
         create_admin(&handle, password.clone()).await;
     }
-    let gateway = spanner_gateway(databases.clone(), origins.clone(), statements, guard);
+    let gateway =
+        spanner_gateway(databases.clone(), origins.clone(), statements, guard, *query_memory);
     statements.handle().spawn(async move { databases.work().await });
     if let Some(address) = spanner_listen {
         let port = Port::bind("--spanner-listen", address).await?;
         config.security.check_listen(port.address, config.insecure).map_err(Error::ApiExposed)?;
         info!(target: LOG, "serving the API of Cloud Spanner on {}", port.address);
         let open = Api::open(port, config.security.clone(), gateway, server.connection_limit())?;
+        parts.server.iter().for_each(|of| of.pulses.lock().push(("api", open.threads.pulse())));
         serving.push((&mut api.insert(open).serving).boxed());
     }
     handle.set_unready(None);
@@ -164,6 +175,34 @@ async fn serve(
     on_ready(&report_ready(config.node, server));
     console.iter().for_each(|console| on_ready(&format!("console: {}", console.link())));
     select_all(serving).await.0
+}
+
+/// Assembles what the program adds to the node, and starts the scheduled backups.
+async fn parts(
+    server: &Server,
+    options: &Options,
+    recorder: &Arc<Recorder>,
+    statements: &Threads,
+) -> Arc<Parts> {
+    let (handle, node) = (server.handle(), NodeId(options.config.node));
+    let universe = handle.map().founding.cluster.clone();
+    let backups =
+        Backups::new(Scheduler { client: server.client(), catalog: catalog(), universe, node });
+    statements.handle().spawn(backups.clone().work());
+    Arc::new(Parts {
+        recorder: recorder.clone(),
+        guard: handle.guard().clone(),
+        query_memory: options.query_memory,
+        listeners: listeners(server, options).await,
+        is_tls: options.config.security.is_tls(),
+        server: Some(ServerParts {
+            node,
+            backups,
+            pulses: vec![("statements", statements.pulse())].into(),
+            dropped_lines: options.dropped_lines.clone(),
+            last_drop: Default::default(),
+        }),
+    })
 }
 
 /// The ports that admit clients even if the universe has no users.
@@ -229,7 +268,7 @@ async fn stop_api(server: &Server, api: Option<Api>, limit: Duration) -> Duratio
 
 /// Opens the universe's databases. The server needs them for the Cloud Spanner API and for
 /// background work, such as completing schema changes started by clients that have since exited.
-fn databases(server: &Server) -> Arc<Databases> {
+fn databases(server: &Server) -> Result<Arc<Databases>, Error> {
     let levels = server.levels();
     let raise: sql::Raise = Arc::new(move |level| {
         let levels = levels.clone();
@@ -243,7 +282,27 @@ fn databases(server: &Server) -> Arc<Databases> {
             handle.manage_users(&account, account.name().unwrap_or("(console)"), &request).await
         })
     }));
+    let handle = server.handle();
+    let slots = SLOTS_PER_CORE * std::thread::available_parallelism().map_or(1, usize::from);
+    let admitting = databases.serve_as(handle.node().id(), slots);
+    admitting.map_err(|error| Error::Threads(std::io::Error::other(error)))?;
     databases
+        .set_server_service(Arc::new(move |question| ask_all(handle.clone(), question).boxed()));
+    Ok(databases)
+}
+
+/// Puts a question to every node.
+async fn ask_all(
+    server: Handle,
+    question: Question,
+) -> Vec<(NodeId, Result<Value, access::Error>)> {
+    let ask = async |node: NodeId| {
+        let old = || access::Error::Invalid(format!("{node} cannot answer this: upgrade it"));
+        (node, server.ask(node, &question).await.and_then(|answer| answer.ok_or_else(old)))
+    };
+    let map = server.map();
+    let present = map.nodes.values().filter(|info| info.state != NodeState::Removed);
+    join_all(Vec::from_iter(present.map(|info| ask(info.node)))).await
 }
 
 /// Creates the user `admin`, unless the universe has users (U3).

@@ -1,13 +1,19 @@
 //! What a server or the emulator adds to the pages and answers of its node: the metrics of its
 //! work, the measurements for the console, and the warnings about its listeners.
 
+use crate::backups::Backups;
+use crate::threads::Pulse;
 use access::Guard;
-use cluster::internal::Program;
+use cluster::internal::{Condition, Program};
 use futures::future::BoxFuture;
 use meridian_console::Recorder;
+use parking_lot::Mutex;
+use proto::NodeId;
+use sql::internal::Load;
 use std::fmt::Display;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 use txn::histogram::{BOUNDS_US, Histogram};
 use txn::server::tally::Cause;
 
@@ -20,6 +26,35 @@ pub(crate) struct Parts {
     /// The ports that clients use, each with its name for a warning.
     pub listeners: Vec<(String, SocketAddr)>,
     pub is_tls: bool,
+    /// `None` in the emulator.
+    pub server: Option<ServerParts>,
+}
+
+/// The parts that only a server has.
+pub(crate) struct ServerParts {
+    pub node: NodeId,
+    pub backups: Arc<Backups>,
+    /// The pools of threads, by name.
+    pub pulses: Mutex<Vec<(&'static str, Pulse)>>,
+    pub dropped_lines: DroppedLines,
+    /// That number when it was last seen to grow, and the time.
+    pub last_drop: Mutex<(u64, Option<Instant>)>,
+}
+
+/// Returns the number of lines that the log has dropped.
+pub type DroppedLines = Arc<dyn Fn() -> u64 + Send + Sync>;
+
+/// A refusal or a dropped line is reported for this long.
+const RECENT: Duration = Duration::from_secs(60);
+
+impl ServerParts {
+    fn has_dropped_lines(&self) -> bool {
+        let (mut last, count) = (self.last_drop.lock(), (self.dropped_lines)());
+        if count > last.0 {
+            *last = (count, Some(Instant::now()));
+        }
+        last.1.is_some_and(|at| at.elapsed() < RECENT)
+    }
 }
 
 impl Program for Parts {
@@ -29,6 +64,43 @@ impl Program for Parts {
 
     fn measure<'a>(&'a self, topic: &'a str) -> BoxFuture<'a, serde_json::Value> {
         Box::pin(self.recorder.measure(topic))
+    }
+
+    fn conditions(&self) -> Vec<Condition> {
+        let Some(server) = &self.server else { return Vec::new() };
+        let node = server.node;
+        let mut all = server.backups.conditions();
+        for stall in self.stalls() {
+            let hint = "look for long statements with SHOW QUERIES; otherwise restart the server";
+            all.push(Condition::warning("threads", format!("{node}: {stall}"), hint));
+        }
+        if self.recorder.databases().load().since_refusal.is_some_and(|age| age < RECENT) {
+            let message =
+                format!("{node} is overloaded, and has refused statements in the last minute");
+            let hint = "find long statements with SHOW QUERIES, and end them with CANCEL QUERY";
+            all.push(Condition::warning("overload", message, hint).note_if(true));
+        }
+        if server.has_dropped_lines() {
+            let message = format!("{node} has dropped lines of its log");
+            let hint = "check the program that reads its standard error";
+            all.push(Condition::warning("log", message, hint).note_if(true));
+        }
+        all
+    }
+
+    fn stalls(&self) -> Vec<String> {
+        let Some(server) = &self.server else { return Vec::new() };
+        let pulses = server.pulses.lock();
+        let stalled = pulses.iter().filter(|(_, pulse)| pulse.is_stalled());
+        stalled.map(|(name, _)| format!("the threads `{name}` do not answer")).collect()
+    }
+
+    fn queries(&self) -> BoxFuture<'_, serde_json::Value> {
+        Box::pin(async { serde_json::json!(self.recorder.databases().running_queries().await) })
+    }
+
+    fn cancel_query(&self, id: u64) -> bool {
+        self.recorder.databases().cancel_query(id)
     }
 
     /// U2 and U6.
@@ -118,6 +190,9 @@ impl Parts {
                 age.as_secs_f64(),
             );
         }
+        if let Some(server) = &self.server {
+            page.of_server(server, databases.load());
+        }
         page.0
     }
 }
@@ -126,6 +201,21 @@ impl Parts {
 struct Page(String);
 
 impl Page {
+    fn of_server(&mut self, server: &ServerParts, load: Load) {
+        self.gauge("statements_waiting", "Statements that wait for a processor.", load.waiting);
+        self.counter(
+            "statements_refused_total",
+            "Statements refused under overload.",
+            load.refused,
+        );
+        let help = "Lines of the log that were not read in time.";
+        self.counter("log_lines_dropped_total", help, (server.dropped_lines)());
+        if let Some(oldest) = server.backups.oldest() {
+            let help = "Age of the newest restorable time, in the schedule where it is oldest.";
+            self.gauge("backup_age_seconds", help, oldest.as_secs_f64());
+        }
+    }
+
     fn family(&mut self, name: &str, kind: &str, help: &str) {
         self.0 += &format!("# HELP meridian_{name} {help}\n# TYPE meridian_{name} {kind}\n");
     }

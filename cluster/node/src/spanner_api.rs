@@ -19,6 +19,9 @@ use tokio::time::timeout;
 /// How long the connections have to send the last answers. An idle client may not confirm the end
 /// of its connection, so the wait needs a limit.
 const CLOSE_WITHIN: Duration = Duration::from_millis(500);
+/// Large requests may take this fraction of the memory limit, because a server holds several forms
+/// of each (Y18).
+const REQUESTS_SHARE: usize = 16;
 
 /// Creates the Cloud Spanner API of `databases`. It runs SQL on the threads `statements`, and
 /// accepts requests from the web pages of `origins`, and from the callers that `guard` admits.
@@ -27,11 +30,17 @@ pub fn spanner_gateway(
     origins: Vec<Origin>,
     statements: &Threads,
     guard: Arc<Guard>,
+    query_memory: usize,
 ) -> Gateway {
     Gateway::over(databases)
         .with_origins(origins)
         .with_statements_on(statements.handle().clone())
-        .with_guard(guard, |extensions| extensions.get().map(Caller::peer))
+        .with_request_bytes(query_memory / REQUESTS_SHARE)
+        .with_guard(
+            guard,
+            |extensions| extensions.get().map(Caller::peer),
+            |extensions| extensions.get().into_iter().for_each(Caller::set_known),
+        )
 }
 
 /// Serves the Cloud Spanner API on a port until `close` completes.
@@ -59,7 +68,7 @@ pub(crate) struct Api {
     close: oneshot::Sender<()>,
     /// Completes if the port is no longer served.
     pub serving: BoxFuture<'static, Result<(), Error>>,
-    _threads: Threads,
+    pub threads: Threads,
 }
 
 impl Api {
@@ -79,7 +88,7 @@ impl Api {
         let serving = threads.run(port.serve(|listener| {
             serve_spanner_api(served, listener, security, limit, closed.map(drop))
         }));
-        Ok(Api { gateway, close, serving, _threads: threads })
+        Ok(Api { gateway, close, serving, threads })
     }
 
     /// Gives open transactions the time `grace` to end, aborts the others, and closes the port.

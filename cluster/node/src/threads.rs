@@ -6,7 +6,10 @@
 
 use crate::Error;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use std::num::NonZero;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
 use tokio::runtime::{Builder, Handle, Runtime};
 
 /// The stack size of each thread, in bytes. A query may need 3 MiB while it runs. With the default
@@ -15,6 +18,19 @@ const STACK_BYTES: usize = 8 << 20;
 /// The threads for statements, per core. A long query takes up to one per core, so short statements
 /// still find a thread beside several long ones.
 const STATEMENT_THREADS_PER_CORE: usize = 4;
+
+const PULSE_EVERY: Duration = Duration::from_secs(1);
+/// Threads are stalled if they have not run a short task for this long.
+const STALLED_AFTER: Duration = Duration::from_secs(10);
+
+/// When a pool has last run its short task.
+pub(crate) struct Pulse(Weak<Mutex<Instant>>);
+
+impl Pulse {
+    pub fn is_stalled(&self) -> bool {
+        self.0.upgrade().is_some_and(|last| last.lock().elapsed() > STALLED_AFTER)
+    }
+}
 
 /// A pool of threads. Dropping it drops its tasks, without waiting for those that are running.
 pub struct Threads {
@@ -50,6 +66,19 @@ impl Threads {
     /// The handle that runs tasks on these threads.
     pub fn handle(&self) -> &Handle {
         &self.handle
+    }
+
+    /// Starts a task that shows whether these threads still work (Y15).
+    pub(crate) fn pulse(&self) -> Pulse {
+        let last = Arc::new(Mutex::new(Instant::now()));
+        let pulse = Pulse(Arc::downgrade(&last));
+        self.handle.spawn(async move {
+            loop {
+                tokio::time::sleep(PULSE_EVERY).await;
+                *last.lock() = Instant::now();
+            }
+        });
+        pulse
     }
 
     /// Starts serving a port on these threads. The result completes when that ends.

@@ -10,6 +10,7 @@ use futures::FutureExt;
 use meridian_node::{Options, Stop};
 use serde_json::Value;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
@@ -114,6 +115,9 @@ impl Universe {
             console_hosts: vec!["console.example".into()],
             admin_password: (node == 1).then(|| Verifier::new(PASSWORD).expect("a good password")),
             access_log: None,
+            revoked: None,
+            disk_reserve: None,
+            dropped_lines: Arc::new(|| 0),
         };
         let ((stop, stopped), (line, lines)) = (oneshot::channel(), mpsc::unbounded_channel());
         let stopped = stopped.map(|_| Stop { reason: "the test", drain: None });
