@@ -129,6 +129,8 @@ enum Command {
     Watch(commands::watch::Arguments),
     /// Create a universe or one database from a backup.
     Restore(commands::restore::Arguments),
+    /// Write a backup from the folders that are left after a majority is lost.
+    Salvage(commands::salvage::Arguments),
     /// Run a cluster of processes on this host until Ctrl-C.
     #[command(after_help = commands::demo::AFTER_HELP)]
     Demo(commands::demo::Arguments),
@@ -178,6 +180,7 @@ fn main() -> ExitCode {
     let result = match command {
         Command::Sql(arguments) => block_on(commands::sql::run(arguments)),
         Command::Import(arguments) => block_on(commands::import::run(arguments)),
+        Command::Salvage(arguments) => commands::salvage::run(&arguments),
         Command::Backup(arguments) => block_on(commands::backup::run(arguments)),
         Command::Dump(arguments) => block_on(commands::dump::run(arguments)),
         Command::Watch(arguments) => block_on(commands::watch::run(arguments)),

@@ -15,8 +15,8 @@ pub fn check_all(matches: &ArgMatches) -> Result<(), String> {
 pub fn check(path: &Path) -> Result<(), String> {
     match path.to_string_lossy().split_once(":/") {
         Some((scheme, _)) if !scheme.contains('/') => Err(format!(
-            "unknown scheme {scheme}://; only local files and folders are supported\n\
-             Hint: mount the store, or copy the files with its own tool"
+            "unknown scheme {scheme}://; only local files and folders are supported, and s3:// \
+             for backups\nHint: mount the store, or copy the files with its own tool"
         )),
         _ => Ok(()),
     }

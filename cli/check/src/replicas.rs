@@ -1,7 +1,7 @@
 //! `meridian check replicas`: compares the replicas of every group on disk.
 
 mod compare;
-mod folders;
+pub mod folders;
 
 use compare::{Line, compare};
 use indicatif::{ProgressBar, ProgressStyle};

@@ -30,16 +30,22 @@ impl Exit {
 
     /// Like [`report`](Self::report), but returns the code as a number.
     pub fn print(self) -> u8 {
-        let (code, message) = match self {
-            Exit::Failed(message) => (1, message),
-            Exit::Usage(message) => (2, message),
-            Exit::Disk(message) => (74, message),
-            Exit::Interrupted(message) => (130, message),
-        };
-        if !message.is_empty() {
-            eprintln!("meridian: {message}");
+        if !self.message().is_empty() {
+            eprintln!("meridian: {}", self.message());
         }
-        code
+        match self {
+            Exit::Failed(_) => 1,
+            Exit::Usage(_) => 2,
+            Exit::Disk(_) => 74,
+            Exit::Interrupted(_) => 130,
+        }
+    }
+
+    /// The message, which may be empty.
+    pub fn message(&self) -> &str {
+        let (Exit::Failed(text) | Exit::Usage(text) | Exit::Disk(text) | Exit::Interrupted(text)) =
+            self;
+        text
     }
 }
 

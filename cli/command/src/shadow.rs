@@ -56,7 +56,11 @@ pub async fn read_only(database: &Database) -> Result<Arc<Database>, sql::Error>
     database.as_user(&Arc::new(reader)).await
 }
 
-fn mirror(from: &Path, to: &Path) -> io::Result<()> {
+/// Fills a folder with links to the table files of another, and with copies of its other files.
+///
+/// # Errors
+/// A file cannot be read or written.
+pub fn mirror(from: &Path, to: &Path) -> io::Result<()> {
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         let (from, to) = (entry.path(), to.join(entry.file_name()));

@@ -13,6 +13,7 @@ mod replicas;
 mod samples;
 mod status;
 mod users;
+mod verify;
 
 pub use connection::Connection;
 
@@ -73,6 +74,9 @@ pub enum Command {
     /// Return the disk space of deleted rows and old versions now.
     #[command(after_help = compact::AFTER_HELP)]
     Compact(compact::Arguments),
+    /// Let every server verify the checksums of its files now.
+    #[command(after_help = verify::AFTER_HELP)]
+    Verify(verify::Arguments),
     /// Set the length of the leaders' leases.
     #[command(after_help = lease::AFTER_HELP)]
     Lease(lease::Arguments),
@@ -299,6 +303,7 @@ pub async fn run(command: Command) -> Result<(), Exit> {
             data_placement::move_directory(&target, &directory, to).await
         }
         Command::Compact(arguments) => compact::run(arguments).await,
+        Command::Verify(arguments) => verify::run(arguments).await,
         Command::Lease(arguments) => lease::run(arguments).await,
         Command::Clock(arguments) => clock::run(arguments).await,
     }
@@ -312,10 +317,8 @@ async fn connect(cluster: &Connect) -> Result<(Connection, ClusterState), Exit> 
 
 async fn show_status(arguments: StatusArguments) -> Result<(), Exit> {
     let (connection, mut cluster) = connect(&arguments.cluster).await?;
-    gather::add_listeners(&mut cluster, |node| {
-        connection.question(node, Question::Listeners).map(Result::ok)
-    })
-    .await;
+    let ask = |node, question| connection.question(node, question).map(Result::ok);
+    gather::add_warnings(&mut cluster, ask).await;
     let pace = |node, others| connection.question(node, Question::Pace(others)).map(Result::ok);
     gather::add_pace(&mut cluster, pace).await;
     let mut out = io::stdout();

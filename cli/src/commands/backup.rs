@@ -1,9 +1,11 @@
 //! `meridian backup`: writes a universe's tables, as of one timestamp, to files. This module also
 //! has helpers shared with `meridian restore` and `meridian check backup`.
 
+pub mod place;
 pub mod served;
 
-use backup::{BackupError, Manifest, Progress, Wanted, back_up, back_up_database, from_text, text};
+use backup::internal::{Output, back_up_to};
+use backup::{BackupError, Manifest, Progress, Wanted, from_text, text};
 use clap::Args;
 use indicatif::{HumanBytes, HumanCount};
 use meridian_command::backups::catalog;
@@ -11,9 +13,9 @@ use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use meridian_command::output::progress::ProgressDisplay;
 use meridian_command::target::Target;
+use place::{Encryption, Place};
 use serde::{Deserialize, Serialize};
-use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use truetime::Timestamp;
 use txn::client::Client;
 
@@ -25,7 +27,12 @@ last: a folder that has it is complete.
 An incremental backup (--since) contains the changes since an earlier one. To restore it, you need
 that one and all backups that it is based on: keep them side by side. Make a full backup now and
 then. The earlier backup may have any age: changes that are older than the retention period are
-found by comparing rows.
+found by comparing rows. With --history, the backup keeps every version since the earlier one, and
+fails if the universe no longer has them all. CREATE BACKUP SCHEDULE lets the servers take such
+backups continuously.
+
+For s3://, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION, and AWS_ENDPOINT_URL for
+another service than Amazon's.
 
 With --database, the backup contains only the database that has this name at the timestamp. An
 incremental backup then needs an earlier backup of the same database.
@@ -41,6 +48,7 @@ Examples:
   meridian backup --connect db1:7100 --to /backups/tuesday --since /backups/monday
   meridian backup --data ./universe --to ./before --at 2026-03-01T12:00:00Z
   meridian backup --connect db1:7100 --database shop --to /backups/shop
+  meridian backup --connect db1:7100 --to s3://backups/monday --key-file backup.key
   meridian check backup /backups/tuesday         verify the checksums of all files
   meridian restore --from /backups/tuesday --data ./copy";
 
@@ -57,26 +65,47 @@ pub struct Arguments {
 /// What to back up, and where.
 #[derive(Clone, Debug, Args, Serialize, Deserialize)]
 pub struct Order {
-    /// Write the backup to this folder; each backup needs its own.
+    /// Write the backup to this folder or s3://bucket/prefix; each backup needs its own.
     #[arg(long, value_name = "DIR")]
-    to: PathBuf,
+    to: Place,
     /// Back up only this database [default: all databases].
     #[arg(long, value_name = "NAME")]
     database: Option<String>,
-    /// Back up the state at this timestamp, for example 2026-03-01T12:00:00Z [default: now].
-    #[arg(long, value_name = "TIMESTAMP", value_parser = timestamp)]
+    /// Back up the state at this timestamp, for example 2026-03-01T12:00:00Z or -10m [default: now].
+    #[arg(long, value_name = "TIMESTAMP", value_parser = timestamp, allow_hyphen_values = true)]
     at: Option<Timestamp>,
     /// Write only the changes since this earlier backup of the same universe.
     #[arg(long, value_name = "DIR")]
-    since: Option<PathBuf>,
+    since: Option<Place>,
     /// Discard what an interrupted backup has left in the folder.
     #[arg(long)]
     restart: bool,
+    /// Keep every version since the earlier backup, so that `restore --at` can choose any time.
+    #[arg(long, requires = "since")]
+    #[serde(default)]
+    history: bool,
+    /// Also save the users, with the verifiers of their passwords and tokens.
+    #[arg(long, conflicts_with = "database")]
+    #[serde(default)]
+    with_users: bool,
+    /// Do not compress the files, so that earlier releases can read them.
+    #[arg(long)]
+    #[serde(default)]
+    no_compress: bool,
+    #[command(flatten)]
+    #[serde(default)]
+    encryption: Encryption,
 }
 
 pub(super) fn timestamp(words: &str) -> Result<Timestamp, String> {
-    let expected = || "write it with a time zone, for example 2026-03-01T12:00:00Z".into();
-    from_text(words).ok_or_else(expected)
+    let expected = || "write it with a time zone, for example 2026-03-01T12:00:00Z, or -10m".into();
+    let ago = words.strip_prefix('-').and_then(truetime::spec::parse_duration);
+    ago.map(|ago| now().minus(ago)).or_else(|| from_text(words)).ok_or_else(expected)
+}
+
+/// The time of this machine.
+pub(super) fn now() -> Timestamp {
+    Timestamp::MIN.plus(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
 }
 
 /// Runs the command.
@@ -85,6 +114,7 @@ pub(super) fn timestamp(words: &str) -> Result<Timestamp, String> {
 /// The backup is not possible with this universe, folder or timestamp. The message includes a hint.
 pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     let Arguments { target, order } = arguments;
+    order.since.iter().chain([&order.to]).try_for_each(|place| place.checked().map(drop))?;
     let emulator = match target.folder() {
         Some(folder) => served::connect(folder).await,
         None => None,
@@ -125,7 +155,7 @@ async fn show(
         }
     };
     progress.end();
-    println!("{}: {} in {:.1} s", order.to.display(), line?, began.elapsed().as_secs_f64());
+    println!("{}: {} in {:.1} s", order.to.0.display(), line?, began.elapsed().as_secs_f64());
     Ok(())
 }
 
@@ -136,12 +166,16 @@ async fn write(
     order: &Order,
     report: Report<'_>,
 ) -> Result<String, String> {
-    let Order { to, database, at, since, restart } = order;
-    let request = Wanted { universe, at: *at, since: since.clone(), restart: *restart };
-    let manifest = match database {
-        Some(name) => back_up_database(client, &catalog(), &request, name, to, report).await,
-        None => back_up(client, &catalog(), &request, to, report).await,
+    let Order { to, database, at, since, restart, .. } = order.clone();
+    let wanted = Wanted { universe, at, since: since.map(|place| place.0), restart };
+    let output = Output {
+        compresses: !order.no_compress,
+        keeps_history: order.history,
+        saves_users: order.with_users,
+        ..Output::plain(order.encryption.store().map_err(|exit| exit.message().to_owned())?)
     };
+    let name = database.as_deref();
+    let manifest = back_up_to(&output, client, &catalog(), &wanted, name, &to.0, report).await;
     Ok(line(&manifest.map_err(|error| with_hint(&error))?))
 }
 

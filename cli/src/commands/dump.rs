@@ -58,6 +58,10 @@ pub struct Arguments {
     /// there.
     #[arg(long, value_name = "DIR")]
     csv: Option<PathBuf>,
+    /// Write the schema and the rows of this time, such as 2026-03-01T12:00:00Z, or -10m for ten
+    /// minutes ago. It must lie within the retention.
+    #[arg(long, value_name = "TIME", value_parser = super::backup::timestamp, allow_hyphen_values = true)]
+    at: Option<truetime::Timestamp>,
 }
 
 /// Runs the command.
@@ -74,7 +78,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
 
 async fn dump(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
     let database = arguments.choice.open(opened).await?;
-    let mut snapshot = KeptSnapshot::begin(&database).await?;
+    let mut snapshot = KeptSnapshot::begin(&database, arguments.at).await?;
     let written = interrupt::or_stopped(write(&database, &mut snapshot, arguments)).await;
     snapshot.release().await;
     written

@@ -163,8 +163,13 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     threads.handle().spawn(guard.clone().follow());
     guard.refresh().await;
     let origins = arguments.allow_origin.clone();
-    let gateway =
-        spanner_gateway(universe.databases().live().clone(), origins, &threads, guard.clone());
+    let gateway = spanner_gateway(
+        universe.databases().live().clone(),
+        origins,
+        &threads,
+        guard.clone(),
+        arguments.query_memory,
+    );
     let mut gateway = configure(&arguments, &universe, gateway, &schema).await?;
     if listener.local_addr().map_err(Exit::failed)?.ip().is_loopback() {
         gateway = gateway.with_local_names_only();

@@ -11,6 +11,7 @@ pub mod import;
 pub mod lab;
 pub mod pages;
 pub mod restore;
+pub mod salvage;
 pub mod server;
 pub mod sim;
 pub mod sql;

@@ -2,8 +2,12 @@
 //! a backup into any universe.
 
 mod database;
+mod table;
+mod users;
 
-use super::backup::{per_second, refused};
+use super::backup::place::{Encryption, Place};
+use super::backup::{per_second, refused, timestamp};
+use backup::internal::open_at;
 use backup::{Chain, restore, text};
 use clap::Args;
 use client::Universe;
@@ -14,9 +18,9 @@ use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use meridian_command::output::progress::ProgressDisplay;
 use meridian_command::target::{Opened, Target};
-use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::Instant;
+use truetime::Timestamp;
 
 const AFTER_HELP: &str = "\
 Without --database, the universe must be empty. Its numbers of groups, nodes and replicas need not
@@ -31,6 +35,12 @@ do not change. The name must be free: `main` always exists, so it needs --as. On
 this database are verified. If such a restore is interrupted, no database appears, and the next
 attempt starts from the beginning.
 
+With --table, the rows of one table become a new table of a database that is in use. It has the
+columns and the primary key, but no indexes, defaults or constraints.
+
+--at needs a backup with --history, or the target of a schedule. `meridian check backup` prints the
+times that can be restored.
+
 Placement options and version_retention_period are not restored: set them again in SQL.
 
 An incremental backup needs all backups that it is based on. They are searched at their former paths
@@ -40,23 +50,38 @@ Examples:
   meridian restore --from /backups/tuesday --connect new1:7100,new2:7100
   meridian restore --from /backups/tuesday --data ./copy --replicas 3 --groups 8
   meridian restore --from /backups/tuesday --connect db1:7100 --database shop --as shop_tuesday
+  meridian restore --from s3://backups/main --at -2h --connect db1:7100 --table orders --as old_orders
   meridian sql --data ./copy -e 'SELECT COUNT(*) FROM flights'";
 
 /// Arguments for `meridian restore`.
 #[derive(Debug, Args)]
-#[command(after_help = AFTER_HELP)]
+#[command(after_help = AFTER_HELP, group = clap::ArgGroup::new("part").multiple(true))]
 pub struct Arguments {
-    /// Read the backup from this folder.
+    /// Read the backup from this folder or s3://bucket/prefix, or from the target of a schedule.
     #[arg(long, value_name = "DIR")]
-    from: PathBuf,
+    from: Place,
+    /// Restore the state at this time, for example 2026-03-01T12:00:00Z or -10m [default: the newest].
+    #[arg(long, value_name = "TIMESTAMP", value_parser = timestamp, allow_hyphen_values = true)]
+    at: Option<Timestamp>,
+    #[command(flatten)]
+    encryption: Encryption,
     #[command(flatten)]
     target: Target,
     /// Restore only this database of the backup; the universe may have other databases.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", group = "part")]
     database: Option<String>,
-    /// Give the restored database this name [default: its name in the backup].
-    #[arg(long = "as", value_name = "NEW", requires = "database")]
+    /// Restore only the rows of this table, into the database of the same name (--database, or main).
+    #[arg(long, value_name = "NAME", group = "part")]
+    table: Option<String>,
+    /// Give the restored table, or else the database, this name [default: its name in the backup].
+    #[arg(long = "as", value_name = "NEW", requires = "part")]
     new_name: Option<String>,
+    /// Also restore the users, if the backup has them and the universe has none.
+    #[arg(long, conflicts_with = "part")]
+    with_users: bool,
+    /// Let a cluster without users have the data of a universe that had some.
+    #[arg(long, conflicts_with = "with_users")]
+    without_users: bool,
     /// Create the universe with this many data groups (with --data).
     #[arg(long, value_name = "N", conflicts_with = "connect")]
     groups: Option<u32>,
@@ -67,8 +92,10 @@ pub struct Arguments {
 /// # Errors
 /// This backup cannot be restored into this universe. The message includes a hint.
 pub async fn run(arguments: Arguments) -> Result<(), Exit> {
-    let backup = Chain::open(&arguments.from).map_err(refused)?;
-    let chosen = arguments.database.as_deref().map(|name| Chosen::find(&backup, name));
+    let (store, from) = (arguments.encryption.store()?, arguments.from.checked()?);
+    let backup = open_at(&store, from, arguments.at).map_err(refused)?;
+    let name = arguments.database.as_deref().or(arguments.table.as_ref().map(|_| "main"));
+    let chosen = name.map(|name| Chosen::find(&backup, name));
     let chosen = chosen.transpose()?;
     if chosen.is_none() {
         check(&backup)?;
@@ -79,15 +106,49 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         None => builder,
     };
     let opened = arguments.target.open_with(builder).await?;
-    let result = match &chosen {
-        Some(chosen) => chosen.write(&opened, arguments.new_name.as_deref()).await,
-        None => write(&opened, &backup).await,
+    let result = async {
+        users::prepare(&arguments, &opened, backup.extras()).await?;
+        let new_name = arguments.new_name.as_deref();
+        match (&chosen, &arguments.table) {
+            (Some(chosen), Some(name)) => {
+                return table::write(chosen, name, &opened, new_name).await;
+            }
+            (Some(chosen), None) => chosen.write(&opened, new_name).await?,
+            (None, _) => write(&opened, &backup).await?,
+        }
+        if !arguments.with_users {
+            eprintln!("meridian: note: no users were restored, and no grants to users");
+        }
+        Ok(())
     };
-    if result.is_ok() {
-        eprintln!("meridian: note: a backup contains no users, and no grants to users");
+    let result = result.await;
+    opened.close();
+    result?;
+    if !backup.extras().is_salvaged || arguments.table.is_some() {
+        return Ok(());
     }
+    // An embedded universe reads the restored schema of `main` only when it opens.
+    let opened = arguments.target.open_with(Universe::builder()).await?;
+    let result = mend(&opened, arguments.new_name.as_deref().or(name)).await;
     opened.close();
     result
+}
+
+/// Y8: rebuilds the indexes of a salvaged backup, and lists broken foreign keys.
+async fn mend(opened: &Opened, only: Option<&str>) -> Result<(), Exit> {
+    let databases = opened.database().databases().clone();
+    let names = match only {
+        Some(name) => vec![name.to_owned()],
+        None => databases.list().await.map_err(Exit::failed)?,
+    };
+    for name in names {
+        let database = databases.open(&name).await.map_err(Exit::failed)?;
+        for finding in database.mend().await.map_err(Exit::failed)? {
+            println!("database {name}: {finding}");
+        }
+    }
+    println!("the backup was salvaged: its indexes are rebuilt, and its foreign keys are checked");
+    Ok(())
 }
 
 /// Verifies the checksum of every file in a backup and its bases.

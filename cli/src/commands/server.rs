@@ -92,7 +92,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         return print_config(&effective, &unknown_variables);
     }
     let settings = Settings::new(&effective)?;
-    logs::start(&settings)?;
+    let (_log, dropped_lines) = logs::start(&settings)?;
     for warning in unknown_variables {
         tracing::warn!(target: LOG, "{warning}");
     }
@@ -105,6 +105,9 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         console_hosts: settings.console_hosts(),
         admin_password: settings.admin_password_file.as_deref().map(admin_password).transpose()?,
         access_log: settings.access_log.clone(),
+        revoked: settings.tls_crl.clone(),
+        disk_reserve: settings.disk_reserve,
+        dropped_lines,
         config: settings.config()?,
     };
     meridian_node::run(options, stop, print_ready).await.map_err(|error| match error {

@@ -19,6 +19,7 @@ const SERVER: &str = "node.toml";
 
 /// Open disks. Their folders stay locked until the value is dropped.
 pub struct Disks {
+    /// The storage of each node.
     pub engines: BTreeMap<NodeId, Rocks>,
     _locks: Vec<File>,
 }
@@ -71,6 +72,55 @@ pub fn open_disks(folders: &[PathBuf]) -> Result<Disks, Exit> {
         }
     }
     Ok(disks)
+}
+
+/// The databases in the folders of one stopped universe.
+pub struct Stopped {
+    /// The universe id.
+    pub universe: String,
+    /// Each node with its RocksDB folder. A node can have several copies.
+    pub databases: Vec<(NodeId, PathBuf)>,
+    _locks: Vec<File>,
+}
+
+/// Finds the databases, and keeps servers out of the folders. Changes no file.
+///
+/// # Errors
+/// A folder is in use, is of another universe, or was written by a newer program.
+pub fn stopped(folders: &[PathBuf]) -> Result<Stopped, Exit> {
+    let mut found = Stopped { universe: String::new(), databases: Vec::new(), _locks: Vec::new() };
+    for folder in folders {
+        let refuse = |why: &str| Err(Exit::failed(format!("{} {why}", folder.display())));
+        if level(folder).is_some_and(|level| level > NEWEST) {
+            return refuse("was written by a newer program");
+        }
+        if let Ok(lock) = File::open(folder.join(LOCK)) {
+            if lock.try_lock_shared().is_err() {
+                return refuse("is in use\nHint: stop its server first");
+            }
+            found._locks.push(lock);
+        }
+        let universe = if folder.join(SERVER).is_file() {
+            let (node, cluster) = owner(folder)?;
+            found.databases.push((node, folder.join("db")));
+            cluster
+        } else if let Ok(text) = fs::read_to_string(folder.join(UNIVERSE)) {
+            let nodes = (1..=3).map(|node| (NodeId(node), folder.join(format!("n{node}"))));
+            found.databases.extend(nodes.filter(|(_, database)| database.is_dir()));
+            let settings = text.parse::<toml::Table>().unwrap_or_default();
+            settings.get("id").and_then(|id| id.as_str()).unwrap_or("unknown").to_owned()
+        } else {
+            return refuse(&format!("has neither {SERVER} nor {UNIVERSE}"));
+        };
+        if !found.universe.is_empty() && found.universe != universe {
+            return refuse(&format!(
+                "belongs to the universe {universe}, not to {}",
+                found.universe
+            ));
+        }
+        found.universe = universe;
+    }
+    Ok(found)
 }
 
 /// Locks a folder in the same way as a process that uses it.

@@ -38,6 +38,7 @@ pub fn healthy() -> ClusterState {
         map,
         answers,
         listeners: Vec::new(),
+        conditions: Vec::new(),
         lease: None,
         round_trips: Default::default(),
     }

@@ -4,6 +4,7 @@
 //! backup itself. Only the socket's owner can connect. The command sends one line with its
 //! [`Order`], and gets lines of [`News`].
 
+use super::place::{Encryption, Place};
 use super::{Order, Report, write};
 use backup::Progress;
 use client::Universe;
@@ -131,8 +132,10 @@ pub(super) async fn ask(
 ) -> Result<String, String> {
     let asked = async {
         // The emulator has another working directory.
-        let since = order.since.as_ref().map(absolute).transpose()?;
-        let order = Order { to: absolute(&order.to)?, since, ..order.clone() };
+        let since = order.since.as_ref().map(Place::absolute).transpose()?;
+        let key_file = order.encryption.key_file.as_ref().map(absolute).transpose()?;
+        let encryption = Encryption { key_file };
+        let order = Order { to: order.to.absolute()?, since, encryption, ..order.clone() };
         emulator.write_all(format!("{}\n", serde_json::to_string(&order)?).as_bytes()).await?;
         let mut lines = BufReader::new(emulator).lines();
         while let Some(line) = lines.next_line().await? {

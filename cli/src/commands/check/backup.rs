@@ -1,16 +1,17 @@
 //! `meridian check backup`: verifies the checksums of a backup and of the earlier backups that it
 //! is based on.
 
+use crate::commands::backup::place::{Encryption, Place};
 use crate::commands::backup::{line, refused};
 use crate::commands::restore;
-use backup::Chain;
+use backup::internal::{open_all, span_text};
 use clap::Args;
 use meridian_command::exit::Exit;
-use std::path::PathBuf;
 
 pub const AFTER_HELP: &str = "\
 This command compares the SHA-256 of each file with backup.json. When a file is missing or damaged,
-it prints the name and exits with code 1. `sha256sum` prints the same checksums.
+it prints the name and exits with code 1. Without encryption, `sha256sum` prints the same
+checksums. The last lines have the times that `meridian restore --at` accepts.
 
 Example:
   meridian check backup /backups/tuesday";
@@ -18,9 +19,11 @@ Example:
 /// Arguments for `meridian check backup`.
 #[derive(Debug, Args)]
 pub struct Arguments {
-    /// Folder of the backup.
+    /// The folder or URL of a backup, or the target of a schedule.
     #[arg(value_name = "DIR")]
-    folder: PathBuf,
+    folder: Place,
+    #[command(flatten)]
+    encryption: Encryption,
 }
 
 /// Runs the command.
@@ -28,10 +31,16 @@ pub struct Arguments {
 /// # Errors
 /// A file is missing or damaged.
 pub fn run(arguments: &Arguments) -> Result<(), Exit> {
-    let backup = Chain::open(&arguments.folder).map_err(refused)?;
-    restore::check(&backup)?;
-    for link in backup.links() {
-        println!("{}: complete: {}", link.folder.display(), line(&link.manifest));
+    let chains =
+        open_all(&arguments.encryption.store()?, arguments.folder.checked()?).map_err(refused)?;
+    for backup in &chains {
+        restore::check(backup)?;
+        for link in backup.links() {
+            println!("{}: complete: {}", link.folder.display(), line(&link.manifest));
+        }
+    }
+    for times in chains.iter().flat_map(backup::Chain::times) {
+        println!("restorable: {}", span_text(&times));
     }
     Ok(())
 }

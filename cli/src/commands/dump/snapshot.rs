@@ -26,8 +26,12 @@ impl KeptSnapshot {
     ///
     /// # Errors
     /// The servers do not answer.
-    pub async fn begin(database: &Arc<Database>) -> Result<KeptSnapshot, Exit> {
-        let reads = database.read_only(TimestampBound::Strong).await.map_err(Exit::failed)?;
+    pub async fn begin(
+        database: &Arc<Database>,
+        at: Option<truetime::Timestamp>,
+    ) -> Result<KeptSnapshot, Exit> {
+        let bound = at.map_or(TimestampBound::Strong, TimestampBound::ReadTimestamp);
+        let reads = database.read_only(bound).await.map_err(Exit::failed)?;
         let client = database.client().clone();
         let pinned = match client.pin(reads.timestamp(), KEPT_FOR).await {
             Err(proto::Error::FailedPrecondition(_)) => None,

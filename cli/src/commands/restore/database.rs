@@ -19,10 +19,10 @@ const LISTED_MAX: usize = 20;
 
 /// One database in a backup. The files that hold its rows have been verified.
 pub struct Chosen<'a> {
-    backup: &'a Chain,
-    saved: SavedDatabase,
+    pub backup: &'a Chain,
+    pub saved: SavedDatabase,
     /// The name in the backup.
-    name: String,
+    pub name: String,
     rows: u64,
 }
 
@@ -115,7 +115,7 @@ fn count_rows(backup: &Chain, saved: &SavedDatabase) -> Result<u64, Exit> {
 }
 
 /// Converts an error, and adds its hint.
-fn failed(error: Error) -> Exit {
+pub fn failed(error: Error) -> Exit {
     let hint = error.hint().map_or(String::new(), |hint| format!("\nHint: {hint}"));
     Exit::failed(format!("{}{hint}", error.message()))
 }

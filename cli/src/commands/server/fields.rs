@@ -125,6 +125,15 @@ pub const FIELDS: &[Field] = &[
                statement that needs more fails",
     },
     Field {
+        name: "disk-reserve-mib",
+        placeholder: "N",
+        kind: Number,
+        default: None,
+        heading: NODE,
+        help: "Accept no new data while most replicas have less free space than this many MiB \
+               [default: a quarter of the disk, at most 1024]",
+    },
+    Field {
         name: "clock",
         placeholder: "SPEC",
         kind: Text,
@@ -157,6 +166,14 @@ pub const FIELDS: &[Field] = &[
         default: None,
         heading: SECURITY,
         help: "Accept only nodes and clients with a certificate from this authority (PEM file)",
+    },
+    Field {
+        name: "tls-crl",
+        placeholder: "FILE",
+        kind: Text,
+        default: None,
+        heading: SECURITY,
+        help: "Refuse the certificates that the revocation lists in this PEM file name",
     },
     Field {
         name: "insecure",

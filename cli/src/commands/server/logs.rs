@@ -14,32 +14,42 @@
 use super::settings::{LogForm, Settings};
 use meridian_command::exit::Exit;
 use meridian_command::output::{escape, escape_json};
+use meridian_node::DroppedLines;
 use serde_json::{Map, Value, json};
 use std::fmt;
 use std::io::{self, IsTerminal};
+use std::sync::Arc;
 use tracing::field::{Field, Visit};
 use tracing::{Event, Level, Subscriber};
+use tracing_appender::non_blocking::{NonBlockingBuilder, WorkerGuard};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
-/// Starts the log.
+/// The most lines that wait for the reader of standard error. Further ones are dropped (Y15).
+const QUEUED_LINES_MAX: usize = 8_192;
+
+/// Starts the log. Dropping the guard writes the lines that still wait.
 ///
 /// # Errors
 /// The filter is invalid, or the log has already been started.
-pub fn start(settings: &Settings) -> Result<(), Exit> {
+pub fn start(settings: &Settings) -> Result<(WorkerGuard, DroppedLines), Exit> {
+    let queue = NonBlockingBuilder::default().buffered_lines_limit(QUEUED_LINES_MAX);
+    let (writer, guard) = queue.thread_name("log").finish(io::stderr());
+    let dropped = writer.error_counter();
     let filter = EnvFilter::builder().parse(&settings.log_level).map_err(Exit::failed)?;
     let lines = Lines { node: settings.node, form: settings.log };
     tracing_subscriber::fmt()
         .with_env_filter(filter)
-        .with_writer(io::stderr)
+        .with_writer(writer)
         .log_internal_errors(false) // reporting a failed write to standard error would panic
         .with_ansi(settings.log == LogForm::Text && io::stderr().is_terminal() && !is_colourless())
         .event_format(lines)
         .try_init()
-        .map_err(Exit::failed)
+        .map_err(Exit::failed)?;
+    Ok((guard, Arc::new(move || dropped.dropped_lines() as u64)))
 }
 
 /// Whether the environment disables colours: <https://no-color.org>.

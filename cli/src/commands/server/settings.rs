@@ -33,10 +33,13 @@ pub struct Settings {
     pub spanner_listen: Option<String>,
     /// In bytes.
     pub query_memory: usize,
+    /// In bytes.
+    pub disk_reserve: Option<u64>,
     pub clock: ClockSpec,
     pub tls_cert: Option<PathBuf>,
     pub tls_key: Option<PathBuf>,
     pub tls_ca: Option<PathBuf>,
+    pub tls_crl: Option<PathBuf>,
     pub insecure: bool,
     pub allow_origin: Vec<Origin>,
     pub allow_faults: bool,
@@ -79,10 +82,13 @@ impl Settings {
             zone: parser.required("zone", zone)?,
             spanner_listen: parser.optional("spanner-listen", address)?,
             query_memory: parser.required("query-memory-mib", query_memory)?,
+            disk_reserve: parser
+                .optional("disk-reserve-mib", |text| Ok(number(text, 0..=1 << 40)? << 20))?,
             clock: parser.required("clock", clock)?,
             tls_cert: parser.optional("tls-cert", path)?,
             tls_key: parser.optional("tls-key", path)?,
             tls_ca: parser.optional("tls-ca", path)?,
+            tls_crl: parser.optional("tls-crl", path)?,
             insecure: parser.required("insecure", switch)?,
             allow_origin: parser.optional("allow-origin", origins)?.unwrap_or_default(),
             allow_faults: parser.required("allow-faults", switch)?,
@@ -145,6 +151,9 @@ impl Settings {
     /// # Errors
     /// The certificates cannot be used.
     pub fn config(self) -> Result<Config, Exit> {
+        if self.tls_crl.is_some() && self.tls_ca.is_none() {
+            return Err(Exit::Usage("--tls-crl needs --tls-cert, --tls-key and --tls-ca".into()));
+        }
         let security = Security::from_files(self.tls_cert, self.tls_key, self.tls_ca);
         let security = security.map_err(|error| match error {
             SecurityError::Incomplete { .. } => Exit::Usage(error.to_string()),

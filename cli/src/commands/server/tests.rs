@@ -46,10 +46,12 @@ const SAMPLES: &[(&str, &str, &str)] = &[
     ("zone", "b", "\"b\""),
     ("spanner-listen", "127.0.0.1:9010", "\"127.0.0.1:9010\""),
     ("query-memory-mib", "64", "64"),
+    ("disk-reserve-mib", "32", "32"),
     ("clock", "system", "\"system\""),
     ("tls-cert", "n2.crt", "\"n2.crt\""),
     ("tls-key", "n2.key", "\"n2.key\""),
     ("tls-ca", "ca.crt", "\"ca.crt\""),
+    ("tls-crl", "ca.crl", "\"ca.crl\""),
     ("insecure", "true", "true"),
     ("allow-origin", "http://a:1,https://b", "[\"http://a:1\", \"https://b\"]"),
     ("allow-faults", "true", "true"),
@@ -292,12 +294,14 @@ join = [\"db1:7100\", \"db3:7100\"]          # m.toml:2
 zone = \"b\"                               # --zone
 # spanner-listen =                       # not set
 query-memory-mib = 1024                  # default
+# disk-reserve-mib =                     # not set
 clock = \"local\"                          # default
 
 # Security
 # tls-cert =                             # not set
 # tls-key =                              # not set
 # tls-ca =                               # not set
+# tls-crl =                              # not set
 insecure = false                         # default
 # allow-origin =                         # not set
 allow-faults = false                     # default

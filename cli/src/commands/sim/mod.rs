@@ -103,6 +103,9 @@ pub enum Command {
     /// Follow a change stream under the same faults; its records must rebuild the tables at every
     /// timestamp.
     Streams(Arguments),
+    /// Give servers old disks, damaged blocks, wrong clocks, closed ports or full disks, or salvage
+    /// a lost majority; no acknowledged commit may be lost.
+    Sickness(Arguments),
     /// Mix sessions, the Cloud Spanner API, imports, backups and schema changes under all faults,
     /// with round trips of up to 400 ms; everything must agree with a simple model.
     Everything(Arguments),
@@ -196,6 +199,7 @@ pub fn run(command: Command) -> Result<(), Exit> {
         Command::Sql(arguments) => (vec![AnyScenario::Sql(WithSql::Sql)], arguments),
         Command::Columns(arguments) => (vec![AnyScenario::Sql(WithSql::Columns)], arguments),
         Command::Streams(arguments) => (vec![AnyScenario::Sql(WithSql::Streams)], arguments),
+        Command::Sickness(arguments) => (vec![AnyScenario::Sickness], arguments),
         Command::Everything(arguments) => (vec![AnyScenario::Everything], arguments),
         Command::ListPlants => {
             plants::list();

@@ -53,6 +53,8 @@ fn detector(fault: Fault) -> (&'static str, &'static str, Option<u64>) {
         Suite::Schema => ("schema", "index_equals_table", Some(SEEDS)),
         Suite::Columns => ("columns", "any", Some(SEEDS)),
         Suite::Streams => ("streams", "any", Some(SEEDS)),
+        Suite::Sickness => ("sickness", "any", Some(SEEDS)),
+        Suite::Recovery => ("-", "tests of schedules", None),
         Suite::Kernel | Suite::Everything | Suite::Terms | Suite::Distance => {
             ("-", "tests of sim/world", None)
         }

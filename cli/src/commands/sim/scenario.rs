@@ -5,6 +5,7 @@ use meridian_sim_sql::{self as simulation, Setup};
 use sim::history::Violation;
 use sim::internal::{Case, shrink};
 use sim::scenario::{Report, Scenario};
+use sim::sickness;
 
 /// A scenario of any crate.
 #[derive(Clone, Copy, Debug)]
@@ -15,6 +16,8 @@ pub enum AnyScenario {
     Sql(simulation::Scenario),
     /// The scenario with all features and all faults.
     Everything,
+    /// Servers that are partly wrong.
+    Sickness,
 }
 
 impl AnyScenario {
@@ -24,7 +27,7 @@ impl AnyScenario {
             .into_iter()
             .map(AnyScenario::Keys)
             .chain(with_sql)
-            .chain([AnyScenario::Everything])
+            .chain([AnyScenario::Sickness, AnyScenario::Everything])
             .collect()
     }
 
@@ -33,6 +36,7 @@ impl AnyScenario {
             AnyScenario::Keys(scenario) => scenario.name(),
             AnyScenario::Sql(scenario) => scenario.name(),
             AnyScenario::Everything => "everything",
+            AnyScenario::Sickness => "sickness",
         }
     }
 
@@ -42,6 +46,7 @@ impl AnyScenario {
             AnyScenario::Keys(scenario) => sim::scenario::options(scenario, seed).to_string(),
             AnyScenario::Sql(scenario) => Setup::draw(scenario, seed).to_string(),
             AnyScenario::Everything => Plan::draw(seed).summary(),
+            AnyScenario::Sickness => format!("ailment {:?}", sickness::Ailment::of(seed)),
         }
     }
 
@@ -60,6 +65,7 @@ impl AnyScenario {
                 })
             }
             AnyScenario::Everything => simplest(Plan::draw(seed), trace, everything::run),
+            AnyScenario::Sickness => Some((self.options(seed), self.run(seed, trace).err()?)),
         }
     }
 
@@ -68,6 +74,7 @@ impl AnyScenario {
             AnyScenario::Keys(scenario) => sim::run::one(scenario, seed, trace),
             AnyScenario::Sql(scenario) => simulation::run(scenario, seed, trace),
             AnyScenario::Everything => everything::run(&Plan::draw(seed), trace),
+            AnyScenario::Sickness => sickness::one(seed, trace),
         }
     }
 }

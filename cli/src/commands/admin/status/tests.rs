@@ -68,7 +68,8 @@ fn losses_come_first_with_a_hint() {
     assert_eq!((&object["healthy"], &object["serving"]), (&false.into(), &false.into()));
     let worst = object["warnings"][0]["what"].as_str().unwrap_or_default();
     assert!(worst.starts_with("each of g0, g1, g2 cannot be served"), "{worst}");
-    assert_eq!(object["warnings"][0]["hint"], "start n2, n3 again");
+    let hint = object["warnings"][0]["hint"].as_str().unwrap_or_default();
+    assert!(hint.starts_with("start n2, n3 again; ") && hint.ends_with("salvage`"), "{hint}");
     assert_eq!(object["nodes"][2]["error"], "connection refused");
     assert_eq!(object["nodes"][2]["leads"], serde_json::Value::Null);
 }
