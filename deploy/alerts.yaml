@@ -48,7 +48,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has only {{ $value | humanize1024 }}B of free disk space"
           description: >-
-            Free some space or enlarge the disk. On a full disk the server exits with code 74.
+            Free some space or enlarge the disk. Below its reserve, the server refuses new data.
 
       - alert: MeridianUsersStale
         expr: meridian_users_age_seconds > 30
@@ -222,3 +222,97 @@ groups:
           description: >-
             Find the client in the access log. It may have an old password, lack a privilege, or be
             guessing passwords.
+
+      - alert: MeridianClocksContradict
+        expr: meridian_condition{kind="clock"} == 1
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} contradicts another"
+          description: >-
+            Run `meridian admin clock`. Repair the time source of the node that differs, and restart it.
+
+      - alert: MeridianOldDisk
+        expr: meridian_condition{kind="old_disk"} == 1
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} refuses a node that has an old copy of its folder"
+          description: >-
+            Put the newest folder back, or start a new node and run `meridian admin replace-node`.
+
+      - alert: MeridianClosedPort
+        expr: meridian_condition{kind="closed_port"} == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} reports a node that others cannot call"
+          description: >-
+            `meridian admin status` has the address. Open that port, or correct --advertise.
+
+      - alert: MeridianDamage
+        expr: meridian_condition{kind="damage"} == 1
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has a damaged file"
+          description: >-
+            Other replicas repair it. Run `meridian admin verify`, and check the disk.
+
+      - alert: MeridianDiskReserve
+        expr: meridian_condition{kind="disk_reserve"} == 1
+        labels: {severity: page}
+        annotations:
+          summary: "The free space of {{ $labels.instance }} is below its reserve"
+          description: >-
+            Groups may refuse new data. Enlarge the disk, or drop data and run `meridian admin compact`.
+
+      - alert: MeridianCertificate
+        expr: meridian_condition{kind="certificate"} == 1
+        labels: {severity: ticket}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} expires within 30 days, or its successor is invalid"
+          description: >-
+            `meridian admin status` has the date or the reason. Replace the file of --tls-cert.
+
+      - alert: MeridianBackupFails
+        expr: meridian_condition{kind="backup"} == 1
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "A backup schedule fails or is late"
+          description: >-
+            `SHOW BACKUP SCHEDULES` has the error. Repair the target within a day, or the history gets a gap.
+
+      - alert: MeridianRestoreUnfinished
+        expr: meridian_condition{kind="restore"} == 1
+        for: 6h
+        labels: {severity: ticket}
+        annotations:
+          summary: "A restore has not finished"
+          description: >-
+            If it is not running, run the same `meridian restore` again.
+
+      - alert: MeridianOverload
+        expr: meridian_condition{kind="overload"} == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} refuses statements"
+          description: >-
+            Find long statements with `SHOW QUERIES`, and end them with `CANCEL QUERY`, or add servers.
+
+      - alert: MeridianThreadsStalled
+        expr: meridian_condition{kind="threads"} == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "The threads for clients at {{ $labels.instance }} do not answer"
+          description: >-
+            Look for long statements with `SHOW QUERIES`; otherwise restart the server.
+
+      - alert: MeridianLogDropped
+        expr: meridian_condition{kind="log"} == 1
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} drops lines of its log"
+          description: >-
+            Check the program that reads the standard error of the server.

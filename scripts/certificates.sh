@@ -10,7 +10,7 @@
 # The certificate of a node contains the name nN.node.meridian, which other nodes check, and the
 # names and addresses that clients connect to. The certificate of a client contains neither, so it
 # cannot be used for a node. To renew a certificate, run the command again: existing keys are kept.
-# Servers load renewed files within a minute.
+# Servers load renewed files within seconds.
 #
 #   CA_DAYS      days until the authority expires (3650)
 #   DAYS         days until the other certificates expire (365)

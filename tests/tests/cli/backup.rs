@@ -132,7 +132,7 @@ fn stopped_and_run_again_both_go_on() {
     unfinished.fails(&["no finished backup", "run the command that began it again"]);
     universe.sql("DELETE FROM notes WHERE id < 1000;").ok();
     println!("{}", back_up(&mut universe.command("backup"), &to).ok());
-    assert_eq!(fs::read(to.join("part-000001")).expect("it is there"), first);
+    assert_eq!(fs::read(to.join("part-000001.zst")).expect("it is there"), first);
     println!("{}", run(meridian().args(["check", "backup"]).arg(&to)).ok());
 
     let (copy, kills) = (0..TRIES)
@@ -150,13 +150,13 @@ const TRIES: u32 = 10;
 /// Starts a backup, stops it, resumes it, and kills it. Returns its folder and the contents of its
 /// first part, or `None` if the backup finished before it was stopped or killed.
 fn stopped_backup(universe: &Universe, to: &Path) -> Option<(PathBuf, Vec<u8>)> {
-    let (_, code) = begin(universe, to, "part-000001").interrupt();
+    let (_, code) = begin(universe, to, "part-000001.zst").interrupt();
     if code == Some(0) {
         return None;
     }
     assert_eq!(code, Some(130));
-    let first = fs::read(to.join("part-000001")).expect("it is there");
-    begin(universe, to, "part-000003").kill();
+    let first = fs::read(to.join("part-000001.zst")).expect("it is there");
+    begin(universe, to, "part-000003.zst").kill();
     (!to.join("backup.json").exists()).then(|| (to.to_owned(), first))
 }
 
@@ -196,14 +196,14 @@ fn what_is_wrong_is_said_with_what_to_do() {
 
     let restore = |from: &Path| run(Universe::new(1).command("restore").arg("--from").arg(from));
     restore(&universe.beside("never")).fails(&["holds no backup"]);
-    let part = monday.join("part-000001");
+    let part = monday.join("part-000001.zst");
     let whole = fs::read(&part).expect("it is there");
     let mut damaged = whole.clone();
     damaged[whole.len() / 2] ^= 1;
     fs::write(&part, damaged).expect("it can be written");
-    restore(&tuesday).fails(&["monday/part-000001 is damaged", "another copy"]);
+    restore(&tuesday).fails(&["monday/part-000001.zst is damaged", "another copy"]);
     fs::remove_file(&part).expect("it is there");
-    restore(&tuesday).fails(&["monday/part-000001 is missing"]);
+    restore(&tuesday).fails(&["monday/part-000001.zst is missing"]);
     fs::remove_dir_all(&monday).expect("it is there");
     restore(&tuesday).fails(&["is based on one of", "monday", "Hint: put the folder"]);
 }
@@ -340,7 +340,8 @@ fn one_database_is_restored_from_backups_of_a_universe() {
 
     // A backup of `main` contains no other database, so it needs only the level that `main` needs.
     let main = universe.beside("main");
-    let told = back_up(universe.command("backup").args(["--database", "main"]), &main).ok();
+    let told =
+        back_up(universe.command("backup").args(["--database=main", "--no-compress"]), &main).ok();
     assert!(told.contains("database main, 2 rows"), "{told}");
     let manifest = fs::read_to_string(main.join("backup.json")).expect("it is there");
     assert!(manifest.contains("\"format\": 1,"), "{manifest}");

@@ -484,3 +484,31 @@ fn nanoseconds_tokens_and_the_objects_of_level_5_are_kept() {
         assert!(dump.contains(part), "{dump}");
     }
 }
+
+#[test]
+fn backups_of_format_3_are_restored() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let backups = unpack(6, "backups", folder.path());
+    let time = fs::read_to_string(backups.join("time")).expect("the time between two commits");
+    let command =
+        |line: &str| run(meridian().args(line.split_whitespace()).current_dir(&backups)).ok();
+    for (number, (from, rows)) in [
+        ("full".to_owned(), "1"),
+        ("history".to_owned(), "2"),
+        (format!("history --at {time}"), "1 2"),
+        ("series --key-file key".to_owned(), "2"),
+        (format!("series --key-file key --at {time}"), "1 2"),
+        ("salvaged".to_owned(), "2"),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        command(&format!("restore --data u{number} --from {from}"));
+        let found = command(&format!("sql --data u{number} --format csv -e SELECT*FROM`t`"));
+        assert_eq!(Vec::from_iter(found.lines().skip(1)).join(" "), rows, "{from}");
+    }
+    command("restore --data users --from full --with-users");
+    let mut users = meridian();
+    users.args(["sql", "-e", "SHOW USERS", "--data"]).arg(backups.join("users"));
+    assert!(run(&mut users).ok().contains("ada"));
+}

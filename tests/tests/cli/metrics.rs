@@ -1,10 +1,11 @@
 //! The metrics of a server count its work, and the files that name them name real ones.
 
-use crate::support::node::{Node, http, until};
-use crate::support::repository;
+use crate::support::node::{Node, http, ready, until};
+use crate::support::{repository, run};
 use client::{Cluster, ConnectOptions};
 use std::collections::BTreeSet;
 use std::fs;
+use std::process::Command;
 
 const SERIES: [&str; 3] = ["_bucket", "_sum", "_count"];
 
@@ -29,11 +30,25 @@ fn alerts_dashboard_and_manual_name_the_real_metrics() {
     let [first, second] = Node::all();
     let _servers = [first.start(), second.start()];
     first.ask(&["sql", "-e", "CREATE USER ada ADMIN"]).ok();
+    // Some metrics need a schedule, a verification or a certificate.
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let place = folder.path().display();
+    let ([secure], script) = (Node::all(), repository().join("scripts/certificates.sh"));
+    for words in ["ca", "node 1 127.0.0.1"] {
+        run(Command::new(&script).arg(folder.path()).args(words.split(' '))).ok();
+    }
+    let files = [("cert", "n1.crt"), ("key", "n1.key"), ("ca", "ca.crt")];
+    let _secure = ready(
+        secure.command().args(files.map(|(flag, file)| format!("--tls-{flag}={place}/{file}"))),
+    );
+    first.ask(&["sql", "-e", &format!("CREATE BACKUP SCHEDULE s TO '{place}/backups'")]).ok();
+    first.ask(&["admin", "verify"]).ok();
     // Leases are reported only for groups that are awake.
-    let mut real = BTreeSet::new();
+    let mut real = names(&page(&secure));
     until("a group is awake", || {
         real.append(&mut names(&(page(&first) + &page(&second))));
         real.contains("meridian_lease_left_seconds_min")
+            && real.contains("meridian_backup_age_seconds")
     });
     let named = |file| names(&fs::read_to_string(repository().join(file)).expect("it exists"));
     for file in ["deploy/alerts.yaml", "deploy/grafana.json"] {

@@ -369,8 +369,7 @@ fn certificates_of_the_script_make_nodes_and_no_others() {
         address: String::new(),
         http: String::new(),
     };
-    impostor.says(&["n3", "n3.node.meridian"]);
-    impostor.signal("-TERM");
+    impostor.says(&["app.crt", "peers would refuse it as n3"]);
     impostor.ended();
     let n3 = with(3, "n3", &join);
     assert_eq!(n3.page("/healthz").0, 200);

@@ -129,10 +129,10 @@ fn the_leaders_disk_fails() {
 }
 
 /// A small file system. It is unmounted when this value is dropped.
-struct SmallDisk(PathBuf);
+pub struct SmallDisk(PathBuf);
 
 impl SmallDisk {
-    fn mount(at: &Path) -> Option<SmallDisk> {
+    pub fn mount(at: &Path) -> Option<SmallDisk> {
         fs::create_dir_all(at).expect("a folder");
         let mut mount = Command::new("mount");
         mount.args(["-t", "tmpfs", "-o", SMALL_DISK, "tmpfs"]).arg(at);

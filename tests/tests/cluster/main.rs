@@ -6,6 +6,7 @@
 //! - [`nodes`] starts and stops the servers, and [`control`] sends them requests.
 //! - [`work`] runs the workloads, [`figures`] measures the effect of a fault in their histories,
 //!   and [`verdict`] checks the result.
+//! - [`recipes`] runs the recipes of the operations guide, and [`store`] is a server for [`backups`].
 //! - [`functions`], [`import`], [`scans`] and [`zones`] send their own requests instead of running
 //!   the workloads. Each remaining file tests one kind of fault.
 //!
@@ -20,17 +21,22 @@ mod support;
 mod control;
 mod figures;
 mod nodes;
+mod store;
 mod verdict;
 mod work;
 
+mod backups;
 mod clocks;
 mod crashes;
+mod damage;
 mod disks;
 mod functions;
 mod import;
 mod members;
 mod namespaces;
 mod network;
+mod overload;
 mod placement;
+mod recipes;
 mod scans;
 mod zones;

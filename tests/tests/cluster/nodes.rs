@@ -2,7 +2,7 @@
 //! at the end of a test, even after a panic.
 
 use crate::support::ports::{free_port, reserve};
-use crate::support::{binary, meridian};
+use crate::support::{Ended, binary, meridian, run};
 use rpc::security::Security;
 use rpc::{Connections, Faults};
 use std::collections::BTreeMap;
@@ -49,6 +49,10 @@ pub struct Member {
     /// namespace.
     pub within: Vec<String>,
     pub clock: String,
+    /// The port of its metrics.
+    pub http: u16,
+    /// Additional flags for this server.
+    pub flags: Vec<String>,
     child: Option<Child>,
 }
 
@@ -97,7 +101,9 @@ impl Cluster {
         let address = address.unwrap_or_else(|| format!("127.0.0.1:{}", free_port()));
         let data = self.path(&format!("n{node}"));
         let clock = self.plan.clock.to_owned();
-        self.members.insert(node, Member { address, data, within: Vec::new(), clock, child: None });
+        let (within, flags) = (Vec::new(), Vec::new());
+        let member = Member { address, data, within, clock, http: free_port(), flags, child: None };
+        self.members.insert(node, member);
     }
 
     /// Starts all servers, the first one with --init. Waits until they can serve requests.
@@ -119,6 +125,11 @@ impl Cluster {
     pub fn addresses(&self) -> String {
         let all: Vec<&str> = self.members.values().map(|member| member.address.as_str()).collect();
         all.join(",")
+    }
+
+    /// Runs a command with `--connect`.
+    pub fn command(&self, words: &[&str]) -> Ended {
+        run(meridian().args(words).args(["--connect", &self.addresses()]))
     }
 
     /// Starts a server without waiting for it.
@@ -146,7 +157,8 @@ impl Cluster {
                 command.env_remove(name);
             }
         }
-        command.args(["server", "--until-stdin-closes", "--allow-faults", "--http", "off"]);
+        command.args(["server", "--until-stdin-closes", "--allow-faults"]);
+        command.arg(format!("--http=127.0.0.1:{}", member.http)).args(&member.flags);
         command.args(["--node", &node.to_string(), "--zone", zone_of(node)]);
         command.args(["--listen", &member.address, "--clock", &member.clock]);
         command.arg("--data").arg(&member.data).args(self.plan.flags);

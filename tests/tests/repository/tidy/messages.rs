@@ -17,6 +17,7 @@ const READERS: &[(&str, &str)] = &[
     ),
     ("sql/language/src/parse/mod.rs", "translates the errors of sqlparser, which are text"),
     ("spanserver/src/storage/rocks.rs", "translates the errors of RocksDB, which are text"),
+    ("spanserver/src/storage/rocks/damage.rs", "RocksDB names a damaged file only in its text"),
     ("sql/fuzz/src/trial.rs", "checks that messages report no panic"),
     ("sim/world/src/run.rs", "finds the rule that a panic names; a panic is text"),
     ("gateway/src/faults/file.rs", "rewords a message of the TOML parser for people"),
