@@ -515,7 +515,7 @@ mod tests {
         };
         let stored = include_str!("../../tests/levels/marks/peers.txt").lines().map(|line| {
             let (key, value) = line.split_once(' ').unwrap();
-            WriteOp::PutMeta { key: bytes(key), value: bytes(value).into() }
+            WriteOp::PutMeta { key: bytes(key), value: bytes(value) }
         });
         let (stored, engine) = (Vec::from_iter(stored), Memory::default());
         engine.write(&stored, Durability::Synced).unwrap();

@@ -28,7 +28,7 @@ pub async fn prepare(arguments: &Arguments, opened: &Opened, extras: &Extras) ->
         (true, false) => {
             // The restore would be refused, but only after these users had locked out the clients.
             let has_others = database.databases().list().await.map_err(failed)?.len() > 1;
-            if has_others || database.catalog().await.tables().into_iter().next().is_some() {
+            if has_others || database.catalog().await.tables().next().is_some() {
                 return Err(Exit::failed("the universe is not empty, so no users were restored"));
             }
             let accounts = access::saved_accounts(&extras.user_rows()).map_err(Exit::failed)?;
