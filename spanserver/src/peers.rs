@@ -103,6 +103,8 @@ struct Peer {
     compared: Option<Comparison>,
     /// Whether this node's last call was answered. `None` until the first call has ended.
     is_answering: Option<bool>,
+    /// Whether a call has ended since this node's provider last had no bound.
+    is_asked: bool,
     /// The peer's probes since this node's last successful call.
     unanswered: u32,
     says_closed: bool,
@@ -117,7 +119,7 @@ pub struct Peers {
     peers: BTreeMap<NodeId, Peer>,
     /// The nodes that the map lists, without this one.
     others: BTreeSet<NodeId>,
-    /// Whether the clock has passed the comparison at the start.
+    /// Whether the clock has passed a comparison since its provider last had no bound.
     has_started: bool,
     /// The node that has seen a newer state of this node's disk.
     witness: Option<NodeId>,
@@ -185,7 +187,13 @@ impl Peers {
 
     /// Takes the answer to a call, with this node's state before and after the call.
     pub fn answered(&mut self, from: NodeId, before: Vitals, answer: &Probe, after: Vitals) {
-        self.peers.entry(from).or_default().is_answering = Some(true);
+        let peer = self.peers.entry(from).or_default();
+        (peer.is_answering, peer.is_asked) = (Some(true), true);
+        if before.clock.is_none() || after.clock.is_none() {
+            // The provider may return with another time, and a vote at that time would be stored.
+            self.has_started = false;
+            self.peers.values_mut().for_each(|peer| peer.is_asked = false);
+        }
         let Some(peer) = self.hear(from, answer) else { return };
         peer.unanswered = 0;
         peer.says_closed = answer.is_closed;
@@ -207,7 +215,7 @@ impl Peers {
     /// Notes a call that got no probe as its answer.
     pub fn failed(&mut self, to: NodeId) {
         let peer = self.peers.entry(to).or_default();
-        peer.is_answering = Some(false);
+        (peer.is_answering, peer.is_asked) = (Some(false), true);
         peer.says_closed = false;
     }
 
@@ -260,15 +268,16 @@ impl Peers {
         if let Some(witness) = self.witness {
             return Some((Status::Broken, format!("{witness} has seen a newer state of its disk")));
         }
-        let is_asked = |node| self.peers.get(node).is_some_and(|peer| peer.is_answering.is_some());
+        let is_asked = |node| self.peers.get(node).is_some_and(|peer| peer.is_asked);
         if !self.has_started && !self.others.iter().all(is_asked) {
             let reason = "it has not been compared with the clocks of the other nodes";
             return Some((Status::Unsynchronized, reason.into()));
         }
         let compared = self.present().filter_map(|(node, peer)| Some((node, peer.compared?)));
-        let (against, with): (Vec<_>, Vec<_>) = compared.partition(|(_, one)| one.refuses());
-        // A running node needs a majority against it. A starting one yields sooner.
-        let tolerated = if self.has_started { self.others.len().div_ceil(2) } else { with.len() };
+        let (against, mut with): (Vec<_>, Vec<_>) = compared.partition(|(_, one)| one.refuses());
+        with.retain(|(node, _)| self.peers[node].is_answering == Some(true));
+        // A running node counts its own clock. A starting one yields sooner.
+        let tolerated = with.len() + usize::from(self.has_started);
         if against.len() <= tolerated {
             self.has_started |= !with.is_empty();
             return None;

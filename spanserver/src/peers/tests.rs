@@ -85,6 +85,33 @@ fn only_the_clock_that_contradicts_a_majority_loses_its_bound() {
 }
 
 #[test]
+fn a_stopped_node_does_not_vouch_for_a_clock() {
+    let (mut nodes, mut fourth) = (three(), Node::start(NodeId(4), Memory::new(), 4));
+    nodes[0].peers.set_others([N2, N3, fourth.id].into());
+    all_call(&mut nodes);
+    nodes[0].call(&mut fourth, 10, 10);
+    assert!(nodes[0].peers.doubt().is_none());
+    nodes[0].peers.failed(fourth.id);
+    nodes[0].ahead_us = 5_000_000;
+    all_call(&mut nodes);
+    assert_eq!(nodes[0].peers.doubt().unwrap().0, Status::Broken);
+}
+
+#[test]
+fn a_clock_that_regains_its_bound_is_compared_again() {
+    let mut nodes = three();
+    all_call(&mut nodes);
+    let [mut a, mut b, mut c] = nodes;
+    assert!(a.peers.doubt().is_none());
+    a.peers.answered(N2, Vitals::default(), &b.peers.probe(N1, b.vitals(9)), Vitals::default());
+    for peer in [&mut b, &mut c] {
+        assert_eq!(a.peers.doubt().unwrap().0, Status::Unsynchronized);
+        a.call(peer, 10, 10);
+    }
+    assert!(a.peers.doubt().is_none());
+}
+
+#[test]
 fn a_starting_node_yields_to_the_only_peer_that_answers() {
     let mut nodes = three();
     all_call(&mut nodes);
