@@ -197,10 +197,18 @@ struct Loaded {
     stamps: Stamps,
     looked: Instant,
     role: Role,
-    /// When a node's certificate expires.
+    material: Arc<Material>,
+    /// When a node's certificate expires, or was found to be revoked.
     expires: Option<SystemTime>,
     /// Why the changed files are not in use.
     refusal: Option<String>,
+}
+
+/// The contents of [`TlsFiles`].
+struct Material {
+    chain: Vec<CertificateDer<'static>>,
+    key: PrivateKeyDer<'static>,
+    roots: Arc<RootCertStore>,
 }
 
 /// What a server adds to its files.
@@ -234,15 +242,28 @@ impl Tls {
         let mut loaded = self.loaded.lock();
         loaded.looked = Instant::now();
         let found = stamps(&self.files, &loaded.role);
-        if found == loaded.stamps {
+        let has_changed = std::mem::replace(&mut loaded.stamps, found) != found;
+        // A refused certificate may have become valid.
+        if !has_changed && loaded.refusal.is_none() {
             return Ok(false);
         }
-        // Store the new modification times before loading the files. If a file is invalid, it is
-        // then reported once instead of at every check.
-        loaded.stamps = found;
-        let new = load(&self.files, loaded.role.clone());
-        *loaded = new.inspect_err(|error| loaded.refusal = Some(error.to_string()))?;
-        Ok(true)
+        let error = match load(&self.files, loaded.role.clone()) {
+            Ok(new) => {
+                *loaded = new;
+                return Ok(true);
+            }
+            Err(_) if !has_changed => return Ok(false),
+            Err(error) => error,
+        };
+        // New revocations count whatever is wrong with the other files.
+        if let Ok((former, verdict)) =
+            configure(&self.files, loaded.role.clone(), loaded.material.clone(), found)
+        {
+            let ended = || loaded.expires.min(Some(SystemTime::now()));
+            *loaded = Loaded { expires: verdict.unwrap_or_else(|_| ended()), ..former };
+        }
+        loaded.refusal = Some(error.to_string());
+        Err(error)
     }
 
     /// Requires a valid certificate of this node, now and at each reload (Y16). Peers whose
@@ -315,8 +336,24 @@ fn load(files: &TlsFiles, role: Role) -> Result<Loaded, SecurityError> {
     let stamps = stamps(files, &role);
     let chain = certificates(&files.cert)?;
     let key = key(&files.key)?;
+    let material = Material { chain, key, roots: Arc::new(roots(&files.ca)?) };
+    let (loaded, verdict) = configure(files, role, Arc::new(material), stamps)?;
+    Ok(Loaded { expires: verdict?, ..loaded })
+}
+
+/// When a node's certificate expires, or why its peers would refuse it.
+type Verdict = Result<Option<SystemTime>, SecurityError>;
+
+/// Builds the configurations, with the present lists of revoked certificates.
+fn configure(
+    files: &TlsFiles,
+    role: Role,
+    material: Arc<Material>,
+    stamps: Stamps,
+) -> Result<(Loaded, Verdict), SecurityError> {
+    let (chain, key) = (material.chain.clone(), material.key.clone_key());
     let revoked = role.revoked.as_deref().map(revocations).transpose()?.unwrap_or_default();
-    let trust = Trust { roots: Arc::new(roots(&files.ca)?), revoked };
+    let trust = Trust { roots: material.roots.clone(), revoked };
     let provider = Arc::new(ring::default_provider());
     let verifier =
         WebPkiServerVerifier::builder_with_provider(trust.roots.clone(), provider.clone())
@@ -335,15 +372,17 @@ fn load(files: &TlsFiles, role: Role) -> Result<Loaded, SecurityError> {
             |error| unusable(&files.cert, &format!("peers would refuse it as {node}: {error}"));
         own::verify(&verifier, &chain, node_name(node)).map_err(refused)
     });
-    Ok(Loaded {
+    let loaded = Loaded {
         server,
-        expires: verified.transpose()?,
+        material,
+        expires: None,
         client: Arc::new(client_config(files, &provider, verifier, chain, key)?),
         stamps,
         looked: Instant::now(),
         role,
         refusal: None,
-    })
+    };
+    Ok((loaded, verified.transpose()))
 }
 
 fn server_config(

@@ -260,6 +260,25 @@ async fn a_revoked_certificate_is_refused() {
     assert!(connections(authority.node(2)).ask(&to, &request(GroupId(1)), LONG).await.is_ok());
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_revocation_counts_beside_a_refused_renewal() {
+    let authority = Authority::new("both");
+    let security = authority.node(1);
+    let Security::Tls(tls) = security.clone() else { panic!("it is TLS") };
+    tls.serve_as(NodeId(1), Some(authority.revoke("other"))).expect("good files");
+    let node = Node::start(Plan::new(1).security(security)).await;
+    let revoke = |name| {
+        authority.revoke(name);
+        fs::write(authority.path("n1.crt"), name).expect("written");
+        assert!(!matches!(tls.refresh(), Ok(true)));
+        tls.state().0.is_some_and(|end| end > std::time::SystemTime::now())
+    };
+    assert!(revoke("client"));
+    let reason = refused(authority.client(), &Target::address(node.address())).await;
+    assert!(reason.to_lowercase().contains("revoked"), "{reason}");
+    assert!(!revoke("n1"), "its own certificate has ended");
+}
+
 #[test]
 fn invalid_files_are_named() {
     let authority = Authority::new("files");
