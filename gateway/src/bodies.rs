@@ -18,6 +18,8 @@ const SMALL_BYTES: usize = 256 << 10;
 const UNKNOWN_BYTES: usize = 10 << 20;
 /// How long a request waits for the memory.
 const WAIT_MAX: Duration = Duration::from_secs(10);
+/// How long a body with a reservation may pause. Waiting requests outlast that.
+const PAUSE_MAX: Duration = Duration::from_secs(5);
 
 /// The memory for the bodies of all requests in progress, in KiB.
 pub(crate) struct Bodies {
@@ -52,9 +54,18 @@ pub(crate) async fn reserve(
     }
     let needed = u32::try_from(bytes >> 10).unwrap_or(u32::MAX).min(bodies.total);
     match timeout(WAIT_MAX, bodies.free.acquire_many(needed)).await {
-        Ok(_reserved) => next.run(request).await,
+        Ok(_reserved) => next.run(request.map(|body| unless_stalled(body, PAUSE_MAX))).await,
         Err(_) => refuse(is_grpc, failure::overloaded("the server has too many large requests")),
     }
+}
+
+/// Makes a body fail if its next part does not arrive in time.
+fn unless_stalled(body: Body, pause: Duration) -> Body {
+    Body::from_stream(stream::try_unfold(body.into_data_stream(), move |mut rest| async move {
+        let stalled = |_| axum::Error::new("the client has stopped sending its request");
+        let part = timeout(pause, rest.next()).await.map_err(stalled)?;
+        part.transpose().map(|part| part.map(|part| (part, rest)))
+    }))
 }
 
 /// Reads the length that begins a gRPC message, and returns it with the whole body.
@@ -73,4 +84,17 @@ async fn message_bytes(body: Body) -> (usize, Body) {
     let length = prefix.get(1..5).and_then(|length| length.try_into().ok());
     let bytes = length.map_or(0, u32::from_be_bytes) as usize;
     (bytes, Body::from_stream(stream::iter(read).chain(rest)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_stalled_body_fails() {
+        let read = |body| axum::body::to_bytes(unless_stalled(body, Duration::ZERO), 9);
+        assert_eq!(read(Body::from("whole")).await.unwrap(), "whole");
+        let stalled = Body::from("part").into_data_stream().chain(stream::pending());
+        assert!(read(Body::from_stream(stalled)).await.is_err());
+    }
 }

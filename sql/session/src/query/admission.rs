@@ -56,7 +56,7 @@ struct State {
     /// The statements with a slot, each with the time of its first one.
     holders: BTreeMap<u64, Instant>,
     old: VecDeque<Waiter>,
-    /// The other waiters that have had a slot, or that hold locks.
+    /// The other waiters that have had a slot.
     started: VecDeque<Waiter>,
     fresh: VecDeque<Waiter>,
     refused: u64,
@@ -66,6 +66,7 @@ struct State {
 struct Waiter {
     id: u64,
     first_slot: Option<Instant>,
+    has_locks: bool,
     admit: oneshot::Sender<()>,
 }
 
@@ -116,7 +117,7 @@ impl Admission {
 
     /// Gives the free slots to waiters.
     fn admit(&self, state: &mut State) {
-        while let Some(Waiter { id, first_slot, admit }) = self.next(state) {
+        while let Some(Waiter { id, first_slot, admit, .. }) = self.next(state) {
             if admit.send(()).is_ok() {
                 state.holders.insert(id, first_slot.unwrap_or_else(Instant::now));
             }
@@ -137,9 +138,11 @@ impl Admission {
         } else if old + state.old.len() > WAITERS_PER_SLOT * slots {
             None // more of them would only delay each other
         } else if self.is_overloaded(state) {
-            state.fresh.pop_back()
+            let holder = state.fresh.iter().rposition(|waiter| waiter.has_locks);
+            state.fresh.remove(holder.unwrap_or(state.fresh.len() - 1))
         } else {
-            state.fresh.pop_front()
+            let holder = state.fresh.iter().position(|waiter| waiter.has_locks);
+            state.fresh.remove(holder.unwrap_or(0))
         }
     }
 }
@@ -170,12 +173,17 @@ impl Ticket {
             let mut state = admission.state.lock();
             state.last_id += 1;
             let id = *self.id.get_or_init(|| state.last_id);
-            let queue = match (is_old, first_slot.is_some() || self.has_locks) {
+            let queue = match (is_old, first_slot.is_some()) {
                 (true, _) => &mut state.old,
                 (false, true) => &mut state.started,
                 (false, false) => &mut state.fresh,
             };
-            queue.push_back(Waiter { id, first_slot: *first_slot, admit });
+            queue.push_back(Waiter {
+                id,
+                first_slot: *first_slot,
+                has_locks: self.has_locks,
+                admit,
+            });
             admission.admit(&mut state);
             id
         };
@@ -273,6 +281,14 @@ mod tests {
         let refusals = join_all(waiting.drain(..5)).await;
         assert!(refusals.iter().all(|turn| turn.as_ref().unwrap_err().code() == Code::Overloaded));
         assert_eq!((admission.load().refused, admission.load().waiting), (5, 4));
+    }
+
+    #[tokio::test]
+    async fn a_statement_with_locks_can_be_refused_before_its_first_slot() {
+        let (admission, all) = tickets(1, SOON, NEVER);
+        all[0].turn().await.unwrap();
+        let locker = admission.ticket(true).unwrap();
+        assert_eq!(locker.turn().await.unwrap_err().code(), Code::Overloaded);
     }
 
     #[tokio::test]
