@@ -6,11 +6,13 @@
 
 use super::database::Database;
 use super::dml::search::Statement;
+use super::transaction::unless;
 use crate::parser::Dml;
 use crate::parser::{Ast, Name};
 use crate::query::Params;
 use crate::query::parsed::Parsed;
 use crate::query::program::{StatementContext, pages};
+use crate::system::activity::Work;
 use futures::TryStreamExt;
 use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
@@ -115,16 +117,21 @@ impl Partitioned<'_> {
         // A run on an empty range validates the statement and the privileges before `divide` reads.
         let key = Key::from_static(&[0]);
         self.change(KeyRange { start: key.clone(), end: key }, false).await?;
-        let ranges = self.divide(KeyRange::all(), RANGE_ROWS).await?.into_iter().rev();
+        let work = Work::Query { text: self.parsed.text.clone(), is_read_write: true };
+        let active = self.database.engine.activity.begin(self.database.prefix(), work, None);
+        let mut cancelled = active.cancelled();
+        let divided = Box::pin(self.divide(KeyRange::all(), RANGE_ROWS));
+        let ranges = unless(&mut cancelled, divided).await?.into_iter().rev();
         // After an error, no range begins. Those in progress end, so that none commits later.
         let has_failed = &AtomicBool::new(false);
         let complete = |range| async move {
             self.complete(range).await.inspect_err(|_| has_failed.store(true, Relaxed))
         };
         let ranges = stream::iter(ranges.take_while(|_| !has_failed.load(Relaxed)));
+        let mut ranges = ranges.take_until(cancelled);
         let counts: Vec<Result<u64>> =
-            ranges.map(complete).buffer_unordered(RANGES_AT_ONCE).collect().await;
-        counts.into_iter().sum()
+            ranges.by_ref().map(complete).buffer_unordered(RANGES_AT_ONCE).collect().await;
+        ranges.take_result().map_or_else(|| counts.into_iter().sum(), Err)
     }
 
     /// Changes the rows of one range, in as many transactions as they need.

@@ -614,10 +614,10 @@ async fn run_query(
 }
 
 /// Awaits a statement's work, and drops it if the statement is cancelled first.
-async fn unless(
+pub(super) async fn unless<T>(
     cancelled: &mut BoxFuture<'static, Error>,
-    work: BoxFuture<'_, Result<ResultSet>>,
-) -> Result<ResultSet> {
+    work: BoxFuture<'_, Result<T>>,
+) -> Result<T> {
     match select(cancelled, work).await {
         Either::Left((error, _)) => Err(error),
         Either::Right((done, _)) => done,
