@@ -100,7 +100,7 @@ impl Drop for EndOnPanic {
             let hint = "keep the data folder, and report this fault; if it repeats at each start, \
                         replace the node, or run `meridian salvage`";
             let words = "fatal: an invariant of the protocol failed; see above";
-            let _ = writeln!(io::stderr(), "{words}\nhint: {hint}");
+            say_last(format!("{words}\nhint: {hint}"));
             std::process::abort();
         }
     }
@@ -117,7 +117,15 @@ fn fatal(description: &str, error: &StorageError) -> ! {
         StorageError::Full(_) => "free some space outside the folder; then start the server again",
         _ => "if the disk is full, free some space; then start the server again",
     };
-    // The log may be on the same disk. `eprintln!` would then panic, and change the exit code.
-    let _ = writeln!(io::stderr(), "fatal: {description}: {error}\nhint: {hint}");
+    say_last(format!("fatal: {description}: {error}\nhint: {hint}"));
     std::process::exit(EXIT_DISK);
+}
+
+/// Writes to standard error, but waits at most two seconds for its reader (Y15).
+#[doc(hidden)]
+pub fn say_last(words: String) {
+    let (done, written) = crossbeam::channel::bounded(1);
+    // The log may be on a failed disk, where `eprintln!` would panic.
+    let _ = thread::Builder::new().spawn(move || done.send(writeln!(io::stderr(), "{words}")));
+    let _ = written.recv_timeout(std::time::Duration::from_secs(2));
 }

@@ -16,6 +16,8 @@ use meridian_command::exit::Exit;
 use meridian_command::output::{escape, escape_json};
 use meridian_node::DroppedLines;
 use serde_json::{Map, Value, json};
+use spanserver::runtime::say_last;
+use std::backtrace::Backtrace;
 use std::fmt;
 use std::io::{self, IsTerminal};
 use std::sync::Arc;
@@ -49,6 +51,11 @@ pub fn start(settings: &Settings) -> Result<(WorkerGuard, DroppedLines), Exit> {
         .event_format(lines)
         .try_init()
         .map_err(Exit::failed)?;
+    std::panic::set_hook(Box::new(|panic| {
+        let thread = std::thread::current();
+        let name = thread.name().unwrap_or_default();
+        say_last(format!("thread '{name}' {panic}\n{}", Backtrace::capture()));
+    }));
     Ok((guard, Arc::new(move || dropped.dropped_lines() as u64)))
 }
 
