@@ -63,9 +63,18 @@ pub fn run(arguments: &Arguments) -> Result<(), Exit> {
         let copied = create_folder(&copy).and_then(|()| mirror(&database.canonicalize()?, &copy));
         let opened = copied.map_err(|error| error.to_string());
         let open =
-            || Rocks::open_remains(&copy).and_then(|disk| Salvage::check(&disk).map(|()| disk));
+            || Rocks::open_remains(&copy).and_then(|disk| Salvage::check(&disk.0).map(|()| disk));
         match opened.and_then(|()| open().map_err(|error| error.to_string())) {
-            Ok(engine) => engines.push((*node, engine)),
+            Ok((engine, lost)) => {
+                if lost > 0 {
+                    println!(
+                        "lost: the write-ahead log of {} lacks its last {lost} synced writes; unless \
+                         another folder has them, acknowledged commits are missing",
+                        database.display()
+                    );
+                }
+                engines.push((*node, engine));
+            }
             Err(why) if arguments.accept_loss => {
                 println!("{} is left out: {why}", database.display())
             }

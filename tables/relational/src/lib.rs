@@ -56,6 +56,7 @@ pub mod lease;
 #[cfg(test)]
 mod level_tests;
 pub mod read;
+mod salvaged;
 mod search;
 pub mod sequence;
 mod streams;
@@ -82,6 +83,7 @@ pub mod internal {
     pub use crate::change::{Change, Clauses, Element, NewOptions, NewSearchIndex, Watched};
     pub use crate::error::{GrpcCode, Request};
     pub use crate::read::pages::marks;
+    pub use crate::salvaged::advance_catalog;
     pub use crate::search::{
         ANY as ANY_TERM, Grams, TokenList, Tokenizer, grams, key_of as term_key,
     };

@@ -61,12 +61,14 @@ impl Rocks {
     }
 
     /// Opens a copy of a folder that may have lost writes, for [`salvage`](crate::salvage). The
-    /// write-ahead log counts up to its first damage. Nothing is compacted.
+    /// write-ahead log counts up to its first damage. Nothing is compacted. Also returns the number
+    /// of synced writes that are known to be lost.
     ///
     /// # Errors
     /// The database cannot be opened at all.
     #[doc(hidden)]
-    pub fn open_remains(path: &Path) -> Result<Rocks, StorageError> {
+    pub fn open_remains(path: &Path) -> Result<(Rocks, u64), StorageError> {
+        let synced = Mark::read(path).ok().flatten().map_or(0, |mark| mark.sequence());
         let _ = std::fs::remove_file(path.join(mark::FILE)); // a folder may have none
         torn_tail::cut_at_damage(path).map_err(|e| world(path, &e))?;
         let cache = options::cache();
@@ -75,7 +77,8 @@ impl Rocks {
         options.set_track_and_verify_wals_in_manifest(false);
         let families = existing_families(path, &options, &cache)?;
         let db = Db::open_cf_descriptors(&options, path, families).map_err(storage_error)?;
-        Rocks::of(path, &cache, (db, options), Damaged::default())
+        let lost = synced.saturating_sub(db.latest_sequence_number());
+        Ok((Rocks::of(path, &cache, (db, options), Damaged::default())?, lost))
     }
 
     fn of(

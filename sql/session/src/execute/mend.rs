@@ -2,20 +2,21 @@
 
 use super::database::Database;
 use crate::query::NO_PARAMS;
-use tables::catalog::{Table, quoted_name};
+use tables::catalog::{Catalog, Table, quoted_name};
 use tables::{Result, Value, verify};
 use txn::client::TimestampBound;
 
 impl Database {
-    /// Rebuilds all indexes. Returns a sentence for each index that has changed, and for each
-    /// foreign key with broken references. Nobody else may write meanwhile.
+    /// Advances ids and sequences past the rows, and rebuilds all indexes. Returns a sentence for each
+    /// change, and for each rule with broken references. No other client may write meanwhile.
     ///
     /// # Errors
     /// A read or a write has failed.
     #[doc(hidden)]
     pub async fn mend(&self) -> Result<Vec<String>> {
+        let mut findings = tables::internal::advance_catalog(&self.schema).await?;
         let catalog = self.schema.fresh_at(&self.client.snapshot(TimestampBound::Strong)?).await?;
-        let mut findings = Vec::new();
+
         for table in catalog.tables() {
             for index in table.indexes() {
                 let changed = verify::rebuild(&self.client, table, index).await?.differences;
@@ -33,22 +34,40 @@ impl Database {
             }
         }
         for table in catalog.tables() {
-            for key in &table.definition().foreign_keys {
-                let Some(parent) = catalog.by_id(key.table) else { continue };
-                let query = broken_references(table, &key.columns, parent, &key.referenced);
+            for (rule, query) in references(&catalog, table) {
                 let count = self.parse(&format!("SELECT COUNT(*) {query}"))?;
                 let rows =
                     self.new_session().run_parsed(&count, &NO_PARAMS).await?.collect().await?;
                 if let Some([Value::Int64(broken @ 1..)]) = rows.first().map(Vec::as_slice) {
-                    let name = &key.name;
-                    findings.push(format!(
-                        "foreign key {name} is broken in {broken} rows: SELECT * {query}"
-                    ));
+                    findings.push(format!("{rule} is broken in {broken} rows: SELECT * {query}"));
                 }
             }
         }
         Ok(findings)
     }
+}
+
+/// The rules by which a table's rows refer to others, each with its [`broken_references`].
+fn references(catalog: &Catalog, table: &Table) -> Vec<(String, String)> {
+    let mut all = Vec::new();
+    for key in &table.definition().foreign_keys {
+        let query =
+            |parent: &Table| broken_references(table, &key.columns, parent, &key.referenced);
+        all.extend(
+            catalog
+                .by_id(key.table)
+                .map(|parent| (format!("foreign key {}", key.name), query(parent))),
+        );
+    }
+    if let Some(parent) = catalog.parent(table).filter(|_| !table.definition().is_loose) {
+        let ids = |table: &Table| {
+            let shared = table.key().iter().take(parent.key().len());
+            Vec::from_iter(shared.map(|part| table.columns()[part.column].id))
+        };
+        let query = broken_references(table, &ids(table), parent, &ids(parent));
+        all.push((format!("INTERLEAVE IN PARENT of {}", table.name()), query));
+    }
+    all
 }
 
 /// The clauses of a query for the rows that refer to a missing one.

@@ -46,6 +46,7 @@ mod random_queries;
 mod restored;
 mod roles;
 mod round_trips;
+mod salvaged;
 mod scans;
 mod schema_expressions;
 mod schema_leases;
