@@ -253,7 +253,7 @@ groups:
         expr: meridian_condition{kind="damage"} == 1
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has a damaged file"
+          summary: "{{ $labels.instance }} has a damaged file, or has repaired one in the last day"
           description: >-
             Other replicas repair it. Run `meridian admin verify`, and check the disk.
 

@@ -23,6 +23,8 @@ const KINDS: [&str; 11] = [
 ];
 /// A certificate causes a note this long before it expires.
 const RENEW_WITHIN: Duration = Duration::from_secs(30 * 86_400);
+/// A repair can be over before the next look at the metrics.
+const REPAIR_NOTED_FOR: Duration = Duration::from_secs(86_400);
 
 /// Something that an operator should know.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,7 +71,7 @@ impl Inner {
             reasons.push("the other nodes cannot call this one".into());
         }
         if self.has_expired() {
-            reasons.push("the certificate has expired".into());
+            reasons.push("the certificate has expired, or is revoked".into());
         }
         reasons
     }
@@ -131,6 +133,10 @@ impl Inner {
             let hint = "wait: intact replicas replace the rows; if there are none, stop the servers \
                         and run `meridian salvage`";
             all.push(Condition::warning("damage", message, hint));
+        } else if self.node.since_repair().is_some_and(|time| time < REPAIR_NOTED_FOR) {
+            let message = format!("{me} has repaired a damaged file in the last day");
+            let hint = "check its disk, and run `meridian admin verify`";
+            all.push(Condition::warning("damage", message, hint).note_if(true));
         }
         if self.probes.is_full.load(Ordering::Relaxed) {
             let mib = self.reserve.bytes >> 20;

@@ -94,11 +94,19 @@ fn leaderless(cluster: &ClusterState, groups: &[Group<'_>], all: &mut Vec<Warnin
             "{} cannot be served: more than half of the voters do not answer",
             name_groups(&stuck),
         );
-        let hint = format!(
-            "start {} again; if those disks are lost, stop the other servers and run `meridian \
-             salvage`",
-            names(nodes)
-        );
+        let has_closed_port = cluster.conditions.iter().any(|one| one.kind == "closed_port");
+        let hint = if has_closed_port && nodes.iter().all(|node| is_linked(cluster, *node)) {
+            format!(
+                "other nodes have links to {}, so the groups may still work: see the warnings",
+                names(nodes)
+            )
+        } else {
+            format!(
+                "start {} again; if those disks are lost, stop the other servers and run `meridian \
+                 salvage`",
+                names(nodes)
+            )
+        };
         push(all, Severity::Critical, message, hint);
     }
     if !electing.is_empty() {
@@ -112,16 +120,20 @@ fn leaderless(cluster: &ClusterState, groups: &[Group<'_>], all: &mut Vec<Warnin
     }
 }
 
+fn is_linked(cluster: &ClusterState, node: NodeId) -> bool {
+    let reports = cluster.answers.values().flatten().map(|answer| &answer.report);
+    reports.filter_map(|report| report.peers.get(&node)).any(|link| link.connected)
+}
+
 fn silent(cluster: &ClusterState, all: &mut Vec<Warning>) {
     for (node, answer) in &cluster.answers {
         let Err(reason) = answer else { continue };
         let address = cluster.map.nodes.get(node).map_or("?", |info| info.address.as_str());
         let message =
             format!("{node} (zone {}, {address}) does not answer: {reason}", cluster.zone(*node));
-        let mut links =
-            cluster.answers.values().flatten().filter_map(|of| of.report.peers.get(node));
-        let hint = if links.any(|link| link.connected) {
-            "other nodes have links to it: check that it is not paused, and that its port is open"
+        let hint = if is_linked(cluster, *node) {
+            "other nodes have links to it: check that it is not paused, that its port is open, and \
+             that its certificate is valid"
                 .to_owned()
         } else {
             format!(

@@ -144,6 +144,7 @@ impl Shared {
 
     fn start_again(self: &Arc<Self>, mut plan: Plan) -> Result<Crew, StorageError> {
         tracing::warn!("opening the storage again, to repair it");
+        *self.repaired.lock() = Some(Instant::now());
         let old = self.engine.lock().take().expect("a running node has an engine");
         let reopen = old.reopener().expect("only an engine that can be reopened notes damage");
         while Arc::strong_count(&old) > 1 {

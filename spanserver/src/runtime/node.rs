@@ -90,6 +90,8 @@ pub(super) struct Shared {
     /// `None` once the node has stopped. It is locked while the storage is opened again.
     pub crew: Mutex<Option<Crew>>,
     pub is_reopening: AtomicBool,
+    /// When the storage was last opened again for a repair.
+    pub repaired: Mutex<Option<std::time::Instant>>,
     /// `None` once the node has stopped, so that the engine is dropped and its folder is released.
     pub engine: Mutex<Option<Arc<dyn Engine>>>,
     /// Requests to the housekeeper. It stops when this value is dropped.
@@ -212,6 +214,7 @@ impl Node {
             told: Mutex::default(),
             verification: Mutex::default(),
             crew: Mutex::default(),
+            repaired: Mutex::default(),
             is_reopening: AtomicBool::new(false),
             engine: Mutex::default(),
             house: Mutex::default(),
@@ -316,6 +319,12 @@ impl Node {
     #[doc(hidden)]
     pub fn verification(&self) -> (bool, Option<Duration>) {
         self.shared.verification.lock().state()
+    }
+
+    /// How long ago this process last repaired a damaged file.
+    #[doc(hidden)]
+    pub fn since_repair(&self) -> Option<Duration> {
+        self.shared.repaired.lock().map(|at| at.elapsed())
     }
 
     /// Sends a client's call. The receiver gets the reply, or an error if the node stops.

@@ -54,6 +54,7 @@ fn bits_flip_on_two_of_three_servers() {
         assert!(cluster.logged(node).contains("damaged"), "n{node} has found nothing");
     }
     cluster.healthy();
+    assert!(cluster.command(&["admin", "status"]).ok().contains("n2 has repaired a damaged file"));
     assert!((1..=3).all(|node| cluster.goes_on(node)));
     judge(&mut cluster, load, &fault);
 }
@@ -70,4 +71,19 @@ fn salvage_reports_lost_rows_and_its_restore_mends_the_indexes() {
     let restored = command("restore --from saved --data new").ok();
     assert!(restored.contains("database main: index by_id: corrected"), "{restored}");
     command("check indexes --data new").ok();
+}
+
+#[test]
+fn salvage_reports_a_log_that_has_lost_its_end() {
+    let universe = Universe::with(1, "CREATE TABLE t (id INT64) PRIMARY KEY (id)");
+    let command =
+        |line: &str| run(meridian().args(line.split(' ')).current_dir(universe.beside("")));
+    run(meridian().args(["sql", "-e", "INSERT t VALUES (1)", "--data"]).arg(universe.data())).ok();
+    assert!(!command("salvage --data data --to whole").ok().contains("lost: "));
+    for file in fs::read_dir(universe.data().join("n1")).expect("a folder").flatten() {
+        if file.path().extension().is_some_and(|kind| kind == "log") {
+            fs::write(file.path(), "").expect("it is emptied");
+        }
+    }
+    assert!(command("salvage --data data --to saved").ok().contains("lost: the write-ahead log"));
 }

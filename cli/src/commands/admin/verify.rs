@@ -50,7 +50,9 @@ async fn verify(connection: &Connection, node: NodeId) -> Result<(), Exit> {
         tokio::time::sleep(POLL_EVERY).await;
         let is_verifying: bool = connection.question(node, Question::Verify(false)).await?;
         let conditions: Vec<Condition> = connection.question(node, Question::Conditions).await?;
-        if let Some(damage) = conditions.iter().find(|condition| condition.kind == "damage") {
+        if let Some(damage) =
+            conditions.iter().find(|condition| condition.kind == "damage" && !condition.is_note)
+        {
             return Err(Exit::Failed(format!("{}\nHint: {}", damage.message, damage.hint)));
         }
         if !is_verifying {
