@@ -297,6 +297,13 @@ fn a_failed_schedule_catches_up_and_undoes_a_delete() {
     cluster.follow(DAYS[7], &[("BACKUPS", text(&target)), ("TIME", &before)]);
     cluster.has_all_orders();
     assert!(insist(&cluster, "SHOW SCHEMA HISTORY").contains("DROP TABLE old_orders"));
+    let batch = "CREATE TABLE k (id INT64) PRIMARY KEY (id); START BATCH DDL; DROP TABLE k; \
+        ALTER TABLE orders ADD CONSTRAINT small CHECK (id < 2); RUN BATCH";
+    cluster.command(&["sql", "-e", batch]).fails(&["small"]);
+    let history = insist(&cluster, "SHOW SCHEMA HISTORY");
+    assert!(history.contains("DROP TABLE k") && !history.contains("small"), "{history}");
+    let exposed = "CREATE BACKUP SCHEDULE t TO 's3://name:secret@bucket/t'";
+    cluster.command(&["sql", "-e", exposed]).fails(&["takes no credentials"]);
 }
 
 #[test]

@@ -201,6 +201,12 @@ async fn create(database: &Database, wanted: &Schedule) -> Result<ResultSet> {
         return Err(Error::syntax("the servers open the target and the key file")
             .with_hint("write absolute paths; the target may also be 's3://bucket/prefix'"));
     }
+    let bucket = wanted.target.strip_prefix("s3://").and_then(|rest| rest.split('/').next());
+    if bucket.is_some_and(|bucket| bucket.contains([':', '@'])) {
+        return Err(Error::syntax("an s3:// URL takes no credentials and no port").with_hint(
+            "give the servers AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT",
+        ));
+    }
     let client = &database.client;
     // A user who may not read the schedules must not raise the level either.
     client.snapshot(TimestampBound::Strong)?.scan_all(&schedule::range()).await?;

@@ -33,6 +33,8 @@ use truetime::Timestamp;
 /// With a watcher, the work after the first change runs in the background. When the watcher returns
 /// `Break`, this function returns, and the batch continues.
 ///
+/// `commits` receives the timestamp of each statement that has taken effect, also after an error.
+///
 /// # Errors
 /// If a statement is invalid, nothing is changed. If stored rows break the rule of a statement, it
 /// is undone, and no later statement runs. Also fails if a read or a write fails.
@@ -40,21 +42,23 @@ pub fn run<'a>(
     schema: &'a Arc<Schema>,
     statements: &'a [Change],
     watcher: Option<Watcher<'a>>,
+    commits: &'a mut Vec<Timestamp>,
 ) -> BoxFuture<'a, Result<Made>> {
     Box::pin(async move {
         let mut runner = Runner::new(schema, None, statements);
         let first = runner.step().await?;
         let watched =
             watcher.filter(|_| !runner.is_finished()).map(|watcher| (watcher, runner.watched()));
-        let rest = Box::pin(async move { Ok((runner.finish().await?, runner.effective_at())) });
-        let (last, effective_at) = match watched {
-            Some((watcher, current)) => {
-                schema.watch(rest, &current, watcher).await?.unwrap_or_default()
-            }
-            None => rest.await?,
+        *commits = runner.commit_timestamps();
+        let rest = Box::pin(async move { Ok((runner.finish().await, runner)) });
+        let ended = match watched {
+            Some((watcher, current)) => schema.watch(rest, &current, watcher).await?,
+            None => Some(rest.await?),
         };
-        let made = last.unwrap_or(first);
-        let later = effective_at.filter(|at| *at > made.receipt.timestamp);
+        let Some((last, runner)) = ended else { return Ok(first) };
+        *commits = runner.commit_timestamps();
+        let made = last?.unwrap_or(first);
+        let later = runner.effective_at().filter(|at| *at > made.receipt.timestamp);
         Ok(Made { from: made.from.max(later), ..made })
     })
 }
@@ -139,7 +143,7 @@ impl Schema {
     /// rule, that statement is undone, and no later one runs. Also fails if the catalog cannot be
     /// read or written.
     pub fn apply<'a>(self: &'a Arc<Self>, statements: &'a [Change]) -> BoxFuture<'a, Result<Made>> {
-        Box::pin(async move { run(self, statements, None).await })
+        Box::pin(async move { run(self, statements, None, &mut Vec::new()).await })
     }
 
     /// Like [`apply`](Self::apply), but returns the jobs of the last statement instead of running

@@ -83,7 +83,7 @@ impl Session {
         if batch.statements.is_empty() {
             return Ok(ResultSet::done(Command::RunBatch));
         }
-        let receipt = self.apply_noted(&batch.statements, batch.texts.join("; ")).await?;
+        let receipt = self.apply_noted(&batch.statements, &batch.texts).await?;
         Ok(ResultSet::done(Command::RunBatch).committed(receipt))
     }
 }

@@ -50,7 +50,7 @@ impl Session {
         let formulas = self.database.schema.formulas();
         Plan::new(catalog).add(&creation(&table)?, formulas)?;
         table.name = format!("unfinished_{}", self.database.client.now()?.latest().micros());
-        self.apply_noted(&[creation(&table)?], parsed.text.to_string()).await?;
+        self.apply_noted(&[creation(&table)?], std::slice::from_ref(&parsed.text)).await?;
         let mut unfinished =
             Unfinished { database: self.database.clone(), table: Some(table.name.clone()) };
         let result = self.fill(&table, rows, name).await;

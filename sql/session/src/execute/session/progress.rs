@@ -9,6 +9,7 @@ use tables::Result;
 use tables::internal::Change;
 use tables::jobs::{Kind, Progress};
 use tables::lease::Made;
+use truetime::Timestamp;
 
 /// The progress of one schema change [job](tables::jobs), such as filling an index.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,11 +48,15 @@ impl Session {
     }
 
     /// Runs schema statements and their jobs, and returns the last change.
-    pub(super) async fn run_changes(&self, changes: &[Change]) -> Result<Made> {
+    pub(super) async fn run_changes(
+        &self,
+        changes: &[Change],
+        commits: &mut Vec<Timestamp>,
+    ) -> Result<Made> {
         let schema = &self.database.schema;
         let engine = &self.database.engine;
         let Some(watcher) = &self.job_watcher else {
-            return tables::internal::run(schema, changes, None).await;
+            return tables::internal::run(schema, changes, None, commits).await;
         };
         let filled = changes.iter().filter_map(|change| match change {
             Change::CreateSearchIndex(new) => Some(&new.index.table),
@@ -76,6 +81,6 @@ impl Session {
                 total: table.and_then(|table| engine.samples.rows(table)),
             })
         };
-        tables::internal::run(schema, changes, Some(&on_progress)).await
+        tables::internal::run(schema, changes, Some(&on_progress), commits).await
     }
 }

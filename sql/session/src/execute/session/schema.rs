@@ -7,6 +7,7 @@ use crate::parser::SchemaCommand;
 use crate::query::parsed::Parsed;
 use crate::query::result::{Command, ResultSet};
 use proto::request::Receipt;
+use std::sync::Arc;
 use tables::Error;
 use tables::Result;
 use tables::internal::{Change, Plan};
@@ -29,29 +30,38 @@ impl Session {
             Ast::Schema(SchemaCommand::DropTable { name, .. }) => name.position,
             _ => None,
         };
-        let applied = self.apply_noted(&[change], parsed.text.to_string()).await;
+        let applied = self.apply_noted(&[change], std::slice::from_ref(&parsed.text)).await;
         let receipt = applied.map_err(|error| error.at(position))?;
         Ok(ResultSet::done(tag).committed(receipt))
     }
 
     pub(super) async fn apply_changes(&mut self, changes: &[Change]) -> Result<Receipt> {
-        let receipt = self.run_changes(changes).await?.effective_receipt();
+        let receipt = self.run_changes(changes, &mut Vec::new()).await?.effective_receipt();
         self.has_committed(receipt.clone());
         Ok(receipt)
     }
 
-    /// Applies changes, and records their text for `SHOW SCHEMA HISTORY` if they have an effect.
+    /// Applies changes, and records those with an effect for `SHOW SCHEMA HISTORY`. The record has
+    /// the time of the first, so that a restore to an earlier time has none of them.
     pub(super) async fn apply_noted(
         &mut self,
         changes: &[Change],
-        text: String,
+        texts: &[Arc<str>],
     ) -> Result<Receipt> {
-        let made = self.run_changes(changes).await?;
-        let receipt = made.effective_receipt();
-        self.has_committed(receipt.clone());
-        if made.from.is_some() {
-            Box::pin(self.database.note_schema_change(receipt.timestamp, text)).await;
+        let mut commits = Vec::new();
+        let made = self.run_changes(changes, &mut commits).await;
+        let first = commits.first().copied();
+        let (at, count) = match &made {
+            Ok(made) => {
+                (made.from.and(first.or(Some(made.effective_receipt().timestamp))), texts.len())
+            }
+            Err(_) => (first, commits.len().min(texts.len())),
+        };
+        if let Some(at) = at {
+            Box::pin(self.database.note_schema_change(at, texts[..count].join("; "))).await;
         }
+        let receipt = made?.effective_receipt();
+        self.has_committed(receipt.clone());
         Ok(receipt)
     }
 

@@ -81,9 +81,13 @@ impl Session {
                     placement::set_options(&self.database, set, &NO_PARAMS).await?;
                 }
                 let change = [Change::SetOptions(Element::Database, options.clone())];
-                let made =
-                    tables::internal::run(&databases.schema_of(prefix).await?, &change, None)
-                        .await?;
+                let made = tables::internal::run(
+                    &databases.schema_of(prefix).await?,
+                    &change,
+                    None,
+                    &mut Vec::new(),
+                )
+                .await?;
                 self.has_committed(made.receipt.clone());
                 Ok(ResultSet::done(Command::Alter).committed(made.receipt))
             }
