@@ -88,6 +88,13 @@ impl Chain {
             self.links.iter().take_while(|link| link.manifest.about.timestamp >= at).count();
         self.links.drain(..later - 1);
         self.extras.drain(..later - 1);
+        // Users have no history, so those of the last backup before that time count.
+        if let [newest, base, ..] = &mut self.extras[..]
+            && at < self.links[0].manifest.about.timestamp
+            && !base.users.is_empty()
+        {
+            newest.users.clone_from(&base.users);
+        }
         let levels = self.links.iter().map(|link| link.manifest.about.level);
         let level = levels.max().unwrap_or(self.about.level);
         self.about = About { timestamp: at, level, ..self.links[0].manifest.about.clone() };
@@ -277,6 +284,10 @@ impl<'a> Cursor<'a> {
         while self.rows.peek().is_none() {
             let (link, extras) = (&self.chain.links[self.index], &self.chain.extras[self.index]);
             let Some(part) = link.manifest.parts.get(self.next_part) else { return Ok(None) };
+            self.next_part += 1;
+            if part.rows == 0 {
+                continue;
+            }
             let mut rows = read_part(&*self.chain.store, &link.folder, part, extras)?;
             rows.drain(..rows.partition_point(|row| row.key < self.start));
             if extras.has_history {
@@ -288,7 +299,6 @@ impl<'a> Cursor<'a> {
             }
             self.seen += part.rows - rows.len() as u64;
             self.rows = rows.into_iter().peekable();
-            self.next_part += 1;
         }
         Ok(self.rows.peek().map(|row| &row.key))
     }

@@ -12,7 +12,7 @@ use crate::difference;
 use crate::error::{BackupError, Result};
 use crate::folder::{self, Folder};
 use crate::manifest::{About, Base, Stored};
-use crate::series::{check_owner, expire, folder_of, remove_chain};
+use crate::series::{check_owner, expire, folder_of, is_broken, remove_chain};
 use crate::store::Store;
 use crate::take::{Output, history_is_gone};
 use crate::writer::Writer;
@@ -29,6 +29,8 @@ use txn::client::{Client, ReadWrite, Snapshot};
 const PINNED_FOR: Duration = Duration::from_secs(86_400);
 /// A claim lasts this long beyond the next backup's start.
 const CLAIMED_FOR: Duration = Duration::from_secs(20);
+/// How often all files of a chain are looked for, before the next chain begins.
+const INSPECTIONS: u64 = 24;
 
 /// Reads all schedules.
 ///
@@ -47,6 +49,15 @@ fn decode(row: &[u8]) -> Result<Schedule> {
 
 fn put(txn: &ReadWrite, row: &Schedule) {
     txn.put(schedule::key(&row.name), serde_json::to_vec(row).expect("keys are text").into());
+}
+
+/// Checks a backup's manifest, and the sizes of its parts. Returns its base.
+fn inspect(store: &dyn Store, target: &Path, backup: Taken) -> Result<Option<Taken>> {
+    let path = folder_of(target, backup);
+    let (manifest, _) = folder::manifest(store, &path)?;
+    folder::check_sizes(store, &path, &manifest.parts)?;
+    let base = manifest.about.base.map(|base| Taken { at: base.timestamp, ..backup });
+    Ok(base.filter(|base| base.at < backup.at))
 }
 
 /// A server that takes scheduled backups.
@@ -74,7 +85,7 @@ impl Scheduler {
     }
 
     /// Takes the next backup, in the store that `open` returns. A failure is also noted in the row.
-    /// Returns whether the history since the last backup is lost.
+    /// Returns whether a part of the history is lost.
     ///
     /// # Errors
     /// See [`BackupError`]. `TakenOver` if the schedule is dropped, or another server has it.
@@ -122,14 +133,17 @@ impl Scheduler {
         if schedule.last.is_none() || has_fault(Fault::PinBeforeManifest) {
             self.pin(schedule, at).await?;
         }
+        let mut has_gap = false;
         if let Some(last) = schedule.last {
             let next = Taken { at, ..last };
             match self.write(schedule, store, &snapshot, next, Some(last)).await {
                 Ok(()) => self.note(schedule, next).await?,
                 // The base is missing. It may return, so the pin stays until a full backup is stored.
-                Err(BackupError::None { .. }) if at < last.at.plus(PINNED_FOR) => {}
+                Err(error) if is_broken(&error) && at < last.at.plus(PINNED_FOR) => {}
                 // The pin has lapsed. Only a full backup helps.
-                Err(BackupError::WrongBase { .. } | BackupError::None { .. }) => {
+                Err(error)
+                    if is_broken(&error) || matches!(error, BackupError::WrongBase { .. }) =>
+                {
                     self.pin(schedule, at).await?;
                 }
                 Err(error) => {
@@ -138,19 +152,36 @@ impl Scheduler {
                 }
             }
             let full_every = Duration::from_secs(schedule.full_every_s);
-            if schedule.last == Some(next) && at < last.chain.plus(full_every) {
+            let round = |at: Timestamp| {
+                at.since(last.chain).as_secs() * INSPECTIONS / full_every.as_secs().max(1)
+            };
+            has_gap = schedule.last != Some(next)
+                || round(at) > round(last.at) && !self.is_whole(schedule, &**store).await?;
+            if !has_gap && at < last.chain.plus(full_every) {
                 return Ok(false);
             }
         }
         // The new chain begins where the last one ends, so that no time lies between them.
-        let (full, has_gap) =
-            (Taken { chain: at, at }, schedule.last.is_some_and(|last| last.at < at));
+        let full = Taken { chain: at, at };
         if let Err(error) = self.write(schedule, store, &snapshot, full, None).await {
             let _ = remove_chain(&**store, &target, at); // the store may be down
             return Err(error);
         }
         self.note(schedule, full).await?;
         self.expire(schedule, &**store).map(|()| has_gap)
+    }
+
+    /// Whether each backup of the newest chain still has its files.
+    async fn is_whole(&self, schedule: &mut Schedule, store: &dyn Store) -> Result<bool> {
+        let mut next = schedule.last;
+        while let Some(backup) = next {
+            next = match inspect(store, Path::new(&schedule.target), backup) {
+                Err(error) if is_broken(&error) => return Ok(false),
+                base => base?,
+            };
+            self.keep_claim(schedule).await?;
+        }
+        Ok(true)
     }
 
     fn expire(&self, schedule: &Schedule, store: &dyn Store) -> Result<()> {
@@ -170,7 +201,7 @@ impl Scheduler {
         let Scheduler { client, catalog, universe, .. } = self;
         let target = Path::new(&schedule.target).to_owned();
         for needed in base.into_iter().flat_map(|base| [base, Taken { at: base.chain, ..base }]) {
-            folder::manifest(&**store, &folder_of(&target, needed))?;
+            inspect(&**store, &target, needed)?;
         }
         let base = base.map(|base| Base { timestamp: base.at, folder: folder_of(&target, base) });
         let (keeps_history, saves_users) = (base.is_some(), schedule.with_users);
@@ -191,12 +222,17 @@ impl Scheduler {
                 None => source::page(client, snapshot, &range).await?.into(),
             };
             writer.add(range, found)?;
-            let soon = client.now()?.latest().plus(CLAIMED_FOR / 2);
-            if schedule.claim.is_some_and(|(_, until)| until < soon) {
-                *schedule = self.update(schedule, &|_| ()).await?;
-            }
+            self.keep_claim(schedule).await?;
         }
         folder.seal(&writer.stored)
+    }
+
+    async fn keep_claim(&self, schedule: &mut Schedule) -> Result<()> {
+        let soon = self.client.now()?.latest().plus(CLAIMED_FOR / 2);
+        if schedule.claim.is_some_and(|(_, until)| until < soon) {
+            *schedule = self.update(schedule, &|_| ()).await?;
+        }
+        Ok(())
     }
 
     /// Records a stored backup, and only then lets the versions before it go.

@@ -35,7 +35,10 @@ fn times_in(store: &dyn Store, folder: &Path) -> Result<Vec<Timestamp>> {
         let (hour, minute, rest) = (found.get(..13)?, found.get(13..15)?, found.get(15..)?);
         from_text(&format!("{hour}:{minute}:{rest}")).filter(|at| name(*at) == found)
     };
-    let names = on(folder, "read", store.list(folder))?;
+    let names = match store.list(folder) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+        names => on(folder, "read", names)?,
+    };
     Ok(names.keys().filter_map(|found| time(found.to_str()?)).collect())
 }
 
@@ -58,16 +61,16 @@ fn first_finished(
 /// Opens the backup in a folder, or each chain of a schedule's target at its end, oldest first.
 ///
 /// # Errors
-/// The folder has no backup, or a manifest is missing or damaged.
-pub fn open_all(store: &Arc<dyn Store>, folder: &Path) -> Result<Vec<Chain>> {
+/// The folder has no backup. A missing or damaged manifest is an error of its chain alone.
+pub fn open_all(store: &Arc<dyn Store>, folder: &Path) -> Result<Vec<Result<Chain>>> {
     let absent = match Chain::open_in(store.clone(), folder) {
         Err(absent @ BackupError::None { .. }) => absent,
-        opened => return Ok(vec![opened?]),
+        opened => return Ok(vec![opened]),
     };
     let mut chains = Vec::new();
-    for chain in times_in(&**store, folder).unwrap_or_default() {
+    for chain in times_in(&**store, folder)? {
         let times = times_in(&**store, &folder.join(name(chain)))?;
-        chains.extend(first_finished(store, folder, chain, times.into_iter().rev())?);
+        chains.extend(first_finished(store, folder, chain, times.into_iter().rev()).transpose());
     }
     if chains.is_empty() { Err(absent) } else { Ok(chains) }
 }
@@ -82,7 +85,7 @@ pub fn open_at(store: &Arc<dyn Store>, folder: &Path, at: Option<Timestamp>) -> 
         (opened, Some(at)) => return opened?.at(at),
         (opened, None) => return opened,
     };
-    let chains = times_in(&**store, folder).unwrap_or_default();
+    let chains = times_in(&**store, folder)?;
     for chain in chains.into_iter().rev().filter(|chain| at.is_none_or(|at| *chain <= at)) {
         let mut times = times_in(&**store, &folder.join(name(chain)))?;
         match at {
@@ -94,19 +97,38 @@ pub fn open_at(store: &Arc<dyn Store>, folder: &Path, at: Option<Timestamp>) -> 
         }
     }
     let Some(at) = at else { return Err(absent) };
-    Err(outside(at, &Vec::from_iter(open_all(store, folder)?.iter().flat_map(Chain::times))))
+    Err(outside(
+        at,
+        &Vec::from_iter(open_all(store, folder)?.iter().flatten().flat_map(Chain::times)),
+    ))
 }
 
-/// Refuses a target with backups of another universe or another key, which a restore could not
-/// tell apart.
+/// Whether an error means that a file of a backup is missing or damaged, although the store works.
+pub(crate) fn is_broken(error: &BackupError) -> bool {
+    match error {
+        BackupError::None { .. } | BackupError::Missing { .. } | BackupError::Damaged { .. } => {
+            true
+        }
+        BackupError::File { source, .. } => source.kind() == ErrorKind::InvalidData,
+        _ => false,
+    }
+}
+
+/// Refuses a target with a single backup, or with backups of another universe or another key. A
+/// restore could not tell them apart.
 pub(crate) fn check_owner(store: &dyn Store, target: &Path, universe: &str) -> Result<()> {
-    let chains = match times_in(store, target) {
-        Err(BackupError::File { source, .. }) if source.kind() == ErrorKind::NotFound => Vec::new(),
-        chains => chains?,
-    };
-    for chain in chains {
+    match manifest(store, target) {
+        Err(BackupError::None { unfinished: false, .. }) => {}
+        Err(error) if !is_broken(&error) => return Err(error),
+        _ => {
+            let message =
+                format!("{} holds a single backup; choose another target", target.display());
+            return Err(BackupError::Catalog(message));
+        }
+    }
+    for chain in times_in(store, target)? {
         let other = match manifest(store, &folder_of(target, Taken { chain, at: chain })) {
-            Err(BackupError::None { .. }) => continue,
+            Err(error) if is_broken(&error) => continue,
             found => found?.0.about.universe,
         };
         if other != universe {
@@ -132,9 +154,9 @@ pub(crate) fn expire(
         match manifest(store, &full) {
             Ok((found, _)) if found.about.universe != universe => continue,
             Ok(_) if !std::mem::replace(&mut is_covered, true) => continue,
-            Err(BackupError::None { .. }) if !is_covered => continue,
-            Ok(_) | Err(BackupError::None { .. }) => remove_chain(store, target, chain)?,
-            Err(error) => return Err(error),
+            Err(error) if !is_broken(&error) => return Err(error),
+            Err(_) if !is_covered => continue,
+            _ => remove_chain(store, target, chain)?,
         }
     }
     Ok(())

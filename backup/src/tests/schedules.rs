@@ -127,7 +127,7 @@ fn run(seed: u64) -> Result<(), String> {
         universe.world.pass(HOUR * rng.random_range(2..80) / 50);
         let mut limit =
             |most| if rng.random_bool(0.3) { rng.random_range(0..most) } else { u64::MAX };
-        let _ = universe.take(1 + step % 2, limit(40), limit(7)); // it may fail
+        let _ = universe.take(1 + step % 2, limit(40), limit(9)); // it may fail
     }
     universe.world.pass(HOUR);
     universe.take_whole();
@@ -179,7 +179,7 @@ fn an_idle_interval_needs_the_same_requests_at_any_size() {
     let is_enough = |rows, requests| {
         let mut universe = Scheduled::new(rows, 1_000 * HOUR, 1_000 * HOUR);
         universe.take_whole();
-        universe.take(1, requests, 9).is_ok()
+        universe.take(1, requests, 11).is_ok()
     };
     let needed = (1..200).find(|requests| is_enough(100, *requests)).expect("200 are too few");
     assert!(is_enough(1_000, needed), "ten times the rows need more than {needed} requests");
@@ -209,6 +209,32 @@ fn a_chain_without_its_full_backup_ends() {
     fs::remove_dir_all(folder_of(universe.target.path(), Taken { chain, at: chain })).unwrap();
     assert!(universe.take(1, u64::MAX, u64::MAX).unwrap(), "the gap is not reported");
     assert_eq!(universe.restores(universe.row().last.unwrap().at), Ok(()));
+}
+
+#[test]
+fn a_missing_or_damaged_file_begins_a_new_chain() {
+    for (link, file) in [0, 1, 3].into_iter().flat_map(|link| [(link, 0), (link, 1)]) {
+        let mut universe = Scheduled::new(3, 24 * HOUR, 1_000 * HOUR);
+        let times = [(); 4].map(|()| universe.take_whole());
+        let target = universe.target.path().to_owned();
+        let folder = folder_of(&target, Taken { chain: times[0], at: times[link] });
+        let name = Disk.list(&folder).unwrap().into_keys().nth(file).unwrap();
+        fs::write(folder.join(&name), "?").unwrap();
+        universe.world.pass(HOUR);
+        assert!(universe.take(1, u64::MAX, u64::MAX).unwrap(), "{name:?} of backup {link}");
+        assert_eq!(universe.restores(universe.row().last.unwrap().at), Ok(()));
+        assert!(open_all(&disk(), &target).unwrap()[1].is_ok());
+        assert!(check_owner(&Disk, &target, "u1").is_ok());
+    }
+}
+
+#[test]
+fn the_folder_of_a_single_backup_is_no_target() {
+    let mut universe = Scheduled::new(3, HOUR, HOUR);
+    universe.take_whole();
+    let single = folder_of(universe.target.path(), universe.row().last.unwrap());
+    let refusal = check_owner(&Disk, &single, "u1").unwrap_err();
+    assert!(refusal.to_string().contains("holds a single backup"), "{refusal}");
 }
 
 #[test]

@@ -34,7 +34,7 @@ impl fmt::Debug for Cipher {
 }
 
 fn invalid(why: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, why)
+    io::Error::new(io::ErrorKind::InvalidInput, why)
 }
 
 fn name(file: &Path) -> Aad<&[u8]> {
@@ -88,7 +88,9 @@ pub(crate) fn open(
         }
         (Some(cipher), true) => cipher,
     };
-    let damaged = || invalid("it is damaged: its encryption does not verify");
+    let damaged = || {
+        io::Error::new(io::ErrorKind::InvalidData, "it is damaged: its encryption does not verify")
+    };
     let (head, sealed) = bytes.split_at_mut_checked(HEAD_BYTES).ok_or_else(damaged)?;
     let (salt, stored_check) = head[MAGIC.len()..].split_at(SALT_BYTES);
     let (key, check) = cipher.derive(salt);

@@ -33,14 +33,19 @@ pub struct Arguments {
 pub fn run(arguments: &Arguments) -> Result<(), Exit> {
     let chains =
         open_all(&arguments.encryption.store()?, arguments.folder.checked()?).map_err(refused)?;
-    for backup in &chains {
-        restore::check(backup)?;
-        for link in backup.links() {
-            println!("{}: complete: {}", link.folder.display(), line(&link.manifest));
+    let (mut restorable, mut failure) = (Vec::new(), None);
+    for chain in chains {
+        match chain.map_err(refused).and_then(|chain| restore::check(&chain).map(|()| chain)) {
+            Ok(chain) => {
+                let state = if chain.extras().is_salvaged { "salvaged" } else { "complete" };
+                for link in chain.links() {
+                    println!("{}: {state}: {}", link.folder.display(), line(&link.manifest));
+                }
+                restorable.extend(chain.times());
+            }
+            Err(error) => failure = Some(error),
         }
     }
-    for times in chains.iter().flat_map(backup::Chain::times) {
-        println!("restorable: {}", span_text(&times));
-    }
-    Ok(())
+    restorable.iter().for_each(|times| println!("restorable: {}", span_text(times)));
+    failure.map_or(Ok(()), Err)
 }
