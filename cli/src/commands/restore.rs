@@ -198,7 +198,7 @@ async fn write(opened: &Opened, backup: &Chain) -> Result<(), Exit> {
         ended = restore(&client, &catalog, backup, &report) => ended.map_err(refused),
         () = interrupt::ctrl_c() => {
             let message = "restore interrupted; run the same command again to continue";
-            Err(Exit::Interrupted(message.into()))
+            Err(Exit::Interrupted(format!("{message}, with --at {}", text(about.timestamp))))
         }
     };
     progress.end();

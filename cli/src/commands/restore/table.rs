@@ -30,14 +30,24 @@ pub async fn write(
         )));
     }
     let catalog = chosen.saved.tables().map_err(failed)?;
-    let table = catalog.table(name).map_err(failed)?;
-    let draft = format!("{new_name}_being_restored");
-    let drop_draft = format!("DROP TABLE IF EXISTS {}", quoted_name(&draft));
-    run(&live, &drop_draft).await.map_err(failed)?;
+    let hint = format!(
+        "the backup shows the database as of {}; --at chooses another time",
+        text(chosen.saved.at)
+    );
+    let table = catalog.table(name).map_err(|error| failed(error.with_hint(hint)))?;
+    // Each run has its own draft, so a stalled one cannot complete that of a later run.
+    let stem = format!("{new_name}_being_restored_");
+    let draft = format!("{stem}{}", live.client().unique());
+    let removal = |name: &str| format!("DROP TABLE IF EXISTS {}", quoted_name(name));
+    for other in live.catalog().await.tables() {
+        if other.name().strip_prefix(&stem).is_some_and(|run| run.parse::<u64>().is_ok()) {
+            run(&live, &removal(other.name())).await.map_err(failed)?;
+        }
+    }
     let rows = match copy(chosen, table, &live, &draft, new_name).await {
         Ok(rows) => rows,
         Err(error) => {
-            let _ = run(&live, &drop_draft).await; // otherwise the next attempt drops it
+            let _ = run(&live, &removal(&draft)).await; // otherwise the next attempt drops it
             return Err(failed(error));
         }
     };
