@@ -2,7 +2,7 @@
 
 use crate::batch::record::Record as Batch;
 use crate::catalog::store::Head;
-use crate::catalog::{Object, Record, Unknown};
+use crate::catalog::{Definition, Index, Object, Record, Unknown};
 use crate::databases::Named;
 use crate::databases::retention::Asked;
 use crate::encoding::Prefix;
@@ -17,6 +17,8 @@ const BATCHES: &str = include_str!("../../../tests/levels/batches/rows.txt");
 
 /// A row of a table, an object or a batch for each property and statement of level 5.
 const LEVEL_5: &str = include_str!("level_tests.txt");
+/// The same for level 6.
+const LEVEL_6: &str = include_str!("../../../tests/levels/6/schemas.txt");
 /// Heads with options. `store` and `former` test them.
 const HEADS: [&str; 2] = [
     include_str!("../../../tests/levels/5/rows.txt"),
@@ -24,7 +26,7 @@ const HEADS: [&str; 2] = [
 ];
 
 /// The files that define the stored types.
-const TYPES: [&str; 13] = [
+const TYPES: [&str; 14] = [
     include_str!("catalog/bundle.rs"),
     include_str!("catalog/definition.rs"),
     include_str!("catalog/object/mod.rs"),
@@ -38,6 +40,7 @@ const TYPES: [&str; 13] = [
     include_str!("batch/record.rs"),
     include_str!("change/codec.rs"),
     include_str!("change/statement.rs"),
+    include_str!("value/precision.rs"),
 ];
 
 fn json(value: &impl Serialize) -> Vec<u8> {
@@ -84,8 +87,8 @@ fn stored_rows_keep_their_bytes() {
 }
 
 #[test]
-fn rows_of_level_5_keep_their_bytes() {
-    for row in LEVEL_5.lines() {
+fn rows_of_levels_5_and_6_keep_their_bytes() {
+    for row in LEVEL_5.lines().chain(LEVEL_6.lines()) {
         let members: Unknown = serde_json::from_str(row).expect("an object");
         let rewritten = if members.contains_key("statements") {
             let (key, value) = (proto::Key::new(), row.as_bytes().to_vec().into());
@@ -99,6 +102,20 @@ fn rows_of_level_5_keep_their_bytes() {
         };
         assert_eq!(String::from_utf8_lossy(&rewritten), row);
     }
+}
+
+#[test]
+fn each_new_declaration_needs_level_6() {
+    let rows: Vec<&str> = LEVEL_6.lines().collect();
+    let table = Record::decode(rows[0].as_bytes()).expect("a table").after.expect("in use");
+    let plain = Definition::new(1, "t", table.columns[2..].to_vec(), table.key.clone());
+    let index = Index { name: "i".into(), ..table.indexes[0].clone() };
+    assert_eq!(plain.level(), 3);
+    assert_eq!(Definition { name: table.name.clone(), ..plain.clone() }.level(), 6);
+    assert_eq!(Definition { columns: table.columns[1..].to_vec(), ..plain.clone() }.level(), 6);
+    assert_eq!(Definition { indexes: vec![index], ..plain }.level(), 6);
+    let batch: Batch = serde_json::from_str(rows[2]).expect("a batch");
+    assert!(batch.statements.iter().all(|change| change.needs_level_6()));
 }
 
 /// Returns the stored names of the fields and variants of a file's serialisable types, in lower
@@ -143,7 +160,7 @@ fn without_fixture(sources: &[&str], rows: &str) -> Vec<String> {
 /// A renamed field would pass the test above, because unknown fields are written back.
 #[test]
 fn every_stored_field_and_variant_has_a_fixture() {
-    let rows = [CATALOGS, BATCHES, LEVEL_5, HEADS[0], HEADS[1]].concat();
+    let rows = [CATALOGS, BATCHES, LEVEL_5, LEVEL_6, HEADS[0], HEADS[1]].concat();
     assert_eq!(without_fixture(&TYPES, &rows), [""; 0]);
     let renamed = TYPES[1].replace("pub hidden:", "pub invisible:");
     assert_eq!(without_fixture(&[&renamed], &rows), ["invisible"]);

@@ -96,6 +96,6 @@ pub use catalog::formula;
 pub use encoding::Prefix;
 pub use error::{Code, Error, ErrorKind, Position, Result, nearest};
 pub use value::{
-    Element, Field, Interval, Row, Struct, Timestamp, Type, Value, json, kind_name, numeric,
-    timestamp_from_text, timestamp_text, unbounded, unescape_bytes,
+    Element, Field, Interval, Precision, Row, Struct, Timestamp, Type, Value, json, kind_name,
+    numeric, timestamp_from_text, timestamp_text, unbounded, unescape_bytes,
 };

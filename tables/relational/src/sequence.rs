@@ -6,10 +6,13 @@
 //! A process reserves a block of values in a separate transaction, and hands them out from memory.
 //! A crash leaves a gap, but no value is handed out twice (C4). Values are bit-reversed, so that
 //! consecutive values land in different parts of the key range. All numbers are positive.
+//!
+//! An ascending sequence hands out the values themselves. Its gaps are visible, so its blocks start
+//! small, and grow with the number of values that the process has used.
 
 use crate::catalog::counter::counter_key;
 use crate::catalog::store::{Head, head_key};
-use crate::catalog::{Catalog, Object, Sequence};
+use crate::catalog::{Catalog, Sequence};
 use crate::lease::{Schema, changed};
 use crate::{Error, ErrorKind, Result};
 use futures::future::BoxFuture;
@@ -22,6 +25,8 @@ use txn::client::{ReadWrite, Snapshot, TimestampBound};
 
 /// Number of counter values that a process takes from a sequence at a time, unless it needs more.
 const BLOCK: u64 = 1_000;
+/// A block of an ascending sequence has one value for this many that the process has reserved before.
+const USED_PER_SPARE: u64 = 16;
 /// The maximum number of consecutive counter values that a `SKIP RANGE` may reject. Bit reversal
 /// spreads the values evenly, so only a range that covers almost all numbers reaches this limit.
 const SKIPPED_MAX: u64 = 100_000;
@@ -63,10 +68,10 @@ fn damaged() -> Error {
 
 /// Converts a counter value to the number that the sequence hands out. Returns `None` if the
 /// sequence skips it.
-fn number(sequence: &Sequence, counter: u64) -> Option<i64> {
+fn number(sequence: &Sequence, ascends: bool, counter: u64) -> Option<i64> {
     // Reverse the bits, so that the lowest bit of the counter becomes the highest bit below the
     // sign bit.
-    let number = i64::try_from(counter.reverse_bits() >> 1).ok()?;
+    let number = i64::try_from(if ascends { counter } else { counter.reverse_bits() >> 1 }).ok()?;
     let is_skipped = sequence.skip.is_some_and(|(first, last)| (first..=last).contains(&number));
     (!is_skipped).then_some(number)
 }
@@ -84,8 +89,10 @@ impl Schema {
         count: usize,
     ) -> BoxFuture<'a, Result<Vec<i64>>> {
         Box::pin(async move {
-            let object = catalog.objects.by_id(id).and_then(Object::sequence);
-            let sequence = object.ok_or_else(|| Error::schema("the sequence does not exist"))?;
+            let object =
+                catalog.objects.by_id(id).and_then(|of| Some((of.sequence()?, of.ascends)));
+            let (sequence, ascends) =
+                object.ok_or_else(|| Error::schema("the sequence does not exist"))?;
             let mut numbers = Vec::with_capacity(count);
             let mut skipped = 0;
             if self.is_shared() {
@@ -103,13 +110,15 @@ impl Schema {
                     Some(values) => values,
                     None => {
                         self.complete_restart(id, catalog.since).await?;
-                        self.blocks().add(id, self.take_block(id, expected.max(BLOCK)).await?);
+                        let grown = BLOCK.min(self.blocks().reserved(id) / USED_PER_SPARE);
+                        let size = expected.max(if ascends { grown } else { BLOCK });
+                        self.blocks().add(id, self.take_block(id, size).await?);
                         continue;
                     }
                 };
                 let before = numbers.len();
                 let tried = values.end - values.start;
-                numbers.extend(values.filter_map(|value| number(sequence, value)));
+                numbers.extend(values.filter_map(|value| number(sequence, ascends, value)));
                 skipped = if numbers.len() == before { skipped + tried } else { 0 };
             }
             numbers.sort_unstable();
@@ -150,10 +159,11 @@ mod tests {
     #[test]
     fn numbers_are_positive_and_far_apart() {
         let plain = Sequence { start: 1, ..Sequence::default() };
-        let numbers: Vec<i64> = (1..5).filter_map(|value| number(&plain, value)).collect();
+        let numbers: Vec<i64> = (1..5).filter_map(|value| number(&plain, false, value)).collect();
         assert_eq!(numbers, [1 << 62, 1 << 61, 3 << 61, 1 << 60]);
         let skipping = Sequence { skip: Some((0, 1 << 61)), ..plain };
-        let numbers: Vec<i64> = (1..5).filter_map(|value| number(&skipping, value)).collect();
+        let numbers: Vec<i64> =
+            (1..5).filter_map(|value| number(&skipping, false, value)).collect();
         assert_eq!(numbers, [1 << 62, 3 << 61]);
     }
 }

@@ -287,3 +287,15 @@ fn a_dump_loads_with_vector_hints_unsupported_texts_and_only_generated_columns()
     let copy = Universe::with(1, &run(&mut universe.command("dump")).ok());
     assert_eq!(copy.sql("SELECT n FROM one;").ok(), "n\n1\n");
 }
+
+#[test]
+fn a_dump_keeps_precisions_unique_constraints_and_ascending_numbers() {
+    let schema = "
+        CREATE TABLE цены (id SERIAL, цена DECIMAL(4, 2) UNIQUE SYNONYM (price));
+        CREATE VIEW v (a, b) AS SELECT id, price FROM цены;
+        INSERT INTO цены (цена) VALUES (NULL), (NULL);";
+    let dump = run(&mut Universe::with(1, schema).command("dump")).ok();
+    let copy = Universe::with(1, &format!("{dump}\nINSERT INTO цены (цена) VALUES (1.005);"));
+    assert_eq!(copy.sql("SELECT a FROM v WHERE b = 1.01;").ok(), "a\n3\n");
+    copy.sql("INSERT INTO цены (цена) VALUES (1.01);").fails(&["цены_цена_key"]);
+}

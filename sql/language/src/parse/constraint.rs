@@ -1,12 +1,13 @@
 //! Constraints, and the clauses that follow a column's type.
 
-use super::ddl::{eat, names, on_delete};
+use super::ddl::{eat, eat_all, key_columns, names, on_delete};
 use super::dml::Name;
-use super::expression::{declared, deterministic, in_parentheses, of_one_row};
+use super::expression::{bare, declared, deterministic, in_parentheses, of_one_row};
 use super::object::sequence;
 use super::options;
 use super::placement::{Setting, settings};
 use super::sequence::{NEXT_VALUE, sequence_of};
+use super::spelling::is;
 use super::{expected, from_parser, position};
 use sqlparser::ast::{Expr, Ident, visit_expressions_mut};
 use sqlparser::keywords::Keyword;
@@ -18,11 +19,13 @@ use tables::Result;
 use tables::catalog::quoted_name;
 use tables::catalog::{OnDelete, Sequence};
 use tables::change::Expression;
-use tables::change::{ColumnDefinition, NewCheck, NewForeignKey};
+use tables::change::{ColumnDefinition, NewCheck, NewForeignKey, NewUnique};
 use tables::internal::{Clauses, NewOptions};
 
 /// A table constraint.
 pub(super) enum Constraint {
+    PrimaryKey(Vec<(String, bool)>),
+    Unique(NewUnique),
     Check(NewCheck),
     ForeignKey(NewForeignKey),
 }
@@ -34,29 +37,80 @@ fn keyword_at(parser: &Parser<'_>, index: usize) -> Keyword {
     }
 }
 
-/// Parses `[CONSTRAINT name] CHECK (…)` or `[CONSTRAINT name] FOREIGN KEY …`. Returns `None` for
+/// Parses a constraint that stands alone, perhaps after `CONSTRAINT name`. Returns `None` for
 /// anything else, such as a column named `check`.
-pub(super) fn constraint(parser: &mut Parser<'_>) -> Result<Option<Constraint>> {
+pub(super) fn constraint(
+    parser: &mut Parser<'_>,
+    extra: &mut Clauses,
+) -> Result<Option<Constraint>> {
+    let opens = |parser: &Parser<'_>, index| parser.peek_nth_token(index).token == Token::LParen;
     let is_named = keyword_at(parser, 0) == Keyword::CONSTRAINT
-        && matches!(keyword_at(parser, 2), Keyword::CHECK | Keyword::FOREIGN);
-    let mut name = None;
-    if is_named {
-        parser.next_token();
-        name = Some(Name::parse(parser)?.text);
-    }
-    if keyword_at(parser, 0) == Keyword::CHECK && parser.peek_nth_token(1).token == Token::LParen {
-        parser.next_token();
-        let condition = deterministic(parser, "a CHECK constraint")?;
-        return Ok(Some(Constraint::Check(NewCheck { name, condition })));
-    }
-    if parser.parse_keywords(&[Keyword::FOREIGN, Keyword::KEY]) {
-        return foreign_key(parser, name).map(|key| Some(Constraint::ForeignKey(key)));
-    }
-    Ok(None)
+        && match keyword_at(parser, 2) {
+            Keyword::UNIQUE => opens(parser, 3),
+            Keyword::PRIMARY => opens(parser, 4),
+            other => matches!(other, Keyword::CHECK | Keyword::FOREIGN),
+        };
+    let name = if is_named { constraint_name(parser)? } else { None };
+    Ok(Some(if eat_all(parser, "PRIMARY KEY") {
+        Constraint::PrimaryKey(key_columns(parser)?)
+    } else if opens(parser, 1) && eat_all(parser, "UNIQUE") {
+        unique(name, names(parser)?, extra)
+    } else if opens(parser, 1) && eat_all(parser, "CHECK") {
+        check(parser, name)?
+    } else if eat_all(parser, "FOREIGN KEY") {
+        let columns = names(parser)?;
+        references(parser, name, columns, extra)?
+    } else {
+        return Ok(None);
+    }))
 }
 
-fn foreign_key(parser: &mut Parser<'_>, name: Option<String>) -> Result<NewForeignKey> {
-    let columns = names(parser)?;
+/// Parses a constraint beside its column, if one follows.
+fn beside(
+    parser: &mut Parser<'_>,
+    name: Option<String>,
+    column: &str,
+    extra: &mut Clauses,
+) -> Result<Option<Constraint>> {
+    let column = column.to_owned();
+    Ok(Some(if eat_all(parser, "PRIMARY KEY") {
+        Constraint::PrimaryKey(vec![(column, false)])
+    } else if eat_all(parser, "UNIQUE") {
+        unique(name, vec![column], extra)
+    } else if eat_all(parser, "CHECK") {
+        extra.note_extension("CHECK beside a column", "write a comma before CHECK");
+        check(parser, name)?
+    } else if keyword_at(parser, 0) == Keyword::REFERENCES {
+        let hint = "write FOREIGN KEY (column) REFERENCES table (column) after the columns";
+        extra.note_extension("REFERENCES beside a column", hint);
+        references(parser, name, vec![column], extra)?
+    } else {
+        return Ok(None);
+    }))
+}
+
+/// Parses `CONSTRAINT name`, if it follows.
+fn constraint_name(parser: &mut Parser<'_>) -> Result<Option<String>> {
+    Ok(if eat_all(parser, "CONSTRAINT") { Some(Name::parse(parser)?.text) } else { None })
+}
+
+fn unique(name: Option<String>, columns: Vec<String>, extra: &mut Clauses) -> Constraint {
+    extra.note_extension("a UNIQUE constraint", "write CREATE UNIQUE NULL_FILTERED INDEX");
+    Constraint::Unique(NewUnique { name, columns })
+}
+
+fn check(parser: &mut Parser<'_>, name: Option<String>) -> Result<Constraint> {
+    let condition = deterministic(parser, "a CHECK constraint")?;
+    Ok(Constraint::Check(NewCheck { name, condition }))
+}
+
+/// Parses a foreign key from `REFERENCES` on.
+fn references(
+    parser: &mut Parser<'_>,
+    name: Option<String>,
+    columns: Vec<String>,
+    extra: &mut Clauses,
+) -> Result<Constraint> {
     if !parser.parse_keyword(Keyword::REFERENCES) {
         return Err(expected(parser, "REFERENCES and a table"));
     }
@@ -65,103 +119,152 @@ fn foreign_key(parser: &mut Parser<'_>, name: Option<String>) -> Result<NewForei
         Token::LParen => names(parser)?,
         _ => Vec::new(),
     };
-    let mut key = NewForeignKey {
-        name,
-        columns,
-        table,
-        referenced,
-        on_delete: OnDelete::NoAction,
-        is_enforced: true,
-    };
-    if parser.parse_keyword(Keyword::ON) {
-        key.on_delete = on_delete(parser)?;
-    }
-    if parser.parse_keyword(Keyword::NOT) {
-        key.is_enforced = false;
-        if !eat(parser, "ENFORCED") {
-            return Err(expected(parser, "ENFORCED"));
-        }
-    } else {
-        let _ = eat(parser, "ENFORCED");
-    }
-    Ok(key)
+    let on_delete = actions(parser, extra)?;
+    let is_enforced = eat(parser, "ENFORCED") || !eat_all(parser, "NOT ENFORCED");
+    let key = NewForeignKey { name, columns, table, referenced, on_delete, is_enforced };
+    Ok(Constraint::ForeignKey(key))
 }
 
-/// Parses the clauses that follow a column's type. Returns whether the column is declared as the
-/// primary key. `is_new` is false for `ALTER COLUMN`, which must be able to repeat any stored `AS`.
+/// Parses `ON DELETE`, and the clauses that say what every foreign key does anyway.
+fn actions(parser: &mut Parser<'_>, extra: &mut Clauses) -> Result<OnDelete> {
+    const IMPLIED: [&str; 4] =
+        ["ON UPDATE NO ACTION", "ON UPDATE RESTRICT", "MATCH SIMPLE", "NOT DEFERRABLE"];
+    let mut action = None;
+    loop {
+        let [first, second, third] = parser.peek_tokens();
+        if let Some(words) = IMPLIED.iter().find(|words| eat_all(parser, words)) {
+            extra.note_extension(words, "leave it out");
+        } else if action.is_none() && eat_all(parser, "ON DELETE RESTRICT") {
+            extra.note_extension("ON DELETE RESTRICT", "write ON DELETE NO ACTION");
+            action = Some(OnDelete::NoAction);
+        } else if action.is_none() && is(&first, "ON") && is(&second, "DELETE") {
+            parser.next_token();
+            action = Some(on_delete(parser)?);
+        } else if third != Token::LParen && eat_all(parser, "ON UPDATE") {
+            return Err(expected(parser, "NO ACTION or RESTRICT"));
+        } else {
+            return Ok(action.unwrap_or(OnDelete::NoAction));
+        }
+    }
+}
+
+/// Parses the clauses that follow a column's type, and returns the constraints among them. `is_new`
+/// is false for `ALTER COLUMN`, which must be able to repeat any stored `AS`.
 pub(super) fn clauses(
     parser: &mut Parser<'_>,
     column: &mut ColumnDefinition,
     extra: &mut Clauses,
     is_new: bool,
-) -> Result<bool> {
-    let mut is_key = false;
+) -> Result<Vec<Constraint>> {
+    let mut constraints = Vec::new();
+    let mut is_nullable = false;
     loop {
-        if parser.parse_keywords(&[Keyword::NOT, Keyword::NULL]) {
+        let name = constraint_name(parser)?;
+        let is_named = name.is_some();
+        if is_named {
+            extra.note_extension("CONSTRAINT beside a column", "write it after the columns");
+        }
+        if let Some(constraint) = beside(parser, name, &column.name, extra)? {
+            constraints.push(constraint);
+        } else if !is_nullable && eat_all(parser, "NOT NULL") {
             column.not_null = true;
-        } else if parser.parse_keywords(&[Keyword::PRIMARY, Keyword::KEY]) {
-            is_key = true;
-        } else if parser.parse_keyword(Keyword::DEFAULT) {
-            default(parser, column)?;
-        } else if parser.parse_keywords(&[Keyword::ON, Keyword::UPDATE]) {
-            column.on_update = Some(in_parentheses(parser)?);
-        } else if parser.parse_keyword(Keyword::AS) {
-            let expression = if is_new {
-                deterministic(parser, "a generated column")
-            } else {
-                in_parentheses(parser)
-            };
-            column.generated = Some(expression?);
-            column.is_stored = eat(parser, "STORED");
-        } else if eat(parser, "GENERATED") {
-            let words = [Keyword::BY, Keyword::DEFAULT, Keyword::AS];
-            if !parser.parse_keywords(&words) || !eat(parser, "IDENTITY") {
-                let hint = "write a generated column as: name type AS (expression) STORED";
-                return Err(expected(parser, "BY DEFAULT AS IDENTITY").with_hint(hint));
-            }
-            column.identity = Some(identity(parser)?);
-        } else if eat(parser, "AUTO_INCREMENT") {
-            column.identity = Some(Sequence { start: 1, ..Sequence::default() });
-        } else if eat(parser, "HIDDEN") {
-            column.hidden = true;
-        } else if keyword_at(parser, 0) == Keyword::OPTIONS {
-            let location = position(parser.peek_token().span);
-            let (is_allowed, others) = column_options(parser)?;
-            column.commit_timestamp = is_allowed == Some(true);
-            extra.options.extend((!others.is_empty()).then(|| (Some(column.name.clone()), others)));
-            // A definition cannot distinguish `false` from an omitted option, which keeps the
-            // column's current setting.
-            if !is_new && is_allowed == Some(false) {
-                let message = "ALTER COLUMN with a type cannot turn off allow_commit_timestamp";
-                let error = Error::unsupported(message).at(location);
-                return Err(error.with_hint("use ALTER COLUMN … SET OPTIONS"));
-            }
-        } else {
-            return refuse(parser).map(|()| is_key);
+        } else if !column.not_null && eat_all(parser, "NULL") {
+            extra.note_extension("NULL after a type", "leave it out");
+            is_nullable = true;
+        } else if !property(parser, column, extra, is_new)? {
+            return if is_named { Err(expected(parser, "a constraint")) } else { Ok(constraints) };
         }
     }
 }
 
-/// Rejects column clauses from other dialects, such as `UNIQUE`. The hint gives the GoogleSQL
-/// equivalent.
-fn refuse(parser: &Parser<'_>) -> Result<()> {
-    let hint = match keyword_at(parser, 0) {
-        Keyword::UNIQUE => "use CREATE UNIQUE INDEX",
-        Keyword::REFERENCES => {
-            "write FOREIGN KEY (column) REFERENCES table (column) after the columns"
+/// Parses one clause of a column that is not a constraint. Returns false if none follows.
+fn property(
+    parser: &mut Parser<'_>,
+    column: &mut ColumnDefinition,
+    extra: &mut Clauses,
+    is_new: bool,
+) -> Result<bool> {
+    if parser.parse_keyword(Keyword::DEFAULT) {
+        default(parser, column, extra)?;
+    } else if parser.parse_keywords(&[Keyword::ON, Keyword::UPDATE]) {
+        column.on_update = Some(in_parentheses(parser)?);
+    } else if parser.parse_keyword(Keyword::AS) {
+        generated(parser, column, is_new)?;
+    } else if eat_all(parser, "GENERATED BY DEFAULT AS IDENTITY") {
+        identity(parser, column, extra)?;
+    } else if eat_all(parser, "GENERATED ALWAYS AS IDENTITY") {
+        return Err(Error::syntax("an identity column cannot be GENERATED ALWAYS")
+            .with_hint("write SERIAL as the type, or GENERATED BY DEFAULT AS IDENTITY"));
+    } else if eat_all(parser, "GENERATED ALWAYS AS") {
+        extra.note_extension("GENERATED ALWAYS", "write only AS (expression) STORED");
+        generated(parser, column, is_new)?;
+        if !column.is_stored {
+            eat(parser, "VIRTUAL");
         }
-        Keyword::CHECK => "write CHECK (condition) after the columns, with a comma before it",
-        _ => return Ok(()),
-    };
-    let token = parser.peek_token();
-    let message = format!("{} is not allowed within a column", token.token);
-    Err(Error::syntax(message).at(position(token.span)).with_hint(hint))
+    } else if eat(parser, "SYNONYM") {
+        extra.note_extension("a synonym of a column", "leave it out");
+        parser.expect_token(&Token::LParen).map_err(from_parser)?;
+        column.synonym = Some(Name::parse(parser)?.text);
+        parser.expect_token(&Token::RParen).map_err(from_parser)?;
+    } else if eat(parser, "AUTO_INCREMENT") {
+        column.identity = Some(Sequence { start: 1, ..Sequence::default() });
+    } else if eat(parser, "HIDDEN") {
+        column.hidden = true;
+    } else if keyword_at(parser, 0) == Keyword::OPTIONS {
+        let location = position(parser.peek_token().span);
+        let (is_allowed, others) = column_options(parser)?;
+        column.commit_timestamp = is_allowed == Some(true);
+        extra.options.extend((!others.is_empty()).then(|| (Some(column.name.clone()), others)));
+        // A definition cannot distinguish `false` from an omitted option, which keeps the
+        // column's current setting.
+        if !is_new && is_allowed == Some(false) {
+            let message = "ALTER COLUMN with a type cannot turn off allow_commit_timestamp";
+            let error = Error::unsupported(message).at(location);
+            return Err(error.with_hint("use ALTER COLUMN … SET OPTIONS"));
+        }
+    } else {
+        return Ok(false);
+    }
+    Ok(true)
 }
 
-/// Parses `(expression)`, which may have one `GET_NEXT_SEQUENCE_VALUE(SEQUENCE name)`.
-pub(super) fn default(parser: &mut Parser<'_>, column: &mut ColumnDefinition) -> Result<()> {
+/// Parses `(expression) [STORED]`.
+fn generated(parser: &mut Parser<'_>, column: &mut ColumnDefinition, is_new: bool) -> Result<()> {
+    let expression =
+        if is_new { deterministic(parser, "a generated column") } else { in_parentheses(parser) };
+    column.generated = Some(expression?);
+    column.is_stored = eat(parser, "STORED");
+    Ok(())
+}
+
+/// Parses `nextval('name')`, if it follows, and returns the name.
+fn nextval(parser: &mut Parser<'_>) -> Option<String> {
+    let tokens: [Token; 4] = parser.peek_tokens();
+    let [function, Token::LParen, Token::SingleQuotedString(name), Token::RParen] = &tokens else {
+        return None;
+    };
+    (is(function, "nextval") && parser.consume_tokens(&tokens)).then(|| name.clone())
+}
+
+/// Parses the expression after `DEFAULT`, which may have one call of a sequence.
+pub(super) fn default(
+    parser: &mut Parser<'_>,
+    column: &mut ColumnDefinition,
+    extra: &mut Clauses,
+) -> Result<()> {
+    if let Some(sequence) = nextval(parser) {
+        extra.note_extension("nextval", &format!("write ({NEXT_VALUE}(SEQUENCE {sequence}))"));
+        column.sequence = Some(sequence);
+        return Ok(());
+    }
     let location = position(parser.peek_token().span);
-    let mut expr = of_one_row(parser)?;
+    let is_bare = parser.peek_token().token != Token::LParen;
+    let mut expr = if is_bare {
+        extra.note_extension("DEFAULT without parentheses", "write DEFAULT (expression)");
+        bare(parser)?
+    } else {
+        of_one_row(parser)?
+    };
     let mut whole = &expr;
     while let Expr::Nested(inner) = whole {
         whole = &**inner;
@@ -176,6 +279,10 @@ pub(super) fn default(parser: &mut Parser<'_>, column: &mut ColumnDefinition) ->
         return Err(
             Error::unsupported(format!("a DEFAULT can call {NEXT_VALUE} only once")).at(location)
         );
+    }
+    if is_bare && !sequences.is_empty() {
+        let message = format!("a DEFAULT that computes with {NEXT_VALUE} needs parentheses");
+        return Err(Error::syntax(message).at(location));
     }
     column.sequence = sequences.pop();
     column.default = Some(Expression { columns, ..declared(expr) });
@@ -197,13 +304,18 @@ pub(super) fn name_sequences(expr: &mut Expr) -> Vec<String> {
     sequences
 }
 
-fn identity(parser: &mut Parser<'_>) -> Result<Sequence> {
-    if !parser.consume_token(&Token::LParen) {
-        return Ok(Sequence { start: 1, ..Sequence::default() });
+fn identity(
+    parser: &mut Parser<'_>,
+    column: &mut ColumnDefinition,
+    extra: &mut Clauses,
+) -> Result<()> {
+    let mut options = Sequence { start: 1, ..Sequence::default() };
+    if parser.consume_token(&Token::LParen) {
+        (options, column.ascends) = sequence(parser, extra)?;
+        parser.expect_token(&Token::RParen).map_err(from_parser)?;
     }
-    let sequence = sequence(parser)?;
-    parser.expect_token(&Token::RParen).map_err(from_parser)?;
-    Ok(sequence)
+    column.identity = Some(options);
+    Ok(())
 }
 
 /// Parses the `OPTIONS` of a column. Returns `allow_commit_timestamp` if it is given, and the others.

@@ -2,7 +2,8 @@
 
 use super::constraint::{Constraint, clauses, constraint, deletion};
 use super::dml::Name;
-use super::types::{self, WrongType, column_type};
+use super::types::typed_column;
+pub(crate) use super::types::usual_type;
 use super::{
     Ast, bundle, database, expected, from_parser, object, placement, position, role, schema,
     unsupported_kind,
@@ -55,9 +56,7 @@ pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {
     let mut extra = Clauses::default();
     let has_columns = parser.consume_token(&Token::LParen);
     if has_columns {
-        let mut wrong = Vec::new();
-        let parsed = items(parser, &mut table, &mut extra, &mut wrong);
-        types::refuse(wrong).and(parsed)?;
+        items(parser, &mut table, &mut extra)?;
     }
     if parser.parse_keywords(&[Keyword::PRIMARY, Keyword::KEY]) {
         primary_key(parser, &mut table)?;
@@ -86,17 +85,9 @@ pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {
 }
 
 /// Parses the list of `CREATE TABLE` up to its closing parenthesis.
-fn items(
-    parser: &mut Parser<'_>,
-    table: &mut CreateTable,
-    extra: &mut Clauses,
-    wrong: &mut Vec<WrongType>,
-) -> Result<()> {
+fn items(parser: &mut Parser<'_>, table: &mut CreateTable, extra: &mut Clauses) -> Result<()> {
     while !parser.consume_token(&Token::RParen) {
-        match WrongType::skip(parser) {
-            Some(column) => wrong.push(column),
-            None => item(parser, table, extra)?,
-        }
+        item(parser, table, extra)?;
         if !parser.consume_token(&Token::Comma) && parser.peek_token().token != Token::RParen {
             return Err(expected(parser, "`,` or `)` after a column"));
         }
@@ -107,49 +98,42 @@ fn items(
 /// Parses one item inside the parentheses of `CREATE TABLE`: a column, the primary key, a
 /// constraint or a list of synonyms.
 fn item(parser: &mut Parser<'_>, table: &mut CreateTable, extra: &mut Clauses) -> Result<()> {
-    if parser.parse_keywords(&[Keyword::PRIMARY, Keyword::KEY]) {
-        return primary_key(parser, table);
-    }
-    match constraint(parser)? {
-        Some(Constraint::Check(check)) => {
-            table.checks.push(check);
-            return Ok(());
-        }
-        Some(Constraint::ForeignKey(key)) => {
-            table.foreign_keys.push(key);
-            return Ok(());
-        }
-        None => {}
+    if let Some(constraint) = constraint(parser, extra)? {
+        return add_constraint(parser, table, constraint);
     }
     if next_is(parser, "SYNONYM") && parser.peek_nth_token(1).token == Token::LParen {
         parser.next_token();
         table.synonyms.extend(names(parser)?);
         return Ok(());
     }
-    let (column, is_key) = column(parser, extra, true)?;
-    if is_key {
-        set_key(parser, table, vec![(column.name.clone(), false)])?;
-    }
+    let (column, constraints) = column(parser, extra, true)?;
     table.columns.push(column);
+    constraints.into_iter().try_for_each(|constraint| add_constraint(parser, table, constraint))
+}
+
+fn add_constraint(parser: &Parser<'_>, table: &mut CreateTable, new: Constraint) -> Result<()> {
+    match new {
+        Constraint::PrimaryKey(parts) => set_key(parser, table, parts)?,
+        Constraint::Unique(unique) => table.uniques.push(unique),
+        Constraint::Check(check) => table.checks.push(check),
+        Constraint::ForeignKey(key) => table.foreign_keys.push(key),
+    }
     Ok(())
 }
 
-/// Parses a column, and returns whether it is declared as the primary key. `is_new` is false for
-/// `ALTER COLUMN`.
+/// Parses a column and the constraints beside it. `is_new` is false for `ALTER COLUMN`.
 pub(super) fn column(
     parser: &mut Parser<'_>,
     extra: &mut Clauses,
     is_new: bool,
-) -> Result<(ColumnDefinition, bool)> {
+) -> Result<(ColumnDefinition, Vec<Constraint>)> {
     let name = Name::parse(parser)?.text;
-    let mut proto = None;
-    let data_type = column_type(parser, &mut proto)?;
-    let mut column = ColumnDefinition { proto, ..ColumnDefinition::new(&name, data_type, false) };
-    if matches!(data_type, Type::Array(_)) && parser.consume_token(&Token::LParen) {
+    let mut column = typed_column(parser, &name, extra)?;
+    if matches!(column.data_type, Type::Array(_)) && parser.consume_token(&Token::LParen) {
         column.vector_length = Some(vector_length(parser)?);
     }
-    let is_key = clauses(parser, &mut column, extra, is_new)?;
-    Ok((column, is_key))
+    let constraints = clauses(parser, &mut column, extra, is_new)?;
+    Ok((column, constraints))
 }
 
 /// Parses `vector_length => 4)`.
@@ -281,5 +265,15 @@ pub(super) fn drop(parser: &mut Parser<'_>) -> Result<Ast> {
         return Err(unsupported_kind(parser, "DROP"));
     }
     let if_exists = parser.parse_keywords(&[Keyword::IF, Keyword::EXISTS]);
-    Ok(Ast::Schema(SchemaCommand::DropTable { name: Name::parse(parser)?, if_exists }))
+    let name = Name::parse(parser)?;
+    if cascades(parser) {
+        return Ok(Change::DropTableAndIndexes { name: name.text, if_exists }.into());
+    }
+    Ok(Ast::Schema(SchemaCommand::DropTable { name, if_exists }))
+}
+
+/// Parses `CASCADE` or `RESTRICT` at the end of a `DROP`, and returns whether it was `CASCADE`.
+/// With either word, a `DROP` fails if another table or a view depends on its subject.
+pub(super) fn cascades(parser: &mut Parser<'_>) -> bool {
+    !eat_all(parser, "RESTRICT") && eat_all(parser, "CASCADE")
 }

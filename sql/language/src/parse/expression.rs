@@ -2,6 +2,8 @@
 //! and views.
 
 use super::aggregates::is_aggregate;
+use super::dialect::GoogleSql;
+use super::forms::quoted_unit;
 use super::variables::Visible;
 use super::{expected, from_parser, paths, position};
 use sqlparser::ast::{
@@ -9,6 +11,7 @@ use sqlparser::ast::{
     ObjectName, Query, TableFactor, UnaryOperator, Value as Literal, ValueWithSpan, Visit,
     VisitMut, Visitor, VisitorMut, visit_expressions, visit_expressions_mut,
 };
+use sqlparser::dialect::{Dialect, Precedence};
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use std::collections::BTreeSet;
@@ -19,11 +22,12 @@ use tables::change::Expression;
 use tables::{Code, Error};
 
 /// Functions that can return different results for the same arguments.
-const VOLATILE: [&str; 8] = [
+const VOLATILE: [&str; 9] = [
     "CURRENT_DATE",
     "CURRENT_TIME",
     "CURRENT_TIMESTAMP",
     "GENERATE_UUID",
+    "GEN_RANDOM_UUID",
     "GET_NEXT_SEQUENCE_VALUE",
     "NEW_UUID",
     "PENDING_COMMIT_TIMESTAMP",
@@ -69,13 +73,24 @@ pub(super) fn of_one_row(parser: &mut Parser<'_>) -> Result<Expr> {
     if !parser.consume_token(&Token::LParen) {
         return Err(expected(parser, "`(` and an expression"));
     }
-    let location = position(parser.peek_token().span);
-    let mut expr = parser.parse_expr().map_err(from_parser)?;
-    super::chains::shorten(&mut expr)?;
-    paths::resolve(&mut expr);
+    let expr = above(parser, GoogleSql.prec_unknown())?;
     if !parser.consume_token(&Token::RParen) {
         return Err(expected(parser, "`)` after the expression"));
     }
+    Ok(expr)
+}
+
+/// Like [`of_one_row`], without parentheses. The expression ends before a `NOT NULL`.
+pub(super) fn bare(parser: &mut Parser<'_>) -> Result<Expr> {
+    above(parser, GoogleSql.prec_value(Precedence::Is))
+}
+
+/// Parses an expression over one row, whose operators have more than this precedence.
+fn above(parser: &mut Parser<'_>, precedence: u8) -> Result<Expr> {
+    let location = position(parser.peek_token().span);
+    let mut expr = parser.parse_subexpr(precedence).map_err(from_parser)?;
+    super::chains::shorten(&mut expr)?;
+    paths::resolve(&mut expr);
     check(&expr).map_err(|error| error.at(location))?;
     Ok(expr)
 }
@@ -170,7 +185,10 @@ impl Visitor for Names {
 pub(crate) fn unit_of<'a>(name: &ObjectName, args: &'a FunctionArguments) -> Option<&'a Ident> {
     let FunctionArguments::List(list) = args else { return None };
     let name = name.to_string().to_lowercase();
+    let has_quoted_unit = matches!(list.args.first()?,
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(first)) if quoted_unit(first).is_some());
     let index = match name.trim_start_matches("safe.") {
+        "date_trunc" if has_quoted_unit => return None,
         "date_diff" | "timestamp_diff" => 2,
         "date_trunc" | "timestamp_trunc" | "last_day" => 1,
         "normalize" | "normalize_and_casefold" => 1,

@@ -20,11 +20,10 @@ pub const FROM_FILE: &str = "load the file first: \\copy NAME from FILE --create
 #[rustfmt::skip]
 const HABITS: &[(&str, &str, &str)] = &[
     ("", "AS OF", "write SET READ_ONLY_STALENESS = 'EXACT_STALENESS 1s' before the query"),
-    ("", "INTERVAL '", "write the count and the unit without quotes: INTERVAL 1 DAY"),
+    ("", "INTERVAL '", "add a unit: INTERVAL '1 day' or INTERVAL 1 DAY"),
     ("", "GRAPH_TABLE", GRAPHS),
     ("", "MATCH (", GRAPHS),
     ("", "( MODEL *", "models are not supported"),
-    ("ALTER", "DEFAULT *", DEFAULT),
     ("BEGIN", "ISOLATION LEVEL *", "the levels are SERIALIZABLE, which is the default, and REPEATABLE READ"),
     ("BEGIN", "RO *", "write SET READ_ONLY_STALENESS = 'EXACT_STALENESS 60s' before BEGIN RO"),
     ("CLOSE", "", "write COMMIT"),
@@ -36,26 +35,19 @@ const HABITS: &[(&str, &str, &str)] = &[
     ("CREATE TEMP", "", TEMPORARY),
     ("CREATE TEMPORARY", "", TEMPORARY),
     ("CREATE TABLE", "WITH NO DATA", "write LIMIT 0"),
-    ("CREATE", "DEFAULT *", DEFAULT),
     ("DESCRIBE SELECT", "", "write SELECT … LIMIT 0 for the columns, or EXPLAIN SELECT … for the plan"),
-    ("DROP", "CASCADE", "write DROP TABLE name, after DROP for each index, view and child table of it"),
     ("EXPLAIN (", "", "write EXPLAIN or EXPLAIN ANALYZE, without parentheses"),
-    ("FROM", "", "write SELECT * FROM name"),
     ("GRAPH", "", GRAPHS),
     ("MERGE", "", UPSERT),
     ("REPLACE", "", UPSERT),
     ("UPSERT", "", UPSERT),
     ("SET TIME ZONE", "", TIME_ZONE),
     ("SET TIMEZONE", "", TIME_ZONE),
-    ("SUMMARIZE", "", "write SELECT COUNT(x), MIN(x), MAX(x), AVG(x) FROM name; DESCRIBE name lists the columns"),
-    ("TABLE", "", "write SELECT * FROM name"),
+    ("SUMMARIZE", "", "write \\summarize NAME at the prompt"),
     ("TRUNCATE", "", "write TRUNCATE TABLE name for each table, without options"),
-    ("UPDATE", "FROM", "write UPDATE t SET a = (SELECT u.a FROM u WHERE u.id = t.id) WHERE id IN (SELECT id FROM u)"),
-    ("DELETE", "USING", "write DELETE FROM t WHERE id IN (SELECT id FROM u)"),
     ("VACUUM", "", "old versions are removed in the background; meridian admin compact frees their space now"),
 ];
 
-const DEFAULT: &str = "write the expression in parentheses: DEFAULT (0)";
 const GRAPHS: &str = "property graphs are not supported";
 const INDEX_NAME: &str = "give the index a name: CREATE INDEX name ON table (column)";
 const TEMPORARY: &str = "write CREATE TABLE, and DROP TABLE when you are done";
@@ -79,10 +71,7 @@ pub(super) fn explain(error: Error, sql: &str) -> Error {
         let count = words.split_whitespace().count();
         (place.saturating_sub(count)..=place).any(|index| has_at(index, words))
     };
-    let is_parenthesised = |words: &str| words == "DEFAULT *" && is_near("DEFAULT (");
-    let found = HABITS
-        .iter()
-        .find(|(first, near, _)| has_at(0, first) && is_near(near) && !is_parenthesised(near));
+    let found = HABITS.iter().find(|(first, near, _)| has_at(0, first) && is_near(near));
     match found {
         Some((.., hint)) => error.with_hint(*hint),
         None => error,
@@ -112,20 +101,13 @@ pub(super) fn statement_like(word: &str) -> String {
     }
 }
 
-/// The column type that stands for a type of another database. `name` is in upper case.
-pub fn type_like(name: &str) -> Option<&'static str> {
+/// The column type that resembles a type which Meridian lacks. `name` is in upper case.
+pub(super) fn type_like(name: &str) -> Option<&'static str> {
     Some(match name {
-        "VARCHAR" | "NVARCHAR" | "CHAR" | "CHARACTER" | "TEXT" | "CLOB" | "TIME" => "STRING(MAX)",
-        "INT" | "INTEGER" | "BIGINT" | "SMALLINT" | "TINYINT" | "INT2" | "INT4" | "INT8"
-        | "INT32" => "INT64",
-        "SERIAL" | "BIGSERIAL" | "SMALLSERIAL" => "INT64 AUTO_INCREMENT",
-        "DOUBLE" | "FLOAT" | "FLOAT8" => "FLOAT64",
-        "REAL" | "FLOAT4" => "FLOAT32",
-        "DECIMAL" | "BIGNUMERIC" | "MONEY" | "NUMBER" => "NUMERIC",
-        "BOOLEAN" => "BOOL",
-        "DATETIME" | "TIMESTAMPTZ" => "TIMESTAMP",
-        "BYTEA" | "BLOB" | "BINARY" | "VARBINARY" => "BYTES(MAX)",
-        "JSONB" => "JSON",
+        "CLOB" | "TIME" => "STRING(MAX)",
+        "INT32" => "INT64",
+        "BIGNUMERIC" | "HUGEINT" | "MONEY" | "NUMBER" => "NUMERIC",
+        "BINARY" => "BYTES(MAX)",
         _ => return None,
     })
 }

@@ -1,11 +1,11 @@
 //! `CREATE` and `DROP` for `VIEW`, `SEQUENCE` and `SCHEMA`, and `ALTER SEQUENCE`.
 
 use super::SchemaCommand;
-use super::ddl::eat;
-use super::ddl::eat_all;
+use super::ddl::{cascades, eat, eat_all, names};
 use super::dml::Name;
 use super::expression::{StoredQuery, stored};
 use super::placement::{Setting, settings};
+use super::spelling::is;
 use super::{Ast, expected, paths, query};
 use tables::change::Change;
 
@@ -14,7 +14,7 @@ use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::Result;
 use tables::catalog::Sequence;
-use tables::change::{CreateObject, NewObject, Skip};
+use tables::change::{Clauses, CreateObject, NewObject, Skip};
 use tables::{Code, Error};
 
 /// Parses what follows `CREATE`. Returns `None` for other statements.
@@ -36,17 +36,23 @@ pub(super) fn create(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
     };
     let if_not_exists = parser.parse_keywords(&[Keyword::IF, Keyword::NOT, Keyword::EXISTS]);
     let name = Name::parse(parser)?.text;
+    let mut extra = Clauses::default();
     let kind = match what {
-        "VIEW" => view(parser)?,
-        "SEQUENCE" => NewObject::Sequence(sequence(parser)?),
+        "VIEW" => view(parser, &mut extra)?,
+        "SEQUENCE" => {
+            let (options, ascends) = sequence(parser, &mut extra)?;
+            extra.ascends = ascends;
+            NewObject::Sequence(options)
+        }
         _ => NewObject::Schema,
     };
-    let object =
-        CreateObject { name, if_not_exists, or_replace, kind, clauses: Default::default() };
+    let object = CreateObject { name, if_not_exists, or_replace, kind, clauses: extra };
     Ok(Some(Change::CreateObject(object).into()))
 }
 
-fn view(parser: &mut Parser<'_>) -> Result<NewObject> {
+fn view(parser: &mut Parser<'_>, extra: &mut Clauses) -> Result<NewObject> {
+    let has_columns = parser.peek_token().token == Token::LParen;
+    let columns = has_columns.then(|| names(parser)).transpose()?;
     let mut is_definer = false;
     if eat(parser, "SQL") {
         if !eat(parser, "SECURITY") {
@@ -64,16 +70,50 @@ fn view(parser: &mut Parser<'_>) -> Result<NewObject> {
     super::pending::refuse_in(&query)?;
     super::chains::shorten(&mut *query)?;
     paths::resolve(&mut *query);
-    let StoredQuery { text, tables, names } = stored(*query);
+    let StoredQuery { mut text, tables, names } = stored(*query);
+    if let Some(columns) = columns {
+        extra.note_extension("a list of columns after a view", "name each column with AS");
+        let quoted = |name: &String| format!("`{}`", name.replace('\\', r"\\").replace('`', r"\`"));
+        let columns = Vec::from_iter(columns.iter().map(quoted)).join(", ");
+        text = format!("SELECT * FROM ({text}) AS renamed ({columns})");
+    }
     Ok(NewObject::View { query: text, is_definer, tables, names })
 }
 
-/// Parses sequence options in either form:
-/// `BIT_REVERSED_POSITIVE SKIP RANGE 1, 9 START COUNTER WITH 5`, or `OPTIONS (…)`.
-pub(super) fn sequence(parser: &mut Parser<'_>) -> Result<Sequence> {
-    let Changed { start, skip } = clauses(parser)?;
+/// Parses the options of a new sequence, and returns whether it ascends. The forms are
+/// `BIT_REVERSED_POSITIVE SKIP RANGE 1, 9 START COUNTER WITH 5`, `OPTIONS (…)` and `START WITH 5`.
+pub(super) fn sequence(parser: &mut Parser<'_>, extra: &mut Clauses) -> Result<(Sequence, bool)> {
+    let first = first_number(parser)?;
+    let Changed { start, skip } = if first.is_some() {
+        extra.note_extension("an ascending sequence", "write BIT_REVERSED_POSITIVE");
+        Changed { start: first, skip: eat(parser, "SKIP").then(|| range(parser)).transpose()? }
+    } else {
+        clauses(parser)?
+    };
     let skip = skip.map_or(Ok(None), |skip| skip.apply(None))?;
-    Ok(Sequence { start: start.unwrap_or(1), skip, ..Sequence::default() })
+    Ok((Sequence { start: start.unwrap_or(1), skip, ..Sequence::default() }, first.is_some()))
+}
+
+/// Parses `START [WITH] 5` and `INCREMENT [BY] 1`. Returns `None` if neither follows.
+fn first_number(parser: &mut Parser<'_>) -> Result<Option<u64>> {
+    let mut first = None;
+    loop {
+        if !is(&parser.peek_nth_token(1).token, "COUNTER") && eat(parser, "START") {
+            eat(parser, "WITH");
+            first = Some(number(parser)?.unsigned_abs());
+            if first == Some(0) {
+                return Err(Error::unsupported("a sequence cannot start below 1"));
+            }
+        } else if eat(parser, "INCREMENT") {
+            eat(parser, "BY");
+            if number(parser)? != 1 {
+                return Err(Error::unsupported("the INCREMENT of a sequence must be 1"));
+            }
+            first = first.or(Some(1));
+        } else {
+            return Ok(first);
+        }
+    }
 }
 
 /// Parses the clauses of `CREATE SEQUENCE` and `ALTER SEQUENCE`, in any order.
@@ -203,5 +243,6 @@ pub(super) fn drop(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
     };
     let if_exists = parser.parse_keywords(&[Keyword::IF, Keyword::EXISTS]);
     let name = Name::parse(parser)?.text;
+    cascades(parser);
     Ok(Some(Ast::Schema(SchemaCommand::Change(Change::DropObject { what, name, if_exists }))))
 }

@@ -197,6 +197,9 @@ pub(super) fn alter(parser: &mut Parser<'_>) -> Result<Ast> {
     if eat(parser, "SEQUENCE") {
         return object::alter_sequence(parser);
     }
+    if eat_all(parser, "TABLE IF EXISTS") {
+        return schema::alter_table_if_exists(parser);
+    }
     let mut database = None;
     let keys = if parser.parse_keyword(Keyword::DATABASE) {
         if !matches!(parser.peek_token().token, Token::Word(word) if word.keyword == Keyword::SET) {

@@ -2,20 +2,21 @@
 
 use super::SchemaCommand;
 use super::constraint::{Constraint, column_options, constraint, default, deletion};
+use super::ddl::{cascades, eat_all, interleave};
 use super::ddl::{column, eat, key_columns, names, on_delete};
-use super::ddl::{eat_all, interleave};
 use super::dml::Name;
 use super::object::{Changed, clauses};
 use super::options;
 use super::spelling::is;
+use super::types::typed_column;
 use super::{Ast, ColumnDefinition, expected, unsupported};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::Result;
-use tables::Type;
 use tables::change::{AlterIndex, CreateIndex, TableChange};
 use tables::internal::{Change, Clauses, Element, NewSearchIndex};
+use tables::{Error, Type};
 
 /// The hint for a statement that tries to change the primary key.
 const FIXED_KEY: &str = "to change the primary key, create a new table and copy the rows";
@@ -134,7 +135,22 @@ fn not_null(parser: &mut Parser<'_>) -> Result<Vec<String>> {
 pub(super) fn drop_index(parser: &mut Parser<'_>) -> Result<Ast> {
     let if_exists = parser.parse_keywords(&[Keyword::IF, Keyword::EXISTS]);
     let name = Name::parse(parser)?.text;
+    cascades(parser);
     Ok(Ast::Schema(SchemaCommand::Change(Change::DropIndex { name, if_exists })))
+}
+
+/// Parses what follows `ALTER TABLE IF EXISTS`.
+pub(super) fn alter_table_if_exists(parser: &mut Parser<'_>) -> Result<Ast> {
+    let table = Name::parse(parser)?;
+    let Some(Ast::Schema(SchemaCommand::Change(Change::AlterTable {
+        change, mut clauses, ..
+    }))) = alter_table(parser, &table)?
+    else {
+        return Err(unsupported(parser, "IF EXISTS with this change of a table"));
+    };
+    clauses.if_exists = true;
+    clauses.note_extension("ALTER TABLE IF EXISTS", "look in INFORMATION_SCHEMA first");
+    Ok(altered(&table.text, change, clauses).into())
 }
 
 /// Parses what follows `ALTER TABLE t`. Returns `None` for `SET OPTIONS`.
@@ -143,7 +159,11 @@ pub(super) fn alter_table(parser: &mut Parser<'_>, table: &Name) -> Result<Optio
     let change = if parser.parse_keyword(Keyword::ADD) {
         add(parser, &mut extra)?
     } else if parser.parse_keyword(Keyword::DROP) {
-        drop(parser)?
+        let change = drop(parser)?;
+        if eat_all(parser, "CASCADE") || eat_all(parser, "RESTRICT") {
+            extra.note_extension("CASCADE or RESTRICT after DROP", "leave it out");
+        }
+        change
     } else if parser.parse_keyword(Keyword::ALTER) {
         let _ = parser.parse_keyword(Keyword::COLUMN);
         return alter_column(parser, &table.text).and_then(|change| only_one(parser, change));
@@ -223,16 +243,18 @@ fn drop(parser: &mut Parser<'_>) -> Result<TableChange> {
 /// Parses what follows `ALTER COLUMN`.
 fn alter_column(parser: &mut Parser<'_>, table: &str) -> Result<Change> {
     let plain = |change| Ok(altered(table, change, Clauses::default()));
-    let second = parser.peek_nth_token(1).token;
-    if !["SET", "DROP", "ALTER"].into_iter().any(|word| is(&second, word)) {
-        let mut extra = Clauses::default();
-        let (column, is_key) = column(parser, &mut extra, false)?;
-        if is_key {
-            return Err(unsupported(parser, "PRIMARY KEY in ALTER COLUMN").with_hint(FIXED_KEY));
-        }
+    let mut extra = Clauses::default();
+    let [_, second, third] = parser.peek_tokens();
+    let is_type = is(&second, "TYPE") && third != Token::Period;
+    if !is_type && !["SET", "DROP", "ALTER"].into_iter().any(|word| is(&second, word)) {
+        let (column, constraints) = column(parser, &mut extra, false)?;
+        refuse_constraints(parser, &constraints, "PRIMARY KEY in ALTER COLUMN")?;
         return Ok(altered(table, TableChange::AlterColumn(column), extra));
     }
     let name = Name::parse(parser)?.text;
+    if let Some(change) = type_or_not_null(parser, &name, &mut extra)? {
+        return Ok(altered(table, change, extra));
+    }
     if parser.parse_keywords(&[Keyword::ALTER, Keyword::IDENTITY]) {
         let _ = parser.parse_keyword(Keyword::SET);
         let Changed { start, skip } = clauses(parser)?;
@@ -249,7 +271,7 @@ fn alter_column(parser: &mut Parser<'_>, table: &str) -> Result<Change> {
     }
     if parser.parse_keywords(&[Keyword::SET, Keyword::DEFAULT]) {
         let mut column = ColumnDefinition::new(&name, Type::Int64, false);
-        default(parser, &mut column)?;
+        default(parser, &mut column, &mut extra)?;
         return match (column.sequence, column.default) {
             (Some(sequence), Some(default)) => Ok(Change::SetNumberedDefault {
                 table: table.to_owned(),
@@ -257,13 +279,11 @@ fn alter_column(parser: &mut Parser<'_>, table: &str) -> Result<Change> {
                 default,
                 sequence,
             }),
-            (Some(sequence), None) => plain(TableChange::SetSequence { name, sequence }),
-            (None, default) => plain(TableChange::SetDefault { name, default }),
+            (Some(sequence), None) => {
+                Ok(altered(table, TableChange::SetSequence { name, sequence }, extra))
+            }
+            (None, default) => Ok(altered(table, TableChange::SetDefault { name, default }, extra)),
         };
-    }
-    if is(&parser.peek_nth_token(1).token, "NOT") {
-        let hint = "declare the column again: ALTER COLUMN name type [NOT NULL]";
-        return Err(unsupported(parser, "SET NOT NULL or DROP NOT NULL").with_hint(hint));
     }
     if !parser.parse_keyword(Keyword::SET) {
         return Err(expected(parser, "SET or DROP DEFAULT"));
@@ -280,9 +300,49 @@ fn alter_column(parser: &mut Parser<'_>, table: &str) -> Result<Change> {
     ))
 }
 
+/// Parses `[SET DATA] TYPE type`, `SET NOT NULL` or `DROP NOT NULL`, if one follows.
+fn type_or_not_null(
+    parser: &mut Parser<'_>,
+    name: &str,
+    extra: &mut Clauses,
+) -> Result<Option<TableChange>> {
+    let hint = "declare the column again: ALTER COLUMN name type [NOT NULL]";
+    let not_null = eat_all(parser, "SET NOT NULL");
+    if not_null || eat_all(parser, "DROP NOT NULL") {
+        extra.note_extension("SET NOT NULL or DROP NOT NULL", hint);
+        return Ok(Some(TableChange::SetNotNull { name: name.to_owned(), not_null }));
+    }
+    if !eat_all(parser, "TYPE") && !eat_all(parser, "SET DATA TYPE") {
+        return Ok(None);
+    }
+    extra.note_extension("ALTER COLUMN … TYPE", hint);
+    let column = typed_column(parser, name, extra)?;
+    if column.identity.is_some() {
+        return Err(unsupported(parser, "SERIAL for an existing column"));
+    }
+    Ok(Some(TableChange::SetType(column)))
+}
+
+/// Refuses constraints beside the column of an `ALTER TABLE`. Each needs a job of its own, whose
+/// failure would not undo the rest of the statement (J9). `key` describes a primary key there.
+fn refuse_constraints(parser: &Parser<'_>, constraints: &[Constraint], key: &str) -> Result<()> {
+    match constraints.first() {
+        None => Ok(()),
+        Some(Constraint::PrimaryKey(_)) => Err(unsupported(parser, key).with_hint(FIXED_KEY)),
+        Some(_) => Err(Error::syntax("ALTER TABLE cannot have a constraint beside a column")
+            .with_hint(
+                "write a second ALTER TABLE, with ADD UNIQUE, ADD CHECK or ADD FOREIGN KEY",
+            )),
+    }
+}
+
 /// Parses what follows `ALTER TABLE t ADD`.
 fn add(parser: &mut Parser<'_>, extra: &mut Clauses) -> Result<TableChange> {
-    match constraint(parser)? {
+    match constraint(parser, extra)? {
+        Some(Constraint::PrimaryKey(_)) => {
+            return Err(unsupported(parser, "ADD PRIMARY KEY").with_hint(FIXED_KEY));
+        }
+        Some(Constraint::Unique(unique)) => return Ok(TableChange::AddUnique(unique)),
         Some(Constraint::Check(check)) => return Ok(TableChange::AddCheck(check)),
         Some(Constraint::ForeignKey(key)) => return Ok(TableChange::AddForeignKey(key)),
         None => {}
@@ -296,10 +356,8 @@ fn add(parser: &mut Parser<'_>, extra: &mut Clauses) -> Result<TableChange> {
     }
     let _ = parser.parse_keyword(Keyword::COLUMN);
     let if_not_exists = parser.parse_keywords(&[Keyword::IF, Keyword::NOT, Keyword::EXISTS]);
-    let (column, is_key) = column(parser, extra, true)?;
-    if is_key {
-        return Err(unsupported(parser, "a new column in the primary key").with_hint(FIXED_KEY));
-    }
+    let (column, constraints) = column(parser, extra, true)?;
+    refuse_constraints(parser, &constraints, "a new column in the primary key")?;
     Ok(TableChange::AddColumn { column, if_not_exists })
 }
 

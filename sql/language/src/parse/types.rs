@@ -1,87 +1,165 @@
-//! The types of columns.
+//! The types of columns, with GoogleSQL's names and with those of other databases.
 
-use super::ddl::next_is;
+use super::ddl::{eat, eat_all, next_is};
 use super::habits::type_like;
 use super::{bundle, expected, from_parser, position};
-use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
+use std::ops::RangeInclusive;
 use tables::Result;
-use tables::{Code, Error, Type};
+use tables::catalog::Sequence;
+use tables::change::{Clauses, ColumnDefinition};
+use tables::{Code, Error, Precision, Type};
 
 const TYPES: &str = "types are BOOL, INT64, FLOAT32, FLOAT64, NUMERIC, STRING(n|MAX), BYTES(n|MAX), \
     JSON, UUID, DATE, TIMESTAMP, TOKENLIST and ARRAY<…>";
 
-/// Parses a type. For a protocol buffer type, stores its name in `proto` and returns `BYTES`.
-pub(super) fn column_type(parser: &mut Parser<'_>, proto: &mut Option<String>) -> Result<Type> {
+const SERIALS: [&str; 6] = ["SERIAL", "SMALLSERIAL", "BIGSERIAL", "SERIAL2", "SERIAL4", "SERIAL8"];
+
+/// The type that the first word of another database's type stands for. `name` is in upper case.
+pub(crate) fn usual_type(name: &str) -> Option<Type> {
+    Some(match name {
+        "INT" | "INTEGER" | "BIGINT" | "SMALLINT" | "TINYINT" | "INT2" | "INT4" | "INT8" => {
+            Type::Int64
+        }
+        "TEXT" | "VARCHAR" | "NVARCHAR" | "CHAR" | "CHARACTER" | "BPCHAR" => Type::String(None),
+        "DOUBLE" | "FLOAT" | "FLOAT8" => Type::Float64,
+        "REAL" | "FLOAT4" => Type::Float32,
+        "DECIMAL" | "DEC" => Type::Numeric,
+        "BOOLEAN" => Type::Bool,
+        "DATETIME" | "TIMESTAMPTZ" => Type::Timestamp,
+        "BYTEA" | "BLOB" | "VARBINARY" => Type::Bytes(None),
+        "JSONB" => Type::Json,
+        _ => return None,
+    })
+}
+
+/// Parses a type, and declares the column `name` with it.
+pub(super) fn typed_column(
+    parser: &mut Parser<'_>,
+    name: &str,
+    extra: &mut Clauses,
+) -> Result<ColumnDefinition> {
+    let mut column = ColumnDefinition::new(name, Type::Int64, false);
+    let is_path = parser.peek_nth_token(1).token == Token::Period;
+    if !is_path && SERIALS.iter().any(|word| eat_all(parser, word)) {
+        extra.note_extension("the type SERIAL", "write INT64 AUTO_INCREMENT");
+        let identity = Some(Sequence { start: 1, ..Sequence::default() });
+        return Ok(ColumnDefinition { identity, ascends: true, not_null: true, ..column });
+    }
+    let location = position(parser.peek_token().span);
+    let mut of = named(parser, &mut column, extra)?;
+    while parser.consume_tokens(&[Token::LBracket, Token::RBracket]) || eat_all(parser, "ARRAY") {
+        extra.note_extension("this spelling of an array type", &format!("write ARRAY<{of}>"));
+        of = array_of(of).map_err(|error| error.at(location))?;
+    }
+    Ok(ColumnDefinition { data_type: of, ..column })
+}
+
+/// Parses a type without `[]`. Stores its precision, or its protocol buffer name, in `column`.
+fn named(
+    parser: &mut Parser<'_>,
+    column: &mut ColumnDefinition,
+    extra: &mut Clauses,
+) -> Result<Type> {
     let token = parser.peek_token();
     let Token::Word(word) = &token.token else { return Err(expected(parser, "a type")) };
     if parser.peek_nth_token(1).token == Token::Period {
-        *proto = Some(bundle::type_name(parser)?);
+        column.proto = Some(bundle::type_name(parser)?);
         return Ok(Type::Bytes(None));
     }
     let name = word.value.to_uppercase();
     parser.next_token();
-    let refuse = |message: String| Error::unsupported(message).at(position(token.span));
-    Ok(match &name[..] {
-        "BOOL" => Type::Bool,
-        "INT64" => Type::Int64,
-        "FLOAT32" => Type::Float32,
-        "FLOAT64" => Type::Float64,
-        "NUMERIC" if parser.peek_token().token == Token::LParen => {
-            return Err(refuse("NUMERIC cannot have a precision or a scale".into())
-                .with_hint("write NUMERIC; it has 29 digits before the point and 9 after it"));
-        }
-        "NUMERIC" => Type::Numeric,
-        "JSON" => Type::Json,
-        "UUID" => Type::Uuid,
-        "DATE" => Type::Date,
-        "TIMESTAMP" => Type::Timestamp,
+    let located = |error: Error| error.at(position(token.span));
+    let of = match &name[..] {
+        "BOOL" | "INT64" | "FLOAT32" | "FLOAT64" | "NUMERIC" | "JSON" | "UUID" | "DATE"
+        | "TIMESTAMP" => name.parse::<Type>()?,
         "STRING" => Type::String(length(parser)?),
         "BYTES" => Type::Bytes(length(parser)?),
         "ARRAY" => {
             if !parser.consume_token(&Token::Lt) {
                 return Err(expected(parser, "`<` and the type of the elements"));
             }
-            if next_is(parser, "TOKENLIST") {
-                return Err(refuse("a column cannot be an array of TOKENLIST".into()));
-            }
             if next_is(parser, "ARRAY") {
-                return Err(refuse("a column cannot have arrays inside an array".into())
-                    .with_code(Code::NotAllowed)
-                    .with_hint("use a table for the inner arrays, or JSON"));
+                return Err(located(nested_array()));
             }
-            let element = column_type(parser, proto)?;
+            let array = array_of(named(parser, column, extra)?).map_err(located)?;
             if !parser.consume_token(&Token::Gt) {
                 return Err(expected(parser, "`>` after the type of the elements"));
             }
-            Type::Array(element.as_element().ok_or_else(|| refuse(format!("invalid type {name}")))?)
+            array
         }
-        "STRUCT" => {
-            return Err(refuse("a column cannot have type STRUCT".into())
-                .with_hint("use one column for each field, or JSON"));
-        }
-        _ if word.quote_style.is_some() => {
-            *proto = Some(word.value.clone());
+        _ if word.quote_style.is_some() && name != "STRUCT" => {
+            column.proto = Some(word.value.clone());
             Type::Bytes(None)
         }
         "TOKENLIST" => Type::TokenList,
-        "INTERVAL" => {
-            return Err(refuse(format!("columns of type {name} are not supported")));
-        }
         _ => {
-            let instead = match (type_like(&name), &name[..]) {
-                (Some(like), _) => format!("use {like}"),
-                (None, "PROTO" | "ENUM") => {
-                    "write the full name of a type of the proto bundle".into()
-                }
-                (None, _) => TYPES.into(),
-            };
-            return Err(refuse(format!("type {name} does not exist"))
-                .with_code(Code::NotAllowed)
-                .with_hint(instead));
+            let of = usual_type(&name).ok_or_else(|| located(unknown(&name)))?;
+            let of = sized(parser, &name, of)?;
+            extra.note_extension(&format!("the type {name}"), &format!("write {of}"));
+            of
         }
+    };
+    if let Some(precision) = precision(parser, of)? {
+        extra.note_extension(&format!("the type {precision}"), &format!("write {of}"));
+        column.precision = Some(precision);
+    }
+    if of == Type::Timestamp
+        && (eat_all(parser, "WITH TIME ZONE") || eat_all(parser, "WITHOUT TIME ZONE"))
+    {
+        extra.note_extension("TIME ZONE in a type", "write TIMESTAMP");
+    }
+    Ok(of)
+}
+
+/// Parses the second word and the size of the [`usual_type`] with this name.
+fn sized(parser: &mut Parser<'_>, name: &str, of: Type) -> Result<Type> {
+    if name == "DOUBLE" {
+        eat(parser, "PRECISION");
+    }
+    let is_fixed = matches!(name, "CHAR" | "CHARACTER") && !eat(parser, "VARYING");
+    let has_size = parser.peek_token().token == Token::LParen;
+    Ok(match of {
+        Type::String(_) if has_size => Type::String(length(parser)?),
+        Type::String(_) if is_fixed => Type::String(Some(1)),
+        Type::Bytes(_) if has_size => Type::Bytes(length(parser)?),
+        Type::Float64 if has_size && name == "FLOAT" => {
+            parser.next_token();
+            let bits = number_in(parser, "a precision", 1..=53)?;
+            parser.expect_token(&Token::RParen).map_err(from_parser)?;
+            if u32::from(bits) <= f32::MANTISSA_DIGITS { Type::Float32 } else { of }
+        }
+        _ => of,
     })
+}
+
+/// Parses `(10, 2)` after `NUMERIC`, or `(3)` after `TIMESTAMP`.
+fn precision(parser: &mut Parser<'_>, of: Type) -> Result<Option<Precision>> {
+    if !matches!(of, Type::Numeric | Type::Timestamp) || !parser.consume_token(&Token::LParen) {
+        return Ok(None);
+    }
+    let precision = if of == Type::Timestamp {
+        Precision::Timestamp(number_in(parser, "a precision", 0..=9)?)
+    } else {
+        let digits = number_in(parser, "a precision", 1..=38)?;
+        let has_scale = parser.consume_token(&Token::Comma);
+        let scale = if has_scale { number_in(parser, "a scale", 0..=digits.min(9))? } else { 0 };
+        Precision::Numeric(digits, scale)
+    };
+    parser.expect_token(&Token::RParen).map_err(from_parser)?;
+    Ok(Some(precision))
+}
+
+fn number_in(parser: &mut Parser<'_>, what: &str, range: RangeInclusive<u8>) -> Result<u8> {
+    if let Token::Number(digits, _) = parser.peek_token().token
+        && let Ok(number) = digits.parse::<u8>()
+        && range.contains(&number)
+    {
+        parser.next_token();
+        return Ok(number);
+    }
+    Err(expected(parser, &format!("{what} from {} to {}", range.start(), range.end())))
 }
 
 fn length(parser: &mut Parser<'_>) -> Result<Option<u32>> {
@@ -103,107 +181,28 @@ fn length(parser: &mut Parser<'_>) -> Result<Option<u32>> {
     Ok(length)
 }
 
-/// A column whose type is spelled as in another database.
-pub(super) struct WrongType {
-    column: String,
-    written: String,
-    /// The type to write, if one resembles it.
-    instead: Option<String>,
-    error: Error,
-}
-
-impl WrongType {
-    /// If the next item of `CREATE TABLE` is such a column, skips it.
-    pub fn skip(parser: &mut Parser<'_>) -> Option<WrongType> {
-        let [Token::Word(column), Token::Word(word), open, size] = parser.peek_tokens() else {
-            return None;
-        };
-        let starts_clause = [Keyword::CONSTRAINT, Keyword::PRIMARY, Keyword::FOREIGN];
-        if starts_clause.contains(&column.keyword)
-            || word.quote_style.is_some()
-            || open == Token::Period
-        {
-            return None;
-        }
-        let (written, instead) = spellings(&word.value, &open, &size)?;
-        parser.next_token();
-        let location = position(parser.peek_token().span);
-        // The first word of `TIMESTAMP WITH TIME ZONE` is a valid type.
-        let error = match column_type(parser, &mut None) {
-            Err(error) => error,
-            Ok(_) => Error::syntax(format!("type {written} does not exist")).at(location),
-        };
-        let error = match &instead {
-            Some(instead) if error.code() != Code::Unsupported => {
-                error.with_hint(format!("use {instead}"))
-            }
-            _ => error,
-        };
-        let mut depth = 0_usize;
-        loop {
-            match parser.peek_token().token {
-                Token::EOF => break,
-                Token::Comma | Token::RParen if depth == 0 => break,
-                Token::LParen => depth += 1,
-                Token::RParen => depth -= 1,
-                _ => {}
-            }
-            parser.next_token();
-        }
-        Some(WrongType { column: column.value, written, instead, error })
+fn array_of(element: Type) -> Result<Type> {
+    if element == Type::TokenList {
+        return Err(Error::unsupported("a column cannot be an array of TOKENLIST"));
     }
+    element.as_element().map(Type::Array).ok_or_else(nested_array)
 }
 
-/// If a type that begins with this word and these tokens is invalid, returns its name and the type
-/// that resembles it.
-fn spellings(word: &str, second: &Token, third: &Token) -> Option<(String, Option<String>)> {
-    let written = word.to_uppercase();
-    let is_known = |name: &str| TYPES.split([' ', ',', '(', '<']).any(|known| known == name);
-    let whole = |name: &str| match name {
-        "STRING" | "BYTES" => Some(format!("{name}(MAX)")),
-        _ => type_like(name).or(is_known(name).then_some(name)).map(str::to_owned),
-    };
-    let array = |element: &str| whole(element).map(|of| format!("ARRAY<{of}>"));
-    Some(match (&written[..], second, third) {
-        (_, Token::LBracket, _) => (format!("{written}[]"), array(&written)),
-        ("ARRAY", Token::Lt, Token::Word(element)) => {
-            let element = element.value.to_uppercase();
-            type_like(&element)?;
-            (format!("ARRAY<{element}>"), array(&element))
-        }
-        ("TIMESTAMP", Token::Word(next), _)
-            if matches!(next.keyword, Keyword::WITH | Keyword::WITHOUT) =>
-        {
-            (format!("TIMESTAMP {} TIME ZONE", next.value.to_uppercase()), whole("TIMESTAMP"))
-        }
-        ("STRING" | "BYTES", Token::LParen, _) => return None,
-        ("NUMERIC" | "TIMESTAMP", Token::LParen, _) => (format!("{written}(…)"), whole(&written)),
-        (name, Token::LParen, Token::Number(digits, _)) if !is_known(name) => {
-            (written.clone(), whole(name).map(|like| like.replace("MAX", digits)))
-        }
-        (name, ..) if is_known(name) && !matches!(name, "STRING" | "BYTES") => return None,
-        (name, ..) => (written.clone(), whole(name)),
-    })
+fn nested_array() -> Error {
+    Error::new(Code::NotAllowed, "a column cannot have arrays inside an array")
+        .with_hint("use a table for the inner arrays, or JSON")
 }
 
-/// Refuses all wrong types of a table in one error.
-pub(super) fn refuse(mut wrong: Vec<WrongType>) -> Result<()> {
-    if wrong.len() <= 1 {
-        return wrong.pop().map_or(Ok(()), |only| Err(only.error));
-    }
-    let list = |of: &dyn Fn(&WrongType) -> Option<String>| {
-        let each = wrong.iter().filter_map(|own| Some(format!("{} {}", own.column, of(own)?)));
-        each.collect::<Vec<String>>().join(", ")
+/// The error for a word that is not the type of any column.
+fn unknown(name: &str) -> Error {
+    let hint: String = match name {
+        "STRUCT" => {
+            return Error::unsupported("a column cannot have type STRUCT")
+                .with_hint("use one column for each field, or JSON");
+        }
+        "INTERVAL" => return Error::unsupported("columns of type INTERVAL are not supported"),
+        "PROTO" | "ENUM" => "write the full name of a type of the proto bundle".into(),
+        _ => type_like(name).map_or_else(|| TYPES.into(), |like| format!("use {like}")),
     };
-    let message = format!(
-        "{} columns have invalid types: {}",
-        wrong.len(),
-        list(&|of| Some(of.written.clone()))
-    );
-    let hint = match list(&|of| of.instead.clone()) {
-        known if wrong.iter().all(|of| of.instead.is_some()) => format!("write {known}"),
-        known if known.is_empty() => TYPES.into(),
-        known => format!("write {known}; {TYPES}"),
-    };
-    Err(wrong.swap_remove(0).error.with_message(message).with_hint(hint))
+    Error::new(Code::NotAllowed, format!("type {name} does not exist")).with_hint(hint)
 }

@@ -46,7 +46,10 @@ pub fn restore(sql: &str, change: &mut Change) {
 fn spellings(source: &Source<'_>, statement: &Change) -> Spellings {
     match statement {
         Change::CreateTable(_) | Change::AlterTable { .. } => source.of_table(),
-        Change::CreateObject(CreateObject { kind: NewObject::View { query, .. }, .. }) => {
+        // With a list of columns, the stored query is more than the text after `AS`.
+        Change::CreateObject(CreateObject {
+            kind: NewObject::View { query, .. }, clauses, ..
+        }) if clauses.extension.is_none() => {
             // The name of the view may be `as` too.
             let is_start = |at: &usize| {
                 source.has(at - 1, &["AS"])

@@ -27,6 +27,10 @@ const CONSTANT_CHECK: Rule = ("a CHECK constraint without a column", "remove it"
 /// Refuses a violation that is in `after` but not in `before`.
 pub(super) fn check(before: &Catalog, after: &Catalog) -> Result<()> {
     for table in after.tables() {
+        let former = before.by_id(table.id()).map(|old| old.definition());
+        let is_new = |name: &&String| former.is_none_or(|old| old.names().all(|own| own != *name));
+        let names = table.definition().names().filter(|name| !name.is_ascii());
+        names.filter(is_new).try_for_each(|name| check_script(name))?;
         let old = before.by_id(table.id()).map(|old| faults(old, before)).unwrap_or_default();
         if let Some(((feature, hint), _)) = faults(table, after).difference(&old).next() {
             let name = table.name();
@@ -34,6 +38,14 @@ pub(super) fn check(before: &Catalog, after: &Catalog) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Refuses a new name with characters outside ASCII.
+pub(super) fn check_script(name: &str) -> Result<()> {
+    if name.is_ascii() {
+        return Ok(());
+    }
+    Err(refusal(format!("the name `{name}`"), "use only ASCII letters, digits and underscores"))
 }
 
 /// The rules that a table breaks, each with the id of the column or constraint that breaks it.

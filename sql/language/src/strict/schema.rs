@@ -56,6 +56,9 @@ struct Transition<'c> {
 
 impl Transition<'_> {
     fn check(&self, change: &Change) -> Result<()> {
+        if let Some((spelling, hint)) = change.clauses().and_then(|of| of.extension.as_deref()) {
+            return Err(refusal(spelling, hint));
+        }
         match change {
             Change::CreateTable(table) => self.create_table(table),
             Change::AlterTable { name, change, .. } => {
@@ -65,7 +68,13 @@ impl Transition<'_> {
             }
             Change::CreateIndex(index) => self.create_index(index),
             Change::CreateObject(object) => self.create_object(object),
-            Change::DropTable { name, .. } => self.table(name).map(drop),
+            Change::DropTable { name, .. } => self.table(name).and(self.text.check_drop(name)),
+            Change::DropIndex { name, .. } | Change::DropObject { name, .. } => {
+                self.text.check_drop(name)
+            }
+            Change::DropTableAndIndexes { .. } => {
+                Err(refusal("DROP TABLE … CASCADE", "drop the indexes first"))
+            }
             Change::DropRoleIfExists(_) => Err(refusal("DROP ROLE IF EXISTS", "write DROP ROLE")),
             _ => Ok(()),
         }
@@ -74,6 +83,8 @@ impl Transition<'_> {
     fn create_table(&self, declared: &CreateTable) -> Result<()> {
         self.new_name(&declared.name)?;
         self.text.check_clauses(1)?;
+        let hint = "write PRIMARY KEY (column, …) after the closing parenthesis";
+        refuse_if(declared.primary_key.is_none(), "a table without a primary key", hint)?;
         let is_new = self.before.find(&declared.name).is_none();
         let Some(table) = self.after.find(&declared.name).filter(|_| is_new) else { return Ok(()) };
         check_columns(table, declared.primary_key.iter().flatten().map(|(name, _)| name))?;
@@ -192,6 +203,7 @@ impl Transition<'_> {
     }
 
     fn new_name(&self, name: &str) -> Result<()> {
+        rules::check_script(name)?;
         if name.split('.').any(|part| part.starts_with('_')) {
             return Err(refusal(format!("the name `{name}`"), "begin it with a letter"));
         }

@@ -59,6 +59,10 @@ impl<'t> Text<'t> {
                     let hint = "write a backslash before the quote";
                     refuse_if(has_doubled_quote(written), "a doubled quote", hint)?;
                 }
+                PartKind::Word | PartKind::Sign if written.chars().any(is_foreign_letter) => {
+                    let hint = "use ASCII letters, or write an alias between backticks";
+                    return Err(refusal(format!("`{written}` in a name without backticks"), hint));
+                }
                 PartKind::Sign => refuse_if(written == "$", "`$`", "write strings as '…'")?,
                 PartKind::Word => self.check_limit(index)?,
                 _ => {}
@@ -74,6 +78,7 @@ impl<'t> Text<'t> {
         let (feature, hint) = match (first.kind, second.kind, self.of(first)) {
             (String, String, _) => ("two strings in a row", "join them with ||"),
             (Word, String, "x" | "X") if touch => ("x'…'", "write b'\\x…' or FROM_HEX('…')"),
+            (Word, String, "e" | "E") if touch => ("E'…'", "leave out the E"),
             (Sign, Sign, "=") if self.of(second) == "=" => ("`==`", "write ="),
             _ => return Ok(()),
         };
@@ -97,6 +102,14 @@ impl<'t> Text<'t> {
             return Err(reserved(first));
         }
         Ok(())
+    }
+
+    /// Refuses `CASCADE` or `RESTRICT` after the name that a statement drops.
+    pub fn check_drop(&self, name: &str) -> Result<()> {
+        let is_option = |word: &&str| is_listed("CASCADE RESTRICT", word.trim_matches('`'));
+        let count = self.parts.iter().map(|part| self.of(part)).filter(is_option).count();
+        let has_option = count > name.split('.').filter(is_option).count();
+        refuse_if(has_option, "CASCADE or RESTRICT after DROP", "leave it out")
     }
 
     /// Checks the order of the clauses in `CREATE TABLE` and `ALTER TABLE`. `depth` is the number of
@@ -148,6 +161,10 @@ fn has_doubled_quote(written: &str) -> bool {
         }
     }
     false
+}
+
+fn is_foreign_letter(char: char) -> bool {
+    !char.is_ascii() && !char.is_whitespace()
 }
 
 fn is_number(written: &str) -> bool {

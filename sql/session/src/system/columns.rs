@@ -4,7 +4,7 @@ use super::option_row;
 use super::{Declaration, TABLES as SYSTEM_TABLES, in_schema, named, yes};
 use crate::query::NO_PARAMS;
 use crate::query::parsed::Parsed;
-use tables::catalog::{Catalog, Column, Formula, Sequence, Statements, Table, View};
+use tables::catalog::{Catalog, Column, Formula, Object, Statements, Table, View};
 use tables::{Row, Value};
 
 pub(super) const TABLES: &[Declaration] = &[
@@ -88,9 +88,9 @@ pub(super) fn of_views(catalog: &Catalog) -> Vec<Row> {
 }
 
 /// Returns the sequence behind an identity column.
-fn identity<'c>(catalog: &'c Catalog, column: &Column) -> Option<&'c Sequence> {
-    let sequence = catalog.objects.by_id(column.sequence?)?.sequence()?;
-    sequence.identity_of.is_some().then_some(sequence)
+fn identity<'c>(catalog: &'c Catalog, column: &Column) -> Option<&'c Object> {
+    let object = catalog.objects.by_id(column.sequence?)?;
+    object.sequence()?.identity_of.is_some().then_some(object)
 }
 
 /// The expressions of a column, as they were declared.
@@ -107,9 +107,12 @@ fn row(
     column: &Column,
     state: Option<&str>,
     texts: Texts,
-    identity: Option<&Sequence>,
+    identity: Option<&Object>,
 ) -> Row {
     let is_generated = column.generated.is_some();
+    let kind = identity
+        .map(|of| if of.ascends { "ASCENDING_SEQUENCE" } else { "BIT_REVERSED_POSITIVE_SEQUENCE" });
+    let identity = identity.and_then(Object::sequence);
     let skip = identity.and_then(|sequence| sequence.skip);
     vec![
         "".into(),
@@ -129,7 +132,7 @@ fn row(
         state.into(),
         yes(identity.is_some()).into(),
         identity.map(|_| "BY DEFAULT").into(),
-        identity.map(|_| "BIT_REVERSED_POSITIVE_SEQUENCE").into(),
+        kind.into(),
         identity.map(|sequence| sequence.start.to_string()).into(),
         skip.map(|(first, _)| first.to_string()).into(),
         skip.map(|(_, last)| last.to_string()).into(),

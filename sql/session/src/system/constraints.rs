@@ -2,7 +2,7 @@
 
 use super::{Declaration, in_schema, named, yes};
 use std::collections::BTreeSet;
-use tables::catalog::{Catalog, ForeignKey, INFO_READER, Phase, Table, action};
+use tables::catalog::{Catalog, ForeignKey, INFO_READER, Index, Phase, Table, action};
 use tables::{Row, Value};
 
 pub(super) const TABLES: &[Declaration] = &[
@@ -57,7 +57,8 @@ struct Constraint<'c> {
 
 enum Rule<'c> {
     PrimaryKey,
-    /// Other columns to which a foreign key refers. If it is not enforced, they may lack an index.
+    /// `UNIQUE`, or other columns to which a foreign key refers. If that key is not enforced, they
+    /// may lack an index.
     Unique {
         is_enforced: bool,
     },
@@ -75,9 +76,14 @@ enum Rule<'c> {
 fn constraints(catalog: &Catalog) -> Vec<Constraint<'_>> {
     let keys = catalog.tables().flat_map(|table| &table.definition().foreign_keys);
     let mut seen = BTreeSet::new();
-    let unique = keys.filter_map(|key| referenced_key(catalog, key)).filter(|key| {
-        matches!(key.rule, Rule::Unique { .. }) && seen.insert((key.table.id(), key.name.clone()))
+    let declared = catalog.tables().flat_map(|table| {
+        table.definition().unique_constraints().map(move |index| unique_key(table, index))
     });
+    let unique =
+        declared.chain(keys.filter_map(|key| referenced_key(catalog, key))).filter(|key| {
+            matches!(key.rule, Rule::Unique { .. })
+                && seen.insert((key.table.id(), key.name.clone()))
+        });
     let all = catalog.tables().flat_map(|table| constraints_of(table)).chain(unique);
     all.filter(|constraint| is_known(constraint, catalog)).collect()
 }
@@ -227,6 +233,15 @@ fn primary_key(table: &Table) -> Constraint<'_> {
     }
 }
 
+fn unique_key<'c>(table: &'c Table, index: &Index) -> Constraint<'c> {
+    Constraint {
+        name: index.name.clone(),
+        table,
+        columns: column_names(table, index.key.iter().map(|part| part.column)),
+        rule: Rule::Unique { is_enforced: true },
+    }
+}
+
 /// The primary key or the unique columns to which a foreign key refers.
 fn referenced_key<'c>(catalog: &'c Catalog, key: &ForeignKey) -> Option<Constraint<'c>> {
     let table: &Table = catalog.by_id(key.table)?;
@@ -234,12 +249,7 @@ fn referenced_key<'c>(catalog: &'c Catalog, key: &ForeignKey) -> Option<Constrai
     let indexes = table.declared_indexes().map(|index| index.definition());
     let mut indexes: Vec<_> = indexes.filter(|index| index.unique).collect();
     indexes.sort_by_key(|index| !index.is_managed);
-    let indexes = indexes.into_iter().map(|index| Constraint {
-        name: index.name.clone(),
-        table,
-        columns: column_names(table, index.key.iter().map(|part| part.column)),
-        rule: Rule::Unique { is_enforced: true },
-    });
+    let indexes = indexes.into_iter().map(|index| unique_key(table, index));
     let found = std::iter::once(primary_key(table))
         .chain(indexes)
         .find(|unique| BTreeSet::from_iter(&unique.columns) == BTreeSet::from_iter(&columns));

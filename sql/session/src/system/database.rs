@@ -97,7 +97,8 @@ fn sequence_options(catalog: &Catalog) -> Vec<Row> {
             let values = vec![option.into(), data_type.into(), value.into()];
             rows.push([named(&object.name), values].concat());
         };
-        add("sequence_kind", "STRING", "bit_reversed_positive".into());
+        let kind = if object.ascends { "ascending" } else { "bit_reversed_positive" };
+        add("sequence_kind", "STRING", kind.into());
         if sequence.start > 1 {
             add("start_with_counter", "INT64", sequence.start.to_string());
         }

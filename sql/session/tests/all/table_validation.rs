@@ -31,7 +31,7 @@ const PARENT: &str = "CREATE TABLE p (a INT64 NOT NULL, b STRING(9)) PRIMARY KEY
 #[test]
 fn each_rule_has_its_refusal() {
     for (statement, message) in [
-        ("CREATE TABLE t (a INT64)", "table `t` has no primary key"),
+        ("CREATE TABLE t (a INT64), INTERLEAVE IN PARENT p", "table `t` has no primary key"),
         (
             "CREATE TABLE t (a INT64) PRIMARY KEY (b)",
             "column `b` of the primary key does not exist",

@@ -3,7 +3,7 @@
 use super::record::{self, AwaitedJob, Record, Unfinished};
 use super::step::{Step, counted};
 use crate::catalog::Catalog;
-use crate::catalog::record::LEVEL_5;
+use crate::catalog::record::{LEVEL_5, LEVEL_6};
 use crate::catalog::store::Locked;
 use crate::change::{Change, Draft, named};
 use crate::error::{Error, ErrorKind, Result};
@@ -147,7 +147,9 @@ impl Runner {
     /// A statement is invalid, or the catalog cannot be read or written.
     pub async fn step(&mut self) -> Result<Made> {
         // Older programs cannot read the record of such a batch.
-        if self.record.statements.iter().any(Change::needs_level_5) {
+        if self.record.statements.iter().any(Change::needs_level_6) {
+            self.schema.raise(LEVEL_6).await?;
+        } else if self.record.statements.iter().any(Change::needs_level_5) {
             self.schema.raise(LEVEL_5).await?;
         }
         // Only a record tells whether a failed attempt has committed.

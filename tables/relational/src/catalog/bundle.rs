@@ -58,9 +58,11 @@ impl Column {
 
     fn type_with(&self, write: impl Fn(&str) -> String) -> String {
         match (&self.proto, self.data_type) {
-            (None, data_type) => match self.vector_length {
-                Some(length) => format!("{data_type}(vector_length=>{length})"),
-                None => data_type.to_string(),
+            (None, data_type) => match (self.vector_length, self.precision, data_type) {
+                (Some(length), ..) => format!("{data_type}(vector_length=>{length})"),
+                (None, Some(precision), Type::Array(_)) => format!("ARRAY<{precision}>"),
+                (None, Some(precision), _) => precision.to_string(),
+                (None, None, _) => data_type.to_string(),
             },
             (Some(name), Type::Array(_)) => format!("ARRAY<{}>", write(name)),
             (Some(name), _) => write(name),

@@ -8,7 +8,8 @@ use super::options::Options;
 use super::record::{LEVEL_3, LEVEL_4, LEVEL_5, LEVEL_6};
 use super::spelling::Spellings;
 use super::stream::Watch;
-use crate::value::{Element, Type, Value, type_text};
+use crate::catalog::SameName;
+use crate::value::{Element, Precision, Type, Value, type_text};
 use proto::plant::{Fault, has_fault};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -77,6 +78,12 @@ pub struct Column {
     /// Whether the column's timestamps keep nanoseconds (level 5).
     #[serde(rename = "nanos", default, skip_serializing_if = "is_default")]
     pub has_nanos: bool,
+    /// The digits to which writers round the values (level 6).
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub precision: Option<Precision>,
+    /// A second name, for queries and changes of rows (level 6).
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub synonym: Option<String>,
     /// `OPTIONS` that have no effect.
     #[serde(default, skip_serializing_if = "is_default")]
     pub options: Options,
@@ -149,6 +156,8 @@ impl Column {
             filling: false,
             fields: None,
             has_nanos: false,
+            precision: None,
+            synonym: None,
             options: Options::new(),
             unknown: Unknown::new(),
         }
@@ -189,6 +198,24 @@ impl Column {
         value.coerce(&self.data_type)
     }
 
+    /// Like [`coerce`](Self::coerce), for a value to store: also rounds it to the declared digits.
+    /// A key to look for must not be rounded, because it would find another row.
+    pub(crate) fn fit(&self, mut value: Value) -> crate::error::Result<Value> {
+        let Some(precision) = self.precision else { return self.coerce(value) };
+        // A text must become a timestamp before it is rounded, and a float a NUMERIC by rounding.
+        if self.has_timestamps() {
+            value = self.coerce(value)?;
+        }
+        precision.round(&mut value);
+        let value = self.coerce(value)?;
+        precision.check(&value).map(|()| value)
+    }
+
+    /// The name, and the synonym if there is one.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &String> {
+        std::iter::once(&self.name).chain(&self.synonym)
+    }
+
     /// Makes the column accept the commit timestamp. If the table has rows, a job checks that none
     /// of them has a value in the future.
     pub fn accept_stamps(&mut self, has_rows: bool) {
@@ -224,6 +251,11 @@ impl Column {
             || self.is_tokenlist()
             || self.fields.is_some()
             || (self.sequence.is_some() && self.default.is_some())
+    }
+
+    /// Whether the column has a property of level 6.
+    fn needs_level_6(&self) -> bool {
+        self.precision.is_some() || self.synonym.is_some() || self.keeps_whole_types()
     }
 
     /// Whether the column is known to be non-NULL in every stored row.
@@ -311,6 +343,9 @@ pub struct Index {
     /// Whether the index was created for a constraint, and is dropped with it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_managed: bool,
+    /// Whether the index is a `UNIQUE` constraint, which is dropped with its table (level 6).
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_constraint: bool,
     /// `OPTIONS` that have no effect.
     #[serde(default, skip_serializing_if = "is_default")]
     pub options: Options,
@@ -519,7 +554,7 @@ impl Definition {
     /// any JSON record.
     pub fn level(&self) -> u32 {
         let is_in_own_table = |index: &Index| index.interleaved_in == Some(self.id);
-        if self.columns.iter().any(Column::keeps_whole_types) {
+        if self.needs_level_6() {
             LEVEL_6
         } else if self.needs_level_5() {
             LEVEL_5
@@ -532,6 +567,34 @@ impl Definition {
         } else {
             LEVEL_3
         }
+    }
+
+    /// Whether a program below level 6 would write, change or dump the table wrongly.
+    fn needs_level_6(&self) -> bool {
+        self.columns.iter().any(Column::needs_level_6)
+            || self.indexes.iter().any(|index| index.is_constraint)
+            || self.names().any(|name| !name.is_ascii())
+    }
+
+    /// The names of the table and of all its parts.
+    pub fn names(&self) -> impl Iterator<Item = &String> {
+        let own = std::iter::once(&self.name).chain(&self.synonyms);
+        own.chain(self.columns.iter().flat_map(Column::names))
+            .chain(self.indexes.iter().map(|index| &index.name))
+            .chain(self.checks.iter().map(|check| &check.name))
+            .chain(self.foreign_keys.iter().map(|key| &key.name))
+    }
+
+    /// The indexes that are `UNIQUE` constraints.
+    pub fn unique_constraints(&self) -> impl Iterator<Item = &Index> {
+        self.indexes.iter().filter(|index| index.is_constraint && index.is_written())
+    }
+
+    /// Whether a `CHECK`, `FOREIGN KEY` or `UNIQUE` constraint has this name.
+    pub(crate) fn has_constraint(&self, name: &str) -> bool {
+        self.checks.iter().any(|check| check.name.is_same_name(name))
+            || self.foreign_keys.iter().any(|key| key.name.is_same_name(name))
+            || self.unique_constraints().any(|index| index.name.is_same_name(name))
     }
 
     /// Whether a program below level 5 would read or write the table wrongly.
@@ -586,7 +649,7 @@ impl Definition {
 
     /// Returns a column by name.
     pub fn column_named(&self, name: &str) -> Option<&Column> {
-        self.columns.iter().find(|column| column.name.eq_ignore_ascii_case(name))
+        self.columns.iter().find(|column| column.names().any(|own| own.is_same_name(name)))
     }
 
     /// Returns the definition as it will be once all its jobs have finished, for a table without

@@ -67,6 +67,11 @@ impl Table {
 
 /// `parent` names the table that the index is interleaved in. `gap` stands before the columns.
 pub(super) fn written(table: &Table, index: &Index, parent: Option<&str>, gap: &str) -> String {
+    if index.is_constraint {
+        let (owner, name) = (quoted_name(table.name()), quoted_name(&index.name));
+        let columns = table.ordered(index.key.iter().map(|part| (part.column, part.desc)));
+        return format!("ALTER TABLE {owner} ADD CONSTRAINT {name} UNIQUE{gap}({columns})");
+    }
     let (kind, key, clauses) = match index.search.clone() {
         Some(Search { lists, storing, partition, order, .. }) => {
             let partition = clause(" PARTITION BY ", &table.listed(&partition, "", ", "), "");

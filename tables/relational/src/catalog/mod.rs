@@ -46,6 +46,7 @@ pub use definition::{
     KeyColumn, OnDelete, ParentRule, Phase, Rule, Search, Unknown,
 };
 pub use index::TableIndex;
+pub(crate) use names::SameName;
 pub use names::quoted_name;
 pub use object::{
     ElementKind, Function, Namespace, Object, ObjectKind, Objects, Parameter, Sequence,

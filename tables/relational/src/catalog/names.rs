@@ -1,4 +1,4 @@
-//! Quotes names for use in SQL statements.
+//! Compares names, and quotes them for use in SQL statements.
 
 use std::borrow::Cow;
 
@@ -12,15 +12,31 @@ const RESERVED: &str = "\
     RECURSIVE RESPECT RIGHT ROLLUP ROWS SELECT SET SOME STRUCT TABLESAMPLE THEN TO TREAT TRUE \
     UNBOUNDED UNION UNIQUE UNNEST USING WHEN WHERE WINDOW WITH WITHIN";
 
-/// Formats a name for use in a statement, adding backquotes if it is a reserved word.
+/// Formats a name for use in a statement, adding backquotes if it is a reserved word or not ASCII.
 pub fn quoted_name(name: &str) -> Cow<'_, str> {
     if let Some((schema, name)) = name.split_once('.') {
         return format!("{}.{}", quoted_name(schema), quoted_name(name)).into();
     }
-    if RESERVED.split(' ').any(|word| word.eq_ignore_ascii_case(name)) {
+    if !name.is_ascii() || RESERVED.split(' ').any(|word| word.eq_ignore_ascii_case(name)) {
         format!("`{name}`").into()
     } else {
         name.into()
+    }
+}
+
+/// The comparison of names. It agrees with the catalog's maps, whose keys are in lower case.
+pub(crate) trait SameName {
+    /// Whether two names differ at most in letter case.
+    fn is_same_name(&self, other: &str) -> bool;
+}
+
+impl SameName for str {
+    fn is_same_name(&self, other: &str) -> bool {
+        if self.is_ascii() && other.is_ascii() {
+            self.eq_ignore_ascii_case(other)
+        } else {
+            self.to_lowercase() == other.to_lowercase()
+        }
     }
 }
 

@@ -31,7 +31,8 @@ pub const LEVEL_4: u32 = 4;
 /// The encoding level that introduced [switches](super::Switch), nanoseconds, change streams,
 /// functions, and search and vector indexes.
 pub(crate) const LEVEL_5: u32 = 5;
-/// The encoding level at which stored expressions can use the names of protocol buffer types.
+/// The encoding level at which stored expressions can use the names of protocol buffer types. It
+/// also introduced precisions, `UNIQUE` constraints, ascending sequences and names in any script.
 pub(crate) const LEVEL_6: u32 = 6;
 
 /// The levels that a program must support.

@@ -8,7 +8,7 @@ use super::definition::{Column, Definition, Formula};
 use super::table::place_of;
 use crate::catalog::formula::{Compiled, Formulas, Text};
 use crate::error::{Error, ErrorKind, Result};
-use crate::value::{Element, Row, Type, Value, kind_name};
+use crate::value::{Element, Precision, Row, Type, Value, kind_name};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -40,6 +40,8 @@ pub const NEXT_NUMBER: &str = "$next";
 struct Group {
     /// For each expression, the position of its target column or of its `CHECK` constraint.
     places: Vec<usize>,
+    /// The target columns with declared digits. Later expressions must see the rounded values.
+    rounded: Vec<(usize, Precision)>,
     compiled: Option<Arc<dyn Compiled>>,
 }
 
@@ -60,7 +62,8 @@ impl Group {
         let (places, texts): (Vec<usize>, Vec<Text<'_>>) = found.map(text).unzip();
         let compiled =
             if texts.is_empty() { None } else { Some(formulas.compile(None, columns, &texts)?) };
-        Ok(Group { places, compiled })
+        let rounded = places.iter().filter_map(|at| Some((*at, of.get(*at)?.precision?))).collect();
+        Ok(Group { places, rounded, compiled })
     }
 
     fn evaluate(&self, rows: &[Row]) -> Result<Vec<Row>> {
@@ -82,6 +85,9 @@ impl Group {
                 if is_wanted(*index) {
                     row[*index] = value;
                 }
+            }
+            for (index, precision) in self.rounded.iter().filter(|(index, _)| is_wanted(*index)) {
+                precision.round(&mut row[*index]);
             }
         }
         Ok(())

@@ -7,6 +7,7 @@ use super::path::{Path, is_negative_zero};
 use super::rules::Rules;
 use super::statements::Statements;
 use super::{Catalog, TableState};
+use crate::catalog::SameName;
 use crate::catalog::formula::{Formulas, InZone};
 use crate::encoding::Prefix;
 use crate::encoding::key::{KeyLayout, Level};
@@ -100,8 +101,9 @@ impl Table {
         let indexes = indexes.map(|index| TableIndex::new(prefix, &definition, index, &tables));
         let indexes = indexes.collect::<Result<Vec<TableIndex>>>()?;
         let names = columns.iter().enumerate().filter(|(_, column)| !column.filling);
-        let names =
-            names.map(|(position, column)| (column.name.to_lowercase(), position)).collect();
+        let names = names
+            .flat_map(|(at, column)| column.names().map(move |name| (name.to_lowercase(), at)))
+            .collect();
         let depth = ancestors.len();
         let rules = OnceLock::new();
         let needs = 1;
@@ -217,7 +219,7 @@ impl Table {
 
     /// Returns an index by name.
     pub fn index(&self, name: &str) -> Option<&TableIndex> {
-        self.indexes.iter().find(|index| index.name().eq_ignore_ascii_case(name))
+        self.indexes.iter().find(|index| index.name().is_same_name(name))
     }
 
     /// Returns the key layout.
@@ -359,8 +361,7 @@ impl Table {
             return self.check_stamp(column);
         }
         let taken = std::mem::replace(value, Value::Null);
-        *value =
-            column.coerce(taken).map_err(|error| error.in_column(self.name(), &column.name))?;
+        *value = column.fit(taken).map_err(|error| error.in_column(self.name(), &column.name))?;
         self.check_vector(column, value)
     }
 
@@ -391,6 +392,9 @@ impl Table {
                 Code::CommitTimestampNotAllowed,
                 "it is declared without OPTIONS (allow_commit_timestamp = true)",
             );
+        }
+        if column.precision.is_some() {
+            return refused(Code::Unsupported, "it is declared with a precision");
         }
         if column.has_future() {
             return refused(Code::Unsupported, "the values of older rows are still being checked");

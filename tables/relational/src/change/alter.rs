@@ -7,12 +7,13 @@
 //! | a new constraint | are checked; until then the constraint is `Building` |
 //! | a new column with computed values | get the values; until then the column has [`Column::filling`] |
 
-use super::column::{check_commit_timestamp, check_kept, check_numbered, constant};
+use super::column::{check_commit_timestamp, check_kept, check_numbered, constant, set_precision};
 use super::draft::Draft;
 use super::index::check_schema_of_index;
 use super::statement::{ColumnDefinition, Expression, TableChange};
 use super::table::{COLUMNS_MAX, check_column, check_name, deletion, limit};
 use crate::catalog::Phase;
+use crate::catalog::SameName;
 use crate::catalog::proven::length;
 use crate::catalog::{Column, Definition, OnDelete, Rule, unknown_column};
 use crate::error::{Code, Error, Result};
@@ -43,14 +44,22 @@ impl Draft<'_> {
                 drop_column(&mut table, name)?;
                 self.drop_identities(table.id, Some(&table));
             }
+            TableChange::SetType(declared) => {
+                let not_null = table.columns[column(&table, &declared.name)?].not_null;
+                self.retype(
+                    &mut table,
+                    &ColumnDefinition { not_null, ..self.resolved(declared)? },
+                )?;
+            }
+            TableChange::SetNotNull { name, not_null } => {
+                let old = &table.columns[column(&table, name)?];
+                let (proto, precision) = (old.proto.clone(), old.precision);
+                let plain = ColumnDefinition::new(name, old.data_type, *not_null);
+                self.retype(&mut table, &ColumnDefinition { proto, precision, ..plain })?;
+            }
             TableChange::AlterColumn(expected) => {
-                let is_new = self.is_new(table.id);
                 let expected = &self.resolved(expected)?;
-                let position = column(&table, &expected.name)?;
-                self.check_type_stays(&table, &table.columns[position], expected)?;
-                let is_shared = self.is_shared_key(&table, position);
-                alter_column(&mut table, expected, is_new, is_shared)?;
-                set_proto(&mut table, expected)?;
+                self.retype(&mut table, expected)?;
                 self.redeclare(&mut table, expected)?;
                 self.note_defaults(&mut table, &expected.name)?;
             }
@@ -90,12 +99,13 @@ impl Draft<'_> {
                 }
             }
             TableChange::AddCheck(check) => self.add_check(&mut table, check)?,
+            TableChange::AddUnique(unique) => self.add_unique(&mut table, unique)?,
             TableChange::AddForeignKey(key) => self.add_foreign_key(&mut table, key)?,
             TableChange::DropConstraint { name } => self.drop_constraint(&mut table, name)?,
             TableChange::AddSynonym(name) => self.add_synonym(&mut table, name)?,
             TableChange::DropSynonym(name) => {
                 let count = table.synonyms.len();
-                table.synonyms.retain(|own| !own.eq_ignore_ascii_case(name));
+                table.synonyms.retain(|own| !own.is_same_name(name));
                 if table.synonyms.len() == count {
                     let message = format!("table `{}` has no synonym `{name}`", table.name);
                     return Err(
@@ -119,20 +129,31 @@ impl Draft<'_> {
         Ok(())
     }
 
+    /// Gives a column the type and the `NOT NULL` of a declaration.
+    fn retype(&self, table: &mut Definition, expected: &ColumnDefinition) -> Result<()> {
+        let is_new = self.is_new(table.id);
+        let position = column(table, &expected.name)?;
+        self.check_type_stays(table, &table.columns[position], expected)?;
+        let is_shared = self.is_shared_key(table, position);
+        alter_column(table, expected, is_new, is_shared)?;
+        set_precision(&mut table.columns[position], expected.precision)?;
+        set_proto(table, expected)
+    }
+
     fn rename_table(&self, table: &mut Definition, to: &str, synonym: Option<&str>) -> Result<()> {
         self.check_qualified("table", to)?;
         for index in table.indexes.iter().filter(|index| index.is_written()) {
             check_schema_of_index(&index.name, to)?;
         }
-        let own = table.synonyms.iter().position(|own| own.eq_ignore_ascii_case(to));
+        let own = table.synonyms.iter().position(|own| own.is_same_name(to));
         match own {
             Some(place) => drop(table.synonyms.remove(place)),
-            None if to.eq_ignore_ascii_case(&table.name) => {}
+            None if to.is_same_name(&table.name) => {}
             None => self.check_free(to)?,
         }
         let old = std::mem::replace(&mut table.name, to.to_owned());
         match synonym {
-            Some(synonym) if synonym.eq_ignore_ascii_case(&old) => table.synonyms.push(old),
+            Some(synonym) if synonym.is_same_name(&old) => table.synonyms.push(old),
             Some(synonym) => self.add_synonym(table, synonym)?,
             None => {}
         }
@@ -196,7 +217,7 @@ impl Draft<'_> {
         self.check_unused(table, name)?;
         let column = column(table, name)?;
         if table.columns[column].name != to
-            && !table.columns[column].name.eq_ignore_ascii_case(to)
+            && !table.columns[column].name.is_same_name(to)
             && table.column_named(to).is_some()
         {
             let message = format!("table `{}` already has a column `{to}`", table.name);
@@ -226,7 +247,7 @@ impl Draft<'_> {
         let name = &expected.name;
         let index = column(table, &expected.name)?;
         let old = &table.columns[index];
-        let identity = self.identity_of(old).and_then(|object| object.sequence());
+        let identity = self.identity_of(old);
         check_kept(old, identity, expected)?;
         let is_computed = old.generated.is_some() || identity.is_some();
         let on_update =
@@ -293,21 +314,15 @@ impl Draft<'_> {
 fn lacks(table: &Definition, change: &TableChange) -> bool {
     match change {
         TableChange::DropColumn { name } => column(table, name).is_err(),
-        TableChange::DropConstraint { name } => {
-            let checks = table.checks.iter().map(|check| &check.name);
-            let mut names = checks.chain(table.foreign_keys.iter().map(|key| &key.name));
-            !names.any(|own| own.eq_ignore_ascii_case(name))
-        }
-        TableChange::DropSynonym(name) => {
-            !table.synonyms.iter().any(|own| own.eq_ignore_ascii_case(name))
-        }
+        TableChange::DropConstraint { name } => !table.has_constraint(name),
+        TableChange::DropSynonym(name) => !table.synonyms.iter().any(|own| own.is_same_name(name)),
         TableChange::SetDeletion(None) => table.deletion.is_none(),
         _ => false,
     }
 }
 
 pub(super) fn column(table: &Definition, name: &str) -> Result<usize> {
-    let found = table.columns.iter().position(|column| column.name.eq_ignore_ascii_case(name));
+    let found = table.columns.iter().position(|column| column.name.is_same_name(name));
     let names = table.columns.iter().map(|column| &column.name[..]);
     found.ok_or_else(|| unknown_column(&table.name, name, names))
 }

@@ -3,9 +3,10 @@
 use super::constraint::formula;
 use super::draft::Draft;
 use super::statement::{ColumnDefinition, Expression};
+use super::table::check_name;
 use crate::catalog::{Column, Definition, Formula, Object, ObjectKind, Sequence};
 use crate::error::{Code, Error, Result};
-use crate::value::{Element, Type};
+use crate::value::{Element, Precision, Type};
 
 impl Draft<'_> {
     /// Sets a column's declared properties other than the name, the type and `NOT NULL`. The table
@@ -33,7 +34,7 @@ impl Draft<'_> {
         let generated = declared.generated.as_ref().map(|text| formula(table, text));
         let sequence = match (&declared.sequence, &declared.identity) {
             (Some(sequence), _) => Some(self.named_sequence(sequence)?),
-            (None, Some(identity)) => Some(self.identity(table.id, identity)),
+            (None, Some(identity)) => Some(self.identity(table.id, identity, declared.ascends)),
             (None, None) => None,
         };
         if declared.data_type.has_tokens() && !(generated.is_some() && declared.hidden) {
@@ -47,6 +48,7 @@ impl Draft<'_> {
         }
         check_commit_timestamp(name, data_type, declared.commit_timestamp)?;
         check_vector(declared)?;
+        declared.synonym.iter().try_for_each(|synonym| check_synonym(table, synonym))?;
         let column = &mut table.columns[index];
         *column = Column {
             default,
@@ -57,6 +59,8 @@ impl Draft<'_> {
             commit_timestamp: declared.commit_timestamp,
             hidden: declared.hidden,
             vector_length: declared.vector_length,
+            precision: declared.precision,
+            synonym: declared.synonym.clone(),
             ..column.clone()
         };
         Ok(())
@@ -75,12 +79,12 @@ impl Draft<'_> {
     }
 
     /// Creates the sequence for an identity column.
-    fn identity(&mut self, table: u32, options: &Sequence) -> u32 {
+    fn identity(&mut self, table: u32, options: &Sequence, ascends: bool) -> u32 {
         let id = self.take_id();
         let sequence = Sequence { identity_of: Some(table), ..options.clone() };
         // Declared names never contain a dollar sign, so this name is unused.
         let object = Object::new(id, &format!("${id}"), ObjectKind::Sequence(sequence));
-        self.objects.insert(id, Some(object));
+        self.objects.insert(id, Some(object.ascending(ascends)));
         id
     }
 
@@ -119,6 +123,32 @@ pub(super) fn check_commit_timestamp(name: &str, of: &Type, is_allowed: bool) ->
     Ok(())
 }
 
+fn check_synonym(table: &Definition, name: &str) -> Result<()> {
+    if table.column_named(name).is_some() {
+        return Err(Error::schema(format!("table `{}` already has a column `{name}`", table.name)));
+    }
+    check_name("column", name)
+}
+
+/// Changes the declared digits of a column. Its stored values must stay as they are.
+pub(super) fn set_precision(column: &mut Column, new: Option<Precision>) -> Result<()> {
+    let old = column.precision;
+    let why = if new == old {
+        return Ok(());
+    } else if new.is_some_and(|new| !old.is_some_and(|old| new.includes(old))) {
+        "it would lose digits"
+    } else if column.generated.is_some() {
+        "it is generated"
+    } else if column.unchecked.is_some() || column.filling {
+        "its rows need a check for another change"
+    } else {
+        column.precision = new;
+        return Ok(());
+    };
+    let message = format!("cannot change the precision of column `{}`: {why}", column.name);
+    Err(Error::schema(message).with_column(&column.name))
+}
+
 /// Checks that a new column can have its `vector_length`.
 fn check_vector(declared: &ColumnDefinition) -> Result<()> {
     if declared.vector_length.is_none() {
@@ -151,17 +181,20 @@ pub(super) fn check_numbered(name: &str, of: &Type) -> Result<()> {
 /// column, if it is an identity column.
 pub(super) fn check_kept(
     old: &Column,
-    identity: Option<&Sequence>,
+    identity: Option<&Object>,
     expected: &ColumnDefinition,
 ) -> Result<()> {
     let before = old.generated.as_ref().map(|formula| &formula.text);
     let after = expected.generated.as_ref().map(|expression| &expression.text);
     let options = |sequence: &Sequence| (sequence.start, sequence.skip);
+    let kept = identity.and_then(|object| Some((options(object.sequence()?), object.ascends)));
     let has_default = expected.default.is_some() || expected.sequence.is_some();
     let (what, hint) = if before != after || old.is_stored != expected.is_stored {
         ("the AS clause", "repeat the clause unchanged, or drop the column and add it again")
-    } else if expected.identity.is_some()
-        && expected.identity.as_ref().map(options) != identity.map(options)
+    } else if expected
+        .identity
+        .as_ref()
+        .is_some_and(|new| Some((options(new), expected.ascends)) != kept)
     {
         ("the identity", "for an identity column, use ALTER COLUMN … ALTER IDENTITY")
     } else if has_default && (before.is_some() || identity.is_some()) {
@@ -170,6 +203,8 @@ pub(super) fn check_kept(
         ("the options", "use ALTER COLUMN … SET OPTIONS")
     } else if expected.vector_length != old.vector_length {
         ("the vector_length", "repeat the type unchanged, or add a new column")
+    } else if expected.synonym.is_some() && expected.synonym != old.synonym {
+        ("the synonym", "only a new column can get a SYNONYM")
     } else if expected.hidden && !old.hidden {
         ("the visibility", "only a new column can be HIDDEN")
     } else {

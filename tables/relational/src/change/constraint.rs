@@ -9,6 +9,7 @@ use super::draft::Draft;
 use super::statement::{Expression, NewCheck, NewForeignKey};
 use super::table::{check_name, check_ordered};
 use crate::catalog::ParentRule;
+use crate::catalog::SameName;
 use crate::catalog::{
     Check, Definition, ForeignKey, Formula, Index, KeyColumn, Phase, Unknown, unknown_column,
     unknown_table,
@@ -17,9 +18,9 @@ use crate::error::{Code, Error, Result};
 use crate::value::Type;
 
 /// The index that a constraint needs on a table.
-struct Need<'n> {
-    columns: &'n [u32],
-    is_unique: bool,
+pub(super) struct Need<'n> {
+    pub columns: &'n [u32],
+    pub is_unique: bool,
 }
 
 impl Draft<'_> {
@@ -45,7 +46,7 @@ impl Draft<'_> {
         let name = constraint_name(table, new.name.as_deref(), || {
             format!("FK_{}_{}_{id}", table.name, new.table).replace('.', "_")
         })?;
-        let is_self = table.name.eq_ignore_ascii_case(&new.table);
+        let is_self = table.name.is_same_name(&new.table);
         let other = if is_self { Some(&*table) } else { self.find(&new.table) };
         let names = || self.tables().map(|table| &table.name[..]);
         let other = other.ok_or_else(|| unknown_table(&new.table, names()))?.clone();
@@ -119,7 +120,7 @@ impl Draft<'_> {
         false
     }
 
-    fn managed_index(&mut self, table: &Definition, need: &Need<'_>) -> Index {
+    pub(super) fn managed_index(&mut self, table: &Definition, need: &Need<'_>) -> Index {
         let id = self.take_id();
         let kind = if need.is_unique { "UNIQUE" } else { "IDX" };
         let key = need.columns.iter().map(|column| KeyColumn { column: *column, desc: false });
@@ -134,6 +135,7 @@ impl Draft<'_> {
             interleaved_in: None,
             replaces: None,
             is_managed: true,
+            is_constraint: false,
             options: Vec::new(),
             search: None,
             filter: Vec::new(),
@@ -174,7 +176,10 @@ impl Draft<'_> {
     }
 
     pub(super) fn drop_constraint(&mut self, table: &mut Definition, name: &str) -> Result<()> {
-        let is_named = |own: &str| own.eq_ignore_ascii_case(name);
+        let is_named = |own: &str| own.is_same_name(name);
+        if table.unique_constraints().any(|index| is_named(&index.name)) {
+            return self.drop_unique(table, name);
+        }
         let count = table.checks.len() + table.foreign_keys.len();
         table.checks.retain(|check| !is_named(&check.name));
         let gone = Vec::from_iter(table.foreign_keys.extract_if(.., |key| is_named(&key.name)));
@@ -383,16 +388,14 @@ fn ids(table: &Definition, names: &[String]) -> Result<Vec<u32>> {
     names.iter().map(id).collect()
 }
 
-fn constraint_name(
+pub(super) fn constraint_name(
     table: &Definition,
     given: Option<&str>,
     other: impl Fn() -> String,
 ) -> Result<String> {
     let Some(name) = given else { return Ok(other()) };
     check_name("constraint", name)?;
-    let checks = table.checks.iter().map(|check| &check.name);
-    let mut names = checks.chain(table.foreign_keys.iter().map(|key| &key.name));
-    if names.any(|known| known.eq_ignore_ascii_case(name)) {
+    if table.has_constraint(name) {
         let message = format!("table `{}` already has a constraint `{name}`", table.name);
         return Err(Error::schema(message));
     }

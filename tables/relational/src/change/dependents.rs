@@ -171,7 +171,9 @@ impl Draft<'_> {
                 None => format!("hide the built-in function `{name}`"),
             },
             Change::AlterTable { name, change, .. } => return refusal_for_table(name, change),
-            Change::DropTable { name, .. } => format!("drop table `{name}`"),
+            Change::DropTable { name, .. } | Change::DropTableAndIndexes { name, .. } => {
+                format!("drop table `{name}`")
+            }
             Change::DropIndex { name, .. } => format!("drop index `{name}`"),
             Change::DropObject { what, name, .. } => format!("drop {what} `{name}`"),
             Change::CreateObject(new) => format!("replace {}", self.object(&new.name)?.described()),
@@ -202,7 +204,9 @@ fn refusal_for_table(table: &str, change: &TableChange) -> Option<Error> {
         TableChange::DropColumn { name } | TableChange::RenameColumn { name, .. } => {
             cannot(&format!("drop or rename column `{name}`")).with_column(name)
         }
-        TableChange::AlterColumn(column) => cannot(&format!("change column `{}`", column.name)),
+        TableChange::AlterColumn(column) | TableChange::SetType(column) => {
+            cannot(&format!("change column `{}`", column.name))
+        }
         TableChange::DropSynonym(name) => cannot(&format!("drop synonym `{name}`")),
         TableChange::Rename { to, .. } => cannot(&format!("rename table `{table}`"))
             .with_hint(format!("add a synonym: RENAME TO {to}, ADD SYNONYM {table}")),

@@ -1,7 +1,8 @@
 //! A draft schema change, which statements are applied to before it is written.
 
 use super::list::Base;
-use super::statement::{Change, Clauses, TableChange};
+use super::statement::{Change, TableChange};
+use crate::catalog::SameName;
 use crate::catalog::changes::Changes;
 use crate::catalog::formula::NoFormulas;
 use crate::catalog::options::change_options;
@@ -114,7 +115,15 @@ impl<'c> Draft<'c> {
             Change::CreateTable(statement) => {
                 self.with_clauses(change, &statement.name, |draft| draft.create_table(statement))
             }
-            Change::DropTable { name, if_exists } => self.drop_table(name, *if_exists),
+            Change::DropTable { name, if_exists } => self.drop_table(name, *if_exists, false),
+            Change::DropTableAndIndexes { name, if_exists } => {
+                self.drop_table(name, *if_exists, true)
+            }
+            Change::AlterTable { name, clauses, .. }
+                if clauses.if_exists && self.find(name).is_none() =>
+            {
+                Ok(())
+            }
             Change::AlterTable { name, change: altered, .. } => {
                 self.with_clauses(change, name, |draft| draft.alter_table(name, altered))
             }
@@ -197,8 +206,7 @@ impl<'c> Draft<'c> {
         table: &str,
         apply: impl FnOnce(&mut Self) -> Result<()>,
     ) -> Result<()> {
-        let Some(clauses) = change.clauses().filter(|clauses| **clauses != Clauses::default())
-        else {
+        let Some(clauses) = change.clauses().filter(|clauses| clauses.concern_table()) else {
             return apply(self);
         };
         clauses.options.iter().try_for_each(|(_, options)| self.check_locality_group(options))?;
@@ -349,7 +357,7 @@ impl<'c> Draft<'c> {
     pub(super) fn find(&self, name: &str) -> Option<&Definition> {
         let is_named = |table: &&Definition| {
             let mut names = table.synonyms.iter().chain([&table.name]);
-            names.any(|own| own.eq_ignore_ascii_case(name))
+            names.any(|own| own.is_same_name(name))
         };
         if let Some(changed) = self.changed.values().flatten().find(is_named) {
             return Some(changed);
@@ -371,7 +379,7 @@ impl<'c> Draft<'c> {
     pub(super) fn table_of_index(&self, name: &str) -> Option<&Definition> {
         let has = |table: &Definition| {
             let mut written = table.indexes.iter().filter(|index| index.is_written());
-            written.any(|index| index.name.eq_ignore_ascii_case(name))
+            written.any(|index| index.name.is_same_name(name))
         };
         if let Some(changed) = self.changed.values().flatten().find(|table| has(table)) {
             return Some(changed);

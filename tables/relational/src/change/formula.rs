@@ -176,7 +176,7 @@ fn defaults(rules: &Rules, table: &Definition) -> Result<Vec<Value>> {
     let mut row = vec![vec![Value::Null; table.columns.len()]];
     rules.set_defaults(&mut row, &|_| true)?;
     let check = |(value, column): (Value, &Column)| {
-        column.coerce(value).map_err(|error| in_default(column, error))
+        column.fit(value).map_err(|error| in_default(column, error))
     };
     row.remove(0).into_iter().zip(&table.columns).map(check).collect()
 }

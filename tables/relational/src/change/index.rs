@@ -4,6 +4,7 @@ use super::alter::column;
 use super::draft::Draft;
 use super::statement::{AlterIndex, CreateIndex};
 use super::table::{key_columns, limit};
+use crate::catalog::SameName;
 use crate::catalog::Table;
 use crate::catalog::{Definition, Index, Phase, Unknown, unknown_column};
 use crate::error::{Code, Error, ErrorKind, Result, nearest};
@@ -44,6 +45,7 @@ impl Draft<'_> {
             interleaved_in: None,
             replaces: None,
             is_managed: false,
+            is_constraint: false,
             options: Vec::new(),
             search: None,
             filter: Vec::new(),
@@ -85,7 +87,7 @@ impl Draft<'_> {
     pub(super) fn alter_index(&mut self, statement: &AlterIndex) -> Result<()> {
         let AlterIndex { name, column, is_added } = statement;
         let table = self.table_of_index(name).ok_or_else(|| self.no_index(name))?.clone();
-        let is_named = |index: &&Index| index.is_written() && index.name.eq_ignore_ascii_case(name);
+        let is_named = |index: &&Index| index.is_written() && index.name.is_same_name(name);
         let old: Vec<Index> = table.indexes.iter().filter(is_named).cloned().collect();
         let [old] = &old[..] else {
             return Err(Error::schema(format!("index `{name}` is being changed"))
@@ -94,6 +96,7 @@ impl Draft<'_> {
         let names = table.columns.iter().map(|column| &column.name[..]);
         let id = table.column_named(column).map(|column| column.id);
         let id = id.ok_or_else(|| unknown_column(&table.name, column, names))?;
+        super::unique::check_alterable(old)?;
         if old.search.is_some() {
             let new = super::search::altered(&table, old, id, *is_added)?;
             self.replace_index(table, old.id, new);
@@ -157,7 +160,7 @@ impl Draft<'_> {
         };
         let mut table = table.clone();
         let written = table.indexes.iter_mut().filter(|index| index.is_written());
-        for index in written.filter(|index| index.name.eq_ignore_ascii_case(name)) {
+        for index in written.filter(|index| index.name.is_same_name(name)) {
             index.phase = Phase::Leaving;
         }
         if let Some(key) = self.unsupported_key(&table) {
@@ -197,7 +200,7 @@ impl Draft<'_> {
 /// Checks that an index whose name begins with a schema is in the schema of its table.
 pub(super) fn check_schema_of_index(index: &str, table: &str) -> Result<()> {
     let Some((schema, _)) = index.split_once('.') else { return Ok(()) };
-    if table.split_once('.').is_some_and(|(own, _)| own.eq_ignore_ascii_case(schema)) {
+    if table.split_once('.').is_some_and(|(own, _)| own.is_same_name(schema)) {
         return Ok(());
     }
     Err(Error::schema(format!("index `{index}` must be in the schema of its table `{table}`")))
@@ -243,8 +246,7 @@ fn stored_columns(statement: &CreateIndex, table: &Definition) -> Result<Vec<u32
         let column = table
             .column_named(name)
             .ok_or_else(|| super::table::in_definition(unknown_column(&table.name, name, names)))?;
-        let is_indexed =
-            statement.columns.iter().any(|(indexed, _)| indexed.eq_ignore_ascii_case(name));
+        let is_indexed = statement.columns.iter().any(|(indexed, _)| indexed.is_same_name(name));
         let is_key = table.key.iter().any(|part| part.column == column.id);
         if is_indexed || is_key || stored.contains(&column.id) {
             let message = format!("index `{}` contains column `{name}` anyway", statement.name);

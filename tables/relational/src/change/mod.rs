@@ -32,6 +32,7 @@ mod search;
 mod statement;
 mod stream;
 mod table;
+mod unique;
 
 pub use crate::catalog::changes::Changes;
 pub use codec::StoredChange;
@@ -43,7 +44,7 @@ pub use role::ROLES_MAX;
 pub use statement::{
     AlterIndex, BundleChange, Change, Clauses, ColumnDefinition, CreateIndex, CreateObject,
     CreateTable, Element, Expression, GrantOrRevoke, Granted, NewCheck, NewForeignKey, NewObject,
-    NewOptions, NewSearchIndex, Skip, TableChange, Watched,
+    NewOptions, NewSearchIndex, NewUnique, Skip, TableChange, Watched,
 };
 pub use table::{
     BYTES_MAX, COLUMNS_MAX, DEPTH_MAX, KEY_PARTS_MAX, NAME_CHARS_MAX, STRING_CHARS_MAX, TABLES_MAX,

@@ -3,6 +3,7 @@
 use super::draft::Draft;
 use super::statement::{CreateObject, NewObject, Skip};
 use super::table::check_name;
+use crate::catalog::SameName;
 use crate::catalog::spelling;
 use crate::catalog::{
     Column, Definition, ElementKind, Namespace, Object, ObjectKind, Objects, Sequence, View,
@@ -30,7 +31,7 @@ impl Draft<'_> {
 
     pub(super) fn named(&self, namespace: Namespace, name: &str) -> Option<&Object> {
         let mut objects = self.all_objects().filter(|object| object.namespace() == Some(namespace));
-        objects.find(|object| object.name.eq_ignore_ascii_case(name))
+        objects.find(|object| object.name.is_same_name(name))
     }
 
     /// Adds an object, or replaces the one with the id `old`.
@@ -80,7 +81,7 @@ impl Draft<'_> {
                 ObjectKind::View(View { query, is_definer: *is_definer, uses, names })
             }
         };
-        let mut expected = Object::new(0, name, kind);
+        let mut expected = Object::new(0, name, kind).ascending(statement.clauses.ascends);
         expected.spellings = spelling::differing(statement.clauses.spellings.clone());
         let id = match existing {
             Some((_, what)) if statement.if_not_exists && what == expected.what() => return Ok(()),

@@ -2,6 +2,7 @@
 
 use super::draft::Draft;
 use super::statement::{Element, NewOptions};
+use crate::catalog::SameName;
 use crate::catalog::options::change_options;
 use crate::catalog::{Namespace, Object, ObjectKind, Options};
 use crate::error::{Error, Result};
@@ -71,9 +72,11 @@ impl Draft<'_> {
                 change_options(&mut table.columns[position].options, new);
             }
             Element::Index(name) => {
-                let named =
-                    table.indexes.iter_mut().filter(|index| index.name.eq_ignore_ascii_case(name));
-                named.for_each(|index| change_options(&mut index.options, new));
+                let named = table.indexes.iter_mut().filter(|index| index.name.is_same_name(name));
+                for index in named.filter(|index| index.is_written()) {
+                    super::unique::check_alterable(index)?;
+                    change_options(&mut index.options, new);
+                }
             }
             _ => change_options(&mut table.options, new),
         }
@@ -114,7 +117,7 @@ impl Draft<'_> {
     pub(super) fn drop_locality_group(&mut self, name: &str) -> Result<()> {
         self.locality_group(name)?;
         let is_named = |(option, value): &(String, String)| {
-            option == LOCALITY_GROUP && value.eq_ignore_ascii_case(name)
+            option == LOCALITY_GROUP && value.is_same_name(name)
         };
         let user = self.tables().find(|table| {
             let parts = table

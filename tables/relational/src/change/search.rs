@@ -62,6 +62,7 @@ impl Draft<'_> {
             interleaved_in: None,
             replaces: None,
             is_managed: false,
+            is_constraint: false,
             options: Vec::new(),
             search: None,
             filter: Vec::new(),

@@ -4,11 +4,12 @@
 
 #![allow(missing_docs, reason = "variants and fields are named after statements and clauses")]
 
+use crate::catalog::codec::is_default;
 use crate::catalog::record::LEVEL_5;
 use crate::catalog::spelling::Spellings;
 use crate::catalog::{ElementKind, Function, OnDelete, Privilege, Sequence};
 use crate::error::{Error, Result};
-use crate::value::{Type, type_text};
+use crate::value::{Precision, Type, type_text};
 use serde::{Deserialize, Serialize};
 
 /// A schema change.
@@ -121,6 +122,11 @@ pub enum Change {
         if_not_exists: bool,
         function: Function,
     },
+    /// `DROP TABLE … CASCADE`.
+    DropTableAndIndexes {
+        name: String,
+        if_exists: bool,
+    },
 }
 
 /// Options to set. One without a value is removed.
@@ -142,6 +148,15 @@ pub struct Clauses {
     /// are checked before their batch is stored, so its record omits this.
     #[serde(skip)]
     pub adds_policy: bool,
+    /// Whether `ALTER TABLE` has `IF EXISTS`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub if_exists: bool,
+    /// Whether a new sequence gives 1, 2, 3.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub ascends: bool,
+    /// The first spelling that Cloud Spanner lacks, and what to write there instead.
+    #[serde(skip)]
+    pub extension: Option<Box<(String, String)>>,
 }
 
 /// What has options.
@@ -312,6 +327,9 @@ pub struct CreateTable {
     pub checks: Vec<NewCheck>,
     /// `FOREIGN KEY`.
     pub foreign_keys: Vec<NewForeignKey>,
+    /// `UNIQUE`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub uniques: Vec<NewUnique>,
     /// `SYNONYM`.
     pub synonyms: Vec<String>,
     /// `ROW DELETION POLICY`: the name of the timestamp column, and the age in days at which a row
@@ -329,6 +347,15 @@ pub struct NewCheck {
     pub name: Option<String>,
     /// The condition.
     pub condition: Expression,
+}
+
+/// A declared `UNIQUE` constraint.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewUnique {
+    /// Its name, if it was given one.
+    pub name: Option<String>,
+    /// The columns.
+    pub columns: Vec<String>,
 }
 
 /// A declared `FOREIGN KEY` constraint.
@@ -380,6 +407,15 @@ pub struct ColumnDefinition {
     pub commit_timestamp: bool,
     /// Whether `SELECT *` leaves the column out.
     pub hidden: bool,
+    /// The digits in `NUMERIC(10, 2)` or `TIMESTAMP(3)`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub precision: Option<Precision>,
+    /// Whether the sequence of an identity column gives 1, 2, 3.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub ascends: bool,
+    /// `SYNONYM`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub synonym: Option<String>,
 }
 
 impl ColumnDefinition {
@@ -399,7 +435,14 @@ impl ColumnDefinition {
             identity: None,
             commit_timestamp: false,
             hidden: false,
+            precision: None,
+            ascends: false,
+            synonym: None,
         }
+    }
+
+    fn needs_level_6(&self) -> bool {
+        self.precision.is_some() || self.ascends || self.synonym.is_some()
     }
 }
 
@@ -520,6 +563,17 @@ pub enum TableChange {
         /// The change to the skipped range.
         skip: Option<Skip>,
     },
+    /// `ADD CONSTRAINT … UNIQUE`.
+    AddUnique(NewUnique),
+    /// `ALTER COLUMN … SET NOT NULL` or `DROP NOT NULL`.
+    SetNotNull {
+        /// The column.
+        name: String,
+        /// Whether the statement has `SET`.
+        not_null: bool,
+    },
+    /// `ALTER COLUMN … TYPE`. The column keeps its other properties.
+    SetType(ColumnDefinition),
 }
 
 impl Change {
@@ -527,7 +581,9 @@ impl Change {
     pub fn title(&self) -> String {
         match self {
             Change::CreateTable(table) => format!("CREATE TABLE {}", table.name),
-            Change::DropTable { name, .. } => format!("DROP TABLE {name}"),
+            Change::DropTable { name, .. } | Change::DropTableAndIndexes { name, .. } => {
+                format!("DROP TABLE {name}")
+            }
             Change::AlterTable { name, .. } => format!("ALTER TABLE {name}"),
             Change::CreateIndex(index) => format!("CREATE INDEX {}", index.name),
             Change::AlterIndex(index) => format!("ALTER INDEX {}", index.name),
@@ -596,6 +652,24 @@ impl Change {
         }
     }
 
+    /// Whether programs below level 6 cannot read the change, or would overlook a part of it.
+    pub fn needs_level_6(&self) -> bool {
+        use TableChange as T;
+        match self {
+            Change::CreateTable(table) => {
+                !table.uniques.is_empty()
+                    || table.columns.iter().any(ColumnDefinition::needs_level_6)
+            }
+            Change::AlterTable { clauses, .. } if clauses.if_exists => true,
+            Change::AlterTable { change, .. } => match change {
+                T::AddColumn { column, .. } | T::AlterColumn(column) => column.needs_level_6(),
+                other => matches!(other, T::AddUnique(_) | T::SetNotNull { .. } | T::SetType(_)),
+            },
+            Change::CreateObject(object) => object.clauses.ascends,
+            other => matches!(other, Change::DropTableAndIndexes { .. }),
+        }
+    }
+
     /// Whether programs below level 5 cannot read the change.
     pub fn needs_level_5(&self) -> bool {
         use Change as C;
@@ -619,7 +693,8 @@ impl Change {
             | C::CreateBundle(_)
             | C::AlterBundle(_)
             | C::DropBundle => false,
-            C::RenameTables(_)
+            C::DropTableAndIndexes { .. }
+            | C::RenameTables(_)
             | C::SetInterleave { .. }
             | C::SetNumberedDefault { .. }
             | C::SetOptions(..)
@@ -636,6 +711,20 @@ impl Change {
 impl Clauses {
     /// Whether the record of a batch has something to store beside the statement.
     pub(crate) fn are_stored(&self) -> bool {
+        self.set_properties() || self.if_exists || self.ascends
+    }
+
+    /// Whether the clauses add something to a table's definition, or depend on it.
+    pub(super) fn concern_table(&self) -> bool {
+        self.set_properties() || self.adds_policy || !self.spellings.is_empty()
+    }
+
+    fn set_properties(&self) -> bool {
         self.has_nanos || self.is_loose || !self.options.is_empty()
+    }
+
+    /// Notes a spelling that strict mode refuses.
+    pub fn note_extension(&mut self, spelling: &str, hint: &str) {
+        self.extension.get_or_insert_with(|| Box::new((spelling.to_owned(), hint.to_owned())));
     }
 }

@@ -3,8 +3,9 @@
 use super::constraint::may_serve;
 use super::draft::{Draft, check_reserved};
 use super::statement::{ColumnDefinition, CreateTable};
+use crate::catalog::SameName;
 use crate::catalog::unknown_column;
-use crate::catalog::{Column, Definition, Deletion, Interleave, KeyColumn};
+use crate::catalog::{Column, Definition, Deletion, Interleave, KeyColumn, Sequence};
 use crate::error::{Code, Error, ErrorKind, Result};
 use crate::value::{Type, kind_name};
 use std::collections::BTreeSet;
@@ -24,6 +25,27 @@ pub const STRING_CHARS_MAX: u32 = 2_621_440;
 /// The maximum length of a `BYTES(n)`, in bytes (as in Cloud Spanner).
 pub const BYTES_MAX: u32 = 10_485_760;
 
+/// What can have a name with characters outside ASCII.
+const IN_ANY_SCRIPT: [&str; 7] =
+    ["table", "column", "synonym", "index", "constraint", "view", "sequence"];
+
+impl CreateTable {
+    /// Gives a table without a primary key a hidden identity column as its key.
+    pub fn ensure_key(&mut self, ascends: bool) {
+        if self.primary_key.is_some() {
+            return;
+        }
+        let mut name = "rowid".to_owned();
+        while self.columns.iter().any(|column| column.name.is_same_name(&name)) {
+            name.push('_');
+        }
+        let identity = Some(Sequence { start: 1, ..Sequence::default() });
+        let key = ColumnDefinition::new(&name, Type::Int64, true);
+        self.columns.push(ColumnDefinition { identity, ascends, hidden: true, ..key });
+        self.primary_key = Some(vec![(name, false)]);
+    }
+}
+
 impl Draft<'_> {
     pub(super) fn create_table(&mut self, statement: &CreateTable) -> Result<()> {
         let name = &statement.name;
@@ -39,8 +61,12 @@ impl Draft<'_> {
             return Err(limit(format!("a database can have at most {TABLES_MAX} tables")));
         }
         let resolved = statement.columns.iter().map(|column| self.resolved(column));
-        let statement =
-            &CreateTable { columns: resolved.collect::<Result<_>>()?, ..statement.clone() };
+        let mut statement =
+            CreateTable { columns: resolved.collect::<Result<_>>()?, ..statement.clone() };
+        if statement.interleave.is_none() && !statement.columns.is_empty() {
+            statement.ensure_key(true);
+        }
+        let statement = &statement;
         let columns = columns(statement)?;
         let key = key(statement, &columns)?;
         let parent = self.interleave(statement, &columns, &key)?;
@@ -50,11 +76,12 @@ impl Draft<'_> {
             self.complete_column(&mut table, index, column)?;
         }
         statement.checks.iter().try_for_each(|check| self.add_check(&mut table, check))?;
-        for key in &statement.foreign_keys {
-            self.add_foreign_key(&mut table, key)?;
-        }
         for synonym in &statement.synonyms {
             self.add_synonym(&mut table, synonym)?;
+        }
+        statement.uniques.iter().try_for_each(|unique| self.add_unique(&mut table, unique))?;
+        for key in &statement.foreign_keys {
+            self.add_foreign_key(&mut table, key)?;
         }
         table.deletion = deletion(&table, statement.deletion.as_ref())?;
         self.follow_parent(&mut table);
@@ -70,7 +97,12 @@ impl Draft<'_> {
         Ok(())
     }
 
-    pub(super) fn drop_table(&mut self, name: &str, if_exists: bool) -> Result<()> {
+    pub(super) fn drop_table(
+        &mut self,
+        name: &str,
+        if_exists: bool,
+        with_indexes: bool,
+    ) -> Result<()> {
         if if_exists && self.find(name).is_none() {
             return Ok(());
         }
@@ -86,9 +118,10 @@ impl Draft<'_> {
             return refuse(why, &children, "drop those tables first");
         }
         let indexes = table.indexes.iter().filter(|index| index.is_written() && !index.is_managed);
+        let indexes = indexes.filter(|index| !index.is_constraint && !with_indexes);
         let indexes: Vec<&str> = indexes.map(|index| &index.name[..]).collect();
         if !indexes.is_empty() {
-            return refuse("it has indexes", &indexes, "drop those indexes first");
+            return refuse("it has indexes", &indexes, "drop those indexes first, or add CASCADE");
         }
         let refers = |other: &&Definition| {
             other.id != table.id && other.foreign_keys.iter().any(|key| key.table == table.id)
@@ -182,9 +215,15 @@ pub(super) fn check_name(what: &str, name: &str) -> Result<()> {
     if name.chars().count() > NAME_CHARS_MAX {
         return Err(limit(format!("a {what} name can have at most {NAME_CHARS_MAX} characters")));
     }
-    let mut chars = name.chars();
-    let starts_well = chars.next().is_some_and(|c| c.is_ascii_alphabetic() || c == '_');
-    if !starts_well || !chars.all(|c| c.is_ascii_alphanumeric() || c == '_') {
+    // Many scripts need marks and joiners, which Unicode does not count as letters.
+    let is_letter = |c: char| {
+        if c.is_ascii() {
+            c.is_ascii_alphabetic() || c == '_'
+        } else {
+            IN_ANY_SCRIPT.contains(&what) && !c.is_whitespace() && !c.is_control()
+        }
+    };
+    if !name.starts_with(is_letter) || !name.chars().all(|c| is_letter(c) || c.is_ascii_digit()) {
         return Err(Error::schema(format!(
             "invalid {what} name `{name}`: use letters, digits and underscores, and no digit first"
         )));
@@ -262,7 +301,7 @@ pub(super) fn key_columns(
     }
     let mut parts: Vec<KeyColumn> = Vec::new();
     for (name, desc) in declared {
-        let found = columns.iter().find(|column| column.name.eq_ignore_ascii_case(name));
+        let found = columns.iter().find(|column| column.name.is_same_name(name));
         let Some(column @ Column { id, .. }) = found else {
             let is_primary = of == "the primary key";
             let code =
@@ -316,7 +355,7 @@ fn check_child_key(
         let Some((own, desc)) = found else {
             return refuse(format!("column `{}` is missing", expected.name));
         };
-        if !own.name.eq_ignore_ascii_case(&expected.name) {
+        if !own.name.is_same_name(&expected.name) {
             let own = &own.name;
             let expected = &expected.name;
             return refuse(format!("column {} is `{own}`, not `{expected}`", index + 1));

@@ -5,30 +5,43 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use truetime::Timestamp;
 
-/// The blocks that a process has reserved, keyed by sequence id, each with the timestamp of that.
+/// The blocks that a process has reserved, keyed by sequence id.
 #[derive(Default)]
-pub(crate) struct Blocks(Mutex<BTreeMap<u32, (Range<u64>, Timestamp)>>);
+pub(crate) struct Blocks(Mutex<BTreeMap<u32, Block>>);
+
+struct Block {
+    unused: Range<u64>,
+    reserved_at: Timestamp,
+    /// The number of values in this block and in those that it has replaced.
+    total: u64,
+}
 
 impl Blocks {
     /// Takes up to `expected` values from the block for sequence `id`. Returns `None` if the process
     /// has no values left for that sequence.
     pub(crate) fn take(&self, id: u32, expected: u64) -> Option<Range<u64>> {
         let mut all = self.0.lock();
-        let (block, _) = all.get_mut(&id).filter(|(block, _)| !block.is_empty())?;
+        let block = &mut all.get_mut(&id).filter(|block| !block.unused.is_empty())?.unused;
         let taken = block.start..block.end.min(block.start.saturating_add(expected));
         block.start = taken.end;
         Some(taken)
     }
 
-    pub(crate) fn add(&self, id: u32, block: (Range<u64>, Timestamp)) {
+    pub(crate) fn add(&self, id: u32, (unused, reserved_at): (Range<u64>, Timestamp)) {
         // Another statement may have added a block in the meantime. That block's unused values
         // become a gap.
-        self.0.lock().insert(id, block);
+        let total = self.reserved(id).saturating_add(unused.end - unused.start);
+        self.0.lock().insert(id, Block { unused, reserved_at, total });
+    }
+
+    /// How many values of a sequence this process has reserved.
+    pub(crate) fn reserved(&self, id: u32) -> u64 {
+        self.0.lock().get(&id).map_or(0, |block| block.total)
     }
 
     pub(crate) fn forget_older(&self, id: u32, than: Timestamp) {
         let mut all = self.0.lock();
-        if all.get(&id).is_some_and(|(_, reserved)| *reserved < than) {
+        if all.get(&id).is_some_and(|block| block.reserved_at < than) {
             all.remove(&id);
         }
     }

@@ -12,6 +12,7 @@
 //! only for an equality condition or a range that is bounded at both ends.
 
 use super::constraint::{Constraint, Constraints};
+use crate::catalog::SameName;
 use crate::catalog::{Path, Table, TableIndex};
 use crate::{Error, Result, nearest};
 use proto::plant::{Fault, has_fault};
@@ -69,7 +70,7 @@ pub fn choose(
         }
     };
     if let Some(name) = forced {
-        if name.eq_ignore_ascii_case(BASE_TABLE) {
+        if name.is_same_name(BASE_TABLE) {
             return Ok(AccessPath::Table);
         }
         // A search index has no entries for rows, so only the planner can use it.
@@ -132,7 +133,7 @@ fn find(table: &Table, name: &str, known: &Constraints) -> Result<usize> {
     let is_named = |index: &TableIndex| {
         // A hint names an index without its schema.
         let short = index.name().rsplit('.').next().unwrap_or_default();
-        short.eq_ignore_ascii_case(name) && index.definition().is_written()
+        short.is_same_name(name) && index.definition().is_written()
     };
     let indexes = table.indexes();
     let public = indexes.iter().position(|index| is_named(index) && index.is_public());

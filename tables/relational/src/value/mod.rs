@@ -8,11 +8,13 @@
 //! | [`timestamp`], [`interval`] | points in time, and lengths of time |
 //! | [`text`] | the text form of values |
 //! | [`numeric`] | NUMERIC: decimal arithmetic |
+//! | [`precision`] | the declared digits of numbers and timestamps |
 //! | [`json`] | JSON documents |
 
 mod interval;
 pub mod json;
 pub mod numeric;
+mod precision;
 mod structs;
 mod text;
 mod timestamp;
@@ -23,6 +25,7 @@ mod values;
 pub(crate) mod tests;
 
 pub use interval::Interval;
+pub use precision::Precision;
 pub use structs::{Field, Struct};
 pub use text::{timestamp_from_text, timestamp_text, unescape_bytes};
 pub use timestamp::Timestamp;

@@ -368,6 +368,6 @@ impl Statement {
     /// The released form of a change, if it has one.
     #[doc(hidden)]
     pub fn of(change: &live::internal::Change) -> Option<Statement> {
-        recast(&StoredChange::from(change.clone())).ok()
+        recast(&StoredChange::from(change.clone())).ok().filter(|_| !change.needs_level_6())
     }
 }

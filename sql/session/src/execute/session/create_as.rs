@@ -14,7 +14,7 @@ use crate::query::result::{Command, ResultSet};
 use language::strict;
 use std::sync::Arc;
 use tables::Result;
-use tables::catalog::{Sequence, Table};
+use tables::catalog::Table;
 use tables::change::{Change, ColumnDefinition, CreateTable, TableChange};
 use tables::internal::Author;
 use tables::internal::Plan;
@@ -199,16 +199,8 @@ fn definition(declared: &CreateTable, rows: &ResultSet) -> Result<CreateTable> {
         };
         table.columns.push(ColumnDefinition::new(&column.name, data_type, false));
     }
-    if table.primary_key.is_none() {
-        let mut name = "rowid".to_owned();
-        while table.columns.iter().any(|column| column.name.eq_ignore_ascii_case(&name)) {
-            name.push('_');
-        }
-        let identity = Some(Sequence { start: 1, ..Sequence::default() });
-        let key = ColumnDefinition::new(&name, Type::Int64, true);
-        table.columns.push(ColumnDefinition { identity, hidden: true, ..key });
-        table.primary_key = Some(vec![(name, false)]);
-    }
+    // The copy numbers its rows itself, so an ascending sequence would repeat their keys.
+    table.ensure_key(false);
     Ok(table)
 }
 

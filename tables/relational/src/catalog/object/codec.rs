@@ -31,6 +31,8 @@ pub(super) struct Stored {
     resolved: Option<BTreeSet<u32>>,
     #[serde(default, skip_serializing_if = "is_default")]
     spellings: Spellings,
+    #[serde(default, skip_serializing_if = "is_default")]
+    ascends: bool,
     #[serde(flatten)]
     unknown: Unknown,
 }
@@ -58,7 +60,7 @@ enum Extension {
 
 impl From<Object> for Stored {
     fn from(object: Object) -> Stored {
-        let Object { needs, id, mut name, kind, resolved, spellings, unknown } = object;
+        let Object { needs, id, mut name, kind, resolved, spellings, ascends, unknown } = object;
         let extended = |content| (Kind::Schema {}, Some(content));
         let (kind, extension) = match kind {
             ObjectKind::View(view) => (Kind::View(view), None),
@@ -82,13 +84,14 @@ impl From<Object> for Stored {
                 extended(Extension::DatabaseOptions(options))
             }
         };
-        Stored { needs, id, name, kind, extension, resolved, spellings, unknown }
+        Stored { needs, id, name, kind, extension, resolved, spellings, ascends, unknown }
     }
 }
 
 impl From<Stored> for Object {
     fn from(stored: Stored) -> Object {
-        let Stored { needs, id, name, kind, extension, resolved, spellings, unknown } = stored;
+        let Stored { needs, id, name, kind, extension, resolved, spellings, ascends, unknown } =
+            stored;
         let kind = match (extension, kind) {
             (None, Kind::View(view)) => ObjectKind::View(view),
             (None, Kind::Sequence(sequence)) => ObjectKind::Sequence(sequence),
@@ -109,7 +112,7 @@ impl From<Stored> for Object {
             }
             _ => name,
         };
-        Object { needs, id, name, kind, resolved, spellings, unknown }
+        Object { needs, id, name, kind, resolved, spellings, ascends, unknown }
     }
 }
 

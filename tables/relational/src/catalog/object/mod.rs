@@ -7,7 +7,7 @@ mod codec;
 use super::bundle::Bundle;
 use super::definition::Unknown;
 use super::options::Options;
-use super::record::{LEVEL_3, LEVEL_4, LEVEL_5, Needs, unreadable};
+use super::record::{LEVEL_3, LEVEL_4, LEVEL_5, LEVEL_6, Needs, unreadable};
 use super::role::Role;
 use super::spelling::Spellings;
 use super::stream::Stream;
@@ -35,6 +35,8 @@ pub struct Object {
     pub resolved: Option<BTreeSet<u32>>,
     /// How the author has spelled the declaration.
     pub spellings: Spellings,
+    /// Whether a sequence gives 1, 2, 3, without reversing their bits (level 6).
+    pub ascends: bool,
     /// See [`Unknown`].
     pub unknown: Unknown,
 }
@@ -151,7 +153,8 @@ pub struct View {
     pub names: Vec<String>,
 }
 
-/// A sequence. Its counter is bit-reversed, so that consecutive numbers are far apart.
+/// A sequence. Its counter is bit-reversed, so that consecutive numbers are far apart, unless it
+/// was declared with `START WITH`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sequence {
     /// The counter's initial value. If `ALTER SEQUENCE` sets a new start, the counter is reset to
@@ -220,6 +223,7 @@ impl Object {
             | K::LocalityGroup(_)
             | K::DatabaseOptions(_) => LEVEL_5,
         };
+        let level = if name.is_ascii() { level } else { LEVEL_6 };
         Object {
             needs: Needs { read: level, write: level },
             id,
@@ -227,8 +231,15 @@ impl Object {
             kind,
             resolved: None,
             spellings: Spellings::new(),
+            ascends: false,
             unknown: Unknown::new(),
         }
+    }
+
+    /// Makes a new sequence an ascending one, if `ascends` is true.
+    pub(crate) fn ascending(self, ascends: bool) -> Object {
+        let needs = if ascends { Needs { read: LEVEL_6, write: LEVEL_6 } } else { self.needs };
+        Object { needs, ascends, ..self }
     }
 
     /// Returns the view, if the object is a view.
