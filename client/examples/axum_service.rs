@@ -11,15 +11,13 @@ use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::get;
-use client::prelude::*;
-use std::sync::Arc;
+use client::api::*;
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let setting =
         |name: &str, default: &str| std::env::var(name).unwrap_or_else(|_| default.into());
-    let universe = Connection::open(&setting("UNIVERSE", "temporary")).await?;
-    let db = universe.database();
+    let db = Db::open(&setting("UNIVERSE", "temporary")).await?;
     let schema =
         "CREATE TABLE IF NOT EXISTS visits (page STRING(200) NOT NULL, count INT64 NOT NULL)
                   PRIMARY KEY (page)";
@@ -36,18 +34,18 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 
 type Answer = Result<String, (StatusCode, String)>;
 
-async fn count(State(db): State<Arc<Database>>, Path(page): Path<String>) -> Answer {
+async fn count(State(db): State<Db>, Path(page): Path<String>) -> Answer {
     let select = "SELECT IFNULL(MAX(count), 0) FROM visits WHERE page = @page";
     answer(db.query_scalar((select, params! { "page" => page })).await)
 }
 
-async fn visit(State(db): State<Arc<Database>>, Path(page): Path<String>) -> Answer {
+async fn visit(State(db): State<Db>, Path(page): Path<String>) -> Answer {
     let add = "INSERT INTO visits (page, count) VALUES (@page, 1)
                ON CONFLICT (page) DO UPDATE SET count = visits.count + 1 THEN RETURN count";
     answer(db.query_scalar((add, params! { "page" => page })).await)
 }
 
-fn answer(count: Result<i64, client::Error>) -> Answer {
+fn answer(count: Result<i64, Error>) -> Answer {
     let failed = |error| (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n"));
     count.map(|count| format!("{count}\n")).map_err(failed)
 }

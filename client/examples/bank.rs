@@ -6,8 +6,7 @@
 //! cargo run --profile quick -p client --example bank
 //! ```
 
-use client::prelude::*;
-use std::sync::Arc;
+use client::api::*;
 
 const SCHEMA: &str = "
 CREATE TABLE accounts (id INT64 NOT NULL, units INT64 NOT NULL) PRIMARY KEY (id);
@@ -17,8 +16,7 @@ const TRANSFERS: i64 = 20;
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let universe = Universe::temporary().await?;
-    let db = universe.database();
+    let db = Db::open("temporary").await?;
     db.run_script(SCHEMA).await?;
     let tasks = (0..TASKS).map(|task| tokio::spawn(transfers(db.clone(), task)));
     for task in tasks.collect::<Vec<_>>() {
@@ -29,7 +27,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-async fn transfers(db: Arc<Database>, task: i64) -> Result<(), client::Error> {
+async fn transfers(db: Db, task: i64) -> Result<(), Error> {
     for number in 0..TRANSFERS {
         let ids = &params! { "from" => (task + number) % 5, "to" => (task + 2 * number + 1) % 5 };
         db.transact(|txn| async move {
@@ -37,7 +35,7 @@ async fn transfers(db: Arc<Database>, task: i64) -> Result<(), client::Error> {
             if txn.exec((take, ids)).await? == 1 {
                 txn.exec(("UPDATE accounts SET units = units + 1 WHERE id = @to", ids)).await?;
             }
-            Ok::<(), client::Error>(())
+            Ok::<(), Error>(())
         })
         .await?;
     }

@@ -6,7 +6,7 @@
 //!
 //! If no folder is given, the universe is temporary.
 
-use client::prelude::*;
+use client::api::*;
 
 const SCHEMA: &str = "CREATE TABLE IF NOT EXISTS books (
   id INT64 NOT NULL, title STRING(200) NOT NULL, pages INT64
@@ -20,10 +20,9 @@ struct Book {
 }
 
 #[tokio::main]
-async fn main() -> Result<(), Box<dyn std::error::Error>> {
+async fn main() -> Result<(), Error> {
     let address = std::env::args().nth(1).unwrap_or_else(|| "temporary".to_owned());
-    let universe = Connection::open(&address).await?;
-    let db = universe.database();
+    let db = Db::open(&address).await?;
     db.run_script(SCHEMA).await?;
     let book = |id, title: &str, pages| Book { id, title: title.into(), pages };
     db.upsert("books", [book(1, "Transactions", Some(312)), book(2, "Clocks", None)]).await?;

@@ -7,8 +7,8 @@
 //! Server n1's clock is 30 ms ahead. With an honest error bound of 40 ms, there are no anomalies.
 //! With a false bound of 1 ms, customers do not see the seats that they have just booked.
 
-use client::prelude::*;
-use client::{ClockSpecs, Story};
+use client::api::*;
+use client::{ClockSpecs, Story, Universe};
 use std::error::Error;
 use std::sync::Arc;
 

@@ -5,13 +5,12 @@
 //! cargo run --profile quick -p client --example stale_reads
 //! ```
 
-use client::prelude::*;
+use client::api::*;
 use std::time::Duration;
 
 #[tokio::main]
-async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let universe = Universe::temporary().await?;
-    let db = universe.database();
+async fn main() -> Result<(), Error> {
+    let db = Db::open("temporary").await?;
     let schema = "CREATE TABLE prices (item STRING(20) NOT NULL, cents INT64) PRIMARY KEY (item)";
     db.exec(schema).await?;
     let write = "INSERT OR UPDATE INTO prices (item, cents) VALUES ('tea', @cents)";
@@ -32,6 +31,6 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-async fn price(db: &Database, bound: TimestampBound) -> Result<i64, client::Error> {
-    db.read_only(bound).await?.query_scalar("SELECT cents FROM prices WHERE item = 'tea'").await
+async fn price(db: &Database, bound: TimestampBound) -> Result<i64, Error> {
+    db.snapshot(bound).await?.query_scalar("SELECT cents FROM prices WHERE item = 'tea'").await
 }

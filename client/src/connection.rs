@@ -1,12 +1,11 @@
 //! Opens a universe by address, so that a single setting decides whether a program uses a local
 //! folder or remote servers.
 
-use crate::{Cluster, ConnectError, ConnectOptions, OpenError, Universe};
+use crate::address::{self, SERVERS};
+use crate::{Cluster, ConnectError, OpenError, Universe};
 use sql::{Database, SqlError};
 use std::sync::Arc;
 
-/// The prefix of an address that lists servers.
-const SERVERS: &str = "meridian://";
 /// The address of a universe that exists only while the program uses it.
 const TEMPORARY: &str = "temporary";
 
@@ -29,21 +28,24 @@ pub enum ConnectionError {
     Connect(#[from] ConnectError),
 }
 
+impl From<ConnectionError> for sql::Error {
+    fn from(error: ConnectionError) -> sql::Error {
+        match error {
+            ConnectionError::Open(error) => error.into(),
+            ConnectionError::Connect(error) => error.into(),
+        }
+    }
+}
+
 impl Connection {
-    /// Opens a universe.
-    ///
-    /// | address | universe |
-    /// |---|---|
-    /// | `./flights` | in this folder, which is created if it is missing |
-    /// | `temporary` | a new one, which is removed when it is closed |
-    /// | `meridian://db1:7100,db2:7100` | on these servers; one address is enough |
+    /// Opens a universe. Its successor, [`Db::open`](crate::api::Db::open), lists the addresses.
     ///
     /// # Errors
     /// See [`ConnectionError`].
     pub async fn open(address: &str) -> Result<Connection, ConnectionError> {
         if let Some(servers) = address.strip_prefix(SERVERS) {
-            let servers: Vec<&str> = servers.trim_end_matches('/').split(',').collect();
-            let cluster = Cluster::connect(&servers, ConnectOptions::default()).await?;
+            let (servers, options) = address::servers(servers)?;
+            let cluster = Cluster::connect(&servers, options).await?;
             return Ok(Connection::Connected(Box::new(cluster)));
         }
         if let Some((scheme, _)) = address.split_once("://")

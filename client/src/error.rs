@@ -2,7 +2,7 @@
 
 use crate::clocks::Whose;
 use spanserver::storage::StorageError;
-use sql::SqlError;
+use sql::{Code, SqlError};
 use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -111,6 +111,26 @@ impl OpenError {
             }
             _ => None,
         }
+    }
+}
+
+impl From<OpenError> for sql::Error {
+    fn from(error: OpenError) -> sql::Error {
+        let code = match &error {
+            OpenError::InUse { .. }
+            | OpenError::NoTime { .. }
+            | OpenError::Storage(StorageError::Full(_)) => Code::Unavailable,
+            OpenError::NotOurs { .. }
+            | OpenError::Replicas { .. }
+            | OpenError::Invalid(_)
+            | OpenError::Clock { .. }
+            | OpenError::Io { .. } => Code::InvalidArgument,
+            OpenError::Format { .. } => Code::Unsupported,
+            OpenError::Damaged { .. } | OpenError::Storage(_) => Code::Internal,
+            OpenError::NotServing(cause) => cause.kind.into(),
+        };
+        let converted = sql::Error::new(code, error.to_string());
+        error.hint().into_iter().fold(converted, sql::Error::with_hint)
     }
 }
 

@@ -1,142 +1,200 @@
 //! # The Rust API
 //!
-//! A [`Universe`] is a folder that this process opens. A [`Cluster`] is a connection to servers.
-//! Both give access to a [`Database`], and every program reads and writes through transactions:
+//! A program imports [`api`], opens a [`Db`](api::Db), and handles one error type, [`Error`]. The
+//! same code runs on a folder in its own process, and on a cluster of servers. A program without
+//! `async` imports [`blocking`] instead.
 //!
-//! ```no_run
-//! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
-//! use client::prelude::*;
+//! ```
+//! use client::api::*;
 //!
-//! let universe = Universe::open("flights").await?;
-//! let db = universe.database();
-//! let (units, receipt) = db
+//! #[derive(Debug, PartialEq, FromRow, ToRow)]
+//! struct Book {
+//!     id: i64,
+//!     title: String,
+//!     pages: Option<i64>,
+//! }
+//!
+//! #[tokio::main]
+//! async fn main() -> Result<(), Error> {
+//!     // Or "./library", or "meridian://db1:7100,db2:7100".
+//!     let db = Db::open("temporary").await?;
+//!     // The files are compiled into the program. These create `books`, with two rows.
+//!     db.migrate_embedded(include_migrations!("examples/migrations")).await?;
+//!
+//!     let mut book = Book { id: 3, title: "Leases".into(), pages: None };
+//!     db.insert("books", [&book]).await?;
+//!     book.pages = Some(90);
+//!     db.update("books", [&book]).await?;
+//!     assert_eq!(db.get::<Book>("books", 3).await?.as_ref(), Some(&book));
+//!     db.delete("books", [3]).await?;
+//!     assert_eq!(db.get::<Book>("books", 3).await?, None);
+//!     db.upsert("books", [&book]).await?; // inserts or updates
+//!     Ok(())
+//! }
+//! ```
+//!
+//! [`Db::open`](api::Db::open) lists the addresses, also those with TLS. [`FromValue`] lists the
+//! types of columns. Use a [`NanoTimestamp`] for a `TIMESTAMP` in a key.
+//!
+//! ## Queries
+//! A statement is its text, a pair of its text and its parameters, or a prepared statement. On a
+//! database, each call is a transaction of its own.
+//!
+//! ```
+//! # use client::api::*;
+//! # #[tokio::main] async fn main() -> Result<(), Error> {
+//! # let db = Db::open("temporary").await?;
+//! # db.migrate_embedded(include_migrations!("examples/migrations")).await?;
+//! let titles: Vec<String> = db.query_all("SELECT title FROM books ORDER BY id").await?;
+//! assert_eq!(titles, ["Transactions", "Clocks"]);
+//!
+//! let thick = "SELECT id, title FROM books WHERE pages > @pages";
+//! let book: Record = db.query_one((thick, params! { "pages" => 300 })).await?;
+//! assert_eq!(book.column::<i64>("id")?, 1);
+//!
+//! let by_id = db.prepare("SELECT title FROM books WHERE id = @id", &[]).await?;
+//! let title: Option<String> = db.query_optional(by_id.bind(params! { "id" => 2 })).await?;
+//! assert_eq!(title.as_deref(), Some("Clocks"));
+//!
+//! // A stream reads a result of any size in bounded memory.
+//! let mut rows = db.query_stream::<(usize, String)>("SELECT id, title FROM books").await?;
+//! while let Some((id, title)) = rows.try_next().await? {
+//!     assert_eq!(title, titles[id - 1]);
+//! }
+//! # Ok(()) }
+//! ```
+//!
+//! ## Transactions and snapshots
+//! [`transact`](Database::transact) commits if its closure returns `Ok`, and calls it again after an
+//! abort. [`Database::transaction`] adds options, such as a deadline. A snapshot sees all tables at
+//! one [timestamp](TimestampBound), without locks.
+//!
+//! ```
+//! # use client::api::*;
+//! # #[tokio::main] async fn main() -> Result<(), Error> {
+//! # let db = Db::open("temporary").await?;
+//! # db.migrate_embedded(include_migrations!("examples/migrations")).await?;
+//! let total = "SELECT SUM(pages) FROM books";
+//! let (pages, receipt) = db
 //!     .transact(|txn| async move {
-//!         txn.exec("UPDATE account SET units = units - 1 WHERE id = 'a'").await?;
-//!         let add = "UPDATE account SET units = units + 1 WHERE id = 'b' THEN RETURN units";
-//!         txn.query_scalar::<i64>(add).await
+//!         txn.exec("UPDATE books SET pages = 88 WHERE id = 2").await?;
+//!         txn.query_scalar::<i64>(total).await
 //!     })
 //!     .await?;
-//! println!("b has {units} units since {}", receipt.timestamp);
-//! # Ok(())
-//! # }
+//! assert_eq!(pages, 400);
+//!
+//! let before = db.snapshot(TimestampBound::ReadTimestamp(receipt.timestamp.prev())).await?;
+//! assert_eq!(before.query_scalar::<i64>(total).await?, 312);
+//!
+//! // If the work does not fit into a closure, the program commits, and handles aborts itself.
+//! let txn = db.begin().await?;
+//! txn.delete("books", [1]).await?;
+//! txn.commit().await?;
+//! assert_eq!(db.query_scalar::<i64>(total).await?, 88);
+//! # Ok(()) }
 //! ```
 //!
-//! - [`Universe`]: opens, creates and closes a folder, which only one process can use at a time.
-//!   Each group has one or three replicas. With three replicas, three servers run in this process,
-//!   each with its own folder.
-//! - [`Cluster`]: connects to servers; see [below](#connecting-to-servers).
-//! - [`Clocks`]: every node has its own clock, and so do the clients. [`Builder::clock`] selects
-//!   them. Faults can be injected into simulated clocks while the universe is running.
-//! - [`Database`], [`Transaction`], [`ReadOnlyTransaction`], [`Session`]: re-exported from `sql`.
-//!   `transact` and `run` retry their closure when the transaction is aborted.
-//! - [`Queries`], [`Writes`], [`Scripts`]: a statement and its typed rows in one call. The
-//!   [`prelude`] imports them.
-//! - [`CommitReceipt`]: the commit timestamp and its proof.
-//! - [`TimestampBound`]: how fresh a read without locks must be. [`SessionToken`]: the newest
-//!   timestamp that a session has seen. Passing the token to another session lets it read data that
-//!   is at least as new. [`TransactionOptions`]: deadlines.
+//! Any future of this crate can be dropped. A commit that is under way then takes effect fully or
+//! not at all.
 //!
-//! ## Reads without locks
-//! A read without locks sees one snapshot of the whole database. Any replica can serve it:
+//! ## Sessions
+//! A session has the same calls, and keeps settings between them, as the prompt does.
 //!
-//! ```no_run
-//! # async fn example(db: std::sync::Arc<client::Database>) -> Result<(), client::SqlError> {
-//! use client::{SessionToken, TimestampBound, Writes};
-//! use std::time::Duration;
-//!
-//! // Three reads: of everything acknowledged so far, of the state ten seconds ago, and of the
-//! // freshest state that needs no waiting.
-//! let now = db.read_only(TimestampBound::Strong).await?;
-//! let then = db.read_only(TimestampBound::ExactStaleness(Duration::from_secs(10))).await?;
-//! let soon = db.read_only(TimestampBound::MaxStaleness(Duration::from_secs(15))).await?;
-//! println!("read at {}, {} and {}", now.timestamp(), then.timestamp(), soon.timestamp());
-//!
-//! // A strong read is newer than an earlier read of the past.
-//! let later = db.read_only(TimestampBound::Strong).await?;
-//! assert!(then.timestamp() < later.timestamp());
-//!
-//! // A session in another process that gets the token of a commit sees at least its writes.
-//! // The token is a short text.
-//! let delete = "DELETE FROM account WHERE units = 0";
-//! let (_, receipt) = db.transact(|txn| async move { txn.exec(delete).await }).await?;
-//! let cookie = SessionToken::at(receipt.timestamp).to_string();
-//! let token: SessionToken = cookie.parse()?;
-//! let mine = db.read_only(TimestampBound::Session(token)).await?;
-//! assert!(mine.timestamp() >= receipt.timestamp);
-//! # Ok(())
-//! # }
+//! ```
+//! # use client::api::*;
+//! # #[tokio::main] async fn main() -> Result<(), Error> {
+//! # let db = Db::open("temporary").await?;
+//! # db.migrate_embedded(include_migrations!("examples/migrations")).await?;
+//! let mut session = db.session();
+//! session.exec("SET STATEMENT_TIMEOUT = '45s'").await?;
+//! assert_eq!(session.query_scalar::<String>("SHOW VARIABLE STATEMENT_TIMEOUT").await?, "45s");
+//! session.delete("books", [1]).await?;
+//! assert!(session.get::<Record>("books", 1).await?.is_none());
+//! # Ok(()) }
 //! ```
 //!
-//! ## Deadlines and cancellation
-//! A deadline covers all attempts of a transaction combined. Any future returned by this crate can
-//! be dropped. Its transaction's locks are then released, and the servers finish any commit that
-//! was in progress.
+//! ## Change streams
+//! Each batch has the changes of one timestamp. Save it to [resume](WatchBuilder::after) there.
 //!
-//! ```no_run
-//! # async fn example(db: std::sync::Arc<client::Database>) -> Result<(), client::SqlError> {
-//! use client::{ErrorKind, TransactionOptions};
-//! use std::time::Duration;
-//!
-//! let options =
-//!     TransactionOptions { timeout: Some(Duration::from_secs(2)), ..Default::default() };
-//! let done = db.run_with(options, |txn| async move {
-//!     txn.execute("UPDATE account SET units = units + 1 WHERE id = 'a'", &client::params(&[])).await
-//! });
-//! match done.await {
-//!     Ok((rows, receipt)) => println!("{rows} rows at {}", receipt.timestamp),
-//!     Err(error) if error.kind == ErrorKind::DeadlineExceeded => println!("nothing happened"),
-//!     Err(error) if error.kind == ErrorKind::OutcomeUnknown => println!("read it to find out"),
-//!     Err(error) => return Err(error),
+//! ```
+//! # use client::api::*;
+//! # #[tokio::main] async fn main() -> Result<(), Error> {
+//! # let db = Db::open("temporary").await?;
+//! # db.migrate_embedded(include_migrations!("examples/migrations")).await?;
+//! #[derive(FromRow)]
+//! struct Length {
+//!     pages: i64,
 //! }
-//! # Ok(())
-//! # }
+//!
+//! db.exec("CREATE CHANGE STREAM edits FOR books OPTIONS (value_capture_type = 'NEW_ROW')").await?;
+//! let txn = db.begin().await?;
+//! txn.exec("UPDATE books SET title = 'Commits' WHERE id = 1").await?;
+//! let at = txn.commit().await?.timestamp;
+//!
+//! let mut edits = db.watch("edits").after(at.prev()).until(at).start().await?;
+//! let mut seen = Vec::new();
+//! while let Some(batch) = edits.next().await? {
+//!     for change in batch.changes() {
+//!         let row: Option<Length> = change.new_row()?;
+//!         seen.push((change.key_as::<i64>()?, row.map(|row| row.pages)));
+//!     }
+//! }
+//! assert_eq!(seen, [(1, Some(312))]);
+//! # Ok(()) }
 //! ```
 //!
-//! ## Connecting to servers
-//! Connect to any server in a cluster; the client discovers the others. If several addresses are
-//! given, only one server has to respond. The database then works just as it does in a local
-//! universe:
+//! ## Errors
+//! An [`Error`] has a [`Code`], and names its table, column or constraint.
 //!
-//! ```no_run
-//! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
-//! use client::{Cluster, ConnectOptions, Security};
-//!
-//! let security = Security::from_files(
-//!     Some("client.pem".into()),
-//!     Some("client-key.pem".into()),
-//!     Some("ca.pem".into()),
-//! )?;
-//! let options = ConnectOptions { security, ..ConnectOptions::default() };
-//! let servers = ["db1.example:7100", "db2.example:7100"];
-//! let cluster = Cluster::connect(&servers, options).await?;
-//! let mut session = cluster.database().session();
-//! let rows = session.execute("SELECT id, units FROM account").await?.collect().await?;
-//! println!("{} rows from {} servers", rows.len(), cluster.nodes().len());
-//! # Ok(())
-//! # }
+//! ```
+//! # use client::api::*;
+//! # #[tokio::main] async fn main() -> Result<(), Error> {
+//! # let db = Db::open("temporary").await?;
+//! # db.migrate_embedded(include_migrations!("examples/migrations")).await?;
+//! let error = db.exec("INSERT INTO books (id, title) VALUES (1, 'Again')").await.unwrap_err();
+//! assert_eq!((error.code(), error.table()), (Code::AlreadyExists, Some("books")));
+//! assert!(!error.is_retryable());
+//! # Ok(()) }
 //! ```
 //!
-//! If a server fails, stops or moves, the client continues with the other servers. If a server
-//! fails during a commit, the client asks the others for the outcome. It returns
-//! [`ErrorKind::OutcomeUnknown`] only if no server can report the outcome for about a minute, or if
-//! the transaction's deadline has passed. Statements and queries run in the client's process. The
-//! client gets the time from the servers, unless [`ConnectOptions::clock`] gives it a clock of its
-//! own.
+//! If a server fails, the client continues with the others. A commit fails with
+//! [`Code::OutcomeUnknown`] only if no server can report its outcome for about a minute, or if its
+//! deadline has passed.
 //!
-//! ## Testing programs
-//! [`Universe::temporary`] starts in a few milliseconds. [`Faults`] aborts the next commit, or
-//! drops or delays its response. With the `simulated` feature, `Universe::simulated` runs a program
-//! in simulated time, with random faults and wrong clocks. The same seed reproduces the same run.
+//! ## Tests and settings
+//! The address `temporary` opens in a few milliseconds, so each test can have its own universe.
+//! [`Universe::builder`] sets replicas, retention and clocks, and [`Cluster`] controls servers. Their
+//! databases have the same calls. [`Faults`] aborts the next commit, or drops or delays its response.
 //!
 //! ## Features
-//! A program that only connects to servers can turn off the default feature `embedded`. RocksDB is
-//! then not compiled, and [`Universe`], [`Connection`] and their supporting types are not
-//! available.
+//! | feature | adds |
+//! |---|---|
+//! | `embedded` (default) | universes in folders. Without it, a program only connects to servers, and does not compile RocksDB |
+//! | `simulated` | `Universe::simulated`, which runs a program in simulated time, with faults from a seed |
+//!
+//! ## Older calls
+//! These keep working. Most of them fail with an [`SqlError`], which `?` converts to an [`Error`].
+//!
+//! | older | successor |
+//! |---|---|
+//! | [`prelude`] | [`api`] |
+//! | [`Connection::open`] | [`Db::open`](api::Db::open) |
+//! | [`Database::run`] | [`Database::transact`] |
+//! | [`Database::read_only`] | [`snapshot`](api::DatabaseCalls::snapshot) |
+//! | [`Database::begin_transaction`] | [`begin`](api::DatabaseCalls::begin) |
+//! | [`Session::execute`] | [`SessionCalls`](api::SessionCalls) |
+//! | [`Transaction::query`], [`Typed`] | [`Queries`], [`Streams`](api::Streams) |
+//! | [`Transaction::execute`], [`Database::apply`] | [`Writes`], [`Edits`](api::Edits) |
+//! | [`Record::get`] | [`column`](api::Columns::column) |
 //!
 //! ## Not in this crate
 //! This crate implements no protocol of its own. `spanserver` contains the servers, `txn` the
 //! client and server sides of transactions, and `rpc` the messages between them.
 
+pub mod api;
+pub mod blocking;
+
+mod address;
 #[cfg(feature = "embedded")]
 mod clocks;
 mod connect;
@@ -154,6 +212,7 @@ mod rows;
 mod scripts;
 #[cfg(feature = "simulated")]
 mod simulated;
+mod target;
 #[cfg(feature = "embedded")]
 mod universe;
 #[cfg(feature = "embedded")]
@@ -205,7 +264,7 @@ pub use txn::client::{
     Client, MoveStep, MovedRange, Retryable, SessionToken, TimestampBound, TransactionOptions,
 };
 
-/// What most programs need: `use client::prelude::*`.
+/// The imports of older programs. Its successor is [`api`].
 pub mod prelude {
     pub use crate::{
         Code, Database, FromRow, Mutation, Params, Queries, Record, Scripts, SqlValue,

@@ -44,31 +44,63 @@ pub struct Migration {
 
 /// Reads the files of a folder, ordered by their numbers.
 pub fn read(folder: &Path) -> Result<Vec<Migration>, Error> {
-    let invalid = |path: &Path, reason: &dyn std::fmt::Display| {
-        Error::new(Code::InvalidArgument, format!("{}: {reason}", path.display()))
-    };
-    let mut all: BTreeMap<i64, Migration> = BTreeMap::new();
-    for entry in fs::read_dir(folder).map_err(|error| invalid(folder, &error))? {
-        let path = entry.map_err(|error| invalid(folder, &error))?.path();
-        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        let lower = name.to_lowercase();
+    let mut all = BTreeMap::new();
+    for entry in fs::read_dir(folder).map_err(|error| invalid(folder, error))? {
+        let path = entry.map_err(|error| invalid(folder, error))?.path();
+        let name = file_name(&path);
         if path.is_dir() && name.starts_with(|first: char| first.is_ascii_digit()) {
-            return Err(invalid(&path, &"a migration is a file, not a folder"));
+            return Err(invalid(&path, "a migration is a file, not a folder"));
         }
-        if !lower.ends_with(".sql") || lower.ends_with(".down.sql") || name.starts_with('.') {
-            continue;
-        }
-        let digits = name.split(|letter: char| !letter.is_ascii_digit()).next().unwrap_or_default();
-        let version = digits.parse().map_err(|_| {
-            invalid(&path, &"the name does not begin with a number").with_hint("write 001_name.sql")
-        })?;
-        let text = fs::read_to_string(&path).map_err(|error| invalid(&path, &error))?;
-        let script = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
-        if let Some(other) = all.insert(version, Migration { version, name, script }) {
-            return Err(invalid(&path, &format!("{} has the same number", other.name)));
+        if is_script(&name) && !is_ignored(&name) {
+            let text = fs::read_to_string(&path).map_err(|error| invalid(&path, error))?;
+            add(&mut all, &path, &text)?;
         }
     }
     Ok(all.into_values().collect())
+}
+
+/// Orders files by their numbers. Each is a name and a text.
+pub fn embedded(files: &[(&str, &str)]) -> Result<Vec<Migration>, Error> {
+    let mut all = BTreeMap::new();
+    for (name, text) in files {
+        let path = Path::new(name);
+        if !is_script(name) {
+            return Err(invalid(path, "the name does not end with .sql"));
+        }
+        if !is_ignored(&file_name(path)) {
+            add(&mut all, path, text)?;
+        }
+    }
+    Ok(all.into_values().collect())
+}
+
+fn add(all: &mut BTreeMap<i64, Migration>, path: &Path, text: &str) -> Result<(), Error> {
+    let name = file_name(path);
+    let digits = name.split(|letter: char| !letter.is_ascii_digit()).next().unwrap_or_default();
+    let version = digits.parse().map_err(|_| {
+        invalid(path, "the name does not begin with a number").with_hint("write 001_name.sql")
+    })?;
+    let script = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+    match all.insert(version, Migration { version, name, script }) {
+        Some(other) => Err(invalid(path, format!("{} has the same number", other.name))),
+        None => Ok(()),
+    }
+}
+
+fn file_name(path: &Path) -> String {
+    path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+}
+
+fn is_script(name: &str) -> bool {
+    name.to_lowercase().ends_with(".sql")
+}
+
+fn is_ignored(name: &str) -> bool {
+    name.to_lowercase().ends_with(".down.sql") || name.starts_with('.')
+}
+
+fn invalid(path: &Path, reason: impl std::fmt::Display) -> Error {
+    Error::new(Code::InvalidArgument, format!("{}: {reason}", path.display()))
 }
 
 /// Applies the migrations that are not complete, and returns their names.

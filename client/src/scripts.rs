@@ -1,7 +1,8 @@
 //! Scripts of many statements.
 
 use crate::migrations;
-use crate::queries::{Pending, affected};
+use crate::queries::Pending;
+use crate::target::affected;
 use sql::{Code, Database, Error, Position, Session, StatementText, split};
 use std::path::Path;
 

@@ -1,16 +1,17 @@
 //! # The derive macros for typed rows
 //!
 //! `#[derive(FromRow)]` and `#[derive(ToRow)]` read and write a struct as a row.
-//! `#[derive(SqlValue)]` stores an enum or a newtype in one column. The `client` crate re-exports
-//! them, so programs do not depend on this crate directly. A procedural macro needs a crate of its
-//! own, because the compiler runs it.
+//! `#[derive(SqlValue)]` stores an enum or a newtype in one column. `include_migrations!` embeds a
+//! folder of SQL files. The `client` crate re-exports them, so programs do not depend on this crate
+//! directly. A procedural macro needs a crate of its own, because the compiler runs it.
 
+mod migrations;
 mod options;
 mod rows;
 mod values;
 
 use proc_macro::TokenStream;
-use syn::{DeriveInput, parse_macro_input};
+use syn::{DeriveInput, LitStr, parse_macro_input};
 
 /// Derives `FromRow`, reading each struct field from the column of the same name.
 ///
@@ -49,4 +50,20 @@ pub fn to_row(input: TokenStream) -> TokenStream {
 pub fn sql_value(input: TokenStream) -> TokenStream {
     let input = parse_macro_input!(input as DeriveInput);
     values::sql_value(&input).unwrap_or_else(|error| error.to_compile_error()).into()
+}
+
+/// Embeds the SQL files of a folder as a `&[(name, text)]`, for `migrate_embedded`. The path is
+/// relative to the package's `Cargo.toml`.
+///
+/// Cargo notices a changed file, but not a new one. So give the package this `build.rs`:
+///
+/// ```text
+/// fn main() {
+///     println!("cargo::rerun-if-changed=migrations");
+/// }
+/// ```
+#[proc_macro]
+pub fn include_migrations(input: TokenStream) -> TokenStream {
+    let folder = parse_macro_input!(input as LitStr);
+    migrations::include(&folder).unwrap_or_else(|error| error.to_compile_error()).into()
 }

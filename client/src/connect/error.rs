@@ -2,7 +2,7 @@
 
 use proto::NodeId;
 use rpc::CallError;
-use sql::SqlError;
+use sql::{Code, SqlError};
 use std::fmt;
 use thiserror::Error as ThisError;
 use truetime::providers::OpenClockError;
@@ -72,6 +72,31 @@ impl ConnectError {
                  which run",
             ),
         }
+    }
+}
+
+impl From<ConnectError> for sql::Error {
+    fn from(error: ConnectError) -> sql::Error {
+        let code = match &error {
+            ConnectError::Address(_) | ConnectError::Mixed { .. } | ConnectError::Clock(_) => {
+                Code::InvalidArgument
+            }
+            ConnectError::Unreachable { .. }
+            | ConnectError::NoUniverse { .. }
+            | ConnectError::NoTime(_) => Code::Unavailable,
+            ConnectError::NotServing(cause) => cause.kind.into(),
+        };
+        let converted = sql::Error::new(code, error.to_string());
+        let hint = match error {
+            ConnectError::Address(_) => Some(
+                "write meridian://HOST:PORT; for TLS, add ?tls-cert=FILE&tls-key=FILE&tls-ca=FILE",
+            ),
+            ConnectError::Unreachable { .. } => Some(
+                "start the servers; with TLS, check tls-cert, tls-key and tls-ca in the address",
+            ),
+            _ => error.hint(),
+        };
+        hint.into_iter().fold(converted, sql::Error::with_hint)
     }
 }
 

@@ -91,7 +91,7 @@ impl ColumnIndex for usize {
 }
 
 impl Record {
-    /// Reads the value of a column.
+    /// Reads the value of a column. Its successor is [`column`](crate::api::Columns::column).
     ///
     /// # Errors
     /// `UnknownColumn` if no column or several columns have the name. `Type` if the value is NULL or
@@ -227,7 +227,8 @@ tuples!(A 0, B 1, C 2, D 3, E 4, F 5);
 tuples!(A 0, B 1, C 2, D 3, E 4, F 5, G 6);
 tuples!(A 0, B 1, C 2, D 3, E 4, F 5, G 6, H 7);
 
-/// Reads the rows of a [`ResultSet`] as Rust types.
+/// Reads the rows of a [`ResultSet`] as Rust types. Its successors are
+/// [`Queries`](crate::Queries) and [`Streams`](crate::api::Streams).
 pub trait Typed {
     /// Streams the rows as they arrive, using bounded memory. Dropping the stream stops the query.
     fn stream<T: FromRow + Send + 'static>(self) -> BoxStream<'static, Result<T, SqlError>>;

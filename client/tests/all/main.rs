@@ -2,6 +2,7 @@
 //! groups, files and time. All tests share one binary, because linking the query engine takes
 //! minutes.
 
+mod blocking;
 mod clocks;
 mod isolation;
 mod jobs;

@@ -1,14 +1,14 @@
 //! The Rust code blocks from `docs/guide/rust.md`. `tests/tests/repository/documents/passages.rs`
 //! checks that each of them is in this file.
 
-use client::prelude::*;
-use client::{FaultRates, SqlError};
+use client::api::*;
+use client::{FaultRates, SqlError, Typed, Universe};
 use std::sync::Arc;
 use std::time::Duration;
 
 #[allow(dead_code, reason = "only compiled: it would create a folder in the repository")]
 mod quick_start {
-    use client::prelude::*;
+    use client::api::*;
 
     #[derive(Debug, FromRow, ToRow)]
     struct Book {
@@ -18,9 +18,8 @@ mod quick_start {
     }
 
     #[tokio::main]
-    async fn main() -> Result<(), Box<dyn std::error::Error>> {
-        let universe = Connection::open("./library").await?;
-        let db = universe.database();
+    async fn main() -> Result<(), Error> {
+        let db = Db::open("./library").await?;
         let schema = "CREATE TABLE IF NOT EXISTS books (
                     id INT64 NOT NULL, title STRING(200) NOT NULL, pages INT64
                   ) PRIMARY KEY (id)";
@@ -33,24 +32,11 @@ mod quick_start {
     }
 }
 
-#[allow(dead_code, reason = "only compiled: they would connect to other hosts")]
-mod connections {
-    use client::{Cluster, ConnectOptions, Connection};
-    use std::error::Error;
-
-    async fn embedded_or_connected() -> Result<Connection, Box<dyn Error>> {
-        let address = std::env::var("UNIVERSE").unwrap_or_else(|_| "temporary".into());
-        let universe = Connection::open(&address).await?;
-        Ok(universe)
-    }
-
-    async fn without_rocksdb() -> Result<(), Box<dyn Error>> {
-        let cluster =
-            Cluster::connect(&["db1:7100", "db2:7100"], ConnectOptions::default()).await?;
-        let db = cluster.database();
-        db.session().execute("SELECT 1").await?;
-        Ok(())
-    }
+#[allow(dead_code, reason = "only compiled: it could connect to other hosts")]
+async fn embedded_or_connected() -> Result<Db, Error> {
+    let address = std::env::var("UNIVERSE").unwrap_or_else(|_| "temporary".into());
+    let db = Db::open(&address).await?;
+    Ok(db)
 }
 
 /// Time is simulated, so the deadline in `transactions` does not depend on the machine.
@@ -105,9 +91,8 @@ async fn prepared_statements(db: &Arc<Database>) -> Result<(), SqlError> {
     db.session().execute(schema).await?;
 
     let insert = db.prepare("INSERT INTO seats (id, price) VALUES (@id, @price)", &[]).await?;
-    let mut session = db.session();
-    session.run(&insert, &params! { "id" => 1, "price" => 20 }).await?;
-    let refused = session.run(&insert, &params! { "id" => 2, "price" => -5 }).await;
+    db.exec(insert.bind(params! { "id" => 1, "price" => 20 })).await?;
+    let refused = db.exec(insert.bind(params! { "id" => 2, "price" => -5 })).await;
     let Err(error) = refused else { panic!("a negative price was accepted") };
     assert_eq!(error.code(), Code::CheckFailed);
     assert_eq!((error.table(), error.constraint()), (Some("seats"), Some("positive_price")));
@@ -134,7 +119,7 @@ async fn transactions(db: &Arc<Database>) -> anyhow::Result<()> {
     assert_eq!(rows, 1);
 
     let before = TimestampBound::ReadTimestamp(receipt.timestamp.prev());
-    let past = db.read_only(before).await?;
+    let past = db.snapshot(before).await?;
     let accounts: Vec<(i64, i64)> = past.query_all("SELECT * FROM accounts ORDER BY id").await?;
     assert_eq!(accounts, [(1, 100), (2, 100), (3, 0)]);
 
@@ -151,9 +136,8 @@ async fn transactions(db: &Arc<Database>) -> anyhow::Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_account_is_empty() -> Result<(), Box<dyn std::error::Error>> {
-    let universe = Universe::temporary().await?;
-    let db = universe.database();
+async fn a_new_account_is_empty() -> Result<(), Error> {
+    let db = Db::open("temporary").await?;
     db.exec("CREATE TABLE accounts (id INT64, units INT64) PRIMARY KEY (id)").await?;
     assert_eq!(db.query_scalar::<i64>("SELECT COUNT(*) FROM accounts").await?, 0);
     Ok(())

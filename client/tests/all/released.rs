@@ -150,3 +150,24 @@ async fn a_connected_program_works_unchanged() -> Result<(), Box<dyn Error>> {
     servers.stop().await;
     Ok(())
 }
+
+/// A program may have added methods with the names that `client::api` uses.
+#[allow(dead_code, unused_imports, reason = "only compiled")]
+mod added_methods {
+    use client::prelude::*;
+    use client::*;
+
+    trait Added {
+        fn update(&self) {}
+        fn query_stream(&self) {}
+        fn snapshot(&self) {}
+    }
+
+    impl Added for Database {}
+
+    fn are_not_ambiguous(db: &Database) {
+        db.update();
+        db.query_stream();
+        db.snapshot();
+    }
+}

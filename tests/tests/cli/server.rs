@@ -373,4 +373,9 @@ fn certificates_of_the_script_make_nodes_and_no_others() {
     impostor.ended();
     let n3 = with(3, "n3", &join);
     assert_eq!(n3.page("/healthz").0, 200);
+    // A Rust program names the same files in its address.
+    let options = tls("app").map(|flag| flag.trim_start_matches('-').to_owned()).join("&");
+    let db = client::blocking::Db::open(&format!("meridian://{}?{options}", n1.address)).unwrap();
+    assert_eq!(db.exec("SELECT 1"), Ok(0));
+    drop(db);
 }

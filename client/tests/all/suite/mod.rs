@@ -9,6 +9,7 @@
 //!
 //! The tests wait with `db.client().pause(…)`, because tokio timers are not simulated.
 
+mod api;
 mod calls;
 mod cancelled;
 mod errors;
@@ -52,6 +53,11 @@ macro_rules! suite {
 }
 
 suite! {
+    api::updates_and_deletions_are_atomic,
+    api::streams_and_prepared_statements_are_typed,
+    api::typed_calls_follow_the_state_of_a_session,
+    api::a_manual_transaction_reports_its_abort,
+    api::embedded_migrations_continue_those_of_a_folder,
     calls::a_call_checks_the_shape_of_its_result,
     calls::a_change_whose_rows_do_not_fit_has_no_effect,
     calls::structs_enums_and_newtypes_are_written_and_read,

@@ -147,6 +147,8 @@ impl Database {
 
     /// Begins a read-only transaction with a fixed timestamp.
     ///
+    /// Its successor is `snapshot` in `client::api`.
+    ///
     /// # Errors
     /// `FutureTimestamp` or `SnapshotTooOld`, or `Unavailable` if a group does not respond.
     pub async fn read_only(&self, bound: TimestampBound) -> Result<ReadOnlyTransaction> {
@@ -172,6 +174,8 @@ impl Database {
     ///
     /// When retrying an aborted attempt, pass that attempt's [`Transaction::age`] as `age`.
     /// Otherwise, frequent conflicts can abort every attempt.
+    ///
+    /// Its successor is `begin` in `client::api`.
     ///
     /// # Errors
     /// The schema cannot be read.

@@ -14,6 +14,8 @@ impl Database {
     /// The closure is called once for each attempt and must not keep state from an earlier attempt.
     /// If it returns an error other than `Aborted`, the transaction is rolled back.
     ///
+    /// Its successor is [`transact`](Self::transact).
+    ///
     /// # Errors
     /// Returns any error from the closure or the commit.
     pub async fn run<T, E, F, Fut>(&self, work: F) -> Result<(T, Receipt), E>

@@ -12,6 +12,8 @@ use txn::client::SessionToken;
 pub use live::{JobProgress, JobWatcher, MoveWatcher};
 
 /// Runs statements one after the other. Dropping a session rolls back its open transaction.
+///
+/// `client::api::SessionCalls` has the typed successors of `execute` and `run`.
 pub struct Session {
     live: live::Session,
     database: Arc<Database>,

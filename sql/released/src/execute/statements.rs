@@ -54,7 +54,9 @@ impl Prepared {
         &self.columns
     }
 
-    pub(crate) fn live(&self) -> &live::Prepared {
+    /// The live statement.
+    #[doc(hidden)]
+    pub fn live(&self) -> &live::Prepared {
         &self.live
     }
 }

@@ -47,6 +47,8 @@ impl Transaction {
     /// Runs an `INSERT`, `UPDATE` or `DELETE` and returns the number of affected rows. A statement
     /// that fails changes nothing.
     ///
+    /// Its successor is `exec` in `client::api`.
+    ///
     /// # Errors
     /// Returns the statement's error. If it is `Aborted`, propagate it out of the closure.
     pub fn execute<'a>(&'a self, sql: &'a str, params: &'a Params) -> BoxFuture<'a, Result<u64>> {
@@ -55,6 +57,8 @@ impl Transaction {
 
     /// Runs a `SELECT`, which sees the transaction's earlier writes. Later writes do not change its
     /// rows.
+    ///
+    /// Its successor is `query_stream` in `client::api`.
     ///
     /// # Errors
     /// Returns the query's error. If it is `Aborted`, propagate it out of the closure.
@@ -308,6 +312,8 @@ impl Transaction {
 
 impl ReadOnlyTransaction {
     /// Runs a `SELECT`.
+    ///
+    /// Its successor is `query_stream` in `client::api`.
     ///
     /// # Errors
     /// Returns the query's error, or `SnapshotTooOld` if the transaction's timestamp is older than

@@ -45,7 +45,7 @@ impl Prepared {
     }
 
     /// Converts values to their declared types, and returns them with the statement to run.
-    fn bind(&self, params: &Params) -> Result<(Arc<Parsed>, Params)> {
+    pub fn bind(&self, params: &Params) -> Result<(Arc<Parsed>, Params)> {
         let mut params = params.clone();
         for Field { name, data_type, .. } in &self.declared {
             if let Some(value) = params.get_mut(name) {

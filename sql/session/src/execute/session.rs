@@ -15,6 +15,7 @@
 
 mod batch;
 mod bulk;
+mod calls;
 mod control;
 mod create_as;
 mod progress;

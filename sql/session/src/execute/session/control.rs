@@ -38,13 +38,7 @@ impl Session {
             State::Idle => Box::pin(self.autocommit(parsed, params)).await,
             State::ReadWrite(transaction, _) => {
                 let result = transaction.run_any(parsed, params).await;
-                if let Err(error) = &result
-                    && error.is_aborted()
-                {
-                    transaction.txn.rollback().await;
-                    self.state = State::Failed(error.message().to_owned());
-                }
-                result
+                self.fail_on_abort(result).await
             }
             State::ReadOnly(transaction) => {
                 let result = transaction.run_any(parsed, params).await;
@@ -56,6 +50,19 @@ impl Session {
             State::Failed(reason) => Err(failed(reason)),
             State::Begun(_) => Err(Error::internal("the transaction has begun")),
         }
+    }
+
+    /// Marks the open transaction as failed if a result says that it was aborted.
+    pub(super) async fn fail_on_abort<T>(&mut self, result: Result<T>) -> Result<T> {
+        let error = match result {
+            Err(error) if error.is_aborted() => error,
+            other => return other,
+        };
+        if let State::ReadWrite(transaction, _) = &self.state {
+            transaction.txn.rollback().await;
+            self.state = State::Failed(error.message().to_owned());
+        }
+        Err(error)
     }
 
     pub(super) async fn autocommit(

@@ -6,13 +6,15 @@
 
 use super::Session;
 use crate::execute::show;
+use crate::execute::transaction::Transaction;
 use crate::parser::session::duration_text;
 use crate::parser::timeout::NAME;
 use crate::query::Params;
 use crate::query::parsed::Parsed;
 use crate::query::result::ResultSet;
 use futures::FutureExt;
-use futures::future::{BoxFuture, Either, Shared, select};
+use futures::future::{BoxFuture, Either, Shared, pending, select};
+use proto::request::Receipt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tables::Result;
@@ -39,40 +41,57 @@ impl Session {
         let timer = timer(self.database.client.clone(), timeout);
         let changes = parsed.is_dml();
         if changes && !self.in_transaction() {
-            return self.commit_within(&timer, parsed, params).await;
+            let work = move |txn: Transaction| async move { txn.run_any(parsed, params).await };
+            let (result, receipt) = self.commit_within(&timer, work).await?;
+            return Ok(result.committed(receipt));
         }
         let result = within(&timer, self.data(parsed, params).boxed()).await?;
         Ok(result.until(timer))
     }
 
-    /// Runs a DML statement in its own transaction.
+    /// Returns the timer for one call. Without a timeout, it never fires.
+    pub(super) fn timer(&self) -> Timer {
+        match self.timeout {
+            Some(timeout) => timer(self.database.client.clone(), timeout),
+            None => pending().boxed().shared(),
+        }
+    }
+
+    /// Runs a change in its own transaction.
     ///
     /// The transaction does not call `assume_new_keys`, which would defer locking the inserted keys
     /// until the commit. The timeout cannot interrupt a commit, so any waiting for those locks has
     /// to happen earlier.
-    async fn commit_within(
-        &mut self,
-        timer: &Timer,
-        parsed: &Parsed,
-        params: &Params,
-    ) -> Result<ResultSet> {
-        let may_commit = &AtomicBool::new(false);
-        let run = self.database.run(|txn| {
-            Box::pin(async move {
-                let result = within(timer, txn.run_any(parsed, params).boxed()).await;
-                may_commit.store(result.is_ok(), Ordering::Relaxed);
-                result
-            })
-        });
-        let (result, receipt) = match select(timer.clone(), Box::pin(run)).await {
-            // The timeout has expired, but the commit may have begun, so wait for its outcome. If
-            // the commit is aborted, the next attempt times out immediately.
-            Either::Left((_, run)) if may_commit.load(Ordering::Relaxed) => run.await?,
-            Either::Left((late, _)) => return Err(late),
-            Either::Right((done, _)) => done?,
-        };
-        self.has_committed(receipt.clone());
-        Ok(result.committed(receipt))
+    pub(super) fn commit_within<'a, T, W, F>(
+        &'a mut self,
+        timer: &'a Timer,
+        work: W,
+    ) -> BoxFuture<'a, Result<(T, Receipt)>>
+    where
+        T: Send + 'a,
+        W: Fn(Transaction) -> F + Send + Sync + 'a,
+        F: Future<Output = Result<T>> + Send + 'a,
+    {
+        Box::pin(async move {
+            let work = &work;
+            let may_commit = &AtomicBool::new(false);
+            let run = self.database.run(|txn| {
+                Box::pin(async move {
+                    let result = within(timer, work(txn).boxed()).await;
+                    may_commit.store(result.is_ok(), Ordering::Relaxed);
+                    result
+                })
+            });
+            let (result, receipt) = match select(timer.clone(), Box::pin(run)).await {
+                // The timeout has expired, but the commit may have begun, so wait for its outcome. If
+                // the commit is aborted, the next attempt times out immediately.
+                Either::Left((_, run)) if may_commit.load(Ordering::Relaxed) => run.await?,
+                Either::Left((late, _)) => return Err(late),
+                Either::Right((done, _)) => done?,
+            };
+            self.has_committed(receipt.clone());
+            Ok((result, receipt))
+        })
     }
 }
 
@@ -87,7 +106,7 @@ fn timer(client: Client, timeout: Duration) -> Timer {
 }
 
 /// Awaits `work`, and drops it if `timer` fires first.
-async fn within(timer: &Timer, work: BoxFuture<'_, Result<ResultSet>>) -> Result<ResultSet> {
+pub(super) async fn within<T>(timer: &Timer, work: BoxFuture<'_, Result<T>>) -> Result<T> {
     match select(timer.clone(), work).await {
         Either::Left((late, _)) => Err(late),
         Either::Right((done, _)) => done,

@@ -1,0 +1,5 @@
+CREATE TABLE IF NOT EXISTS books (
+  id INT64 NOT NULL,
+  title STRING(200) NOT NULL,
+  pages INT64
+) PRIMARY KEY (id);

@@ -1,0 +1,1 @@
+INSERT INTO books (id, title, pages) VALUES (1, 'Transactions', 312), (2, 'Clocks', NULL);

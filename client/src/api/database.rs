@@ -1,0 +1,85 @@
+//! Snapshots, manual transactions and embedded migrations.
+
+use super::sealed::Sealed;
+use crate::queries::Executor;
+use crate::target::Target;
+use crate::{CommitReceipt, Database, Pending, Queries, Writes, migrations};
+use crate::{ReadOnlyTransaction, TimestampBound, Transaction};
+use std::ops::Deref;
+use tables::convert::Release;
+
+/// The calls that only a [`Database`] has.
+pub trait DatabaseCalls: Sealed {
+    /// Begins a read-only transaction. It sees all tables at one timestamp, and takes no locks.
+    fn snapshot(&self, bound: TimestampBound) -> Pending<'_, ReadOnlyTransaction>;
+
+    /// Begins a read-write transaction that the program ends. Prefer [`Database::transact`], which
+    /// retries after an abort.
+    fn begin(&self) -> Pending<'_, ManualTransaction>;
+
+    /// Like [`migrate`](crate::Scripts::migrate), with the name and the text of each file.
+    /// [`include_migrations!`](super::include_migrations) makes this list from a folder.
+    fn migrate_embedded(&self, files: &[(&str, &str)]) -> Pending<'_, Vec<String>>;
+}
+
+impl DatabaseCalls for Database {
+    fn snapshot(&self, bound: TimestampBound) -> Pending<'_, ReadOnlyTransaction> {
+        Box::pin(async move { self.live().read_only(bound).await.release() })
+    }
+
+    fn begin(&self) -> Pending<'_, ManualTransaction> {
+        Box::pin(async move {
+            Ok(ManualTransaction::new(self.live().begin_transaction(None).await?.release()))
+        })
+    }
+
+    fn migrate_embedded(&self, files: &[(&str, &str)]) -> Pending<'_, Vec<String>> {
+        let migrations = migrations::embedded(files);
+        Box::pin(async move { migrations::apply(self, migrations?).await })
+    }
+}
+
+/// A [`Transaction`] from [`begin`](DatabaseCalls::begin). It keeps its locks while it is idle.
+/// Dropping it and its streams rolls it back.
+#[must_use = "call `commit`"]
+pub struct ManualTransaction {
+    transaction: Transaction,
+    _keep_alive: Box<dyn Send + Sync>,
+}
+
+impl ManualTransaction {
+    /// Commits the transaction.
+    ///
+    /// # Errors
+    /// After `Aborted`, nothing was written: run the whole transaction again. After
+    /// `OutcomeUnknown`, all writes took effect or none did.
+    pub fn commit(self) -> Pending<'static, CommitReceipt> {
+        Box::pin(async move { self.live().commit_unless_aborted().await })
+    }
+
+    /// Discards the writes, and releases the locks.
+    pub async fn rollback(self) {
+        self.transaction.rollback().await;
+    }
+
+    pub(crate) fn new(transaction: Transaction) -> ManualTransaction {
+        ManualTransaction { _keep_alive: transaction.live().keep_alive(), transaction }
+    }
+}
+
+impl Deref for ManualTransaction {
+    type Target = Transaction;
+
+    fn deref(&self) -> &Transaction {
+        &self.transaction
+    }
+}
+
+impl Executor for ManualTransaction {
+    fn call_target(this: &Self) -> Target<'_> {
+        Target::ReadWrite(this.live())
+    }
+}
+
+impl Queries for ManualTransaction {}
+impl Writes for ManualTransaction {}

@@ -1,0 +1,36 @@
+//! All that a program needs: `use client::api::*`. The [front page](crate) has an example of each call.
+//!
+//! The traits of this module are not in [`prelude`](crate::prelude) or in the crate's root. There,
+//! their methods could collide with those that an existing program has added to the same types.
+
+mod calls;
+mod changes;
+mod database;
+mod db;
+mod session;
+
+pub use calls::{Bind, Columns, Edits, Rows, Streams};
+pub use changes::ChangedRows;
+pub use database::{DatabaseCalls, ManualTransaction};
+pub use db::Db;
+pub use derive::include_migrations;
+pub use session::SessionCalls;
+
+#[doc(no_inline)]
+pub use crate::{
+    ChangeKind, Code, Database, Error, FromRow, NanoTimestamp, Params, Prepared, Queries,
+    ReadOnlyTransaction, Record, Scripts, Session, SqlValue, TimestampBound, ToRow, Transaction,
+    Writes, params,
+};
+#[doc(no_inline)]
+pub use futures::TryStreamExt;
+
+mod sealed {
+    /// Programs cannot name this trait, so the traits that need it can grow.
+    pub trait Sealed {}
+
+    impl Sealed for crate::Database {}
+    impl Sealed for crate::Prepared {}
+    impl Sealed for crate::Record {}
+    impl Sealed for crate::RowChange<'_> {}
+}
