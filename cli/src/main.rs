@@ -5,7 +5,7 @@
 //! | command | purpose |
 //! |---|---|
 //! | `sql` | runs SQL from a prompt or a script |
-//! | `import` | loads a CSV, JSON, xlsx or Parquet file into a table, in batches |
+//! | `import` | loads a CSV, JSON, xlsx, Parquet or SQLite file into tables, in batches |
 //! | `backup` | writes the tables of a universe at one timestamp to files |
 //! | `restore` | creates the tables of a backup in an empty universe |
 //! | `dump` | writes the tables of a database as SQL statements |
@@ -119,7 +119,7 @@ Exit codes:
 enum Command {
     /// Run SQL from a prompt or a script.
     Sql(commands::sql::Arguments),
-    /// Load a CSV, JSON, xlsx or Parquet file into a table.
+    /// Load a CSV, JSON, xlsx, Parquet or SQLite file into tables.
     Import(commands::import::Arguments),
     /// Write a universe or one database, at one timestamp, to a folder.
     Backup(commands::backup::Arguments),

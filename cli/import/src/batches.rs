@@ -11,6 +11,8 @@ use tokio::sync::mpsc;
 /// Number of batches to read ahead.
 const BATCHES_AHEAD: usize = 2;
 
+pub const ONLY_SEPARATORS: &str = "skipped, because it has only separators";
+
 /// A row from the imported file, converted to the table's column types.
 #[derive(Clone, Debug)]
 pub struct FileRow {
@@ -94,8 +96,6 @@ pub struct RowReader {
     pub rows: Rows,
     columns: Arc<Columns>,
     parser: CellParser,
-    /// Whether a line of separators is skipped even if the file has no part of the key.
-    pub skips_separators: bool,
     /// The number of rows so far.
     count: i64,
 }
@@ -107,7 +107,7 @@ impl RowReader {
         let columns = input.columns.clone();
         let rows = input.rows()?;
         let parser = CellParser::new(input, rows.remarks.clone());
-        Ok(RowReader { rows, columns, parser, skips_separators: false, count: 0 })
+        Ok(RowReader { rows, columns, parser, count: 0 })
     }
 
     /// Returns the next row, or `None` at the end of the file.
@@ -116,16 +116,16 @@ impl RowReader {
     /// The file cannot be read, or a row does not fit the table.
     pub fn next(&mut self) -> Result<Option<FileRow>, ReadError> {
         while let Some(row) = self.rows.next()? {
-            if row.cells.spans.is_empty() || !row.cells.iter().all(|cell| cell.is_blank()) {
+            if !row.is_blank() {
                 return self.convert(row).map(Some);
             }
             let is_key = |column: &usize| self.columns.targets[*column].in_key;
-            if !self.skips_separators && !row.matched.written.iter().any(is_key) {
+            if !row.matched.written.iter().any(is_key) {
                 self.rows.remarks.add("read as a row, although all its cells are empty", row.line);
                 return self.convert(row).map(Some);
             }
             if row.cells.spans.len() > 1 {
-                self.rows.remarks.add("skipped, because it has only separators", row.line);
+                self.rows.remarks.add(ONLY_SEPARATORS, row.line);
             }
         }
         Ok(None)

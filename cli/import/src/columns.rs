@@ -1,6 +1,6 @@
 //! Matches the column names in a file to the table's columns.
 
-use icu_normalizer::DecomposingNormalizerBorrowed;
+use icu_normalizer::{ComposingNormalizerBorrowed, DecomposingNormalizerBorrowed};
 use sql::Type;
 use sql::catalog::Table;
 
@@ -258,7 +258,11 @@ impl Columns {
                 (0..self.targets.len()).filter(|index| same(&self.targets[*index].name));
             (column_indexes.next(), column_indexes.next())
         };
-        if let (Some(index), _) = matching(&|column| column.eq_ignore_ascii_case(&lower_name)) {
+        let is_equal = |column: &str| {
+            column.eq_ignore_ascii_case(&lower_name)
+                || !column.is_ascii() && column.to_lowercase() == lower_name
+        };
+        if let (Some(index), _) = matching(&is_equal) {
             return Ok(Some(index));
         }
         let bare = words(&lower_name).concat();
@@ -267,6 +271,7 @@ impl Columns {
             let letters = column.bytes().filter(|byte| *byte != b'_');
             letters.map(|byte| byte.to_ascii_lowercase()).eq(bare.bytes())
                 || !bare.starts_with(char::is_alphabetic) && column == made
+                || !column.is_ascii() && words(column).concat() == bare
         };
         match matching(&is_same) {
             (Some(one), Some(other)) => Err(format!(
@@ -309,6 +314,17 @@ pub fn identifier(name: &str) -> String {
     let mut made = words.join("_");
     made.truncate(NAME_BYTES_MAX);
     if made.starts_with(|first: char| first.is_ascii_digit()) { format!("c_{made}") } else { made }
+}
+
+/// Like [`identifier`], but keeps all letters. Returns `None` if they are all in ASCII.
+pub fn native_identifier(name: &str) -> Option<String> {
+    let name = ComposingNormalizerBorrowed::new_nfc().normalize(name).to_lowercase();
+    let words = name.split(|letter| letter == '_' || !unicode_ident::is_xid_continue(letter));
+    let words: Vec<&str> = words.filter(|word| word.contains(char::is_alphanumeric)).collect();
+    let mut made = words.join("_");
+    made.truncate(made.floor_char_boundary(NAME_BYTES_MAX));
+    let prefix = if made.starts_with(unicode_ident::is_xid_start) { "" } else { "c_" };
+    (!made.is_ascii()).then(|| format!("{prefix}{made}"))
 }
 
 #[cfg(test)]

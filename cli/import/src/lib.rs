@@ -1,7 +1,7 @@
 //! # The importer
 //!
 //! [`import`] loads a CSV, JSON, xlsx or Parquet file into a table, for `meridian import`,
-//! `meridian sql FILE` and the shell's `\copy`.
+//! `meridian sql FILE` and the shell's `\copy`. A SQLite file gives several tables.
 //!
 //! ```text
 //!  file ─► cells ─ values ─► rows ─ batches, on a thread ─(bounded)─► write ─ in order ─► report
@@ -22,51 +22,64 @@ mod columns;
 mod create;
 mod file;
 mod key_order;
+mod load;
 mod options;
 mod pipeline;
 mod rejects;
 mod report;
-mod sort;
+mod spool;
+mod sqlite;
 #[cfg(test)]
 mod tests;
 mod values;
 mod write;
 
-use batches::{Batch, FileRow, RowReader};
+use batches::{Batch, FileRow};
 use clap::Args;
-use columns::{Columns, Matched, identifier};
+use columns::{Columns, Matched, identifier, native_identifier};
 use file::document::Document;
 use file::rows::{Input, ReadError};
-use key_order::KeyOrder;
+use load::{Feed, load};
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use options::Format;
-use pipeline::Pipeline;
-use rejects::Rejects;
-use report::Report;
 use sql::Database;
-use sql::catalog::{Table, quoted_name};
+use sql::catalog::Table;
 use sql::{Error, Row, Type};
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Instant;
 use write::Writer;
 
-/// The number of rows in a transaction.
-const BATCH_ROWS: u32 = 1_000;
+/// Receives the results of an import: the statements that it has run, and the summary.
+pub type Print = fn(fmt::Arguments<'_>);
 
 /// The file, the table, and the import options.
 #[derive(Debug, Default, Args)]
+#[command(mut_arg("table", |table| table.required_unless_present("create")))]
+#[command(mut_arg("types", |types| types.requires("create")))]
 pub struct Options {
+    /// File to import: CSV or JSON, plain or compressed with gzip, xlsx, Parquet or SQLite.
+    #[arg(value_name = "FILE")]
+    file: PathBuf,
+    #[command(flatten)]
+    loading: Loading,
+    /// Whether the new table keeps the order of the rows and the script of the names.
+    #[arg(skip)]
+    mirrors_file: bool,
+}
+
+/// The options that `meridian import` and `meridian sql FILE` share.
+#[derive(Clone, Debug, Default, PartialEq, Args)]
+pub struct Loading {
     /// Write to this table [default with --create: the name of the file].
-    #[arg(long, value_name = "NAME", required_unless_present = "create")]
+    #[arg(long, value_name = "NAME")]
     table: Option<String>,
     /// Create the table, with names, types and a key that fit the file.
     #[arg(long)]
     create: bool,
     /// Give a column of the new table this type, for example `zip=STRING`. May be repeated.
-    #[arg(long = "type", value_name = "COLUMN=TYPE", requires = "create", value_parser = options::typed)]
+    #[arg(long = "type", value_name = "COLUMN=TYPE", value_parser = options::typed)]
     types: Vec<(String, Type)>,
     /// Write rejected rows to this file, unchanged, and continue.
     #[arg(long, value_name = "FILE")]
@@ -84,20 +97,36 @@ pub struct Options {
     stats: bool,
     #[command(flatten)]
     format: Format,
-    /// File to import: CSV or JSON, plain or compressed with gzip, xlsx or Parquet.
-    #[arg(value_name = "FILE")]
-    file: PathBuf,
+}
+
+impl Loading {
+    /// Checks that the options suit this number of files.
+    ///
+    /// # Errors
+    /// They do not.
+    pub fn check_files(&self, count: usize) -> Result<(), Exit> {
+        match count {
+            0 if *self != Loading::default() => {
+                Err(Exit::Usage("the options of an import need a DATA_FILE".into()))
+            }
+            2.. if self.table.is_some() || self.rejects.is_some() => {
+                Err(Exit::Usage("--table and --rejects take only one DATA_FILE".into()))
+            }
+            _ => Ok(()),
+        }
+    }
 }
 
 impl Options {
-    /// Returns the options that load a file into a new table with the file's name.
-    pub fn creating(file: &Path) -> Options {
-        Options { create: true, file: file.to_owned(), ..Options::default() }
+    /// Returns the options that load a file into a new table which looks like the file.
+    pub fn mirroring(file: &Path, loading: &Loading) -> Options {
+        let loading = Loading { create: true, ..loading.clone() };
+        Options { file: file.to_owned(), loading, mirrors_file: true }
     }
 
     /// Whether the import creates its table.
     pub fn creates(&self) -> bool {
-        self.create
+        self.loading.create
     }
 
     /// Checks that the file exists, so that no universe is created for a mistyped name.
@@ -109,25 +138,22 @@ impl Options {
     }
 
     /// The name of the table.
-    pub fn table(&self) -> String {
-        self.table.clone().unwrap_or_else(|| {
-            let file = Path::new(
-                self.file
-                    .to_str()
-                    .and_then(|of| of.strip_suffix(".gz"))
-                    .map_or(self.file.as_os_str(), AsRef::as_ref),
-            );
-            let name = identifier(&file.file_stem().unwrap_or_default().to_string_lossy());
+    fn table(&self, keeps_script: bool) -> String {
+        self.loading.table.clone().unwrap_or_else(|| {
+            let file = self.file.to_string_lossy();
+            let file = Path::new(file.strip_suffix(".gz").unwrap_or(&file));
+            let stem = file.file_stem().unwrap_or_default().to_string_lossy();
+            let name = native_identifier(&stem)
+                .filter(|_| keeps_script)
+                .unwrap_or_else(|| identifier(&stem));
             if name.is_empty() { "data".into() } else { name }
         })
     }
 
     /// Whether an option promises the order of the file, or the rows come from a pipe.
     fn keeps_order(&self) -> bool {
-        self.batch.is_some()
-            || self.report_batches
-            || self.rejects.is_some()
-            || !self.file.is_file()
+        let Loading { batch, report_batches, rejects, .. } = &self.loading;
+        batch.is_some() || *report_batches || rejects.is_some() || !self.file.is_file()
     }
 
     /// Makes an error about the file.
@@ -136,66 +162,19 @@ impl Options {
     }
 }
 
-/// Loads a file into a table in an open database. `print` receives the results: the statement that
-/// created the table, and the summary.
+/// Loads a file into a table in an open database.
 ///
 /// # Errors
 /// The file does not fit the table, or a batch is rejected. Earlier rows stay committed.
-pub async fn import(
-    database: &Arc<Database>,
-    options: &Options,
-    print: fn(fmt::Arguments<'_>),
-) -> Result<(), Exit> {
-    let name = options.table();
-    let created = if options.create { Some(create(database, options, print).await?) } else { None };
-    let catalog = database.catalog().await;
-    let table = catalog.table(&name).map_err(|error| {
-        let hint = error.hint().map_or(String::new(), |hint| format!("{hint}; "));
-        Exit::failed(format!(
-            "{}\nHint: {hint}--create makes a table from the file",
-            error.message()
-        ))
-    })?;
-    let input = match created {
-        Some(input) => input,
-        None => open(options, Columns::of(table, &options.format.map))?,
-    };
-    let reader = RowReader::new(&input).map_err(|reason| options.failure(reason))?;
-    let shown = options.file.display().to_string();
-    eprintln!("{shown}: {}", reader.rows.description);
-    let create_rejects = |path: &PathBuf| {
-        Rejects::create(path, &options.file, reader.rows.header())
-            .map_err(|error| Exit::failed(format!("{}: {error}", path.display())))
-    };
-    let mut rejects = options.rejects.as_ref().map(create_rejects).transpose()?;
-    let began = Instant::now();
-    let remarks = reader.rows.remarks.clone();
-    let mut report = Report::new(reader.rows.progress.clone(), options.report_batches);
-    let batch_rows = options.batch.unwrap_or(BATCH_ROWS) as usize;
-    let mut batches = reader.read_ahead(batch_rows, rejects.is_some());
-    let writer = Writer::new(database.clone(), table, input.columns.clone());
-    if !options.keeps_order() && !writer.needs_order() && is_empty(database, table).await? {
-        let columns = input.columns.clone();
-        batches = KeyOrder::new(table.clone(), columns, report.sorted.clone()).start(batches);
+pub async fn import(database: &Arc<Database>, options: &Options, print: Print) -> Result<(), Exit> {
+    if !options.creates() {
+        load(database, options, open(database, options).await?, print).await?;
+    } else if sqlite::is_database(&options.file) {
+        sqlite::import(database, options, print).await?;
+    } else {
+        load(database, options, create(database, options, print).await?, print).await?;
     }
-    let mut pipeline = Pipeline::new(writer, &mut report, rejects.as_mut());
-    let ended = pipeline.run(batches).await;
-    let again = match (options.create, pipeline.has_keys) {
-        (true, _) => Some(format!("drop table {name} before you run the same command again")),
-        (_, false) => {
-            Some("the table supplies their keys, so a second run would add them again".into())
-        }
-        (_, true) => None,
-    };
-    report.end();
-    remarks.lines().iter().for_each(|remark| eprintln!("{shown}, {remark}"));
-    if let Some(rejects) = &mut rejects {
-        rejects.flush()?;
-    }
-    ended.check(&shown, &report, again.as_deref())?;
-    let refused = rejects.map_or(0, |rejects| rejects.count);
-    print(format_args!("{}", report.summary(&name, began.elapsed(), refused)));
-    if options.stats {
+    if options.loading.stats {
         print(format_args!("peak memory {}", peak_memory().unwrap_or_else(|| "unknown".into())));
     }
     Ok(())
@@ -222,64 +201,86 @@ pub async fn write_converted(
     Writer::new(database.clone(), table, columns).write(batch, false).await.map(drop)
 }
 
-async fn is_empty(database: &Arc<Database>, table: &Table) -> Result<bool, Exit> {
-    let any_row = format!("SELECT 1 FROM {} LIMIT 1", quoted_name(table.name()));
-    let found = async { database.session().execute(&any_row).await?.collect().await };
-    Ok(found.await.map_err(|error| Exit::failed(full_message(&error)))?.is_empty())
-}
-
 /// Opens the file for an existing table.
-fn open(options: &Options, columns: Columns) -> Result<Input, Exit> {
-    let columns = Arc::new(columns);
+async fn open(database: &Arc<Database>, options: &Options) -> Result<Feed, Exit> {
+    let catalog = database.catalog().await;
+    let table = catalog.table(&options.table(false)).map_err(|error| {
+        let hint = error.hint().map_or(String::new(), |hint| format!("{hint}; "));
+        Exit::failed(format!(
+            "{}\nHint: {hint}--create makes a table from the file",
+            error.message()
+        ))
+    })?;
+    let format = &options.loading.format;
+    let columns = Arc::new(Columns::of(table, &format.map));
     let fitting = |document: Document| {
-        let input = Input { document, format: options.format.clone(), columns: columns.clone() };
+        let input = Input { document, format: format.clone(), columns: columns.clone() };
         input.rows().map(|_| input)
     };
-    Document::open(&options.file, &options.format, fitting)
-        .map_err(|reason| options.failure(reason))
+    let input =
+        Document::open(&options.file, format, fitting).map_err(|reason| options.failure(reason))?;
+    Feed::reading(&input, options)
 }
 
-/// Creates a table for the file, and returns how to read the file for it.
-async fn create(
-    database: &Arc<Database>,
-    options: &Options,
-    print: fn(fmt::Arguments<'_>),
-) -> Result<Input, Exit> {
-    let table = options.table();
-    if database.catalog().await.find(&table).is_some() {
+/// Creates a table for the file, and returns its rows.
+async fn create(database: &Arc<Database>, options: &Options, print: Print) -> Result<Feed, Exit> {
+    let keeps_script = options.mirrors_file && !database.is_strict();
+    let table = options.table(keeps_script);
+    let catalog = database.catalog().await;
+    if catalog.find(&table).is_some() {
         return Err(Exit::failed(format!(
-            "table {table} already exists\nHint: import into it with --table {table} and without \
-             --create, or choose another name with --table"
+            "table {table} already exists\nHint: choose another name with --table, or add the rows \
+             with meridian import --table {table}, without --create"
         )));
     }
+    let loading = &options.loading;
     let request = create::Request {
+        synonym: Some(options.table(false))
+            .filter(|plain| *plain != table && catalog.find(plain).is_none()),
         table,
-        format: options.format.clone(),
-        types: options.types.clone(),
-        may_reject: options.rejects.is_some(),
+        format: loading.format.clone(),
+        types: loading.types.clone(),
+        may_reject: loading.rejects.is_some(),
+        keeps_order: options.mirrors_file,
+        keeps_script,
+        keeps_rows: loading.rejects.is_none() && loading.batch.is_none(),
     };
-    let document = Document::open(&options.file, &options.format, Ok)
+    let document = Document::open(&options.file, &loading.format, Ok)
         .map_err(|reason| options.failure(reason))?;
-    // A thread, unlike a blocking task, does not keep the process from ending after Ctrl-C.
-    let (sender, designed) = tokio::sync::oneshot::channel();
-    std::thread::spawn(move || drop(sender.send(create::design(document, &request))));
-    let design = tokio::select! {
-        design = designed => design.map_err(|_| options.failure("cannot be examined"))?,
-        () = interrupt::ctrl_c() => return Err(Exit::Interrupted("no table was created".into())),
-    };
+    let design = apart(options, move || create::design(document, &request)).await?;
     let design = design.map_err(|error| match error {
         ReadError::File(reason) => options.failure(reason),
         ReadError::Row(row) => Exit::failed(format!(
-            "{}\nno table was created\nHint: --type COLUMN=STRING keeps the text of a column, and \
+            "{}\nno table was created\nHint: --omit-lines {} leaves the row out, and \
              --rejects FILE collects rejected rows",
-            row.describe(&options.file.display().to_string())
+            row.describe(&options.file.display().to_string()),
+            row.line
         )),
     })?;
     print(format_args!("{};", design.statement));
     design.remarks.iter().for_each(|remark| eprintln!("{}: {remark}", options.file.display()));
-    let created = database.session().execute(&design.statement).await;
-    created.map_err(|error| Exit::failed(full_message(&error)))?;
-    Ok(design.input)
+    database.session().execute(&design.statement).await.map_err(failed)?;
+    match design.converted {
+        Some(converted) => Ok(Feed::converted(converted, design.input.columns, options)),
+        None => Feed::reading(&design.input, options),
+    }
+}
+
+/// Examines a file on a thread, which, unlike a blocking task, lets the process end after Ctrl-C.
+async fn apart<T: Send + 'static>(
+    options: &Options,
+    examine: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Exit> {
+    let (sender, examined) = tokio::sync::oneshot::channel();
+    std::thread::spawn(move || drop(sender.send(examine())));
+    tokio::select! {
+        found = examined => found.map_err(|_| options.failure("cannot be examined")),
+        () = interrupt::ctrl_c() => Err(Exit::Interrupted("no table was created".into())),
+    }
+}
+
+fn failed(error: Error) -> Exit {
+    Exit::failed(full_message(&error))
 }
 
 fn full_message(error: &Error) -> String {

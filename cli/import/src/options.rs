@@ -5,7 +5,7 @@ use encoding_rs::Encoding;
 use sql::Type;
 
 /// The format of a file. Options that are not given are detected automatically.
-#[derive(Clone, Debug, Default, Args)]
+#[derive(Clone, Debug, Default, PartialEq, Args)]
 #[command(next_help_heading = "File format (detected by default)")]
 pub struct Format {
     /// Use this separator between cells: one character, or `tab`.
@@ -26,6 +26,9 @@ pub struct Format {
     /// Skip this many lines at the beginning of the file.
     #[arg(long, value_name = "LINES", default_value_t = 0, hide_default_value = true)]
     pub skip_lines: u64,
+    /// Leave out the rows that begin on these lines, such as units or totals: `2,40`.
+    #[arg(long, value_name = "LINES", value_delimiter = ',')]
+    pub omit_lines: Vec<u64>,
     /// Read the first line as the header, even if it does not match the table.
     #[arg(long, conflicts_with = "no_header")]
     pub header: bool,
@@ -57,7 +60,7 @@ impl Format {
 }
 
 /// The notation of values.
-#[derive(Clone, Debug, Default, Args)]
+#[derive(Clone, Debug, Default, PartialEq, Args)]
 #[command(next_help_heading = "Values")]
 pub struct ValueFormat {
     /// Read this text as NULL; may be repeated [default: an empty cell]. In columns other than
@@ -85,9 +88,10 @@ pub struct ValueFormat {
     /// Truncate timestamps to whole microseconds.
     #[arg(long)]
     pub truncate: bool,
-    /// Whether texts such as `NA` are NULL in columns other than STRING, as for a new table.
+    /// Whether texts such as `NA` are NULL in columns other than STRING, and STRING takes
+    /// arrays and objects.
     #[arg(skip)]
-    pub knows_nulls: bool,
+    pub is_for_new_table: bool,
 }
 
 /// The quote character, or `None` if quotes are ordinary characters.
@@ -111,6 +115,8 @@ pub enum EpochUnit {
     Seconds,
     Milliseconds,
     Microseconds,
+    /// Days since 1899-12-30: 45322 is 2024-01-31.
+    Spreadsheet,
 }
 
 /// The meaning of a string for a JSON column.

@@ -110,11 +110,13 @@ pub struct Pipeline<'i> {
     rejects: Option<&'i mut Rejects>,
     /// Whether every row so far had its key in the file.
     pub has_keys: bool,
+    /// Whether two rows can have the same key.
+    pub may_repeat_keys: bool,
 }
 
 impl<'i> Pipeline<'i> {
     pub fn new(writer: Writer, report: &'i mut Report, rejects: Option<&'i mut Rejects>) -> Self {
-        Pipeline { writer, report, rejects, has_keys: true }
+        Pipeline { writer, report, rejects, has_keys: true, may_repeat_keys: true }
     }
 
     pub async fn run(&mut self, mut batches: Batches) -> Ended {
@@ -173,6 +175,9 @@ impl<'i> Pipeline<'i> {
     fn take(&mut self, batch: Batch) -> std::io::Result<(Batch, HashSet<u64>)> {
         if let Some(rejects) = &mut self.rejects {
             batch.refused.iter().try_for_each(|rejected| rejects.write(rejected))?;
+        }
+        if !self.may_repeat_keys {
+            return Ok((batch, HashSet::new()));
         }
         let mut keys = HashSet::with_capacity(batch.rows.len());
         for row in &batch.rows {

@@ -22,6 +22,8 @@ pub struct Report {
     /// Set if the rows are committed in the order of their keys.
     pub sorted: Total,
     progress: Progress,
+    /// The number of rows, if it is known from the start.
+    rows: Option<u64>,
     /// The progress bar. `None` if standard error is not a terminal, in which case a line is
     /// printed every few seconds instead.
     bar: Option<ProgressBar>,
@@ -73,7 +75,7 @@ impl Repeats {
 
 impl Report {
     /// Starts a report.
-    pub fn new(progress: Progress, each_batch: bool) -> Report {
+    pub fn new(progress: Progress, rows: Option<u64>, each_batch: bool) -> Report {
         let template = "{wide_bar} {percent}% of {total_bytes}, {msg}, {eta} left";
         let style = ProgressStyle::with_template(template);
         let bar = io::stderr().is_terminal().then(|| {
@@ -83,7 +85,17 @@ impl Report {
         let counts = Counts::default();
         let repeats = Repeats::default();
         let sorted = Total::default();
-        Report { committed: 0, counts, repeats, sorted, progress, bar, each_batch, printed: (0, 0) }
+        Report {
+            committed: 0,
+            counts,
+            repeats,
+            sorted,
+            progress,
+            rows,
+            bar,
+            each_batch,
+            printed: (0, 0),
+        }
     }
 
     /// Counts a committed batch.
@@ -110,7 +122,10 @@ impl Report {
     /// The bytes of the file that are done. A sorted file is first read and then committed.
     fn position(&self) -> u64 {
         let share = |rows: &u64| self.progress.total as f64 * self.committed as f64 / *rows as f64;
-        self.sorted.get().map_or(self.progress.read(), |rows| share(rows) as u64)
+        self.sorted
+            .get()
+            .or(self.rows.as_ref())
+            .map_or(self.progress.read(), |rows| share(rows) as u64)
     }
 
     /// Prints the progress, if standard error is not a terminal and the import has advanced since
@@ -120,7 +135,7 @@ impl Report {
         if self.bar.is_some() || std::mem::replace(&mut self.printed, now) == now {
             return;
         }
-        if let Some(rows) = self.sorted.get() {
+        if let Some(rows) = self.sorted.get().or(self.rows.as_ref()) {
             return eprintln!("{} of {rows} rows committed", self.committed);
         }
         let percent = (self.progress.read() * 100).checked_div(self.progress.total);

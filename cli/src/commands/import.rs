@@ -11,6 +11,7 @@ The file is CSV with a header, JSON lines or a JSON array, plain or compressed w
 Excel workbook (.xlsx); or Parquet. Separator, quotes, encoding and line ends are detected and
 printed. Names match columns regardless of case, blanks and punctuation. Columns that allow NULL or
 have a default may be missing. With --create, the names, the types and a key come from the file.
+It also imports a SQLite file, with its tables, keys, indexes and foreign keys.
 
 A column may have any notation that its cells make clear: 3.0 is an INT64, `yes` a BOOL, and
 2/1/2024 below 1/31/2024 the first of February. An empty cell is NULL, and \"\" is an empty string.

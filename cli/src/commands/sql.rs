@@ -1,5 +1,6 @@
 //! `meridian sql`: runs SQL from a prompt or a script.
 
+use super::server::{query_disk, query_memory};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
 use client::Universe;
 use meridian_command::clock::Faults;
@@ -8,7 +9,7 @@ use meridian_command::output::{RowFormat, print_line, print_message};
 use meridian_command::shadow::read_only;
 use meridian_command::target::{DatabaseChoice, Target};
 use meridian_command::temporary::TemporaryFolder;
-use meridian_import::{Options, import};
+use meridian_import::{Loading, Options, import};
 use meridian_shell::source::{Script, Source, run_script};
 use meridian_shell::{ClockView, Next, Shell, prompt};
 use std::io::{self, IsTerminal};
@@ -46,6 +47,8 @@ const NO_UNIVERSE: &str = "name a universe: --data DIR, --connect HOST:PORT, or 
 /// Arguments for `meridian sql`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = AFTER_HELP, mut_group("universe", |group| group.required(false)))]
+#[command(mut_arg("create", |create| create.hide(true)))]
+#[command(mut_arg("table", |table| table.help("Name the new table [default: the name of the file]")))]
 pub struct Arguments {
     #[command(flatten)]
     target: Target,
@@ -61,10 +64,18 @@ pub struct Arguments {
     /// Choose the format of results.
     #[arg(long, value_enum, default_value_t = RowFormat::Table)]
     format: RowFormat,
-    /// Load these files first, each into a new table with its name, as `import --create` does.
+    /// Limit the memory of all statements, in MiB.
+    #[arg(long = "query-memory-mib", value_name = "MIB", default_value = "1024", value_parser = query_memory)]
+    query_memory_bytes: usize,
+    /// Limit the temporary files of sorts, groupings and joins, in MiB; 0 allows none.
+    #[arg(long = "query-disk-mib", value_name = "MIB", default_value = "16384", value_parser = query_disk)]
+    query_disk_bytes: usize,
+    /// Load these files first, each into a new table with its name and the order of its rows.
     /// Without --data or --connect, the universe is temporary.
     #[arg(value_name = "DATA_FILE")]
     tables: Vec<PathBuf>,
+    #[command(flatten, next_help_heading = "Loading a DATA_FILE")]
+    loading: Loading,
 }
 
 /// The statement sources, in command-line order.
@@ -124,9 +135,13 @@ impl FromArgMatches for Sources {
 /// # Errors
 /// The universe cannot be opened, a statement fails, or a transaction is left open.
 pub async fn run(arguments: Arguments) -> Result<(), Exit> {
-    let Arguments { mut target, temporary, choice, faults, sources, format, tables } = arguments;
-    let tables =
-        tables.iter().map(|file| table_of(file)).collect::<Result<Vec<Options>, Exit>>()?;
+    let Arguments { mut target, temporary, choice, faults, sources, format, tables, .. } =
+        arguments;
+    arguments.loading.check_files(tables.len())?;
+    let tables = tables
+        .iter()
+        .map(|file| table_of(file, &arguments.loading))
+        .collect::<Result<Vec<Options>, Exit>>()?;
     faults.check(target.is_remote())?;
     let is_prompt = sources.0.is_empty() && io::stdin().is_terminal();
     let mut folder = None;
@@ -153,6 +168,9 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     if shadow.is_some() {
         database = read_only(&database).await.map_err(Exit::failed)?;
     }
+    let memory = database.databases().query_memory();
+    memory.set_limit(arguments.query_memory_bytes);
+    memory.set_disk_limit(arguments.query_disk_bytes);
     for table in &tables {
         // Standard output has only the results of a script.
         import(&database, table, if is_prompt { print_line } else { print_message }).await?;
@@ -184,7 +202,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     }
 }
 
-fn table_of(file: &Path) -> Result<Options, Exit> {
+fn table_of(file: &Path, loading: &Loading) -> Result<Options, Exit> {
     if file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("sql")) {
         return Err(Exit::Usage(format!("{0} is a script; run it with -f {0}", file.display())));
     }
@@ -194,7 +212,7 @@ fn table_of(file: &Path) -> Result<Options, Exit> {
             file.display()
         )));
     }
-    let options = Options::creating(file);
+    let options = Options::mirroring(file, loading);
     options.check_file().map(|()| options)
 }
 

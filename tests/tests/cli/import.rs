@@ -1,6 +1,9 @@
 //! Exports and imports tables with the real binary. Existing rows are replaced, and rejected rows
 //! are written to a file.
 
+mod new_tables;
+mod sqlite;
+
 use crate::support::{Universe, feed, meridian, repository, run};
 
 const SCHEMA: &str = "CREATE TABLE things (

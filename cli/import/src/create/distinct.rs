@@ -33,11 +33,6 @@ impl Distinct {
         Ok(())
     }
 
-    /// Makes the answer negative.
-    pub fn fail(&mut self) {
-        self.has_failed = true;
-    }
-
     /// Whether the answer is already known to be negative.
     pub fn has_failed(&self) -> bool {
         self.has_failed

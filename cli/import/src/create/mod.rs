@@ -1,183 +1,202 @@
 //! Designs a table for a file: the names, the types and a key.
 //!
-//! The first reading guesses the types. The second converts every row, so that no table is created
-//! for a file that cannot be imported, and finds the columns whose values are unique.
+//! The first rows give a guess of the types. One [pass](pass::Pass) then converts all rows, checks
+//! the guess, and finds the key. It is repeated only if a type changes. So no table is created for
+//! a file that cannot be imported, and the import takes the converted rows.
 
 mod distinct;
-mod names;
+mod keys;
+pub mod names;
+mod notes;
+mod pass;
 
-use crate::batches::{RowReader, hash_of};
 use crate::columns::{Columns, Omitted, Target};
 use crate::file::document::{Document, unreadable};
-use crate::file::rows::{Input, ReadError};
+use crate::file::rows::{Input, ReadError, Rows};
 use crate::options::Format;
+use crate::spool::Spool;
 use crate::values::guess::TypeGuess;
-use distinct::Distinct;
-use names::{Named, unused_name};
+use names::{Named, NewColumn, quoted, unused_name};
+use pass::{Origin, Pass};
 use sql::Type;
-use sql::catalog::quoted_name;
 use std::sync::Arc;
 
 /// A table for a file.
 pub struct Design {
-    /// How to import the file into the table.
+    /// How to read the file for the table.
     pub input: Input,
     pub statement: String,
-    /// Which texts are read as NULL, and where.
+    /// What the user should know about the guesses.
     pub remarks: Vec<String>,
+    /// `None` if the import must read the file.
+    pub converted: Option<Converted>,
+}
+
+/// All rows of a file, in its order.
+pub struct Converted {
+    /// The reading that has made them.
+    pub rows: Rows,
+    pub spool: Spool,
+    /// Whether that is also the order of the keys.
+    pub is_sorted: bool,
 }
 
 /// What the user has said about the table.
+#[derive(Default)]
 pub struct Request {
     pub table: String,
+    /// A second name of the table.
+    pub synonym: Option<String>,
     pub format: Format,
     pub types: Vec<(String, Type)>,
     pub may_reject: bool,
+    /// Whether the key must have the order of the file.
+    pub keeps_order: bool,
+    /// Whether names may have letters outside of ASCII.
+    pub keeps_script: bool,
+    /// Whether the import can use converted rows.
+    pub keeps_rows: bool,
 }
 
 /// # Errors
 /// The file cannot be read, or has a row that fits no notation of its columns.
 pub fn design(document: Document, request: &Request) -> Result<Design, ReadError> {
-    let (mut input, guesses) = guess_columns(document, request).map_err(ReadError::File)?;
-    let table = Arc::make_mut(&mut input.columns);
-    for (name, data_type) in &request.types {
-        let found = table.find_all([&name[..]].into_iter()).map_err(ReadError::File)?;
-        let unknown = || ReadError::File(format!("--type: the file has no column {name}"));
-        table.targets[*found.written.first().ok_or_else(unknown)?].data_type = *data_type;
-    }
-    let remarks = null_remarks(table, &guesses);
-    let key = find_key(&input, request.may_reject)?;
-    set_key(Arc::make_mut(&mut input.columns), key);
-    Ok(Design { statement: statement(&input.columns), input, remarks })
-}
-
-/// Returns the columns with their names and types, and the guess for each.
-fn guess_columns(document: Document, request: &Request) -> Result<(Input, Vec<TypeGuess>), String> {
-    let Named { mut format, columns } = names::of(&document, &request.format)?;
-    format.value_format.knows_nulls = true;
-    let targets = columns.iter().map(|of| Target::new(&of.name, Type::String(None))).collect();
-    let table =
+    let Named { mut format, columns } =
+        names::of(&document, &request.format, request.keeps_script).map_err(ReadError::File)?;
+    format.value_format.is_for_new_table = true;
+    let target = |of: &NewColumn| Target::new(&of.name, of.declared.unwrap_or(Type::String(None)));
+    let targets = columns.iter().map(target).collect();
+    let mut table =
         Columns { table: request.table.clone(), targets, key: Vec::new(), map: format.map.clone() };
+    let mut origins = choose_types(&mut table, &columns, request).map_err(ReadError::File)?;
     let mut input = Input { document, format, columns: Arc::new(table) };
-    let mut guesses = vec![TypeGuess::default(); columns.len()];
-    if columns.iter().any(|column| column.declared.is_none()) {
-        let mut rows = input.rows()?;
-        let options = &input.format.value_format;
-        let prefers_comma = options.decimal.as_ref().map_or(rows.has_semicolons(), |of| of == ",");
-        while let Some(row) = rows.next_valid()? {
-            for (column, cell) in row.cells() {
-                guesses[column].add(cell, options, prefers_comma);
-            }
-        }
+    let Pass { rows, guesses, keys, notes, mut spool, .. } =
+        settle_types(&mut input, &mut origins, request)?;
+    let remarks = notes.remarks(&input.columns.targets, &origins, &guesses);
+    let key = keys.finish().map_err(|error| ReadError::File(unreadable(error)))?;
+    let table = Arc::make_mut(&mut input.columns);
+    // A sheet often has a margin.
+    for (margin, _) in
+        columns.iter().zip(&guesses).filter(|(of, guess)| of.is_unnamed && guess.is_empty())
+    {
+        input
+            .format
+            .columns
+            .iter_mut()
+            .filter(|name| **name == margin.name)
+            .for_each(String::clear);
+        table.targets.retain(|target| target.name != margin.name);
+        spool = None;
     }
-    let mut kept = (Vec::new(), Vec::new());
-    for (column, guess) in columns.into_iter().zip(guesses) {
-        // A sheet often has a margin.
-        if column.is_unnamed && guess.is_empty() {
-            input
-                .format
-                .columns
-                .iter_mut()
-                .filter(|name| **name == column.name)
-                .for_each(String::clear);
-        } else {
-            kept.0.push(Target::new(&column.name, column.declared.unwrap_or(guess.data_type())));
-            kept.1.push(guess);
-        }
-    }
-    Arc::make_mut(&mut input.columns).targets = kept.0;
-    Ok((input, kept.1))
+    let position = |name: &str| table.targets.iter().position(|target| target.name == name);
+    let unique = key.and_then(|key| position(&columns[key.column].name));
+    set_key(table, unique.into_iter().collect());
+    let synonym = |column: usize| {
+        let new = columns.iter().find(|of| of.name == table.targets[column].name)?;
+        Some(format!("SYNONYM ({})", quoted(new.synonym.as_ref()?)))
+    };
+    let statement = statement(table, request.synonym.as_deref(), synonym);
+    let is_sorted = key.is_none_or(|key| key.ascends);
+    let converted = spool.map(|spool| Converted { rows, spool, is_sorted });
+    Ok(Design { input, statement, remarks, converted })
 }
 
-fn null_remarks(table: &Columns, guesses: &[TypeGuess]) -> Vec<String> {
-    let columns = || {
-        table.targets.iter().zip(guesses).filter(|(of, _)| !matches!(of.data_type, Type::String(_)))
-    };
-    let mut texts: Vec<&str> = columns().filter_map(|(_, guess)| guess.null_text).collect();
-    texts.sort_unstable();
-    texts.dedup();
-    let remark = |text: &str| {
-        let with_text = columns().filter(|(_, guess)| guess.null_text == Some(text));
-        let names: Vec<&str> = with_text.map(|(target, _)| &target.name[..]).collect();
-        format!(
-            "'{text}' is NULL in {}; it stays text in STRING columns, unless --null names it",
-            names.join(", ")
-        )
-    };
-    texts.into_iter().map(remark).collect()
+/// Applies `--type`.
+fn choose_types(
+    table: &mut Columns,
+    columns: &[NewColumn],
+    request: &Request,
+) -> Result<Vec<Origin>, String> {
+    let mut origins: Vec<Origin> =
+        columns.iter().map(|of| of.declared.map_or(Origin::Cells, |_| Origin::File)).collect();
+    for (name, data_type) in &request.types {
+        let found = table.find_all([&name[..]].into_iter())?.written.first().copied();
+        let found =
+            found.or_else(|| columns.iter().position(|of| of.synonym.as_ref() == Some(name)));
+        let column = found.ok_or_else(|| format!("--type: the file has no column {name}"))?;
+        table.targets[column].data_type = *data_type;
+        origins[column] = Origin::User;
+    }
+    Ok(origins)
 }
 
-/// Returns the first column whose values are unique and never NULL. A column `id` comes first.
-fn find_key(input: &Input, may_reject: bool) -> Result<Option<usize>, ReadError> {
-    let targets = &input.columns.targets;
-    let may_be_key = |column: &usize| {
-        use Type::{Date, Int64, String, Timestamp, Uuid};
-        matches!(targets[*column].data_type, Int64 | String(_) | Uuid | Date | Timestamp)
-    };
-    let mut candidates: Vec<(usize, Distinct)> =
-        (0..targets.len()).filter(may_be_key).map(|column| (column, Distinct::default())).collect();
-    candidates.sort_by_key(|(column, _)| targets[*column].name != "id");
-    let failed = |error| ReadError::File(unreadable(error));
-    let mut reader = RowReader::new(input).map_err(ReadError::File)?;
-    reader.skips_separators = true;
+/// Reads the file until no type changes. Every pass has the same guesses, and a failure is final.
+fn settle_types(
+    input: &mut Input,
+    origins: &mut [Origin],
+    request: &Request,
+) -> Result<Pass, ReadError> {
+    let sample = pass::sample(input).map_err(ReadError::File)?;
+    follow(&sample, input, origins);
     loop {
-        let row = match reader.next() {
-            Ok(Some(row)) => row,
-            Ok(None) => break,
-            Err(ReadError::Row(_)) if may_reject => continue,
-            Err(error) => return Err(error),
-        };
-        for (column, distinct) in &mut candidates {
-            match row.value(*column).filter(|value| is_key(value)) {
-                Some(value) => {
-                    distinct.add(hash_of(std::slice::from_ref(value))).map_err(failed)?
-                }
-                None => distinct.fail(),
+        let pass = Pass::run(input, origins, request)?;
+        if follow(&pass.guesses, input, origins) {
+            continue;
+        }
+        if pass.failures.iter().all(Option::is_none) {
+            return Ok(pass);
+        }
+        for (column, failure) in pass.failures.into_iter().enumerate() {
+            if let Some(failure) = failure {
+                Arc::make_mut(&mut input.columns).targets[column].data_type = Type::String(None);
+                origins[column] = Origin::Failure(failure);
             }
         }
-        candidates.retain(|(_, distinct)| !distinct.has_failed());
     }
-    for (column, distinct) in candidates {
-        if distinct.finish().map_err(failed)? {
-            return Ok(Some(column));
+}
+
+/// Gives the columns their guessed types, and returns whether one has changed.
+fn follow(guesses: &[TypeGuess], input: &mut Input, origins: &[Origin]) -> bool {
+    let mut has_changed = false;
+    let targets = &mut Arc::make_mut(&mut input.columns).targets;
+    for ((target, guess), origin) in targets.iter_mut().zip(guesses).zip(origins) {
+        if matches!(origin, Origin::Cells) {
+            has_changed |= target.data_type != guess.data_type();
+            target.data_type = guess.data_type();
         }
     }
-    Ok(None)
+    has_changed
 }
 
-/// Whether a value is present and, if it is a text, short enough to be a name.
-fn is_key(value: &sql::Value) -> bool {
-    match value {
-        sql::Value::String(text) => text.len() <= 255,
-        other => !other.is_null(),
-    }
-}
-
-/// Makes a column the key, or adds one that numbers the rows.
-fn set_key(table: &mut Columns, unique: Option<usize>) {
-    let key = unique.unwrap_or_else(|| {
-        let name = unused_name("rowid", |name| table.targets.iter().any(|of| of.name == name));
+/// Makes these columns the key. Without any, adds one that numbers the rows.
+pub fn set_key(table: &mut Columns, mut key: Vec<usize>) {
+    if key.is_empty() {
+        let name = unused_name("rowid", |name| {
+            table.targets.iter().any(|of| of.name.eq_ignore_ascii_case(name))
+        });
+        key.push(table.targets.len());
         table
             .targets
             .push(Target { omitted: Omitted::RowNumber, ..Target::new(&name, Type::Int64) });
-        table.targets.len() - 1
-    });
-    table.targets[key].in_key = true;
-    table.targets[key].not_null = true;
-    table.key = vec![key];
+    }
+    for column in &key {
+        table.targets[*column].in_key = true;
+        table.targets[*column].not_null = true;
+    }
+    table.key = key;
 }
 
-fn statement(table: &Columns) -> String {
-    let mut text = format!("CREATE TABLE {} (\n", quoted_name(&table.table));
-    for Target { name, data_type, not_null, omitted, .. } in &table.targets {
-        let clauses = match (omitted, not_null) {
-            (Omitted::RowNumber, _) => {
-                " NOT NULL GENERATED BY DEFAULT AS IDENTITY (BIT_REVERSED_POSITIVE) HIDDEN"
+/// Writes `CREATE TABLE`. `clause` gives a further clause for the column at a position.
+pub fn statement(
+    table: &Columns,
+    synonym: Option<&str>,
+    clause: impl Fn(usize) -> Option<String>,
+) -> String {
+    let mut text = format!("CREATE TABLE {} (\n", quoted(&table.table));
+    for (column, Target { name, data_type, not_null, omitted, .. }) in
+        table.targets.iter().enumerate()
+    {
+        let not_null = if *not_null { " NOT NULL" } else { "" };
+        let clause = match omitted {
+            Omitted::RowNumber => {
+                " GENERATED BY DEFAULT AS IDENTITY (BIT_REVERSED_POSITIVE) HIDDEN".into()
             }
-            (_, true) => " NOT NULL",
-            (_, false) => "",
+            _ => clause(column).map_or(String::new(), |clause| format!(" {clause}")),
         };
-        text += &format!("  {} {data_type}{clauses},\n", quoted_name(name));
+        text += &format!("  {} {data_type}{not_null}{clause},\n", quoted(name));
     }
-    format!("{text}) PRIMARY KEY ({})", quoted_name(&table.targets[table.key[0]].name))
+    text.extend(synonym.map(|name| format!("  SYNONYM ({}),\n", quoted(name))));
+    let key: Vec<String> =
+        table.key.iter().map(|column| quoted(&table.targets[*column].name)).collect();
+    format!("{text}) PRIMARY KEY ({})", key.join(", "))
 }

@@ -1,6 +1,6 @@
 //! Makes the column names of a new table from the names in a file.
 
-use crate::columns::identifier;
+use crate::columns::{identifier, native_identifier};
 use crate::file::cells::shortened;
 use crate::file::document::{Content, Document};
 use crate::file::layout;
@@ -9,6 +9,7 @@ use crate::options::{Format, Quote};
 use crate::values::guess::is_data;
 use meridian_command::input::Lines;
 use sql::Type;
+use sql::catalog::quoted_name;
 use std::collections::HashSet;
 
 /// The most columns that a table can have, less one for its key.
@@ -22,17 +23,21 @@ pub struct Named {
 
 pub struct NewColumn {
     pub name: String,
+    /// The name in ASCII, if `name` has other letters.
+    pub synonym: Option<String>,
     /// The type, if the file declares one.
     pub declared: Option<Type>,
     /// Whether the header has no name for the column.
     pub is_unnamed: bool,
 }
 
-pub fn of(document: &Document, format: &Format) -> Result<Named, String> {
+pub fn of(document: &Document, format: &Format, keeps_script: bool) -> Result<Named, String> {
     let named = match document.read(format)?.content {
-        Content::Text(lines) => of_header(lines, format.clone())?,
-        Content::Sheet(lines) => of_header(lines, format.of_sheet())?,
-        Content::Objects(objects) => of_objects(objects, format.clone())?,
+        Content::Text(lines) => of_header(lines, format.clone(), 0, keeps_script)?,
+        Content::Sheet(lines) => {
+            of_header(lines, format.of_sheet(), document.width(), keeps_script)?
+        }
+        Content::Objects(objects) => of_objects(objects, format.clone(), keeps_script)?,
     };
     match named.columns.len() {
         0 => Err("has no columns\nHint: in JSON, each row must be an object: {\"id\":1}".into()),
@@ -45,7 +50,13 @@ fn too_many() -> String {
     format!("has more than {COLUMNS_MAX} columns")
 }
 
-fn of_header(mut lines: Lines, mut format: Format) -> Result<Named, String> {
+/// The rows of a sheet have up to `width` cells, whatever its header has.
+fn of_header(
+    mut lines: Lines,
+    mut format: Format,
+    width: usize,
+    keeps_script: bool,
+) -> Result<Named, String> {
     format.no_header |= !format.columns.is_empty() && !format.header;
     let (dialect, first) = layout::guess(&mut lines, &format)?;
     if !format.header
@@ -67,14 +78,18 @@ fn of_header(mut lines: Lines, mut format: Format) -> Result<Named, String> {
         written = (1..=written.len()).map(|number| format!("column_{number}")).collect();
     }
     let is_listed = !format.columns.is_empty();
+    if !is_listed && written.len() < width && width <= COLUMNS_MAX {
+        written.resize(width, String::new());
+    }
     format.columns = assign(&written, &format.map)?;
+    let synonyms = restore_script(&mut format.columns, &written, &format.map, keeps_script);
     let mut columns = Vec::new();
-    for (name, written) in format.columns.iter_mut().zip(written) {
+    for ((name, written), synonym) in format.columns.iter_mut().zip(written).zip(synonyms) {
         let is_unnamed = written.trim().is_empty();
         if is_unnamed && is_listed {
             name.clear();
         } else if !name.is_empty() {
-            columns.push(NewColumn { name: name.clone(), declared: None, is_unnamed });
+            columns.push(NewColumn { name: name.clone(), synonym, declared: None, is_unnamed });
         }
     }
     format.map.clear();
@@ -85,7 +100,11 @@ fn of_header(mut lines: Lines, mut format: Format) -> Result<Named, String> {
     Ok(Named { format, columns })
 }
 
-fn of_objects(mut objects: Box<dyn Objects>, mut format: Format) -> Result<Named, String> {
+fn of_objects(
+    mut objects: Box<dyn Objects>,
+    mut format: Format,
+    keeps_script: bool,
+) -> Result<Named, String> {
     let declared = objects.declared();
     let mut written: Vec<String> = declared.iter().map(|(name, _)| name.clone()).collect();
     let mut seen = HashSet::new();
@@ -100,9 +119,11 @@ fn of_objects(mut objects: Box<dyn Objects>, mut format: Format) -> Result<Named
     // A Parquet file does not declare a column that it cannot read.
     let is_unread = |(from, to): &(String, String)| to.is_empty() && !written.contains(from);
     let (unread, map): (Vec<_>, Vec<_>) = format.map.into_iter().partition(is_unread);
-    let names = assign(&written, &map)?;
+    let mut names = assign(&written, &map)?;
+    let synonyms = restore_script(&mut names, &written, &map, keeps_script);
     let column = |(index, name): (usize, &String)| NewColumn {
         name: name.clone(),
+        synonym: synonyms[index].clone(),
         declared: declared.get(index).map(|(_, data_type)| *data_type),
         is_unnamed: false,
     };
@@ -147,6 +168,30 @@ fn assign(written: &[String], map: &[(String, String)]) -> Result<Vec<String>, S
         taken.insert(names[index].clone());
     }
     Ok(names)
+}
+
+/// Gives the columns the letters that [`assign`] has dropped. Returns the names that this replaces.
+fn restore_script(
+    names: &mut [String],
+    written: &[String],
+    map: &[(String, String)],
+    keeps_script: bool,
+) -> Vec<Option<String>> {
+    let mut taken: HashSet<String> = HashSet::new();
+    let restore = |(name, written): (&mut String, &String)| {
+        let mapped = map.iter().find(|(from, _)| from == written.trim());
+        let native =
+            native_identifier(mapped.map_or(written, |(_, to)| to)).filter(|_| keeps_script)?;
+        let native = unused_name(&native, |name| taken.contains(name));
+        taken.insert(native.clone());
+        Some(std::mem::replace(name, native))
+    };
+    names.iter_mut().zip(written).map(restore).collect()
+}
+
+/// Spells a name for a statement.
+pub fn quoted(name: &str) -> String {
+    if name.is_ascii() { quoted_name(name).into_owned() } else { format!("`{name}`") }
 }
 
 /// Why a column would get a name. If several would, the first kind wins.

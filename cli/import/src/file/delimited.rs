@@ -16,6 +16,8 @@ pub struct DelimitedRows {
     matched: Arc<Matched>,
     /// The positions that have no name in the header, and have had no value so far.
     unnamed: Vec<usize>,
+    /// The cells of the header, without the spaces around them.
+    header_names: Vec<String>,
     is_sheet: bool,
     /// Whether a quote may be an ordinary character, as in most files with tabs.
     doubts_quotes: bool,
@@ -40,7 +42,9 @@ impl DelimitedRows {
             })?;
         let is_unnamed =
             |index: &usize| format.columns.is_empty() && layout.names[*index].trim().is_empty();
+        let header = layout.header.iter().flat_map(|header| header.cells.iter());
         let rows = DelimitedRows {
+            header_names: header.map(|cell| cell.text.trim().to_owned()).collect(),
             records: Records::new(lines, layout.dialect),
             columns: columns.clone(),
             matched: Arc::new(matched),
@@ -128,6 +132,10 @@ impl DelimitedRows {
             if self.is_sheet && is_empty || found != width && record.cells.filled() == 0 {
                 continue;
             }
+            if found == 1 && width > 1 && record.raw.trim_end() == "```" {
+                remarks.add("skipped, because it closes a block of Markdown", record.line);
+                continue;
+            }
             if self.repeats_header(&record, remarks)? {
                 continue;
             }
@@ -135,7 +143,8 @@ impl DelimitedRows {
             let reason = if self.doubts_quotes && self.swallows_rows(&record) {
                 Some(swallowed(&record))
             } else {
-                let has_more = record.cells.iter().skip(width).any(|cell| !cell.is_blank());
+                let has_more =
+                    found > width && record.cells.iter().skip(width).any(|cell| !cell.is_blank());
                 (found < width || has_more).then(|| count(found, width))
             };
             let Record { line, raw, cells, .. } = record;
@@ -185,11 +194,12 @@ impl DelimitedRows {
     /// Whether a record is the header again, as in files that were joined.
     fn repeats_header(&self, record: &Record, remarks: &Remarks) -> Result<bool, ReadError> {
         let Some(header) = &self.layout.header else { return Ok(false) };
-        let is_same = |(a, b): (Cell<'_>, Cell<'_>)| {
-            let a = a.text.trim_start_matches('\u{feff}').trim().trim_matches('"');
-            a.eq_ignore_ascii_case(b.text.trim())
+        let is_same =
+            |(a, b): (Cell<'_>, Cell<'_>)| bare(a.text).eq_ignore_ascii_case(b.text.trim());
+        let is_name = |cell: Cell<'_>| {
+            let text = bare(cell.text);
+            self.header_names.iter().any(|name| text.eq_ignore_ascii_case(name))
         };
-        let is_name = |cell: Cell<'_>| header.cells.iter().any(|name| is_same((cell, name)));
         if !record.cells.iter().all(is_name) || record.cells.filled() != header.cells.filled() {
             return Ok(false);
         }
@@ -230,6 +240,11 @@ impl DelimitedRows {
         let BadLine { line, reason, .. } = bad;
         ReadError::Row(RejectedRow { line: line.number, raw: line.text, column, reason })
     }
+}
+
+/// Removes what a name has around it at the start of a second file.
+fn bare(text: &str) -> &str {
+    text.trim_start_matches('\u{feff}').trim().trim_matches('"')
 }
 
 fn swallowed(record: &Record) -> String {

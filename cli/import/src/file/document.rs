@@ -19,9 +19,9 @@ const UNREAD: &[(&[u8], &str, &str)] = &[
     (b"ARROW1\0\0", "an Arrow file", "export it as Parquet or CSV"),
     (b"Obj\x01", "an Avro file", "export it as JSON lines: avro-tools tojson FILE"),
     (
-        b"SQLite format 3\0",
-        "an SQLite database",
-        "sqlite3 -header -csv FILE 'SELECT * FROM t' > t.csv",
+        crate::sqlite::MAGIC,
+        "a SQLite database",
+        "--create imports its tables, from a file that is not compressed",
     ),
     (b"%PDF", "a PDF document", "save the table as CSV"),
     (b"\x28\xb5\x2f\xfd", "compressed with Zstandard", "decompress it: zstd -d FILE"),
@@ -41,8 +41,8 @@ enum Form {
     Text {
         is_named_json: bool,
     },
-    /// A sheet, with its description. The source is the sheet as CSV.
-    Sheet(String),
+    /// A sheet, with its description and its width. The source is the sheet as CSV.
+    Sheet(String, usize),
     Parquet,
 }
 
@@ -98,11 +98,16 @@ impl Document {
         examine(Document { source, form: if has_magic(b"PAR1") { Form::Parquet } else { text } })
     }
 
+    /// The most cells in a row of a sheet, or 0 for other documents.
+    pub fn width(&self) -> usize {
+        if let Form::Sheet(_, width) = self.form { width } else { 0 }
+    }
+
     /// Reads from the beginning.
     pub fn read(&self, format: &Format) -> Result<Reading, String> {
         match &self.form {
             Form::Text { is_named_json } => self.text(format, *is_named_json).map_err(unreadable),
-            Form::Sheet(description) => {
+            Form::Sheet(description, _) => {
                 let (bytes, progress) = self.source.read().map_err(unreadable)?;
                 let content = Content::Sheet(skip(Lines::new(bytes), format).map_err(unreadable)?);
                 Ok(Reading { content, progress, description: description.clone() })
@@ -127,7 +132,8 @@ impl Document {
         let encoding = encoding.name();
         let start = lines.peek()?.trim_ascii_start();
         let first_line = start.split(|byte| matches!(byte, b'\n' | b'\r')).next();
-        let is_open = first_line.is_some_and(|line| line.trim_ascii_end() == b"{");
+        let is_open = first_line
+            .is_some_and(|line| line.trim_ascii_end() == b"{" || spans_lines(start, line));
         let is_array = start
             .strip_prefix(b"[")
             .is_some_and(|rest| matches!(rest.trim_ascii_start(), [] | [b'{' | b']', ..]));
@@ -159,8 +165,8 @@ fn first_sheet<T>(
     let mut workbook = Workbook::open(source.whole().map_err(unreadable)?)?;
     let mut refusal = None;
     for name in workbook.choose(format.sheet.as_deref())? {
-        let Some(text) = workbook.csv(&name)? else { continue };
-        let form = Form::Sheet(workbook.describe(&name));
+        let Some((text, width)) = workbook.csv(&name)? else { continue };
+        let form = Form::Sheet(workbook.describe(&name), width);
         match examine(Document { source: Source::of(text), form }) {
             Ok(found) => return Ok(found),
             Err(reason) => refusal.get_or_insert(format!("{}: {reason}", workbook.describe(&name))),
@@ -177,6 +183,16 @@ fn first_line_ends_with_cr(start: &[u8]) -> bool {
         !is_quoted && matches!(byte, b'\r' | b'\n')
     });
     end.is_some_and(|end| matches!(start[end..], [b'\r', next, ..] if next != b'\n'))
+}
+
+/// Whether the first line begins an object that further lines continue.
+fn spans_lines(start: &[u8], first_line: &[u8]) -> bool {
+    let first =
+        |text| serde_json::Deserializer::from_slice(text).into_iter::<IgnoredAny>().next()?.err();
+    start.starts_with(b"{")
+        && first_line.len() < start.trim_ascii_end().len()
+        && first(first_line).is_some_and(|error| error.is_eof())
+        && first(start).is_none_or(|error| error.is_eof())
 }
 
 /// Whether a text begins like JSON whose values are not objects. As CSV, it would lose rows.

@@ -65,8 +65,29 @@ fn first_wide(records: &[Record]) -> Option<usize> {
         records.get(at + 1).is_some_and(|next| next.cells.filled() == 0)
             && records[at].cells.filled() < usual
     };
-    (0..records.len())
-        .find(|at| is_wide(&records[*at]) && !is_above_gap(*at) && !names_groups(&records[*at..]))
+    (0..records.len()).find(|at| {
+        is_wide(&records[*at])
+            && !is_above_gap(*at)
+            && !names_groups(&records[*at..])
+            && !is_title(&records[*at..], usual)
+    })
+}
+
+/// Whether the first record has fewer cells than `usual`, and the first full one names columns of
+/// numbers or dates. If both are as long, one such name could be a word in a row.
+fn is_title(records: &[Record], usual: usize) -> bool {
+    let Some(at @ 1..) = records.iter().position(|of| of.cells.filled() >= usual) else {
+        return false;
+    };
+    let (title, header, below) = (&records[0].cells, &records[at].cells, &records[at + 1..]);
+    let names_data = |(index, cell): &(usize, Cell<'_>)| {
+        !is_missing(cell.text.trim())
+            && below.iter().any(|row| row.cells.iter().nth(*index).is_some_and(is_data))
+    };
+    let needed = if title.spans.len() < header.spans.len() { 1 } else { 2 };
+    title.iter().nth(header.spans.len() - 1).is_none_or(Cell::is_blank)
+        && !header.iter().any(is_data)
+        && header.iter().enumerate().filter(names_data).count() >= needed
 }
 
 /// Whether the first record lacks several names, and the second looks like the header too.
@@ -92,10 +113,12 @@ fn lacks_only_first_names(record: &Record) -> bool {
 /// Whether a line names no column of numbers or dates, and has a sign of a row: a missing value in
 /// such a column, or a text that its column repeats.
 fn resembles_rows(line: &Record, below: &[Record]) -> bool {
+    let rows: Vec<&Record> =
+        below.iter().filter(|row| row.cells.texts() != line.cells.texts()).collect();
     let mut has_sign = false;
     for (index, cell) in line.cells.iter().enumerate() {
-        let rows = below.iter().filter(|row| row.cells.text != line.cells.text);
-        let column: Vec<Cell<'_>> = rows.filter_map(|row| row.cells.iter().nth(index)).collect();
+        let column: Vec<Cell<'_>> =
+            rows.iter().filter_map(|row| row.cells.iter().nth(index)).collect();
         if !column.iter().copied().any(is_data) {
             has_sign |= !cell.is_blank() && column.contains(&cell);
         } else if is_missing(cell.text.trim()) {

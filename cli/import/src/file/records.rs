@@ -115,6 +115,9 @@ impl Records {
             cells.push(Kind::Bare, first.content());
             return Ok(Some(Record { line: first.number, raw: first.text, cells, breaks: 0 }));
         }
+        if let Some(cells) = self.cut_plain(&first) {
+            return Ok(Some(Record { line: first.number, raw: first.text, cells, breaks: 0 }));
+        }
         let mut record = Record { line: first.number, ..Record::default() };
         // Most cells have at least three characters and a separator.
         record.cells.spans.reserve((first.text.len() / 4).min(CELLS_RESERVED_MAX));
@@ -145,6 +148,27 @@ impl Records {
         record.breaks = lines.len() as u64 - 1;
         record.cells.text = String::from_utf8_lossy(&self.output[..cutting.written]).into_owned();
         Ok(Some(record))
+    }
+
+    /// Cuts a whole line without quotes, which needs no parser.
+    fn cut_plain(&self, line: &Line) -> Option<Cells> {
+        let Dialect { delimiter, quote, skips_blanks, .. } = self.dialect;
+        let text = line.text.strip_suffix('\n').filter(|_| !line.is_damaged && !skips_blanks)?;
+        let text = text.strip_suffix('\r').unwrap_or(text);
+        let bytes = text.as_bytes();
+        if memchr::memchr2(b'\r', quote.unwrap_or(b'\r'), bytes).is_some() {
+            return None;
+        }
+        let mut spans = Vec::with_capacity(memchr::memchr_iter(delimiter, bytes).count() + 1);
+        let mut start = 0;
+        for (at, byte) in bytes.iter().enumerate() {
+            if *byte == delimiter {
+                spans.push((start..at, Kind::Bare));
+                start = at + 1;
+            }
+        }
+        spans.push((start..bytes.len(), Kind::Bare));
+        Some(Cells { text: text.to_owned(), spans })
     }
 
     /// Rejects the first line of a record, and puts the remaining lines back.

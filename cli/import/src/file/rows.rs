@@ -23,6 +23,7 @@ pub struct Input {
 /// One reading of an [`Input`].
 pub struct Rows {
     reader: Reader,
+    omit_lines: Vec<u64>,
     /// The format and the layout, so that the user can notice a wrong guess.
     pub description: String,
     pub progress: Progress,
@@ -46,6 +47,11 @@ pub struct RawRow {
 }
 
 impl RawRow {
+    /// Whether the row has cells, and all are blank.
+    pub fn is_blank(&self) -> bool {
+        !self.cells.spans.is_empty() && self.cells.iter().all(Cell::is_blank)
+    }
+
     /// The cells that are not skipped, each with the position of its column.
     pub fn cells(&self) -> impl Iterator<Item = (usize, Cell<'_>)> {
         let columns = self.matched.column_indexes.iter();
@@ -142,16 +148,29 @@ impl Input {
                 Reader::Delimited(Box::new(rows))
             }
         };
-        Ok(Rows { reader, description, progress, remarks: Remarks::default() })
+        Ok(Rows {
+            reader,
+            omit_lines: self.format.omit_lines.clone(),
+            description,
+            progress,
+            remarks: Remarks::default(),
+        })
     }
 }
 
 impl Rows {
     /// Returns the next row, or `None` at the end of the file.
     pub fn next(&mut self) -> Result<Option<RawRow>, ReadError> {
-        match &mut self.reader {
-            Reader::Delimited(rows) => rows.next(&self.remarks),
-            Reader::Objects(rows) => rows.next(&self.remarks),
+        loop {
+            let row = match &mut self.reader {
+                Reader::Delimited(rows) => rows.next(&self.remarks),
+                Reader::Objects(rows) => rows.next(&self.remarks),
+            };
+            match row {
+                Ok(Some(RawRow { line, .. })) | Err(ReadError::Row(RejectedRow { line, .. }))
+                    if self.omit_lines.contains(&line) => {}
+                other => return other,
+            }
         }
     }
 

@@ -51,12 +51,14 @@ impl Workbook {
         }
     }
 
-    /// Writes a sheet to a temporary file. Returns `None` if it has no values.
-    pub fn csv(&mut self, name: &str) -> Result<Option<File>, String> {
+    /// Writes a sheet to a temporary file. Also returns the most cells in a row.
+    /// Returns `None` if the sheet has no values.
+    pub fn csv(&mut self, name: &str) -> Result<Option<(File, usize)>, String> {
         let damaged = |error: XlsxError| format!("sheet {name} cannot be read: {error}");
         let mut cells = self.file.worksheet_cells_reader(name).map_err(damaged)?;
         let mut out = BufWriter::new(tempfile::tempfile().map_err(unreadable)?);
         let mut last: Option<(u32, u32)> = None;
+        let mut width = 0;
         while let Some(cell) = cells.next_cell_with_formula().map_err(damaged)? {
             let (row, column) = cell.pos;
             if let (DataRef::Empty, Some(formula)) = (&cell.value, &cell.formula) {
@@ -71,13 +73,14 @@ impl Workbook {
                 return Err(format!("sheet {name} cannot be read: a cell has an invalid position"));
             }
             let (last_row, last_column) = last.replace((row, column)).unwrap_or((0, 0));
+            width = width.max(column as usize + 1);
             let commas = if row == last_row { column - last_column } else { column };
             let gap = "\n".repeat((row - last_row) as usize) + &",".repeat(commas as usize);
             write!(out, "{gap}{text}").map_err(unreadable)?;
         }
         writeln!(out).map_err(unreadable)?;
         let file = out.into_inner().map_err(|error| unreadable(error.into_error()))?;
-        Ok(last.map(|_| file))
+        Ok(last.map(|_| (file, width)))
     }
 }
 

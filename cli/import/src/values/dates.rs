@@ -171,6 +171,12 @@ pub fn since_epoch(text: &str, unit: EpochUnit) -> Option<String> {
         EpochUnit::Seconds => 1_000_000_000,
         EpochUnit::Milliseconds => 1_000_000,
         EpochUnit::Microseconds => 1_000,
+        EpochUnit::Spreadsheet => {
+            // Spreadsheets disagree about the days before March 1900.
+            let days = text.parse::<f64>().ok().filter(|days| *days >= 61.0)?;
+            let millis = ((days - 25_569.0) * 86_400_000.0).round();
+            return since_epoch(&millis.to_string(), EpochUnit::Milliseconds);
+        }
     };
     let billionths = sql::numeric::parse(text, sql::numeric::Digits::Exact).ok()?;
     let nanos = billionths.checked_mul(nanos_per_unit)? / 1_000_000_000;

@@ -3,8 +3,9 @@
 use super::dates::{Moment, ORDERS};
 use super::numbers::{self, Notation, Number};
 use super::parser::{USUAL_NULLS, truth};
+use super::shape::Shape;
 use crate::columns::Target;
-use crate::file::cells::{Cell, Kind};
+use crate::file::cells::{Cell, Kind, shortened};
 use crate::options::ValueFormat;
 use sql::{Element, Type, Value};
 
@@ -27,6 +28,9 @@ const CANDIDATES: [Type; 12] = [
 /// The most digits that every FLOAT64 keeps, and the most that the text of one has.
 const FLOAT_DIGITS: (usize, usize) = (15, 17);
 
+/// The cells that decide whether a column of text nearly has another type.
+const EXAMINED_CELLS: u32 = 200;
+
 /// The types that all cells of a column fit so far.
 #[derive(Clone, Debug)]
 pub struct TypeGuess {
@@ -36,54 +40,88 @@ pub struct TypeGuess {
     has_nan: bool,
     /// The currency or percent sign of the numbers so far.
     unit: Option<&'static str>,
-    /// The first text, such as `NA`, that is NULL unless the column is a STRING.
-    pub null_text: Option<&'static str>,
-}
-
-impl Default for TypeGuess {
-    fn default() -> TypeGuess {
-        let possible = CANDIDATES.to_vec();
-        TypeGuess {
-            possible,
-            has_values: false,
-            has_nested: false,
-            has_nan: false,
-            unit: None,
-            null_text: None,
-        }
-    }
+    /// The texts, such as `NA`, that are NULL unless the column is a STRING.
+    pub null_texts: Vec<&'static str>,
+    prefers_comma: bool,
+    /// A bit for each shape that has been examined, as a string of JSON and otherwise.
+    shapes: u16,
+    /// The cell that has made the column text, with its line.
+    obstacle: Option<(u64, String)>,
+    /// How many cells look like numbers, dates or booleans, and how many do not.
+    looks: (u32, u32),
 }
 
 impl TypeGuess {
     /// `prefers_comma` says whether `1,250` has decimals, unless other cells show the opposite.
-    pub fn add(&mut self, cell: Cell<'_>, options: &ValueFormat, prefers_comma: bool) {
+    pub fn new(prefers_comma: bool) -> TypeGuess {
+        TypeGuess {
+            possible: CANDIDATES.to_vec(),
+            has_values: false,
+            has_nested: false,
+            has_nan: false,
+            unit: None,
+            null_texts: Vec::new(),
+            prefers_comma,
+            shapes: 0,
+            obstacle: None,
+            looks: (0, 0),
+        }
+    }
+
+    /// Adds a cell of this shape.
+    pub fn add(&mut self, cell: Cell<'_>, shape: Option<Shape>, line: u64, options: &ValueFormat) {
+        let bit: u16 =
+            shape.map_or(0, |shape| 1 << (2 * shape as u16 + u16::from(cell.kind == Kind::Text)));
+        let is_counted = self.looks.0 + self.looks.1 < EXAMINED_CELLS;
+        if !is_counted && (self.shapes & bit != 0 || self.possible.is_empty()) {
+            return;
+        }
         let text = cell.text.trim();
         if text.is_empty() || options.null.iter().any(|null| null == text) {
             return;
         }
         if let Some(null) = USUAL_NULLS.iter().find(|null| **null == text) {
-            self.null_text.get_or_insert(null);
+            if !self.null_texts.contains(null) {
+                self.null_texts.push(null);
+            }
         } else if (cell.kind, text) == (Kind::Word, "NaN") {
             self.has_nan = true;
         } else {
-            self.has_values = true;
-            self.has_nested |= cell.kind == Kind::Nested;
-            self.possible.retain(|candidate| suggests(cell, *candidate, prefers_comma));
-            if self
-                .possible
-                .iter()
-                .any(|of| matches!(of, Type::Int64 | Type::Float64 | Type::Numeric))
-                && let Some(unit) = Number::of(text).unit
-                && *self.unit.get_or_insert(unit) != unit
-            {
-                self.possible.clear();
+            self.shapes |= bit;
+            self.narrow(cell, line);
+            if is_counted && (self.obstacle.is_none() || looks_typed(cell)) {
+                self.looks.0 += 1;
+            } else if is_counted {
+                self.looks.1 += 1;
             }
         }
     }
 
+    fn narrow(&mut self, cell: Cell<'_>, line: u64) {
+        let text = cell.text.trim();
+        self.has_values = true;
+        self.has_nested |= cell.kind == Kind::Nested;
+        self.possible.retain(|candidate| suggests(cell, *candidate, self.prefers_comma));
+        if self.possible.iter().any(|of| matches!(of, Type::Int64 | Type::Float64 | Type::Numeric))
+            && let Some(unit) = Number::of(text).unit
+            && *self.unit.get_or_insert(unit) != unit
+        {
+            self.possible.clear();
+        }
+        if matches!(self.possible[..], [] | [Type::Json]) {
+            self.obstacle.get_or_insert_with(|| (line, shortened(text)));
+        }
+    }
+
+    /// The line and the cell that make a column text, if half of its cells look like another type.
+    pub fn obstacle(&self) -> Option<&(u64, String)> {
+        let is_text = matches!(self.data_type(), Type::String(_));
+        self.obstacle.as_ref().filter(|_| is_text && self.looks.0 >= self.looks.1)
+    }
+
     /// Whether all cells are empty.
     pub fn is_empty(&self) -> bool {
-        !self.has_values && !self.has_nan && self.null_text.is_none()
+        !self.has_values && !self.has_nan && self.null_texts.is_empty()
     }
 
     pub fn data_type(&self) -> Type {
@@ -93,6 +131,15 @@ impl TypeGuess {
             _ => Type::String(None),
         }
     }
+}
+
+/// Whether a cell is a boolean or a date, or has digits with at most a short unit: `12 kg`.
+fn looks_typed(cell: Cell<'_>) -> bool {
+    let unit = cell.text.trim_start_matches(|sign: char| !sign.is_alphabetic() && sign != ':');
+    let has_digits = cell.text.contains(char::is_numeric) && !unit.contains(char::is_numeric);
+    cell.kind != Kind::Text && has_digits && unit.len() <= 4
+        || is_data(cell)
+        || suggests(cell, Type::Bool, false)
 }
 
 /// Whether a cell is a number or a date, which a header seldom is.

@@ -9,4 +9,5 @@ mod error;
 pub mod guess;
 mod numbers;
 pub mod parser;
+pub mod shape;
 mod survey;

@@ -16,8 +16,12 @@ use crate::options::{JsonStrings, ValueFormat};
 use sql::{Type, Value};
 use std::cell::OnceCell;
 
-/// The texts that other programs write for a missing value.
-pub const USUAL_NULLS: [&str; 7] = ["NA", "N/A", "n/a", "#N/A", "NULL", "null", "\\N"];
+/// The texts that other programs write for a missing value, and the errors of spreadsheets.
+#[rustfmt::skip]
+pub const USUAL_NULLS: [&str; 15] = [
+    "NA", "N/A", "n/a", "#N/A", "NULL", "null", "\\N",
+    "#DIV/0!", "#VALUE!", "#REF!", "#NAME?", "#NUM!", "#NULL!", "#SPILL!", "#CALC!",
+];
 
 /// Converts a file's cells to values, according to the import options.
 pub struct CellParser {
@@ -48,7 +52,7 @@ pub fn is_null(cell: Cell<'_>, data_type: Type, options: &ValueFormat) -> bool {
             let text = cell.text.trim();
             text.is_empty()
                 || is_listed(text)
-                || options.knows_nulls
+                || options.is_for_new_table
                     && USUAL_NULLS.contains(&text)
                     && (cell.kind, data_type) != (Kind::Text, Type::Json)
         }
@@ -82,6 +86,13 @@ impl CellParser {
         let target = &self.input.columns.targets[column];
         let data_type = target.data_type;
         let text = cell.text;
+        // The commonest cell needs none of the questions below.
+        if matches!((cell.kind, data_type), (Kind::Bare, Type::Int64))
+            && let Ok(number) = text.parse()
+            && !self.options().null.iter().any(|null| null == text)
+        {
+            return Ok(Value::Int64(number));
+        }
         if (cell.kind, data_type) == (Kind::Text, Type::Json)
             && !self.has_documents(column).map_err(|error| error.to_string())?
         {
@@ -141,6 +152,9 @@ impl CellParser {
         let text = cell.text.trim();
         match (cell.kind, data_type) {
             (_, Type::Json | Type::Array(_) | Type::Interval | Type::TokenList | Type::Struct) => {
+                Ok(text.to_owned())
+            }
+            (Kind::Nested, Type::String(_)) if self.options().is_for_new_table => {
                 Ok(text.to_owned())
             }
             (Kind::Nested, _) => Err(CellError::new("it is an array or an object")),

@@ -1,0 +1,193 @@
+//! Remarks on the guesses for a new table, and on rows that may not be data.
+
+use super::pass::Origin;
+use crate::columns::Target;
+use crate::file::cells::{Cell, Kind, shortened};
+use crate::file::rows::{RawRow, RejectedRow};
+use crate::values::guess::{TypeGuess, is_data};
+use crate::values::parser::USUAL_NULLS;
+use crate::values::shape::Shape;
+use sql::{Type, Value};
+use std::ops::Range;
+
+#[rustfmt::skip]
+const TOTALS: &[&str] = &[
+    "total", "totals", "subtotal", "sum", "summe", "gesamt", "insgesamt", "totale", "totaal",
+    "summa", "suma", "razem", "итого", "всего", "合計", "合计", "总计", "합계",
+];
+/// The most rows of totals that a remark lists.
+const TOTALS_MAX: usize = 20;
+/// Parts of the names of columns with dates.
+const DATE_NAMES: &[&str] = &["date", "day", "datum", "fecha", "born", "time", "_at", "due"];
+/// The numbers that spreadsheets give to the days from 1927 to 2064, and from 2017 to 2030.
+const DAYS: Range<f64> = 10_000.0..60_000.0;
+const RECENT_DAYS: Range<f64> = 42_736.0..47_849.0;
+
+pub struct Notes {
+    pub columns: Vec<ColumnNotes>,
+    /// The line of the first row, if that has no number and no date.
+    first_without_data: Option<u64>,
+    /// The lines whose label is a word for a total.
+    totals: Vec<u64>,
+    last: Option<RawRow>,
+}
+
+#[derive(Clone, Default)]
+pub struct ColumnNotes {
+    /// The first cell in another notation than SQL's, and the first that only loses zeros or gains
+    /// a zone.
+    changed: [Option<String>; 2],
+    numbers: u64,
+    sum: f64,
+    /// The last number, with its line.
+    last: (f64, u64),
+    range: Option<(f64, f64)>,
+}
+
+impl ColumnNotes {
+    pub fn add(&mut self, cell: Cell<'_>, shape: Option<Shape>, value: &Value, line: u64) {
+        match value {
+            Value::Int64(number) => self.add_number(*number as f64, line),
+            Value::Float64(number) => self.add_number(*number, line),
+            Value::Numeric(units) => self.add_number(sql::numeric::to_float(*units), line),
+            Value::Bool(_) | Value::Date(_) | Value::Timestamp(_) | Value::Uuid(_) => {}
+            _ => return,
+        }
+        let changed = &mut self.changed[usize::from(shape.is_some())];
+        let is_kept = shape.is_some_and(|shape| shape.keeps_look(cell.text));
+        if !is_kept
+            && changed.is_none()
+            && cell.kind != Kind::Word
+            && value.to_string() != cell.text.trim()
+        {
+            *changed =
+                Some(format!("'{}' on line {line} is read as {value}", shortened(cell.text)));
+        }
+    }
+
+    fn add_number(&mut self, number: f64, line: u64) {
+        self.numbers += u64::from(number != 0.0);
+        self.sum += number;
+        self.last = (number, line);
+        let (least, most) = self.range.unwrap_or((number, number));
+        self.range = Some((least.min(number), most.max(number)));
+    }
+
+    /// Whether the number on this line is the sum of at least `terms` numbers above it.
+    fn ends_with_sum(&self, line: u64, terms: u64) -> bool {
+        let (last, last_line) = self.last;
+        last_line == line
+            && self.numbers > terms
+            && (self.sum - 2.0 * last).abs() < last.abs() * 1e-9
+    }
+
+    fn remark(&self, name: &str, guess: &TypeGuess) -> Option<String> {
+        if let Some((line, text)) = guess.obstacle() {
+            return Some(format!(
+                "column {name} stays text because of '{text}' on line {line}; --null '{text}' \
+                 reads that as NULL, and --type {name}=TYPE chooses a type"
+            ));
+        }
+        let days =
+            if DATE_NAMES.iter().any(|part| name.contains(part)) { DAYS } else { RECENT_DAYS };
+        if self.range.is_some_and(|(least, most)| days.contains(&least) && days.contains(&most))
+            && self.changed[0].is_none()
+        {
+            let wanted = if guess.data_type() == Type::Int64 { "DATE" } else { "TIMESTAMP" };
+            return Some(format!(
+                "column {name} may hold a spreadsheet's serial numbers of dates; --type \
+                 {name}={wanted} --epoch spreadsheet reads them so"
+            ));
+        }
+        let changed = self.changed.iter().flatten().next()?;
+        Some(format!(
+            "column {name} is {}: {changed}; --type {name}=STRING keeps the text",
+            guess.data_type()
+        ))
+    }
+}
+
+impl Notes {
+    pub fn new(columns: usize) -> Notes {
+        let columns = vec![ColumnNotes::default(); columns];
+        Notes { columns, first_without_data: None, totals: Vec::new(), last: None }
+    }
+
+    pub fn add_row(&mut self, row: RawRow) {
+        if self.last.is_none()
+            && !row.cells.iter().any(|cell| is_data(cell) || cell.kind == Kind::Text)
+        {
+            self.first_without_data = Some(row.line);
+        }
+        let label = row.cells.iter().find(|cell| !cell.is_blank());
+        if self.totals.len() < TOTALS_MAX && label.is_some_and(|cell| is_total(cell.text)) {
+            self.totals.push(row.line);
+        }
+        self.last = Some(row);
+    }
+
+    pub fn remarks(
+        &self,
+        targets: &[Target],
+        origins: &[Origin],
+        guesses: &[TypeGuess],
+    ) -> Vec<String> {
+        let mut remarks = null_remarks(targets, guesses);
+        let is_obstacle =
+            |line: &u64| guesses.iter().filter_map(TypeGuess::obstacle).any(|(at, _)| at == line);
+        if let Some(line) = self.first_without_data.filter(is_obstacle) {
+            remarks.push(format!(
+                "line {line} may be a row of units or a second header; --omit-lines {line} leaves \
+                 it out, and --skip-lines {} makes it the header",
+                line - 1
+            ));
+        }
+        remarks.extend(self.totals_remark());
+        for (column, Target { name, .. }) in targets.iter().enumerate() {
+            remarks.extend(match &origins[column] {
+                Origin::Cells => self.columns[column].remark(name, &guesses[column]),
+                Origin::Failure(RejectedRow { line, reason, .. }) => Some(format!(
+                    "column {name} stays text (--type {name}=TYPE chooses a type); line {line}: {reason}"
+                )),
+                Origin::File | Origin::User => None,
+            });
+        }
+        remarks
+    }
+
+    fn totals_remark(&self) -> Option<String> {
+        let last = self.last.as_ref().filter(|_| self.columns.iter().any(|of| of.numbers > 1))?;
+        // 1, 2, 3 is no sum, unless the row lacks its label.
+        let terms = if last.cells.iter().next().is_some_and(Cell::is_blank) { 2 } else { 3 };
+        let has_sum = self.columns.iter().any(|column| column.ends_with_sum(last.line, terms));
+        let label = last.cells.iter().find(|cell| !cell.is_blank());
+        let has_label = label.is_some_and(|cell| cell.text.split(' ').any(is_total));
+        let lines = self.totals.iter().chain((has_sum || has_label).then_some(&last.line));
+        let mut lines: Vec<String> = lines.map(u64::to_string).collect();
+        lines.dedup();
+        let (first, all) = (lines.first()?, lines.join(","));
+        Some(format!(
+            "line {first} may be a row of totals; --omit-lines {all} leaves such rows out"
+        ))
+    }
+}
+
+fn is_total(label: &str) -> bool {
+    let word = label.trim_matches([' ', ':', '*']);
+    word.len() <= 10
+        && word.starts_with(char::is_alphabetic)
+        && TOTALS.contains(&&word.to_lowercase()[..])
+}
+
+fn null_remarks(targets: &[Target], guesses: &[TypeGuess]) -> Vec<String> {
+    let remark = |text: &&'static str| {
+        let with_text = targets.iter().zip(guesses).filter(|(target, guess)| {
+            !matches!(target.data_type, Type::String(_)) && guess.null_texts.contains(text)
+        });
+        let names = with_text.map(|(target, _)| &target.name[..]).collect::<Vec<_>>().join(", ");
+        (!names.is_empty()).then(|| {
+            format!("'{text}' is NULL in {names}; it stays text in STRING columns, unless --null names it")
+        })
+    };
+    USUAL_NULLS.iter().filter_map(remark).collect()
+}
