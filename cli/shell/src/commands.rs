@@ -4,6 +4,7 @@ use super::screen::Screen;
 use super::source::run_file;
 use super::{
     ClockView, Next, Shell, ShellError, certificate, copy, describe, help, leaders, settings,
+    summary,
 };
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -25,6 +26,7 @@ use tokio::task::block_in_place;
 pub const COMMANDS: &str = r"\h [STATEMENT]      list the statements of SQL, or explain one
 \dt \dv \di [fl*]   list tables, views, indexes; \df [TEXT] lists functions
 \d TABLE  \d+ TABLE describe a table, its indexes and constraints; + its size
+\summarize T        profile each column; \schema [T] prints CREATE statements
 \l  \c NAME         list the databases; use another one; \conninfo shows it
 \format F           table, csv, spreadsheet, json, markdown or insert [TABLE]
 \x [on|off|auto]    print a line for each value; \null TEXT prints it for NULL
@@ -46,11 +48,11 @@ pub const COMMANDS: &str = r"\h [STATEMENT]      list the statements of SQL, or 
 
 /// Names of all commands, for completion.
 #[rustfmt::skip]
-pub const NAMES: [&str; 34] = [
+pub const NAMES: [&str; 36] = [
     "\\!", "\\?", "\\G", "\\c", "\\certificate", "\\changes", "\\clock", "\\conninfo", "\\copy", "\\d", "\\d+",
     "\\df", "\\di", "\\dt", "\\dv", "\\e", "\\echo", "\\format", "\\g", "\\gx", "\\h", "\\i", "\\l",
     "\\leaders", "\\null", "\\o", "\\pager", "\\pset", "\\q", "\\set", "\\timing", "\\unset",
-    "\\watch", "\\x",
+    "\\schema", "\\summarize", "\\watch", "\\x",
 ];
 
 /// Maximum nesting depth of scripts that run other scripts with `\i`.
@@ -80,6 +82,11 @@ impl Shell {
                 "\\leaders" => {
                     let rows = leaders::command(&self.clocks, &self.database, argument).await?;
                     self.show(&leaders::COLUMNS, rows)?;
+                }
+                "\\schema" => self.schema(unquoted(argument)).await?,
+                "\\summarize" => {
+                    let rows = summary::of(&mut self.session, argument).await?;
+                    self.show_typed(summary::headings(), rows)?;
                 }
                 "\\unset" => self.variables.unset(argument),
                 "\\dt+" => self.describe("\\d+", argument).await?,
@@ -166,6 +173,17 @@ impl Shell {
         Ok(())
     }
 
+    /// Prints the statements that create all objects, or the tables that match a pattern.
+    async fn schema(&self, pattern: &str) -> Result<(), ShellError> {
+        let statements = tokio::select! {
+            statements = describe::schema(&self.database, pattern) => statements,
+            () = ctrl_c() => return Err(ShellError::Interrupted),
+        };
+        let statements = statements.map_err(|error| ShellError::command(error.message()))?;
+        statements.iter().for_each(|statement| println!("{statement};"));
+        Ok(())
+    }
+
     /// Describes the database and the universe, for `\conninfo`.
     fn connection(&self) -> String {
         let universe = match &self.clocks {
@@ -185,9 +203,16 @@ impl Shell {
 
     /// Prints rows that a shell command produced.
     fn show(&self, names: &[&str], rows: Vec<Row>) -> Result<(), ShellError> {
+        self.show_typed(
+            names.iter().map(|name| Heading::new(*name, Type::String(None))).collect(),
+            rows,
+        )
+    }
+
+    fn show_typed(&self, headings: Vec<Heading>, rows: Vec<Row>) -> Result<(), ShellError> {
         let mut screen = Screen::new(&self.settings, None, self.is_paging.clone());
         let style = Style { hides_columns: false, ..self.settings.style() };
-        let printed = print_texts(&mut screen, style, names, rows);
+        let printed = print_table(&mut screen, style, headings, rows);
         // Ignore write errors if the user has quit the pager, because they are expected in that
         // case.
         if !screen.is_closed() {
@@ -405,10 +430,14 @@ pub(super) fn system(line: &str) -> Result<(), ShellError> {
     }
 }
 
-/// Prints a table of strings, followed by an empty line.
-fn print_texts(out: &mut Screen, style: Style, names: &[&str], rows: Vec<Row>) -> io::Result<()> {
-    let headings = names.iter().map(|name| Heading::new(*name, Type::String(None)));
-    let mut printer = Printer::new(out, style, headings.collect())?;
+/// Prints a table, followed by an empty line.
+fn print_table(
+    out: &mut Screen,
+    style: Style,
+    headings: Vec<Heading>,
+    rows: Vec<Row>,
+) -> io::Result<()> {
+    let mut printer = Printer::new(out, style, headings)?;
     rows.into_iter().try_for_each(|row| printer.row(row))?;
     printer.end()?;
     writeln!(out)

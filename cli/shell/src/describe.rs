@@ -102,6 +102,24 @@ pub async fn table(
     Ok(lines)
 }
 
+/// `\schema`: the statements for the tables that match a pattern, or without one for all objects.
+///
+/// # Errors
+/// No table matches, or the schema cannot be read.
+pub async fn schema(database: &Arc<Database>, pattern: &str) -> Result<Vec<String>, Error> {
+    let reads = database.read_only(TimestampBound::Strong).await?;
+    let dump = database.dump(&reads).await?;
+    if pattern.is_empty() {
+        return Ok(dump.of_database().concat());
+    }
+    let mut tables = dump.tables();
+    tables.retain(|table| matches(pattern, table.name()));
+    if tables.is_empty() {
+        tables.push(dump.catalog.table(&pattern.replace('`', ""))?.clone());
+    }
+    Ok(dump.of_tables(&tables).concat())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

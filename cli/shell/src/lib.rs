@@ -22,6 +22,7 @@ mod clocks;
 mod commands;
 mod copy;
 mod describe;
+mod dot;
 mod editor;
 mod help;
 mod jobs;
@@ -33,6 +34,7 @@ mod screen;
 mod script;
 mod settings;
 pub mod source;
+mod summary;
 mod variables;
 
 pub use clocks::ClockView;
@@ -150,7 +152,10 @@ impl Shell {
                 let statement = self.variables.substitute(statement);
                 self.last = Some(statement.map_err(ShellError::command)?);
             }
-            return self.command(&text).await;
+            return match dot::translate(text).map_err(ShellError::command)? {
+                Some(text) => self.command(&text).await,
+                None => Ok(Next::Continue),
+            };
         }
         self.statement(&text).await?;
         Ok(Next::Continue)

@@ -26,16 +26,20 @@ impl Piece {
 
     /// Whether the piece is a shell command such as `\d`.
     pub fn is_command(&self) -> bool {
-        self.text.starts_with('\\')
+        is_command(&self.text)
     }
+}
+
+fn is_command(text: &str) -> bool {
+    matches!(text.as_bytes(), [b'\\', ..] | [b'.', b'a'..=b'z', ..])
 }
 
 /// Collects lines until statements are complete.
 ///
-/// A line that starts with a backslash is a command. Within an incomplete statement, only the
-/// commands in `TAILS` are recognised, and they end the statement. A statement also ends at a
-/// semicolon outside strings, quoted names and comments. Each line is scanned once, so the running
-/// time is linear in the length of the script.
+/// A line that starts with a backslash, or with a dot and a letter, is a command. Within an
+/// incomplete statement, only the commands in `TAILS` are recognised, and they end the statement. A
+/// statement also ends at a semicolon outside strings, quoted names and comments. Each line is
+/// scanned once, so the running time is linear in the length of the script.
 #[derive(Debug, Default)]
 pub struct Splitter {
     /// Text without a terminating semicolon.
@@ -54,7 +58,7 @@ impl Splitter {
         if !self.is_pending() {
             self.clear();
             self.pending_line = self.lines;
-            if line.trim_start().starts_with('\\') {
+            if is_command(line.trim_start()) {
                 return vec![command(line, self.lines, None)];
             }
         }
