@@ -9,6 +9,8 @@ use crate::googlesql::conversions::convert;
 use crate::googlesql::{legacy, syntax};
 use crate::parse::aggregates::is_aggregate;
 use crate::parse::chains::check_depth;
+use crate::parse::forms;
+use crate::strict::refusal;
 use engine::tree::{Col, Expr, SubqueryKind};
 use scalar::Type;
 use scalar::order::Comparison;
@@ -43,6 +45,16 @@ impl Binder<'_> {
             return self.expr(&call);
         }
         match expr {
+            E::Function(call) if call.name.to_string().eq_ignore_ascii_case("GROUPING") => {
+                self.grouping(call)
+            }
+            E::Identifier(name)
+                if name.value.eq_ignore_ascii_case("LOCALTIMESTAMP")
+                    && self.find(std::slice::from_ref(name))?.is_none() =>
+            {
+                self.refuse_if_strict("LOCALTIMESTAMP", "write CURRENT_TIMESTAMP()")?;
+                syntax::bind(self, &forms::call("CURRENT_TIMESTAMP", Vec::new()))
+            }
             E::Identifier(name) => {
                 let is_function =
                     BARE_FUNCTIONS.iter().any(|bare| name.value.eq_ignore_ascii_case(bare));
@@ -94,6 +106,11 @@ impl Binder<'_> {
                 None => syntax::bind(self, expr),
             },
         }
+    }
+
+    /// Reports a feature that Cloud Spanner lacks, and that the syntax tree alone does not show.
+    pub(crate) fn refuse_if_strict(&self, feature: &str, hint: &str) -> Result<()> {
+        if self.is_strict() { Err(refusal(feature, hint)) } else { Ok(()) }
     }
 
     /// Binds an expression that must have the type BOOL. `place` names its clause or operator.

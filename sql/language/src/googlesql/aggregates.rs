@@ -1,7 +1,7 @@
 //! Chooses the signature for a call of an aggregate function.
 
 use super::legacy::aggregates as legacy;
-use super::signature::resolve;
+use super::signature::{misuse, resolve};
 use crate::bind::Operand;
 use engine::tree::Expr;
 use scalar::aggregates::Aggregate;
@@ -25,5 +25,10 @@ pub fn aggregate(
         let message = format!("no aggregate or window function has the name {name}");
         return Err(Error::new(Code::UnknownFunction, message).with_object("function", name));
     };
+    if matches!(name, "MODE" | "PERCENTILE_DISC")
+        && operands.iter().any(|of| !of.expr.data_type.has_order())
+    {
+        return Err(misuse(name, &operands));
+    }
     resolve(name, declaration.aggregate, legacy::adapted(declaration.name, operands), zone)
 }

@@ -35,8 +35,12 @@ pub(super) fn subscript(
     of: Operand,
     index: &ast::Subscript,
 ) -> Result<Operand> {
-    let ast::Subscript::Index { index } = index else {
-        return Err(Error::unsupported(format!("`[{index}]` is not supported")));
+    let index = match index {
+        ast::Subscript::Index { index } => index,
+        ast::Subscript::Slice { lower_bound, upper_bound, stride: None } => {
+            return slice(binder, of, lower_bound.as_ref(), upper_bound.as_ref());
+        }
+        _ => return Err(Error::unsupported(format!("`[{index}]` is not supported"))),
     };
     let Some((form, position)) = position(index) else {
         if of.expr.data_type.element().is_none() {
@@ -48,6 +52,25 @@ pub(super) fn subscript(
     let operands = vec![of, binder.expr(position)?];
     let (function, arguments, result) = resolve(form.name, form.scalar, operands, binder.zone())?;
     Ok(Expr::call(function, arguments, result).into())
+}
+
+/// Binds `array[first:last]`, which counts from 1 and includes both ends.
+fn slice(
+    binder: &mut Binder<'_>,
+    array: Operand,
+    first: Option<&ast::Expr>,
+    last: Option<&ast::Expr>,
+) -> Result<Operand> {
+    let mut operands = vec![array];
+    for (end, default) in [(first, 1_i64), (last, -1)] {
+        operands.push(match end {
+            Some(end) => binder.expr(end)?,
+            None => Expr::literal(default, Type::Int64).into(),
+        });
+    }
+    let call = signature::call("LIST_SLICE", operands, binder.zone())?;
+    binder.refuse_if_strict("a slice in brackets", "write ARRAY_SLICE, which counts from 0")?;
+    Ok(call.into())
 }
 
 /// Takes `OFFSET(n)` or a similar form apart.

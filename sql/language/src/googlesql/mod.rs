@@ -14,6 +14,7 @@ pub(crate) mod search;
 mod time;
 
 pub(crate) mod legacy;
+mod standard;
 
 pub use aggregates::aggregate;
 pub use legacy::aggregates::within_group;

@@ -114,7 +114,7 @@ fn unknown(name: &str) -> Error {
     let message = format!("function `{written}` does not exist");
     let error = Error::new(Code::UnknownFunction, message).with_object("function", &written);
     let is_suggested = |declaration: &&Declaration| {
-        matches!(declaration.availability, Availability::Spanner | Availability::Extension)
+        (declaration.availability == Availability::Spanner || declaration.help.is_some())
             && declaration.binding != Binding::Subscript
             && declaration.name != name
     };

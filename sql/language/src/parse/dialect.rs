@@ -51,9 +51,15 @@ impl Dialect for GoogleSql {
     }
 
     /// The shift operators have a lower precedence than `+` and `-`, and a higher precedence than
-    /// `&`.
+    /// `&`. The arrows of JSON have the precedence of `||`, as in PostgreSQL.
     fn get_next_precedence(&self, parser: &Parser<'_>) -> Option<Result<u8, ParserError>> {
-        match parser.peek_token_ref().token {
+        match &parser.peek_token_ref().token {
+            Token::CustomBinaryOperator(sign) if sign == "&&" => {
+                Some(Ok(self.prec_value(Precedence::Pipe)))
+            }
+            Token::Arrow | Token::LongArrow | Token::CustomBinaryOperator(_) => {
+                Some(Ok(self.prec_value(Precedence::MulDivModOp)))
+            }
             Token::ShiftLeft | Token::ShiftRight => {
                 Some(Ok(self.prec_value(Precedence::PlusMinus) - 1))
             }
@@ -104,6 +110,14 @@ impl Dialect for GoogleSql {
         true
     }
 
+    fn supports_from_first_select(&self) -> bool {
+        true
+    }
+
+    fn allow_extract_single_quotes(&self) -> bool {
+        true
+    }
+
     fn supports_bitwise_shift_operators(&self) -> bool {
         true
     }
@@ -124,10 +138,10 @@ impl Dialect for GoogleSql {
         BigQueryDialect.is_identifier_part(char)
     }
 
-    /// `ON CONFLICT` and `THEN RETURN` can follow the query of an `INSERT`, so `ON` and `THEN` are
-    /// never aliases.
+    /// `ON CONFLICT`, `THEN RETURN` and `RETURNING` can follow the query of an `INSERT`, so their
+    /// first words are not aliases.
     fn is_column_alias(&self, keyword: &Keyword, parser: &mut Parser<'_>) -> bool {
-        !matches!(keyword, Keyword::ON | Keyword::THEN)
+        !matches!(keyword, Keyword::ON | Keyword::THEN | Keyword::RETURNING)
             && BigQueryDialect.is_column_alias(keyword, parser)
     }
 

@@ -67,6 +67,7 @@ fn next(text: &str) -> Result<Lexeme> {
         [b'@', b'>' | b'@', ..] => Ok(sign(text)),
         [b'@', ..] => parameter(text),
         [b'$' | b'?', ..] => foreign(text),
+        _ if text.starts_with(char::is_alphabetic) => word_or_literal(text),
         _ => Ok(sign(text)),
     }
 }
@@ -90,8 +91,11 @@ fn run_end(text: &str, start: usize, test: fn(&u8) -> bool) -> usize {
     start + text.as_bytes()[start..].iter().take_while(|byte| test(byte)).count()
 }
 
-fn is_in_word(byte: &u8) -> bool {
-    byte.is_ascii_alphanumeric() || *byte == b'_'
+/// The length of the word at the start. Beyond ASCII, only white space ends it, because many
+/// scripts need marks that are not letters.
+fn word_length(text: &str) -> usize {
+    let is_sign = |char: char| char.is_ascii() && !char.is_ascii_alphanumeric() && char != '_';
+    text.find(|char: char| is_sign(char) || char.is_whitespace()).unwrap_or(text.len())
 }
 
 fn sign(text: &str) -> Lexeme {
@@ -125,9 +129,9 @@ fn number(text: &str) -> Lexeme {
 }
 
 fn word_or_literal(text: &str) -> Result<Lexeme> {
-    let (word, rest) = text.split_at(run_end(text, 0, is_in_word));
+    let (word, rest) = text.split_at(word_length(text));
     let prefixes: &[&str] = match rest.as_bytes() {
-        [b'\'', ..] => &["", "r", "b", "rb", "br", "x", "n"],
+        [b'\'', ..] => &["", "r", "b", "rb", "br", "x", "n", "e"],
         [b'"', ..] => &["", "r", "b", "rb", "br"],
         _ => &[],
     };
@@ -145,7 +149,7 @@ fn word_or_literal(text: &str) -> Result<Lexeme> {
 /// Reads a name with or without backticks. Its length is 0 if there is none.
 fn name(text: &str) -> Result<(String, usize)> {
     if !text.starts_with('`') {
-        let end = run_end(text, 0, is_in_word);
+        let end = word_length(text);
         return Ok((text[..end].to_owned(), end));
     }
     let end = quoted_end(text.as_bytes(), 1, b'`', 1).ok_or_else(|| unterminated("quoted name"))?;
@@ -163,7 +167,7 @@ fn parameter(text: &str) -> Result<Lexeme> {
 
 /// Reads what other databases write: `?`, `$1` and `$tag$text$tag$`.
 fn foreign(text: &str) -> Result<Lexeme> {
-    let end = run_end(text, 1, |byte| is_in_word(byte) || !byte.is_ascii());
+    let end = 1 + word_length(&text[1..]);
     if !text.starts_with('$') || !text[end..].starts_with('$') {
         return Ok((Token::Placeholder(text[..end].to_owned()), end));
     }

@@ -7,10 +7,43 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 use tables::Result;
 use tables::{Error, unescape_bytes};
 
+/// The functions whose second argument can be a lambda.
+const WITH_LAMBDA: [&str; 3] = ["ARRAY_FILTER", "ARRAY_INCLUDES", "ARRAY_TRANSFORM"];
+
 pub(super) fn tokenize(sql: &str) -> Result<Vec<TokenWithSpan>> {
     let mut tokens = Vec::new();
     lexer::scan(sql, |token, _| tokens.push(token))?;
+    mark_operators(&mut tokens);
     Ok(spelling::respelled(joined(tokens)))
+}
+
+/// Makes `&&` and the `->` of JSON custom operators. The parser would refuse the first, and take
+/// the second for a lambda. Only the first arrow of an argument that can be a lambda stays.
+fn mark_operators(tokens: &mut [TokenWithSpan]) {
+    #[derive(Default)]
+    struct Brackets {
+        takes_lambda: bool,
+        expects_arrow: bool,
+    }
+    let (mut inner, mut outer) = (Brackets::default(), Vec::new());
+    let mut takes_lambda = false;
+    for TokenWithSpan { token, .. } in tokens.iter_mut().filter(|token| !is_blank(token)) {
+        match token {
+            Token::LParen | Token::LBracket => {
+                outer.push(inner);
+                inner = Brackets { takes_lambda, expects_arrow: false };
+            }
+            Token::RParen | Token::RBracket => inner = outer.pop().unwrap_or_default(),
+            Token::Comma => inner.expects_arrow = inner.takes_lambda,
+            Token::Arrow if inner.expects_arrow => inner.expects_arrow = false,
+            Token::Arrow | Token::Overlap => {
+                *token = Token::CustomBinaryOperator(token.to_string())
+            }
+            _ => {}
+        }
+        takes_lambda = matches!(token, Token::Word(word)
+            if WITH_LAMBDA.iter().any(|name| word.value.eq_ignore_ascii_case(name)));
+    }
 }
 
 /// Joins literals in a row, as in `'a' 'b'`. Also shortens `STRUCT<>` to `STRUCT`, because the

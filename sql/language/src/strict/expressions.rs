@@ -39,6 +39,12 @@ pub(super) fn check(expr: &Expr) -> Result<()> {
             ("a string after an ARRAY type", "write the elements in brackets")
         }
         E::TypedString(literal) => return check_type(&literal.data_type),
+        E::Struct { fields, .. } => {
+            return fields.iter().try_for_each(|of| check_type(&of.field_type));
+        }
+        E::Interval(interval) if interval.leading_field.is_none() => {
+            ("an interval as text", "write the count and the unit without quotes: INTERVAL 1 DAY")
+        }
         E::Named { name, .. } => return check_ident(name),
         E::Extract { field, .. } if !is_listed(PARTS, &field.to_string()) => {
             let hint = format!("the parts are {}", PARTS.replace(' ', ", "));
@@ -72,7 +78,7 @@ fn is_common(expr: &Expr) -> bool {
     use Expr as E;
     compared(expr).is_some()
         || matches!(expr, E::Value(_) | E::Nested(_) | E::CompoundFieldAccess { .. })
-        || matches!(expr, E::Array(_) | E::Tuple(_) | E::Struct { .. } | E::Interval(_))
+        || matches!(expr, E::Array(_) | E::Tuple(_) | E::Interval(_))
         || matches!(expr, E::Subquery(_) | E::Exists { .. } | E::Case { .. } | E::Lambda(_))
         || matches!(expr, E::Extract { .. } | E::Ceil { .. } | E::Floor { .. } | E::Trim { .. })
         || matches!(expr, E::Substring { .. } | E::Collate { .. } | E::Prefixed { .. })
@@ -108,6 +114,8 @@ fn check_binary(left: &Expr, op: &BinaryOperator, right: &Expr) -> Result<()> {
             return check_operands([left, right]);
         }
         B::BitwiseAnd | B::BitwiseOr | B::BitwiseXor => return check_operands([left, right]),
+        B::Custom(sign) if sign == "&&" => "write ARRAY_INCLUDES_ANY",
+        B::Arrow | B::LongArrow | B::Custom(_) => "write doc.name, JSON_QUERY or JSON_VALUE",
         B::Modulo => "write MOD(x, y)",
         B::Spaceship => "write IS NOT DISTINCT FROM",
         _ => "write a function, such as REGEXP_CONTAINS or DIV",

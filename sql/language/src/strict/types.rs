@@ -18,7 +18,9 @@ pub(crate) fn type_of(operand: &Operand) -> Option<Type> {
 /// Checks a node that the binder has bound. `operands` are the types of the expressions that it
 /// has bound for this node.
 pub(crate) fn check(node: &ast::Expr, operands: &[Type], result: &Type) -> Result<()> {
-    use BinaryOperator::{Eq, Gt, GtEq, Lt, LtEq, Minus, NotEq, Plus};
+    use BinaryOperator::{
+        Divide, Eq, Gt, GtEq, Lt, LtEq, Minus, Multiply, NotEq, Plus, StringConcat,
+    };
     use ast::Expr as E;
     let has = |of: Type| operands.contains(&of);
     match node {
@@ -27,6 +29,14 @@ pub(crate) fn check(node: &ast::Expr, operands: &[Type], result: &Type) -> Resul
             let is_distance = operands == [Type::Date, Type::Date];
             refuse_if(is_distance, "a number of days from - on DATEs", "write DATE_DIFF")?;
             refuse_if(moves_date, "+ and - to move a DATE", "write DATE_ADD or DATE_SUB")
+        }
+        E::BinaryOp { op: Multiply | Divide, .. } if has(Type::Interval) => {
+            let has_fraction = operands.iter().any(|of| of.is_number() && *of != Type::Int64);
+            refuse_if(has_fraction, "a fraction of an INTERVAL", "multiply and divide by INT64")
+        }
+        E::BinaryOp { op: StringConcat, .. } if has(Type::String) => {
+            let is_mixed = operands.iter().any(|of| *of != Type::String);
+            refuse_if(is_mixed, "|| between STRING and another type", "write CAST(x AS STRING)")
         }
         E::BinaryOp { op: Lt | LtEq | Gt | GtEq, .. } | E::Between { .. } => {
             let hint = "compare the fields: a > x OR (a = x AND b > y)";

@@ -5,6 +5,7 @@
 
 pub(crate) mod collections;
 pub(crate) mod counts;
+pub(crate) mod discrete;
 pub(crate) mod folds;
 pub(crate) mod percentiles;
 pub(crate) mod positions;
@@ -14,6 +15,7 @@ pub(crate) mod windows;
 
 pub use collections::*;
 pub use counts::*;
+pub use discrete::*;
 pub use folds::*;
 pub use percentiles::*;
 pub use positions::*;
@@ -139,7 +141,7 @@ mod tests {
         for of in [&COUNT, &SUM, &AVG, &MIN, &ANY_VALUE, &BIT_AND, &BIT_OR, &BIT_XOR, &ARRAY_AGG] {
             check_merges(of, &[Type::Int64], &integers);
         }
-        for of in [&COUNT_DISTINCT, &FIRST_VALUE, &LAST_VALUE] {
+        for of in [&COUNT_DISTINCT, &MODE, &FIRST_VALUE, &LAST_VALUE] {
             check_merges(of, &[Type::Int64], &integers);
         }
         for position in [-3_i64, -1, 2] {

@@ -81,9 +81,7 @@ fn start(is_weighted: bool, is_descending: bool) -> Box<dyn Accumulator> {
 
 impl Percentile {
     fn extend(&mut self, points: &[Point], fraction: f64) -> Result<usize> {
-        if *self.fraction.get_or_insert(fraction) != fraction {
-            return Err(out_of_range("the fraction of a percentile must be the same in all rows"));
-        }
+        keep_fraction(&mut self.fraction, fraction)?;
         self.points.extend_from_slice(points);
         Ok(size_of_val(points))
     }
@@ -91,14 +89,7 @@ impl Percentile {
 
 impl Accumulator for Percentile {
     fn add(&mut self, arguments: &[Datum]) -> Result<usize> {
-        let fraction = match arguments.get(1 + usize::from(self.is_weighted)) {
-            None => 0.5,
-            Some(Datum::Float64(fraction)) if (0.0..=1.0).contains(fraction) => *fraction,
-            Some(other) => {
-                let message = format!("the fraction of a percentile is from 0 to 1, not {other}");
-                return Err(out_of_range(message));
-            }
-        };
+        let fraction = fraction(arguments.get(1 + usize::from(self.is_weighted)))?;
         let weight = match arguments.get(1) {
             _ if !self.is_weighted => 1.0,
             Some(Datum::Float64(weight)) if *weight > 0.0 => *weight,
@@ -136,6 +127,25 @@ impl Accumulator for Percentile {
         }
         Ok(float_result(interpolated(&points, position.max(0.0))))
     }
+}
+
+/// Reads the argument that says which percentile is wanted.
+pub(super) fn fraction(argument: Option<&Datum>) -> Result<f64> {
+    match argument {
+        None => Ok(0.5),
+        Some(Datum::Float64(fraction)) if (0.0..=1.0).contains(fraction) => Ok(*fraction),
+        Some(other) => {
+            Err(out_of_range(format!("the fraction of a percentile is from 0 to 1, not {other}")))
+        }
+    }
+}
+
+/// Stores the fraction of the first row, and compares those of later rows with it.
+pub(super) fn keep_fraction(kept: &mut Option<f64>, fraction: f64) -> Result<()> {
+    if *kept.get_or_insert(fraction) != fraction {
+        return Err(out_of_range("the fraction of a percentile must be the same in all rows"));
+    }
+    Ok(())
 }
 
 fn interpolated(points: &[Point], position: f64) -> f64 {

@@ -31,9 +31,14 @@ pub(in crate::googlesql) fn adapted(name: &str, operands: Vec<Operand>) -> Vec<O
 /// it takes its rows in any order.
 ///
 /// # Errors
-/// The function is not a percentile function.
+/// The function is neither a percentile nor the mode.
 pub fn within_group(function: &Aggregate, is_descending: bool) -> Result<&'static Aggregate> {
-    let both = [[&PERCENTILE, &PERCENTILE_DESC], [&WEIGHTED_PERCENTILE, &WEIGHTED_PERCENTILE_DESC]];
+    let both = [
+        [&PERCENTILE, &PERCENTILE_DESC],
+        [&WEIGHTED_PERCENTILE, &WEIGHTED_PERCENTILE_DESC],
+        [&PERCENTILE_DISC, &PERCENTILE_DISC_DESC],
+        [&MODE, &MODE_DESC],
+    ];
     match both.iter().find(|[ascending, _]| *ascending == function) {
         Some(directions) => Ok(directions[usize::from(is_descending)]),
         None => Err(Error::unsupported(format!("{} does not accept WITHIN GROUP", function.name))

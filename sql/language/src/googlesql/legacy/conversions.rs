@@ -2,6 +2,7 @@
 //! no conversion uses the default time zone.
 
 use crate::bind::{Form, Operand};
+use crate::googlesql::syntax::cast;
 use engine::tree::Expr;
 use scalar::Type;
 use scalar::declarations::{self, Pattern};
@@ -10,7 +11,7 @@ use tables::Error;
 use tables::Result;
 
 /// The array functions without the prefix `ARRAY`.
-const OF_ARRAYS: [&str; 3] = ["LIST_LENGTH", "LIST_MAX", "LIST_SLICE"];
+const OF_ARRAYS: [&str; 4] = ["CARDINALITY", "LIST_LENGTH", "LIST_MAX", "LIST_SLICE"];
 
 /// The functions that accept a value of any type in place of a STRING.
 const OF_ANY_TEXT: [&str; 5] =
@@ -30,6 +31,10 @@ pub(super) fn admitted(name: &str, operand: Operand) -> Result<Operand> {
     match &operand.expr.data_type {
         _ if name.starts_with("ARRAY") || OF_ARRAYS.contains(&name) => Ok(operand),
         Type::Float32 => Ok(converted(operand, &Type::Float64)),
+        Type::Numeric | Type::Uuid if name == "CONCAT_WS" => cast(operand, &Type::String, false),
+        Type::Numeric if matches!(name, "DEGREES" | "RADIANS" | "TO_TIMESTAMP") => {
+            cast(operand, &Type::Float64, false)
+        }
         of @ Type::Numeric => Err(refusal(of).with_hint("convert it with CAST(… AS FLOAT64)")),
         of @ Type::Uuid => Err(refusal(of).with_hint("convert it with CAST(… AS STRING)")),
         of @ (Type::Json | Type::Array(_) | Type::Struct(_)) => Err(refusal(of)),

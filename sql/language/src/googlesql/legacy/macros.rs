@@ -8,12 +8,17 @@ use tables::Result;
 
 /// The name of a function, its number of arguments, and its meaning for the arguments `a`, `b`, `c`.
 const MACROS: &[(&str, usize, &str)] = &[
+    ("ARRAY_TO_JSON", 1, "TO_JSON(a)"),
     ("BTRIM", 1, "TRIM(a, ' ')"),
     ("BTRIM", 2, "TRIM(a, b)"),
+    ("GEN_RANDOM_UUID", 0, "NEW_UUID()"),
     ("ISNAN", 1, "IS_NAN(a)"),
+    ("JSON_EXTRACT_PATH", 2, "a -> b"),
+    ("JSON_EXTRACT_PATH_TEXT", 2, "a ->> b"),
     ("LIST_REVERSE", 1, "ARRAY_REVERSE(a)"),
     ("POSITION", 2, "STRPOS(a, b)"),
     ("RANDOM", 0, "RAND()"),
+    ("ROW_TO_JSON", 1, "TO_JSON(a)"),
     ("SIGNUM", 1, "SIGN(a)"),
     ("TODAY", 0, "CURRENT_DATE('UTC')"),
     ("UUID", 0, "GENERATE_UUID()"),

@@ -12,10 +12,12 @@ mod names;
 mod time;
 
 pub(crate) use names::without_names;
-pub(super) use time::dated;
+pub(super) use time::{dated, part_named, zoned};
 
 use super::conversions::construct;
 use super::signature::{self, misuse};
+use super::standard;
+use super::time::operands;
 use crate::bind::{Binder, Form, Operand};
 use conversions::{converted, union};
 use engine::tree::{Expr, ExprKind};
@@ -54,7 +56,7 @@ const SPECIAL: &[(&str, Bind)] = &[
     ("NVL", first_present),
     ("NVL2", by_presence),
     ("ROW", row),
-    ("TO_CHAR", time::in_zone),
+    ("TO_CHAR", time::to_text),
     ("TO_DATE", time::of_local_time),
     ("TO_LOCAL_TIME", time::in_zone),
     ("TO_TIME", time::of_local_time),
@@ -73,8 +75,12 @@ pub(super) fn special(
         return binder.expr(&expanded).map(Some);
     }
     let Some(name) = main_name(name) else { return Ok(None) };
-    let bind = |argument: &&ast::Expr| conversions::admitted(name, binder.expr(argument)?);
-    let operands = written.iter().map(bind).collect::<Result<_>>()?;
+    let mut operands = operands(binder, &written)?;
+    if name == "GENERATE_SERIES" {
+        standard::widen_dates(binder, &mut operands)?;
+    }
+    let operands = operands.into_iter().map(|operand| conversions::admitted(name, operand));
+    let operands = operands.collect::<Result<_>>()?;
     let call = Call { name, written: &written, operands };
     let bound = match SPECIAL.iter().find(|(own, _)| *own == name) {
         Some((_, bind)) => bind(call),

@@ -17,6 +17,9 @@ use tables::{Code, Error};
 
 /// The parts of `EXTRACT`, and the names that `DATE_PART` has for them.
 const PARTS: &[(&str, &str)] = &[
+    ("MILLENNIUM", "millennium"),
+    ("CENTURY", "century"),
+    ("DECADE", "decade"),
     ("YEAR", "year years yr yrs y"),
     ("ISOYEAR", "isoyear"),
     ("QUARTER", "quarter qtr"),
@@ -46,18 +49,23 @@ pub(super) const IN_UTC: [&str; 7] = [
     "TO_TIMESTAMP_SECONDS",
 ];
 
-/// `DATE_PART(part, time)`. It is the only function here that uses the default time zone.
+/// `DATE_PART(part, time)`. It uses the default time zone.
 pub(super) fn part(call: Call<'_>) -> Result<Expr> {
     let name = call.constant(0)?.to_lowercase();
     let name = name.trim_matches(['\'', '"']);
-    let found = PARTS.iter().find(|(_, names)| names.split(' ').any(|own| own == name));
-    let (part, _) = found.ok_or_else(|| unknown(&call, name))?;
+    let part = part_named(name).ok_or_else(|| unknown(&call, name))?;
     let time = dated(time_operand(call)?.into()).expr;
     let function = extractor(&time);
     let zone = explicit_zone(&time);
     let arguments = [text(part), time].into_iter().chain(zone).collect();
-    let result = if *part == "EPOCH" { Type::Float64 } else { Type::Int64 };
+    let result = if part == "EPOCH" { Type::Float64 } else { Type::Int64 };
     Ok(Expr::call(function, arguments, result))
+}
+
+/// The part of `EXTRACT` that a name in quotes stands for.
+pub(in crate::googlesql) fn part_named(name: &str) -> Option<&'static str> {
+    let has_name = |names: &str| names.split(' ').any(|own| own.eq_ignore_ascii_case(name));
+    PARTS.iter().find(|(_, names)| has_name(names)).map(|(part, _)| *part)
 }
 
 /// `DATETRUNC(unit, time)`.
@@ -124,6 +132,16 @@ pub(super) fn from_seconds(mut call: Call<'_>) -> Result<Expr> {
     Ok(zoned(call.run(&TO_TIMESTAMP_SECONDS, Type::Timestamp), zone.as_deref().map(text)))
 }
 
+/// `TO_CHAR(time, format)`.
+pub(super) fn to_text(mut call: Call<'_>) -> Result<Expr> {
+    if call.operands.len() != 2 {
+        return Err(call.misuse());
+    }
+    let zone = zone_of(&call, 0);
+    call.operands.extend(zone.map(Operand::from));
+    call.resolve()
+}
+
 /// Passes the zone of the first argument as the last one.
 pub(super) fn in_zone(mut call: Call<'_>) -> Result<Expr> {
     call.operands.push(zone_of(&call, 0).unwrap_or_else(utc).into());
@@ -145,7 +163,8 @@ pub(super) fn in_utc(time: Expr) -> Expr {
     zoned(time, zone)
 }
 
-fn zoned(time: Expr, zone: Option<Expr>) -> Expr {
+/// Gives a result the zone of its argument.
+pub(in crate::googlesql) fn zoned(time: Expr, zone: Option<Expr>) -> Expr {
     match zone {
         Some(zone) => Expr::call(&AT_TIME_ZONE, vec![time, zone], Type::Timestamp),
         None => time,

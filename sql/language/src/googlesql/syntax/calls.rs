@@ -5,8 +5,8 @@
 
 use super::{bind_all, choices, constructors, operators, variables};
 use crate::bind::{Binder, Form, Operand};
-use crate::googlesql::signature::{self, misuse};
-use crate::googlesql::{arrays, json, legacy, search, strings, time};
+use crate::googlesql::signature::misuse;
+use crate::googlesql::{arrays, json, legacy, search, standard, strings, time};
 use crate::parse::aggregates::is_aggregate;
 use engine::tree::{Expr, ExprKind};
 use scalar::declarations::{self, Binding};
@@ -74,7 +74,7 @@ fn apply(binder: &Binder<'_>, name: &str, operands: Vec<Operand>) -> Result<Oper
             Ok(both) => operators::arithmetic(binder, &BinaryOperator::Modulo, both)?,
             Err(operands) => return Err(misuse(name, &operands)),
         },
-        _ => signature::call(name, operands, binder.zone())?,
+        _ => standard::call(binder, name, operands)?,
     };
     Ok(Operand { expr, form: if name == "ERROR" { Form::Null } else { Form::Fixed } })
 }
@@ -111,9 +111,12 @@ fn arguments<'c>(name: &str, call: &'c ast::Function) -> Result<&'c [FunctionArg
 
 /// Returns the value of an argument. The optional arguments that have names come last anyway.
 fn positional<'c>(function: &str, argument: &'c FunctionArg) -> Result<&'c ast::Expr> {
-    let is_optional = |name: &ast::Ident| {
-        ["wide_number_mode", "stringify_wide_numbers"].contains(&&name.value.to_lowercase()[..])
+    let names: &[&str] = match function {
+        "ZSTD_COMPRESS" => &["level"],
+        "ZSTD_DECOMPRESS_TO_BYTES" | "ZSTD_DECOMPRESS_TO_STRING" => &["size_limit"],
+        _ => &["wide_number_mode", "stringify_wide_numbers"],
     };
+    let is_optional = |name: &ast::Ident| names.contains(&&name.value.to_lowercase()[..]);
     match argument {
         FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) => Ok(value),
         FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), operator: _ }

@@ -1,19 +1,21 @@
-//! `CAST`, `SAFE_CAST`, and the names of types.
+//! `CAST`, `SAFE_CAST` and `::`.
 
 use super::literals;
+use super::types::Target;
 use crate::bind::{Binder, Form, Operand};
 use crate::googlesql::conversions::{construct, number};
-use crate::googlesql::time;
-use crate::parse::habits::type_like;
+use crate::googlesql::{signature, standard, time};
 use crate::strict::types::check_implicit;
 use engine::tree::{Expr, ExprKind};
-use scalar::functions::casts::{CAST, is_possible};
-use scalar::{Datum, Field, Type};
-use sqlparser::ast::{self, ArrayElemTypeDef, CastKind, DataType, ExactNumberInfo, StructField};
-use tables::Result;
-use tables::{Code, Error};
+use scalar::functions::casts::standard::FROM_TEXT;
+use scalar::functions::casts::{self, CAST, is_possible};
+use scalar::functions::json::queries::TEXT_ARROW;
+use scalar::{Datum, Function, Type};
+use sqlparser::ast::{self, CastKind, DataType};
+use tables::{Error, Result};
 
-/// Binds a cast. All spellings other than `CAST`, even `::`, return NULL where `CAST` fails.
+/// Binds a cast. With one of GoogleSQL's names of types, `::` returns NULL where `CAST` fails,
+/// because stored expressions rely on that.
 pub(super) fn bind(
     binder: &mut Binder<'_>,
     kind: &CastKind,
@@ -25,10 +27,72 @@ pub(super) fn bind(
         let of = binder.expr(of)?;
         return binder.to_proto(of, &name, &to, is_safe).map(Operand::from);
     }
-    let Operand { expr, form } = bind_as(binder, of, &named(to)?, is_safe)?;
+    let target = Target::named(to)?;
+    if target.is_foreign {
+        binder.refuse_if_strict(&format!("the type {to}"), &format!("write {}", target.of))?;
+    }
+    let is_checked = target.is_foreign || target.of == Type::Json;
+    let is_safe = is_safe && !(*kind == CastKind::DoubleColon && is_checked);
+    let Operand { expr, form } = if target.of.element().is_some() {
+        bind_as(binder, of, &target.of, is_safe)?
+    } else {
+        let of = binder.expr(of)?;
+        let of = binder.without_proto(of, &target.of, is_safe)?;
+        let read = standard_step(binder, kind, &of.expr, &target, is_safe)?;
+        cast(read.map_or(of, Operand::from), &target.of, is_safe)?
+    };
+    if let Some((function, arguments)) = target.fitting(&expr) {
+        return Ok(attempt(function, arguments, &target.of, is_safe).into());
+    }
     // A default time zone takes precedence over `AT TIME ZONE`.
     let expr = if binder.zone().is_some() { expr } else { time::in_explicit_zone(expr) };
-    Ok(Operand { expr, form })
+    Ok(Operand { expr, form: if target.is_foreign { Form::Fixed } else { form } })
+}
+
+/// The first step of a cast that GoogleSQL lacks: from or to JSON, or from a text in another
+/// notation. The texts of a column keep GoogleSQL's notation for BOOL and DATE.
+fn standard_step(
+    binder: &Binder<'_>,
+    kind: &CastKind,
+    value: &Expr,
+    target: &Target,
+    is_safe: bool,
+) -> Result<Option<Expr>> {
+    let to = &target.of;
+    let read = || attempt(&FROM_TEXT, vec![value.clone()], to, is_safe);
+    let has_notations = matches!(
+        (kind, to),
+        (CastKind::DoubleColon, Type::Bool | Type::Date | Type::Interval)
+            | (CastKind::Cast, Type::Interval)
+    );
+    Ok(match (&value.data_type, &value.kind) {
+        (Type::String, _) if *to == Type::Json => {
+            binder.refuse_if_strict("a cast to JSON", "write PARSE_JSON(x)")?;
+            Some(read())
+        }
+        (Type::Json, _) if target.is_foreign && *to != Type::Json => {
+            Some(signature::call("TO_JSON_STRING", vec![value.clone().into()], None)?)
+        }
+        _ if !has_notations => None,
+        (_, ExprKind::Literal(own @ Datum::String(text))) => {
+            let is_other = casts::cast(own, to, None).is_err();
+            let literal = standard::literal(text, to).ok().filter(|_| is_other);
+            if literal.is_some() {
+                let hint = format!("write a literal of type {to}");
+                binder.refuse_if_strict(&format!("'{text}' as {to}"), &hint)?;
+            }
+            literal
+        }
+        (_, ExprKind::Literal(_)) => None,
+        (_, ExprKind::Call(function, _)) if **function == TEXT_ARROW => Some(read()),
+        (Type::String, _) if *to == Type::Interval && !binder.is_strict() => Some(read()),
+        _ => None,
+    })
+}
+
+fn attempt(function: &'static Function, arguments: Vec<Expr>, to: &Type, is_safe: bool) -> Expr {
+    let kind = if is_safe { ExprKind::SafeCall } else { ExprKind::Call };
+    Expr { kind: kind(function, arguments), data_type: to.clone() }
 }
 
 /// Binds an expression and casts it. The elements of an array literal need no common type.
@@ -144,55 +208,4 @@ fn call(of: Expr, to: &Type, is_safe: bool) -> Result<Expr> {
         _ => ExprKind::Call(&CAST, vec![of]),
     };
     Ok(Expr { kind, data_type: to.clone() })
-}
-
-/// Returns the type that an expression names.
-pub(super) fn named(name: &DataType) -> Result<Type> {
-    Ok(match name {
-        DataType::Bool | DataType::Boolean => Type::Bool,
-        DataType::Int64 => Type::Int64,
-        DataType::Float64 => Type::Float64,
-        DataType::Float32 => Type::Float32,
-        DataType::Numeric(ExactNumberInfo::None) => Type::Numeric,
-        DataType::String(None) => Type::String,
-        DataType::Bytes(None) => Type::Bytes,
-        DataType::JSON => Type::Json,
-        DataType::Uuid => Type::Uuid,
-        DataType::Date => Type::Date,
-        DataType::Timestamp(None, _) => Type::Timestamp,
-        DataType::Interval { fields: None, precision: None } => Type::Interval,
-        DataType::Array(ArrayElemTypeDef::AngleBracket(element)) => match named(element)? {
-            Type::Array(_) => return Err(unknown(name)),
-            element => element.array(),
-        },
-        DataType::Struct(fields, _) => {
-            Type::Struct(fields.iter().map(field).collect::<Result<_>>()?)
-        }
-        DataType::String(Some(_)) | DataType::Bytes(Some(_)) | DataType::Numeric(_) => {
-            return Err(Error::unsupported(format!("{name} is not supported in a query"))
-                .with_hint("write the type without a length"));
-        }
-        other => return Err(unknown(other)),
-    })
-}
-
-/// Returns a field of `STRUCT<…>`.
-pub(super) fn field(field: &StructField) -> Result<Field> {
-    let StructField { field_name, field_type, options: None } = field else {
-        return Err(Error::unsupported("OPTIONS is not supported in a STRUCT"));
-    };
-    let name = field_name.as_ref().map(|name| name.value.clone()).unwrap_or_default();
-    Ok(Field { name, of: named(field_type)? })
-}
-
-fn unknown(name: &DataType) -> Error {
-    let error = Error::new(Code::NotAllowed, format!("type {name} does not exist"));
-    let written = name.to_string().to_uppercase();
-    if let Some(like) = written.split([' ', '(']).next().and_then(type_like) {
-        return error.with_hint(format!("use {}", like.split([' ', '(']).next().unwrap_or(like)));
-    }
-    error.with_hint(
-        "types are BOOL, INT64, FLOAT32, FLOAT64, NUMERIC, STRING, BYTES, JSON, UUID, DATE, \
-         TIMESTAMP, INTERVAL, ARRAY<…> and STRUCT<…>",
-    )
 }

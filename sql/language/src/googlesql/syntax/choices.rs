@@ -5,6 +5,7 @@ use super::{bind_all, casts, sharing};
 use crate::bind::{Binder, Form, Operand};
 use crate::googlesql::conversions::{combined_type, convert, convert_all};
 use crate::googlesql::signature::misuse;
+use crate::googlesql::standard::read_literals_among;
 use engine::tree::{Expr, ExprKind};
 use scalar::Type;
 use scalar::functions::casts::TRUTH;
@@ -84,6 +85,7 @@ struct Results {
 impl Results {
     fn new(binder: &Binder<'_>, what: &str, mut operands: Vec<Operand>) -> Result<Results> {
         binder.read_enums_among(&mut operands)?;
+        read_literals_among(binder, &mut operands)?;
         let of = combined_type(what, &operands)?;
         let is_null = operands.iter().all(|operand| matches!(operand.form, Form::Null));
         let form = if is_null { Form::Null } else { Form::Fixed };

@@ -3,6 +3,7 @@
 use super::{bind_all, literals, sharing};
 use crate::bind::{Binder, Form, Operand, plain};
 use crate::googlesql::conversions::{Mismatch, construct, convert, convert_all, find_common};
+use crate::googlesql::standard::{read_literal, read_literals_among};
 use engine::tree::{Expr, ExprKind};
 use scalar::Type;
 use scalar::functions::operators::{ANY, IS_NOT_DISTINCT};
@@ -136,6 +137,9 @@ fn among(
     column: Option<&str>,
 ) -> Result<Expr> {
     binder.read_enums(&value.expr, &mut list)?;
+    if !matches!(value.form, Form::Null) {
+        list.iter_mut().try_for_each(|of| read_literal(binder, of, &value.expr.data_type))?;
+    }
     let zone = binder.zone();
     let search = |value: Operand, list: Vec<Operand>| {
         let common = compared_type(once(&value).chain(&list), column)?;
@@ -186,6 +190,7 @@ pub(super) fn comparable<const N: usize>(
     column: Option<&str>,
 ) -> Result<[Expr; N]> {
     binder.read_enums_among(&mut operands)?;
+    read_literals_among(binder, &mut operands)?;
     let common = compared_type(operands.iter(), column)?;
     let converted = convert_all(operands.into(), &common, binder.zone())?;
     let converted: Vec<Expr> = converted.into_iter().map(plain).collect();

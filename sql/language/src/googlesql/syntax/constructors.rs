@@ -46,7 +46,7 @@ pub(super) fn structure(
     }
     let field = |(index, value): (usize, &ast::Expr)| {
         if let Some(declared) = types.get(index) {
-            let Field { name, of } = casts::field(declared)?;
+            let Field { name, of } = super::types::field(declared)?;
             return Ok((name, casts::bind_part(binder, value, &of, false)?));
         }
         let (name, value) = match value {

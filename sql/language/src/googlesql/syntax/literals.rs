@@ -1,9 +1,9 @@
 //! Literals.
 
-use super::{casts, constructors};
+use super::{constructors, types};
 use crate::bind::{Binder, Form, Operand};
 use crate::googlesql::conversions::{self, convert};
-use crate::googlesql::time;
+use crate::googlesql::{standard, time};
 use crate::parse::position;
 use engine::tree::{Expr, ExprKind};
 use scalar::functions::casts::{CAST, TRUTH, cast, is_possible};
@@ -59,7 +59,7 @@ pub(super) fn is_too_large(operand: &Operand) -> bool {
 /// Binds a literal such as `DATE '2024-01-31'`.
 pub(super) fn typed(typed: &TypedString, zone: Option<&Zone>) -> Result<Operand> {
     let TypedString { data_type, value, uses_odbc_syntax: _ } = typed;
-    let of = casts::named(data_type)?;
+    let of = types::named(data_type)?;
     let text = value.value.clone().into_string();
     // `ARRAY<INT64> '1'` has one element.
     if let (Type::Array(_), Some(text)) = (&of, &text) {
@@ -87,8 +87,8 @@ fn strictly(text: &str, of: &Type) -> Result<Datum> {
 }
 
 /// Binds the new value of a column. A number literal takes the column's type if that is NUMERIC or
-/// FLOAT32, also inside an array. So do NULL and `[]`. The row writer converts and checks all other
-/// values.
+/// FLOAT32, also inside an array. So do NULL and `[]`. The row writer converts and checks the values
+/// that [`standard::assign`] leaves.
 pub(crate) fn for_column(
     binder: &mut Binder<'_>,
     expr: &ast::Expr,
@@ -97,6 +97,7 @@ pub(crate) fn for_column(
 ) -> Result<Expr> {
     let mut operand = adapted(binder, expr, column)?;
     proto.map_or(Ok(()), |name| binder.read_enum(&mut operand, name))?;
+    standard::assign(binder, &mut operand, column)?;
     match (&operand.form, column) {
         (Form::Null, _) | (Form::EmptyArray, Type::Array(_)) => {
             convert(operand, column, binder.zone())

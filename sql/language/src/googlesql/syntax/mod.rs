@@ -9,6 +9,7 @@ mod literals;
 mod operators;
 mod patterns;
 mod quantifiers;
+mod types;
 mod variables;
 
 pub(crate) use casts::cast;
@@ -111,11 +112,10 @@ fn refusal(expr: &ast::Expr) -> Error {
     match expr {
         E::ILike { any: true, .. } => Error::unsupported("ILIKE ANY is not supported"),
         E::Collate { .. } => Error::syntax("COLLATE must follow a key of ORDER BY"),
-        E::Lambda(_) => operators::arrow(),
-        E::GroupingSets(_) | E::Cube(_) | E::Rollup(_) => Error::unsupported(
-            "ROLLUP, CUBE and GROUPING SETS are not supported",
-        )
-        .with_hint("write one GROUP BY query for each grouping, and join them with UNION ALL"),
+        E::Lambda(_) => Error::unsupported("a lambda is not supported in this place"),
+        E::GroupingSets(_) | E::Cube(_) | E::Rollup(_) => {
+            Error::unsupported("ROLLUP, CUBE and GROUPING SETS are not supported in this place")
+        }
         E::Cast { format: Some(format), .. } => {
             Error::unsupported(format!("CAST with format is not supported: {format}"))
         }

@@ -2,7 +2,7 @@
 
 use super::{casts, comparisons, literals, patterns};
 use crate::bind::{Binder, Form, Operand};
-use crate::googlesql::{signature, time};
+use crate::googlesql::{signature, standard, time};
 use engine::tree::Expr;
 use scalar::Type;
 use sqlparser::ast::{self, BinaryOperator, UnaryOperator, Value as Literal};
@@ -52,20 +52,11 @@ pub(super) fn binary(
         if is_negated { matches.map(Expr::negated) } else { matches }
     } else if *operator == BinaryOperator::Spaceship {
         comparisons::same(binder, left, right)
-    } else if *operator == BinaryOperator::Arrow {
-        Err(arrow())
     } else {
         let both = [binder.expr(left)?, binder.expr(right)?];
         apply(binder, operator, both)
     };
     bound.map(Operand::from)
-}
-
-/// The error for `->` outside a call that takes a lambda.
-pub(super) fn arrow() -> Error {
-    Error::unsupported("the operator -> is not supported").with_hint(
-        "write doc.name for JSON; only ARRAY_FILTER, ARRAY_INCLUDES and ARRAY_TRANSFORM take a lambda",
-    )
 }
 
 fn apply(binder: &Binder<'_>, operator: &BinaryOperator, mut both: [Operand; 2]) -> Result<Expr> {
@@ -83,6 +74,10 @@ fn apply(binder: &Binder<'_>, operator: &BinaryOperator, mut both: [Operand; 2])
         B::BitwiseXor | B::Xor => "^",
         B::PGBitwiseShiftLeft => "<<",
         B::PGBitwiseShiftRight => ">>",
+        B::Custom(sign) if sign == "&&" => "ARRAY_HAS_ANY",
+        B::Custom(sign) => sign.as_str(),
+        B::Arrow => "->",
+        B::LongArrow => "->>",
         B::AtArrow => "ARRAY_HAS_ALL",
         B::ArrowAt => {
             both.reverse();
@@ -99,10 +94,16 @@ pub(super) fn arithmetic(
     operator: &BinaryOperator,
     mut both: [Operand; 2],
 ) -> Result<Expr> {
+    if let (BinaryOperator::Plus, [time, step]) = (operator, &mut both)
+        && matches!(time.expr.data_type, Type::Timestamp | Type::Interval)
+    {
+        standard::read_literal(binder, step, &Type::Interval)?;
+    }
     // Here a string literal never stands for a date or a time.
     let texts = both.iter_mut().filter(|of| matches!(of.form, Form::Text));
     texts.for_each(|text| text.form = Form::Fixed);
     let types = both.each_ref().map(Operand::type_name);
+    standard::widen_dates(binder, &mut both)?;
     // `NULL / 2` is a FLOAT64. Otherwise the signature for INTERVAL would win, as it converts less.
     if let (BinaryOperator::Divide, [left, right]) = (operator, &mut both)
         && matches!((&left.form, &right.expr.data_type), (Form::Null, Type::Int64))
@@ -115,11 +116,19 @@ pub(super) fn arithmetic(
     })
 }
 
-/// Binds `||`. If one operand is a STRING, a BYTES or INTERVAL operand is cast to STRING.
+/// Binds `||`. If one operand is a STRING, the other is cast to STRING.
 fn concatenated(binder: &Binder<'_>, both: [Operand; 2]) -> Result<Expr> {
     let has = |wanted: Type| both.iter().any(|of| of.expr.data_type == wanted);
-    let both = if has(Type::String) && (has(Type::Bytes) || has(Type::Interval)) {
-        both.into_iter().map(|of| casts::cast(of, &Type::String, false)).collect::<Result<_>>()?
+    let has_text = |of: &Operand| of.expr.data_type.has_order();
+    let text = |mut of: Operand| {
+        // An enum gives its name.
+        if of.expr.data_type == Type::Int64 {
+            of = binder.without_proto(of, &Type::String, false)?;
+        }
+        casts::cast(of, &Type::String, false)
+    };
+    let both = if has(Type::String) && both.iter().all(has_text) {
+        both.into_iter().map(text).collect::<Result<_>>()?
     } else {
         Vec::from(both)
     };

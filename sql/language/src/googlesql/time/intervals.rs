@@ -3,6 +3,7 @@
 
 use crate::bind::{Binder, Operand};
 use crate::googlesql::signature::{self, misuse};
+use crate::googlesql::standard;
 use engine::tree::Expr;
 use scalar::functions::operators::ERROR;
 use scalar::functions::time::intervals::UNITS;
@@ -18,7 +19,10 @@ pub(super) fn literal(binder: &mut Binder<'_>, interval: &ast::Interval) -> Resu
     if interval.leading_precision.or(interval.fractional_seconds_precision).is_some() {
         return Err(Error::unsupported("an interval with a precision is not supported"));
     }
-    let unit = interval.leading_field.as_ref().ok_or_else(invalid)?.to_string();
+    let Some(unit) = interval.leading_field.as_ref().map(ToString::to_string) else {
+        let text = written(&interval.value, false).ok_or_else(invalid)?;
+        return standard::literal(&text, &Type::Interval);
+    };
     let Some(last) = &interval.last_field else { return counted(binder, &interval.value, &unit) };
     let text = written(&interval.value, false).ok_or_else(invalid)?;
     let read = Interval::from_numbers(&text, &unit, &last.to_string()).ok_or_else(invalid)?;

@@ -10,6 +10,7 @@ pub(super) use columns::storable;
 use super::conversions::convert;
 use super::signature::{self, misuse};
 use crate::bind::{Binder, Form, Operand};
+use crate::parse::forms;
 use engine::tree::{Expr, ExprKind};
 use scalar::functions::casts::CAST;
 use scalar::functions::time::{arithmetic::*, conversions::*, formats::*, parts};
@@ -51,6 +52,13 @@ pub(super) fn special(
 /// Binds `EXTRACT`, `INTERVAL` and `AT TIME ZONE`.
 pub(super) fn node(binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Operand> {
     Ok(Operand::from(match expr {
+        ast::Expr::Extract { field: DateTimeField::Custom(part), expr, .. } => {
+            let part = ast::Expr::value(ast::Value::SingleQuotedString(part.value.clone()));
+            return super::syntax::bind(
+                binder,
+                &forms::call("DATE_PART", vec![part, (**expr).clone()]),
+            );
+        }
         ast::Expr::Extract { field, expr, .. } => {
             extract(field, super::legacy::dated(binder.expr(expr)?))?
         }

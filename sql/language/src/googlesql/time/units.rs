@@ -1,9 +1,11 @@
 //! Calls that name a unit of time, such as `DATE_TRUNC(born, MONTH)`.
 
-use super::{castable, lenient, text, to_date};
+use super::{castable, explicit_zone, lenient, text, to_date};
 use crate::bind::{Binder, Form};
 use crate::googlesql::conversions::convert;
+use crate::googlesql::legacy::{part_named, zoned};
 use crate::googlesql::signature::misuse;
+use crate::parse::forms::quoted_unit;
 use engine::tree::Expr;
 use scalar::functions::time::calendar::*;
 use scalar::{Function, Type};
@@ -19,6 +21,12 @@ pub(super) fn call(binder: &mut Binder<'_>, name: &str, of: &[&ast::Expr]) -> Re
         "DATE_SUB" | "SUBDATE" => moved(binder, &DATE_SUB, Type::Date, of, takes_days),
         "TIMESTAMP_ADD" => moved(binder, &TIMESTAMP_ADD, Type::Timestamp, of, false),
         "TIMESTAMP_SUB" => moved(binder, &TIMESTAMP_SUB, Type::Timestamp, of, false),
+        "DATE_TRUNC"
+            if let [unit, time] = of
+                && let Some(unit) = quoted_unit(unit) =>
+        {
+            start_of(binder, unit, time)
+        }
         "DATE_TRUNC" => truncated(binder, &DATE_TRUNC, Type::Date, of),
         "TIMESTAMP_TRUNC" => truncated(binder, &TIMESTAMP_TRUNC, Type::Timestamp, of),
         "DATE_DIFF" => difference(binder, &DATE_DIFF, &Type::Date, of),
@@ -38,9 +46,7 @@ fn moved(
     takes_days: bool,
 ) -> Result<Expr> {
     let (count, unit) = match of {
-        [_, ast::Expr::Interval(step)] if step.last_field.is_none() => {
-            (&*step.value, unit_of(step))
-        }
+        [_, ast::Expr::Interval(step)] if has_one_unit(step) => (&*step.value, unit_of(step)),
         [_, days] if takes_days => (*days, "DAY".to_owned()),
         _ => return Err(malformed(function, "…, INTERVAL 1 DAY")),
     };
@@ -77,6 +83,20 @@ fn truncated(
     Ok(Expr::call(function, arguments, time))
 }
 
+/// `DATE_TRUNC('month', time)`. The result is a TIMESTAMP, and a week begins on Monday.
+fn start_of(binder: &mut Binder<'_>, name: &str, time: &ast::Expr) -> Result<Expr> {
+    let unit = part_named(name).map(|part| part.trim_end_matches('S'));
+    let Some(unit) = unit.filter(|unit| Unit::parse(unit).is_some()) else {
+        return Err(Error::type_error(format!("DATE_TRUNC does not accept '{name}'"))
+            .with_hint("use 'year' or a smaller unit"));
+    };
+    let time = castable(binder.expr(time)?, &Type::Timestamp)?;
+    binder.refuse_if_strict("a unit in quotes", &format!("write TIMESTAMP_TRUNC(x, {unit})"))?;
+    let zone = explicit_zone(&time);
+    let arguments = [time, text(unit)].into_iter().chain(zone.clone()).collect();
+    Ok(zoned(Expr::call(&TIMESTAMP_TRUNC, arguments, Type::Timestamp), zone))
+}
+
 /// `DATE_DIFF(later, earlier, unit)` and `TIMESTAMP_DIFF`. The first checks its unit while it runs.
 fn difference(
     binder: &mut Binder<'_>,
@@ -105,7 +125,7 @@ fn generated(binder: &mut Binder<'_>, of: &[&ast::Expr]) -> Result<Expr> {
     let function = &GENERATE_DATE_ARRAY;
     let (count, unit) = match of {
         [_, _] => (Expr::literal(1_i64, Type::Int64), text("DAY")),
-        [_, _, ast::Expr::Interval(step)] if step.last_field.is_none() => {
+        [_, _, ast::Expr::Interval(step)] if has_one_unit(step) => {
             let unit = checked(function, &Type::Date, &unit_of(step), Unit::moves_dates)?;
             (castable(binder.expr(&step.value)?, &Type::Int64)?, unit)
         }
@@ -134,6 +154,10 @@ fn checked(
         Type::Date => "use DAY, WEEK, MONTH, QUARTER or YEAR",
         _ => "use MICROSECOND, MILLISECOND, SECOND, MINUTE, HOUR or DAY",
     }))
+}
+
+fn has_one_unit(step: &ast::Interval) -> bool {
+    step.leading_field.is_some() && step.last_field.is_none()
 }
 
 fn unit_of(step: &ast::Interval) -> String {

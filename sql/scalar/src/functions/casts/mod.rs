@@ -13,6 +13,7 @@
 //! If a value cannot be converted, `CAST` fails and `SAFE_CAST` returns NULL.
 
 mod hex_floats;
+pub mod standard;
 
 use super::{out_of_range, time};
 use crate::declarations::Declaration;
@@ -65,8 +66,10 @@ pub static READ: Function =
     Function::new("READ", |call, of| cast(&of[0], call.result, call.context.zone));
 
 /// Reads a text as a condition. Unlike [`CAST`], it also accepts words such as `yes` and `off`.
-pub static TRUTH: Function = Function::new("TRUTH", |_, of| {
-    let word = of[0].text()?.trim().to_ascii_lowercase();
+pub static TRUTH: Function = Function::new("TRUTH", |_, of| truth(of[0].text()?));
+
+fn truth(text: &str) -> Result<Datum> {
+    let word = text.trim().to_ascii_lowercase();
     let begins =
         |words: [&str; 2]| !word.is_empty() && words.iter().any(|of| of.starts_with(&word));
     match &word[..] {
@@ -74,9 +77,9 @@ pub static TRUTH: Function = Function::new("TRUTH", |_, of| {
         "0" | "of" | "off" => Ok(Datum::Bool(false)),
         _ if begins(["true", "yes"]) => Ok(Datum::Bool(true)),
         _ if begins(["false", "no"]) => Ok(Datum::Bool(false)),
-        _ => cast(&of[0], &Type::Bool, None),
+        _ => read(text, &Type::Bool, None),
     }
-});
+}
 
 /// Whether at least some values of the type `from` can be cast to the type `to`.
 pub fn is_possible(from: &Type, to: &Type) -> bool {

@@ -7,6 +7,7 @@
 use super::paths::{Part, Step, steps};
 use super::text_of;
 use crate::declarations::Declaration;
+use crate::functions::out_of_range;
 use crate::{Datum, Function};
 use tables::Result;
 use tables::json::{Json, Numbers};
@@ -14,6 +15,18 @@ use tables::json::{Json, Numbers};
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;
     &[
+        operator("->").scalar(&[
+            signature(&[Json, String], Json, &ARROW),
+            signature(&[Json, Int64], Json, &ARROW),
+        ]),
+        operator("->>").scalar(&[
+            signature(&[Json, String], String, &TEXT_ARROW),
+            signature(&[Json, Int64], String, &TEXT_ARROW),
+        ]),
+        extension("JSON_ARRAY_LENGTH")
+            .help(Group::Json, "document", "the number of elements; fails unless it is an array")
+            .example("JSON_ARRAY_LENGTH(JSON '[5, 6]')", "2")
+            .scalar(&[signature(&[Json], Int64, &JSON_ARRAY_LENGTH)]),
         // An untyped NULL is a STRING in these functions, so that signature comes first.
         spanner("JSON_QUERY")
             .help(
@@ -73,6 +86,26 @@ pub static SUBSCRIPT: Function = Function::new("JSON_SUBSCRIPT", |_, of| {
 })
 .infallible();
 
+/// `json -> 'member'` and `json -> n`.
+static ARROW: Function =
+    Function::new("->", |_, of| Ok(child(of)?.map(|part| written(part, &of[0])).into()))
+        .infallible();
+
+/// `json ->> 'member'` and `json ->> n`. A string loses its quotes, and `null` becomes NULL.
+pub static TEXT_ARROW: Function = Function::new("->>", |_, of| {
+    Ok(match child(of)? {
+        Some(part) if part.is_nested() => part.0.into(),
+        part => part.and_then(Part::scalar).into(),
+    })
+})
+.infallible();
+
+static JSON_ARRAY_LENGTH: Function = Function::new("JSON_ARRAY_LENGTH", |_, of| {
+    let whole = Part::of(text_of(&of[0])?);
+    let refusal = || out_of_range(format!("a JSON {} has no array length", whole.kind()));
+    Ok(Datum::Int64(whole.elements().ok_or_else(refusal)?.len() as i64))
+});
+
 /// `JSON_QUERY(document, path)`.
 pub static JSON_QUERY: Function = Function::new("JSON_QUERY", |_, of| {
     let part = find(of)?.filter(|part| part.0 != "null" || matches!(of[0], Datum::Json(_)));
@@ -113,6 +146,17 @@ fn find(of: &[Datum]) -> Result<Option<Part<'_>>> {
     };
     let path = of.get(1).map_or(Ok("$"), Datum::text)?;
     Ok(steps(path)?.iter().try_fold(Part::of(text), Part::step))
+}
+
+/// Returns the part that an arrow selects. A negative position counts from the end.
+fn child(of: &[Datum]) -> Result<Option<Part<'_>>> {
+    let whole = Part::of(text_of(&of[0])?);
+    let Datum::Int64(position) = of[1] else {
+        return Ok(whole.step(&Step::Member(of[1].text()?.to_owned())));
+    };
+    let elements = whole.elements().unwrap_or_default();
+    let index = if position < 0 { position + elements.len() as i64 } else { position };
+    Ok(usize::try_from(index).ok().and_then(|index| elements.get(index).copied()))
 }
 
 /// Converts a part to the type of its document.

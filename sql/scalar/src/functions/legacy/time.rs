@@ -1,4 +1,4 @@
-//! Functions of dates and times. Their formats are those of the crate `chrono`.
+//! Functions of dates and times. Their formats are those of the crate `chrono`, or templates.
 //!
 //! Most of them compute in nanoseconds since 1970, so their text must be in the years 1677 to 2262.
 
@@ -6,6 +6,7 @@ use super::{array, arrow};
 use crate::declarations::Declaration;
 use crate::functions::time::offsets::Clocks;
 use crate::functions::time::stamps::{self, iso_date, iso_timestamp};
+use crate::functions::time::templates::{self, is_template};
 use crate::functions::time::{DAY_NANOS, day, in_range, micros_of, outside, to_date, utc};
 use crate::functions::{check_size, out_of_range};
 use crate::{Datum, Function, Interval, Volatility};
@@ -55,7 +56,7 @@ pub(crate) static DECLARATIONS: &[Declaration] = {
             .bound_by(Binding::Legacy),
         legacy("TO_CHAR")
             .legacy_aliases(&["DATE_FORMAT"])
-            .scalar(&[signature(&[Any, String, String], String, &TO_CHAR)])
+            .scalar(&[signature(&[Any, String, String], String, &TO_CHAR).optional(1)])
             .bound_by(Binding::Legacy),
         legacy("TO_DATE")
             .scalar(&[signature(&[Any, String], Date, &TO_DATE).optional(1).repeating(1)])
@@ -185,8 +186,8 @@ pub static TO_LOCAL_TIME: Function = Function::new("TO_LOCAL_TIME", |_, of| {
     in_range(micros_of(zone(&of[1])?.local(micros_of(moment(&of[0])?))?)).map(Datum::from_micros)
 });
 
-/// `TO_CHAR(time, format, zone)`.
-pub static TO_CHAR: Function = Function::new("TO_CHAR", |_, of| {
+/// `TO_CHAR(time, format [, zone])`. Only a template uses the default time zone.
+pub static TO_CHAR: Function = Function::new("TO_CHAR", |call, of| {
     let format = of[1].text()?;
     if let Datum::Interval(duration) = &of[0] {
         let is_iso = format.eq_ignore_ascii_case("ISO8601");
@@ -199,7 +200,15 @@ pub static TO_CHAR: Function = Function::new("TO_CHAR", |_, of| {
     }
     check_size("TO_CHAR", format.len() + SPECIFIER_BYTES_MAX * format.matches('%').count())?;
     let at = moment(&of[0])?;
-    let offset = FixedOffset::east_opt(zone(&of[2])?.at_utc(at)).ok_or_else(|| unfit(&of[2]))?;
+    let clocks = match (of.get(2), &of[0]) {
+        (Some(name), _) => zone(name)?,
+        (None, Datum::Timestamp(_)) if is_template(format) => Clocks::of(call.context.zone),
+        (None, _) => Clocks::UTC,
+    };
+    if is_template(format) {
+        return templates::write(clocks.local(micros_of(at))?, format).map(Datum::from);
+    }
+    let offset = FixedOffset::east_opt(clocks.at_utc(at)).ok_or_else(|| unfit(&of[0]))?;
     let mut text = String::new();
     write!(text, "{}", at.and_utc().with_timezone(&offset).format(format))
         .map_err(|_| Error::type_error(format!("the format '{format}' is invalid")))?;
@@ -396,6 +405,9 @@ fn first_read<T>(
 
 /// Reads a time in UTC. A format may end in ` %Z`, which stands for the name of a zone.
 fn read_formatted(text: &str, format: &str) -> Option<NaiveDateTime> {
+    if is_template(format) {
+        return templates::read(text, format);
+    }
     let mut parsed = Parsed::new();
     if let Some(format) = format.strip_suffix(" %Z") {
         let (text, zone) = text.trim_end().rsplit_once(' ')?;

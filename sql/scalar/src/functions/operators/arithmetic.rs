@@ -26,6 +26,8 @@ pub(crate) static DECLARATIONS: &[Declaration] = {
             signature(&[Numeric, Numeric], Numeric, &MULTIPLY),
             signature(&[Interval, Int64], Interval, &time::intervals::MULTIPLY),
             signature(&[Int64, Interval], Interval, &time::intervals::MULTIPLY),
+            signature(&[Interval, Float64], Interval, &time::intervals::MULTIPLY_FLOAT),
+            signature(&[Float64, Interval], Interval, &time::intervals::MULTIPLY_FLOAT),
         ]),
         operator("+").scalar(&[
             signature(&[Int64, Int64], Int64, &ADD),
@@ -61,6 +63,7 @@ pub(crate) static DECLARATIONS: &[Declaration] = {
             signature(&[Float64, Float64], Float64, &DIVIDE),
             signature(&[Numeric, Numeric], Numeric, &DIVIDE),
             signature(&[Interval, Int64], Interval, &time::intervals::DIVIDE),
+            signature(&[Interval, Float64], Interval, &time::intervals::DIVIDE_FLOAT),
         ]),
         spanner("DIV")
             .help(

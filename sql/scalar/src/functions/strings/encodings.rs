@@ -51,6 +51,10 @@ pub static TO_HEX: Function = Function::new("TO_HEX", |_, of| {
     Ok(hex::encode(bytes).into())
 });
 
+/// `TO_HEX` for an INT64. A negative number appears as its two's complement.
+pub static INTEGER_TO_HEX: Function =
+    Function::new("TO_HEX", |_, of| Ok(format!("{:x}", of[0].int()?).into())).infallible();
+
 /// `FROM_HEX`. If the number of digits is odd, the first digit is a byte of its own.
 pub static FROM_HEX: Function = Function::new("FROM_HEX", |_, of| {
     let digits = of[0].bytes()?;

@@ -10,6 +10,7 @@
 //! | `patterns`, `regexes`, `re2` | regular expressions |
 //! | `formats`, `digits`, `literals` | `FORMAT` |
 //! | `encodings` | hexadecimal digits, Base32 and Base64 |
+//! | `compression` | Zstandard |
 //! | `hashes`, `farm` | hashes and random UUIDs |
 //! | `network` | `NET.…` |
 
@@ -29,6 +30,7 @@ mod digits;
 pub(crate) mod formats;
 mod literals;
 
+pub(crate) mod compression;
 pub(crate) mod encodings;
 mod farm;
 pub(crate) mod hashes;

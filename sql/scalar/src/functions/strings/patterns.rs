@@ -55,6 +55,10 @@ pub(crate) static DECLARATIONS: &[Declaration] = {
                 signature(&[String, String, String], String, &REGEXP_REPLACE),
                 signature(&[Bytes, Bytes, Bytes], Bytes, &REGEXP_REPLACE),
             ]),
+        extension("REGEXP_SPLIT_TO_ARRAY")
+            .help(Group::Texts, "text, pattern", "an array of the parts between the matches")
+            .example("REGEXP_SPLIT_TO_ARRAY('a, b', ', *')", r#"["a","b"]"#)
+            .scalar(&[signature(&[String, String], Array(&String), &REGEXP_SPLIT_TO_ARRAY)]),
     ]
 };
 
@@ -84,7 +88,35 @@ pub static REGEXP_EXTRACT_ALL: Function = Function::new("REGEXP_EXTRACT_ALL", |_
 pub static REGEXP_REPLACE: Function = Function::new("REGEXP_REPLACE", |_, of| {
     let whole = Sequence::of(&of[0])?;
     let regex = compiled(&of[1])?;
-    whole.with(&replaced(&regex, whole, of[2].bytes()?)?)
+    whole.with(&replaced(&regex, whole, of[2].bytes()?, true)?)
+});
+
+/// `REGEXP_REPLACE(text, pattern, replacement, flags)`. Without `g`, it replaces only one match.
+pub static REGEXP_REPLACE_WITH_FLAGS: Function = Function::new("REGEXP_REPLACE", |_, of| {
+    let whole = Sequence::of(&of[0])?;
+    let flags = of[3].text()?;
+    if let Some(flag) = flags.chars().find(|flag| !matches!(flag, 'g' | 'i')) {
+        return Err(out_of_range(format!("REGEXP_REPLACE has the flags g and i, not {flag}")));
+    }
+    let prefix = if flags.contains('i') { "(?i)" } else { "" };
+    let regex = compiled(&[prefix, of[1].text()?].concat().into())?;
+    whole.with(&replaced(&regex, whole, of[2].bytes()?, flags.contains('g'))?)
+});
+
+/// An empty match splits only between two characters of a part.
+static REGEXP_SPLIT_TO_ARRAY: Function = Function::new("REGEXP_SPLIT_TO_ARRAY", |_, of| {
+    let whole = Sequence::of(&of[0])?;
+    let regex = compiled(&of[1])?;
+    let end = whole.bytes.len();
+    let mut separators = matches(&regex, whole, 0).filter_map(|found| found.get(0));
+    let mut next = Some(0);
+    let parts = std::iter::from_fn(|| {
+        let start = next?;
+        let separator = separators.find(|found| found.end() > start && found.start() < end);
+        next = separator.map(|found| found.end());
+        Some(&whole.bytes[start..separator.map_or(end, |found| found.start())])
+    });
+    whole.array("REGEXP_SPLIT_TO_ARRAY", parts)
 });
 
 /// `REGEXP_INSTR(text, pattern [, position [, occurrence [, flags [, group]]]])`: the position of a
@@ -230,8 +262,8 @@ fn pieces(of: &[u8], groups: usize) -> Result<Vec<Piece>> {
     Ok(pieces)
 }
 
-/// Replaces all matches. An empty match directly after another match is ignored.
-fn replaced(regex: &Regex, of: Sequence<'_>, by: &[u8]) -> Result<Vec<u8>> {
+/// Replaces all matches, or the first. An empty match directly after another match is ignored.
+fn replaced(regex: &Regex, of: Sequence<'_>, by: &[u8], is_global: bool) -> Result<Vec<u8>> {
     let by = pieces(by, regex.captures_len())?;
     let mut replaced = Vec::with_capacity(of.bytes.len());
     let mut copied = 0;
@@ -252,6 +284,9 @@ fn replaced(regex: &Regex, of: Sequence<'_>, by: &[u8]) -> Result<Vec<u8>> {
                 Piece::Text(text) => &text[..],
                 Piece::Group(group) => captured(&found, *group).unwrap_or_default(),
             })?;
+        }
+        if !is_global {
+            break;
         }
     }
     add(&of.bytes[copied..])?;

@@ -1,7 +1,8 @@
 //! Functions that make intervals.
 
+use super::DAY_MICROS;
 use crate::declarations::Declaration;
-use crate::functions::unchecked;
+use crate::functions::{out_of_range, unchecked};
 use crate::{Datum, Function, Interval};
 use tables::Result;
 
@@ -82,6 +83,33 @@ pub static MULTIPLY: Function = Function::new("*", |_, of| match of {
 pub static DIVIDE: Function = Function::new("/", |_, of| {
     Interval::quotient(interval(&of[0])?.fields(), of[1].int()?).map(Datum::from)
 });
+
+/// `interval * float` and `float * interval`.
+pub static MULTIPLY_FLOAT: Function = Function::new("*", |_, of| match of {
+    [Datum::Float64(factor), one] | [one, Datum::Float64(factor)] => {
+        scaled(interval(one)?, |field| field * factor)
+    }
+    _ => Err(unchecked()),
+});
+
+/// `interval / float`.
+pub static DIVIDE_FLOAT: Function = Function::new("/", |_, of| {
+    let divisor = of[1].float()?;
+    scaled(interval(&of[0])?, |field| field / divisor)
+});
+
+/// The fraction of a month becomes days, and that of a day whole microseconds.
+fn scaled(interval: Interval, scale: impl Fn(f64) -> f64) -> Result<Datum> {
+    let [months, days, nanos] = interval.fields().map(|field| scale(field as f64));
+    // Rounding makes the fraction of 1.2 months six whole days.
+    let days = days + (months.fract() * 30e6).round() / 1e6;
+    let micros = (nanos / 1e3 + days.fract() * DAY_MICROS as f64).round();
+    if !micros.is_finite() {
+        return Err(out_of_range("the interval is not finite"));
+    }
+    let [months, days, micros] = [months, days, micros].map(|field| i128::from(field as i64));
+    Interval::new([months, days, micros * 1_000]).map(Datum::from)
+}
 
 fn interval(of: &Datum) -> Result<Interval> {
     if let Datum::Interval(interval) = of { Ok(*interval) } else { Err(unchecked()) }

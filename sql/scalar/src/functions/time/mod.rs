@@ -4,6 +4,8 @@
 //! |---|---|
 //! | [`conversions`] | `DATE`, `TIMESTAMP`, `STRING`, `UNIX_DATE`, `CURRENT_DATE` and the like |
 //! | [`calendar`] | `DATE_ADD`, `TIMESTAMP_TRUNC` and others that take a unit |
+//! | `civil` | `AGE` and `MAKE_TIMESTAMP` |
+//! | `templates` | formats such as `YYYY-MM-DD` |
 //! | [`parts`] | `EXTRACT` |
 //! | [`formats`], [`parsing`] | `FORMAT_DATE`, `PARSE_DATE` and their twins for timestamps |
 //! | [`arithmetic`] | `+` and `-` |
@@ -14,6 +16,7 @@
 
 pub mod arithmetic;
 pub mod calendar;
+pub(crate) mod civil;
 pub mod conversions;
 pub mod formats;
 pub mod intervals;
@@ -21,6 +24,7 @@ pub mod offsets;
 pub mod parsing;
 pub mod parts;
 pub(crate) mod stamps;
+pub(crate) mod templates;
 
 pub use stamps::{names_zone, offset, read_timestamp, timestamp_text};
 

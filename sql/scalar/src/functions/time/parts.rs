@@ -74,6 +74,9 @@ fn of_time(part: &str, at: NaiveDateTime) -> Option<i64> {
     let number = match part {
         "YEAR" | "YEARS" => return Some(at.year().into()),
         "ISOYEAR" => return Some(at.iso_week().year().into()),
+        "DECADE" => at.year_ce().1 / 10,
+        "CENTURY" => at.year_ce().1.div_ceil(100),
+        "MILLENNIUM" => at.year_ce().1.div_ceil(1_000),
         "QUARTER" => at.month0() / 3 + 1,
         "MONTH" | "MONTHS" => at.month(),
         "ISOWEEK" | "WEEKS" => at.iso_week().week(),
