@@ -77,6 +77,10 @@ pub struct Arguments {
     #[arg(long = "query-memory-mib", value_name = "N", default_value = "1024")]
     #[arg(value_parser = super::server::query_memory)]
     query_memory: usize,
+    /// Limit the files of all statements in TMPDIR to this many MiB; 0 allows none.
+    #[arg(long = "query-disk-mib", value_name = "N", default_value = "16384")]
+    #[arg(value_parser = super::server::query_disk)]
+    query_disk: usize,
     /// Refuse the statements and requests that Cloud Spanner refuses, and enforce its limits.
     #[arg(long)]
     strict: bool,
@@ -233,6 +237,7 @@ async fn configure(
 ) -> Result<Gateway, Exit> {
     let databases = universe.databases().live();
     databases.query_memory().set_limit(arguments.query_memory);
+    databases.query_memory().set_disk_limit(arguments.query_disk);
     if arguments.strict {
         databases.make_strict().map_err(Exit::failed)?;
     }

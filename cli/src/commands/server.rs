@@ -23,7 +23,7 @@ use meridian_command::password;
 use meridian_node::{Error, LOG, Options};
 use rpc::security::SecurityError;
 use settings::Settings;
-pub use settings::query_memory;
+pub use settings::{query_disk, query_memory};
 use sources::{Effective, Source, SourcedValue};
 use spanserver::storage::StorageError;
 use std::collections::BTreeMap;
@@ -101,6 +101,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         spanner_listen: settings.spanner_listen.clone(),
         origins: settings.allow_origin.clone(),
         query_memory: settings.query_memory,
+        query_disk: settings.query_disk,
         console: settings.console.clone(),
         console_hosts: settings.console_hosts(),
         admin_password: settings.admin_password_file.as_deref().map(admin_password).transpose()?,

@@ -51,6 +51,8 @@ pub struct Options {
     pub origins: Vec<Origin>,
     /// The memory limit of all statements together, in bytes.
     pub query_memory: usize,
+    /// The limit of their temporary files, in bytes.
+    pub query_disk: usize,
     /// The address of the console, if the node serves it.
     pub console: Option<String>,
     /// The names in the console's URLs, beside those of loopback.
@@ -142,6 +144,7 @@ async fn serve(
     let guard = handle.guard().clone();
     let databases = databases(server)?;
     databases.query_memory().set_limit(*query_memory);
+    databases.query_memory().set_disk_limit(options.query_disk);
     let recorder = Recorder::new(vec![handle.node().clone()], databases.clone());
     statements.handle().spawn(recorder.clone().run());
     let parts = parts(server, &options, &recorder, statements).await;

@@ -142,6 +142,9 @@ impl Printer<'_> {
                 let offset = offset.iter().map(|code| format!("offset={}", self.code(code)));
                 ("Limit", limit.iter().map(|code| self.code(code)).chain(offset).collect())
             }
+            Operator::Recursion(recursion) => {
+                ("Recursion", Vec::from_iter(recursion.is_distinct.then(|| "distinct".to_owned())))
+            }
             Operator::Union(_) => ("Union", vec![]),
         }
     }

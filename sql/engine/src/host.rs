@@ -1,8 +1,10 @@
 //! The interface through which the engine reads rows, takes locks, and gets memory and time.
 
+use crate::sorter::Disk;
 use futures::future::BoxFuture;
 use proto::claim::Need;
 use proto::{GroupId, Key, KeyRange, Page, Value};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 use tables::Result;
@@ -50,6 +52,16 @@ pub trait Host: Send + Sync {
 
     /// Gives reserved memory back.
     fn release(&self, bytes: usize);
+
+    /// Whether operators should move their rows to the [disk](Self::disk).
+    fn is_short_of_memory(&self) -> bool {
+        false
+    }
+
+    /// The place for rows that do not fit into memory, and the bytes that one sort of them may hold.
+    fn disk(&self) -> Option<(Arc<dyn Disk>, usize)> {
+        None
+    }
 
     /// The time since the run began. The run uses it to decide when to yield, so in a simulation it
     /// must not follow real time.

@@ -25,7 +25,7 @@
 //!
 //! ## Not in this crate
 //! The engine only reads; `sql` writes the rows of a change. It knows no dialect and no function.
-//! It uses no clock, thread, socket or ambient randomness, so a simulation can replay any query.
+//! It uses no clock, thread, socket, file or ambient randomness, so a simulation can replay any query.
 
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
@@ -34,6 +34,7 @@ mod host;
 pub mod plan;
 mod run;
 mod sample;
+pub mod sorter;
 pub mod tree;
 
 pub use explain::{Step, key_text};

@@ -48,12 +48,13 @@
 //! `sql/released`.
 //!
 //! ## Not in this crate
-//! This crate uses no sockets or files. The transaction-layer client sends the requests, and a
-//! query that exceeds its memory limit fails instead of spilling to disk.
+//! This crate uses no sockets: the transaction-layer client sends the requests. Its only files are
+//! the temporary ones of [`sorter`].
 
 pub mod execute;
 pub mod functions;
 pub mod query;
+pub mod sorter;
 pub(crate) mod system;
 
 use language::parse as parser;

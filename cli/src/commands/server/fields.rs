@@ -121,8 +121,16 @@ pub const FIELDS: &[Field] = &[
         kind: Number,
         default: Some("1024"),
         heading: NODE,
-        help: "Limit the memory of all statements of --spanner-listen to this many MiB; a \
-               statement that needs more fails",
+        help: "Limit the memory of all statements of --spanner-listen to this many MiB; \
+               sorts, groupings and joins then spill to disk",
+    },
+    Field {
+        name: "query-disk-mib",
+        placeholder: "N",
+        kind: Number,
+        default: Some("16384"),
+        heading: NODE,
+        help: "Limit the files of those statements in TMPDIR to this many MiB; 0 allows none",
     },
     Field {
         name: "disk-reserve-mib",

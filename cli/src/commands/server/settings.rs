@@ -33,6 +33,7 @@ pub struct Settings {
     pub spanner_listen: Option<String>,
     /// In bytes.
     pub query_memory: usize,
+    pub query_disk: usize,
     /// In bytes.
     pub disk_reserve: Option<u64>,
     pub clock: ClockSpec,
@@ -82,6 +83,7 @@ impl Settings {
             zone: parser.required("zone", zone)?,
             spanner_listen: parser.optional("spanner-listen", address)?,
             query_memory: parser.required("query-memory-mib", query_memory)?,
+            query_disk: parser.required("query-disk-mib", query_disk)?,
             disk_reserve: parser
                 .optional("disk-reserve-mib", |text| Ok(number(text, 0..=1 << 40)? << 20))?,
             clock: parser.required("clock", clock)?,
@@ -280,6 +282,12 @@ fn number(text: &str, range: std::ops::RangeInclusive<u64>) -> Result<u64, Strin
 /// Parses the memory limit of queries from MiB to bytes.
 pub fn query_memory(text: &str) -> Result<usize, String> {
     let mib = number(text, 16..=1 << 20)?;
+    Ok(usize::try_from(mib << 20).unwrap_or(usize::MAX))
+}
+
+/// Parses the disk limit of queries from MiB to bytes.
+pub fn query_disk(text: &str) -> Result<usize, String> {
+    let mib = number(text, 0..=1 << 30)?;
     Ok(usize::try_from(mib << 20).unwrap_or(usize::MAX))
 }
 

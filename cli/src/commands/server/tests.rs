@@ -46,6 +46,7 @@ const SAMPLES: &[(&str, &str, &str)] = &[
     ("zone", "b", "\"b\""),
     ("spanner-listen", "127.0.0.1:9010", "\"127.0.0.1:9010\""),
     ("query-memory-mib", "64", "64"),
+    ("query-disk-mib", "64", "64"),
     ("disk-reserve-mib", "32", "32"),
     ("clock", "system", "\"system\""),
     ("tls-cert", "n2.crt", "\"n2.crt\""),
@@ -294,6 +295,7 @@ join = [\"db1:7100\", \"db3:7100\"]          # m.toml:2
 zone = \"b\"                               # --zone
 # spanner-listen =                       # not set
 query-memory-mib = 1024                  # default
+query-disk-mib = 16384                   # default
 # disk-reserve-mib =                     # not set
 clock = \"local\"                          # default
 

@@ -111,6 +111,7 @@ impl Universe {
             spanner_listen: Some(format!("127.0.0.1:{api}")),
             origins: Vec::new(),
             query_memory: 256 << 20,
+            query_disk: 0,
             console: Some(format!("127.0.0.1:{console}")),
             console_hosts: vec!["console.example".into()],
             admin_password: (node == 1).then(|| Verifier::new(PASSWORD).expect("a good password")),

@@ -42,7 +42,7 @@ pub use prune::needed;
 pub use settings::{Rule, Settings};
 pub use statistics::Statistics;
 
-use crate::tree::{Col, Expr, ExprKind, Rel, Subquery, Tree};
+use crate::tree::{Col, Expr, ExprKind, Recursion, Rel, Subquery, Tree};
 use condition::{Condition, split, split_at_projection};
 use estimate::{Estimate, Goal};
 use node::{Code, Node, Operator, Sorted, Subplan};
@@ -234,6 +234,10 @@ impl Planner {
                 let values = self.values(columns, rows)?;
                 self.filter(values, &conditions)
             }
+            Rel::Recursion(recursion) => {
+                let rows = self.recursion(recursion)?;
+                self.filter(rows, &conditions)
+            }
             Rel::Given { columns } => {
                 let given = self.source(Operator::Given, columns.clone(), 1);
                 self.filter(given, &conditions)
@@ -420,6 +424,24 @@ impl Planner {
         }
         let union = self.concatenate(columns, planned)?;
         self.filter(union, &above)
+    }
+
+    /// Plans `WITH RECURSIVE`. No condition enters it, because a dropped row can lead to a wanted one.
+    fn recursion(&mut self, recursion: &Recursion<Rel>) -> Result<Arc<Node>> {
+        let Recursion {
+            row,
+            previous,
+            is_distinct,
+            inputs: [(ref start, first), (ref step, next)],
+        } = *recursion;
+        let start = self.plan(start, Vec::new(), Goal::ALL)?;
+        let was_repeated = std::mem::replace(&mut self.is_repeated, true);
+        let step = self.plan(step, Vec::new(), Goal::ALL);
+        self.is_repeated = was_repeated;
+        let inputs = [(start, first), (step?, next)];
+        let estimate = Estimate::of_union(inputs.iter().map(|(input, _)| input.estimate));
+        let operator = Operator::Recursion(Recursion { row, previous, inputs, is_distinct });
+        Ok(self.node(operator, vec![row], Sorted::default(), estimate))
     }
 
     /// Returns the rows of all inputs. Each input names its counterparts of the columns.

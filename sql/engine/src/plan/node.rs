@@ -2,7 +2,7 @@
 
 use super::estimate::Estimate;
 use super::restriction::Restriction;
-use crate::tree::{Col, JoinKind, ScanColumn, SortKey, Window};
+use crate::tree::{Col, JoinKind, Recursion, ScanColumn, SortKey, Window};
 use proto::KeyRange;
 use proto::claim::{Claim, Columns, Need};
 use proto::plant::{Fault, has_fault};
@@ -86,6 +86,7 @@ pub(crate) enum Operator {
     },
     /// Each input with the slots that it contributes.
     Union(Vec<(Arc<Node>, Vec<usize>)>),
+    Recursion(Recursion<Arc<Node>>),
 }
 
 /// Reads a table.
@@ -310,6 +311,9 @@ impl Node {
             | Operator::Limit { input, .. } => vec![input],
             Operator::LookupJoin { left, right, .. } => vec![left, &right.node],
             Operator::HashJoin { left, right, .. } => vec![left, &right.input],
+            Operator::Recursion(recursion) => {
+                recursion.inputs.iter().map(|(input, _)| &**input).collect()
+            }
             Operator::Union(inputs) => inputs.iter().map(|(input, _)| &**input).collect(),
         }
     }
@@ -335,6 +339,7 @@ impl Node {
             | Operator::Window { .. }
             | Operator::LookupJoin { .. }
             | Operator::Sort(_)
+            | Operator::Recursion(_)
             | Operator::Union(_) => {
                 vec![]
             }

@@ -44,6 +44,7 @@ fn of_rel(rel: &Rel, needed: &mut BTreeSet<Col>) {
                 }
             }
         }
+        Rel::Recursion(recursion) => needed.extend(recursion.inputs.iter().map(|(_, row)| *row)),
         _ => rel.exprs().into_iter().for_each(|expr| of_expr(expr, needed)),
     }
     if let Rel::Order { keys, .. } = rel {

@@ -73,11 +73,13 @@ pub struct Settings {
     off: u32,
     /// The number of rows at which a batch is full (Q5).
     pub batch_rows: usize,
+    /// Makes each operator spill when it holds this many bytes, although memory is left (Q9).
+    pub spill_bytes: Option<usize>,
 }
 
 impl Default for Settings {
     fn default() -> Settings {
-        Settings { off: 0, batch_rows: 1_024 }
+        Settings { off: 0, batch_rows: 1_024, spill_bytes: None }
     }
 }
 

@@ -19,7 +19,7 @@ impl Planner {
         let passing: &[Col] = match rel {
             Rel::System { .. } | Rel::Values { .. } | Rel::Unnest { .. } => &[],
             Rel::Map { input, .. } if matches!(**input, Rel::Unnest { .. }) => &[],
-            Rel::Order { limit: Some(_), .. } => &[],
+            Rel::Order { limit: Some(_), .. } | Rel::Recursion(_) => &[],
             Rel::Aggregate { keys, .. } => keys,
             Rel::Window { window, .. } => &window.partition,
             _ => return false,

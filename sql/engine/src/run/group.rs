@@ -1,6 +1,8 @@
 //! Groups rows in a hash table, and feeds their aggregate functions. Groups leave in the order in
 //! which they first appeared.
 
+mod spilled;
+
 use super::batch::{Batch, size};
 use super::hash::ENTRY_BYTES;
 use super::members::KeySet;
@@ -55,17 +57,42 @@ impl Run {
             .filter(|_| !grouping.presorted.is_empty())
             .map(|rows| rows.saturating_add(1));
         let start = Start { demand, ..start };
-        let mut input = match self.divisible(&grouping.input, outer, &start) {
+        let input = match self.divisible(&grouping.input, outer, &start) {
             Some(source) if grouping.calls.iter().all(Accumulation::merges_exactly) => {
                 Input::Parts(self.in_parts(node, source, Run::partial_groups))
             }
             _ => Input::Rows(self.open(&grouping.input, outer, start)),
         };
+        self.groups_of(grouping, input, outer)
+    }
+
+    fn groups_of<'r>(
+        &'r self,
+        grouping: &'r Grouping,
+        mut input: Input<'r>,
+        outer: &'r Outer,
+    ) -> Batches<'r> {
         Box::pin(try_stream! {
             let mut groups = Groups::new(self, grouping);
             let mut memory = self.reservation();
+            let mut returned = 0;
             let mut is_done = false;
             while !is_done {
+                if self.must_spill(groups.bytes) {
+                    let rest = match input {
+                        Input::Rows(rows) => {
+                            self.group_spilled(grouping, (groups, memory), rows, outer).await?
+                        }
+                        Input::Parts(parts) => {
+                            drop((parts, groups, memory));
+                            self.group_again(grouping, returned)
+                        }
+                    };
+                    for await batch in rest {
+                        yield batch?;
+                    }
+                    return;
+                }
                 let before = groups.bytes;
                 is_done =
                     !self.take_in(&mut groups, grouping, &mut input, outer, &mut memory).await?;
@@ -73,6 +100,7 @@ impl Run {
                     groups.complete = groups.index.len();
                 }
                 if groups.complete > 0 {
+                    returned += groups.complete;
                     for await batch in self.finish(&mut groups, grouping) {
                         yield batch?;
                     }
@@ -82,6 +110,18 @@ impl Run {
                 }
             }
         })
+    }
+
+    /// Starts again from the rows, because the states of parts cannot spill. Parts read a snapshot,
+    /// so the first groups are those that were returned already.
+    fn group_again<'r>(&'r self, grouping: &'r Grouping, mut returned: usize) -> Batches<'r> {
+        let rows = Input::Rows(self.open(&grouping.input, &[], Start::default()));
+        Box::pin(self.groups_of(grouping, rows, &[]).map_ok(move |mut batch| {
+            let skipped = returned.min(batch.len());
+            returned -= skipped;
+            batch.retain(|index| index >= skipped);
+            batch
+        }))
     }
 
     /// Adds the next rows, or the next groups of a part. Returns false after the last.
@@ -194,15 +234,19 @@ impl Run {
 }
 
 impl Groups {
-    fn new(run: &Run, grouping: &Grouping) -> Groups {
-        let mut groups = Groups {
+    fn empty(run: &Run) -> Groups {
+        Groups {
             index: KeySet::with_hasher(FixedState::with_seed(run.hash_seed())),
             keys: Vec::new(),
             states: Vec::new(),
             presorted: Vec::new(),
             complete: 0,
             bytes: 0,
-        };
+        }
+    }
+
+    fn new(run: &Run, grouping: &Grouping) -> Groups {
+        let mut groups = Groups::empty(run);
         if grouping.keys.is_empty() {
             groups.insert(grouping, Box::default(), std::iter::empty());
         }

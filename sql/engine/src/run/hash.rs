@@ -1,5 +1,7 @@
 //! Hash joins, and the spools of subqueries (O10, O14).
 
+mod spilled;
+
 use super::batch::{Batch, size};
 use super::evaluate::has_failed;
 use super::members::equality_key;
@@ -11,12 +13,14 @@ use crate::plan::node::{Code, Hashed, Node};
 use crate::tree::JoinKind;
 use async_stream::try_stream;
 use foldhash::fast::FixedState;
-use futures::TryStreamExt;
+use futures::stream::{self, Fuse};
+use futures::{StreamExt, TryStreamExt};
 use indexmap::IndexMap;
 use scalar::Datum;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tables::Result;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use tables::{Error, Result};
 
 /// The memory of an entry in a hash table, without the bytes of its key.
 pub(super) const ENTRY_BYTES: usize = 64;
@@ -36,7 +40,11 @@ pub(super) struct Table {
 
 /// The hash tables that the parts of a scan share, by the id of their input (Q8).
 #[derive(Default)]
-pub(super) struct SharedTables(futures::lock::Mutex<BTreeMap<usize, (Arc<Table>, Held)>>);
+pub(super) struct SharedTables {
+    tables: futures::lock::Mutex<BTreeMap<usize, (Arc<Table>, Held)>>,
+    /// Whether one does not fit into memory. The parts then fail before their first row.
+    pub is_too_large: AtomicBool,
+}
 
 /// The positions of the rows that a probe has found.
 #[derive(Default)]
@@ -93,12 +101,14 @@ struct Joining<'r> {
 }
 
 impl Run {
-    async fn build(
-        &self,
-        hashed: &Hashed,
-        outer: &Outer,
+    /// Hashes rows. If it stops for lack of memory, it also returns the rest of them.
+    async fn build<'r>(
+        &'r self,
+        hashed: &'r Hashed,
+        outer: &'r Outer,
         memory: &mut Reservation<'_>,
-    ) -> Result<Table> {
+        may_stop: bool,
+    ) -> Result<(Table, Option<Batches<'r>>)> {
         let mut table = Table {
             rows: Store::new(hashed.input.columns.len()),
             chains: IndexMap::with_hasher(FixedState::with_seed(self.hash_seed())),
@@ -114,19 +124,29 @@ impl Run {
             table.bytes += batch.rows().zip(keys.rows()).map(entry).sum::<usize>();
             memory.set(table.bytes)?;
             table.add(batch, &keys);
+            if may_stop && self.must_spill(table.bytes) {
+                return Ok((table, Some(batches)));
+            }
         }
-        Ok(table)
+        Ok((table, None))
     }
 
     /// Builds a table, unless another part of the scan has done so.
-    async fn build_shared(&self, hashed: &Hashed, tables: &SharedTables) -> Result<Arc<Table>> {
-        let mut tables = tables.0.lock().await;
+    async fn build_shared(&self, hashed: &Hashed, shared: &SharedTables) -> Result<Arc<Table>> {
+        let mut tables = shared.tables.lock().await;
         if let Some((table, _)) = tables.get(&hashed.input.id) {
             return Ok(table.clone());
         }
-        let table = Arc::new(self.build(hashed, &[], &mut self.reservation()).await?);
-        tables.insert(hashed.input.id, (table.clone(), self.hold(table.bytes)?));
-        Ok(table)
+        if !shared.is_too_large.load(Relaxed) {
+            let built = self.build(hashed, &[], &mut self.reservation(), true).await?;
+            if let (table, None) = built {
+                let table = Arc::new(table);
+                tables.insert(hashed.input.id, (table.clone(), self.hold(table.bytes)?));
+                return Ok(table);
+            }
+        }
+        shared.is_too_large.store(true, Relaxed);
+        Err(Error::internal("a join that spills cannot run in parts"))
     }
 
     pub(super) fn hash_join<'r>(
@@ -139,7 +159,7 @@ impl Run {
         start: Start,
     ) -> Batches<'r> {
         let shared = start.prefetched.as_ref().and_then(|share| share.tables.clone());
-        let mut lefts = self.open(left, outer, start);
+        let mut lefts = self.open(left, outer, start).fuse();
         let width = left.columns.len() + right.input.columns.len();
         Box::pin(try_stream! {
             let mut next = self.first_rows(&mut lefts).await?;
@@ -150,7 +170,18 @@ impl Run {
             let mut memory = self.reservation();
             let table = match &shared {
                 Some(tables) => self.build_shared(right, tables).await?,
-                None => Arc::new(self.build(right, outer, &mut memory).await?),
+                None => match self.build(right, outer, &mut memory, true).await? {
+                    (table, None) => Arc::new(table),
+                    (table, Some(rest)) => {
+                        drop(memory);
+                        let lefts = stream::iter(next.map(Ok)).chain(lefts).boxed();
+                        let join = spilled::Join { run: self, kind, right, condition, outer, width };
+                        for await batch in Box::pin(join.rows(lefts, table, rest)).await? {
+                            yield batch?;
+                        }
+                        return;
+                    }
+                },
             };
             let mut join = Joining::new(kind, table, condition, width);
             let mut found = Partners::default();
@@ -176,7 +207,7 @@ impl Run {
     }
 
     /// The first batch that is not empty.
-    async fn first_rows(&self, batches: &mut Batches<'_>) -> Result<Option<Batch>> {
+    async fn first_rows(&self, batches: &mut Fuse<Batches<'_>>) -> Result<Option<Batch>> {
         loop {
             match batches.try_next().await? {
                 Some(batch) if batch.len() == 0 => {}
@@ -242,7 +273,7 @@ impl Run {
             return Ok(table);
         }
         let mut memory = self.reservation();
-        let table = self.build(hashed, &[], &mut memory).await?;
+        let (table, _) = self.build(hashed, &[], &mut memory, false).await?;
         memory.keep_in(cell);
         Ok(cell.table.get_or_init(|| table))
     }

@@ -127,6 +127,10 @@ pub(super) fn own_size(value: &Datum) -> usize {
 }
 
 impl Reservation<'_> {
+    pub fn used(&self) -> usize {
+        self.used
+    }
+
     pub fn grow(&mut self, bytes: usize) -> Result<()> {
         self.set(self.used + bytes)
     }

@@ -12,6 +12,8 @@
 //! | `filter`, `parts` | let servers filter a long scan, and run it on several tasks |
 //! | `lookup`, `hash` | join |
 //! | `group`, `state`, `sort` | aggregate and sort |
+//! | `recursion` | repeats the step of `WITH RECURSIVE` |
+//! | `spill` | moves rows to a file and back |
 //! | `memory`, `pace` | count memory and work |
 //! | `window` | computes window functions |
 //! | `verify` | checks the orders that a plan claims, in builds with assertions |
@@ -27,10 +29,12 @@ mod members;
 mod memory;
 mod pace;
 mod parts;
+mod recursion;
 mod scan;
 mod sequences;
 mod sort;
 pub(crate) mod spans;
+mod spill;
 pub(crate) mod stack;
 mod state;
 mod store;
@@ -257,6 +261,7 @@ impl Run {
             Operator::Limit { input, offset, limit } => {
                 self.limit(input, [offset, limit], outer, start)
             }
+            Operator::Recursion(recursion) => self.recursion(recursion, outer),
             Operator::Union(inputs) => self.union(inputs, outer, start.demand),
         }
     }

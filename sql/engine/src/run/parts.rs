@@ -7,7 +7,7 @@
 //! ```
 //! A task also runs the steps above the scan that treat each row by itself. The results leave in
 //! the order of the keys, so neither the split points nor the timing change them. The first page is read
-//! before any task starts, and a scan that ends there has no parts.
+//! before any task starts, and a scan that ends there has no parts. Nor has one whose join spills.
 
 use super::batch::Batch;
 use super::hash::SharedTables;
@@ -29,6 +29,7 @@ use std::collections::VecDeque;
 use std::iter::{once, repeat_with};
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use tables::Error;
 use tables::Result;
 
@@ -41,7 +42,7 @@ const SLOTS: usize = 64;
 const SLOT_BYTES: usize = 64 << 10;
 
 /// The rows of its leading scan that a stream works on, if its consumer has chosen them.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Share {
     /// Rows that have been read and counted already.
     pub rows: Option<Batch>,
@@ -130,26 +131,29 @@ impl Run {
     ) -> BoxStream<'r, Result<T>> {
         Box::pin(try_stream! {
             let first = self.first_page(source).await?;
-            if first.spans.is_empty() {
-                let mut results = work(self, node, first);
-                while let Some((result, _)) = results.try_next().await? {
-                    yield result;
-                }
-                return;
-            }
-            let mut shares = self.divide(first).await?.into_iter();
-            let mut tasks = VecDeque::new();
-            loop {
-                while tasks.len() <= self.host.workers() && let Some(share) = shares.next() {
-                    tasks.push_back(self.start_task(node, share, work)?);
-                }
-                let Some(mut task) = tasks.pop_front() else { return };
-                while let Some(slot) = task.results.next().await {
-                    if let Some((result, _held)) = slot {
-                        yield result;
+            if !first.spans.is_empty() {
+                let tables = Arc::<SharedTables>::default();
+                let mut shares = self.divide(first.clone(), &tables).await?.into_iter();
+                let mut tasks = VecDeque::new();
+                loop {
+                    while tasks.len() <= self.host.workers() && let Some(share) = shares.next() {
+                        tasks.push_back(self.start_task(node, share, work)?);
+                    }
+                    let Some(mut task) = tasks.pop_front() else { return };
+                    while let Some(slot) = task.results.next().await {
+                        if let Some((result, _held)) = slot {
+                            yield result;
+                        }
+                    }
+                    match task.end.await {
+                        Err(_) if tables.is_too_large.load(Relaxed) => break,
+                        ended => ended?,
                     }
                 }
-                task.end.await?;
+            }
+            let mut results = work(self, node, first);
+            while let Some((result, _)) = results.try_next().await? {
+                yield result;
             }
         })
     }
@@ -167,7 +171,7 @@ impl Run {
         Ok(Share { rows, spans: cursor.into_spans(), tables: None })
     }
 
-    async fn divide(&self, whole: Share) -> Result<Vec<Share>> {
+    async fn divide(&self, whole: Share, tables: &Arc<SharedTables>) -> Result<Vec<Share>> {
         let Share { mut rows, spans, .. } = whole;
         let (Some(first), Some(last)) = (spans.first(), spans.last()) else {
             return Ok(Vec::new());
@@ -175,8 +179,8 @@ impl Run {
         let hull = KeyRange { start: first.start().clone(), end: range_of(last).end };
         let split_points =
             self.host.split_points(&hull, PARTS_PER_WORKER * self.host.workers()).await?;
-        let tables = Some(Arc::default());
-        let share = |spans| Share { rows: rows.take(), spans, tables: tables.clone() };
+
+        let share = |spans| Share { rows: rows.take(), spans, tables: Some(tables.clone()) };
         Ok(cut(spans, &split_points).into_iter().map(share).collect())
     }
 
@@ -193,7 +197,7 @@ impl Run {
             let mut results = work(&run, &node, share);
             while let Some((result, bytes)) = run.apart(&node, results.try_next()).await? {
                 // Working ahead must not fail a query. Without memory, a result takes all slots.
-                let held = run.hold(bytes).ok();
+                let held = run.hold(bytes).ok().filter(|_| !run.host.is_short_of_memory());
                 let more = if held.is_some() { SLOTS.min(bytes / SLOT_BYTES) } else { SLOTS };
                 for slot in once(Some((result, held))).chain(repeat_with(|| None).take(more)) {
                     // The consumer cancels the task when it drops the receiver.

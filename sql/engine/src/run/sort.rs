@@ -9,6 +9,7 @@ use async_stream::try_stream;
 use futures::TryStreamExt;
 use scalar::Datum;
 use scalar::order::write_key;
+use tables::Result;
 
 /// Most values need no more bytes in a key.
 const KEY_PART_BYTES: usize = 12;
@@ -96,7 +97,16 @@ impl Run {
             while !is_done {
                 let batch = batches.try_next().await?;
                 is_done = batch.is_none();
-                for row in batch.iter().flat_map(Batch::rows) {
+                for (index, row) in batch.iter().flat_map(Batch::rows).enumerate() {
+                    if self.must_spill(memory.used()) {
+                        drop(memory);
+                        let rest = batch.iter().flat_map(Batch::rows).skip(index);
+                        held.extend(rest.map(|row| (sort_key(row, &sort.keys), row.to_vec())));
+                        for await batch in self.sort_spilled(sort, held, batches).await? {
+                            yield batch?;
+                        }
+                        return;
+                    }
                     let keyed = (sort_key(row, &sort.keys), row.to_vec());
                     memory.grow(added_size(&keyed, &mut tally))?;
                     held.push(keyed);
@@ -120,6 +130,24 @@ impl Run {
                 }
             }
         })
+    }
+
+    /// Sorts the held rows, and all that follow, in a file.
+    async fn sort_spilled<'r>(
+        &'r self,
+        sort: &Sort,
+        held: Vec<Keyed>,
+        mut rest: Batches<'r>,
+    ) -> Result<Batches<'r>> {
+        let mut spill = self.spill()?;
+        for (key, row) in held {
+            spill.push(&key.bytes, &row)?;
+            self.pause(0).await?;
+        }
+        while let Some(batch) = rest.try_next().await? {
+            batch.rows().try_for_each(|row| spill.push(&sort_key(row, &sort.keys).bytes, row))?;
+        }
+        Ok(self.unspill(spill, sort.input.columns.len(), |_| true))
     }
 }
 

@@ -8,7 +8,9 @@ use super::Run;
 use super::hash::ENTRY_BYTES;
 use super::members::KeySet;
 use super::sort::{Keyed, size_of_keyed, sort, sort_key};
+use super::spill::{decode_row, encode};
 use crate::plan::node::Accumulation;
+use crate::sorter::Sorter;
 use foldhash::fast::FixedState;
 use scalar::aggregates::{AVG, Accumulator, COUNT, COUNTIF, MAX, MIN, SUM};
 use scalar::order::{compare, write_key};
@@ -28,6 +30,8 @@ struct Clauses {
     extreme: Datum,
     /// The arguments so far, for `DISTINCT`.
     seen: KeySet,
+    /// Further arguments, with repeats, once `seen` must not grow.
+    spilled: Option<Box<Sorter>>,
     /// A buffer for their key.
     key: Vec<u8>,
     /// The arguments that wait for `ORDER BY` and `LIMIT`.
@@ -60,11 +64,16 @@ impl State {
         let Some(clauses) = &mut self.clauses else { return self.accumulator.add(arguments) };
         let mut bytes = 0;
         if call.is_distinct {
-            let Clauses { seen, key, .. } = &mut **clauses;
+            let Clauses { seen, key, spilled, .. } = &mut **clauses;
             key.clear();
             arguments.iter().for_each(|argument| write_key(key, argument));
             if seen.contains(&key[..]) {
                 return Ok(0);
+            }
+            if let Some(spilled) = spilled {
+                let length = key.len();
+                arguments.iter().for_each(|argument| encode(key, argument));
+                return spilled.push(&key[..length], &key[length..]).map(|()| 0);
             }
             bytes += key.len() + ENTRY_BYTES;
             seen.insert(std::mem::take(key).into());
@@ -101,8 +110,44 @@ impl State {
         self.accumulator.merge(&*later.accumulator)
     }
 
+    /// Sends further arguments of `DISTINCT` to a file, if their order does not matter. Returns the
+    /// number of bytes by which the state has grown.
+    pub fn spill_distinct(&mut self, call: &Accumulation, run: &Run) -> Result<usize> {
+        let may_spill = call.is_distinct && call.is_exact() && !call.holds_rows();
+        let Some(clauses) =
+            self.clauses.as_mut().filter(|clauses| may_spill && clauses.spilled.is_none())
+        else {
+            return Ok(0);
+        };
+        if !run.must_spill(
+            clauses.seen.len() * (ENTRY_BYTES + clauses.seen.last().map_or(0, |key| key.len())),
+        ) {
+            return Ok(0);
+        }
+        let (sorter, bytes) = run.sorter()?;
+        clauses.spilled = Some(Box::new(sorter));
+        Ok(bytes)
+    }
+
+    async fn add_spilled(&mut self, spilled: Sorter, run: &Run) -> Result<()> {
+        let (mut sorted, mut last, mut arguments) = (spilled.finish()?, Vec::new(), Vec::new());
+        while let Some((key, encoded)) = sorted.peek() {
+            if key != last {
+                key.clone_into(&mut last);
+                decode_row(encoded, &mut arguments)?;
+                self.accumulator.add(&arguments)?;
+            }
+            sorted.advance()?;
+            run.pause(0).await?;
+        }
+        Ok(())
+    }
+
     pub async fn finish(mut self, run: &Run) -> Result<Datum> {
-        if let Some(mut clauses) = self.clauses {
+        if let Some(mut clauses) = self.clauses.take() {
+            if let Some(spilled) = clauses.spilled.take() {
+                Box::pin(self.add_spilled(*spilled, run)).await?;
+            }
             run.sort_keyed(&mut clauses.held).await?;
             for (_, arguments) in clauses.held.into_iter().take(clauses.limit.unwrap_or(usize::MAX))
             {
@@ -146,9 +191,12 @@ impl Accumulation {
     /// Whether merged states give the same result wherever the rows are cut. A sum of floats would
     /// round differently.
     pub(super) fn merges_exactly(&self) -> bool {
-        let is_exact = [&COUNT, &COUNTIF, &MIN, &MAX].contains(&self.function)
-            || [&SUM, &AVG].contains(&self.function) && !self.types.iter().any(Type::is_float);
-        is_exact && self.is_plain()
+        self.is_exact() && self.is_plain()
+    }
+
+    fn is_exact(&self) -> bool {
+        [&COUNT, &COUNTIF, &MIN, &MAX].contains(&self.function)
+            || [&SUM, &AVG].contains(&self.function) && !self.types.iter().any(Type::is_float)
     }
 
     fn is_plain(&self) -> bool {

@@ -44,6 +44,13 @@ impl Store {
         }
     }
 
+    pub fn into_batches(self, rows: usize) -> impl Iterator<Item = Batch> {
+        (0..self.len).step_by(rows).map(move |start| {
+            let indexes = start..self.len.min(start + rows);
+            Batch::of(self.width, indexes.map(|index| self.row(index).iter().cloned()))
+        })
+    }
+
     /// Returns the rows, and leaves the store empty.
     pub fn take(&mut self) -> Store {
         std::mem::replace(self, Store::new(self.width))

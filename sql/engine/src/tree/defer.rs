@@ -63,6 +63,10 @@ fn defer(rel: &mut Rel) -> Definitions {
             inputs.iter_mut().for_each(|(input, _)| input.defer_failures());
             Definitions::new()
         }
+        Rel::Recursion(recursion) => {
+            recursion.inputs.iter_mut().for_each(|(input, _)| input.defer_failures());
+            Definitions::new()
+        }
         Rel::Window { input, .. } | Rel::Order { input, .. } => defer(input),
         Rel::Scan(_)
         | Rel::Values { .. }

@@ -38,6 +38,21 @@ pub enum Rel {
     Order { input: Box<Rel>, keys: Vec<SortKey>, offset: Option<Expr>, limit: Option<Expr> },
     /// The rows of all inputs. Each input names its counterparts of the columns.
     Union { columns: Vec<Col>, inputs: Vec<(Rel, Vec<Col>)> },
+    /// The rows of `WITH RECURSIVE`.
+    Recursion(Box<Recursion<Rel>>),
+}
+
+/// The rows of a start, and those of a step that is repeated until it finds none. Each row is one STRUCT.
+#[derive(Clone, Debug)]
+pub struct Recursion<Input> {
+    /// The column of the result.
+    pub row: Col,
+    /// An outer column of the step: the array of the rows that the last round has found.
+    pub previous: Col,
+    /// The start and the step, each with its counterpart of `row`.
+    pub inputs: [(Input, Col); 2],
+    /// Whether a row is dropped if an equal one was found before.
+    pub is_distinct: bool,
 }
 
 /// One use of a table.
@@ -225,6 +240,7 @@ impl Rel {
             | Rel::Aggregate { input, .. }
             | Rel::Window { input, .. }
             | Rel::Order { input, .. } => vec![input],
+            Rel::Recursion(recursion) => recursion.inputs.iter().map(|(input, _)| input).collect(),
             Rel::Join(join) => vec![&join.left, &join.right],
             Rel::Union { inputs, .. } => inputs.iter().map(|(input, _)| input).collect(),
         }
@@ -237,6 +253,7 @@ impl Rel {
             | Rel::Given { .. }
             | Rel::System { .. }
             | Rel::Window { .. }
+            | Rel::Recursion(_)
             | Rel::Union { .. } => vec![],
             Rel::Values { rows, .. } => rows.iter().flatten().collect(),
             Rel::Unnest { array, .. } => vec![array],
@@ -269,6 +286,7 @@ impl Rel {
             | Rel::Given { columns }
             | Rel::System { columns, .. }
             | Rel::Union { columns, .. } => columns.clone(),
+            Rel::Recursion(recursion) => vec![recursion.row, recursion.previous],
             Rel::Unnest { element, offset, .. } => vec![*element, *offset],
             Rel::Map { columns, .. } => columns.iter().map(|(column, _)| *column).collect(),
             Rel::Aggregate { calls, .. } => calls.iter().map(|(column, _)| *column).collect(),
@@ -285,6 +303,7 @@ impl Rel {
             columns.extend(rel.own_columns());
             match rel {
                 Rel::Aggregate { keys, .. } => columns.extend(keys),
+                Rel::Recursion(recursion) => _ = columns.remove(&recursion.previous),
                 Rel::Union { .. } => {}
                 _ => open.extend(rel.inputs()),
             }

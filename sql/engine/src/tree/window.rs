@@ -91,6 +91,20 @@ pub struct Distance {
 }
 
 impl Window {
+    /// Visits the columns that the window reads.
+    pub fn each_operand_mut(&mut self, mut visit: impl FnMut(&mut Col)) {
+        let keys = self.order.iter_mut().map(|key| &mut key.column);
+        self.partition.iter_mut().chain(keys).for_each(&mut visit);
+        for (_, call) in &mut self.calls {
+            call.arguments.iter_mut().chain(&mut call.filter).for_each(&mut visit);
+            for bound in [&mut call.frame.start, &mut call.frame.end] {
+                if let FrameBound::Value { key, value, .. } = bound {
+                    [key, value].into_iter().for_each(&mut visit);
+                }
+            }
+        }
+    }
+
     /// The order in which the rows must arrive.
     pub(crate) fn sort_keys(&self) -> Vec<SortKey> {
         let partition = self.partition.iter().map(|column| SortKey::new(*column, false));

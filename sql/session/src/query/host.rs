@@ -4,6 +4,7 @@ use crate::parser::sequence::NEXT_VALUE;
 use crate::query::memory::Share;
 use crate::query::program::StatementContext;
 use engine::Host;
+use engine::sorter::Disk;
 use futures::FutureExt;
 use futures::future::{BoxFuture, try_join_all};
 use proto::claim::Need;
@@ -142,6 +143,15 @@ impl Host for Transactional {
 
     fn release(&self, bytes: usize) {
         self.memory.release(bytes);
+    }
+
+    fn is_short_of_memory(&self) -> bool {
+        self.memory.is_short()
+    }
+
+    fn disk(&self) -> Option<(Arc<dyn Disk>, usize)> {
+        let (files, run_bytes) = self.memory.files(self.started.is_none())?;
+        Some((Arc::new(files), run_bytes))
     }
 
     fn elapsed(&self) -> Duration {

@@ -1,16 +1,24 @@
 //! Counts the memory of statements, of results that wait for their readers, and of writes that wait
 //! for their commit (Q9).
 //!
-//! All queries in a process share one limit. A query that would exceed it fails; nothing spills to
-//! disk. Small queries have a reserve beyond the limit, so that they keep running when a large
+//! All queries in a process share one limit. Near it, sorts, groupings and joins spill to disk. A
+//! query that would still exceed it fails.
+//! Small queries have a reserve beyond the limit, so that they keep running when a large
 //! query reaches the limit.
 
+use crate::sorter::TemporaryFiles;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use tables::{Error, ErrorKind, Row, Value};
 
 /// The default memory limit, in bytes.
 const DEFAULT_LIMIT: usize = 1 << 30;
+/// The default limit of all temporary files, in bytes.
+const DEFAULT_DISK_LIMIT: usize = DEFAULT_LIMIT.saturating_mul(16);
+/// A sort that spills holds the limit divided by this number. It sorts those bytes without a pause, so
+/// they have a maximum.
+const RUN_DIVISOR: usize = 64;
+const RUN_BYTES_MAX: usize = 8 << 20;
 /// A query counts as small while its memory use is at most the limit divided by this number.
 const SMALL_DIVISOR: usize = 16;
 /// The reserve for small queries is the limit divided by this number.
@@ -22,12 +30,19 @@ const STEP: usize = 4_096;
 #[derive(Debug)]
 pub struct Memory {
     limit: AtomicUsize,
+    disk_limit: AtomicUsize,
+    disk_used: Arc<AtomicUsize>,
     used: AtomicUsize,
 }
 
 impl Default for Memory {
     fn default() -> Memory {
-        Memory { limit: AtomicUsize::new(DEFAULT_LIMIT), used: AtomicUsize::new(0) }
+        Memory {
+            limit: AtomicUsize::new(DEFAULT_LIMIT),
+            disk_limit: AtomicUsize::new(DEFAULT_DISK_LIMIT),
+            disk_used: Arc::default(),
+            used: AtomicUsize::new(0),
+        }
     }
 }
 
@@ -35,6 +50,16 @@ impl Memory {
     /// Sets the limit, in bytes.
     pub fn set_limit(&self, bytes: usize) {
         self.limit.store(bytes, Relaxed);
+    }
+
+    /// Sets the limit of all temporary files, in bytes. With 0, nothing spills.
+    pub fn set_disk_limit(&self, bytes: usize) {
+        self.disk_limit.store(bytes, Relaxed);
+    }
+
+    /// The bytes in temporary files.
+    pub fn disk_used(&self) -> usize {
+        self.disk_used.load(Relaxed)
     }
 
     /// The bytes in use.
@@ -79,6 +104,18 @@ impl Share {
         self.all.used.fetch_update(Relaxed, Relaxed, grown).map_err(|_| self.all.exceeded())?;
         self.used.fetch_add(bytes, Relaxed);
         Ok(())
+    }
+
+    /// The last third of the memory is for batches, and for the buffers of spilled rows.
+    pub(crate) fn is_short(&self) -> bool {
+        self.all.used() > self.all.limit.load(Relaxed) / 3 * 2
+    }
+
+    /// The files for spilled rows, and the memory of one sort of them.
+    pub(crate) fn files(&self, is_simulated: bool) -> Option<(TemporaryFiles, usize)> {
+        let (limit, used) = (self.all.disk_limit.load(Relaxed), self.all.disk_used.clone());
+        let run_bytes = RUN_BYTES_MAX.min(self.all.limit.load(Relaxed) / RUN_DIVISOR);
+        (limit > 0).then_some((TemporaryFiles { limit, used, is_simulated }, run_bytes))
     }
 
     pub(crate) fn release(&self, bytes: usize) {

@@ -12,6 +12,7 @@ const SMALL: &str = "SELECT n FROM UNNEST([2, 3, 1]) AS n ORDER BY n";
 async fn a_large_query_fails_alone_and_names_the_limit() {
     let (_, database) = database().await;
     database.set_query_memory_limit(2 << 20);
+    database.databases().query_memory().set_disk_limit(0);
     let (mut one, mut other) = (database.session(), database.session());
     for large in [
         format!("SELECT n FROM {MANY} ORDER BY n"),
@@ -26,6 +27,34 @@ async fn a_large_query_fails_alone_and_names_the_limit() {
         while database.query_memory_used() > 0 {
             yield_now().await;
         }
+    }
+}
+
+#[tokio::test]
+async fn spilling_changes_neither_rows_nor_their_order() {
+    let (_, database) = database().await;
+    let (memory, mut s) = (database.databases().query_memory().clone(), database.session());
+    let rows = "(SELECT i, MOD(i * 7919, 20011) AS n, IF(i < 9, NULL, CAST(i AS STRING)) AS s \
+                FROM generate_series(1, 30000) AS i)";
+    let kinds = "i > 5, i / 3, NUMERIC '1.5', DATE '2020-01-02', TIMESTAMP '2020-01-02', b'x', \
+                 JSON '[1]', INTERVAL i MINUTE, [STRUCT(s, CAST(i AS FLOAT32))]";
+    for query in [
+        format!("SELECT s, {kinds} FROM {rows} WHERE i < 6000 ORDER BY MOD(n, 100) DESC"),
+        format!("SELECT n, STRING_AGG(s), SUM(i / 7) FROM {rows} GROUP BY n"),
+        format!("SELECT COUNT(DISTINCT s), SUM(DISTINCT n) FROM {rows}"),
+        format!("SELECT l.i, r.s FROM {rows} l FULL JOIN {rows} r ON l.i = r.n AND l.n < r.i"),
+        format!("SELECT k, r.i FROM UNNEST([1, 5, 1]) k FULL JOIN {rows} r ON k = MOD(r.i, 2)"),
+    ] {
+        let mut answer = async |bytes, disk_bytes| {
+            memory.set_limit(bytes);
+            memory.set_disk_limit(disk_bytes);
+            result_text(&mut s, &query).await
+        };
+        let (unlimited, spilled) = (answer(1 << 30, 0).await, answer(4 << 20, 1 << 30).await);
+        assert!(spilled == unlimited, "{query}: {spilled:.200}");
+        let refused = answer(4 << 20, 1).await;
+        assert!(refused.contains("exceeds the disk limit"), "{query}: {refused:.200}");
+        assert_eq!(memory.disk_used(), 0);
     }
 }
 
