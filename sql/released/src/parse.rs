@@ -140,6 +140,12 @@ pub fn parse(sql: &str) -> Result<Statement> {
         Ast::Dml(_, clauses) if clauses.asserted.is_some() => {
             return Err(needs_session(ASSERT_ROWS));
         }
+        Ast::Dml(_, clauses) if clauses.has_more_tables() => {
+            return Err(needs_session("a change that names further tables"));
+        }
+        Ast::Dml(_, clauses) if clauses.alias.is_some() => {
+            return Err(needs_session("an alias in an INSERT"));
+        }
         Ast::Dml(Dml::Update(update), _)
             if update.set.iter().any(|(_, value)| Nested::of(value).is_some()) =>
         {

@@ -99,7 +99,7 @@ impl<'c> Written<'c> {
 }
 
 /// Returns the arguments of a call. The `*` of `COUNT(*)` does not count as one.
-fn arguments<'c>(
+pub(super) fn arguments<'c>(
     name: &str,
     all: &'c [FunctionArg],
     is_distinct: bool,

@@ -1,12 +1,15 @@
 //! Binds the parts of `INSERT`, `UPDATE` and `DELETE`, and the expressions of a schema (B10). Each
 //! becomes a relation, so the engine runs them as it runs queries.
 
+use super::from::Source;
 use super::from::positions;
 use super::precision::has_micros;
 use super::scope::{Level, Locals, Named};
+use super::with::uses_in;
 use super::{Binder, Bound, Environment, Form, Output, Relation};
 use crate::googlesql::conversions::{convert, cost};
 use crate::googlesql::{make_storable, syntax};
+use crate::parse::Clauses;
 use crate::parse::dml::is_default;
 use crate::parse::nested::Nested;
 use crate::strict;
@@ -28,6 +31,8 @@ pub struct Target<'t> {
     pub alias: &'t str,
     /// The condition.
     pub filter: &'t ast::Expr,
+    /// The further tables that the condition and the new values can name.
+    pub clauses: Option<&'t Clauses>,
     /// The only primary keys that may change.
     pub within: Option<&'t KeyRange>,
     /// The columns that change. A deletion changes all.
@@ -146,7 +151,8 @@ pub fn changed_rows(
     values: &[(&ast::Expr, Receiver<'_>)],
 ) -> Result<Bound> {
     let mut binder = Binder::new(environment);
-    let (mut scan, names) = binder.scan(target.table, target.alias);
+    let others = binder.other_tables(target, values)?;
+    let (mut scan, mut names) = binder.scan(target.table, target.alias);
     binder.privileges.add_table(target.table, positions(&scan), false);
     scan.lock = LockMode::Exclusive;
     scan.changes = Some(target.changes);
@@ -159,12 +165,26 @@ pub fn changed_rows(
         outputs.push(Output::unnamed(column, (&declared.data_type).into()));
     }
     let mut computed = Vec::new();
+    names.extend(others.iter().flat_map(|others| others.names.clone()));
     let (filter, _) = binder.within(Level::of(names), |binder| {
         outputs.extend(binder.new_values(values, &mut computed)?);
         binder.condition(target.filter, "WHERE")
     })?;
-    let rel = Rel::Scan(scan).filter(filter.conjuncts()).map(computed);
-    Ok(binder.finish(Relation { rel, outputs, is_value: false }))
+    let rel = match others {
+        None => Rel::Scan(scan).filter(filter.conjuncts()),
+        Some(others) => {
+            // A row with several partners changes once. A table with an empty key has one row.
+            let in_key = carried
+                .iter()
+                .zip(&outputs)
+                .filter(|(at, _)| target.table.key_places()[**at].is_some());
+            let mut key = Vec::from_iter(in_key.map(|(_, output)| output.expr()));
+            key.extend(key.is_empty().then(|| Expr::literal(true, Type::Bool)));
+            let pairs = Rel::Scan(scan).cross_join(others.rel).filter(filter.conjuncts());
+            binder.first_of_each(pairs, key, &[], &Locals::all())
+        }
+    };
+    Ok(binder.finish(Relation { rel: rel.map(computed), outputs, is_value: false }))
 }
 
 /// Binds expressions over rows that consist of the `given` columns. The result has the `items`, and
@@ -214,6 +234,24 @@ pub fn proto_names(
 }
 
 impl Binder<'_> {
+    /// Defines the `WITH` queries of a change, and binds its `FROM`.
+    fn other_tables(
+        &mut self,
+        target: &Target<'_>,
+        values: &[(&ast::Expr, Receiver<'_>)],
+    ) -> Result<Option<Source>> {
+        let Some(Clauses { with, from, .. }) = target.clauses else { return Ok(None) };
+        if let Some(with) = with {
+            let mut uses = uses_in(with);
+            let exprs = values.iter().map(|(value, _)| *value).chain([target.filter]);
+            for (name, count) in exprs.flat_map(uses_in).chain(uses_in(from)) {
+                *uses.entry(name).or_default() += count;
+            }
+            self.define(with, &uses)?;
+        }
+        (!from.is_empty()).then(|| self.from(from)).transpose()
+    }
+
     fn given(&mut self, given: &Given<'_>) -> Vec<Named> {
         let columns: Vec<Col> =
             given.columns.iter().map(|column| self.new_column(&column.name)).collect();
@@ -229,6 +267,7 @@ impl Binder<'_> {
             if !declared.filling || given.table.is_none() && !given.needs_name {
                 names.push(Named {
                     is_hidden: declared.hidden,
+                    synonym: declared.synonym.clone(),
                     needs_table: given.needs_name,
                     proto: declared.proto.clone(),
                     has_tokens: declared.is_tokenlist(),

@@ -4,6 +4,7 @@ use super::encoded::Encoded;
 use super::items::fields_of;
 use super::join::drops_left;
 use super::scope::{Level, Named};
+use super::series::SERIES;
 use super::{Binder, Form, Operand, Output, Relation, refusal, refuse_if, repeats};
 use crate::googlesql::signature;
 use crate::parse::habits::FROM_FILE;
@@ -121,6 +122,21 @@ impl Binder<'_> {
             } if partitions.is_empty() && index_hints.is_empty() => {
                 let source = self.named(&marked_name(name), name_of(alias));
                 (source.map_err(|error| error.at(position(name.span())))?, alias, sample)
+            }
+            TableFactor::Table {
+                name,
+                alias,
+                args: Some(ast::TableFunctionArgs { args, settings: None }),
+                with_ordinality: false,
+                sample: None,
+                ..
+            }
+            | TableFactor::Function { name, alias, args, with_ordinality: false, .. }
+                if marked_name(name).eq_ignore_ascii_case(SERIES) =>
+            {
+                let bind =
+                    |binder: &mut Self| binder.series(args, name_of(alias).unwrap_or(SERIES));
+                (self.within(Level::of(left.concat()), bind)?.0, alias, &None)
             }
             TableFactor::Derived { lateral, subquery, alias, sample } => {
                 let visible = Level::of(if *lateral { left.concat() } else { Vec::new() });
@@ -240,6 +256,7 @@ impl Binder<'_> {
             }
             names.push(Named {
                 is_hidden: declared.hidden,
+                synonym: declared.synonym.clone(),
                 proto: declared.proto.clone(),
                 has_tokens: declared.is_tokenlist(),
                 ..Named::new(

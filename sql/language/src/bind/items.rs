@@ -143,7 +143,7 @@ impl Binder<'_> {
         locals: &Locals,
         computed: &mut Vec<(Col, Expr)>,
     ) -> Output {
-        let Named { table, name, value, is_named, is_alias, proto, has_tokens, .. } = item;
+        let Named { table, name, synonym, value, is_named, is_alias, proto, has_tokens, .. } = item;
         let is_flexible = match value.form {
             Form::Fixed => false,
             Form::Null | Form::EmptyArray => true,
@@ -160,7 +160,18 @@ impl Binder<'_> {
             });
         let flexible = constant
             .or_else(|| syntax::by_fields(value.form, Expr::column(column, data_type.clone())));
-        Output { table, name, is_named, is_alias, column, data_type, proto, has_tokens, flexible }
+        Output {
+            table,
+            name,
+            synonym,
+            is_named,
+            is_alias,
+            column,
+            data_type,
+            proto,
+            has_tokens,
+            flexible,
+        }
     }
 
     /// Makes one STRUCT of each row.

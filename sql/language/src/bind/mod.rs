@@ -3,9 +3,10 @@
 //! | file | job |
 //! |---|---|
 //! | `scope` | finds what a name means (B2) |
-//! | `from`, `join`, `sample`, `repeats` | tables, views, arrays and joins |
+//! | `from`, `join`, `sample`, `series`, `repeats` | tables, views, arrays and joins |
 //! | `select`, `items` | the clauses of one `SELECT`, in their order (B3) |
 //! | `aggregate`, `window`, `frame` | aggregate and window functions |
+//! | `grouping_sets` | `ROLLUP`, `CUBE` and `GROUPING SETS` |
 //! | `query`, `with`, `sets`, `pipes` | what surrounds a `SELECT` |
 //! | `expr`, `paths` | the expressions that need a scope: names and subqueries |
 //! | `functions`, `encoded` | declared functions; protocol buffer fields and lists of tokens |
@@ -25,6 +26,7 @@ mod expr;
 mod frame;
 mod from;
 mod functions;
+mod grouping_sets;
 mod items;
 mod join;
 mod nested;
@@ -40,6 +42,7 @@ mod sample;
 mod scope;
 mod select;
 mod sequences;
+mod series;
 mod sets;
 mod strict;
 mod uses;
@@ -188,6 +191,7 @@ struct Relation {
 struct Output {
     table: String,
     name: String,
+    synonym: Option<String>,
     is_named: bool,
     is_alias: bool,
     column: Col,
@@ -209,6 +213,7 @@ impl Output {
         Output {
             table: String::new(),
             name: name.to_owned(),
+            synonym: None,
             is_named: true,
             is_alias: false,
             column,
@@ -244,6 +249,7 @@ impl Output {
         let output = self.fixed();
         Named {
             is_named: output.is_named,
+            synonym: output.synonym.clone(),
             proto: output.proto.clone(),
             has_tokens: output.has_tokens,
             ..Named::new(table, &output.name, output.operand())

@@ -1,11 +1,14 @@
 //! Binds pipe operators, such as `|> WHERE x > 0`. Each works on the rows of the one before it.
 
+mod columns;
+
 use super::from::Source;
 use super::scope::{Level, Locals, Named};
-use super::select::{GroupBy, Shape};
+use super::select::{GroupBy, Shape, distinct};
 use super::{Binder, Relation, refusal};
+use crate::parse::pipes::Call;
 use engine::tree::{Expr, Rel};
-use sqlparser::ast::{self, PipeOperator, SelectItem, SetOperator, SetQuantifier};
+use sqlparser::ast::{self, PipeOperator, SelectItem, SetOperator, SetQuantifier, ValueTableMode};
 use tables::Result;
 
 impl Binder<'_> {
@@ -13,16 +16,56 @@ impl Binder<'_> {
         if all.is_empty() {
             return Ok(input);
         }
-        let mut source = self.with_tables(input);
-        for operator in all {
-            self.count_layer()?;
-            source = self.pipe(source, operator)?;
-        }
-        Ok(self.all_of(source))
+        let source = self.with_tables(input);
+        self.pipes(source, all)
     }
 
-    fn pipe(&mut self, mut source: Source, operator: &PipeOperator) -> Result<Source> {
+    pub(super) fn pipes(&mut self, mut source: Source, all: &[PipeOperator]) -> Result<Relation> {
+        let mut rest = all.iter().peekable();
+        while let Some(operator) = rest.next() {
+            self.count_layer()?;
+            let modifier = match operator {
+                PipeOperator::Aggregate { .. } => Some(Call::Order),
+                PipeOperator::Except { .. } | PipeOperator::Intersect { .. } => Some(Call::All),
+                _ => None,
+            };
+            let is_modified =
+                modifier.is_some() && rest.next_if(|next| Call::of(next) == modifier).is_some();
+            source = self.pipe(source, operator, is_modified)?;
+        }
+        Ok(self.result_of(source, all))
+    }
+
+    /// The rows of `SELECT AS STRUCT` stay single values while operators only choose and order them.
+    fn result_of(&mut self, mut source: Source, all: &[PipeOperator]) -> Relation {
         use PipeOperator as P;
+        let keeps_columns = |operator: &P| {
+            matches!(
+                operator,
+                P::Where { .. } | P::OrderBy { .. } | P::Limit { .. } | P::TableSample { .. }
+            )
+        };
+        let last = all.iter().rfind(|operator| !keeps_columns(operator));
+        let is_value = matches!(last.and_then(Call::of), Some(Call::Struct | Call::Value));
+        if is_value {
+            source.names.iter_mut().for_each(|named| named.is_hidden = !named.is_row);
+        }
+        Relation { is_value, ..self.all_of(source) }
+    }
+
+    /// `is_modified` says that the operator has `ALL`, or `GROUP AND ORDER BY`.
+    fn pipe(
+        &mut self,
+        mut source: Source,
+        operator: &PipeOperator,
+        is_modified: bool,
+    ) -> Result<Source> {
+        use PipeOperator as P;
+        let quantifier = |written: &SetQuantifier| match (is_modified, written) {
+            (true, SetQuantifier::DistinctByName) => SetQuantifier::AllByName,
+            (true, _) => SetQuantifier::All,
+            (false, written) => *written,
+        };
         match operator {
             P::Where { expr } => {
                 let bind = |binder: &mut Self| binder.condition(expr, "WHERE");
@@ -30,19 +73,16 @@ impl Binder<'_> {
                 Ok(Source { rel: source.rel.filter(condition.conjuncts()), names: level.columns })
             }
             P::Select { exprs } => self.selected(source, &Shape::of_items(exprs)),
-            P::Extend { exprs } => {
-                let items = [&[SelectItem::Wildcard(Default::default())], &exprs[..]].concat();
-                self.selected(source, &Shape::of_items(&items))
+            P::Extend { exprs } => self.extend(source, exprs),
+            P::Set { assignments } => self.set_columns(source, assignments),
+            P::Rename { mappings } => self.rename_columns(source, mappings),
+            P::TableSample { sample } => {
+                Ok(Source { rel: self.sample(source.rel, sample)?, ..source })
             }
             P::Aggregate { full_table_exprs, group_by_expr } => {
-                let written = || group_by_expr.iter().chain(full_table_exprs);
-                let items: Vec<_> = written().map(item).collect();
-                let group_by = GroupBy::First(group_by_expr.len());
-                let groups =
-                    self.selected(source, &Shape { group_by, ..Shape::of_items(&items) })?;
-                let order: Vec<_> = (1..).zip(written()).filter_map(sort_key).collect();
-                self.sorted(groups, &order)
+                self.aggregated(source, group_by_expr, full_table_exprs, is_modified)
             }
+            P::Call { function, .. } => self.pipe_call(source, Call::of(operator), function),
             P::OrderBy { exprs } => self.sorted(source, exprs),
             P::Limit { expr, offset } => {
                 let (rows, keys) = match source.rel {
@@ -54,6 +94,9 @@ impl Binder<'_> {
             }
             P::As { alias } => {
                 source.rename_table(&alias.value);
+                for row in source.names.iter_mut().filter(|named| named.is_row && !named.is_named) {
+                    (row.name, row.is_named) = (alias.value.clone(), true);
+                }
                 Ok(source)
             }
             P::Join(ast::Join { relation, global: false, join_operator }) => {
@@ -63,16 +106,69 @@ impl Binder<'_> {
                 self.set_pipe(source, SetOperator::Union, *set_quantifier, queries)
             }
             P::Intersect { set_quantifier, queries } => {
-                self.set_pipe(source, SetOperator::Intersect, *set_quantifier, queries)
+                self.set_pipe(source, SetOperator::Intersect, quantifier(set_quantifier), queries)
             }
             P::Except { set_quantifier, queries } => {
-                self.set_pipe(source, SetOperator::Except, *set_quantifier, queries)
+                self.set_pipe(source, SetOperator::Except, quantifier(set_quantifier), queries)
             }
             _ => {
                 let text = operator.to_string();
                 Err(refusal(&format!("|> {}", text.split(' ').next().unwrap_or_default())))
             }
         }
+    }
+
+    fn pipe_call(
+        &mut self,
+        source: Source,
+        call: Option<Call>,
+        function: &ast::Function,
+    ) -> Result<Source> {
+        let mode = match call {
+            Some(Call::Drop) => return self.drop_columns(source, function),
+            Some(Call::Struct) => ValueTableMode::AsStruct,
+            Some(Call::Value) => ValueTableMode::AsValue,
+            Some(Call::Distinct)
+                if super::aggregate::Written::of(function)?.arguments.is_empty() =>
+            {
+                let mut rows = self.all_of(source);
+                rows.rel = distinct(rows.rel, &rows.outputs)?;
+                return Ok(self.with_tables(rows));
+            }
+            _ => return Err(refusal("|> CALL")),
+        };
+        let rows = self.all_of(source);
+        let values = self.in_mode(rows, Some(mode))?;
+        Ok(self.with_tables(values))
+    }
+
+    fn aggregated(
+        &mut self,
+        source: Source,
+        keys: &[ast::ExprWithAliasAndOrderBy],
+        calls: &[ast::ExprWithAliasAndOrderBy],
+        sorts_keys: bool,
+    ) -> Result<Source> {
+        let mut written = keys.to_vec();
+        written
+            .retain(|key| !matches!(&key.expr.expr, ast::Expr::Tuple(parts) if parts.is_empty()));
+        let listed = Vec::from_iter(source.names.iter().filter(|named| named.is_listed()));
+        for key in &mut written {
+            key.order_by.asc = key.order_by.asc.or(sorts_keys.then_some(true));
+            if let Some(position) = super::query::ordinal("GROUP BY", &key.expr.expr, listed.len())?
+            {
+                key.expr.expr =
+                    ast::Expr::Identifier(ast::Ident::with_quote('`', &listed[position].name));
+            }
+        }
+        let group_by = GroupBy::First(written.len());
+        written.extend_from_slice(calls);
+        if written.is_empty() {
+            return Err(tables::Error::syntax("AGGREGATE needs a function or a key"));
+        }
+        let items = Vec::from_iter(written.iter().map(item));
+        let groups = self.selected(source, &Shape { group_by, ..Shape::of_items(&items) })?;
+        self.sorted(groups, &Vec::from_iter((1..).zip(&written).filter_map(sort_key)))
     }
 
     fn selected(&mut self, source: Source, shape: &Shape<'_>) -> Result<Source> {

@@ -85,6 +85,13 @@ impl Cutter<'_> {
                 }
             }
             Rel::Order { input, .. } => self.visit_rel(input),
+            Rel::Recursion(recursion) => {
+                for (input, source) in &mut recursion.inputs {
+                    self.visit_rel(input);
+                    self.copy(*source, recursion.row);
+                    self.copy(*source, recursion.previous);
+                }
+            }
             Rel::Union { columns, inputs } => {
                 for (input, sources) in inputs {
                     self.visit_rel(input);

@@ -2,6 +2,7 @@
 
 use super::items::aliases;
 use super::scope::{Level, Locals};
+use super::with::uses_in;
 use super::{Binder, Form, Operand, Relation, has_order, refusal, refuse_if};
 use crate::googlesql::conversions::convert;
 use crate::googlesql::syntax;
@@ -40,7 +41,9 @@ impl Binder<'_> {
             format_clause,
             pipe_operators,
         } = query;
-        refuse_if(fetch.is_some(), "FETCH").map_err(|error| error.with_hint("write LIMIT"))?;
+        let fetched =
+            fetch.as_ref().map(|fetch| as_limit(fetch, limit_clause.as_ref())).transpose()?;
+        let limit_clause = fetched.as_ref().or(limit_clause.as_ref());
         refuse_if(settings.is_some() || format_clause.is_some(), "SETTINGS or FORMAT")?;
         let order = match order_by {
             None => outer,
@@ -51,14 +54,23 @@ impl Binder<'_> {
         };
         let lock = self.lock_of(locks)?;
         let visible = self.with_queries.len();
-        let arrays =
-            with_clause.as_ref().map_or(Ok(None), |with_clause| self.define(with_clause, query))?;
+        let arrays = with_clause
+            .as_ref()
+            .map_or(Ok(None), |with_clause| self.define(with_clause, &uses_in(query)))?;
         let bound: Result<_> = self.with_lock(lock, |binder| {
+            if let SetExpr::Select(select) = &**body
+                && select.flavor == ast::SelectFlavor::FromFirstNoSelect
+                && order.is_empty()
+                && limit_clause.is_none()
+            {
+                let source = binder.from(&select.from)?;
+                return Ok((binder.pipes(source, pipe_operators)?, Vec::new()));
+            }
             let (mut relation, keys) = binder.ordered(body, order)?;
             if !outer.is_empty() {
                 return Ok((relation, keys));
             }
-            relation.rel = binder.limited(relation.rel, keys, limit_clause.as_ref())?;
+            relation.rel = binder.limited(relation.rel, keys, limit_clause)?;
             Ok((binder.piped(relation, pipe_operators)?, Vec::new()))
         });
         self.with_queries.truncate(visible);
@@ -220,8 +232,25 @@ impl Binder<'_> {
     }
 }
 
+/// Reads `OFFSET … FETCH FIRST n ROWS ONLY` as `LIMIT n OFFSET …`.
+fn as_limit(fetch: &ast::Fetch, before: Option<&ast::LimitClause>) -> Result<ast::LimitClause> {
+    let ast::Fetch { with_ties, percent, quantity } = fetch;
+    refuse_if(*with_ties || *percent, "FETCH with PERCENT or TIES")?;
+    let offset = match before {
+        None => None,
+        Some(ast::LimitClause::LimitOffset { limit: None, offset, .. }) => offset.clone(),
+        Some(_) => return Err(Error::syntax("a query cannot have both LIMIT and FETCH")),
+    };
+    let one = || ast::Expr::value(ast::Value::Number("1".into(), false));
+    let limit = Some(quantity.clone().unwrap_or_else(one));
+    Ok(ast::LimitClause::LimitOffset { limit, offset, limit_by: Vec::new() })
+}
+
 fn is_unordered(query: &ast::Query) -> bool {
-    query.order_by.is_none() && query.limit_clause.is_none() && query.pipe_operators.is_empty()
+    query.fetch.is_none()
+        && query.order_by.is_none()
+        && query.limit_clause.is_none()
+        && query.pipe_operators.is_empty()
 }
 
 /// The position, from 0, that a whole number in `ORDER BY` or `GROUP BY` stands for.

@@ -22,6 +22,10 @@ impl Binder<'_> {
         let Some(BeforeTableAlias(clause) | AfterTableAlias(clause)) = sample else {
             return Ok(rel);
         };
+        self.sample(rel, clause)
+    }
+
+    pub(super) fn sample(&mut self, rel: Rel, clause: &TableSample) -> Result<Rel> {
         let refused = || Error::unsupported(format!("{clause} is not supported")).with_hint(HINT);
         let TableSample {
             modifier: _,
@@ -30,7 +34,7 @@ impl Binder<'_> {
             seed: None,
             bucket: None,
             offset: None,
-        } = &**clause
+        } = clause
         else {
             return Err(refused());
         };

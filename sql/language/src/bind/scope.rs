@@ -22,6 +22,8 @@ pub(super) struct Named {
     pub table: String,
     /// The name in its declared spelling.
     pub name: String,
+    /// A second name of a table's column.
+    pub synonym: Option<String>,
     pub value: Operand,
     /// False if `name` is only the text of an expression.
     pub is_named: bool,
@@ -45,6 +47,7 @@ impl Named {
         Named {
             table: table.to_owned(),
             name: name.to_owned(),
+            synonym: None,
             value: value.into(),
             is_named: true,
             is_hidden: false,
@@ -59,7 +62,9 @@ impl Named {
 
     /// A call without an alias can be named by its text, as in `` `count(*)` ``.
     pub fn has_name(&self, name: &str) -> bool {
-        is_same(&self.name, name) && !self.is_repeat && (self.is_named || name.ends_with(')'))
+        let is_meant =
+            is_same(&self.name, name) || self.synonym.iter().any(|other| is_same(other, name));
+        is_meant && !self.is_repeat && (self.is_named || name.ends_with(')'))
     }
 
     /// Whether `*` returns it.
@@ -105,6 +110,8 @@ pub(super) struct Level {
     pub copies: Vec<Named>,
     /// The calls so far, or `None` in a clause that allows no aggregate.
     pub aggregates: Option<Vec<(Col, AggregateCall)>>,
+    /// The result and the arguments of each call of `GROUPING`.
+    pub groupings: Vec<(Col, Vec<Expr>)>,
     /// The operands of those calls' clauses, which are computed before the rows are grouped.
     pub computed: Vec<(Col, Expr)>,
     /// The window functions so far, or `None` in a clause that allows none.
@@ -135,7 +142,10 @@ impl Level {
     }
 
     pub fn is_aggregated(&self, expr: &Expr) -> bool {
-        expr.uses(|column| self.aggregates.iter().flatten().any(|(result, _)| *result == column))
+        expr.uses(|column| {
+            self.aggregates.iter().flatten().any(|(result, _)| *result == column)
+                || self.groupings.iter().any(|(result, _)| *result == column)
+        })
     }
 
     pub fn is_windowed(&self, expr: &Expr) -> bool {

@@ -8,6 +8,7 @@
 //! grouping key then becomes that key's column, and no other column of `FROM` may remain.
 
 use super::from::Source;
+use super::grouping_sets::Sets;
 use super::items::{aliases, without_repeats};
 use super::query::{Key, ordinal};
 use super::scope::{Level, Locals, Named};
@@ -47,7 +48,9 @@ pub(super) enum GroupBy<'s> {
 #[derive(Default)]
 pub(super) struct Clauses<'o> {
     /// The keys of `GROUP BY`. `computed_keys` defines those that are not plain columns.
-    pub keys: Vec<Col>,
+    pub keys: Vec<(Col, Type)>,
+    /// The grouping sets. A plain `GROUP BY` has one, with all keys.
+    pub sets: Vec<BTreeSet<Col>>,
     pub computed_keys: Vec<(Col, Expr)>,
     /// The random items, which `HAVING` and `QUALIFY` must not compute again.
     pub drawn: Vec<(Col, Expr)>,
@@ -99,14 +102,14 @@ impl<'s> Shape<'s> {
             cluster_by,
             distribute_by,
             sort_by,
-            flavor: ast::SelectFlavor::Standard,
+            flavor,
         } = select
         else {
             return Err(refusal("this form of SELECT"));
         };
         let others = [lateral_views.len(), connect_by.len(), cluster_by.len(), distribute_by.len()];
         refuse_if(others.iter().sum::<usize>() + sort_by.len() > 0, "this form of SELECT")?;
-        if projection.is_empty() {
+        if projection.is_empty() && *flavor != ast::SelectFlavor::FromFirstNoSelect {
             return Err(Error::syntax("the select list is empty"));
         }
         let (group_by, modifiers) = match group_by {
@@ -140,7 +143,11 @@ impl Binder<'_> {
         select: &ast::Select,
         order: &[ast::OrderByExpr],
     ) -> Result<(Relation, Vec<SortKey>)> {
-        let shape = Shape::of(select)?;
+        let all = [SelectItem::Wildcard(Default::default())];
+        let mut shape = Shape::of(select)?;
+        if shape.items.is_empty() {
+            shape.items = &all;
+        }
         let first = self.next_column();
         let source = self.from(&select.from)?;
         let is_faulty = has_fault(Fault::WithIsOuter);
@@ -163,7 +170,8 @@ impl Binder<'_> {
         })?;
         let mut rel = source.rel.filter(conditions(filter));
         let mut windows = level.windows.take().unwrap_or_default();
-        let has_groups = !matches!(shape.group_by, GroupBy::Keys([]));
+        let has_groups =
+            !matches!(shape.group_by, GroupBy::Keys([])) || !level.groupings.is_empty();
         if has_groups || level.aggregates.as_ref().is_some_and(|calls| !calls.is_empty()) {
             rel = self.grouped(rel, &mut level, &mut windows, &mut clauses)?;
         } else if clauses.having.is_some() {
@@ -239,6 +247,7 @@ impl Binder<'_> {
         let plain: Vec<Named> = plain.collect();
         let hidden = (level.aggregates.take(), level.windows.take());
         let values = |items: &[Named]| items.iter().map(|item| item.value.expr.clone()).collect();
+        let mut sets = None;
         let keys: Vec<Expr> = match group_by {
             GroupBy::All => {
                 let is_key = |item: &Named| item.value.expr.uses(|column| locals.contains(column));
@@ -251,27 +260,30 @@ impl Binder<'_> {
                     Some(index) => Ok(items[index].value.expr.clone()),
                     None => self.group_key(key, &aliases),
                 };
-                written
-                    .iter()
-                    .filter(|expr| !is_empty_tuple(expr))
-                    .map(key)
-                    .collect::<Result<_>>()?
+                let written = Sets::of(written)?;
+                sets = Some(written.sets);
+                written.keys.into_iter().map(key).collect::<Result<_>>()?
             }
         };
         (self.level().aggregates, self.level().windows) = hidden;
+        let sets = sets.unwrap_or_else(|| vec![(0..keys.len()).collect()]);
+        let mut columns = Vec::new();
         for key in keys {
             has_order("GROUP BY", &key.data_type)?;
             if self.level().is_aggregated(&key) || self.level().is_windowed(&key) {
                 return Err(Error::syntax("GROUP BY cannot use an aggregate or window function"));
             }
-            let drawn = items.iter_mut().find(|item| key.is_volatile() && item.value.expr == key);
+            let needs_column = key.is_volatile() || sets.len() > 1 && !key.uses(|_| true);
+            let drawn = items.iter_mut().find(|item| needs_column && item.value.expr == key);
             let data_type = key.data_type.clone();
             let column = self.column_for(key, "key", locals, &mut clauses.computed_keys);
             drawn
                 .into_iter()
                 .for_each(|item| item.value = Expr::column(column, data_type.clone()).into());
-            clauses.keys.extend((!clauses.keys.contains(&column)).then_some(column));
+            clauses.keys.extend((!columns.contains(&column)).then_some((column, data_type)));
+            columns.push(column);
         }
+        clauses.sets = sets.iter().map(|set| set.iter().map(|at| columns[*at]).collect()).collect();
         Ok(())
     }
 
@@ -352,7 +364,7 @@ impl Binder<'_> {
             clauses;
         let mut arrays = level.arrays.take().unwrap_or_default();
         let is_key = |column: Col| {
-            keys.contains(&column)
+            keys.iter().any(|(key, _)| *key == column)
                 || computed_keys.iter().any(|(_, expr)| expr.uses(|used| used == column))
         };
         if arrays.iter().any(|(element, _)| is_key(*element)) {
@@ -366,9 +378,30 @@ impl Binder<'_> {
         later.extend(having.iter_mut().chain(qualify).chain(&mut clauses.distinct_on));
         later.extend(clauses.order.iter_mut().map(|(key, _)| key));
         later.iter_mut().for_each(|expr| replace(expr, computed_keys));
-        let calls = level.aggregates.take().unwrap_or_default();
+
         let input = rows.map(std::mem::take(&mut level.computed)).map(computed_keys.clone());
-        let rel = Rel::Aggregate { input: Box::new(input), keys: keys.clone(), calls };
+        let rel = if clauses.sets.len() > 1 || !level.groupings.is_empty() {
+            level
+                .groupings
+                .iter_mut()
+                .flat_map(|(_, keys)| keys)
+                .for_each(|key| replace(key, computed_keys));
+            let (rel, masks) = self.by_sets(input, keys, &clauses.sets, level)?;
+            later.iter_mut().for_each(|expr| masks.apply(expr));
+            outputs.iter_mut().for_each(|output| masks.rename(&mut output.column));
+            windows
+                .all
+                .iter_mut()
+                .for_each(|window| window.each_operand_mut(|key| masks.rename(key)));
+            rel
+        } else {
+            let calls = level.aggregates.take().unwrap_or_default();
+            Rel::Aggregate {
+                input: Box::new(input),
+                keys: keys.iter().map(|(key, _)| *key).collect(),
+                calls,
+            }
+        };
         let mut used: BTreeSet<Col> = outputs.iter().map(|output| output.column).collect();
         later.iter().for_each(|expr| expr.each_column(&mut |column| _ = used.insert(column)));
         used.extend(windows.operands());
@@ -406,7 +439,7 @@ impl Binder<'_> {
     }
 
     /// `DISTINCT ON`: keeps the first of the rows that agree in the keys, if there are any.
-    fn first_of_each(
+    pub(super) fn first_of_each(
         &mut self,
         rel: Rel,
         keys: Vec<Expr>,
@@ -428,7 +461,7 @@ impl Binder<'_> {
     }
 
     /// Applies `AS STRUCT` or `AS VALUE`.
-    fn in_mode(
+    pub(super) fn in_mode(
         &mut self,
         mut relation: Relation,
         mode: Option<ValueTableMode>,
@@ -448,10 +481,6 @@ impl Binder<'_> {
 
 fn conditions(condition: Option<Expr>) -> Vec<Expr> {
     condition.map(Expr::conjuncts).unwrap_or_default()
-}
-
-fn is_empty_tuple(expr: &ast::Expr) -> bool {
-    matches!(expr, ast::Expr::Tuple(parts) if parts.is_empty())
 }
 
 pub(super) fn distinct(rel: Rel, outputs: &[Output]) -> Result<Rel> {

@@ -4,10 +4,12 @@
 //! the copies could return different rows, or would be expensive, the query runs once instead. Its
 //! rows become one array, and each use unnests that array.
 
+mod recursive;
+
 use super::{Binder, Output, Relation, is_same, refuse_if};
 use crate::googlesql::syntax;
 use engine::tree::{Expr, Rel, SubqueryKind};
-use sqlparser::ast::{self, visit_relations};
+use sqlparser::ast::{self, Visit, visit_relations};
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::rc::Rc;
@@ -23,6 +25,7 @@ pub(super) struct WithQuery {
     definition: Rc<ast::Cte>,
     /// The number of enclosing levels. The query can refer to their names.
     levels: usize,
+    is_recursive: bool,
     rows: Rows,
 }
 
@@ -39,12 +42,16 @@ enum Rows {
 }
 
 impl Binder<'_> {
-    /// Makes the `WITH` queries of `query` visible. If the arrays of some depend on an outer row,
+    /// Makes `WITH` queries visible. If the arrays of some depend on an outer row,
     /// returns a one-row relation that computes them. The caller must join it ahead of the query.
-    pub(super) fn define(&mut self, clause: &ast::With, query: &ast::Query) -> Result<Option<Rel>> {
+    pub(super) fn define(
+        &mut self,
+        clause: &ast::With,
+        uses: &BTreeMap<String, usize>,
+    ) -> Result<Option<Rel>> {
         let ast::With { with_token: _, recursive, cte_tables } = clause;
         let first = self.with_queries.len();
-        let uses = uses_in(query);
+
         let mut arrays = Rel::unit();
         for definition in cte_tables {
             let ast::Cte { alias, query, from, materialized: _, closing_paren_token: _ } =
@@ -52,19 +59,16 @@ impl Binder<'_> {
             let name = &alias.name.value;
             let key = name.to_lowercase();
             refuse_if(from.is_some(), "this form of WITH")?;
-            if *recursive && uses_in(query).contains_key(&key) {
-                let hint =
-                    "write UNNEST(GENERATE_ARRAY(1, 3)) for a series, or a join for each level";
-                return Err(super::refusal("WITH RECURSIVE").with_hint(hint));
-            }
+            let own_uses = recursive.then(|| uses_in(query).remove(&key)).flatten().unwrap_or(0);
+            let is_recursive = own_uses > 0;
             if self.with_queries[first..].iter().any(|earlier| is_same(&earlier.name, name)) {
                 return Err(Error::syntax(format!("WITH query `{name}` is defined twice")));
             }
             self.count_layer()?;
             let before = self.tables;
-            let relation = self.with_rows(definition)?;
+            let relation = self.with_rows(definition, is_recursive)?;
             let tables = std::mem::replace(&mut self.tables, before) - before;
-            let has_copies = uses.get(&key).is_some_and(|uses| *uses > 1);
+            let has_copies = uses.get(&key).is_some_and(|uses| *uses > own_uses + 1);
             let mut rows = self.rows(relation, tables, has_copies);
             if let Rows::Shared { array, .. } = &mut rows
                 && array.uses(|_| true)
@@ -75,12 +79,21 @@ impl Binder<'_> {
             }
             let definition = Rc::new(definition.clone());
             let levels = self.levels.len();
-            self.with_queries.push(WithQuery { name: name.clone(), definition, levels, rows });
+            self.with_queries.push(WithQuery {
+                name: name.clone(),
+                definition,
+                levels,
+                is_recursive,
+                rows,
+            });
         }
         Ok(matches!(arrays, Rel::Map { .. }).then_some(arrays))
     }
 
-    fn with_rows(&mut self, definition: &ast::Cte) -> Result<Relation> {
+    fn with_rows(&mut self, definition: &ast::Cte, is_recursive: bool) -> Result<Relation> {
+        if is_recursive {
+            return self.with_lock(self.least_lock(), |binder| binder.recursive(definition));
+        }
         let relation = self.with_lock(self.least_lock(), |binder| binder.query(&definition.query));
         relation?.with_names(&definition.alias)
     }
@@ -90,8 +103,9 @@ impl Binder<'_> {
         relation.rel.each_expr(&mut |expr| is_volatile |= expr.is_volatile());
         let mut is_costly = tables > COPIED_TABLES_MAX;
         relation.rel.each(&mut |rel| {
-            use Rel::{Aggregate, Order, Window};
-            is_costly |= matches!(rel, Aggregate { .. } | Window { .. } | Order { .. });
+            use Rel::{Aggregate, Order, Recursion, Window};
+            is_costly |=
+                matches!(rel, Aggregate { .. } | Window { .. } | Order { .. } | Recursion(_));
         });
         let runs_once = is_volatile || has_copies && is_costly;
         if !runs_once {
@@ -121,8 +135,8 @@ impl Binder<'_> {
             }
             Rows::Copied => {
                 let definition = self.with_queries[index].definition.clone();
-                let levels = self.with_queries[index].levels;
-                self.apart(index, levels, |binder| binder.with_rows(&definition))?
+                let WithQuery { levels, is_recursive, .. } = self.with_queries[index];
+                self.apart(index, levels, |binder| binder.with_rows(&definition, is_recursive))?
             }
             Rows::Shared { array, outputs, is_value } => {
                 let relation = self.elements_of(&array, &outputs, is_value);
@@ -138,15 +152,20 @@ impl Binder<'_> {
         let offset = self.new_column("offset");
         let row =
             Expr::column(element, array.data_type.element().unwrap_or(&array.data_type).clone());
+        let rel = Rel::Unnest { array: array.clone(), element, offset };
+        self.fields(rel, &row, outputs, is_value)
+    }
+
+    /// Gives each field of `row` a new column, with the name and the type of its output.
+    fn fields(&mut self, rel: Rel, row: &Expr, outputs: &[Output], is_value: bool) -> Relation {
         let renumbered =
             |output: &Output| Output { column: self.new_column(&output.name), ..output.clone() };
         let outputs: Vec<Output> = outputs.iter().map(renumbered).map(Output::fixed).collect();
         let field = |(index, output): (usize, &Output)| {
-            (output.column, syntax::field(&row, index, &output.data_type))
+            (output.column, syntax::field(row, index, &output.data_type))
         };
         let fields = outputs.iter().enumerate().map(field).collect();
-        let rel = Rel::Unnest { array: array.clone(), element, offset }.map(fields);
-        Relation { rel, outputs, is_value }
+        Relation { rel: rel.map(fields), outputs, is_value }
     }
 
     /// Runs `bind` with only the first `WITH` queries, and with the names of only the first levels.
@@ -170,7 +189,7 @@ impl Binder<'_> {
 }
 
 /// How often a query names each table, by its name in lower case.
-fn uses_in(query: &ast::Query) -> BTreeMap<String, usize> {
+pub(super) fn uses_in(query: &impl Visit) -> BTreeMap<String, usize> {
     let mut uses = BTreeMap::new();
     let _ = visit_relations(query, |name| {
         *uses.entry(super::from::marked_name(name).to_lowercase()).or_default() += 1;

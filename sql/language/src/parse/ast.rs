@@ -8,7 +8,7 @@ use super::dml::{Delete, Insert, Name, Update};
 use super::placement::{DefinePlacement, Move, SetOptions};
 use super::session::{Characteristics, Variable};
 use super::user::UserCommand;
-use sqlparser::ast::{Expr, Query};
+use sqlparser::ast::{Expr, Query, TableWithJoins, With};
 use std::time::Duration;
 use tables::Type;
 use tables::change::{self, CreateTable};
@@ -61,6 +61,21 @@ pub struct Clauses {
     pub asserted: Option<Expr>,
     /// Whether a `DELETE` is written as `TRUNCATE`.
     pub is_truncate: bool,
+    /// `WITH` before an `UPDATE` or a `DELETE`.
+    pub with: Option<With>,
+    /// The tables of `UPDATE … FROM` or `DELETE … USING`.
+    pub from: Vec<TableWithJoins>,
+    /// The alias of an `INSERT`'s table.
+    pub alias: Option<String>,
+    /// A spelling that Cloud Spanner lacks, and what to write there.
+    pub foreign: Option<(&'static str, &'static str)>,
+}
+
+impl Clauses {
+    /// Whether the statement names tables besides its target, outside of expressions.
+    pub fn has_more_tables(&self) -> bool {
+        self.with.is_some() || !self.from.is_empty()
+    }
 }
 
 /// A statement that any transaction answers from its catalog.

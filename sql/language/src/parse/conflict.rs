@@ -2,7 +2,7 @@
 
 use super::ddl::eat;
 use super::dml::{self, InsertKind, Name};
-use super::{expected, from_parser, position, rewrite};
+use super::{Clauses, expected, from_parser, position, rewrite};
 use sqlparser::ast::Expr;
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
@@ -15,6 +15,8 @@ use tables::Result;
 pub struct OnConflict {
     /// The columns of a unique key. An empty list matches all unique keys.
     pub target: Vec<Name>,
+    /// The index of `ON UNIQUE CONSTRAINT`, which stands for its columns.
+    pub index: Option<Name>,
     /// The `DO UPDATE SET` columns and their new values. Empty for `DO NOTHING`.
     pub set: Vec<(Name, Expr)>,
     /// The `DO UPDATE … WHERE` condition.
@@ -22,7 +24,11 @@ pub struct OnConflict {
 }
 
 /// Parses the clause, if present.
-pub(super) fn clause(parser: &mut Parser<'_>, kind: InsertKind) -> Result<Option<OnConflict>> {
+pub(super) fn clause(
+    parser: &mut Parser<'_>,
+    kind: InsertKind,
+    clauses: &mut Clauses,
+) -> Result<Option<OnConflict>> {
     let location = position(parser.peek_token().span);
     if !parser.parse_keywords(&[Keyword::ON, Keyword::CONFLICT]) {
         return Ok(None);
@@ -31,12 +37,11 @@ pub(super) fn clause(parser: &mut Parser<'_>, kind: InsertKind) -> Result<Option
         let message = "ON CONFLICT cannot follow INSERT OR UPDATE or INSERT OR IGNORE";
         return Err(Error::syntax(message).at(location));
     }
+    let mut conflict =
+        OnConflict { target: Vec::new(), index: None, set: Vec::new(), filter: None };
     if parser.parse_keywords(&[Keyword::ON, Keyword::UNIQUE, Keyword::CONSTRAINT]) {
-        let error = Error::unsupported("ON CONFLICT ON UNIQUE CONSTRAINT is not supported");
-        return Err(error.at(location).with_hint("name the columns: ON CONFLICT (a, b)"));
-    }
-    let mut conflict = OnConflict { target: Vec::new(), set: Vec::new(), filter: None };
-    if parser.peek_token().token == Token::LParen {
+        conflict.index = Some(Name::parse(parser)?);
+    } else if parser.peek_token().token == Token::LParen {
         if parser.peek_nth_token(1).token == Token::RParen {
             return Err(Error::syntax("ON CONFLICT () names no column").at(location));
         }
@@ -51,11 +56,12 @@ pub(super) fn clause(parser: &mut Parser<'_>, kind: InsertKind) -> Result<Option
     if !parser.parse_keyword(Keyword::UPDATE) {
         return Err(expected(parser, "NOTHING or UPDATE"));
     }
-    if conflict.target.is_empty() {
-        let error = Error::syntax("DO UPDATE needs the columns of the primary key");
+    if conflict.target.is_empty() && conflict.index.is_none() {
+        let error =
+            Error::syntax("DO UPDATE needs the columns of the primary key or of a UNIQUE index");
         return Err(error.at(location).with_hint("write them as in ON CONFLICT (id) DO UPDATE"));
     }
-    conflict.set = dml::assignments(parser)?;
+    conflict.set = dml::assignments(parser, clauses)?;
     if parser.parse_keyword(Keyword::WHERE) {
         conflict.filter = Some(parser.parse_expr().map_err(from_parser)?);
     }

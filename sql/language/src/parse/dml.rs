@@ -1,5 +1,9 @@
 //! `INSERT`, `UPDATE`, `DELETE`.
 
+mod other_tables;
+
+pub(super) use other_tables::{after_with, follows_with};
+
 use super::ddl::eat;
 use super::{Ast, Clauses, Dml, assertion, conflict, nested};
 use super::{expected, from_parser, position, query, rewrite};
@@ -126,20 +130,34 @@ pub(super) fn insert(parser: &mut Parser<'_>) -> Result<Ast> {
     }
     let _ = parser.parse_keyword(Keyword::INTO);
     let table = Name::parse(parser)?;
-    let columns = match parser.peek_token().token {
+    let mut clauses = Clauses::default();
+    let is_source = parser.peek_keyword(Keyword::VALUES)
+        || parser.peek_keyword(Keyword::DEFAULT)
+        || is_query(&parser.peek_token().token);
+    if parser.peek_keyword(Keyword::AS)
+        || !is_source
+            && parser.peek_nth_token(1).token == Token::LParen
+            && !parser.peek_keyword(Keyword::VALUE)
+    {
+        clauses.alias = alias(parser)?;
+    }
+    let mut columns = match parser.peek_token().token {
         Token::LParen if !is_query(&parser.peek_nth_token(1).token) => Some(columns(parser)?),
         _ => None,
     };
     let source = if parser.parse_keyword(Keyword::VALUES) {
         InsertSource::Values(rows(parser)?)
+    } else if columns.is_none() && parser.parse_keywords(&[Keyword::DEFAULT, Keyword::VALUES]) {
+        clauses.foreign = Some(("DEFAULT VALUES", "write (column) VALUES (DEFAULT)"));
+        columns = Some(Vec::new());
+        InsertSource::Values(vec![Vec::new()])
     } else if is_query(&parser.peek_token().token) || parser.peek_token().token == Token::LParen {
         InsertSource::Query(query(parser)?)
     } else {
         return Err(expected(parser, "VALUES or SELECT"));
     };
-    let conflict = conflict::clause(parser, kind)?;
-    let clauses = Clauses { conflict, asserted: assertion::clause(parser)?, is_truncate: false };
-    let insert = Insert { kind, table, columns, source, returning: returning(parser)? };
+    clauses.conflict = conflict::clause(parser, kind, &mut clauses)?;
+    let insert = Insert { kind, table, columns, source, returning: ending(parser, &mut clauses)? };
     Ok(Ast::Dml(Dml::Insert(insert), Box::new(clauses)))
 }
 
@@ -149,12 +167,14 @@ fn is_table_next(token: &Token) -> bool {
     matches!(token, Token::Word(word) if word.keyword != Keyword::VALUES) && !is_query(token)
 }
 
-/// Parses `THEN RETURN [WITH ACTION [AS name]] expression, …`, if present.
-fn returning(parser: &mut Parser<'_>) -> Result<Option<Returning>> {
-    if !parser.parse_keyword(Keyword::THEN) {
+/// Parses `ASSERT_ROWS_MODIFIED`, and `THEN RETURN [WITH ACTION [AS name]] expression, …`, if present.
+fn ending(parser: &mut Parser<'_>, clauses: &mut Clauses) -> Result<Option<Returning>> {
+    clauses.asserted = assertion::clause(parser)?;
+    if eat(parser, "RETURNING") {
+        clauses.foreign = Some(("RETURNING", "write THEN RETURN"));
+    } else if !parser.parse_keyword(Keyword::THEN) {
         return Ok(None);
-    }
-    if !parser.parse_keyword(Keyword::RETURN) {
+    } else if !parser.parse_keyword(Keyword::RETURN) {
         return Err(expected(parser, "RETURN"));
     }
     let mut action = None;
@@ -168,6 +188,7 @@ fn returning(parser: &mut Parser<'_>) -> Result<Option<Returning>> {
     let items = parser.parse_comma_separated(Parser::parse_select_item);
     let mut items = items.map_err(from_parser)?;
     rewrite(&mut items)?;
+    other_tables::check_returned(&items, &mut clauses.from)?;
     Ok(Some(Returning { action, items }))
 }
 
@@ -180,7 +201,7 @@ pub fn is_default(expr: &Expr) -> bool {
 
 fn is_query(token: &Token) -> bool {
     matches!(token, Token::Word(word)
-        if word.quote_style.is_none() && matches!(word.keyword, Keyword::SELECT | Keyword::WITH))
+        if word.quote_style.is_none() && matches!(word.keyword, Keyword::SELECT | Keyword::WITH | Keyword::FROM))
 }
 
 pub(super) fn columns(parser: &mut Parser<'_>) -> Result<Vec<Name>> {
@@ -216,19 +237,38 @@ pub(super) fn update(parser: &mut Parser<'_>) -> Result<Ast> {
     parser.next_token();
     let table = Name::parse(parser)?;
     let alias = alias(parser)?;
-    let set = assignments(parser)?;
+    let mut clauses = Clauses::default();
+    let set = assignments(parser, &mut clauses)?;
+    other_tables::parse(parser, Keyword::FROM, &mut clauses)?;
     let filter = filter(parser, "UPDATE")?;
-    let clauses = Clauses { asserted: assertion::clause(parser)?, ..Clauses::default() };
-    let update = Update { table, alias, set, filter, returning: returning(parser)? };
+    let update = Update { table, alias, set, filter, returning: ending(parser, &mut clauses)? };
     Ok(Ast::Dml(Dml::Update(update), Box::new(clauses)))
 }
 
 /// Parses `SET column = value, …`.
-pub(super) fn assignments(parser: &mut Parser<'_>) -> Result<Vec<(Name, Expr)>> {
+pub(super) fn assignments(
+    parser: &mut Parser<'_>,
+    clauses: &mut Clauses,
+) -> Result<Vec<(Name, Expr)>> {
     parser.expect_keyword_is(Keyword::SET).map_err(from_parser)?;
     let mut set = Vec::new();
     loop {
-        if parser.consume_token(&Token::LParen) {
+        if matches!(parser.peek_tokens(), [Token::LParen, Token::Word(_), Token::Comma]) {
+            clauses.foreign = Some(("a list of columns in SET", "write SET a = 1, b = 2"));
+            let names = columns(parser)?;
+            match assigned_value(parser)? {
+                Expr::Tuple(values) if values.len() == names.len() => {
+                    set.extend(names.into_iter().zip(values))
+                }
+                _ => {
+                    return Err(Error::syntax(format!(
+                        "SET needs a list of {} values",
+                        names.len()
+                    ))
+                    .at(names[0].position));
+                }
+            }
+        } else if parser.consume_token(&Token::LParen) {
             nested::add(parser, &mut set)?;
         } else {
             let mut name = column(parser)?;
@@ -270,9 +310,10 @@ pub(super) fn delete(parser: &mut Parser<'_>) -> Result<Ast> {
     let _ = parser.parse_keyword(Keyword::FROM);
     let table = Name::parse(parser)?;
     let alias = alias(parser)?;
+    let mut clauses = Clauses::default();
+    other_tables::parse(parser, Keyword::USING, &mut clauses)?;
     let filter = filter(parser, "DELETE")?;
-    let clauses = Clauses { asserted: assertion::clause(parser)?, ..Clauses::default() };
-    let delete = Delete { table, alias, filter, returning: returning(parser)? };
+    let delete = Delete { table, alias, filter, returning: ending(parser, &mut clauses)? };
     Ok(Ast::Dml(Dml::Delete(delete), Box::new(clauses)))
 }
 
@@ -303,7 +344,15 @@ pub(super) fn alias(parser: &mut Parser<'_>) -> Result<Option<String>> {
     let said = parser.parse_keyword(Keyword::AS);
     match parser.peek_token().token {
         Token::Word(word)
-            if said || !matches!(word.keyword, Keyword::SET | Keyword::WHERE | Keyword::THEN) =>
+            if said
+                || !matches!(
+                    word.keyword,
+                    Keyword::SET
+                        | Keyword::WHERE
+                        | Keyword::THEN
+                        | Keyword::USING
+                        | Keyword::RETURNING
+                ) =>
         {
             Ok(Some(parser.parse_identifier().map_err(from_parser)?.value.to_lowercase()))
         }

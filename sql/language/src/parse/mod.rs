@@ -45,6 +45,7 @@ pub mod operator;
 mod options;
 mod paths;
 pub mod pending;
+pub(crate) mod pipes;
 pub mod placement;
 pub mod positions;
 mod role;
@@ -80,7 +81,7 @@ use dialect::GoogleSql;
 use sqlparser::ast::{Expr, Query, VisitMut};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
-use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
+use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Word};
 
 /// The schemas of the system tables.
 pub const INFORMATION_SCHEMA: &str = "INFORMATION_SCHEMA";
@@ -116,6 +117,12 @@ pub fn parse_with_hints(sql: &str, is_unchecked: bool) -> Result<(Ast, hints::St
 fn whole_statement(sql: &str, is_unchecked: bool) -> Result<(Ast, hints::StatementHints)> {
     let (mut tokens, hints) = tokens_of(sql, is_unchecked)?;
     assertion::mark(&mut tokens);
+    // `TABLE t` is the query `FROM t`.
+    let first = tokens.iter_mut().find(|token| !spelling::is_blank(token));
+    if let Some(first) = first.filter(|first| spelling::is(&first.token, "TABLE")) {
+        first.token =
+            Token::Word(Word { value: "TABLE".into(), quote_style: None, keyword: Keyword::FROM });
+    }
     let mut parser = parser_for(tokens);
     let parsed = statement(&mut parser).and_then(|ast| expect_end(&parser).map(|()| ast));
     let mut statement = parsed.map_err(|error| habits::explain(error, sql))?;
@@ -173,11 +180,7 @@ fn expect_end(parser: &Parser<'_>) -> Result<()> {
         ref token if *token == assertion::MARK || spelling::is(token, ASSERT_ROWS) => {
             Err(assertion::misplaced(&rest))
         }
-        Token::Word(word) if word.value.eq_ignore_ascii_case("RETURNING") => {
-            Err(Error::syntax("GoogleSQL has no RETURNING")
-                .at(position(rest.span))
-                .with_hint("write THEN RETURN"))
-        }
+
         token => Err(Error::syntax(format!("unexpected `{token}` after the statement"))
             .at(position(rest.span))),
     }
@@ -239,6 +242,7 @@ fn statement(parser: &mut Parser<'_>) -> Result<Ast> {
         return Ok(statement);
     }
     match keyword {
+        Keyword::WITH if dml::follows_with(parser) => dml::after_with(parser),
         Keyword::SELECT | Keyword::WITH | Keyword::FROM | Keyword::VALUES => {
             Ok(Ast::Query(query(parser)?))
         }
@@ -247,7 +251,8 @@ fn statement(parser: &mut Parser<'_>) -> Result<Ast> {
             let analyze = parser.parse_keyword(Keyword::ANALYZE);
             let is_change = [Keyword::INSERT, Keyword::UPDATE, Keyword::DELETE]
                 .into_iter()
-                .any(|keyword| parser.peek_keyword(keyword));
+                .any(|keyword| parser.peek_keyword(keyword))
+                || dml::follows_with(parser);
             Ok(if is_change {
                 Ast::ExplainChange { analyze, change: Box::new(statement(parser)?) }
             } else {

@@ -8,8 +8,8 @@
 //!   the function name.
 
 use sqlparser::ast::{
-    AccessExpr, Expr, Function, Ident, ObjectName, ObjectNamePart, Query, Select, TableAlias,
-    TableFactor, TableWithJoins, VisitMut, VisitorMut,
+    AccessExpr, Expr, Function, Ident, ObjectName, ObjectNamePart, PipeOperator, Query, Select,
+    TableAlias, TableFactor, TableWithJoins, VisitMut, VisitorMut,
 };
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -69,8 +69,15 @@ impl VisitorMut for Paths {
         ControlFlow::Continue(())
     }
 
-    fn post_visit_query(&mut self, _: &mut Query) -> ControlFlow<Infallible> {
-        self.scopes.pop();
+    fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<Infallible> {
+        let mut known = self.scopes.pop().map(|scope| scope.tables).unwrap_or_default();
+        for operator in &mut query.pipe_operators {
+            match operator {
+                PipeOperator::As { alias } => known = [alias.value.to_lowercase()].into(),
+                PipeOperator::Join(join) => unnest_factor(&mut join.relation, &mut known),
+                _ => {}
+            }
+        }
         ControlFlow::Continue(())
     }
 
@@ -114,18 +121,19 @@ fn join_function(root: &mut Expr, chain: &mut Vec<AccessExpr>) {
 
 /// Replaces array paths with `UNNEST(path)` in one FROM item. `known` holds the lowercase names of
 /// the earlier tables in the clause.
-fn unnest_in(from: &mut TableWithJoins, known: &mut BTreeSet<String>) {
+pub(super) fn unnest_in(from: &mut TableWithJoins, known: &mut BTreeSet<String>) {
     let joined = from.joins.iter_mut().map(|join| &mut join.relation);
-    for table in once(&mut from.relation).chain(joined) {
-        if let TableFactor::NestedJoin { table_with_joins, .. } = table {
-            unnest_in(table_with_joins, known);
-            continue;
-        }
-        if let Some(unnested) = unnested(table, known) {
-            *table = unnested;
-        }
-        known.extend(name_of(table));
+    once(&mut from.relation).chain(joined).for_each(|table| unnest_factor(table, known));
+}
+
+fn unnest_factor(table: &mut TableFactor, known: &mut BTreeSet<String>) {
+    if let TableFactor::NestedJoin { table_with_joins, .. } = table {
+        return unnest_in(table_with_joins, known);
     }
+    if let Some(unnested) = unnested(table, known) {
+        *table = unnested;
+    }
+    known.extend(name_of(table));
 }
 
 /// Returns `UNNEST(path)` if `table` is an array path, such as `t.tags`.

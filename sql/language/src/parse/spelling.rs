@@ -20,6 +20,7 @@ pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     mark_names(&mut tokens);
     move_having(&mut tokens);
     nest_joins(&mut tokens);
+    let mut tokens = super::pipes::respelled(tokens);
     let is_candidate = |token: &TokenWithSpan| {
         ["SAFE", "OFFSET", "RESERVOIR"].into_iter().any(|word| is(&token.token, word))
     };
@@ -121,7 +122,9 @@ fn nest_joins(tokens: &mut Vec<TokenWithSpan>) {
         match (&token.token, keyword_of(&token.token)) {
             (Token::LParen, _) => outer.push(std::mem::take(&mut own)),
             (Token::RParen, _) => own = outer.pop().unwrap_or_default(),
-            (_, K::SELECT | K::WHERE) => own = Joins::default(),
+            (_, K::SELECT | K::WHERE) | (Token::VerticalBarRightAngleBracket, _) => {
+                own = Joins::default()
+            }
             (_, K::CROSS | K::NATURAL) => own.is_bare = true,
             (_, K::JOIN) => {
                 own.open.extend((!std::mem::take(&mut own.is_bare)).then_some(index));
@@ -220,7 +223,12 @@ fn stands_for_name(keyword: Keyword, before: &Token, rest: &[TokenWithSpan]) -> 
         // names.
         K::ASOF | K::BEFORE | K::CHANGES | K::CLUSTER | K::CONNECT | K::DISTRIBUTE => true,
         K::GLOBAL | K::LOCALTIME | K::LOCALTIMESTAMP | K::MATCH_CONDITION => true,
-        K::MATCH_RECOGNIZE | K::MINUS | K::OPEN | K::OUTPUT | K::PREWHERE | K::RETURNING => true,
+        K::MATCH_RECOGNIZE | K::MINUS | K::OPEN | K::OUTPUT | K::PREWHERE => true,
+        K::RETURNING => {
+            *before == Token::Comma
+                || matches!(keyword_of(next), K::SET | K::WITH | K::FOR)
+                || ends_alias(next, rest.next())
+        }
         K::SAMPLE | K::SETTINGS | K::SORT | K::TOP => true,
         K::LAMBDA => true,
         // The dialect parses it, with another precedence.

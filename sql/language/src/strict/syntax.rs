@@ -9,11 +9,12 @@ use crate::parse::expression::name_of;
 use crate::parse::nested::{Action, Nested};
 use crate::parse::{Ast, Clauses, Dml, InsertSource, Name, position};
 use sqlparser::ast::{
-    AccessExpr, Distinct, Expr, Function, GroupByExpr, JoinConstraint, JoinOperator, LimitClause,
-    OffsetRows, OrderBy, OrderByExpr, OrderByKind, Query, Select, SelectFlavor, SelectItem,
-    SetExpr, SetQuantifier, Spanned, TableAlias, TableFactor, TableSampleKind, TableSampleMethod,
-    TableWithJoins, Visit, Visitor,
+    AccessExpr, Distinct, Expr, Function, GroupByExpr, Join, JoinConstraint, JoinOperator,
+    LimitClause, OffsetRows, OrderBy, OrderByExpr, OrderByKind, PipeOperator, Query, Select,
+    SelectFlavor, SelectItem, SetExpr, SetQuantifier, Spanned, TableAlias, TableFactor,
+    TableSampleKind, TableSampleMethod, Visit, Visitor,
 };
+use sqlparser::tokenizer::Token;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use tables::Error;
@@ -71,6 +72,7 @@ impl<'s> Examiner<'s> {
     }
 
     fn change(&mut self, change: &'s Dml, clauses: &Clauses, text: &Text<'_>) -> Result<()> {
+        clauses.foreign.map_or(Ok(()), |(feature, hint)| Err(refusal(feature, hint)))?;
         let (table, alias, returning) = match change {
             Dml::Insert(insert) => {
                 let hint = "name the columns: INSERT INTO t (a, b) …";
@@ -82,7 +84,7 @@ impl<'s> Examiner<'s> {
                     }
                     InsertSource::Query(query) => self.outermost(query)?,
                 }
-                (&insert.table, &None, &insert.returning)
+                (&insert.table, &clauses.alias, &insert.returning)
             }
             Dml::Update(update) => {
                 self.assignments(&update.set, text)?;
@@ -142,7 +144,14 @@ impl<'s> Examiner<'s> {
             }
         }
         refuse_if(query.fetch.is_some(), "FETCH", "write LIMIT")?;
-        refuse_if(!query.pipe_operators.is_empty(), "`|>`", "write SELECT … FROM …")?;
+        query.pipe_operators.iter().try_for_each(check_pipe)?;
+        let is_bare = matches!(&*query.body, SetExpr::Select(select) if select.flavor == SelectFlavor::FromFirstNoSelect);
+        let has_clauses = query.order_by.is_some() || query.limit_clause.is_some();
+        refuse_if(
+            is_bare && has_clauses,
+            "ORDER BY or LIMIT without SELECT",
+            "write |> before it",
+        )?;
         limits::check_set_inputs(query)?;
         check_body(&query.body)?;
         if let Some(OrderBy { kind, .. }) = &query.order_by {
@@ -202,6 +211,27 @@ pub(super) fn flow(result: Result<()>) -> ControlFlow<Error> {
     result.map_or_else(ControlFlow::Break, ControlFlow::Continue)
 }
 
+fn check_pipe(operator: &PipeOperator) -> Result<()> {
+    use PipeOperator as P;
+    match operator {
+        P::Select { exprs } | P::Extend { exprs } => exprs.iter().try_for_each(check_item),
+        P::OrderBy { exprs } => check_order(exprs),
+        P::As { alias } => check_ident(alias),
+        P::Join(join) => check_joins(std::slice::from_ref(join)),
+        P::Limit { expr, offset } => {
+            let is_constant = offset.iter().chain([expr]).all(expressions::is_constant);
+            refuse_if(!is_constant, "a computed LIMIT or OFFSET", "write numbers or parameters")
+        }
+        P::Union { set_quantifier, .. }
+        | P::Intersect { set_quantifier, .. }
+        | P::Except { set_quantifier, .. } => {
+            let is_known = matches!(set_quantifier, SetQuantifier::All | SetQuantifier::Distinct);
+            refuse_if(!is_known, "this set operation", "write DISTINCT or ALL, without BY NAME")
+        }
+        _ => Ok(()),
+    }
+}
+
 fn check_body(body: &SetExpr) -> Result<()> {
     let mut open = vec![(body, None)];
     while let Some((body, outer)) = open.pop() {
@@ -244,7 +274,14 @@ fn check_limit(clause: &LimitClause) -> Result<()> {
 }
 
 fn check_select(select: &Select) -> Result<()> {
-    refuse_if(select.flavor != SelectFlavor::Standard, "FROM before SELECT", "write SELECT first")?;
+    refuse_if(
+        select.flavor == SelectFlavor::FromFirst,
+        "FROM before SELECT",
+        "write SELECT first",
+    )?;
+    let is_table =
+        matches!(&select.select_token.0.token, Token::Word(word) if word.value == "TABLE");
+    refuse_if(is_table, "TABLE as a query", "write SELECT * FROM …")?;
     let hint = "write GROUP BY and ANY_VALUE(x HAVING MAX y)";
     refuse_if(matches!(select.distinct, Some(Distinct::On(_))), "DISTINCT ON", hint)?;
     let has_windows = select.qualify.is_some() || !select.named_window.is_empty();
@@ -254,6 +291,14 @@ fn check_select(select: &Select) -> Result<()> {
     };
     let is_empty = |key: &Expr| matches!(key, Expr::Tuple(parts) if parts.is_empty());
     refuse_if(keys.iter().any(is_empty), "GROUP BY ()", "leave it out")?;
+    let is_set = |key: &Expr| {
+        matches!(key, Expr::Rollup(_) | Expr::Cube(_) | Expr::GroupingSets(_) | Expr::Tuple(_))
+    };
+    refuse_if(
+        keys.iter().any(is_set),
+        "grouping sets",
+        "write one query for each, with UNION ALL",
+    )?;
     if select.from.is_empty() {
         let needs_rows = select.selection.is_some()
             || !keys.is_empty()
@@ -269,7 +314,7 @@ fn check_select(select: &Select) -> Result<()> {
     });
     refuse_if(pads_left, "RIGHT or FULL JOIN after a comma", "write CROSS JOIN for the comma")?;
     select.projection.iter().try_for_each(check_item)?;
-    select.from.iter().try_for_each(check_joins)
+    select.from.iter().try_for_each(|item| check_joins(&item.joins))
 }
 
 /// Stops at an aggregate function outside of subqueries.
@@ -304,9 +349,9 @@ fn check_item(item: &SelectItem) -> Result<()> {
     }
 }
 
-fn check_joins(item: &TableWithJoins) -> Result<()> {
+fn check_joins(joins: &[Join]) -> Result<()> {
     use JoinOperator as J;
-    for join in &item.joins {
+    for join in joins {
         let constraint = match &join.join_operator {
             J::CrossJoin(_) => continue,
             J::Join(of) | J::Inner(of) | J::Left(of) | J::LeftOuter(of) => of,
@@ -345,7 +390,7 @@ fn check_factor(factor: &TableFactor) -> Result<()> {
         }
         TableFactor::NestedJoin { table_with_joins, alias } => {
             refuse_if(alias.is_some(), "an alias for a join", "write (SELECT … FROM …) AS name")?;
-            check_joins(table_with_joins)
+            check_joins(&table_with_joins.joins)
         }
         _ => Err(refusal("this kind of table", "write a table, a subquery or UNNEST(…)")),
     }

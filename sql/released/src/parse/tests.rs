@@ -123,7 +123,7 @@ fn tables() {
         "CREATE TABLE t (a INT32) PRIMARY KEY (a)" =>
             "Unsupported: type INT32 does not exist\n  CREATE TABLE t (a INT32) PRIMARY KEY (a)\n                    ^\nHint: use INT64",
         "CREATE TABLE t (a STRING) PRIMARY KEY (a)" =>
-            "Syntax: expected a length: (n) or (MAX), found `)`\n  CREATE TABLE t (a STRING) PRIMARY KEY (a)\n                          ^\nHint: use STRING(MAX)",
+            "Syntax: expected a length: (n) or (MAX), found `)`\n  CREATE TABLE t (a STRING) PRIMARY KEY (a)\n                          ^\nHint: write STRING(MAX) or BYTES(MAX) for a column without a limit",
         "CREATE TABLE s.t (a INT64) PRIMARY KEY (a)" => "create s.t [a INT64] key [a] in None",
     );
     assert!(short("CREATE MODEL m").starts_with("Unsupported: CREATE MODEL is not supported"));
@@ -159,6 +159,17 @@ fn changes() {
         "INSERT INTO t VALUES 1" =>
             "Syntax: expected `(` and a row, found `1`\n  INSERT INTO t VALUES 1\n                       ^",
     );
+}
+
+#[test]
+fn a_change_never_loses_its_further_tables() {
+    for sql in [
+        "UPDATE t SET a = u.a FROM u WHERE t.k = u.k",
+        "DELETE FROM t USING u WHERE t.k = u.k",
+        "WITH u AS (SELECT 1 AS k) DELETE FROM t WHERE k IN (SELECT k FROM u)",
+    ] {
+        assert!(short(sql).starts_with("Unsupported: a change that names further tables"), "{sql}");
+    }
 }
 
 #[test]

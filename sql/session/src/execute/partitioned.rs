@@ -96,7 +96,8 @@ impl Database {
                     return Err(Error::unsupported(message));
                 }
             };
-            if has_subquery || reads_tables(filter) {
+            let has_more_tables = parsed.clauses().is_some_and(|clauses| clauses.has_more_tables());
+            if has_more_tables || has_subquery || reads_tables(filter) {
                 let run = self.run(|txn| async move {
                     if is_excluded {
                         txn.exclude_from_change_streams();

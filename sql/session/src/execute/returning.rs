@@ -35,7 +35,7 @@ impl Returned {
         action: &'static str,
     ) -> Result<Option<Returned>> {
         let Some(clause) = clause else { return Ok(None) };
-        let name = Some(alias.unwrap_or(short_name(table)));
+        let name = Some(alias.or(parsed.alias()).unwrap_or(short_name(table)));
         let given =
             [Given { name, columns: table.columns(), table: Some(table), needs_name: false }];
         let bind = |of: Environment<'_>| bind::over_rows(of, &given, &clause.items, &[]);

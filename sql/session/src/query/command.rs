@@ -111,7 +111,7 @@ impl Command {
         use Change as C;
         match change {
             C::CreateTable(_) => Command::CreateTable,
-            C::DropTable { .. } => Command::DropTable,
+            C::DropTable { .. } | C::DropTableAndIndexes { .. } => Command::DropTable,
             C::CreateIndex(_) | C::CreateSearchIndex(_) | C::CreateVectorIndex(..) => {
                 Command::CreateIndex
             }

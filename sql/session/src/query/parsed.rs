@@ -109,6 +109,10 @@ impl Parsed {
             }
             _ => {}
         }
+        if let Ast::Dml(_, clauses) = inner {
+            pending::refuse_in(&clauses.with)?;
+            pending::refuse_in(&clauses.from)?;
+        }
         Ok(Parsed { hints: Arc::new(hints), ..Parsed::of(ast, sql.into()) })
     }
 
@@ -350,6 +354,17 @@ impl Parsed {
     pub(crate) fn conflict(&self) -> Option<&OnConflict> {
         let Ast::Dml(_, clauses) = self.statement() else { return None };
         clauses.conflict.as_ref()
+    }
+
+    /// The clauses of a change of rows.
+    pub(crate) fn clauses(&self) -> Option<&parser::Clauses> {
+        let Ast::Dml(_, clauses) = self.statement() else { return None };
+        Some(clauses)
+    }
+
+    /// The alias of an `INSERT`'s table.
+    pub(crate) fn alias(&self) -> Option<&str> {
+        self.clauses()?.alias.as_deref()
     }
 
     /// The row count given in `ASSERT_ROWS_MODIFIED`.

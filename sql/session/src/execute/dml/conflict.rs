@@ -28,8 +28,8 @@ pub(super) enum Resolution {
     /// `DO NOTHING` for conflicts on these keys. Each key is the position of a UNIQUE index, or
     /// `None` for the primary key.
     Skip(Vec<Option<usize>>),
-    /// `DO UPDATE`.
-    Update { set: Vec<(usize, Source)>, filter: Option<Arc<Program>> },
+    /// `DO UPDATE` for conflicts on such a key.
+    Update { key: Option<usize>, set: Vec<(usize, Source)>, filter: Option<Arc<Program>> },
 }
 
 /// The source of a column's new value.
@@ -50,15 +50,14 @@ impl Resolution {
         table: &Arc<Table>,
         clause: &OnConflict,
     ) -> Result<Self> {
-        let keys = unique_keys(table, &clause.target)?;
+        let keys = match &clause.index {
+            Some(name) => vec![Some(unique_index(table, name)?)],
+            None => unique_keys(table, &clause.target)?,
+        };
         if clause.set.is_empty() {
             return Ok(Resolution::Skip(keys));
         }
-        if !keys.contains(&None) {
-            let message =
-                "ON CONFLICT DO UPDATE is not supported for the columns of a UNIQUE index";
-            return Err(Error::unsupported(message).with_hint("name those of the primary key"));
-        }
+        let key = keys[0];
         let mut set = Vec::new();
         let mut seen = BTreeSet::new();
         for (name, value) in &clause.set {
@@ -82,7 +81,8 @@ impl Resolution {
             };
             if table.key_places()[position].is_none() {
                 set.push((position, source));
-            } else if !matches!(source, Source::Excluded(from) if from == position) {
+            } else if key.is_some() || !matches!(source, Source::Excluded(from) if from == position)
+            {
                 return Err(key_is_fixed(name));
             }
         }
@@ -96,12 +96,12 @@ impl Resolution {
         if filter.as_ref().is_some_and(|of| of.columns[0].field.data_type != Type::Bool) {
             return Err(Error::type_error("the condition of DO UPDATE must have type BOOL"));
         }
-        Ok(Resolution::Update { set, filter })
+        Ok(Resolution::Update { key, set, filter })
     }
 
     /// The programs of the condition and of the computed values.
     pub(super) fn into_programs(self) -> Vec<Arc<Program>> {
-        let Resolution::Update { set, filter } = self else { return Vec::new() };
+        let Resolution::Update { set, filter, .. } = self else { return Vec::new() };
         let computed = set.into_iter().filter_map(|(_, source)| match source {
             Source::Computed(program) => Some(program),
             Source::Default | Source::Excluded(_) => None,
@@ -119,13 +119,16 @@ impl Resolution {
         columns: &[usize],
         rows: Vec<Row>,
     ) -> Result<(u64, usize)> {
-        let (set, filter) = match self {
+        let (key, set, filter) = match self {
             Resolution::Skip(keys) => {
                 return Ok((writer.insert_or_skip(table, columns, rows, keys).await?, 0));
             }
-            Resolution::Update { set, filter } => (set, filter.as_deref()),
+            Resolution::Update { key, set, filter } => (*key, set, filter.as_deref()),
         };
-        let (inserted, conflicts) = writer.insert_or_find(table, columns, rows).await?;
+        let (inserted, conflicts) = match key {
+            None => writer.insert_or_find(table, columns, rows).await?,
+            Some(index) => writer.insert_or_find_by(table, columns, rows, index).await?,
+        };
         let mut pairs: Vec<Row> =
             conflicts.into_iter().map(|(stored, excluded)| [stored, excluded].concat()).collect();
         if let Some(filter) = filter {
@@ -184,6 +187,16 @@ fn unique_keys(table: &Table, target: &[Name]) -> Result<Vec<Option<usize>>> {
     Ok(keys)
 }
 
+/// The position of the UNIQUE index with this name.
+fn unique_index(table: &Table, name: &Name) -> Result<usize> {
+    let named =
+        table.index(&name.text).filter(|index| index.is_public() && index.definition().unique);
+    let position =
+        named.and_then(|named| table.indexes().iter().position(|index| std::ptr::eq(index, named)));
+    let message = || format!("table `{}` has no UNIQUE index `{}`", table.name(), name.text);
+    position.ok_or_else(|| Error::schema(message()).at(name.position))
+}
+
 /// Returns the column's position if `expr` is just `EXCLUDED.column`.
 fn excluded_column(table: &Table, expr: &Expr) -> Option<usize> {
     let Expr::CompoundIdentifier(names) = expr else { return None };
@@ -200,8 +213,12 @@ fn compile(
     of: &bind::Receiver<'_>,
 ) -> Result<Arc<Program>> {
     let columns = table.columns();
-    let stored =
-        Given { name: Some(short_name(table)), columns, table: Some(table), needs_name: false };
+    let stored = Given {
+        name: change.parsed.alias().or(Some(short_name(table))),
+        columns,
+        table: Some(table),
+        needs_name: false,
+    };
     let excluded = Given { name: Some(EXCLUDED), columns, table: None, needs_name: true };
     let given = [stored, excluded];
     change.parsed.program(part, change.catalog, change.params, |environment| {

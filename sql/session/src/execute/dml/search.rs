@@ -119,7 +119,14 @@ impl<'s> Statement<'s> {
         's: 't,
     {
         let alias = alias.unwrap_or(short_name(table));
-        Target { table, alias, filter, within: self.parsed.within.as_ref(), changes: Columns::ALL }
+        Target {
+            table,
+            alias,
+            filter,
+            clauses: self.parsed.clauses(),
+            within: self.parsed.within.as_ref(),
+            changes: Columns::ALL,
+        }
     }
 
     /// Returns the table of a change, and the program that finds its rows.

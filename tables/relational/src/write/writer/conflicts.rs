@@ -2,13 +2,13 @@
 
 use super::{InsertKind, Keyed, Writer, check_distinct, keys_of};
 use crate::catalog::{Path, Table};
-use crate::error::Result;
+use crate::error::{Error, ErrorKind, Result};
 use crate::value::Row;
 use crate::write::stamped;
 use proto::Key;
 use proto::claim::{Claim, Columns, Need};
 use proto::request::LockMode;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 impl Writer<'_> {
@@ -87,6 +87,67 @@ impl Writer<'_> {
         }
         self.check_parents(table, &new).await?;
         Ok((self.put_new(table, new)?, conflicts))
+    }
+
+    /// Like [`insert_or_find`](Self::insert_or_find), for conflicts in the UNIQUE index at a position.
+    ///
+    /// # Errors
+    /// The same as for [`insert`](Self::insert). `AlreadyExists` if two rows in `rows` have the
+    /// same values in the index.
+    #[doc(hidden)]
+    pub async fn insert_or_find_by(
+        &mut self,
+        table: &Arc<Table>,
+        columns: &[usize],
+        rows: Vec<Row>,
+        index: usize,
+    ) -> Result<(u64, Vec<(Row, Row)>)> {
+        let (rows, _) = self.proposed(table, columns, rows, InsertKind::Insert).await?;
+        let (places, keys) = self.owners(table, &rows, index).await?;
+        let found = stamped::get_many(self.txn, table, &keys, Columns::NONE).await?;
+        let mut stored = vec![None; rows.len()];
+        for ((place, key), value) in places.into_iter().zip(keys).zip(found) {
+            stored[place] = value.map(|value| table.decode(&key, &value)).transpose()?.flatten();
+        }
+        let (mut new, mut conflicts) = (Vec::new(), Vec::new());
+        for ((key, row), stored) in rows.into_iter().zip(stored) {
+            match stored {
+                Some(stored) => conflicts.push((stored, row)),
+                None => new.push((key, row)),
+            }
+        }
+        Ok((self.insert_new(table, new).await?, conflicts))
+    }
+
+    /// Locks the rows' entries in an index. Returns the positions of the rows whose entries exist,
+    /// and the primary keys that those entries name.
+    async fn owners(
+        &mut self,
+        table: &Table,
+        rows: &[Keyed],
+        index: usize,
+    ) -> Result<(Vec<usize>, Vec<Key>)> {
+        let (path, name) = (table.indexes()[index].path(), table.indexes()[index].name());
+        let mut places = BTreeMap::new();
+        for (place, row) in rows.iter().enumerate() {
+            let Some((_, entry)) = unique_keys(table, row, &[Some(index)])?.pop() else { continue };
+            if !stamped::is_pending(table, path, &entry) && places.insert(entry, place).is_some() {
+                let message = format!("two new rows have the same values in index `{name}`");
+                return Err(Error::new(ErrorKind::AlreadyExists, message));
+            }
+        }
+        let entries = Vec::from_iter(places.keys().cloned());
+        let writer = self.txn.claiming(Need { claim: Claim::EXCLUSIVE, is_change: true });
+        let found = writer.get_many(&entries, LockMode::Exclusive).await?;
+        let mut owners = Vec::new();
+        for ((entry, place), value) in places.into_iter().zip(found) {
+            if let Some(value) = value
+                && let Some(row) = path.decode(table.columns(), &entry, &value)?
+            {
+                owners.push((place, table.encode_key(&row)?));
+            }
+        }
+        Ok(owners.into_iter().unzip())
     }
 }
 
