@@ -17,6 +17,8 @@ pub(super) enum Variant {
     Ordinary,
     /// Even the checker's small tables fill several batches.
     SmallBatches,
+    /// Sorts, groupings and joins move to disk after a few rows.
+    Spilling,
 }
 
 impl Variant {
@@ -24,7 +26,12 @@ impl Variant {
     pub(super) fn all_for(case: &Case) -> Vec<Variant> {
         match case {
             Case::Calls(_) => vec![Variant::Ordinary],
-            _ => vec![Variant::WithoutRules, Variant::Ordinary, Variant::SmallBatches],
+            _ => vec![
+                Variant::WithoutRules,
+                Variant::Ordinary,
+                Variant::SmallBatches,
+                Variant::Spilling,
+            ],
         }
     }
 
@@ -46,21 +53,23 @@ impl Variant {
         verdict
     }
 
-    fn settings(self) -> Settings {
+    pub(super) fn settings(self) -> Settings {
         let mut settings = Settings::default();
         match self {
             Variant::WithoutRules => settings = Settings::without_rules(),
             Variant::Ordinary => {}
             Variant::SmallBatches => settings.batch_rows = 2,
+            Variant::Spilling => (settings.batch_rows, settings.spill_bytes) = (3, Some(300)),
         }
         settings
     }
 
-    fn label(self) -> &'static str {
+    pub(super) fn label(self) -> &'static str {
         match self {
             Variant::WithoutRules => "/* rules off */ ",
             Variant::Ordinary => "",
             Variant::SmallBatches => "/* small batches */ ",
+            Variant::Spilling => "/* spilling */ ",
         }
     }
 }

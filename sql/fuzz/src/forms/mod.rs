@@ -4,14 +4,17 @@
 //! |---|---|
 //! | tables | a table, a `WITH` query, a view |
 //! | values | a constant, a computed value, a subquery, a joined row |
+//! | clauses | unions and joins; recursion, grouping sets and pipes, also with spilling. Only the answers count |
 //!
 //! The tables are large enough to tell a range from a whole scan. They are too small for
 //! statistics, so a seed always gets the same plans.
 
+mod clauses;
 mod query;
 
 use super::random::Random;
 use super::statement::lines_in_order;
+use super::variants::Variant;
 use super::{Summary, patiently};
 use query::{Form, Query};
 use sql::execute::Session;
@@ -123,6 +126,15 @@ pub async fn run(session: &mut Session, seed: u64) -> Result<Result<Summary, Fai
             summary.agreed += 1;
         }
     }
+    let [plain, other] = clauses::random(&mut random);
+    let plain = outcome(session, plain).await;
+    for variant in [Variant::Ordinary, Variant::Spilling] {
+        let other = answer(session, variant, &other).await;
+        if let Some(symptom) = symptom(&plain, &other) {
+            return Ok(Err(Failure { seed, symptom, form: Form::Clauses, plain, other }));
+        }
+        summary.agreed += 1;
+    }
     Ok(Ok(summary))
 }
 
@@ -147,6 +159,16 @@ async fn outcome(session: &mut Session, statement: String) -> Outcome {
         Ok((lines_in_order(&rows), profile.rows_read()))
     };
     let result = patiently(session, measure).await;
+    Outcome { statement, result }
+}
+
+/// Like [`outcome`], on a variant of the engine, and without a count of rows.
+async fn answer(session: &mut Session, variant: Variant, query: &str) -> Outcome {
+    let statement = format!("{}{query}", variant.label());
+    let before = std::mem::replace(&mut session.begin().settings, variant.settings());
+    let run = async |session: &mut Session| session.execute(&statement).await?.collect().await;
+    let result = patiently(session, run).await.map(|rows| (lines_in_order(&rows), 0));
+    session.begin().settings = before;
     Outcome { statement, result }
 }
 

@@ -53,6 +53,8 @@ pub(super) enum Form {
     Computed,
     Subquery,
     JoinedRow,
+    /// Recursion, grouping sets or pipes replace older clauses; see [`clauses`](super::clauses).
+    Clauses,
 }
 
 impl Form {
@@ -75,6 +77,7 @@ impl Form {
             Form::Computed => "a computed value in place of a constant",
             Form::Subquery => "a subquery in place of a constant",
             Form::JoinedRow => "a joined row in place of a constant",
+            Form::Clauses => "another clause with the same meaning",
         }
     }
 }
@@ -148,7 +151,7 @@ impl Query {
     }
 }
 
-fn step(templates: &[&str], random: &mut Random) -> String {
+pub(super) fn step(templates: &[&str], random: &mut Random) -> String {
     let first = random.below(COLUMNS.len());
     let second = (first + 1 + random.below(COLUMNS.len() - 1)) % COLUMNS.len();
     let text =
