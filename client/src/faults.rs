@@ -9,12 +9,14 @@ use proto::universe::Descriptor;
 use proto::{Error, GroupId, NodeId, TxnId};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use txn::client::ClientClock;
 use txn::client::network::{Network, Sent};
 
 /// The reason given in errors caused by injected faults.
 const REQUESTED: &str = "the program has requested this fault";
+const CLOSED: &str = "the universe is closed; keep its `Db` or `Universe` while it is in use";
 
 /// Injects faults into a program's upcoming commits. A commit can be aborted, or its answer can be
 /// lost or delayed. Clones share the queue of requested faults.
@@ -24,6 +26,7 @@ const REQUESTED: &str = "the program has requested this fault";
 #[derive(Clone, Default)]
 pub struct Faults {
     requests: Arc<Mutex<Requests>>,
+    is_closed: Arc<AtomicBool>,
 }
 
 #[derive(Default)]
@@ -57,6 +60,12 @@ impl Faults {
     /// Delays the response to the next commit.
     pub fn delay_next_commit(&self, by: Duration) {
         self.request(Fault::Delay(by));
+    }
+
+    /// Makes all further requests fail. Clients would otherwise search for a leader until they time
+    /// out.
+    pub(crate) fn close(&self) {
+        self.is_closed.store(true, Ordering::Relaxed);
     }
 
     fn request(&self, fault: Fault) {
@@ -166,6 +175,14 @@ impl<T: Network> Network for Faulty<T> {
     }
 
     fn send(&self, node: NodeId, call: Call) -> Sent {
+        if self.faults.is_closed.load(Ordering::Relaxed) {
+            let error = match call.operation {
+                // An earlier request for this commit may have arrived, so its outcome is unknown.
+                Operation::Commit(_) => Error::DeadlineExceeded(CLOSED.into()),
+                _ => Error::FailedPrecondition(CLOSED.into()),
+            };
+            return tokio::task::yield_now().map(|()| Some(Err(error))).boxed();
+        }
         match (self.faults.of(&call.operation), &call.operation) {
             (None, _) => self.inner.send(node, call),
             (Some((txn, Fault::Abort)), _) => self.abort(txn, node, call),

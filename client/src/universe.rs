@@ -400,6 +400,7 @@ impl Drop for Universe {
     fn drop(&mut self) {
         self.worker.abort();
         Node::close(&self.nodes, RETIRE_MAX);
+        self.faults.close();
     }
 }
 

@@ -12,7 +12,7 @@ pub type Rows<T> = BoxStream<'static, Result<T, Error>>;
 /// Reads large results, on a database or in a transaction.
 pub trait Streams: Queries {
     /// Starts a query, and returns its rows in bounded memory. In a read-write transaction, read
-    /// them before it ends.
+    /// them before it ends. The rows of `THEN RETURN` are all collected first.
     fn query_stream<'a, T: FromRow + Send + 'static>(
         &'a self,
         sql: impl Into<Sql<'a>>,

@@ -8,7 +8,8 @@ use crate::{ChangeKind, Error, ErrorKind, FromRow, RowChange, Value};
 ///
 /// A row has the key, and then the values that the stream's `value_capture_type` keeps. By default,
 /// an update has only its assigned columns. So use structs, which find columns by name. A missing
-/// column is an error, unless its field has `#[row(default)]`.
+/// column is an error, unless its field has `#[row(default)]`. Such a default means "unchanged", so
+/// do not store it. With `value_capture_type = 'NEW_ROW'`, every new row has all watched columns.
 pub trait ChangedRows: Sealed {
     /// Returns the primary key.
     fn key_as<T: FromRow>(&self) -> Result<T, Error>;
@@ -51,5 +52,8 @@ fn with_capture_hint(error: Error) -> Error {
     if error.kind() != ErrorKind::UnknownColumn {
         return error;
     }
-    error.with_hint("change the stream's value_capture_type, or give the field #[row(default)]")
+    error.with_hint(
+        "an update has only its assigned columns; with value_capture_type = 'NEW_ROW' in the \
+         stream's options, its new row has all watched columns",
+    )
 }

@@ -9,7 +9,8 @@ use std::sync::Arc;
 use tables::convert::Release;
 
 /// A [`Database`] that keeps its universe open. Clones share the universe, and dropping the last
-/// one closes it. Keep one while a session, a transaction or a stream is in use.
+/// one closes it. Keep one while a session, a transaction or a stream is in use: they do not
+/// keep the universe open, and their calls fail once its folder is closed.
 #[derive(Clone)]
 pub struct Db {
     database: Arc<Database>,

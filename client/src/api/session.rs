@@ -39,7 +39,7 @@ pub trait SessionCalls: SessionExecutor {
         Self::call_target(self).scalar(sql.into())
     }
 
-    /// Starts a query, and returns its rows in bounded memory.
+    /// Starts a query, and returns its rows in bounded memory, except those of `THEN RETURN`.
     fn query_stream<'a, T: FromRow + Send + 'static>(
         &'a mut self,
         sql: impl Into<Sql<'a>>,

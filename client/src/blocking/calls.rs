@@ -44,7 +44,7 @@ macro_rules! queries {
                 host.wait(handle.query_scalar(sql))
             }
 
-            /// Starts a query, and returns its rows in bounded memory.
+            /// Starts a query, and returns its rows in bounded memory, except those of `THEN RETURN`.
             pub fn query_stream<'a, T: FromRow + Send + 'static>(
                 &'a $($mutable)? self,
                 sql: impl Into<Sql<'a>>,

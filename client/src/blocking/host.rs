@@ -2,7 +2,7 @@
 
 use crate::{Code, Error, api};
 use std::sync::Arc;
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::{Builder, Handle, Runtime};
 
 /// The threads for connections, clocks and schema jobs. Statements run on the caller's thread.
 const WORKERS: usize = 2;
@@ -11,7 +11,19 @@ const PRESENT: &str = "a handle has its value until it ends";
 /// A universe and its runtime. The universe closes first.
 pub(super) struct Host {
     _db: api::Db,
-    runtime: Runtime,
+    runtime: Handle,
+    _threads: Threads,
+}
+
+/// A runtime that can be dropped in an asynchronous task, where waiting for its threads would panic.
+struct Threads(Option<Runtime>);
+
+impl Drop for Threads {
+    fn drop(&mut self) {
+        if let Some(runtime) = self.0.take_if(|_| Handle::try_current().is_ok()) {
+            runtime.shutdown_background();
+        }
+    }
 }
 
 /// An asynchronous handle, which keeps its host running.
@@ -27,8 +39,9 @@ impl Host {
         let runtime = runtime.map_err(|error| {
             Error::new(Code::Unavailable, format!("cannot start a runtime: {error}"))
         })?;
+        let (runtime, _threads) = (runtime.handle().clone(), Threads(Some(runtime)));
         let db = runtime.block_on(api::Db::open(address))?;
-        Ok(Arc::new(Host { _db: db.clone(), runtime }).hold(db))
+        Ok(Arc::new(Host { _db: db.clone(), runtime, _threads }).hold(db))
     }
 
     pub fn wait<F: Future>(&self, future: F) -> F::Output {

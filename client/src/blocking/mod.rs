@@ -20,7 +20,7 @@
 //! Threads can share a [`Db`]. The universe closes when its last handle of any kind is dropped.
 //!
 //! # Panics
-//! A call in an asynchronous task panics, and so does dropping the last handle there.
+//! A call in an asynchronous task panics: use [`api`] there. Handles can be dropped anywhere.
 
 mod calls;
 mod host;

@@ -61,6 +61,7 @@ fn a_change_has_the_columns_that_its_stream_keeps() -> Result<(), Error> {
     assert_eq!((update.old_row()?, update.new_row()?), (Some((1, 312)), Some((1, 1))));
     let error = update.new_row::<Title>().expect_err("the title was not assigned");
     assert_eq!((error.code(), error.table()), (Code::UnknownColumn, Some("books")));
+    assert!(error.hint().is_some_and(|hint| hint.contains("'NEW_ROW'")), "{error}");
     assert_eq!(deletion.old_row()?, Some(Title { title: "Clocks".into() }));
     assert_eq!(deletion.new_row::<Title>()?, None);
     Ok(())
@@ -79,4 +80,17 @@ fn wrong_tls_options_are_refused() {
         assert_eq!(error.code(), Code::InvalidArgument, "{options}");
         assert!(error.message().contains(words), "{options}: {error}");
     }
+}
+
+#[test]
+fn servers_without_a_scheme_are_not_a_folder() {
+    for address in ["db1:7100", "db1:7100,db2:7100", "[::1]:7100/", "db1?tls-ca=tls/ca.crt"] {
+        let error = Db::open(address).expect_err(address);
+        assert!(error.message().contains(&format!("write meridian://{address}")), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn the_last_handle_can_be_dropped_in_a_task() -> Result<(), Error> {
+    std::thread::spawn(|| Db::open("temporary")).join().expect("it does not panic").map(drop)
 }

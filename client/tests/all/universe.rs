@@ -125,3 +125,11 @@ async fn an_unknown_scheme_is_not_a_folder() {
     let error = client::Connection::open("store://a/b").await.err().expect("it is refused");
     assert!(error.to_string().contains("unknown scheme store://"), "{error}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_reports_that_its_universe_is_closed() {
+    let mut session = client::api::Db::open("temporary").await.expect("it opens").session();
+    let created = session.execute("CREATE TABLE t (k INT64) PRIMARY KEY (k)").await;
+    let Err(error) = created else { panic!("the universe is gone") };
+    assert!(error.message.contains("the universe is closed"), "{error}");
+}
