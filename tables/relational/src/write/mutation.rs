@@ -71,6 +71,9 @@ impl Writer<'_> {
         let table = self.catalog().table(table)?;
         for NewRows { columns, rows, is_sorted } in runs {
             let columns = places(table, columns)?;
+            if *is_sorted && Box::pin(self.insert_as_given(table, &columns, rows)).await? {
+                continue;
+            }
             let rows = rows.iter().map(|row| values(row, columns.len())).collect::<Result<_>>()?;
             if *is_sorted {
                 Box::pin(self.insert_sorted(table, &columns, rows)).await?;

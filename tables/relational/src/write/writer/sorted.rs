@@ -1,16 +1,16 @@
 //! Inserts rows whose keys have no stored row of the table between them (I3). One scan of their
 //! range then replaces a read of each key.
 
-use super::{InsertKind, Keyed, Writer, check_distinct, keys_of};
-use crate::catalog::Table;
+use super::{InsertKind, Writer, check_distinct, keys_of};
+use crate::catalog::{Access, Table};
 use crate::error::Result;
 use crate::value::Row;
 use crate::write::stamped;
-use proto::KeyRange;
 use proto::claim::{Claim, Columns};
 use proto::keys::key_after;
 use proto::plant::{Fault, has_fault};
 use proto::request::LockMode;
+use proto::{Key, KeyRange};
 use std::sync::Arc;
 
 /// The scan gives up after this many rows of other tables, such as parents.
@@ -25,7 +25,7 @@ impl Writer<'_> {
         rows: Vec<Row>,
     ) -> Result<u64> {
         let (rows, _) = self.proposed(table, columns, rows, InsertKind::Insert).await?;
-        if !self.is_vacant(table, &rows).await? {
+        if !self.is_vacant(table, &keys_of(&rows)).await? {
             return self.insert_new(table, rows).await;
         }
         check_distinct(table, &rows)?;
@@ -33,15 +33,40 @@ impl Writer<'_> {
         self.put_new(table, rows)
     }
 
-    /// Whether the range of the rows certainly has no row of their table.
-    async fn is_vacant(&self, table: &Table, rows: &[Keyed]) -> Result<bool> {
-        let keys = || rows.iter().map(|(key, _)| key);
-        let Some((first, last)) = keys().min().zip(keys().max()) else { return Ok(true) };
-        if keys().any(|key| stamped::is_pending(table, table.path(), key)) {
+    /// Like [`insert_sorted`](Self::insert_sorted), without a copy of the rows. Writes nothing and
+    /// returns `false` unless they are whole and need no conversion.
+    pub(in crate::write) async fn insert_as_given(
+        &mut self,
+        table: &Arc<Table>,
+        columns: &[usize],
+        rows: &[&Row],
+    ) -> Result<bool> {
+        let is_plain = columns.iter().copied().eq(0..table.columns().len())
+            && table.definition().checks.is_empty()
+            && !table.is_watched()
+            && self.catalog.parent(table).is_none();
+        if !is_plain || !rows.iter().all(|row| table.takes_as_given(row)) {
+            return Ok(false);
+        }
+        self.catalog.check(table, Access::Insert(columns))?;
+        let keys = rows.iter().map(|row| table.encode_key(row)).collect::<Result<Vec<Key>>>()?;
+        if !keys.is_sorted_by(|one, next| one < next) || !self.is_vacant(table, &keys).await? {
+            return Ok(false);
+        }
+        for (key, row) in keys.into_iter().zip(rows) {
+            self.put(table, key, None, row)?;
+        }
+        Ok(true)
+    }
+
+    /// Whether the range of the keys certainly has no row of their table.
+    async fn is_vacant(&self, table: &Table, keys: &[Key]) -> Result<bool> {
+        let Some((first, last)) = keys.iter().min().zip(keys.iter().max()) else { return Ok(true) };
+        if keys.iter().any(|key| stamped::is_pending(table, table.path(), key)) {
             return Ok(false);
         }
         if let Some(schema) = self.schema.filter(|_| has_fault(Fault::RangeUnlocked)) {
-            return Ok(schema.read_unlocked(&keys_of(rows)).await?.iter().all(Option::is_none));
+            return Ok(schema.read_unlocked(keys).await?.iter().all(Option::is_none));
         }
         let writer = self.txn.claiming(Claim::writer(table.path().id(), Columns::ALL));
         let range = KeyRange { start: first.clone(), end: key_after(last) };
