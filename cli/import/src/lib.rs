@@ -67,6 +67,9 @@ pub struct Options {
     /// Whether the new table keeps the order of the rows and the script of the names.
     #[arg(skip)]
     mirrors_file: bool,
+    /// Whether the universe is temporary, so that no older program needs to read the table.
+    #[arg(skip)]
+    is_temporary: bool,
 }
 
 /// The options that `meridian import` and `meridian sql FILE` share.
@@ -119,9 +122,9 @@ impl Loading {
 
 impl Options {
     /// Returns the options that load a file into a new table which looks like the file.
-    pub fn mirroring(file: &Path, loading: &Loading) -> Options {
+    pub fn mirroring(file: &Path, loading: &Loading, is_temporary: bool) -> Options {
         let loading = Loading { create: true, ..loading.clone() };
-        Options { file: file.to_owned(), loading, mirrors_file: true }
+        Options { file: file.to_owned(), loading, mirrors_file: true, is_temporary }
     }
 
     /// Whether the import creates its table.
@@ -243,6 +246,7 @@ async fn create(database: &Arc<Database>, options: &Options, print: Print) -> Re
         may_reject: loading.rejects.is_some(),
         keeps_order: options.mirrors_file,
         keeps_script,
+        counts_on: options.is_temporary && !database.is_strict(),
         keeps_rows: loading.rejects.is_none() && loading.batch.is_none(),
     };
     let document = Document::open(&options.file, &loading.format, Ok)

@@ -11,8 +11,8 @@ use crate::pipeline::Pipeline;
 use crate::rejects::Rejects;
 use crate::report::Report;
 use crate::spool::Cut;
-use crate::write::{Counts, Writer};
-use crate::{Options, Print, failed};
+use crate::write::Writer;
+use crate::{Options, Print, failed, sqlite};
 use meridian_command::exit::Exit;
 use sql::Database;
 use sql::catalog::Table;
@@ -23,7 +23,8 @@ use std::time::Instant;
 /// The number of rows in a transaction.
 pub const BATCH_ROWS: u32 = 1_000;
 /// A table without indexes needs no larger batches to be written as whole files (I1).
-const NEW_TABLE_CUT: Cut = Cut::Sorted { rows: 40_000, bytes: 768 << 10 };
+const NEW_TABLE_CELLS: usize = 80_000;
+const NEW_TABLE_BYTES: usize = 768 << 10;
 
 /// The rows for one table.
 pub struct Feed {
@@ -62,7 +63,14 @@ impl Feed {
         eprintln!("{}: {}", options.file.display(), rows.description);
         let is_sorted =
             is_sorted && spool.rows > UNSORTED_ROWS_MAX as u64 && !options.keeps_order();
-        let cut = if is_sorted { NEW_TABLE_CUT } else { Cut::Rows(BATCH_ROWS as usize) };
+        let cut = if is_sorted {
+            Cut::Sorted {
+                rows: NEW_TABLE_CELLS / columns.targets.len().max(2),
+                bytes: NEW_TABLE_BYTES,
+            }
+        } else {
+            Cut::Rows(BATCH_ROWS as usize)
+        };
         Feed {
             rows: Some(spool.rows),
             batches: spool.start(columns.clone(), cut),
@@ -80,7 +88,7 @@ pub async fn load(
     options: &Options,
     feed: Feed,
     print: Print,
-) -> Result<Counts, Exit> {
+) -> Result<(), Exit> {
     let Feed { mut batches, columns, rows, is_sorted, progress, remarks, header } = feed;
     let loading = &options.loading;
     let catalog = database.catalog().await;
@@ -116,10 +124,10 @@ pub async fn load(
     if let Some(rejects) = &mut rejects {
         rejects.flush()?;
     }
-    ended.check(&shown, &report, again.as_deref())?;
+    ended.check(&shown, &report, again.as_deref(), !sqlite::is_database(&options.file))?;
     let refused = rejects.map_or(0, |rejects| rejects.count);
     print(format_args!("{}", report.summary(name, began.elapsed(), refused)));
-    Ok(report.counts)
+    Ok(())
 }
 
 async fn is_empty(database: &Arc<Database>, table: &Table) -> Result<bool, Exit> {

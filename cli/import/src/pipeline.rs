@@ -47,7 +47,18 @@ pub enum Ended {
 impl Ended {
     /// Returns an error, unless the import has reached the end of the file. `again` is a warning,
     /// if a second run would not continue the import.
-    pub fn check(self, shown: &str, report: &Report, again: Option<&str>) -> Result<(), Exit> {
+    pub fn check(
+        self,
+        shown: &str,
+        report: &Report,
+        again: Option<&str>,
+        can_reject: bool,
+    ) -> Result<(), Exit> {
+        let hint = if can_reject {
+            "\nHint: --rejects FILE collects rejected rows and continues"
+        } else {
+            ""
+        };
         let committed = report.committed;
         let is_sorted = report.sorted.get().is_some();
         let order = match self {
@@ -73,10 +84,7 @@ impl Ended {
                 Exit::failed(format!("{shown}: {error}\n{committed_note}"))
             }
             Ended::Unreadable(ReadError::Row(rejected)) | Ended::RefusedRow(rejected) => {
-                Exit::failed(format!(
-                    "{}\n{committed_note}\nHint: --rejects FILE collects rejected rows and continues",
-                    rejected.describe(shown)
-                ))
+                Exit::failed(format!("{}\n{committed_note}{hint}", rejected.describe(shown)))
             }
             Ended::NoRejects(error) => {
                 Exit::failed(format!("--rejects: {error}\n{committed_note}"))
@@ -85,8 +93,7 @@ impl Ended {
                 Exit::failed(format!("{shown}: {}\n{committed_note}", full_message(&error)))
             }
             Ended::Refused { rows, lines, error, .. } => Exit::failed(format!(
-                "{shown}, rows {} to {} (lines {} to {}): {}\n{committed_note}\n\
-                 Hint: --rejects FILE collects rejected rows and continues",
+                "{shown}, rows {} to {} (lines {} to {}): {}\n{committed_note}{hint}",
                 rows.0,
                 rows.1,
                 lines.0,

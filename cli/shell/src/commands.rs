@@ -250,6 +250,9 @@ impl Shell {
                     return self.set_option(&format!("\\{option}"), unquoted(value));
                 }
                 ("\\format", _) => settings.set_format(argument),
+                (".mode", _) => settings
+                    .set_format(argument)
+                    .and_then(|()| settings.set_vertical("off").map(drop)),
                 ("\\x", _) => settings.set_vertical(argument).map(|state| println!("{state}")),
                 ("\\null", _) => {
                     settings.set_null(unquoted(argument));

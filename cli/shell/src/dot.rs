@@ -2,7 +2,7 @@
 
 use super::commands::unquoted;
 
-/// Returns the backslash command for a command with a dot. Other commands stay as they are.
+/// Returns the shell's own command for a command with a dot. Other commands stay as they are.
 /// Returns `None` if the command asks for what is always so.
 ///
 /// # Errors
@@ -15,7 +15,9 @@ pub fn translate(text: String) -> Result<Option<String>, String> {
     Ok(Some(match (name, argument) {
         ("tables" | "table", "") => "\\dt".into(),
         ("tables" | "table", _) => format!("\\dt {pattern}*"),
-        ("schema" | "fullschema", _) => format!("\\schema {pattern}"),
+        ("schema" | "fullschema", _) => {
+            format!("\\schema {}", pattern.trim_start_matches("--indent"))
+        }
         ("indexes" | "indices", _) => format!("\\di {pattern}"),
         ("databases", _) => "\\l".into(),
         ("help", _) => "\\?".into(),
@@ -28,8 +30,11 @@ pub fn translate(text: String) -> Result<Option<String>, String> {
         ("timer", _) => format!("\\timing {argument}"),
         ("nullvalue", _) => format!("\\null {argument}"),
         ("mode", "line") => "\\x on".into(),
-        ("mode", "box" | "duckbox" | "column") => "\\format table".into(),
-        ("mode", _) => format!("\\format {argument}"),
+        ("mode", "box" | "duckbox" | "column") => ".mode table".into(),
+        ("mode", "list" | "tabs") => {
+            return Err(format!("there is no mode {argument}; .mode csv prints one line per row"));
+        }
+        ("mode", _) => format!(".mode {argument}"),
         _ => return Err(format!("unknown command .{line}; {}", instead(name))),
     }))
 }

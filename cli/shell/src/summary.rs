@@ -24,15 +24,19 @@ pub fn headings() -> Vec<Heading> {
     ["column", "type", "count", "nulls", "distinct", "min", "max", "histogram"].map(heading).into()
 }
 
-/// Returns a row for each column of a table, a view or a query in parentheses.
+/// Returns a row for each column of a table, a view or a query.
 ///
 /// # Errors
 /// The rows cannot be read.
 pub async fn of(session: &mut Session, source: &str) -> Result<Vec<Row>, ShellError> {
     if source.is_empty() {
-        return Err(ShellError::command("write \\summarize TABLE or \\summarize (QUERY)"));
+        return Err(ShellError::command("write \\summarize TABLE or \\summarize QUERY"));
     }
-    let query = format!("SELECT * FROM {source}");
+    let first = sql::parts(source).first().map(|part| source[part.range.clone()].to_uppercase());
+    let query = match first.as_deref() {
+        Some("SELECT" | "WITH" | "FROM") => format!("SELECT * FROM ({source}\n)"),
+        _ => format!("SELECT * FROM {source}"),
+    };
     tokio::select! {
         rows = scan(session, &query) => rows.map_err(|error| ShellError::statement(&error, &query)),
         () = ctrl_c() => Err(ShellError::Interrupted),

@@ -140,7 +140,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     arguments.loading.check_files(tables.len())?;
     let tables = tables
         .iter()
-        .map(|file| table_of(file, &arguments.loading))
+        .map(|file| table_of(file, &arguments.loading, !target.is_given()))
         .collect::<Result<Vec<Options>, Exit>>()?;
     faults.check(target.is_remote())?;
     let is_prompt = sources.0.is_empty() && io::stdin().is_terminal();
@@ -202,7 +202,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     }
 }
 
-fn table_of(file: &Path, loading: &Loading) -> Result<Options, Exit> {
+fn table_of(file: &Path, loading: &Loading, is_temporary: bool) -> Result<Options, Exit> {
     if file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("sql")) {
         return Err(Exit::Usage(format!("{0} is a script; run it with -f {0}", file.display())));
     }
@@ -212,7 +212,7 @@ fn table_of(file: &Path, loading: &Loading) -> Result<Options, Exit> {
             file.display()
         )));
     }
-    let options = Options::mirroring(file, loading);
+    let options = Options::mirroring(file, loading, is_temporary);
     options.check_file().map(|()| options)
 }
 

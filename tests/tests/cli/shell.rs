@@ -343,12 +343,16 @@ fn commands_with_a_dot_need_no_semicolon() {
     assert_eq!(universe.sql(".headers on\n.tables\n.quit\nwrong;").ok(), universe.sql("\\dt").ok());
     assert!(universe.sql(".schema p%\n").ok().starts_with("CREATE TABLE pets"));
     assert_eq!(universe.sql(".mode csv\nSELECT p\n.id FROM pets AS p;").ok(), "id\n");
+    assert!(universe.sql(".schema --indent pets\n").ok().starts_with("CREATE TABLE pets"));
+    let table = universe.sql(".mode table\nSELECT 1 AS n;").ok();
+    assert!(universe.sql(".mode line\n.mode table\nSELECT 1 AS n;").ok().ends_with(&table));
+    universe.sql(".mode list\n").fails(&[".mode csv"]);
     universe.sql(".import a.csv pets\n").fails(&["\\copy TABLE from FILE"]);
 }
 
 #[test]
 fn a_summary_has_counts_ranges_and_histograms() {
-    let script = "\\format csv\n\\summarize (SELECT n, IF(n > 1, 'b', 'a') AS s FROM UNNEST([1, 1, 80, NULL]) AS n)";
+    let script = "\\format csv\n\\summarize SELECT n, IF(n > 1, 'b', 'a') AS s FROM UNNEST([1, 1, 80, NULL]) AS n";
     let printed = Universe::new(1).sql(script).ok();
     let rows: Vec<&str> = printed.trim_end().lines().skip(1).collect();
     assert_eq!(rows, ["n,INT64,3,1,2,1,80,█······▄", "s,STRING,4,0,2,a,b,█▃"]);

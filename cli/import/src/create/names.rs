@@ -19,6 +19,8 @@ const COLUMNS_MAX: usize = 1_023;
 pub struct Named {
     pub format: Format,
     pub columns: Vec<NewColumn>,
+    /// A remark on skipped lines that may be the header.
+    pub doubt: Option<String>,
 }
 
 pub struct NewColumn {
@@ -58,7 +60,7 @@ fn of_header(
     keeps_script: bool,
 ) -> Result<Named, String> {
     format.no_header |= !format.columns.is_empty() && !format.header;
-    let (dialect, first) = layout::guess(&mut lines, &format)?;
+    let (dialect, first, title) = layout::guess(&mut lines, &format)?;
     if !format.header
         && !format.no_header
         && let Some(cell) = first.cells.iter().find(|cell| is_data(*cell))
@@ -97,7 +99,16 @@ fn of_header(
     format.skip_lines = first.line - 1;
     format.delimiter = Some(dialect.delimiter);
     format.quote = format.quote.or(Some(Quote(dialect.quote)).filter(|of| of.0 != Some(b'"')));
-    Ok(Named { format, columns })
+    let doubt = title.map(|title| {
+        format!(
+            "the lines above line {} are skipped as a title; --header --skip-lines {} makes '{}' \
+             the header",
+            first.line,
+            title.line - 1,
+            shortened(title.raw.trim_end())
+        )
+    });
+    Ok(Named { format, columns, doubt })
 }
 
 fn of_objects(
@@ -131,7 +142,7 @@ fn of_objects(
         names.iter().enumerate().filter(|(_, name)| !name.is_empty()).map(column).collect();
     format.map =
         written.iter().map(|name| name.trim().to_owned()).zip(names).chain(unread).collect();
-    Ok(Named { format, columns })
+    Ok(Named { format, columns, doubt: None })
 }
 
 /// Returns a distinct column name for each name in a file. It is empty if --map skips the column.

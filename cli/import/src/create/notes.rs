@@ -2,9 +2,10 @@
 
 use super::pass::Origin;
 use crate::columns::Target;
-use crate::file::cells::{Cell, Kind, shortened};
+use crate::file::cells::{Cell, Kind, null_option, shortened};
 use crate::file::rows::{RawRow, RejectedRow};
-use crate::values::guess::{TypeGuess, is_data};
+use crate::values::guess::{FLOAT_DIGITS, TypeGuess, is_data};
+use crate::values::numbers::{is_digits, may_group};
 use crate::values::parser::USUAL_NULLS;
 use crate::values::shape::Shape;
 use sql::{Type, Value};
@@ -34,14 +35,48 @@ pub struct Notes {
 
 #[derive(Clone, Default)]
 pub struct ColumnNotes {
-    /// The first cell in another notation than SQL's, and the first that only loses zeros or gains
-    /// a zone.
-    changed: [Option<String>; 2],
+    /// The first cell with each [`Change`].
+    changed: [Option<String>; 3],
     numbers: u64,
     sum: f64,
     /// The last number, with its line.
     last: (f64, u64),
     range: Option<(f64, f64)>,
+}
+
+/// How a value differs from its cell, worst first.
+enum Change {
+    /// The last digits are rounded, or a point separates thousands.
+    Number,
+    /// The cell has another notation than SQL's.
+    Notation,
+    /// It only loses zeros or gains a zone.
+    Look,
+}
+
+impl Change {
+    /// The change that a cell has, unless it equals the text of its value.
+    fn of(cell: Cell<'_>, shape: Option<Shape>, value: &Value, number: f64) -> Option<Change> {
+        let text = cell.text;
+        let is_rounded = matches!(value, Value::Float64(_))
+            && text.len() > FLOAT_DIGITS.0
+            && significant(text) != significant(&format!("{number:e}"));
+        let is_grouped = matches!(shape, Some(Shape::Decimal))
+            && may_group(text)
+            && text.parse().is_ok_and(|plain: f64| (plain - number).abs() > 0.5);
+        match shape {
+            _ if is_rounded || is_grouped => Some(Change::Number),
+            _ if cell.kind == Kind::Word => None,
+            Some(shape) => (!shape.keeps_look(text)).then_some(Change::Look),
+            None => Some(Change::Notation),
+        }
+    }
+}
+
+/// The digits of a number without its exponent, and without the zeros at both ends.
+fn significant(text: &str) -> String {
+    let mantissa = text.chars().take_while(|sign| !matches!(sign, 'e' | 'E'));
+    mantissa.filter(char::is_ascii_digit).collect::<String>().trim_matches('0').to_owned()
 }
 
 impl ColumnNotes {
@@ -53,13 +88,9 @@ impl ColumnNotes {
             Value::Bool(_) | Value::Date(_) | Value::Timestamp(_) | Value::Uuid(_) => {}
             _ => return,
         }
-        let changed = &mut self.changed[usize::from(shape.is_some())];
-        let is_kept = shape.is_some_and(|shape| shape.keeps_look(cell.text));
-        if !is_kept
-            && changed.is_none()
-            && cell.kind != Kind::Word
-            && value.to_string() != cell.text.trim()
-        {
+        let Some(change) = Change::of(cell, shape, value, self.last.0) else { return };
+        let changed = &mut self.changed[change as usize];
+        if changed.is_none() && value.to_string() != cell.text.trim() {
             *changed =
                 Some(format!("'{}' on line {line} is read as {value}", shortened(cell.text)));
         }
@@ -81,23 +112,23 @@ impl ColumnNotes {
             && (self.sum - 2.0 * last).abs() < last.abs() * 1e-9
     }
 
-    fn remark(&self, name: &str, guess: &TypeGuess) -> Option<String> {
-        if let Some((line, text)) = guess.obstacle() {
-            return Some(format!(
-                "column {name} stays text because of '{text}' on line {line}; --null '{text}' \
-                 reads that as NULL, and --type {name}=TYPE chooses a type"
-            ));
-        }
+    fn dates_remark(&self, name: &str, guess: &TypeGuess) -> Option<String> {
         let days =
             if DATE_NAMES.iter().any(|part| name.contains(part)) { DAYS } else { RECENT_DAYS };
-        if self.range.is_some_and(|(least, most)| days.contains(&least) && days.contains(&most))
-            && self.changed[0].is_none()
-        {
-            let wanted = if guess.data_type() == Type::Int64 { "DATE" } else { "TIMESTAMP" };
-            return Some(format!(
+        let (least, most) =
+            self.range.filter(|_| self.changed[Change::Notation as usize].is_none())?;
+        let wanted = if guess.data_type() == Type::Int64 { "DATE" } else { "TIMESTAMP" };
+        (days.contains(&least) && days.contains(&most)).then(|| {
+            format!(
                 "column {name} may hold a spreadsheet's serial numbers of dates; --type \
                  {name}={wanted} --epoch spreadsheet reads them so"
-            ));
+            )
+        })
+    }
+
+    fn remark(&self, name: &str, guess: &TypeGuess) -> Option<String> {
+        if let Some((line, text)) = guess.obstacle() {
+            return Some(obstacle_remark(name, *line, text));
         }
         let changed = self.changed.iter().flatten().next()?;
         Some(format!(
@@ -105,6 +136,20 @@ impl ColumnNotes {
             guess.data_type()
         ))
     }
+}
+
+fn obstacle_remark(name: &str, line: u64, text: &str) -> String {
+    let cause = if text.starts_with('0') && is_digits(text) { "the leading zero of " } else { "" };
+    // A text with digits is more likely data, and a shortened one would match no cell.
+    let null = if text.contains(char::is_numeric) || text.ends_with('…') {
+        String::new()
+    } else {
+        format!("{} reads that as NULL, and ", null_option(text))
+    };
+    format!(
+        "column {name} stays text because of {cause}'{text}' on line {line}; {null}--type \
+         {name}=TYPE chooses a type"
+    )
 }
 
 impl Notes {
@@ -142,7 +187,7 @@ impl Notes {
                 line - 1
             ));
         }
-        remarks.extend(self.totals_remark());
+        remarks.extend(self.totals_remark(guesses));
         for (column, Target { name, .. }) in targets.iter().enumerate() {
             remarks.extend(match &origins[column] {
                 Origin::Cells => self.columns[column].remark(name, &guesses[column]),
@@ -151,12 +196,17 @@ impl Notes {
                 )),
                 Origin::File | Origin::User => None,
             });
+            if matches!(origins[column], Origin::Cells) {
+                remarks.extend(self.columns[column].dates_remark(name, &guesses[column]));
+            }
         }
         remarks
     }
 
-    fn totals_remark(&self) -> Option<String> {
-        let last = self.last.as_ref().filter(|_| self.columns.iter().any(|of| of.numbers > 1))?;
+    fn totals_remark(&self, guesses: &[TypeGuess]) -> Option<String> {
+        let has_numbers = self.columns.iter().any(|of| of.numbers > 1)
+            || guesses.iter().any(|guess| guess.obstacle().is_some());
+        let last = self.last.as_ref().filter(|_| has_numbers)?;
         // 1, 2, 3 is no sum, unless the row lacks its label.
         let terms = if last.cells.iter().next().is_some_and(Cell::is_blank) { 2 } else { 3 };
         let has_sum = self.columns.iter().any(|column| column.ends_with_sum(last.line, terms));

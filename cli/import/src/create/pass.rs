@@ -37,6 +37,8 @@ pub struct Pass {
     pub keys: KeySearch,
     pub notes: Notes,
     pub spool: Option<Spool>,
+    /// No row gets a higher number than this.
+    pub count: i64,
     parser: CellParser,
 }
 
@@ -71,6 +73,7 @@ impl Pass {
             notes: Notes::new(origins.len()),
             spool: request.keeps_rows.then(|| Spool::new(SPOOL_BYTES)),
             parser: CellParser::new(input, rows.remarks.clone()),
+            count: 0,
             rows,
         };
         let mut values = Row::new();
@@ -94,6 +97,7 @@ impl Pass {
         origins: &[Origin],
         values: &mut Row,
     ) -> Result<(), ReadError> {
+        self.count += 1;
         if row.is_blank() {
             if row.cells.spans.len() > 1 {
                 self.rows.remarks.add(ONLY_SEPARATORS, row.line);

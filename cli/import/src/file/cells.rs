@@ -71,3 +71,8 @@ pub fn shortened(text: &str) -> String {
         None => text.to_owned(),
     }
 }
+
+/// Returns the option that reads a text as NULL, quoted for a shell.
+pub fn null_option(text: &str) -> String {
+    format!("--null '{}'", text.replace('\'', "'\\''"))
+}

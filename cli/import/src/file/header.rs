@@ -74,20 +74,30 @@ fn first_wide(records: &[Record]) -> Option<usize> {
 }
 
 /// Whether the first record has fewer cells than `usual`, and the first full one names columns of
-/// numbers or dates. If both are as long, one such name could be a word in a row.
+/// numbers or dates. A single such name could be a word in a row.
 fn is_title(records: &[Record], usual: usize) -> bool {
     let Some(at @ 1..) = records.iter().position(|of| of.cells.filled() >= usual) else {
         return false;
     };
     let (title, header, below) = (&records[0].cells, &records[at].cells, &records[at + 1..]);
-    let names_data = |(index, cell): &(usize, Cell<'_>)| {
-        !is_missing(cell.text.trim())
-            && below.iter().any(|row| row.cells.iter().nth(*index).is_some_and(is_data))
+    let has_data = |rows: &[Record], index: usize| {
+        rows.iter().any(|row| row.cells.iter().nth(index).is_some_and(is_data))
     };
-    let needed = if title.spans.len() < header.spans.len() { 1 } else { 2 };
-    title.iter().nth(header.spans.len() - 1).is_none_or(Cell::is_blank)
+    let names = header.texts();
+    let with_data = || (0..names.len()).filter(|index| has_data(below, *index));
+    let named: Vec<usize> = with_data().filter(|index| !is_missing(names[*index].trim())).collect();
+    let is_header = match named[..] {
+        [] => false,
+        [only] => {
+            title.spans.len() < names.len()
+                && (at > 1 || only >= title.spans.len() || title.iter().any(is_data))
+        }
+        [first, ..] => named.iter().any(|index| names[*index] != names[first]),
+    };
+    is_header
+        && title.iter().nth(names.len() - 1).is_none_or(Cell::is_blank)
         && !header.iter().any(is_data)
-        && header.iter().enumerate().filter(names_data).count() >= needed
+        && !with_data().any(|index| has_data(&records[1..at], index))
 }
 
 /// Whether the first record lacks several names, and the second looks like the header too.

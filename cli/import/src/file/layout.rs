@@ -191,11 +191,15 @@ pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Resul
     Ok(layout)
 }
 
-/// Detects the layout for a new table. Returns the dialect, and the header or else the first row.
+/// Detects the layout for a new table. Returns the dialect, the header or else the first row, and
+/// the first skipped line with several cells.
 ///
 /// # Errors
 /// The file cannot be read.
-pub fn guess(lines: &mut Lines, format: &Format) -> Result<(Dialect, Record), String> {
+pub fn guess(
+    lines: &mut Lines,
+    format: &Format,
+) -> Result<(Dialect, Record, Option<Record>), String> {
     let head = Head::read(lines, format)?;
     if let Some(reason) = late_json(&head.lines).filter(|_| format.delimiter.is_none()) {
         return Err(reason);
@@ -208,7 +212,8 @@ pub fn guess(lines: &mut Lines, format: &Format) -> Result<(Dialect, Record), St
     if head.lines[index].is_damaged {
         return Err(format!("line {}: {}", record.line, super::records::NOT_UTF8));
     }
-    Ok((dialect, record))
+    let title = records.into_iter().find(|of| of.line < record.line && of.cells.filled() > 1);
+    Ok((dialect, record, title))
 }
 
 /// Returns the separator from a line such as `sep=;`, which Excel writes.

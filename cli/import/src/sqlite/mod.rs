@@ -1,5 +1,6 @@
 //! Imports a SQLite file: the tables, their rows, and then the indexes and foreign keys.
 
+mod contents;
 mod plan;
 mod schema;
 mod types;
@@ -16,7 +17,6 @@ use meridian_command::exit::Exit;
 use meridian_command::interrupt::or_stopped;
 use plan::{NewTable, Plan};
 use rusqlite::Connection;
-use rusqlite::types::ValueRef;
 use sql::{Database, ErrorKind, Row, Value};
 use std::fs::File;
 use std::io::Read;
@@ -51,12 +51,7 @@ pub async fn import(database: &Arc<Database>, options: &Options, print: Print) -
             batch_rows,
             Progress::new(options.file.metadata()?.len()),
         );
-        if load(database, options, feed, print).await?.inserted < table.rows {
-            plan.left_out.push(format!(
-                "rows of {} whose keys became equal in their new type",
-                table.source
-            ));
-        }
+        load(database, options, feed, print).await?;
     }
     for (description, statement) in &plan.additions {
         let added = async { Ok(database.session().execute(statement).await.map(drop)) };
@@ -66,8 +61,13 @@ pub async fn import(database: &Arc<Database>, options: &Options, print: Print) -
             Err(error) => plan.left_out.push(format!("{description}: {}", error.message())),
         }
     }
-    plan.left_out.iter().for_each(|item| eprintln!("{shown}: not imported: {item}"));
+    list_left_out(&plan, options);
     Ok(())
+}
+
+fn list_left_out(plan: &Plan, options: &Options) {
+    let shown = options.file.display();
+    plan.left_out.iter().for_each(|item| eprintln!("{shown}: not imported: {item}"));
 }
 
 /// Plans the import, and refuses it before any change if it cannot begin.
@@ -82,13 +82,14 @@ async fn prepare(database: &Arc<Database>, options: &Options) -> Result<(Connect
     let (path, only) = (options.file.clone(), loading.table.clone());
     let has_extensions = !database.is_strict();
     let examine = move || {
-        let file = schema::open(&path)?;
+        let file = schema::open(&path).map_err(unreadable)?;
         Plan::of(&file, only.as_deref(), has_extensions).map(|plan| (file, plan))
     };
-    let (file, plan) =
-        apart(options, examine).await?.map_err(|error| options.failure(unreadable(error)))?;
+    let (file, plan) = apart(options, examine).await?.map_err(|reason| options.failure(reason))?;
     if plan.tables.is_empty() {
-        let name = loading.table.as_deref().unwrap_or("that can be imported");
+        list_left_out(&plan, options);
+        let name = loading.table.as_deref().filter(|_| plan.left_out.is_empty());
+        let name = name.unwrap_or("that can be imported");
         return Err(options.failure(format!("has no table {name}")));
     }
     let catalog = database.catalog().await;
@@ -141,13 +142,14 @@ fn send_rows(
     let mut rows = query.query([]).map_err(unreadable)?;
     let (mut batch, mut bytes, mut number) = (Batch::default(), 0, 0);
     while let Some(row) = rows.next().map_err(unreadable)? {
+        let given = schema::values(row, table.source_columns.len()).map_err(unreadable)?;
+        if contents::is_too_large(&given) {
+            continue;
+        }
         number += 1;
         let mut values = Row::with_capacity(targets.len());
-        for (column, target) in targets.iter().enumerate().take(table.source_columns.len()) {
-            let value = row.get_ref(column).map_err(unreadable)?;
-            if let ValueRef::Text(long) | ValueRef::Blob(long) = value {
-                bytes += long.len();
-            }
+        for (value, target) in given.into_iter().zip(targets) {
+            bytes += contents::bytes_of(value).len();
             values.push(
                 types::convert(value, target.data_type).ok_or("has changed during the import")?,
             );

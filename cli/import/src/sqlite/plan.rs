@@ -1,12 +1,13 @@
 //! Translates the schema of a SQLite file, and lists what has no translation.
 
-use super::schema::{self, Object, Reference, SourceColumn, SourceIndex};
-use super::types;
+use super::contents::{Source, follow_parents};
+use super::schema::{self, Reference, SourceColumn, SourceIndex};
+use super::{types, unreadable};
 use crate::columns::{Columns, Target, identifier, native_identifier};
 use crate::create::names::{quoted, unused_name};
-use crate::create::{set_key, statement};
-use rusqlite::types::ValueRef;
-use rusqlite::{Connection, Result};
+use crate::create::{identity, set_key, statement};
+use rusqlite::{Connection, ErrorCode};
+use sql::row::CELL_BYTES_MAX;
 use sql::{PartKind, Type};
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -49,106 +50,111 @@ impl NewTable {
     }
 }
 
-/// What the values of a column allow.
-struct Contents {
-    types: Vec<Type>,
-    nulls: u64,
-    highest: i64,
-}
-
 impl Plan {
     /// Plans all tables, or `only` one. `has_extensions` allows what Cloud Spanner lacks.
-    pub fn of(file: &Connection, only: Option<&str>, has_extensions: bool) -> Result<Plan> {
+    pub fn of(file: &Connection, only: Option<&str>, has_extensions: bool) -> Result<Plan, String> {
         let mut plan = Plan { has_extensions, ..Plan::default() };
-        let mut objects = schema::objects(file)?;
-        objects.retain(|object| only.is_none_or(|name| name.eq_ignore_ascii_case(&object.name)));
-        for object in objects {
-            if object.kind == "table" {
-                plan.add_table(file, &object)?;
-            } else {
-                plan.left_out.push(format!("{} {}", object.kind, object.name));
+        let mut sources = plan.read(file, only).map_err(unreadable)?;
+        follow_parents(file, &mut sources).map_err(unreadable)?;
+        let names: Vec<&str> = sources.iter().map(|source| &source.object.name[..]).collect();
+        let names = new_names(&names, |_| "data".into(), has_extensions, &mut plan.taken);
+        for (source, name) in sources.iter_mut().zip(names) {
+            let flaw =
+                source.verify(file).map_err(|error| format!("cannot examine {name}: {error}"))?;
+            if let Some(flaw) = flaw {
+                plan.remarks
+                    .push(format!("the key of {name} {flaw}, so the table gets a hidden key"));
+                source.key.clear();
             }
+            let last = schema::last_increment(file, &source.object.name).map_err(unreadable)?;
+            plan.add_table(source, name, last);
         }
         let tables = plan.tables.clone();
-        for table in &tables {
-            schema::indexes(file, &table.source)?
-                .iter()
-                .for_each(|index| plan.add_index(table, index));
+        for (table, source) in tables.iter().zip(&sources) {
+            source.indexes.iter().for_each(|index| plan.add_index(table, index));
         }
-        for table in &tables {
-            let references = schema::references(file, &table.source)?;
-            references
-                .chunk_by(|a, b| a.key_id == b.key_id)
-                .for_each(|key| plan.add_reference(table, key));
+        for (table, source) in tables.iter().zip(&sources) {
+            let keys = source.references.chunk_by(|a, b| a.key_id == b.key_id);
+            keys.for_each(|key| plan.add_reference(table, key));
         }
         Ok(plan)
     }
 
-    fn add_table(&mut self, file: &Connection, object: &Object) -> Result<()> {
-        let table = new_name(&object.name, "data", self.has_extensions, &mut self.taken);
+    fn read(&mut self, file: &Connection, only: Option<&str>) -> rusqlite::Result<Vec<Source>> {
+        let mut objects = schema::objects(file)?;
+        objects.retain(|object| only.is_none_or(|name| name.eq_ignore_ascii_case(&object.name)));
+        let mut sources = Vec::new();
+        for object in objects {
+            let description = format!("{} {}", object.kind, object.name);
+            match (object.kind == "table").then(|| Source::read(file, object)) {
+                None => self.left_out.push(description),
+                Some(Ok(source)) => sources.push(source),
+                // The file is intact, but the table needs a function or collation of its program.
+                Some(Err(error))
+                    if matches!(error.sqlite_error_code(), None | Some(ErrorCode::Unknown)) =>
+                {
+                    self.left_out.push(format!("{description}: {error}"));
+                }
+                Some(Err(error)) => return Err(error),
+            }
+        }
+        Ok(sources)
+    }
+
+    fn add_table(&mut self, source: &Source, table: String, last_increment: i64) {
+        let Source { object, key, rows, too_large, .. } = source;
         if table != object.name {
             self.remarks.push(format!("table {} is named {table}", object.name));
         }
-        let sources = schema::columns(file, &object.name)?;
-        let (rows, contents) = examine(file, &object.name, &sources)?;
-        let targets = self.targets(&table, &sources, &contents, rows);
-        let mut clauses: Vec<Option<String>> = sources
+        if *too_large > 0 {
+            self.left_out.push(format!(
+                "{too_large} of the rows of {table}: a value has more than {CELL_BYTES_MAX} bytes"
+            ));
+        }
+        let targets = self.targets(&table, source);
+        let mut clauses: Vec<Option<String>> = source
+            .columns
             .iter()
             .zip(&targets)
             .map(|(source, target)| self.default_of(&table, source, target))
             .collect();
-        let mut key: Vec<usize> =
-            (0..sources.len()).filter(|at| sources[*at].key_place > 0).collect();
-        key.sort_by_key(|at| sources[*at].key_place);
-        if key.iter().any(|at| contents[*at].nulls > 0) {
-            self.remarks
-                .push(format!("the key of {table} has NULLs, so it becomes a unique index"));
-            key.clear();
-        }
         if let [at] = key[..]
-            && sources[at].declared.eq_ignore_ascii_case("INTEGER")
+            && source.columns[at].declared.eq_ignore_ascii_case("INTEGER")
             && targets[at].data_type == Type::Int64
         {
-            let last = contents[at].highest.max(schema::last_increment(file, &object.name)?);
-            clauses[at] = Some(self.identity(last));
+            let last = source.contents[at].highest.max(last_increment);
+            clauses[at] = Some(identity(self.has_extensions.then_some(last)));
         }
         self.list_clauses(&table, &object.statement);
         let mut columns = Columns { table, targets, key: Vec::new(), map: Vec::new() };
-        set_key(&mut columns, key);
+        set_key(&mut columns, key.clone());
+        let last_row = self.has_extensions.then_some(*rows as i64);
         self.tables.push(NewTable {
             source: object.name.clone(),
-            source_columns: sources.into_iter().map(|source| source.name).collect(),
-            statement: statement(&columns, None, |column| clauses[column].clone()),
+            source_columns: source.columns.iter().map(|column| column.name.clone()).collect(),
+            statement: statement(&columns, None, last_row, |column| clauses[column].clone()),
             columns: Arc::new(columns),
-            rows,
+            rows: *rows,
         });
-        Ok(())
     }
 
-    fn targets(
-        &mut self,
-        table: &str,
-        sources: &[SourceColumn],
-        contents: &[Contents],
-        rows: u64,
-    ) -> Vec<Target> {
-        let mut taken = HashSet::new();
+    fn targets(&mut self, table: &str, source: &Source) -> Vec<Target> {
+        let names: Vec<&str> = source.columns.iter().map(|column| &column.name[..]).collect();
+        let numbered = |at: usize| format!("column_{}", at + 1);
+        let names = new_names(&names, numbered, self.has_extensions, &mut HashSet::new());
         let mut targets = Vec::new();
-        for (source, contents) in sources.iter().zip(contents) {
-            let numbered = format!("column_{}", targets.len() + 1);
-            let name = new_name(&source.name, &numbered, self.has_extensions, &mut taken);
-            if name != source.name {
-                self.remarks.push(format!("column {} of {table} is named {name}", source.name));
+        for ((column, contents), name) in source.columns.iter().zip(&source.contents).zip(names) {
+            if name != column.name {
+                self.remarks.push(format!("column {} of {table} is named {name}", column.name));
             }
-            let declared = types::declared(&source.declared);
-            let is_unknown = declared.is_none() && contents.nulls == rows;
-            let data_type = if is_unknown { Type::String(None) } else { contents.types[0] };
-            if let Some(declared) = declared.filter(|declared| *declared != data_type) {
-                self.remarks.push(format!(
-                    "{table}.{name} is {data_type}, because {declared} does not fit all its values"
-                ));
+            let data_type = contents.data_type();
+            let is_retyped = types::declared(&column.declared).is_some_and(|of| of != data_type);
+            if let Some(reason) = contents.reason.as_ref().filter(|_| is_retyped) {
+                self.remarks.push(format!("{table}.{name} is {data_type}, because {reason}"));
+            } else if let Some(altered) = &contents.altered {
+                self.remarks.push(format!("{table}.{name} is {data_type}: {altered}"));
             }
-            targets.push(Target { not_null: source.not_null, ..Target::new(&name, data_type) });
+            targets.push(Target { not_null: column.not_null, ..Target::new(&name, data_type) });
         }
         targets
     }
@@ -169,15 +175,6 @@ impl Plan {
             self.left_out.push(format!("the default {written} of {table}.{name}"));
         }
         default.map(|value| format!("DEFAULT ({value})"))
-    }
-
-    /// The clause that numbers new rows, as `INTEGER PRIMARY KEY` does.
-    fn identity(&self, last: i64) -> String {
-        if self.has_extensions && last < i64::MAX / 2 {
-            format!("GENERATED BY DEFAULT AS IDENTITY (START WITH {})", last + 1)
-        } else {
-            "GENERATED BY DEFAULT AS IDENTITY (BIT_REVERSED_POSITIVE)".into()
-        }
     }
 
     fn list_clauses(&mut self, table: &str, declaration: &str) {
@@ -213,7 +210,7 @@ impl Plan {
             (true, false) => "UNIQUE NULL_FILTERED ",
         };
         let wished = index.name.replace("sqlite_autoindex", "unique");
-        let name = quoted(&new_name(&wished, "idx", false, &mut self.taken));
+        let name = quoted(&new_names(&[&wished[..]], |_| "idx".into(), false, &mut self.taken)[0]);
         let parts = targets.iter().zip(&index.parts).map(|(target, (_, descends))| {
             quoted(&target.name) + if *descends { " DESC" } else { "" }
         });
@@ -252,45 +249,26 @@ fn foreign_key(table: &NewTable, parent: &NewTable, key: &[Reference]) -> Option
     Some(format!("ALTER TABLE {table} ADD FOREIGN KEY ({from}) REFERENCES {parent} ({to})"))
 }
 
-/// Reads a table, and returns the number of its rows too.
-fn examine(
-    file: &Connection,
-    table: &str,
-    columns: &[SourceColumn],
-) -> Result<(u64, Vec<Contents>)> {
-    let empty = |column: &SourceColumn| {
-        let declared = types::declared(&column.declared)
-            .filter(|of| *of != Type::Json || column.key_place == 0);
-        Contents { types: types::candidates(declared), nulls: 0, highest: 0 }
-    };
-    let mut all: Vec<Contents> = columns.iter().map(empty).collect();
-    let mut query = file.prepare(&schema::rows_of(table))?;
-    let mut rows = query.query([])?;
-    let mut count = 0;
-    while let Some(row) = rows.next()? {
-        count += 1;
-        for (column, contents) in all.iter_mut().enumerate() {
-            let value = row.get_ref(column)?;
-            match value {
-                ValueRef::Null => contents.nulls += 1,
-                ValueRef::Integer(number) => contents.highest = contents.highest.max(number),
-                _ => {}
-            }
-            contents
-                .types
-                .retain(|of| matches!(of, Type::Bytes(_)) || types::convert(value, *of).is_some());
-        }
-    }
-    Ok((count, all))
-}
-
-/// Keeps a name that is valid and free, and otherwise makes one.
-fn new_name(
-    source: &str,
-    otherwise: &str,
+/// Keeps the names that are valid and free, and then makes names for the others.
+fn new_names(
+    sources: &[&str],
+    otherwise: impl Fn(usize) -> String,
     has_extensions: bool,
     taken: &mut HashSet<String>,
-) -> String {
+) -> Vec<String> {
+    let wished =
+        |at: usize| valid_name(sources[at], has_extensions).unwrap_or_else(|| otherwise(at));
+    let mut names: Vec<String> = (0..sources.len()).map(wished).collect();
+    let mut order: Vec<usize> = (0..sources.len()).collect();
+    order.sort_by_key(|at| names[*at].to_lowercase() != sources[*at].to_lowercase());
+    for at in order {
+        names[at] = unused_name(&names[at], |name| taken.contains(&name.to_lowercase()));
+        taken.insert(names[at].to_lowercase());
+    }
+    names
+}
+
+fn valid_name(source: &str, has_extensions: bool) -> Option<String> {
     let is_valid = source.len() <= 120
         && source.starts_with(|first: char| {
             first.is_ascii_alphabetic() || first == '_' && has_extensions
@@ -298,12 +276,5 @@ fn new_name(
         && source.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
     let made =
         native_identifier(source).filter(|_| has_extensions).unwrap_or_else(|| identifier(source));
-    let wished = match &made[..] {
-        _ if is_valid => source,
-        "" => otherwise,
-        made => made,
-    };
-    let name = unused_name(wished, |name| taken.contains(&name.to_lowercase()));
-    taken.insert(name.to_lowercase());
-    name
+    Some(if is_valid { source.to_owned() } else { made }).filter(|name| !name.is_empty())
 }

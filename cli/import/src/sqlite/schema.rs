@@ -1,5 +1,6 @@
 //! Reads the declarations in a SQLite file.
 
+use rusqlite::types::ValueRef;
 use rusqlite::{Connection, OpenFlags, Params, Result, Row};
 use std::path::Path;
 
@@ -120,6 +121,10 @@ pub fn last_increment(file: &Connection, table: &str) -> Result<i64> {
 /// The query for all rows of a table, in their stored order.
 pub fn rows_of(table: &str) -> String {
     format!("SELECT * FROM \"{}\" NOT INDEXED", table.replace('"', "\"\""))
+}
+
+pub fn values<'r>(row: &'r Row<'_>, width: usize) -> Result<Vec<ValueRef<'r>>> {
+    (0..width).map(|column| row.get_ref(column)).collect()
 }
 
 fn all<T>(

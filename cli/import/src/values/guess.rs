@@ -26,7 +26,7 @@ const CANDIDATES: [Type; 12] = [
 ];
 
 /// The most digits that every FLOAT64 keeps, and the most that the text of one has.
-const FLOAT_DIGITS: (usize, usize) = (15, 17);
+pub const FLOAT_DIGITS: (usize, usize) = (15, 17);
 
 /// The cells that decide whether a column of text nearly has another type.
 const EXAMINED_CELLS: u32 = 200;
@@ -242,6 +242,15 @@ fn suggests_number(cell: Cell<'_>, candidate: Type, prefers_comma: bool) -> bool
 fn is_array_of(text: &str, element: Element) -> bool {
     use serde_json::Value as Json;
     let Ok(Json::Array(elements)) = serde_json::from_str(text) else { return false };
+    let is_rounded = |word: &str| {
+        let digits = word.trim().trim_start_matches('-');
+        digits.len() > FLOAT_DIGITS.0
+            && numbers::is_digits(digits)
+            && !digits.parse().is_ok_and(|whole: u64| whole <= 1 << f64::MANTISSA_DIGITS)
+    };
+    if element == Element::Float64 && text.split(['[', ',', ']']).any(is_rounded) {
+        return false;
+    }
     elements.iter().all(|json| match (json, element) {
         (Json::Number(number), Element::Int64) => number.is_i64(),
         (Json::String(text), Element::Float64) => {

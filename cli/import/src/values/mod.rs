@@ -7,7 +7,7 @@ mod bytes;
 mod dates;
 mod error;
 pub mod guess;
-mod numbers;
+pub mod numbers;
 pub mod parser;
 pub mod shape;
 mod survey;

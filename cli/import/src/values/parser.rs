@@ -10,7 +10,7 @@ use super::dates::{self, Moment};
 use super::error::CellError;
 use super::numbers::{self, DECIMAL, Notation, Number};
 use super::survey::Survey;
-use crate::file::cells::{Cell, Kind, shortened};
+use crate::file::cells::{Cell, Kind, null_option, shortened};
 use crate::file::rows::{Input, Remarks};
 use crate::options::{JsonStrings, ValueFormat};
 use sql::{Type, Value};
@@ -123,7 +123,7 @@ impl CellParser {
             let is_text = matches!(data_type, Type::String(_) | Type::Bytes(_));
             if is_word && !is_text && !target.not_null && error.hint.is_none() {
                 error
-                    .with_hint(format!("read it as NULL with --null '{}'", text.trim()))
+                    .with_hint(format!("read it as NULL with {}", null_option(text.trim())))
                     .to_string()
             } else {
                 error.to_string()

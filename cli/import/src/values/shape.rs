@@ -36,7 +36,7 @@ impl Shape {
         }
     }
 
-    /// Whether a text of this shape says exactly what its value says.
+    /// Whether a text of this shape has the notation of its value.
     pub fn keeps_look(self, text: &str) -> bool {
         match self {
             Shape::Integer | Shape::Float | Shape::Date => true,

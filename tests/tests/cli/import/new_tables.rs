@@ -22,6 +22,8 @@ fn a_remark_names_the_option_that_decides() {
         ("k,v\na,45000\n", "45000", "--type v=DATE --epoch spreadsheet", "2023-03-15"),
         ("k,v\n,kg\na,4\n", "kg|4", "--omit-lines 2", "4"),
         ("k,v\nb,4\na,5\nTotal,9\n", "4|5|9", "--omit-lines 4", "4|5"),
+        ("k,v\na,9999999.9999999999\n", "10000000", "--type v=STRING", "9999999.9999999999"),
+        ("k,v\n,kg\na,4\nb,5\nSum,9\n", "kg|4|5|9", "--omit-lines 5", "kg|4|5"),
         ("k,v\nb,4\na,5\n,9\n", "4|5|9", "--omit-lines 4", "4|5"),
     ] {
         let ended = ask(text, "", "SELECT v FROM t");
@@ -38,6 +40,9 @@ fn a_file_keeps_its_order_its_names_and_its_values() {
         ("id\n2\n1\n", "SELECT rowid, id FROM t", "1,2|2,1"),
         ("id\n1\n2\n", "INSERT OR IGNORE t (id) VALUES (2); SELECT id FROM t", "1|2"),
         ("名前,Größe\na,3\n", "SELECT `名前`, column_1, `Größe`, grosse FROM t", "a,a,3,3"),
+        ("v\na\n", "INSERT t (v) VALUES ('b'), ('c'), ('d'); SELECT v FROM t", "a|b|c|d"),
+        ("k,v,w,\na,1,2,\nb,no,off,ill\nc,5,6,x\nd,7,8,y\n", "SELECT k FROM t", "a|b|c|d"),
+        ("{\"v\":[12345678901234567890]}\n", "SELECT v FROM t", "[12345678901234567890]"),
         ("k,v\na,#REF!\nb,2\n", "SELECT SUM(v) FROM t", "2"),
         ("Stock,May\nk,w,v\na,b,2\nc,d,3\n", "SELECT SUM(v) FROM t", "5"),
         ("```csv\nk,v\na,2\nb,3\n```\n", "SELECT SUM(v) FROM t", "5"),
@@ -72,4 +77,24 @@ fn a_note_beside_the_table_of_a_sheet_gets_a_column() {
     let query = "SELECT pet, legs, column_5 FROM margin";
     let ended = run(meridian().args(["sql", "--format=csv", "-e", query]).arg(file));
     assert_eq!(rows(ended), "hen,2,|ant,6,count again|cat,4,");
+}
+
+#[test]
+fn a_remark_shows_the_cell_that_matters() {
+    for (text, remark) in [
+        ("k\tv\na\t1.251\nb\t1,5\n", "'1.251' on line 2 is read as 1251"),
+        ("{\"v\":9007199254740993.5}\n", "'9007199254740993.5' on line 1 is read as"),
+        ("k,v\na,45000.50\n", "is read as 45000.5"),
+        ("k,v\na,10001\nb,02134\n", "the leading zero of '02134' on line 3; --type"),
+        ("k,v\na,1\nb,it's\n", r"--null 'it'\''s'"),
+        ("Stock,May\nk,w,v\na,b,2\nc,d,3\n", "--header --skip-lines 0 makes 'Stock,May'"),
+    ] {
+        let ended = ask(text, "", "SELECT 1");
+        assert!(ended.stderr.contains(remark), "{text}: {}", ended.stderr);
+    }
+}
+
+#[test]
+fn a_short_header_is_no_title() {
+    ask("k,v\na,absent,ill\nb,5,ok\nc,6,ok\n", "", "SELECT 1").fails(&["3 cells where 2"]);
 }

@@ -42,3 +42,42 @@ fn a_damaged_database_is_refused() {
     run(universe.command("import").arg("--create").arg(file))
         .fails(&["cannot be read as a SQLite"]);
 }
+
+const ODD: &str = "PRAGMA foreign_keys = OFF;
+CREATE TABLE special (a INT, b INT AS (abs(a)));
+CREATE TABLE mixed (k PRIMARY KEY);
+CREATE TABLE large (k TEXT PRIMARY KEY, photo BLOB);
+CREATE TABLE child (p REFERENCES a_b, q NUMERIC REFERENCES a_b, t TEXT REFERENCES a_b);
+CREATE TABLE [a b] (j JSON, seen DATETIME, n INT);
+CREATE TABLE a_b (id INTEGER PRIMARY KEY, n INT DEFAULT '4', made TEXT DEFAULT (datetime('now')));
+INSERT INTO mixed VALUES (1), ('1');
+INSERT INTO large VALUES (hex(zeroblob(5000)), NULL), ('b', zeroblob(11000000));
+INSERT INTO child VALUES (NULL, 1, 1);
+INSERT INTO [a b] VALUES ('[1.10]', '2031-05-06T10:00:00+02:00', '');
+INSERT INTO a_b (id) VALUES (1);
+PRAGMA writable_schema = ON;
+UPDATE sqlite_schema SET sql = replace(sql, 'abs', 'own') WHERE name = 'special';";
+
+#[test]
+fn odd_tables_lose_only_what_is_listed() -> rusqlite::Result<()> {
+    let universe = Universe::new(1);
+    let file = universe.beside("odd.db");
+    rusqlite::Connection::open(&file)?.execute_batch(ODD)?;
+    let ended = run(universe.command("import").arg("--create").arg(&file));
+    for remark in [
+        "not imported: table special",
+        "not imported: 1 of the rows of large",
+        "1 in row 1 is read as '1'",
+        "'[1.10]' in row 1 is read as",
+        "+02:00' in row 1 is read as",
+        "INT64 does not fit '' in row 1",
+    ] {
+        assert!(ended.stderr.contains(remark), "{remark}: {}", ended.stderr);
+    }
+    assert_eq!(ended.ok().matches("ADD FOREIGN KEY").count(), 3);
+    assert_eq!(universe.query("SELECT k FROM mixed"), ["1", "1"]);
+    assert_eq!(universe.query("SELECT LENGTH(k) FROM large"), ["10000"]);
+    universe.sql("INSERT INTO a_b (id) VALUES (2)").ok();
+    assert_eq!(universe.query("SELECT n, LENGTH(made) FROM a_b"), ["4,19", "4,19"]);
+    Ok(())
+}
