@@ -19,6 +19,7 @@
 //! capture       records the changes of a transaction for change streams
 //! lease         how long a client may use a catalog; schema changes
 //! sequence      numbers for new rows
+//! salvaged      advances a catalog that is older than its rows
 //! streams       the reader and the upkeep of change streams
 //! write         rows, index entries, parents, children
 //! jobs          background work that adapts stored data to a new schema

@@ -110,19 +110,22 @@ impl Used {
             for row in page.rows.iter().filter(|row| !is_of_streams(&row.key)) {
                 let Some(id) = owner(&row.key[prefix.as_bytes().len()..]) else { continue };
                 *self.keys.entry(id).or_default() += 1;
-                catalog.by_id(id).map_or(Ok(()), |table| self.add(table, row))?;
+                catalog.by_id(id).map_or(Ok(()), |table| self.add(catalog, table, row))?;
             }
             next = page.next;
         }
         Ok(())
     }
 
-    fn add(&mut self, table: &Table, row: &Row) -> Result<()> {
+    fn add(&mut self, catalog: &Catalog, table: &Table, row: &Row) -> Result<()> {
         let Some(values) = table.decode(&row.key, &row.value)? else { return Ok(()) };
         for (column, value) in table.columns().iter().zip(values) {
             let counter = column.sequence.and_then(|id| self.counters.get_mut(&id));
             if let (Some(next), Value::Int64(number @ 1..)) = (counter, value) {
-                let drawn = (number.unsigned_abs() << 1).reverse_bits();
+                let sequence = column.sequence.and_then(|id| catalog.objects.by_id(id));
+                let (number, ascends) =
+                    (number.unsigned_abs(), sequence.is_some_and(|object| object.ascends));
+                let drawn = if ascends { number } else { (number << 1).reverse_bits() };
                 if (*next..next.saturating_add(LEAD_MAX)).contains(&drawn) {
                     *next = drawn + 1;
                 }

@@ -45,6 +45,7 @@ const WRITERS: &[(&str, &str)] = &[
     ("tables/relational/src/streams/", "the states of change streams, and deletions of records"),
     ("backup/src/restore.rs", "rows with their entries, into a universe that is not in use"),
     ("tables/relational/src/verify.rs", "the entries of indexes, after a salvage"),
+    ("tables/relational/src/salvaged.rs", "the counters of sequences, after a salvage"),
     ("sql/session/src/execute/operator.rs", "the schedules of backups"),
     ("backup/src/schedule.rs", "the progress of schedules"),
     ("backup/src/source.rs", "the mark of a backup"),
