@@ -4,7 +4,6 @@
 use crate::address::{self, SERVERS};
 use crate::{Cluster, ConnectError, OpenError, Universe};
 use sql::{Database, SqlError};
-use std::path::Path;
 use std::sync::Arc;
 
 /// The address of a universe that exists only while the program uses it.
@@ -56,13 +55,7 @@ impl Connection {
                 format!("unknown scheme {scheme}://; write a folder, or {SERVERS}HOST:PORT");
             return Err(OpenError::Invalid(message).into());
         }
-        if looks_like_servers(address) && !Path::new(address).is_dir() {
-            let message = format!(
-                "the address has no scheme; write {SERVERS}{address} for servers, or ./{address} \
-                 for a folder"
-            );
-            return Err(OpenError::Invalid(message).into());
-        }
+
         let opened = match address {
             TEMPORARY => Universe::temporary().await?,
             folder => Universe::open(folder).await?,
@@ -85,11 +78,4 @@ impl Connection {
     pub async fn open_database(&self, name: &str) -> Result<Arc<Database>, SqlError> {
         self.database().databases().open(name).await
     }
-}
-
-/// Whether an address starts with `HOST:PORT`, or has a host and a TLS option.
-fn looks_like_servers(address: &str) -> bool {
-    let first = address.split([',', '?']).next().unwrap_or(address).trim_end_matches('/');
-    let has_port = first.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
-    !first.contains('/') && (has_port || address.contains("?tls-"))
 }

@@ -55,7 +55,21 @@ impl Db {
 
 #[cfg(feature = "embedded")]
 async fn open_universe(address: &str) -> Result<crate::Connection, Error> {
+    if looks_like_servers(address) && !std::path::Path::new(address).is_dir() {
+        let message = format!(
+            "the address has no scheme; write meridian://{address} for servers, or ./{address} for a folder"
+        );
+        return Err(crate::OpenError::Invalid(message).into());
+    }
     Ok(crate::Connection::open(address).await?)
+}
+
+/// Whether an address starts with `HOST:PORT`, or has a host and a TLS option.
+#[cfg(feature = "embedded")]
+fn looks_like_servers(address: &str) -> bool {
+    let first = address.split([',', '?']).next().unwrap_or(address).trim_end_matches('/');
+    let has_port = first.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+    !first.contains('/') && (has_port || address.contains("?tls-"))
 }
 
 #[cfg(not(feature = "embedded"))]
