@@ -254,6 +254,13 @@ impl Planner {
                 starts.push((index, self.plan(input.rel, conditions, goal)?));
             }
         }
+        // The step of a recursion begins with the last round, so that it can look the others up.
+        let is_last_round = |(index, _): &(usize, Arc<Node>)| {
+            self.previous_round.is_some_and(|rows| group.inputs[*index].outer.contains(&rows))
+        };
+        if starts.iter().any(is_last_round) {
+            starts.retain(is_last_round);
+        }
         starts.sort_by(|left, right| goal.rank_of(&left.1).compare(&goal.rank_of(&right.1)));
         let mut plans = Vec::new();
         for (index, start) in starts.into_iter().take(STARTS_MAX) {
@@ -289,7 +296,9 @@ impl Planner {
                     let step =
                         self.attach(JoinKind::Inner, plan.clone(), right, &on, None, goal)?;
                     steps.push((index, step));
-                    steps.extend(self.hash_left(&plan, right, &on)?.map(|step| (index, step)));
+                    if self.previous_round.is_none() {
+                        steps.extend(self.hash_left(&plan, right, &on)?.map(|step| (index, step)));
+                    }
                 }
             }
             let looks_ahead = self.is_informed() && rest.len() > 1;

@@ -44,6 +44,10 @@ impl Planner {
             return self.hash_join(kind, left, right, on);
         }
         let lookup = self.for_each_row(&left, right, on, goal)?;
+        // A hash join would read its table again in each round.
+        if self.previous_round.is_some() && is_spooled(&lookup) {
+            return self.lookup_join(kind, left, lookup, right, on, None);
+        }
         let expected = lookup.estimate;
         let repeats_whole_scan = expected.whole_scans > 0 && !left.sorted.is_single();
         if !expected.is_keyed || repeats_whole_scan {
@@ -245,6 +249,13 @@ impl Planner {
             estimate.rows = estimate.rows.max(probe.estimate.rows);
         }
         Ok(estimate)
+    }
+}
+
+fn is_spooled(node: &Node) -> bool {
+    match &node.operator {
+        Operator::Filter { input, .. } | Operator::Map { input, .. } => is_spooled(input),
+        operator => matches!(operator, Operator::Spool { .. }),
     }
 }
 

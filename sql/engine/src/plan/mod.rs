@@ -173,6 +173,8 @@ struct Planner {
     steps: usize,
     /// Whether the relation runs for each row of another one, whatever that costs.
     is_repeated: bool,
+    /// The rows of the last round, while the step of a recursion is planned.
+    previous_round: Option<Col>,
     is_volatile: bool,
 }
 
@@ -194,6 +196,7 @@ impl Planner {
             cells: 0,
             steps: 0,
             is_repeated: false,
+            previous_round: None,
             is_volatile: false,
         }
     }
@@ -436,8 +439,9 @@ impl Planner {
         } = *recursion;
         let start = self.plan(start, Vec::new(), Goal::ALL)?;
         let was_repeated = std::mem::replace(&mut self.is_repeated, true);
+        let enclosing = self.previous_round.replace(previous);
         let step = self.plan(step, Vec::new(), Goal::ALL);
-        self.is_repeated = was_repeated;
+        (self.is_repeated, self.previous_round) = (was_repeated, enclosing);
         let inputs = [(start, first), (step?, next)];
         let estimate = Estimate::of_union(inputs.iter().map(|(input, _)| input.estimate));
         let operator = Operator::Recursion(Recursion { row, previous, inputs, is_distinct });

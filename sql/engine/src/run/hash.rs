@@ -270,12 +270,14 @@ impl Run {
         let cell = &self.cells[cell];
         let _turn = cell.turn.lock().await;
         if let Some(table) = cell.table.get() {
-            return Ok(table);
+            return table.as_ref().map_err(Error::clone);
         }
         let mut memory = self.reservation();
-        let (table, _) = self.build(hashed, &[], &mut memory, false).await?;
-        memory.keep_in(cell);
-        Ok(cell.table.get_or_init(|| table))
+        let built = self.build(hashed, &[], &mut memory, false).await.map(|(table, _)| table);
+        if built.is_ok() {
+            memory.keep_in(cell);
+        }
+        cell.table.get_or_init(|| built).as_ref().map_err(Error::clone)
     }
 }
 

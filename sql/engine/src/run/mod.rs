@@ -128,7 +128,8 @@ pub struct Run {
 struct Cell {
     value: OnceLock<Datum>,
     members: OnceLock<members::Members>,
-    table: OnceLock<hash::Table>,
+    /// A failure stays too. Otherwise each row would try again.
+    table: OnceLock<Result<hash::Table>>,
     /// Runs of a subquery proceed together. The one that holds this fills the cell for all.
     turn: futures::lock::Mutex<()>,
     /// The memory that the value holds until the run ends, in bytes.

@@ -215,3 +215,17 @@ async fn a_subquery_without_outer_columns_runs_once() {
     assert_eq!(steps(&mut s, simple).await, 0);
     assert_eq!(steps(&mut s, &format!("{simple} AND {ORDERS_LATER}")).await, 1);
 }
+
+#[tokio::test]
+async fn a_recursion_reads_a_table_without_an_index_once() {
+    let (_, database) = database().await;
+    let chain = "CREATE TABLE links (id INT64, up INT64) PRIMARY KEY (id);
+                 INSERT INTO links SELECT n, n - 1 FROM generate_series(1, 50) AS n";
+    run_script(&mut database.session(), chain).await;
+    let query = "WITH RECURSIVE r (n) AS (SELECT 0 UNION ALL SELECT id FROM links JOIN r ON up = n)
+                 SELECT MAX(n) FROM r";
+    let before = database.rows_read();
+    assert_eq!(result_text(&mut database.session(), query).await, "50");
+    let read = database.rows_read() - before;
+    assert!(read <= 100, "{read} rows were read; the samples and one scan have at most 100");
+}
