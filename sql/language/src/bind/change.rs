@@ -8,7 +8,7 @@ use super::scope::{Level, Locals, Named};
 use super::with::uses_in;
 use super::{Binder, Bound, Environment, Form, Output, Relation};
 use crate::googlesql::conversions::{convert, cost};
-use crate::googlesql::{make_storable, syntax};
+use crate::googlesql::{assign, make_storable, syntax};
 use crate::parse::Clauses;
 use crate::parse::dml::is_default;
 use crate::parse::nested::Nested;
@@ -120,13 +120,19 @@ pub fn inserted(
     let mut relation = binder.result(query)?;
     let mut computed = Vec::new();
     for (output, to @ Receiver { data_type, .. }) in relation.outputs.iter_mut().zip(types) {
-        let value = output.operand();
+        let mut value = output.operand();
+        if to.proto.is_none() {
+            assign(&binder, &mut value, data_type)?;
+        }
         if matches!(value.form, Form::Number(_))
             && matches!(data_type, Type::Numeric | Type::Float32)
             && cost(&value, data_type).is_some()
         {
             *output = Output::unnamed(binder.new_column("value"), data_type.clone());
             computed.push((output.column, convert(value, data_type, binder.zone())?));
+        } else if value.expr.data_type != output.data_type {
+            *output = Output::unnamed(binder.value_column(to), value.expr.data_type.clone());
+            computed.push((output.column, value.expr));
         } else if to.has_micros {
             let value = output.expr();
             output.column = binder.value_column(to);

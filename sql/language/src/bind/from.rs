@@ -386,6 +386,10 @@ fn refused_table(factor: &TableFactor) -> Error {
     match factor {
         TableFactor::Table { version: Some(_), .. } => refusal("FOR SYSTEM_TIME")
             .with_hint("to read old versions, use SET READ_ONLY_STALENESS = 'READ_TIMESTAMP …'"),
+        TableFactor::Table { with_ordinality: true, .. } => {
+            refusal("WITH ORDINALITY after a table function")
+                .with_hint("write UNNEST(GENERATE_ARRAY(1, 3)) WITH OFFSET")
+        }
         TableFactor::Table { name, args: Some(_), .. } | TableFactor::Function { name, .. } => {
             let error = refusal(&format!("the table function {name}"));
             match name.to_string().to_lowercase() {

@@ -5,6 +5,7 @@
 //! without rows.
 
 use super::aggregate::Written;
+use super::from::Source;
 use super::scope::Level;
 use super::{Binder, Operand};
 use engine::tree::{AggregateCall, Col, Expr, ExprKind, JoinKind, Rel};
@@ -120,6 +121,22 @@ impl Binder<'_> {
         self.level().aliases = aliases;
         self.level().groupings.push((column, keys));
         Ok(Expr::column(column, Type::Int64).into())
+    }
+
+    /// Separates two names for one column, because a set may have only one of them.
+    pub(super) fn with_own_columns(&mut self, Source { rel, mut names }: Source) -> Source {
+        let (mut first_names, mut copies) = (BTreeMap::new(), Vec::new());
+        for named in &mut names {
+            let (value, name) = (&mut named.value.expr, named.name.to_lowercase());
+            let Some(column) = value.as_column() else { continue };
+            if *first_names.entry(column).or_insert_with(|| name.clone()) != name {
+                let copy = self.new_column(&name);
+                self.pass_proto(value, copy);
+                copies.push((copy, value.clone()));
+                value.kind = ExprKind::Column(copy);
+            }
+        }
+        Source { rel: rel.map(copies), names }
     }
 
     /// Groups rows by each set of keys.

@@ -149,7 +149,12 @@ impl Binder<'_> {
             shape.items = &all;
         }
         let first = self.next_column();
-        let source = self.from(&select.from)?;
+        let mut source = self.from(&select.from)?;
+        if let GroupBy::Keys(keys) = shape.group_by
+            && Sets::of(keys)?.sets.len() > 1
+        {
+            source = self.with_own_columns(source);
+        }
         let is_faulty = has_fault(Fault::WithIsOuter);
         let locals = if is_faulty { Locals::since(first) } else { self.locals(&source.rel) };
         self.select_from(source, &locals, &shape, order)
@@ -255,12 +260,17 @@ impl Binder<'_> {
             }
             GroupBy::First(count) => values(&items[..count]),
             GroupBy::Keys(written) => {
-                let aliases = without_repeats(plain);
+                let (written, mut aliases) = (Sets::of(written)?, without_repeats(plain));
+                if written.sets.len() > 1 {
+                    // In `COALESCE(x, 'all') AS x … GROUP BY ROLLUP (x)`, the key is the column.
+                    aliases.retain(|alias| {
+                        !level.columns.iter().any(|column| column.has_name(&alias.name))
+                    });
+                }
                 let key = |key: &ast::Expr| match ordinal("GROUP BY", key, items.len())? {
                     Some(index) => Ok(items[index].value.expr.clone()),
                     None => self.group_key(key, &aliases),
                 };
-                let written = Sets::of(written)?;
                 sets = Some(written.sets);
                 written.keys.into_iter().map(key).collect::<Result<_>>()?
             }
@@ -313,7 +323,8 @@ impl Binder<'_> {
 
     /// In `SELECT SUM(x) AS x … GROUP BY x HAVING x > 0`, the name still means the column.
     fn having(&mut self, condition: &ast::Expr, group_by: GroupBy<'_>) -> Result<Expr> {
-        let keys = if let GroupBy::Keys(keys) = group_by { keys } else { &[] };
+        let keys =
+            if let GroupBy::Keys(keys) = group_by { Sets::of(keys)?.keys } else { Vec::new() };
         let is_key = |name: &str| {
             keys.iter().any(
                 |key| matches!(key, ast::Expr::Identifier(ident) if is_same(&ident.value, name)),

@@ -19,4 +19,5 @@ mod standard;
 pub use aggregates::aggregate;
 pub use legacy::aggregates::within_group;
 
+pub(crate) use standard::assign;
 pub(crate) use time::make_storable;

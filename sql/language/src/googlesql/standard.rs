@@ -101,7 +101,7 @@ pub(super) fn widen_dates(binder: &Binder<'_>, operands: &mut [Operand]) -> Resu
 }
 
 /// Converts the new value of a column, if it is a string literal or the other kind of time.
-pub(super) fn assign(binder: &Binder<'_>, value: &mut Operand, column: &Type) -> Result<()> {
+pub(crate) fn assign(binder: &Binder<'_>, value: &mut Operand, column: &Type) -> Result<()> {
     let is_pending = matches!(&value.expr.kind,
         ExprKind::Literal(time) if *time == Datum::PENDING_COMMIT_TIMESTAMP);
     let from = &value.expr.data_type;

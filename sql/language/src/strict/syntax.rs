@@ -23,6 +23,7 @@ use tables::catalog::Catalog;
 use tables::internal::stream_of_function;
 
 pub(super) fn statement(ast: &Ast, text: &Text<'_>, catalog: &Catalog) -> Result<()> {
+    refuse_if(text.has("| > CALL"), "|> CALL", "write the operator without CALL")?;
     match ast {
         Ast::Query(query) | Ast::Explain { query, .. } => Examiner::of(catalog).outermost(query),
         Ast::ExplainChange { change, .. } | Ast::Partitioned(change) => {

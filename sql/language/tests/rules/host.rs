@@ -71,7 +71,14 @@ impl Statement {
                 let alias = &delete.table.text;
                 let table = CATALOG.table(alias)?;
                 let filter = &delete.filter;
-                let target = Target { table, alias, filter, within: None, changes: Columns::ALL };
+                let target = Target {
+                    table,
+                    alias,
+                    filter,
+                    clauses: None,
+                    within: None,
+                    changes: Columns::ALL,
+                };
                 bind::changed_rows(environment, &target, table.path().parts(), &[])?
             }
             _ => panic!("neither a query nor a DELETE: {sql}"),

@@ -1,6 +1,7 @@
 //! The tables that a change reads besides its own: `WITH`, `UPDATE … FROM` and `DELETE … USING`.
 
-use super::InsertSource;
+use super::{Delete, Insert, InsertSource, Update};
+use crate::parse::expression::name_of;
 use crate::parse::spelling::{is_blank, keyword_of};
 use crate::parse::{Ast, Clauses, Dml, from_parser, paths, position, rewrite, statement};
 use sqlparser::ast::{
@@ -57,7 +58,7 @@ pub(super) fn check_returned(items: &[SelectItem], from: &mut [TableWithJoins]) 
 }
 
 /// Whether the next tokens are a `WITH` clause and a change.
-pub(in crate::parse) fn follows_with(parser: &Parser<'_>) -> bool {
+pub fn follows_with(parser: &Parser<'_>) -> bool {
     use Keyword::{AS, DELETE, INSERT, UPDATE, WITH};
     let rest = (parser.index()..).map(|index| parser.token_at(index));
     let mut rest = rest.filter(|next| !is_blank(next)).map(|next| &next.token);
@@ -80,7 +81,7 @@ pub(in crate::parse) fn follows_with(parser: &Parser<'_>) -> bool {
 }
 
 /// Parses a `WITH` clause and a change. That of an `INSERT` goes to its query.
-pub(in crate::parse) fn after_with(parser: &mut Parser<'_>) -> Result<Ast> {
+pub fn after_with(parser: &mut Parser<'_>) -> Result<Ast> {
     let with_token = parser.next_token().into();
     let recursive = parser.parse_keyword(Keyword::RECURSIVE);
     let cte_tables = parser.parse_comma_separated(Parser::parse_cte).map_err(from_parser)?;
@@ -93,6 +94,18 @@ pub(in crate::parse) fn after_with(parser: &mut Parser<'_>) -> Result<Ast> {
     };
     let Ast::Dml(dml, clauses) = &mut change else { return Err(misplaced()) };
     clauses.foreign = Some(("WITH before a change", SUBQUERY));
+    let (Dml::Insert(Insert { returning, .. })
+    | Dml::Update(Update { returning, .. })
+    | Dml::Delete(Delete { returning, .. })) = dml;
+    returning.iter().try_for_each(|clause| refuse_uses(&with, &clause.items))?;
+    if let Some(conflict) = &clauses.conflict {
+        conflict
+            .set
+            .iter()
+            .map(|(_, value)| value)
+            .chain(&conflict.filter)
+            .try_for_each(|part| refuse_uses(&with, part))?;
+    }
     match dml {
         Dml::Insert(insert) => match &mut insert.source {
             InsertSource::Query(query) if query.with.is_none() => query.with = Some(with),
@@ -104,4 +117,16 @@ pub(in crate::parse) fn after_with(parser: &mut Parser<'_>) -> Result<Ast> {
         }
     }
     Ok(change)
+}
+
+/// These clauses are bound apart, so the name of a `WITH` query would mean a table there.
+fn refuse_uses(with: &With, clause: &impl ast::Visit) -> Result<()> {
+    let found = ast::visit_relations(clause, |name| {
+        let name = name_of(name).to_lowercase();
+        let is_defined =
+            with.cte_tables.iter().any(|query| query.alias.name.value.to_lowercase() == name);
+        if is_defined { ControlFlow::Break(name) } else { ControlFlow::Continue(()) }
+    });
+    let Some(name) = found.break_value() else { return Ok(()) };
+    Err(Error::unsupported(format!("RETURNING and ON CONFLICT cannot use the WITH query `{name}`")))
 }
