@@ -48,7 +48,7 @@ fn statements_that_fail_say_why_and_change_nothing() {
         ("DELETE FROM airlines WHERE carrier = 'AA'", &["flights"]),
         ("SELECT 1 / 0 AS x", &["zero"]),
         ("CREATE TABLE airlines (a INT64 NOT NULL) PRIMARY KEY (a)", &["exists"]),
-        ("CREATE TABLE t (a INT64)", &["PRIMARY KEY"]),
+        ("CREATE TABLE t (a INT64) PRIMARY KEY (absent)", &["absent"]),
         ("COMMIT", &["no transaction"]),
     ];
     for (statement, words) in table {
