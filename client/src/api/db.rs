@@ -69,7 +69,7 @@ async fn open_universe(address: &str) -> Result<crate::Connection, Error> {
 fn looks_like_servers(address: &str) -> bool {
     let first = address.split([',', '?']).next().unwrap_or(address).trim_end_matches('/');
     let has_port = first.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
-    !first.contains('/') && (has_port || address.contains("?tls-"))
+    !address.contains("://") && !first.contains('/') && (has_port || address.contains("?tls-"))
 }
 
 #[cfg(not(feature = "embedded"))]
