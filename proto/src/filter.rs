@@ -12,10 +12,13 @@
 //! ```
 
 use crate::keys::Value;
+use memchr::memmem;
 use serde::{Deserialize, Serialize};
 
 /// The maximum number of tests in a filter, and of texts in a test.
 pub const TESTS_MAX: usize = 16;
+/// The first byte of a stored row.
+pub(crate) const ROW_VERSION: u8 = 1;
 
 /// Tests that a row must all pass. The default has none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,10 +35,22 @@ pub enum Test {
     Between(i128, i128),
     /// A STRING or BYTES equals one of these texts.
     OneOf(Vec<Value>),
+    /// A STRING or BYTES has this text in it. The test needs [a newer level](crate::reduction::LEVEL).
+    Contains(Value),
+}
+
+/// What a filter knows about a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    /// A stored value fails a test.
+    Fails,
+    /// Each test admits a stored value.
+    Passes,
+    Unknown,
 }
 
 /// What a test can know of a stored value.
-enum Stored<'r> {
+pub(crate) enum Stored<'r> {
     Integer(i128),
     Text(&'r [u8]),
     Other,
@@ -64,26 +79,46 @@ impl Filter {
 
     /// Whether a row with this stored value stays in its page.
     pub fn keeps(&self, row: &[u8]) -> bool {
-        self.decide(row).unwrap_or(true)
+        self.judge(row) != Verdict::Fails
+    }
+
+    /// Whether a test needs more than the level of terms.
+    pub(crate) fn has_substrings(&self) -> bool {
+        self.tests.iter().any(|(_, test)| matches!(test, Test::Contains(_)))
+    }
+
+    /// Removes the tests that need more than the level of terms.
+    pub(crate) fn drop_substrings(&mut self) {
+        self.tests.retain(|(_, test)| !matches!(test, Test::Contains(_)));
+    }
+
+    #[inline]
+    pub(crate) fn judge(&self, row: &[u8]) -> Verdict {
+        if self.is_empty() { Verdict::Passes } else { self.decide(row).unwrap_or(Verdict::Unknown) }
     }
 
     /// Returns `None` if the row ends, or is not understood, before a test has failed.
-    fn decide(&self, row: &[u8]) -> Option<bool> {
-        let mut rest = row.strip_prefix(&[1])?;
+    fn decide(&self, row: &[u8]) -> Option<Verdict> {
+        let mut rest = row.strip_prefix(&[ROW_VERSION])?;
         let mut tests = &self.tests[..];
+        let mut verdict = Verdict::Passes;
         while !tests.is_empty() {
             let id = take_varint(&mut rest)?;
             let (tag, bytes) = take_value(&mut rest)?;
             while let [(column, test), later @ ..] = tests
                 && u64::from(*column) <= id
             {
-                if u64::from(*column) == id && !test.admits(&Stored::new(tag, bytes)?) {
-                    return Some(false);
+                let value =
+                    if u64::from(*column) == id { Stored::new(tag, bytes)? } else { Stored::Other };
+                match test.admits(&value) {
+                    Some(true) => {}
+                    Some(false) => return Some(Verdict::Fails),
+                    None => verdict = Verdict::Unknown,
                 }
                 tests = later;
             }
         }
-        Some(true)
+        Some(verdict)
     }
 }
 
@@ -92,18 +127,20 @@ impl Test {
         !matches!(self, Test::OneOf(texts) if texts.len() > TESTS_MAX)
     }
 
-    fn admits(&self, value: &Stored<'_>) -> bool {
-        match (self, value) {
+    /// Returns `None` for a value of another type.
+    fn admits(&self, value: &Stored<'_>) -> Option<bool> {
+        Some(match (self, value) {
             (Test::Between(low, high), Stored::Integer(value)) => (low..=high).contains(&value),
             (Test::OneOf(texts), Stored::Text(value)) => texts.iter().any(|text| text == value),
-            _ => true,
-        }
+            (Test::Contains(text), Stored::Text(value)) => memmem::find(value, text).is_some(),
+            _ => return None,
+        })
     }
 }
 
 impl<'r> Stored<'r> {
     /// `tables::encoding::row` defines the tags.
-    fn new(tag: u8, bytes: &'r [u8]) -> Option<Stored<'r>> {
+    pub(crate) fn new(tag: u8, bytes: &'r [u8]) -> Option<Stored<'r>> {
         Some(match tag {
             3 | 8 => Stored::Integer(i64::from_le_bytes(bytes.try_into().ok()?).into()),
             5 | 6 => Stored::Text(bytes),
@@ -125,7 +162,7 @@ pub fn fixed_length(tag: u8) -> Option<usize> {
 
 /// Reads a tag and the bytes of its value.
 #[inline]
-fn take_value<'r>(rest: &mut &'r [u8]) -> Option<(u8, &'r [u8])> {
+pub(crate) fn take_value<'r>(rest: &mut &'r [u8]) -> Option<(u8, &'r [u8])> {
     let [tag] = take(rest)?;
     let length = match fixed_length(tag) {
         Some(length) => length,
@@ -142,7 +179,7 @@ fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
 }
 
 #[inline]
-fn take_varint(rest: &mut &[u8]) -> Option<u64> {
+pub(crate) fn take_varint(rest: &mut &[u8]) -> Option<u64> {
     let mut value = 0;
     for shift in (0..64).step_by(7) {
         let [byte] = take(rest)?;
@@ -172,6 +209,7 @@ mod tests {
         let keeps = |column, test| Filter::new([(column, test)]).keeps(ROW);
         assert!(keeps(1, Test::Between(5, 5)) && !keeps(1, Test::Between(6, 9)));
         assert!(keeps(4, one_of("ab")) && !keeps(4, one_of("a")));
+        assert!(keeps(4, Test::Contains("b".into())) && !keeps(4, Test::Contains("ba".into())));
         assert!(keeps(1, one_of("a")), "another type");
         assert!([2, 3, 5].into_iter().all(|column| keeps(column, one_of("a"))), "no value");
         assert!(!Filter::new([(4, one_of("a")), (3, one_of("a"))]).keeps(ROW));

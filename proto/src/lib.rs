@@ -9,7 +9,8 @@
 //! - [`keys`]: keys, half-open ranges, spans (a key or a range), and rows. [`page`]: pages of rows.
 //! - `operation`: what clients ask of a group (X1–X9, R1–R5, X12). [`request`]: the parts of
 //!   operations, and the replies. `ranges`: reads of several ranges (R7, R8).
-//!   `filter`: tests with which a server leaves rows out (R9). `claim`: locks on columns (X17).
+//!   `filter`: tests with which a server leaves rows out (R9). `reduction`: the columns and totals
+//!   that it sends (R13). `sieve`: applies both to a page. `claim`: locks on columns (X17).
 //! - [`stamp`]: placeholders in written values and keys that the group fills with the commit
 //!   timestamp (C3).
 //! - [`locks`]: a group's locks, for display.
@@ -59,6 +60,8 @@ pub mod plant;
 #[doc(hidden)]
 pub mod ranges;
 #[doc(hidden)]
+pub mod reduction;
+#[doc(hidden)]
 pub mod released;
 pub mod request;
 pub mod root_rows;
@@ -67,6 +70,8 @@ pub mod round_trip;
 #[doc(hidden)]
 pub mod schedule;
 pub mod seal;
+#[doc(hidden)]
+pub mod sieve;
 pub mod stamp;
 pub mod universe;
 

@@ -4,7 +4,7 @@
 //! operation needs a newer [level](Operation::level) only if it uses something newer.
 //!
 //! The parts that level 5 has added are *terms* (X14). They change no stored data, so they need
-//! that level on the connection, but not in the universe.
+//! that level on the connection, but not in the universe. A few terms need level 6.
 
 use crate::absent;
 use crate::claim::{Change, Claim};
@@ -126,7 +126,7 @@ pub struct Read {
 pub enum Selection {
     /// Keys, or one range forwards.
     Plain(ReadSet),
-    /// A page that needs terms (R7, R8, R9, X21). [`Selection::ranges`] makes it.
+    /// A page that needs terms (R7, R8, R9, R13, X21). [`Selection::ranges`] makes it.
     Ranges(RangeRead),
 }
 
@@ -278,6 +278,14 @@ impl Operation {
         self.level() >= TERMS_LEVEL
     }
 
+    /// Removes the terms that a server of [`TERMS_LEVEL`] does not know. All are optional (X15).
+    pub fn drop_newer_terms(&mut self) {
+        if let Operation::Snapshot { what: Selection::Ranges(read), .. } = self {
+            read.reduction = None;
+            read.filter.drop_substrings();
+        }
+    }
+
     /// Removes the terms, for an older server. Returns `false` if one of them is required: the
     /// reply would be wrong without it (X15).
     pub fn drop_terms(&mut self) -> bool {
@@ -309,10 +317,10 @@ impl Operation {
 impl Selection {
     /// The simplest selection for a read, or `None` if the read has no range.
     pub fn ranges(read: RangeRead) -> Option<Selection> {
-        let RangeRead { ranges, rows, is_backward, locks_page, filter } = &read;
+        let RangeRead { ranges, rows, is_backward, locks_page, .. } = &read;
         Some(match &ranges[..] {
             [] => return None,
-            [range] if !is_backward && !locks_page && filter.is_empty() => {
+            [range] if !is_backward && !locks_page && !read.is_sifted() => {
                 ReadSet::Range { range: range.clone(), max_rows: *rows }.into()
             }
             _ => Selection::Ranges(read),
@@ -322,7 +330,7 @@ impl Selection {
     fn level(&self) -> u32 {
         match self {
             Selection::Plain(read_set) => level_of(read_set),
-            Selection::Ranges(_) => TERMS_LEVEL,
+            Selection::Ranges(read) => read.level(),
         }
     }
 

@@ -9,8 +9,11 @@
 use crate::error::Error;
 use crate::filter::Filter;
 use crate::keys::{Key, KeyRange, Row, Value, key_after};
+use crate::operation::TERMS_LEVEL;
 use crate::page::{Page, Rows};
+use crate::reduction::{self, Reduction};
 use std::collections::VecDeque;
+use std::sync::Arc;
 use truetime::Timestamp;
 
 /// The maximum number of ranges in one request (R8).
@@ -31,12 +34,34 @@ pub struct RangeRead {
     /// The page may lack the rows that fail this filter, but they count towards `rows`. Only a
     /// snapshot can have one (R9).
     pub filter: Filter,
+    /// The page may have only what this asks for. `rows` then counts the rows that are sent. Only
+    /// a snapshot can have one (R13).
+    pub reduction: Option<Arc<Reduction>>,
 }
 
 impl RangeRead {
     /// A forward read that has no filter, and that locks its whole ranges.
     pub fn new(ranges: Vec<KeyRange>, rows: u32) -> RangeRead {
-        RangeRead { ranges, rows, is_backward: false, locks_page: false, filter: Filter::default() }
+        let (filter, reduction) = Default::default();
+        RangeRead { ranges, rows, is_backward: false, locks_page: false, filter, reduction }
+    }
+
+    /// Whether the page may lack rows, or parts of them.
+    pub fn is_sifted(&self) -> bool {
+        !self.filter.is_empty() || self.reduction.is_some()
+    }
+
+    /// The level that a server needs for the terms.
+    pub fn level(&self) -> u32 {
+        let is_newer = self.reduction.is_some() || self.filter.has_substrings();
+        if is_newer { reduction::LEVEL } else { TERMS_LEVEL }
+    }
+
+    /// Asks for every row that passes the filter, because a folded page cannot be cut short.
+    pub fn unfold(&mut self) {
+        if let Some(reduction) = &mut self.reduction {
+            Arc::make_mut(reduction).fold = None;
+        }
     }
 
     /// Checks that the ranges and the number of rows are as the fields require.
@@ -57,7 +82,12 @@ impl RangeRead {
     /// Returns the same read for other ranges.
     #[must_use]
     pub fn of(&self, ranges: Vec<KeyRange>) -> RangeRead {
-        RangeRead { ranges, filter: self.filter.clone(), ..*self }
+        RangeRead {
+            ranges,
+            filter: self.filter.clone(),
+            reduction: self.reduction.clone(),
+            ..*self
+        }
     }
 
     /// Iterates over the ranges in the direction of the read.

@@ -30,6 +30,7 @@ fn words_keep_their_bytes() {
         include_str!("../../tests/levels/3/words/servers.txt"),
         include_str!("../../tests/levels/4/words/servers.txt"),
         include_str!("../../tests/levels/5/words/servers.txt"),
+        include_str!("../../tests/levels/6/terms.txt"),
     ]);
     // Types that processes exchange.
     words.check::<Request>("Request");

@@ -288,6 +288,12 @@ faults! {
         WrongStatistics "wrong-statistics" "O12",
         /// A filter for `>=` rejects the bound itself.
         WrongFilter "wrong-filter" "O25",
+        /// A server adds a row to a total, and sends it too.
+        RowFoldedAndSent "row-folded-and-sent" "R13",
+        /// A row that lacks a cell is folded with rows that have it.
+        MissingCellFolded "missing-cell-folded" "R13",
+        /// A row of an interleaved table is folded with its parents.
+        ChildCounted "child-counted" "R13",
         /// A split point loses the rest of the range in which it lies.
         WrongParts "wrong-parts" "Q8",
         /// A locking scan neither reads nor locks the last of several spans.

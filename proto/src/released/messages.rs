@@ -19,9 +19,11 @@ use crate::operation::{
     Writes,
 };
 use crate::ranges::{RANGES_MAX, RangeRead};
+use crate::reduction::{self, Reduction};
 use crate::request::ReadSet;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// [`Operation::Collect`]. Version 0 never replaces a retention. The period distinguishes this
 /// value from the retention of a new universe, which has version 0 too.
@@ -55,11 +57,23 @@ pub enum Term {
     Cancel,
     /// In a list of locks, each mode is the [text of a claim](Claim::to_text).
     ListClaims,
+    /// A snapshot's page may have only some columns, and folded rows (R13). It needs level 6.
+    Reduction(Arc<Reduction>),
+}
+
+impl Term {
+    fn level(&self) -> u32 {
+        match self {
+            Term::Reduction(_) => reduction::LEVEL,
+            Term::Filter(filter) if filter.has_substrings() => reduction::LEVEL,
+            _ => TERMS_LEVEL,
+        }
+    }
 }
 
 impl Encoded for Message {
     fn level(&self) -> u32 {
-        if self.extras().is_empty() { self.base().level() } else { TERMS_LEVEL }
+        self.extras().iter().map(Term::level).max().unwrap_or_else(|| self.base().level())
     }
 
     fn encoded(&self) -> Vec<u8> {
@@ -227,7 +241,7 @@ fn with_writes(
 }
 
 fn read_set_of(selection: Selection, terms: &mut Vec<Term>) -> ReadSet {
-    let RangeRead { ranges, rows, is_backward, locks_page, filter } = match selection {
+    let RangeRead { ranges, rows, is_backward, locks_page, filter, reduction } = match selection {
         Selection::Plain(read_set) => return read_set,
         Selection::Ranges(read) => read,
     };
@@ -237,6 +251,7 @@ fn read_set_of(selection: Selection, terms: &mut Vec<Term>) -> ReadSet {
     terms.extend(is_backward.then_some(Term::Backward));
     terms.extend((ranges.len() > 0).then(|| Term::MoreRanges(ranges.collect())));
     terms.extend((!filter.is_empty()).then_some(Term::Filter(filter)));
+    terms.extend(reduction.map(Term::Reduction));
     ReadSet::Range { range, max_rows: rows }
 }
 
@@ -256,9 +271,8 @@ fn add_term(operation: &mut Operation, term: Term) -> bool {
         | (Term::ListClaims, Operation::Locks { lists_claims: flag, .. }) => {
             !std::mem::replace(flag, true)
         }
-        (Term::Filter(_), Operation::Read(_)) | (Term::LockPage, Operation::Snapshot { .. }) => {
-            false
-        }
+        (Term::Filter(_) | Term::Reduction(_), Operation::Read(_))
+        | (Term::LockPage, Operation::Snapshot { .. }) => false,
         (term, Operation::Read(Read { what, .. }) | Operation::Snapshot { what, .. }) => {
             add_range_term(what, term)
         }
@@ -280,6 +294,9 @@ fn add_range_term(selection: &mut Selection, term: Term) -> bool {
             read.ranges.extend(more);
         }
         Term::Filter(filter) if read.filter.is_empty() && filter.is_valid() => read.filter = filter,
+        Term::Reduction(reduction) if read.reduction.is_none() && reduction.is_valid() => {
+            read.reduction = Some(reduction);
+        }
         _ => return false,
     }
     true

@@ -127,6 +127,7 @@ fn any_read(rng: &mut SmallRng) -> RangeRead {
         is_backward: rng.random(),
         locks_page: rng.random(),
         filter: Filter::default(),
+        reduction: None,
     }
 }
 

@@ -91,7 +91,12 @@ impl Plan {
             }
             (group, read.of(read.of(ranges).covered(resume.as_ref())))
         };
-        Ok(Plan { parts: groups.into_iter().map(part).collect(), resume })
+        let mut parts: Vec<(GroupId, RangeRead)> = groups.into_iter().map(part).collect();
+        if parts.len() > 1 {
+            // Their pages are merged up to the end of the shortest.
+            parts.iter_mut().for_each(|(_, part)| part.unfold());
+        }
+        Ok(Plan { parts, resume })
     }
 
     /// Reads the page.

@@ -18,7 +18,7 @@ use futures::FutureExt;
 use futures::future::{self, Either};
 use lookout::{Lookout, Sightings};
 use parking_lot::Mutex;
-use proto::operation::{Call, Operation, unsupported};
+use proto::operation::{Call, Operation, TERMS_LEVEL, unsupported};
 use proto::plant::{Fault, has_fault};
 use proto::request::Reply;
 use proto::universe::Descriptor;
@@ -358,14 +358,19 @@ impl Router {
     /// Sends a call with its terms, or without them if the node is too old for them (X15).
     async fn deliver(&self, node: NodeId, mut call: Call) -> Option<Served> {
         let accepts = || self.transport.accepts_terms(node) || has_fault(Fault::TermSentToOlder);
+        if call.operation.level() > self.transport.level(node) {
+            call.operation.drop_newer_terms();
+        }
         let sends_terms = call.operation.has_terms() && accepts();
         if !sends_terms && !call.operation.drop_terms() && !has_fault(Fault::RequiredTermDropped) {
             return Some(Ok(None));
         }
+        let level = call.operation.level();
+        let is_too_old = || !accepts() || level > self.transport.level(node).max(TERMS_LEVEL);
         match self.transport.send(node, call).await? {
             // An older program has just replaced the server. Count the call as lost, so that it is
             // sent again without its terms.
-            Err(Error::FailedPrecondition(_)) if sends_terms && !accepts() => None,
+            Err(Error::FailedPrecondition(_)) if sends_terms && is_too_old() => None,
             answer => Some(answer.map(Some)),
         }
     }

@@ -158,3 +158,23 @@ proptest! {
         let _ = Call::decode(&[codec::encode_as(VERSION, &request(read())), terms].concat());
     }
 }
+
+#[test]
+fn a_reduction_and_a_substring_need_a_newer_level_and_a_snapshot() {
+    let what = ReadSet::Range { range: KeyRange::all(), max_rows: 5 };
+    let snapshot = || Body::Snapshot { at: ReadAt::Exactly(Timestamp::MIN), what: what.clone() };
+    let reduced = |field| {
+        let fold = Some(reduction::Fold::First { order: vec![(field, true)], rows: 1 });
+        Term::Reduction(Arc::new(Reduction { shape: Vec::new(), columns: vec![4], fold }))
+    };
+    for term in [reduced(0), Term::Filter(Filter::new([(1, Test::Contains("a".into()))]))] {
+        let mut call = decoded(snapshot(), vec![term.clone()]).unwrap();
+        assert_eq!(call.operation.level(), reduction::LEVEL);
+        let refusal = TooNew { needs: reduction::LEVEL, reads: TERMS_LEVEL };
+        assert_eq!(encode_for(&call.clone().into_message(), TERMS_LEVEL), Err(refusal));
+        call.operation.drop_newer_terms();
+        assert_eq!(call.into_request(), Some(request(snapshot())));
+        assert!(decoded(read(), vec![term]).is_err());
+    }
+    assert!(decoded(snapshot(), vec![reduced(1)]).is_err(), "the field does not exist");
+}

@@ -276,6 +276,7 @@ impl<'r> Cursor<'r> {
             is_backward: scan.is_backward,
             locks_page: self.demand.is_some(),
             filter: self.filter.clone().unwrap_or_default(),
+            reduction: None,
         };
         let need = scan.need_of_ranges(source.path());
         Box::pin(async move { source.request(count, run.host.read(&read, need)).await })
@@ -350,8 +351,7 @@ impl<'r> Source<'r> {
         if !(1..=SPANS_MAX).contains(&count) {
             return Ok(count == 0);
         }
-        let (rows, filter) = (rows as u32, Filter::default());
-        let read = RangeRead { ranges, rows, is_backward: false, locks_page: true, filter };
+        let read = RangeRead { locks_page: true, ..RangeRead::new(ranges, rows as u32) };
         let need = self.scan.need_of_ranges(self.path());
         Ok(self.request(count, self.run.host.read(&read, need)).await?.resume.is_none())
     }
