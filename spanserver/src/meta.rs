@@ -27,10 +27,10 @@ use bytes::Bytes;
 use paxos::{Base, Configuration, Entry, HardState, Invitation, Payload, Position, Stored};
 use proto::command::PrepareRecord;
 use proto::stamp::Stamps;
-use proto::{GroupId, NodeId, Seat, Slot, TxnId, codec};
+use proto::{GroupId, Key, NodeId, Seat, Slot, TxnId, codec};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use truetime::Timestamp;
 use txn::server::{OutcomeRecord, Replicated, StateChange};
 
@@ -458,11 +458,28 @@ pub fn install_ops(
 pub fn apply_ops(
     group: GroupId,
     applied: Applied,
-    changes: Vec<StateChange>,
+    mut changes: Vec<StateChange>,
     ops: &mut Vec<WriteOp>,
 ) {
+    drop_superseded(&mut changes);
     ops.extend(changes.into_iter().map(|change| change_op(group, change)));
     ops.push(put(APPLIED, group, &applied));
+}
+
+/// A commit may write a key twice. The last write counts, and an engine takes only one.
+fn drop_superseded(changes: &mut Vec<StateChange>) {
+    fn version(change: &StateChange) -> Option<(&Key, Timestamp)> {
+        let StateChange::Version { write, at } = change else { return None };
+        Some((&write.key, *at))
+    }
+    if changes.iter().filter_map(version).is_sorted_by(|before, after| before < after) {
+        return;
+    }
+    let mut later = BTreeSet::new();
+    changes.reverse();
+    changes
+        .retain(|change| version(change).is_none_or(|(key, at)| later.insert((key.clone(), at))));
+    changes.reverse();
 }
 
 /// The operation that records an applied configuration.
@@ -506,6 +523,17 @@ mod tests {
     use paxos::{Config, Limits, Message, Output, Payload, Prepare, Replica};
     use proto::Ballot;
     use truetime::Interval;
+
+    #[test]
+    fn the_last_write_of_a_key_in_a_commit_counts() {
+        let version = |(key, value): (&'static str, &'static str)| StateChange::Version {
+            write: proto::keys::Write { key: key.into(), value: Some(value.into()) },
+            at: Timestamp::from_micros(7),
+        };
+        let mut changes = [("a", "1"), ("a", "2"), ("b", "3"), ("a", "4")].map(version).to_vec();
+        drop_superseded(&mut changes);
+        assert_eq!(changes, [("b", "3"), ("a", "4")].map(version));
+    }
 
     #[test]
     fn the_records_about_peers_keep_their_bytes() {
