@@ -41,6 +41,8 @@ pub enum Suite {
     Queries,
     /// The simulator's tests of sick servers.
     Sickness,
+    /// The tests with real threads and real storage.
+    Threads,
     /// The tests of backup schedules.
     Recovery,
 }

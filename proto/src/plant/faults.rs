@@ -323,6 +323,22 @@ faults! {
         /// Salvage omits the entries that a replica has accepted but not applied.
         SalvageSkipsTail "salvage-skips-tail" "Y7",
     }
+    Threads {
+        /// A caller's read passes the outputs that wait for a long write.
+        InlineReadOvertakesWrite "inline-read-overtakes-write" "P16",
+        /// A row that is not in memory counts as missing.
+        IncompleteIsAbsent "incomplete-is-absent" "P16",
+        /// A write does not cut a gap that a backward scan has learned.
+        BackwardGapKept "backward-gap-kept" "R12",
+        /// A cursor over history seeks after eight entries, and so misses versions.
+        HistoryReseeks "history-reseeks" "R12",
+        /// A sole voter answers while its lease has lapsed.
+        LapsedLeaseServes "lapsed-lease-serves" "L10",
+        /// A long statement stays on the thread of its connection.
+        LongStatementStays "long-statement-stays" "Q11",
+        /// The stack for a statement does not count its views and functions.
+        StackIgnoresViews "stack-ignores-views" "Q12",
+    }
     Recovery {
         /// A schedule advances its pin before the manifest is stored.
         PinBeforeManifest "pin-before-manifest" "Y11",

@@ -11,7 +11,7 @@ use super::shard::ShardEvent;
 use super::spawn;
 use crate::server::Horizons;
 use crate::storage::{Damage, Engine, StorageError, mark_syncs};
-use crossbeam::channel::{self, Receiver, RecvTimeoutError, Sender};
+use crossbeam::channel::{self, Receiver, RecvTimeoutError};
 use proto::Error;
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -82,6 +82,7 @@ impl Housekeeper<'_> {
             }
             if marked.elapsed() >= MARK_EVERY {
                 mark_syncs(self.engine);
+                self.engine.rest();
                 self.follow_damage();
                 marked = Instant::now();
             }
@@ -183,11 +184,7 @@ impl Housekeeper<'_> {
                 self.compaction = Some(Compaction { from, ..compaction });
                 return;
             }
-            Ok(None) => {
-                // A shard's cursor keeps the replaced files on disk.
-                self.ask(ShardEvent::DropCursor);
-                Ok((compaction.bytes_before, self.engine.stats().disk_bytes))
-            }
+            Ok(None) => Ok((compaction.bytes_before, self.engine.stats().disk_bytes)),
             Err(error) => Err(Error::FailedPrecondition(error.to_string())),
         };
         let _ = compaction.reply.send(result); // fails if the caller has left
@@ -195,18 +192,15 @@ impl Housekeeper<'_> {
 
     /// The horizons of all groups of the node, or `None` if a shard does not answer.
     fn horizons(&self) -> Option<Horizons> {
-        self.ask(ShardEvent::Horizons)?.into_iter().reduce(Horizons::and)
-    }
-
-    /// Sends a question to every shard. Returns `None` if a shard does not answer.
-    fn ask<T>(&self, question: impl Fn(Sender<T>) -> ShardEvent) -> Option<Vec<T>> {
         let inboxes = &self.shared.inboxes;
         let (answer, answers) = channel::bounded(inboxes.len());
         for inbox in inboxes {
-            inbox.send(question(answer.clone())).ok()?; // fails during shutdown
+            inbox.send(ShardEvent::Horizons(answer.clone())).ok()?; // fails during shutdown
         }
         drop(answer); // a shard that stops then ends the wait
         let deadline = Instant::now() + SHARDS_WAIT;
-        inboxes.iter().map(|_| answers.recv_deadline(deadline).ok()).collect()
+        let all: Option<Vec<_>> =
+            inboxes.iter().map(|_| answers.recv_deadline(deadline).ok()).collect();
+        all?.into_iter().reduce(Horizons::and)
     }
 }

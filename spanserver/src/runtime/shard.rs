@@ -5,11 +5,12 @@ use super::node::Shared;
 use super::polling::Polling;
 use super::{GROUPS_MAX, Responder, log_writer, reader, spawn, version_writer};
 use crate::server::{Actions, Answer, Horizons, Input, LONG_BYTES, Output};
-use crate::storage::{Durability, Engine, PointReads, StorageError, WriteOp};
+use crate::storage::reads::{execute_at_once, execute_scan_at_once};
+use crate::storage::{Durability, Engine, StorageError, WriteOp};
 use crate::{Envelope, Message, Pins, Server, Settings};
 use crossbeam::channel::{Receiver, RecvTimeoutError, Sender};
 use proto::operation::Call;
-use proto::request::ReadSet;
+use proto::request::{Found, ReadSet};
 use proto::{Error, GroupId, NodeId};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -17,7 +18,7 @@ use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use truetime::{ClockError, Interval, Status, Timestamp};
-use txn::server::{Purpose, ReadJob, RequestId};
+use txn::server::{Purpose, ReadJob, ReadTag, RequestId, Scan};
 
 /// Maximum number of events per step.
 const BATCH_MAX: usize = 512;
@@ -26,12 +27,6 @@ const BATCH_MAX: usize = 512;
 const SLEEP_MAX: Duration = Duration::from_millis(100);
 /// How long to wait before reading the clock again when it has no bound (T5).
 const CLOCK_RETRY: Duration = Duration::from_millis(5);
-/// Reads of up to `INLINE_KEYS_MAX` keys run on the shard thread, which is cheaper than handing
-/// them to a reader.
-const INLINE_KEYS_MAX: usize = 16;
-
-/// How long the thread keeps its cached cursor after the last short read.
-const READS_REST_US: u64 = 1_000_000;
 
 pub(super) enum ShardEvent {
     Core(Input),
@@ -48,8 +43,6 @@ pub(super) enum ShardEvent {
     ClientLeft(u64),
     /// Asks for the horizons of the groups.
     Horizons(Sender<Horizons>),
-    /// Drops the cached cursor, then replies.
-    DropCursor(Sender<()>),
     /// Creates a replica of a new group with this node as a founding member.
     Found {
         group: GroupId,
@@ -90,10 +83,6 @@ struct Admitted {
 pub(super) struct Shard<'e> {
     shared: Arc<Shared>,
     engine: &'e dyn Engine,
-    /// Executes this thread's short reads.
-    points: Box<dyn PointReads + 'e>,
-    /// The time of the last short read.
-    read_at: Timestamp,
     server: Server,
     settings: Settings,
     inbox: Inbox,
@@ -130,8 +119,6 @@ impl Shard<'_> {
             let mut shard = Shard {
                 shared,
                 engine: engine.as_ref(),
-                points: engine.point_reads(),
-                read_at: Timestamp::MIN,
                 server,
                 settings,
                 inbox,
@@ -155,9 +142,6 @@ impl Shard<'_> {
         while !self.has_failed {
             let Some(events) = self.next_events() else { return };
             let Some(Admitted { now, inputs }) = self.admit(events) else { continue };
-            if now.after(self.read_at.plus_micros(READS_REST_US)) {
-                self.points.rest();
-            }
             let mut out = self.server.advance(now, inputs);
             // Short reads finish immediately. A result that does not directly answer a client
             // becomes an event for another step. Loop until no such events are left.
@@ -241,10 +225,6 @@ impl Shard<'_> {
                 ShardEvent::Found { group, voters } => self.found(group, &voters),
                 ShardEvent::Horizons(asked) => {
                     let _ = asked.send(self.server.horizons()); // fails while stopping
-                }
-                ShardEvent::DropCursor(asked) => {
-                    self.points.rest();
-                    let _ = asked.send(()); // fails while stopping
                 }
                 ShardEvent::Inspect(look) => look(&self.server),
                 ShardEvent::Written => admitted.extend(self.catch_up()),
@@ -400,59 +380,67 @@ impl Shard<'_> {
                 Err(error) => self.shared.read_failed(self.engine, "reading a snapshot", &error),
             }
         }
-        for (group, scan) in scans {
-            let _ = self.inbox.reads.send(reader::Job::Scan { group, scan: Box::new(scan) });
-        }
         let mut reply = out.reply;
-        done.extend(self.read(out.read, &mut reply));
+        for (group, scan) in scans {
+            done.extend(self.scan(group, scan, &mut reply));
+        }
+        for (group, job) in out.read {
+            done.extend(self.read(group, job, &mut reply));
+        }
         if !reply.is_empty() {
             self.reply(reply);
         }
         done
     }
 
-    /// Runs short reads, and passes long ones to the readers. Appends the replies for short reads
-    /// to `reply`. Returns the results that need another step.
-    fn read(&mut self, jobs: Vec<(GroupId, ReadJob)>, reply: &mut Vec<Answer>) -> Vec<Input> {
-        let mut done = Vec::new();
-        for (group, job) in jobs {
-            let tag = job.tag;
-            let found = match &job.what {
-                ReadSet::Keys(keys) if keys.len() <= INLINE_KEYS_MAX => {
-                    crate::storage::reads::run_short(self.points.as_mut(), group, &job, keys)
-                }
-                what => {
-                    if matches!(what, ReadSet::History { after, .. } if *after > Timestamp::MIN)
-                        && let Ok(now) = self.now()
-                    {
-                        self.engine.follow_writes(now.latest());
-                    }
-                    let _ = self.inbox.reads.send(reader::Job::Read { group, job: Box::new(job) });
-                    continue;
-                }
-            };
-            let found = match found {
-                Ok(found) => found,
-                Err(error) => {
-                    self.points.rest();
-                    self.shared.read_failed(self.engine, "reading versions", &error);
-                    done.push(Input::ReadFailed(group, tag));
-                    continue;
-                }
-            };
-            let now = self.now().ok();
-            self.read_at = now.map_or(self.read_at, |now| now.latest());
-            match (tag.purpose, now) {
-                (Purpose::Answer(_), Some(now)) if !self.clock_was_wrong => {
-                    reply.extend(self.server.answer_read(now, group, tag, found));
-                }
-                // If the read was a check for a transaction, its result needs another step so that
-                // the transaction can continue. The same applies to any result if the clock has no
-                // bound or was wrong (T5).
-                _ => done.push(Input::ReadDone { group, tag, found }),
-            }
+    /// Runs a read at once, or passes it to the readers. See [`finish_read`](Self::finish_read).
+    fn read(&mut self, group: GroupId, job: ReadJob, reply: &mut Vec<Answer>) -> Option<Input> {
+        if let Some(found) = execute_at_once(self.engine, group, &job).transpose() {
+            return self.finish_read(group, job.tag, found, reply);
         }
-        done
+        if matches!(job.what, ReadSet::History { after, .. } if after > Timestamp::MIN)
+            && let Ok(now) = self.now()
+        {
+            self.engine.follow_writes(now.latest());
+        }
+        let _ = self.inbox.reads.send(reader::Job::Read { group, job: Box::new(job) });
+        None
+    }
+
+    /// Like [`read`](Self::read), for a scan.
+    fn scan(&mut self, group: GroupId, scan: Scan, reply: &mut Vec<Answer>) -> Option<Input> {
+        if let Some(found) = execute_scan_at_once(self.engine, group, &scan).transpose() {
+            return self.finish_read(group, scan.tag, found, reply);
+        }
+        let _ = self.inbox.reads.send(reader::Job::Scan { group, scan: Box::new(scan) });
+        None
+    }
+
+    /// Appends the reply to a read to `reply`, or returns a result that needs another step.
+    fn finish_read(
+        &mut self,
+        group: GroupId,
+        tag: ReadTag,
+        found: Result<Found, StorageError>,
+        reply: &mut Vec<Answer>,
+    ) -> Option<Input> {
+        let found = match found {
+            Ok(found) => found,
+            Err(error) => {
+                self.shared.read_failed(self.engine, "reading versions", &error);
+                return Some(Input::ReadFailed(group, tag));
+            }
+        };
+        match (tag.purpose, self.now()) {
+            (Purpose::Answer(_), Ok(now)) if !self.clock_was_wrong => {
+                reply.extend(self.server.answer_read(now, group, tag, found));
+                None
+            }
+            // If the read was a check for a transaction, its result needs another step so that
+            // the transaction can continue. The same applies to any result if the clock has no
+            // bound or was wrong (T5).
+            _ => Some(Input::ReadDone { group, tag, found }),
+        }
     }
 
     /// Sends replies to clients. Reads the clock again, because the reading taken for the step may

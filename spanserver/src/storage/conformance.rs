@@ -3,7 +3,7 @@
 //! Each test gets an empty engine. Implementation-specific features (reopening, power failures,
 //! damage) are tested alongside that implementation.
 
-use super::{Durability, Engine, Memory, PointReads, Rocks, StorageError, WriteOp};
+use super::{Durability, Engine, Memory, Rocks, StorageError, WriteOp};
 use proto::keys::{KeyRange, Row};
 use proto::ranges::LastRows;
 use proto::{GroupId, Key, Page, Slot, Value};

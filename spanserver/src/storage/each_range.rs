@@ -2,6 +2,7 @@
 
 use super::{Engine, StorageError};
 use proto::ranges::RangeRead;
+use proto::sieve::Sieve;
 use proto::{GroupId, Page};
 use truetime::Timestamp;
 
@@ -12,24 +13,21 @@ pub(super) fn scan(
     at: Timestamp,
     max_bytes: usize,
 ) -> Result<Page, StorageError> {
-    let mut page = Page::default();
+    let mut sieve = Sieve::new(read, max_bytes);
     for range in read.in_order() {
-        let rows = (read.rows as usize).saturating_sub(page.rows.len());
-        let bytes = max_bytes.saturating_sub(page.rows.bytes());
-        if rows == 0 || bytes == 0 {
-            page.resume = Some(read.before(range));
-            break;
+        if sieve.is_full() {
+            return Ok(sieve.finish(Some(read.before(range))));
         }
+        let (rows, bytes) = sieve.room();
         let part = if read.is_backward {
             engine.scan_backward(group, range, at, rows, bytes)?
         } else {
             engine.scan(group, range, at, rows, bytes)?
         };
-        page.rows.append(part.rows);
-        page.resume = part.resume;
-        if page.resume.is_some() {
-            break;
+        part.rows.iter().for_each(|row| sieve.push(row));
+        if part.resume.is_some() {
+            return Ok(sieve.finish(part.resume));
         }
     }
-    Ok(page)
+    Ok(sieve.finish(None))
 }

@@ -60,6 +60,10 @@ use proto::{GroupId, Key, KeyRange, Page, Slot};
 use thiserror::Error;
 use truetime::Timestamp;
 
+/// A read [at once](Engine::scan_at_once) gives up beyond this many rows, or bytes (P16).
+pub(crate) const AT_ONCE_ROWS_MAX: usize = 64;
+pub(crate) const AT_ONCE_BYTES_MAX: usize = 256 << 10;
+
 /// One change to the stored data. A batch of changes is atomic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WriteOp {
@@ -110,7 +114,8 @@ pub enum WriteOp {
         /// The record key.
         key: Vec<u8>,
     },
-    /// Writes a version; `None` marks a deletion. The same version may be written again (replay).
+    /// Writes a version; `None` marks a deletion. A replay may repeat the same write, but
+    /// a key never gets two different versions at one timestamp.
     /// The versions of a key must be written in timestamp order, as in the log. Garbage collection
     /// depends on that order. If an older version is written after a newer one, reads may be wrong
     /// once the horizon has passed both ([`Engine::keep_history_from`]). Timestamps at or below the
@@ -355,8 +360,43 @@ pub trait Engine: Send + Sync {
         keys.iter().map(|key| self.get(group, key, at)).collect()
     }
 
-    /// Returns a single-threaded reader for point lookups. If the thread reads often, this reader
-    /// is cheaper than [`get_many`](Self::get_many).
+    /// Like [`get_many`](Self::get_many), but returns `None` instead of waiting for the disk, or
+    /// copying large values (P16).
+    ///
+    /// # Errors
+    /// Corruption.
+    #[doc(hidden)]
+    fn get_at_once(
+        &self,
+        _group: GroupId,
+        _keys: &[Key],
+        _at: Timestamp,
+    ) -> Result<Option<Vec<Option<Versioned>>>, StorageError> {
+        Ok(None)
+    }
+
+    /// Like [`scan_ranges`](Self::scan_ranges), but returns `None` instead of waiting for the disk,
+    /// or examining many rows (P16).
+    ///
+    /// # Errors
+    /// Corruption.
+    #[doc(hidden)]
+    fn scan_at_once(
+        &self,
+        _group: GroupId,
+        _read: &RangeRead,
+        _at: Timestamp,
+        _max_bytes: usize,
+    ) -> Result<Option<Page>, StorageError> {
+        Ok(None)
+    }
+
+    /// Drops what reads at once keep between calls. That would keep old files on disk.
+    #[doc(hidden)]
+    fn rest(&self) {}
+
+    /// Returns a single-threaded reader for point lookups. Meridian's engines answer it with
+    /// [`get_many`](Self::get_many).
     fn point_reads(&self) -> Box<dyn PointReads + '_> {
         Box::new(Unprepared(self))
     }
@@ -404,7 +444,8 @@ pub trait Engine: Send + Sync {
         Ok(last.into_page())
     }
 
-    /// Fills one page from the ranges of a read, in its direction (R8). It ignores the filter.
+    /// Fills one page from the ranges of a read, in its direction (R8), with its filter and its
+    /// reduction (R9, R13).
     ///
     /// # Errors
     /// I/O errors and corruption.

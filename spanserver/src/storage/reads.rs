@@ -1,7 +1,8 @@
 //! Runs the reads and scans that a server asks of its engine.
 
-use super::{Engine, PointReads, StorageError};
+use super::{AT_ONCE_ROWS_MAX, Engine, StorageError};
 use proto::keys::{Version, Versions};
+use proto::ranges::RangeRead;
 use proto::request::{Found, ReadSet, Versioned};
 use proto::{GroupId, Key, KeyRange, Page};
 use std::collections::BTreeMap;
@@ -23,7 +24,7 @@ pub fn execute(engine: &dyn Engine, group: GroupId, job: &ReadJob) -> Result<Fou
     or_collected(look(engine, group, job))
 }
 
-/// Runs a scan (R7 to R9). The simulator uses the same function.
+/// Runs a scan (R7 to R9, R13). The simulator uses the same function.
 ///
 /// # Errors
 /// I/O errors and corruption.
@@ -32,28 +33,66 @@ pub fn execute_scan(
     group: GroupId,
     scan: &Scan,
 ) -> Result<Found, StorageError> {
-    let read = &scan.read;
-    or_collected(engine.scan_ranges(group, read, scan.tag.at, PAGE_BYTES_MAX).map(|page| {
-        let resume = page.resume.clone();
-        let newer =
-            scan.unapplied.iter().filter(|new| read.reaches(resume.as_ref(), &new.write.key));
-        let writes = newer.map(|newer| (&newer.write.key, &newer.write.value, newer.at));
-        let mut page = read.finish(read.overlaid(page, writes));
-        if !read.filter.is_empty() {
-            page.rows.retain(|row| read.filter.keeps(row));
-        }
-        Found::Page(Page { resume: page.resume.or_else(|| scan.until.clone()), ..page })
-    }))
+    let page = engine.scan_ranges(group, &scan.read, scan.tag.at, PAGE_BYTES_MAX);
+    or_collected(page.map(|page| finish_scan(scan, page)))
 }
 
-/// Runs a read of a few keys on the calling thread, with that thread's reusable cursor.
-pub fn run_short(
-    points: &mut dyn PointReads,
+/// Runs a read if it is short, and its rows are in memory (P16).
+///
+/// # Errors
+/// Corruption.
+pub fn execute_at_once(
+    engine: &dyn Engine,
     group: GroupId,
     job: &ReadJob,
-    keys: &[Key],
-) -> Result<Found, StorageError> {
-    or_collected(look_up(job, keys, &mut |keys| points.get_many(group, keys, job.tag.at)))
+) -> Result<Option<Found>, StorageError> {
+    let found = match &job.what {
+        ReadSet::Keys(keys) if keys.len() <= AT_ONCE_ROWS_MAX => {
+            let stored = engine.get_at_once(group, keys, job.tag.at).transpose();
+            stored.map(|stored| Ok(Found::Values(with_unapplied(job, keys, stored?))))
+        }
+        ReadSet::Range { range, max_rows } => {
+            let read = RangeRead::new(vec![range.clone()], *max_rows);
+            let page = engine.scan_at_once(group, &read, job.tag.at, PAGE_BYTES_MAX).transpose();
+            page.map(|page| Ok(finish_range(job, range, page?)))
+        }
+        _ => None,
+    };
+    found.map(or_collected).transpose()
+}
+
+/// Like [`execute_at_once`], for a scan.
+///
+/// # Errors
+/// Corruption.
+pub fn execute_scan_at_once(
+    engine: &dyn Engine,
+    group: GroupId,
+    scan: &Scan,
+) -> Result<Option<Found>, StorageError> {
+    if scan.read.ranges.len() > AT_ONCE_ROWS_MAX {
+        return Ok(None);
+    }
+    let page = engine.scan_at_once(group, &scan.read, scan.tag.at, PAGE_BYTES_MAX).transpose();
+    page.map(|page| or_collected(page.map(|page| finish_scan(scan, page)))).transpose()
+}
+
+/// Overlays a page with writes that are chosen but not stored yet. Only a locking read has any.
+fn finish_scan(scan: &Scan, page: Page) -> Found {
+    let read = &scan.read;
+    let resume = page.resume.clone();
+    let newer = scan.unapplied.iter().filter(|new| read.reaches(resume.as_ref(), &new.write.key));
+    let writes = newer.map(|newer| (&newer.write.key, &newer.write.value, newer.at));
+    let page = read.finish(read.overlaid(page, writes));
+    Found::Page(Page { resume: page.resume.or_else(|| scan.until.clone()), ..page })
+}
+
+/// Like [`finish_scan`], for a read of one range.
+fn finish_range(job: &ReadJob, range: &KeyRange, page: Page) -> Found {
+    let end = page.resume.clone().unwrap_or_else(|| range.end.clone());
+    let covered = KeyRange { start: range.start.clone(), end };
+    let newer = job.unapplied.iter().filter(|newer| covered.contains(&newer.write.key));
+    Found::Page(page.overlaid(newer.map(|newer| (&newer.write.key, &newer.write.value, newer.at))))
 }
 
 fn or_collected(found: Result<Found, StorageError>) -> Result<Found, StorageError> {
@@ -63,10 +102,13 @@ fn or_collected(found: Result<Found, StorageError>) -> Result<Found, StorageErro
     }
 }
 
-/// Reads the stored versions of keys.
-type Get<'g> = &'g mut dyn FnMut(&[Key]) -> Result<Vec<Option<Versioned>>, StorageError>;
-
-fn look_up(job: &ReadJob, keys: &[Key], get: Get<'_>) -> Result<Found, StorageError> {
+fn look_up(
+    engine: &dyn Engine,
+    group: GroupId,
+    job: &ReadJob,
+    keys: &[Key],
+) -> Result<Found, StorageError> {
+    let get = |keys| engine.get_many(group, keys, job.tag.at);
     if let Purpose::Answer(_) = job.tag.purpose {
         return Ok(Found::Values(with_unapplied(job, keys, get(keys)?)));
     }
@@ -99,17 +141,10 @@ fn with_unapplied(
 
 fn look(engine: &dyn Engine, group: GroupId, job: &ReadJob) -> Result<Found, StorageError> {
     match &job.what {
-        ReadSet::Keys(keys) => {
-            look_up(job, keys, &mut |keys| engine.get_many(group, keys, job.tag.at))
-        }
+        ReadSet::Keys(keys) => look_up(engine, group, job, keys),
         ReadSet::Range { range, max_rows } => {
-            let rows = *max_rows as usize;
-            let page = engine.scan(group, range, job.tag.at, rows, PAGE_BYTES_MAX)?;
-            let end = page.resume.clone().unwrap_or_else(|| range.end.clone());
-            let covered = KeyRange { start: range.start.clone(), end };
-            let newer = job.unapplied.iter().filter(|newer| covered.contains(&newer.write.key));
-            let writes = newer.map(|newer| (&newer.write.key, &newer.write.value, newer.at));
-            Ok(Found::Page(page.overlaid(writes)))
+            let page = engine.scan(group, range, job.tag.at, *max_rows as usize, PAGE_BYTES_MAX)?;
+            Ok(finish_range(job, range, page))
         }
         ReadSet::Size(range) => Ok(Found::Size(engine.range_bytes(group, range))),
         ReadSet::History { range, after, resume } => {

@@ -37,7 +37,7 @@
 //! - *Damage in `versions` is recorded*, until other replicas have replaced the tablets ([`damage`]).
 //! - *Tablets are replaced atomically*: by updating the record in `tablets` ([`tablets`]). A read
 //!   holds a shared lock on that record while it creates its cursor, or the snapshot that its
-//!   cursors share. A change needs the exclusive lock. After the change, no new read needs the old
+//!   cursors share. A scan checks for a change afterwards. A change needs the exclusive lock. After the change, no new read needs the old
 //!   tablet's keys, and they may be removed. A dropped range is handled in the same way: it becomes
 //!   an empty part of the tablet, and later versions in that range get a new generation
 //!   ([`parts`]).
@@ -61,7 +61,7 @@ mod options;
 mod parts;
 mod pin;
 mod points;
-mod ranges;
+mod reach;
 mod scan;
 mod size;
 mod space;
@@ -69,6 +69,7 @@ mod tablets;
 mod torn_tail;
 mod verify;
 mod versions;
+mod walk;
 mod written;
 mod zeros;
 
@@ -82,7 +83,9 @@ use self::mark::Mark;
 use self::open::existing_families;
 use self::parts::Part;
 use self::pin::{PinCount, View};
-use self::points::Points;
+use self::points::Kept;
+use self::reach::{Reach, if_reached, reached};
+use self::scan::Scan;
 use self::space::Space;
 use self::tablets::Tablets;
 use self::written::Written;
@@ -90,10 +93,10 @@ use self::zeros::Zeros;
 use super::memory::below_horizon;
 use super::page::{PageInProgress, Wanted};
 use super::{
-    Damage, Durability, Engine, EngineStats, LogRecord, MetaRecord, Pinned, PointReads, Reopener,
-    StorageError, VersionPage, WriteOp,
+    Damage, Durability, Engine, EngineStats, LogRecord, MetaRecord, Pinned, Reopener, StorageError,
+    VersionPage, WriteOp,
 };
-use super::{cut, each_range, load};
+use super::{cut, load};
 use parking_lot::{Mutex, RwLock};
 use proto::keys::prefix_end;
 use proto::ranges::RangeRead;
@@ -149,6 +152,8 @@ pub struct Rocks {
     tablets: RwLock<Tablets>,
     garbage: Mutex<Garbage>,
     gaps: Mutex<Gaps>,
+    /// The cursor for reads of keys from memory. A read that finds it locked creates its own.
+    kept: Mutex<Option<Kept>>,
     space: Mutex<Space>,
     zeros: Mutex<Zeros>,
     written: Mutex<Written>,
@@ -175,65 +180,39 @@ pub struct Rocks {
 }
 
 /// The order in which a read visits keys.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 enum Order {
     Ascending,
     Descending,
 }
 
 impl Rocks {
-    /// Runs a read at a timestamp, after checking the timestamp against the horizon. If the horizon
-    /// passes the timestamp during the read, RocksDB refuses to create the next cursor. That
-    /// failure is reported as a read below the horizon, not as a disk error (R5).
+    /// Runs a read at a timestamp that is not below the horizon, before the read and after it (R5).
+    /// If the horizon passes it meanwhile, a cursor may miss versions, or RocksDB may refuse it.
     fn read_at<T>(
         &self,
         at: Timestamp,
         read: impl FnOnce() -> Result<T, StorageError>,
     ) -> Result<T, StorageError> {
-        if at < self.horizon() {
-            return Err(below_horizon(at, self.horizon()));
-        }
-        read().map_err(|error| match error {
-            StorageError::Io(words) if words.contains("smaller than full_history_ts_low") => {
-                below_horizon(at, self.horizon())
-            }
-            other => other,
-        })
-    }
-
-    /// Finds the newest version of each key at or below a timestamp.
-    fn find(
-        &self,
-        group: GroupId,
-        keys: &[impl AsRef<[u8]>],
-        at: Timestamp,
-    ) -> Result<Vec<Option<Versioned>>, StorageError> {
-        let tablets = self.tablets.read();
-        let stored = tablets.stored_keys(group, keys);
-        let mut cursor = self.point_cursor(at);
-        drop(tablets);
-        let find = |stored: Option<Vec<u8>>| match stored {
-            Some(stored) => points::seek(&mut cursor, group, &stored),
-            None => Ok(None),
+        let check = || match self.horizon() {
+            horizon if at < horizon => Err(below_horizon(at, horizon)),
+            _ => Ok(()),
         };
-        stored.into_iter().map(find).collect()
+        check()?;
+        let found = read();
+        check().and(found)
     }
 
-    /// Cursors over the versions of a range, one for each part, in `order`. All cursors see the
+    /// Cursors over the versions of a range, one for each part, in ascending order. All cursors see the
     /// state of the database at the time of the call.
     fn cursors(
         &self,
         group: GroupId,
         range: &KeyRange,
-        order: Order,
         choose: impl Fn(&mut ReadOptions),
     ) -> impl Iterator<Item = Cursor<'_>> {
         let tablets = self.tablets.read();
-        let mut parts = tablets.parts(group, range);
-        if let Order::Descending = order {
-            parts.reverse();
-        }
-        let mut parts = parts.into_iter();
+        let mut parts = tablets.parts(group, range).into_iter();
         // A single cursor has its own view of the data. Multiple cursors need a shared snapshot.
         let snapshot = (parts.len() > 1).then(|| self.db.snapshot());
         let open = move |part: Part| {
@@ -331,7 +310,7 @@ impl Rocks {
         let keys = std::iter::from_fn(|| self.written.lock().next(group, &mut rest, (after, upto)));
         let cursors = keys.flat_map(|key| {
             let window = |options: &mut _| versions::find_all(options, after, upto);
-            self.cursors(group, &key, Order::Ascending, window).collect::<Vec<_>>()
+            self.cursors(group, &key, window).collect::<Vec<_>>()
         });
         let page = versions::read(group, cursors, page);
         is_complete().then_some(page)
@@ -448,7 +427,7 @@ impl Engine for Rocks {
         key: &[u8],
         at: Timestamp,
     ) -> Result<Option<Versioned>, StorageError> {
-        Ok(self.read_at(at, || self.find(group, &[key], at))?.pop().flatten())
+        Ok(self.read_at(at, || reached(self.find(group, &[key], at)))?.pop().flatten())
     }
 
     fn get_many(
@@ -457,11 +436,20 @@ impl Engine for Rocks {
         keys: &[Key],
         at: Timestamp,
     ) -> Result<Vec<Option<Versioned>>, StorageError> {
-        self.read_at(at, || self.find(group, keys, at))
+        self.read_at(at, || reached(self.find(group, keys, at)))
     }
 
-    fn point_reads(&self) -> Box<dyn PointReads + '_> {
-        Box::new(Points::new(self))
+    fn get_at_once(
+        &self,
+        group: GroupId,
+        keys: &[Key],
+        at: Timestamp,
+    ) -> Result<Option<Vec<Option<Versioned>>>, StorageError> {
+        self.read_at(at, || if_reached(self.find_in_memory(group, keys, at)))
+    }
+
+    fn rest(&self) {
+        self.kept.lock().take();
     }
 
     fn scan(
@@ -472,7 +460,7 @@ impl Engine for Rocks {
         max_rows: usize,
         max_bytes: usize,
     ) -> Result<Page, StorageError> {
-        self.read_at(at, || self.find_rows(group, range, Order::Ascending, at, max_rows, max_bytes))
+        self.scan_ranges(group, &one_range(range, max_rows), at, max_bytes)
     }
 
     fn scan_backward(
@@ -483,9 +471,8 @@ impl Engine for Rocks {
         max_rows: usize,
         max_bytes: usize,
     ) -> Result<Page, StorageError> {
-        self.read_at(at, || {
-            self.find_rows(group, range, Order::Descending, at, max_rows, max_bytes)
-        })
+        let read = RangeRead { is_backward: true, ..one_range(range, max_rows) };
+        self.scan_ranges(group, &read, at, max_bytes)
     }
 
     fn scan_ranges(
@@ -495,10 +482,19 @@ impl Engine for Rocks {
         at: Timestamp,
         max_bytes: usize,
     ) -> Result<Page, StorageError> {
-        match self.read_at(at, || self.find_ranges(group, read, at, max_bytes))? {
-            Some(page) => Ok(page),
-            None => each_range::scan(self, group, read, at, max_bytes),
-        }
+        let scan = Scan { rocks: self, group, read, at, max_bytes, reach: Reach::Disk };
+        self.read_at(at, || reached(scan.run()))
+    }
+
+    fn scan_at_once(
+        &self,
+        group: GroupId,
+        read: &RangeRead,
+        at: Timestamp,
+        max_bytes: usize,
+    ) -> Result<Option<Page>, StorageError> {
+        let scan = Scan { rocks: self, group, read, at, max_bytes, reach: Reach::Memory };
+        self.read_at(at, || if_reached(scan.run()))
     }
 
     fn history(
@@ -515,7 +511,7 @@ impl Engine for Rocks {
         if let Some(page) = self.written_history(group, page) {
             return wanted.check(self.horizon()).and(page);
         }
-        let cursors = self.cursors(group, &wanted.range, Order::Ascending, |options| {
+        let cursors = self.cursors(group, &wanted.range, |options| {
             versions::find_all(options, window.0, window.1)
         });
         // Read the horizon only after the first cursor exists. This guarantees that no version
@@ -588,6 +584,9 @@ impl Engine for Rocks {
             let words = "a damaged file prevents compaction; `meridian admin status` has more";
             return Err(StorageError::Corruption(words.into()));
         }
+        // A kept cursor would keep the replaced files on disk.
+        let mut kept = self.kept.lock();
+        kept.take();
         self.space.lock().compact_from(&self.db, from)
     }
 
@@ -612,6 +611,10 @@ impl Engine for Rocks {
             bytes_written: written + self.bytes_ingested.load(Ordering::Relaxed),
         }
     }
+}
+
+fn one_range(range: &KeyRange, max_rows: usize) -> RangeRead {
+    RangeRead::new(vec![range.clone()], u32::try_from(max_rows).unwrap_or(u32::MAX))
 }
 
 fn read_meta(
@@ -693,6 +696,8 @@ mod damage_tests;
 mod heal_tests;
 #[cfg(test)]
 mod range_tests;
+#[cfg(test)]
+mod scan_tests;
 #[cfg(test)]
 mod space_tests;
 #[cfg(test)]

@@ -58,6 +58,7 @@ fn detector(fault: Fault) -> (&'static str, &'static str, Option<u64>) {
         Suite::Kernel | Suite::Everything | Suite::Terms | Suite::Distance => {
             ("-", "tests of sim/world", None)
         }
+        Suite::Threads => ("-", "tests with threads", None),
         Suite::Access => ("-", "tests of access", None),
         Suite::Batches => ("-", "tests of batches", None),
         Suite::Queries => ("-", "tests of queries", None),

@@ -79,11 +79,11 @@ struct Newest {
 impl Newest {
     /// Replaces the generated numbers in `ops` with valid timestamps. Half of the timestamps lie
     /// above the horizon. The other half start at zero, like the old versions of a range that was
-    /// moved. The timestamps of a key never decrease until the key is dropped.
+    /// moved. The timestamps of a key increase until the key is dropped.
     fn ascending(&mut self, horizon: u64, ops: &mut [WriteOp]) {
         let ascend = |newest: &mut Timestamp, at: &mut Timestamp| {
             let from = if at.micros() < 20 { 0 } else { horizon + 1 };
-            *at = s(from + at.micros() % 20).max(*newest);
+            *at = s(from + at.micros() % 20).max(newest.next());
             *newest = *at;
         };
         for op in ops {
@@ -138,9 +138,8 @@ fn assert_copies(engine: &dyn Engine, horizon: u64) {
     }
 }
 
-/// Checks that both engines return the same data. `points` is a reader of `rocks` that is reused
-/// between calls.
-fn assert_same(rocks: &dyn Engine, points: &mut dyn PointReads, memory: &dyn Engine, horizon: u64) {
+/// Checks that both engines return the same data.
+fn assert_same(rocks: &dyn Engine, memory: &dyn Engine, horizon: u64) {
     assert_eq!(rocks.read_meta(b"").unwrap(), memory.read_meta(b"").unwrap());
     let pinned = rocks.pin().unwrap();
     let expected = memory.pin().unwrap();
@@ -176,7 +175,8 @@ fn assert_same(rocks: &dyn Engine, points: &mut dyn PointReads, memory: &dyn Eng
             let keys = [&b""[..], b"\0", b"\xff", b"\x01\xfe"].map(Key::from_static);
             let found = memory.get_many(group, &keys, at).unwrap();
             assert_eq!(rocks.get_many(group, &keys, at).unwrap(), found);
-            assert_eq!(points.get_many(group, &keys, at).unwrap(), found, "at {at}");
+            assert_eq!(rocks.point_reads().get_many(group, &keys, at).unwrap(), found);
+            assert_eq!(rocks.get_at_once(group, &keys, at).unwrap(), Some(found), "at {at}");
         }
     }
 }
@@ -191,7 +191,6 @@ proptest! {
         let memory = Memory::new();
         let mut newest = Newest::default();
         let mut horizon = 0;
-        let mut points = rocks.point_reads();
         for step in steps {
             match step {
                 Step::Write(mut ops, durability) => {
@@ -211,18 +210,16 @@ proptest! {
                 }
                 Step::Settle { compact } => rocks.settle(compact),
             }
-            assert_same(&rocks, points.as_mut(), &memory, horizon);
+            assert_same(&rocks, &memory, horizon);
         }
-        drop(points);
         drop(rocks);
         memory.crash(usize::MAX);
         let rocks = Rocks::open(folder.path()).unwrap();
-        let mut points = rocks.point_reads();
-        assert_same(&rocks, points.as_mut(), &memory, horizon);
+        assert_same(&rocks, &memory, horizon);
         assert_copies(&rocks, horizon);
         assert_copies(&memory, horizon);
         rocks.settle(true);
-        assert_same(&rocks, points.as_mut(), &memory, horizon);
+        assert_same(&rocks, &memory, horizon);
     }
 }
 

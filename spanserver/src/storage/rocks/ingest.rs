@@ -5,7 +5,7 @@
 //! compaction, or that a snapshot would see.
 
 use super::keys::{put_version_key, put_version_value, timestamp};
-use super::{Order, Rocks, VERSIONS, family, finish, storage_error, versions, world};
+use super::{Rocks, VERSIONS, family, finish, storage_error, versions, world};
 use crate::storage::load::{Ingests, place};
 use crate::storage::{Durability, StorageError, WriteOp};
 use proto::keys::key_after;
@@ -25,7 +25,7 @@ impl Ingests for Rocks {
     fn first_stored(&self, group: GroupId, from: &Key) -> Result<Option<Key>, StorageError> {
         let rest = KeyRange { start: from.clone(), end: Key::new() };
         let all = |options: &mut _| versions::find_all(options, Timestamp::MIN, Timestamp::MAX);
-        for mut cursor in self.cursors(group, &rest, Order::Ascending, all) {
+        for mut cursor in self.cursors(group, &rest, all) {
             cursor.seek_to_first();
             if let Some((stored, value)) = cursor.item() {
                 return Ok(Some(versions::version(group, stored, value)?.0));

@@ -97,6 +97,7 @@ impl Rocks {
         Ok(Rocks {
             garbage: Mutex::default(),
             gaps: Mutex::default(),
+            kept: Mutex::default(),
             space: Mutex::default(),
             zeros: Mutex::default(),
             written: Mutex::default(),

@@ -5,6 +5,7 @@
 //! at most 256 open files. Disk overhead: 64 MiB of write-ahead log and two small info logs.
 
 use super::{META, TABLETS, VERSIONS};
+use proto::plant::{Fault, has_fault};
 use rocksdb::statistics::StatsLevel;
 use rocksdb::{
     BlockBasedOptions, Cache, ColumnFamilyDescriptor, DBCompressionType, DBRecoveryMode,
@@ -115,8 +116,10 @@ pub fn versions(cache: &Cache) -> Result<Options, Error> {
     options.set_prefix_extractor(SliceTransform::create_noop());
     // This option limits how many consecutive versions of a key a cursor skips, for example
     // versions written after its snapshot. At the limit it seeks past that key, and may miss
-    // versions that it should return. So the limit is set higher than RocksDB's default.
-    options.set_max_sequential_skip_in_iterations(SKIPPED_MAX);
+    // versions that it should return. So the limit is set higher than RocksDB's default, and
+    // scans seek by themselves (`super::walk`).
+    let skipped_max = if has_fault(Fault::HistoryReseeks) { 8 } else { SKIPPED_MAX };
+    options.set_max_sequential_skip_in_iterations(skipped_max);
     Ok(options)
 }
 

@@ -369,12 +369,13 @@ fn a_read_that_the_horizon_overtakes_fails_alone() {
     };
     let value = engine.read_at(at(3), || {
         overtake(4);
-        engine.find(G, &[b"k"], at(3))
+        reached(engine.find(G, &[b"k"], at(3)))
     });
     assert!(matches!(value, Err(StorageError::Collected { .. })), "{value:?}");
     let rows = engine.read_at(at(5), || {
         overtake(6);
-        engine.find_rows(G, &KeyRange::all(), Order::Ascending, at(5), 10, 1_000)
+        let (rocks, read, reach) = (&engine, &one_range(&KeyRange::all(), 10), Reach::Disk);
+        reached(Scan { rocks, group: G, read, at: at(5), max_bytes: 1_000, reach }.run())
     });
     assert!(matches!(rows, Err(StorageError::Collected { .. })), "{rows:?}");
 }

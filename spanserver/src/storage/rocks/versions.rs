@@ -103,28 +103,44 @@ impl History {
     }
 }
 
+/// The key of a version, as a cursor over all versions returns it.
+#[derive(Clone, Copy)]
+pub struct Entry<'c> {
+    /// The row's key, with the prefix of its tablet.
+    pub key: &'c [u8],
+    /// Compaction may have set this to zero, if it is below the horizon.
+    pub at: Timestamp,
+    /// Whether the version is a row, and no deletion.
+    pub is_row: bool,
+}
+
 /// Splits RocksDB's internal key: tablet, key, timestamp (8 bytes), kind and sequence number (8
 /// bytes, the kind first).
+#[inline]
+pub fn entry(group: GroupId, stored: &[u8]) -> Result<Entry<'_>, StorageError> {
+    /// RocksDB's type tag for a value, `kTypeValue`. The other kinds in this family are deletions.
+    const VALUE: u8 = 1;
+    let entry = stored.split_last_chunk::<8>().and_then(|(rest, [kind, ..])| {
+        let (key, at) = rest.split_last_chunk::<8>()?;
+        let at = Timestamp::from_micros(u64::from_le_bytes(*at));
+        (key.len() >= TabletId::PREFIX_BYTES).then_some(Entry { key, at, is_row: *kind == VALUE })
+    });
+    entry.ok_or_else(|| {
+        beyond_repair(format!("a version of {group} with a key of {} bytes", stored.len()))
+    })
+}
+
+/// Copies a version.
 pub fn version(
     group: GroupId,
     stored: &[u8],
     value: &[u8],
 ) -> Result<(Key, Timestamp, Option<Value>), StorageError> {
-    /// RocksDB's type tag for a value, `kTypeValue`. The other kinds in this family are deletions.
-    const VALUE: u8 = 1;
-    let parts = stored.split_last_chunk::<8>().and_then(|(rest, [kind, ..])| {
-        let (rest, at) = rest.split_last_chunk::<8>()?;
-        Some((rest.get(TabletId::PREFIX_BYTES..)?, u64::from_le_bytes(*at), *kind))
-    });
-    let Some((key, at, kind)) = parts else {
-        let words = format!("a version of {group} with a key of {} bytes", stored.len());
-        return Err(beyond_repair(words));
-    };
-    let key = Key::copy_from_slice(key);
-    if kind != VALUE {
-        return Ok((key, Timestamp::from_micros(at), None));
+    let Entry { key, at, is_row } = entry(group, stored)?;
+    let key = Key::copy_from_slice(&key[TabletId::PREFIX_BYTES..]);
+    if !is_row {
+        return Ok((key, at, None));
     }
-    // Use the timestamp in the value, because compaction may have set the one in the key to zero.
     let (written, value) = versioned(group, value)?;
     Ok((key, written, Some(value)))
 }
