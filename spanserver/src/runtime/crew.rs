@@ -4,12 +4,14 @@
 //! and it cannot drop a damaged file while it is open (Y5). The node then stops its threads, opens
 //! the storage again, and recovers its groups, as after a crash. Ports and links stay open.
 
+use super::mailbox::Mailbox;
 use super::node::Shared;
-use super::shard::{Inbox, Shard, ShardEvent};
+use super::shard::{Shard, ShardEvent, Workers};
+use super::station::Station;
 use super::{fatal, housekeeper, log_writer, reader, spawn, version_writer};
 use crate::storage::{Engine, StorageError};
 use crate::{Server, Settings};
-use crossbeam::channel::{self, Receiver, Sender};
+use crossbeam::channel::{self, Sender};
 use proto::GroupId;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -24,8 +26,6 @@ const RELEASE_EVERY: Duration = Duration::from_millis(1);
 /// What stays the same from one crew to the next.
 pub(super) struct Plan {
     pub settings: Settings,
-    /// The queue of each shard.
-    pub queues: Vec<Receiver<ShardEvent>>,
     pub readers: usize,
     pub collect_every: Duration,
 }
@@ -34,7 +34,7 @@ pub(super) struct Plan {
 pub(super) struct Crew {
     plan: Plan,
     threads: Vec<JoinHandle<()>>,
-    log: Sender<log_writer::Job>,
+    log: Arc<Mailbox<log_writer::Job>>,
     reads: Sender<reader::Job>,
     versions: Sender<version_writer::Job>,
 }
@@ -47,14 +47,14 @@ impl Crew {
         groups: &[GroupId],
         engine: &Arc<dyn Engine>,
     ) -> Result<Crew, StorageError> {
-        let shards = plan.queues.len();
+        let shards = shared.stations.len();
         let recover = |index: usize| {
             let mine = groups.iter().copied().filter(|group| group.0 as usize % shards == index);
             let shard = GroupId(u32::try_from(index).unwrap_or(u32::MAX));
             Server::recover_shard(shared.node, shard, mine, &plan.settings, engine.as_ref())
         };
         let servers = (0..shards).map(recover).collect::<Result<Vec<_>, _>>()?;
-        let (log, log_jobs) = channel::unbounded();
+        let log = Arc::new(Mailbox::default());
         let (reads, read_jobs) = channel::unbounded();
         let (versions, version_jobs) = channel::unbounded();
         let (house, compactions) = channel::bounded(1);
@@ -62,18 +62,20 @@ impl Crew {
         *shared.engine.lock() = Some(engine.clone());
         *shared.house.lock() = Some(house);
         let mut threads = vec![
-            log_writer::start(shared.clone(), engine.clone(), log_jobs),
+            log_writer::start(shared.clone(), engine.clone(), log.clone()),
             version_writer::start(shared.clone(), engine.clone(), version_jobs),
             housekeeper::start(shared.clone(), engine.clone(), compactions, plan.collect_every),
         ];
         for _ in 0..plan.readers.max(1) {
             threads.push(reader::start(shared.clone(), engine.clone(), read_jobs.clone()));
         }
-        for (index, (server, queue)) in servers.into_iter().zip(plan.queues.clone()).enumerate() {
-            let (log, reads, versions) = (log.clone(), reads.clone(), versions.clone());
-            let inbox = Inbox { index, queue, log, reads, versions };
+        for (index, server) in servers.into_iter().enumerate() {
+            let workers =
+                Workers { log: log.clone(), reads: reads.clone(), versions: versions.clone() };
             let settings = plan.settings.clone();
-            threads.push(Shard::start(shared.clone(), engine.clone(), server, settings, inbox));
+            let shard =
+                Shard::new(shared.clone(), index, engine.clone(), server, settings, workers);
+            threads.push(Station::start(shared, index, shard));
         }
         Ok(Crew { plan, threads, log, reads, versions })
     }
@@ -81,7 +83,7 @@ impl Crew {
     /// Stops the threads and waits for them. Pending requests get no reply.
     pub fn stop(self, shared: &Shared) -> Plan {
         shared.tell(|| ShardEvent::Stop);
-        let _ = self.log.send(log_writer::Job::Stop);
+        self.log.send(log_writer::Job::Stop);
         let _ = self.versions.send(version_writer::Job::Stop);
         shared.house.lock().take();
         for _ in &self.threads {
@@ -114,7 +116,7 @@ impl Shared {
     /// Tells the shards which tablets are damaged.
     pub fn report_damage(&self, engine: &dyn Engine) {
         for group in engine.damage().groups {
-            let _ = self.inbox(group).send(ShardEvent::Core(crate::Input::Damaged(group)));
+            self.inbox(group).send(ShardEvent::Core(crate::Input::Damaged(group)));
         }
     }
 
@@ -153,13 +155,7 @@ impl Shared {
         drop(old);
         let engine = reopen()?;
         // The results of the former threads mean nothing to the new ones.
-        for (queue, inbox) in plan.queues.iter().zip(&self.inboxes) {
-            for event in Vec::from_iter(queue.try_iter().take(queue.len())) {
-                if event.outlives_crew() {
-                    let _ = inbox.send(event);
-                }
-            }
-        }
+        self.stations.iter().for_each(|station| station.inbox.retain(ShardEvent::outlives_crew));
         plan.settings.seed = plan.settings.seed.wrapping_add(1); // new seats must differ
         Crew::start(self, plan, &crate::hosted(engine.as_ref())?, &engine)
     }

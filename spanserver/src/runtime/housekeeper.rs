@@ -192,15 +192,13 @@ impl Housekeeper<'_> {
 
     /// The horizons of all groups of the node, or `None` if a shard does not answer.
     fn horizons(&self) -> Option<Horizons> {
-        let inboxes = &self.shared.inboxes;
-        let (answer, answers) = channel::bounded(inboxes.len());
-        for inbox in inboxes {
-            inbox.send(ShardEvent::Horizons(answer.clone())).ok()?; // fails during shutdown
-        }
+        let stations = &self.shared.stations;
+        let (answer, answers) = channel::bounded(stations.len());
+        self.shared.tell(|| ShardEvent::Horizons(answer.clone()));
         drop(answer); // a shard that stops then ends the wait
         let deadline = Instant::now() + SHARDS_WAIT;
         let all: Option<Vec<_>> =
-            inboxes.iter().map(|_| answers.recv_deadline(deadline).ok()).collect();
+            stations.iter().map(|_| answers.recv_deadline(deadline).ok()).collect();
         all?.into_iter().reduce(Horizons::and)
     }
 }

@@ -1,11 +1,9 @@
 //! The client's transport for a universe in one process: requests go directly to the shards.
 
 use super::node::Node;
-use super::polling;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use proto::operation::{Call, Selection};
-use proto::request::ReadSet;
+use proto::operation::Call;
 use proto::{Error, NodeId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,28 +24,16 @@ impl InProcess {
     }
 }
 
-fn reads_keys(call: &Call) -> bool {
-    matches!(call.operation.selection(), Some(Selection::Plain(ReadSet::Keys(_))))
-}
-
 impl Network for InProcess {
     fn send(&self, node: NodeId, call: Call) -> Sent {
         let Some(target) = self.nodes.get(&node) else {
             let error = Error::InvalidArgument(format!("unknown node {node}"));
             return futures::future::ready(Some(Err(error))).boxed();
         };
-        // With other requests in progress, the thread has better things to do than to poll.
-        let is_quick = target.in_flight() == 0 && reads_keys(&call);
-        let mut answer = target.serve(call);
-        Box::pin(async move {
-            let answer = match is_quick.then(|| polling::briefly(&mut answer)).flatten() {
-                Some(early) => early,
-                None => answer.await,
-            };
-            // No reply means that the server has stopped. It is then no longer a leader, so the
-            // client must try another server.
-            Some(answer.unwrap_or(Err(Error::NotLeader { hint: None })))
-        })
+        // No reply means that the server has stopped. It is then no longer a leader, so the client
+        // must try another server.
+        let stopped = Err(Error::NotLeader { hint: None });
+        target.serve(call).map(|answer| Some(answer.unwrap_or(stopped))).boxed()
     }
 
     fn post(&self, node: NodeId, call: Call) {

@@ -2,14 +2,15 @@
 //! batch with one sync (group commit across all groups, P5). It then sends the messages to other
 //! nodes that have waited for the sync (P11).
 
+use super::mailbox::Mailbox;
 use super::meters::micros;
 use super::node::Shared;
-use super::shard::ShardEvent;
+use super::shard::{ShardEvent, Stepper};
 use super::spawn;
 use crate::storage::{Durability, Engine, StorageError, WriteOp, mark_syncs};
 use crate::{Envelope, Input, Persist};
-use crossbeam::channel::Receiver;
 use proto::NodeId;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
@@ -33,7 +34,7 @@ pub(super) enum Job {
 pub(super) fn start(
     shared: Arc<Shared>,
     engine: Arc<dyn Engine>,
-    jobs: Receiver<Job>,
+    jobs: Arc<Mailbox<Job>>,
 ) -> JoinHandle<()> {
     let name = format!("{}-log", shared.node);
     spawn(name, move || {
@@ -41,33 +42,35 @@ pub(super) fn start(
         if let Err(error) = ended {
             shared.write_failed(engine.as_ref(), "writing the log", &error);
         }
+        jobs.close();
         // The process may exit without dropping the engine.
         mark_syncs(engine.as_ref());
     })
 }
 
-/// Waits for the next job.
-fn next(engine: &dyn Engine, jobs: &Receiver<Job>) -> Result<Option<Job>, StorageError> {
-    if let Ok(job) = jobs.recv_timeout(NOTE_WITHIN) {
-        return Ok(Some(job));
+/// Waits for the next jobs.
+fn next(engine: &dyn Engine, jobs: &Mailbox<Job>) -> Result<Vec<Job>, StorageError> {
+    if !jobs.wait(NOTE_WITHIN) {
+        engine.note_syncs()?;
+        while !jobs.wait(Duration::MAX) {}
     }
-    engine.note_syncs()?;
-    Ok(jobs.recv().ok())
+    Ok(jobs.take(usize::MAX))
 }
 
-fn run(shared: &Shared, engine: &dyn Engine, jobs: &Receiver<Job>) -> Result<(), StorageError> {
-    while let Some(first) = next(engine, jobs)? {
+fn run(shared: &Shared, engine: &dyn Engine, jobs: &Mailbox<Job>) -> Result<(), StorageError> {
+    loop {
         let mut ops: Vec<WriteOp> = Vec::new();
-        let mut answers = Vec::new();
+        // The last batch of each shard, which stands for its earlier ones too.
+        let mut answers = BTreeMap::new();
         let mut messages = Vec::new();
         let mut long = 0;
-        for job in std::iter::once(first).chain(jobs.try_iter()) {
+        for job in next(engine, jobs)? {
             match job {
                 Job::Write { shard, persist, held, is_long } => {
                     messages.extend(held);
                     long += usize::from(is_long);
                     ops.extend(persist.ops);
-                    answers.push((shard, persist.batch));
+                    answers.insert(shard, persist.batch);
                 }
                 Job::Stop => return Ok(()),
             }
@@ -81,8 +84,9 @@ fn run(shared: &Shared, engine: &dyn Engine, jobs: &Receiver<Job>) -> Result<(),
             shared.send(to, message);
         }
         for (shard, batch) in answers {
-            let _ = shared.inboxes[shard].send(ShardEvent::Core(Input::Persisted { batch }));
+            // With more to write, the next sync and the shard's step run side by side.
+            let stepper = jobs.is_empty().then_some(Stepper::Thread);
+            shared.hand_in(shard, ShardEvent::Core(Input::Persisted { batch }), stepper);
         }
     }
-    Ok(())
 }

@@ -4,16 +4,18 @@
 //!   requests, messages ──► shard thread ──► step ──► apply (no sync), send, reply
 //!                             ▲   │ persist                │ read
 //!                   Persisted │   ▼                        ▼
-//!                          log writer: one batch, one   readers: a small pool; short reads of
-//!                          sync for all shards (P5)     keys run on the shard itself
+//!                          log writer: one batch, one   readers: a small pool; short reads
+//!                          sync for all shards (P5)     from memory run within the step
 //! ```
+//!
+//! A caller with a short request, or the log writer, steps a free shard itself (`station`).
 //!
 //! If a step applies 1 MiB or more, another thread writes that data (`version_writer`). Meanwhile
 //! the shard continues with heartbeats and votes, but delays subsequent reads. Yet another thread
 //! encodes long messages to other processes (`long_messages`).
 //!
 //! A group always belongs to the same shard (group number modulo shards). The queues between the
-//! threads are unbounded channels. In practice their length is limited by the number of client
+//! threads are unbounded. In practice their length is limited by the number of client
 //! requests, which is at most [`REQUESTS_MAX`], and by Paxos flow control.
 //!
 //! A failed write terminates the process (P1). Damage to rows or logs is repaired (`crew`).
@@ -22,14 +24,15 @@ mod housekeeper;
 mod in_process;
 mod log_writer;
 mod long_messages;
+mod mailbox;
 mod meters;
 mod node;
-mod polling;
 mod reader;
 mod released;
 mod shard;
 #[cfg(test)]
 mod space_tests;
+mod station;
 mod verification;
 mod version_writer;
 
@@ -83,11 +86,15 @@ pub(crate) type Responder = oneshot::Sender<Result<Reply, Error>>;
 
 /// Spawns a server thread.
 fn spawn(name: String, body: impl FnOnce() + Send + 'static) -> JoinHandle<()> {
-    let guarded = move || {
-        let _end = EndOnPanic;
-        body();
-    };
-    thread::Builder::new().name(name).spawn(guarded).expect("the system can start a thread")
+    let thread = thread::Builder::new().name(name).spawn(move || ending_on_panic(body));
+    thread.expect("the system can start a thread")
+}
+
+/// Does the work of a server. The thread may already be unwinding, from a panic of its program.
+fn ending_on_panic(work: impl FnOnce()) {
+    let end = EndOnPanic;
+    work();
+    std::mem::forget(end);
 }
 
 /// Terminates the process if a server thread panics. A panic means that a protocol assertion
@@ -96,13 +103,11 @@ struct EndOnPanic;
 
 impl Drop for EndOnPanic {
     fn drop(&mut self) {
-        if std::thread::panicking() {
-            let hint = "keep the data folder, and report this fault; if it repeats at each start, \
-                        replace the node, or run `meridian salvage`";
-            let words = "fatal: an invariant of the protocol failed; see above";
-            say_last(format!("{words}\nhint: {hint}"));
-            std::process::abort();
-        }
+        let hint = "keep the data folder, and report this fault; if it repeats at each start, \
+                    replace the node, or run `meridian salvage`";
+        let words = "fatal: an invariant of the protocol failed; see above";
+        say_last(format!("{words}\nhint: {hint}"));
+        std::process::abort();
     }
 }
 

@@ -2,8 +2,10 @@
 
 use super::crew::{Crew, Plan};
 use super::long_messages::LongMessages;
+use super::mailbox::Mailbox;
 use super::meters::{self, Meters};
-use super::shard::ShardEvent;
+use super::shard::{ShardEvent, Stepper};
+use super::station::{self, Station};
 use super::verification::Verification;
 use super::{INBOX_MAX, Outbound, REQUESTS_MAX, Responder, housekeeper};
 use crate::server::{Message, Server};
@@ -34,7 +36,7 @@ pub struct NodeConfig {
     pub engine: Arc<dyn Engine>,
     /// The clock.
     pub clock: TrueTime,
-    /// The number of shards. Each shard is a thread that runs a subset of the groups.
+    /// The number of shards. Each has a thread, and a subset of the groups.
     pub shards: usize,
     /// The number of threads for long reads.
     pub readers: usize,
@@ -79,7 +81,7 @@ impl Told {
 pub(super) struct Shared {
     pub node: NodeId,
     pub clock: TrueTime,
-    pub inboxes: Vec<Sender<ShardEvent>>,
+    pub stations: Vec<Station>,
     pub in_flight: AtomicUsize,
     /// The number of large log writes in progress. Version writes would have to wait for them, so
     /// while this is nonzero, shards hand version writes to the version writer instead of blocking.
@@ -98,6 +100,7 @@ pub(super) struct Shared {
     pub house: Mutex<Option<Sender<housekeeper::Compact>>>,
     next_request: AtomicU64,
     overrun: AtomicU64,
+    hand_offs: AtomicU64,
     /// Sends messages to other nodes; `None` until it is set.
     outbound: RwLock<Option<Arc<dyn Outbound>>>,
 }
@@ -121,26 +124,45 @@ impl Outbound for Neighbours {
 }
 
 impl Shared {
-    pub fn inbox(&self, group: GroupId) -> &Sender<ShardEvent> {
-        &self.inboxes[group.0 as usize % self.inboxes.len()]
+    pub fn shard_of(&self, group: GroupId) -> usize {
+        group.0 as usize % self.stations.len()
+    }
+
+    pub fn inbox(&self, group: GroupId) -> &Mailbox<ShardEvent> {
+        &self.stations[self.shard_of(group)].inbox
     }
 
     /// Sends an event to every shard.
     pub fn tell(&self, event: impl Fn() -> ShardEvent) {
-        for inbox in &self.inboxes {
-            let _ = inbox.send(event()); // fails during shutdown
+        for station in &self.stations {
+            station.inbox.send(event());
         }
+    }
+
+    /// Lets `stepper` step a shard with an event, or else queues that. Returns `false` if the node
+    /// has stopped.
+    pub fn hand_in(&self, shard: usize, event: ShardEvent, stepper: Option<Stepper>) -> bool {
+        let station = &self.stations[shard];
+        let left = match stepper {
+            Some(stepper) => station.visit(event, stepper),
+            None => Some(event),
+        };
+        left.inspect(|_| self.count_hand_off()).is_none_or(|event| station.inbox.send(event))
+    }
+
+    pub fn count_hand_off(&self) {
+        self.hand_offs.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Asks each shard to step down in all groups that it leads. Each shard replies when it is
     /// done.
     pub fn retire(&self) -> Vec<Receiver<()>> {
-        let ask = |inbox: &Sender<ShardEvent>| {
+        let ask = |Station { inbox, .. }: &Station| {
             let (sender, told) = channel::bounded(1);
-            let _ = inbox.send(ShardEvent::Retire(sender)); // fails when the node has stopped
+            inbox.send(ShardEvent::Retire(sender));
             told
         };
-        self.inboxes.iter().map(ask).collect()
+        self.stations.iter().map(ask).collect()
     }
 
     /// Sends a message to a node. The message is lost if the node is not running.
@@ -154,7 +176,7 @@ impl Shared {
 
     fn enqueue(&self, from: NodeId, envelope: Envelope) {
         let inbox = self.inbox(envelope.message.group());
-        let _ = inbox.send(ShardEvent::Envelope(from, envelope)); // fails during shutdown
+        inbox.send(ShardEvent::Envelope(from, envelope));
     }
 
     /// Receives a message from another node. It is dropped if the shard's queue is full.
@@ -167,7 +189,8 @@ impl Shared {
     }
 
     pub fn request(&self, call: Call, responder: Responder) {
-        if self.in_flight.fetch_add(1, Ordering::Relaxed) >= REQUESTS_MAX {
+        let others = self.in_flight.fetch_add(1, Ordering::Relaxed);
+        if others >= REQUESTS_MAX {
             self.in_flight.fetch_sub(1, Ordering::Relaxed);
             let message =
                 format!("{} is already processing {REQUESTS_MAX} requests; try again", self.node);
@@ -175,9 +198,10 @@ impl Shared {
             return;
         }
         let id = RequestId(self.next_request.fetch_add(1, Ordering::Relaxed));
-        let group = call.group;
+        let shard = self.shard_of(call.group);
+        let stepper = station::is_short(&call, others).then_some(Stepper::Caller);
         let event = ShardEvent::Request { id, call, responder, arrived: Instant::now() };
-        if self.inbox(group).send(event).is_err() {
+        if !self.hand_in(shard, event, stepper) {
             self.in_flight.fetch_sub(1, Ordering::Relaxed); // the node is stopping
         }
     }
@@ -203,11 +227,10 @@ impl Node {
         collect_every: Duration,
     ) -> Result<Node, StorageError> {
         let NodeConfig { node, groups, settings, engine, clock, shards, readers } = config;
-        let (inboxes, queues) = (0..shards.max(1)).map(|_| channel::unbounded()).unzip();
         let shared = Arc::new(Shared {
             node,
             clock,
-            inboxes,
+            stations: (0..shards.max(1)).map(|_| Station::default()).collect(),
             in_flight: AtomicUsize::new(0),
             long_writes: AtomicUsize::new(0),
             meters: Mutex::default(),
@@ -220,10 +243,11 @@ impl Node {
             house: Mutex::default(),
             next_request: AtomicU64::new(1),
             overrun: AtomicU64::new(0),
+            hand_offs: AtomicU64::new(0),
             outbound: RwLock::new(None),
         });
         let mut crew = shared.crew.lock();
-        let plan = Plan { settings, queues, readers, collect_every };
+        let plan = Plan { settings, readers, collect_every };
         *crew = Some(Crew::start(&shared, plan, &groups, &engine)?);
         drop(crew);
         Ok(Node { shared })
@@ -338,7 +362,7 @@ impl Node {
     /// Creates a replica of a new group with this node as a founding member. Does nothing if the
     /// replica exists.
     pub fn found(&self, group: GroupId, voters: Vec<NodeId>) {
-        let _ = self.shared.inbox(group).send(ShardEvent::Found { group, voters });
+        self.shared.inbox(group).send(ShardEvent::Found { group, voters });
     }
 
     /// The approximate size of a range in bytes; 0 after the node has stopped.
@@ -372,14 +396,14 @@ impl Node {
         T: Send + 'static,
         F: Fn(&Server) -> T + Clone + Send + 'static,
     {
-        let ask = |inbox: &Sender<ShardEvent>| {
+        let ask = |Station { inbox, .. }: &Station| {
             let (sender, seen) = oneshot::channel();
             let look = look.clone();
             let inspect = Box::new(move |server: &Server| drop(sender.send(look(server))));
-            let _ = inbox.send(ShardEvent::Inspect(inspect));
+            inbox.send(ShardEvent::Inspect(inspect));
             seen
         };
-        let asked: Vec<_> = self.shared.inboxes.iter().map(ask).collect();
+        let asked: Vec<_> = self.shared.stations.iter().map(ask).collect();
         let mut all = Vec::new();
         for seen in asked {
             all.extend(seen.await.ok());
@@ -402,7 +426,7 @@ impl Node {
             let group = server.groups().find(|(group, _)| *group == id);
             drop(sender.send(group.map(|(_, group)| group.status())));
         });
-        let _ = self.shared.inbox(id).send(ShardEvent::Inspect(inspect));
+        self.shared.inbox(id).send(ShardEvent::Inspect(inspect));
         seen.await.ok().flatten()
     }
 
@@ -426,6 +450,13 @@ impl Node {
     /// The number of messages from other nodes that were dropped because a shard's queue was full.
     pub fn overrun(&self) -> u64 {
         self.shared.overrun.load(Ordering::Relaxed)
+    }
+
+    /// The number of requests, reads and results that have waited for the thread of a shard or of
+    /// a reader (P16).
+    #[doc(hidden)]
+    pub fn hand_offs(&self) -> u64 {
+        self.shared.hand_offs.load(Ordering::Relaxed)
     }
 
     /// The clock.
@@ -467,7 +498,10 @@ impl Node {
     /// Stops the threads and waits for them. Pending requests get no reply.
     pub fn stop(&self) {
         let mut crew = self.shared.crew.lock();
-        drop(crew.take().map(|crew| crew.stop(&self.shared)));
+        if let Some(crew) = crew.take() {
+            crew.stop(&self.shared);
+        }
+        self.shared.stations.iter().for_each(|station| station.inbox.close());
         let outbound = self.shared.outbound.write().take();
         drop(outbound); // dropped here, after the lock was released
         self.shared.engine.lock().take();

@@ -1,7 +1,7 @@
 //! Threads for long reads, so that a scan does not delay commits.
 
 use super::node::Shared;
-use super::shard::ShardEvent;
+use super::shard::{ShardEvent, Stepper};
 use super::spawn;
 use crate::Input;
 use crate::storage::Engine;
@@ -40,7 +40,7 @@ pub(super) fn start(
                     Input::ReadFailed(group, tag)
                 }
             };
-            let _ = shared.inbox(group).send(ShardEvent::Core(done));
+            shared.hand_in(shared.shard_of(group), ShardEvent::Core(done), Some(Stepper::Thread));
         }
     })
 }

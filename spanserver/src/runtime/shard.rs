@@ -1,27 +1,25 @@
-//! A shard: one thread that runs a subset of the node's groups.
+//! A shard: a subset of the node's groups, which one thread at a time steps.
 
 use super::in_process::unavailable;
+use super::mailbox::Mailbox;
 use super::node::Shared;
-use super::polling::Polling;
-use super::{GROUPS_MAX, Responder, log_writer, reader, spawn, version_writer};
+use super::{GROUPS_MAX, Responder, log_writer, reader, version_writer};
 use crate::server::{Actions, Answer, Horizons, Input, LONG_BYTES, Output};
 use crate::storage::reads::{execute_at_once, execute_scan_at_once};
 use crate::storage::{Durability, Engine, StorageError, WriteOp};
 use crate::{Envelope, Message, Pins, Server, Settings};
-use crossbeam::channel::{Receiver, RecvTimeoutError, Sender};
+use crossbeam::channel::Sender;
 use proto::operation::Call;
-use proto::request::{Found, ReadSet};
+use proto::plant::{Fault, has_fault};
+use proto::request::{Found, ReadSet, Reply};
 use proto::{Error, GroupId, NodeId};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use truetime::{ClockError, Interval, Status, Timestamp};
 use txn::server::{Purpose, ReadJob, ReadTag, RequestId, Scan};
 
-/// Maximum number of events per step.
-const BATCH_MAX: usize = 512;
 /// The maximum time that the thread sleeps. It reads the clock after each sleep, so it quickly
 /// notices when the clock loses its bound (T5).
 const SLEEP_MAX: Duration = Duration::from_millis(100);
@@ -65,13 +63,20 @@ impl ShardEvent {
     }
 }
 
-/// A shard's queues.
-pub(super) struct Inbox {
-    pub index: usize,
-    pub queue: Receiver<ShardEvent>,
-    pub log: Sender<log_writer::Job>,
+/// The threads to which a shard hands work.
+pub(super) struct Workers {
+    pub log: Arc<Mailbox<log_writer::Job>>,
     pub reads: Sender<reader::Job>,
     pub versions: Sender<version_writer::Job>,
+}
+
+/// Who steps a shard.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Stepper {
+    /// A thread of the node.
+    Thread,
+    /// The sender of a request, which must not wait for the disk.
+    Caller,
 }
 
 /// The input to one step.
@@ -80,18 +85,22 @@ struct Admitted {
     inputs: Vec<Input>,
 }
 
-pub(super) struct Shard<'e> {
+pub(super) struct Shard {
     shared: Arc<Shared>,
-    engine: &'e dyn Engine,
+    index: usize,
+    engine: Arc<dyn Engine>,
     server: Server,
     settings: Settings,
-    inbox: Inbox,
-    polling: Polling,
+    workers: Workers,
     /// The requests in progress, each with its arrival if it is measured.
     responders: BTreeMap<RequestId, (Responder, Option<Instant>)>,
     /// The pinned engine views used to read snapshots for other replicas.
     pins: Pins,
+    /// The replies that leave when the shard is free.
+    answers: Vec<(Responder, Result<Reply, Error>)>,
     wake_after: Timestamp,
+    /// When the shard's thread wakes, unless an event arrives before.
+    thread_wakes: Timestamp,
     /// Partly executed outputs that are waiting for a long write, oldest first. The version writer
     /// is currently writing the oldest output's versions.
     late: VecDeque<Actions>,
@@ -106,91 +115,100 @@ pub(super) struct Shard<'e> {
     has_failed: bool,
 }
 
-impl Shard<'_> {
-    pub fn start(
+impl Drop for Shard {
+    fn drop(&mut self) {
+        self.shared.in_flight.fetch_sub(self.responders.len(), Ordering::Relaxed);
+    }
+}
+
+impl Shard {
+    pub fn new(
         shared: Arc<Shared>,
+        index: usize,
         engine: Arc<dyn Engine>,
-        server: Server,
+        mut server: Server,
         settings: Settings,
-        inbox: Inbox,
-    ) -> JoinHandle<()> {
-        let name = format!("{}-shard-{}", shared.node, inbox.index);
-        spawn(name, move || {
-            let mut shard = Shard {
-                shared,
-                engine: engine.as_ref(),
-                server,
-                settings,
-                inbox,
-                polling: Polling::default(),
-                responders: BTreeMap::new(),
-                pins: Pins::default(),
-                wake_after: Timestamp::MIN,
-                late: VecDeque::new(),
-                deferred: engine.damage().groups.into_iter().map(Input::Damaged).collect(),
-                clock_was_wrong: false,
-                closing: Vec::new(),
-                has_failed: false,
+        workers: Workers,
+    ) -> Shard {
+        shared.told.lock().pass_to(&mut server);
+        Shard {
+            deferred: engine.damage().groups.into_iter().map(Input::Damaged).collect(),
+            shared,
+            index,
+            engine,
+            server,
+            settings,
+            workers,
+            responders: BTreeMap::new(),
+            pins: Pins::default(),
+            answers: Vec::new(),
+            wake_after: Timestamp::MIN,
+            thread_wakes: Timestamp::MIN,
+            late: VecDeque::new(),
+            clock_was_wrong: false,
+            closing: Vec::new(),
+            has_failed: false,
+        }
+    }
+
+    pub fn has_failed(&self) -> bool {
+        self.has_failed
+    }
+
+    /// Whether another thread than the shard's own may step it now. Timers often write versions.
+    pub fn admits(&mut self, stepper: Stepper) -> bool {
+        let wake_after = self.wake_after;
+        !self.has_failed
+            && self.deferred.is_empty()
+            && (stepper == Stepper::Thread || self.now().is_ok_and(|now| !now.after(wake_after)))
+    }
+
+    /// Whether the shard's thread would wake too late.
+    pub fn needs_its_thread(&mut self) -> bool {
+        let is_needed = self.wake_after < self.thread_wakes || !self.deferred.is_empty();
+        self.thread_wakes = self.thread_wakes.min(self.wake_after);
+        is_needed
+    }
+
+    pub fn take_answers(&mut self) -> Vec<(Responder, Result<Reply, Error>)> {
+        std::mem::take(&mut self.answers)
+    }
+
+    /// Processes events, and the timers that are due.
+    pub fn step(&mut self, events: Vec<ShardEvent>, stepper: Stepper) {
+        let Some(Admitted { now, inputs }) = self.admit(events) else { return };
+        let mut out = self.server.advance(now, inputs);
+        // Short reads finish immediately. A result that does not directly answer a client becomes
+        // an event for another step. Loop until no such events are left.
+        loop {
+            self.wake_after = out.output.wake_after;
+            let done = self.carry_out(out, stepper);
+            if done.is_empty() {
+                break;
+            }
+            let Ok(now) = self.now() else {
+                self.deferred = done;
+                break;
             };
-            shard.shared.told.lock().pass_to(&mut shard.server);
-            shard.run();
-            shard.shared.in_flight.fetch_sub(shard.responders.len(), Ordering::Relaxed);
-        })
-    }
-
-    fn run(&mut self) {
-        while !self.has_failed {
-            let Some(events) = self.next_events() else { return };
-            let Some(Admitted { now, inputs }) = self.admit(events) else { continue };
-            let mut out = self.server.advance(now, inputs);
-            // Short reads finish immediately. A result that does not directly answer a client
-            // becomes an event for another step. Loop until no such events are left.
-            loop {
-                self.wake_after = out.output.wake_after;
-                let done = self.carry_out(out);
-                if done.is_empty() {
-                    break;
-                }
-                let Ok(now) = self.now() else {
-                    self.deferred = done;
-                    break;
-                };
-                out = self.server.advance(now, done);
-            }
-            if !self.closing.is_empty() && self.server.has_retired() && self.late.is_empty() {
-                for told in self.closing.drain(..) {
-                    let _ = told.send(()); // fails if the caller has timed out
-                }
+            out = self.server.advance(now, done);
+        }
+        if !self.closing.is_empty() && self.server.has_retired() && self.late.is_empty() {
+            for told in self.closing.drain(..) {
+                let _ = told.send(()); // fails if the caller has timed out
             }
         }
     }
 
-    /// Waits for events or for the next timer. Returns `None` if the shard must stop.
-    fn next_events(&mut self) -> Option<Vec<ShardEvent>> {
-        let mut events = Vec::new();
-        let sleep = self.sleep();
-        match self.polling.receive(&self.inbox.queue, sleep) {
-            Ok(event) => events.push(event),
-            Err(RecvTimeoutError::Timeout) => return Some(events),
-            Err(RecvTimeoutError::Disconnected) => return None,
-        }
-        events.extend(self.inbox.queue.try_iter().take(BATCH_MAX));
-        if !events.iter().any(|event| matches!(event, ShardEvent::Stop)) {
-            return Some(events);
-        }
-        for event in events.into_iter().filter(ShardEvent::outlives_crew) {
-            let _ = self.shared.inboxes[self.inbox.index].send(event); // for the next crew, if any
-        }
-        None
-    }
-
-    fn sleep(&mut self) -> Duration {
-        match self.now() {
-            Ok(_) if !self.deferred.is_empty() => Duration::ZERO, // process deferred events first
-            Ok(now) if now.after(self.wake_after) => Duration::ZERO,
-            Ok(now) => self.wake_after.next().since(now.earliest()).min(SLEEP_MAX),
-            Err(_) => CLOCK_RETRY,
-        }
+    /// Returns how long the shard's thread may sleep.
+    pub fn plan_sleep(&mut self) -> Duration {
+        let Ok(now) = self.now() else { return CLOCK_RETRY };
+        let sleep = if self.deferred.is_empty() && !now.after(self.wake_after) {
+            self.wake_after.next().since(now.earliest()).min(SLEEP_MAX)
+        } else {
+            Duration::ZERO
+        };
+        self.thread_wakes = self.wake_after.min(now.earliest().plus(sleep));
+        sleep
     }
 
     fn now(&mut self) -> Result<Interval, ClockError> {
@@ -263,8 +281,8 @@ impl Shard<'_> {
         if self.server.hosts(group) {
             return;
         }
-        let made = crate::found(self.engine, [group], voters);
-        let made = made.and_then(|()| self.server.open(group, &self.settings, self.engine));
+        let made = crate::found(&*self.engine, [group], voters);
+        let made = made.and_then(|()| self.server.open(group, &self.settings, &*self.engine));
         if let Err(error) = made {
             self.fail("creating a group", &error);
         }
@@ -277,26 +295,34 @@ impl Shard<'_> {
         if message.is_invitation()
             && !self.server.hosts(id)
             && self.server.groups().count() < GROUPS_MAX
-            && let Err(error) = self.server.open(id, &self.settings, self.engine)
+            && let Err(error) = self.server.open(id, &self.settings, &*self.engine)
         {
             self.fail("opening a group", &error);
         }
     }
 
     fn fail(&mut self, doing: &str, error: &StorageError) {
-        self.shared.write_failed(self.engine, doing, error);
+        self.shared.write_failed(&*self.engine, doing, error);
         self.has_failed = true;
     }
 
     /// Executes the parts of an output that do not have to wait for a long write. Returns events
     /// for another step.
     ///
-    /// The output is delayed if writing its versions would be slow, or if an earlier output is
-    /// delayed. Its messages and replies are still sent immediately, because they do not depend on
+    /// The output is delayed if writing its versions would be slow, if a caller would have to use
+    /// the disk, or if an earlier output is delayed. Its messages and replies are still sent immediately, because they do not depend on
     /// the tablet. Its log writes also start immediately if they may overtake the versions. All
     /// later reads of the tablet wait, so a client that has received a reply still sees its write.
-    fn carry_out(&mut self, mut actions: Actions) -> Vec<Input> {
-        if self.late.is_empty() && !self.is_long(&actions.output.apply) {
+    fn carry_out(&mut self, mut actions: Actions, stepper: Stepper) -> Vec<Input> {
+        let Output { apply, chunks, forget, .. } = &actions.output;
+        let is_next = match stepper {
+            Stepper::Thread => self.late.is_empty() && !self.is_long(apply),
+            Stepper::Caller => {
+                let uses_disk = !apply.is_empty() || !chunks.is_empty() || !forget.is_empty();
+                !uses_disk && (self.late.is_empty() || has_fault(Fault::InlineReadOvertakesWrite))
+            }
+        };
+        if is_next {
             return self.execute(actions);
         }
         let out = &mut actions.output;
@@ -323,11 +349,9 @@ impl Shard<'_> {
     }
 
     fn write_versions(&self, out: &mut Output) {
-        let job = version_writer::Job::Write {
-            shard: self.inbox.index,
-            ops: std::mem::take(&mut out.apply),
-        };
-        let _ = self.inbox.versions.send(job); // fails during shutdown
+        let job =
+            version_writer::Job::Write { shard: self.index, ops: std::mem::take(&mut out.apply) };
+        let _ = self.workers.versions.send(job); // fails during shutdown
     }
 
     /// Executes the outputs that were waiting for a long write, stopping at the next one that has
@@ -363,8 +387,8 @@ impl Shard<'_> {
                 self.shared.long_writes.fetch_add(1, Ordering::Relaxed);
             }
             let held = self.server.take_held(persist.batch);
-            let job = log_writer::Job::Write { shard: self.inbox.index, persist, held, is_long };
-            let _ = self.inbox.log.send(job);
+            let job = log_writer::Job::Write { shard: self.index, persist, held, is_long };
+            self.workers.log.send(job);
         }
         for (to, message) in out.send {
             self.shared.send(to, Envelope::new(message, pace));
@@ -375,9 +399,9 @@ impl Shard<'_> {
         }
         for (group, wanted) in out.chunks {
             self.pins.set_round_trip(self.server.round_trip());
-            match self.pins.read_chunk(self.engine, group, wanted) {
+            match self.pins.read_chunk(&*self.engine, group, wanted) {
                 Ok(chunk) => done.push(Input::ChunkRead(chunk)),
-                Err(error) => self.shared.read_failed(self.engine, "reading a snapshot", &error),
+                Err(error) => self.shared.read_failed(&*self.engine, "reading a snapshot", &error),
             }
         }
         let mut reply = out.reply;
@@ -395,7 +419,7 @@ impl Shard<'_> {
 
     /// Runs a read at once, or passes it to the readers. See [`finish_read`](Self::finish_read).
     fn read(&mut self, group: GroupId, job: ReadJob, reply: &mut Vec<Answer>) -> Option<Input> {
-        if let Some(found) = execute_at_once(self.engine, group, &job).transpose() {
+        if let Some(found) = execute_at_once(&*self.engine, group, &job).transpose() {
             return self.finish_read(group, job.tag, found, reply);
         }
         if matches!(job.what, ReadSet::History { after, .. } if after > Timestamp::MIN)
@@ -403,16 +427,18 @@ impl Shard<'_> {
         {
             self.engine.follow_writes(now.latest());
         }
-        let _ = self.inbox.reads.send(reader::Job::Read { group, job: Box::new(job) });
+        self.shared.count_hand_off();
+        let _ = self.workers.reads.send(reader::Job::Read { group, job: Box::new(job) });
         None
     }
 
     /// Like [`read`](Self::read), for a scan.
     fn scan(&mut self, group: GroupId, scan: Scan, reply: &mut Vec<Answer>) -> Option<Input> {
-        if let Some(found) = execute_scan_at_once(self.engine, group, &scan).transpose() {
+        if let Some(found) = execute_scan_at_once(&*self.engine, group, &scan).transpose() {
             return self.finish_read(group, scan.tag, found, reply);
         }
-        let _ = self.inbox.reads.send(reader::Job::Scan { group, scan: Box::new(scan) });
+        self.shared.count_hand_off();
+        let _ = self.workers.reads.send(reader::Job::Scan { group, scan: Box::new(scan) });
         None
     }
 
@@ -427,7 +453,7 @@ impl Shard<'_> {
         let found = match found {
             Ok(found) => found,
             Err(error) => {
-                self.shared.read_failed(self.engine, "reading versions", &error);
+                self.shared.read_failed(&*self.engine, "reading versions", &error);
                 return Some(Input::ReadFailed(group, tag));
             }
         };
@@ -456,14 +482,14 @@ impl Shard<'_> {
         }
     }
 
-    fn answer(&mut self, id: RequestId, answer: Result<proto::request::Reply, Error>) {
+    fn answer(&mut self, id: RequestId, answer: Result<Reply, Error>) {
         if let Some((responder, arrived)) = self.responders.remove(&id) {
             if let (Ok(reply), Some(arrived)) = (&answer, arrived) {
                 let took = arrived.elapsed();
                 self.shared.meters.lock().record(reply, took);
             }
             self.shared.in_flight.fetch_sub(1, Ordering::Relaxed);
-            let _ = responder.send(answer); // fails when the client is gone
+            self.answers.push((responder, answer));
         }
     }
 }

@@ -6,7 +6,7 @@
 //!     └───────── Written ────────┘
 //! ```
 //! A shard sends every write of at least 1 MiB to this thread. It also sends smaller writes while
-//! the log writer is busy with such a large write.
+//! the log writer is busy with such a large write, and those of a step that a caller has run.
 //!
 //! The versions are loaded in parts ([`Step`]), so that the log writer can write votes in between.
 //! Until the applied-slot record is written, no read is served at the timestamps of these versions.
@@ -39,7 +39,7 @@ pub(super) fn start(
             if let Err(error) = write(engine.as_ref(), ops) {
                 return shared.write_failed(engine.as_ref(), "writing versions", &error);
             }
-            let _ = shared.inboxes[shard].send(ShardEvent::Written); // fails during shutdown
+            shared.stations[shard].inbox.send(ShardEvent::Written);
         }
     })
 }

@@ -1,0 +1,97 @@
+//! A queue for one thread. Unlike with a channel, that thread can wait without taking anything, so
+//! an empty mailbox means that no event is on its way to a step (P16). It never polls.
+
+use parking_lot::{Condvar, Mutex};
+use std::collections::VecDeque;
+use std::time::Duration;
+
+pub(super) struct Mailbox<T> {
+    state: Mutex<State<T>>,
+    bell: Condvar,
+}
+
+struct State<T> {
+    items: VecDeque<T>,
+    /// Whether the next wait ends at once.
+    is_rung: bool,
+    is_closed: bool,
+}
+
+impl<T> Default for Mailbox<T> {
+    fn default() -> Mailbox<T> {
+        let state = State { items: VecDeque::new(), is_rung: false, is_closed: false };
+        Mailbox { state: Mutex::new(state), bell: Condvar::new() }
+    }
+}
+
+impl<T> Mailbox<T> {
+    /// Adds an item. A closed mailbox drops it, and returns `false`.
+    pub fn send(&self, item: T) -> bool {
+        let mut state = self.state.lock();
+        if state.is_closed {
+            return false;
+        }
+        state.items.push_back(item);
+        drop(state);
+        self.bell.notify_one();
+        true
+    }
+
+    pub fn len(&self) -> usize {
+        self.state.lock().items.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// Ends the current or the next wait.
+    pub fn ring(&self) {
+        self.state.lock().is_rung = true;
+        self.bell.notify_one();
+    }
+
+    /// Waits for an item or a ring. Returns `false` if the time has passed without either.
+    pub fn wait(&self, limit: Duration) -> bool {
+        let mut state = self.state.lock();
+        let is_quiet = |state: &mut State<T>| state.items.is_empty() && !state.is_rung;
+        let waited = self.bell.wait_while_for(&mut state, is_quiet, limit);
+        state.is_rung = false;
+        !waited.timed_out()
+    }
+
+    /// Removes the first items, at most `count`.
+    pub fn take(&self, count: usize) -> Vec<T> {
+        let mut state = self.state.lock();
+        let count = count.min(state.items.len());
+        state.items.drain(..count).collect()
+    }
+
+    pub fn retain(&self, keep: impl FnMut(&T) -> bool) {
+        self.state.lock().items.retain(keep);
+    }
+
+    /// Drops all items, and those that are sent later.
+    pub fn close(&self) {
+        self.state.lock().is_closed = true;
+        drop(self.take(usize::MAX));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_wait_takes_nothing_and_a_ring_ends_one_wait() {
+        let mailbox = Mailbox::default();
+        assert!(mailbox.send(1) && mailbox.send(2));
+        assert!(mailbox.wait(Duration::MAX));
+        assert_eq!((mailbox.take(1), mailbox.take(9)), (vec![1], vec![2]));
+        mailbox.ring();
+        assert!(mailbox.wait(Duration::MAX) && !mailbox.wait(Duration::ZERO));
+        mailbox.send(3);
+        mailbox.close();
+        assert!(!mailbox.send(4) && mailbox.is_empty());
+    }
+}

@@ -1,0 +1,103 @@
+//! Decides which thread steps a shard (P16). Waking another thread costs more than a short step.
+//!
+//! ```text
+//!   a short call, or a finished sync ── the shard is free, and nothing waits ──▶ step it here
+//!                                    └─ otherwise ──▶ inbox ──▶ the shard's thread
+//! ```
+//! The shard's thread takes events only while it has the lock, so no visitor overtakes one.
+
+use super::mailbox::Mailbox;
+use super::node::Shared;
+use super::shard::{Shard, ShardEvent, Stepper};
+use super::{ending_on_panic, spawn};
+use crate::storage::{AT_ONCE_BYTES_MAX, AT_ONCE_ROWS_MAX};
+use parking_lot::{Mutex, MutexGuard};
+use proto::operation::{Call, Operation, Selection};
+use proto::request::ReadSet;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+
+/// Maximum number of events per step.
+const BATCH_MAX: usize = 512;
+
+/// A shard, and the events that wait for it.
+#[derive(Default)]
+pub(super) struct Station {
+    pub inbox: Mailbox<ShardEvent>,
+    /// `None` while the node has no threads.
+    shard: Mutex<Option<Shard>>,
+}
+
+impl Station {
+    /// Starts the shard's thread. It also runs the timers.
+    pub fn start(shared: &Arc<Shared>, index: usize, shard: Shard) -> JoinHandle<()> {
+        *shared.stations[index].shard.lock() = Some(shard);
+        let shared = shared.clone();
+        spawn(format!("{}-shard-{index}", shared.node), move || shared.stations[index].run())
+    }
+
+    fn run(&self) {
+        loop {
+            let mut place = self.shard.lock();
+            let Some(shard) = place.as_mut().filter(|shard| !shard.has_failed()) else {
+                return drop(place.take());
+            };
+            let events = self.inbox.take(BATCH_MAX);
+            if events.iter().any(|event| matches!(event, ShardEvent::Stop)) {
+                for event in events.into_iter().filter(ShardEvent::outlives_crew) {
+                    self.inbox.send(event); // for the next crew, if any
+                }
+                return drop(place.take());
+            }
+            shard.step(events, Stepper::Thread);
+            let sleep = shard.plan_sleep();
+            leave(place);
+            self.inbox.wait(sleep);
+        }
+    }
+
+    /// Steps the shard on this thread, if it is free and no event waits. Otherwise returns the event.
+    pub fn visit(&self, event: ShardEvent, stepper: Stepper) -> Option<ShardEvent> {
+        let Some(mut place) = self.shard.try_lock() else { return Some(event) };
+        let Some(shard) = place.as_mut() else { return Some(event) };
+        if !self.inbox.is_empty() || !shard.admits(stepper) {
+            return Some(event);
+        }
+        ending_on_panic(|| shard.step(vec![event], stepper));
+        let is_needed = shard.needs_its_thread();
+        leave(place);
+        if is_needed {
+            self.inbox.ring();
+        }
+        None
+    }
+}
+
+/// Frees the shard before it wakes the callers, because their next calls may follow at once.
+fn leave(mut place: MutexGuard<'_, Option<Shard>>) {
+    let answers = place.as_mut().map(Shard::take_answers).unwrap_or_default();
+    drop(place);
+    for (responder, answer) in answers {
+        let _ = responder.send(answer); // fails when the client is gone
+    }
+}
+
+/// Whether a caller may step the shard for this call. Commits beside `others` wait in the inbox,
+/// because those of one step share their messages.
+pub(super) fn is_short(call: &Call, others: usize) -> bool {
+    match &call.operation {
+        Operation::Commit(_) | Operation::Prepare(_) => {
+            let rows = call.operation.writes().map_or(&[][..], |writes| &writes.rows);
+            let values = rows.iter().filter_map(|row| row.value.as_ref());
+            others == 0
+                && rows.len() <= AT_ONCE_ROWS_MAX
+                && values.map(|value| value.len()).sum::<usize>() <= AT_ONCE_BYTES_MAX
+        }
+        operation => match operation.selection() {
+            Some(Selection::Plain(ReadSet::Keys(keys))) => keys.len() <= AT_ONCE_ROWS_MAX,
+            Some(Selection::Plain(ReadSet::Range { .. })) => true,
+            Some(Selection::Ranges(read)) => read.ranges.len() <= AT_ONCE_ROWS_MAX,
+            Some(Selection::Plain(_)) | None => false,
+        },
+    }
+}
