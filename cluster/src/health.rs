@@ -158,8 +158,8 @@ fn measure(server: &Server, me: NodeId, now: Option<Interval>) -> Measurement {
         if replica.leading().is_some() && replica.leader_hint() == Some(me) {
             // While a group is asleep, heartbeats between the servers renew its lease, and the
             // replica does not know when that lease ends. So a sleeping leader counts as having a
-            // lease.
-            let asleep = replica.asleep().is_some();
+            // lease. So does a sole member, which renews its lease when a request arrives.
+            let asleep = group.is_dormant();
             let holds = |end| now.is_some_and(|now| now.before(end));
             if asleep || replica.lease_end().is_some_and(holds) {
                 last.leads += 1;

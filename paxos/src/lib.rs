@@ -75,9 +75,9 @@
 //! the lost entries, the replica is a normal voter again. A replica with a damaged *tablet* has lost
 //! nothing that it promised. It votes and accepts as before, and asks for a snapshot (`refill`).
 //!
-//! ## Sleep (`sleep`)
+//! ## Sleep (`sleep`, `rest`)
 //! An idle group has no timers. Its lease is renewed by a single server-to-server heartbeat that
-//! all idle groups share.
+//! all idle groups share. A sole member lets its lease lapse instead.
 //!
 //! ## The order of positions
 //! ```text
@@ -88,7 +88,7 @@
 //! ## Contents
 //! `ballot`, `log`, `quorum` and `configuration` define the data types. `acceptor` is the part that
 //! is active in every replica, whatever its role. `election`, `proposer`, `lease`, `progress`,
-//! `catch_up`, `membership`, `transfer` and `sleep` add the rest, and `replica` ties them together.
+//! `catch_up`, `membership`, `transfer`, `sleep` and `rest` add more; `replica` ties them together.
 //! `docs/internals/messages.md` lists every message, along with the writes that must be on disk
 //! before it is sent. `tests/scripts/paxos` has example runs.
 //!
@@ -121,6 +121,7 @@ mod proposer;
 pub mod quorum;
 mod refill;
 mod replica;
+mod rest;
 mod rivals;
 mod sleep;
 mod transfer;

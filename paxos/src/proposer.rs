@@ -46,6 +46,10 @@ pub(crate) struct Leading {
     pub snapshots: u64,
     /// Number of heartbeats since the last entry or other activity.
     pub quiet: u32,
+    /// Whether a sole member has stopped renewing its lease (L10).
+    pub has_rested: bool,
+    /// Until then, its requests wait for the renewal.
+    pub renews_until: Timestamp,
 }
 
 /// Entries to send to a member.
@@ -83,6 +87,8 @@ impl Leading {
             transfer: None,
             snapshots: 0,
             quiet: 0,
+            has_rested: false,
+            renews_until: Timestamp::MIN,
         }
     }
 }

@@ -239,9 +239,10 @@ impl Replica {
     /// Advances the timers. Call this at [`wake_at`](Self::wake_at); calling it earlier is
     /// harmless.
     pub fn tick(&mut self, now: Interval, out: &mut Output) {
-        if self.asleep().is_some() || self.has_retired() {
+        if self.asleep().is_some() || self.rests() || self.has_retired() {
             return;
         }
+        self.end_rest(now, out);
         if let Role::Leader(leading) = &self.role {
             let configuration = self.acceptor.log.configuration();
             let step_down = leading.lease.step_down_after(&self.config, configuration);
@@ -254,6 +255,7 @@ impl Replica {
                 self.greet(out);
                 self.drive_change(now, out);
                 self.tick_transfer(now);
+                self.note_rest();
             }
             return self.send_chunks(now, out);
         }
@@ -271,7 +273,7 @@ impl Replica {
 
     /// Returns the time after which [`tick`](Self::tick) must be called.
     pub fn wake_at(&self) -> Timestamp {
-        if self.asleep().is_some() || self.has_retired() {
+        if self.asleep().is_some() || self.rests() || self.has_retired() {
             return Timestamp::MAX;
         }
         match &self.role {

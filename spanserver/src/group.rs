@@ -2,6 +2,7 @@
 //! update.
 
 mod leadership;
+mod rest;
 mod safe_time;
 mod sickness;
 mod unreadable;
@@ -28,6 +29,7 @@ use proto::request::{Found, GroupStatus, Members, Reply, ReplyBody};
 use proto::universe::Descriptor;
 use proto::{Ballot, Command, Error, GroupId, NodeId, Slot};
 use rand::SeedableRng;
+use rest::Work;
 use safe_time::Questions;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use truetime::internal::SmallRng;
@@ -100,6 +102,10 @@ pub struct Group {
     /// When a leader next calls the manager's `tick`.
     tick_at: Timestamp,
     questions: Questions,
+    /// The work that waits for the renewal of a lapsed lease.
+    waiting: Vec<Work>,
+    /// Whether that renewal was under way at the end of the last step.
+    renews: bool,
 }
 
 impl Group {
@@ -154,6 +160,8 @@ impl Group {
             descriptor: describe(id, at, &configuration),
             tick_at: Timestamp::MIN,
             questions: Questions::default(),
+            waiting: Vec::new(),
+            renews: false,
         })
     }
 
@@ -219,9 +227,7 @@ impl Group {
         out: &mut Output,
         mine: &mut GroupOutput,
     ) {
-        let mut fx = Effects::default();
-        self.manager.peer(now, message, &mut fx);
-        self.carry_out(fx, out, mine);
+        self.begin(now, Work::Peer(message), out, mine);
     }
 
     /// Marks the transactions of a client that has lost its connection.
@@ -232,9 +238,7 @@ impl Group {
         out: &mut Output,
         mine: &mut GroupOutput,
     ) {
-        let mut fx = Effects::default();
-        self.manager.client_left(now, client, &mut fx);
-        self.carry_out(fx, out, mine);
+        self.after_waiting(now, Work::ClientLeft(client), out, mine);
     }
 
     /// Processes a client's request. `full` has the nodes whose disks are below their reserve.
@@ -247,20 +251,29 @@ impl Group {
         out: &mut Output,
         mine: &mut GroupOutput,
     ) {
+        let operation = &call.operation;
+        if let Operation::Status = operation {
+            let body = ReplyBody::Status(self.status());
+            let reply = Reply { ballot: self.replica.promised(), body };
+            return out.reply.push(Answer { id, result: Ok(reply), lease_end: None });
+        }
+        let allowed = self.levels.check(operation).and_then(|()| self.check_space(operation, full));
+        self.begin(now, Work::Call(id, call, allowed), out, mine);
+    }
+
+    fn serve(
+        &mut self,
+        now: Interval,
+        id: RequestId,
+        call: Call,
+        allowed: Result<(), Error>,
+        out: &mut Output,
+        mine: &mut GroupOutput,
+    ) {
         let Call { ballot, deadline, operation, generation, .. } = call;
-        let allowed =
-            self.levels.check(&operation).and_then(|()| self.check_space(&operation, full));
         let proposes = proposes(&operation);
-        match operation {
-            Operation::Status => {
-                let body = ReplyBody::Status(self.status());
-                let reply = Reply { ballot: self.replica.promised(), body };
-                return out.reply.push(Answer { id, result: Ok(reply), lease_end: None });
-            }
-            Operation::Members(_) | Operation::Transfer { .. } => {
-                return self.govern(now, id, operation, out, mine);
-            }
-            _ => {}
+        if matches!(operation, Operation::Members(_) | Operation::Transfer { .. }) {
+            return self.govern(now, id, operation, out, mine);
         }
         let refusal = if generation < self.descriptor.generation {
             // X12: the client's group descriptor is stale.
@@ -291,6 +304,13 @@ impl Group {
         let mut fx = Effects::default();
         self.manager.call(now, id, (ballot, deadline), operation, &mut fx);
         self.carry_out(fx, out, mine);
+    }
+
+    /// Whether the replica sleeps (P5), rests or ends a rest (L10). A leader then serves at once, or
+    /// after one sync, whatever its own lease says.
+    #[doc(hidden)]
+    pub fn is_dormant(&self) -> bool {
+        self.replica.asleep().is_some() || self.replica.rests() || self.renews
     }
 
     /// Whether the group holds keys. A group without keys is not told about pinned snapshots.
@@ -373,7 +393,7 @@ impl Group {
 
     /// Runs the timers that are due.
     pub(crate) fn tick(&mut self, now: Interval, out: &mut Output, mine: &mut GroupOutput) {
-        self.replica.set_idle(self.manager.quiet_until().is_some());
+        self.replica.set_idle(self.manager.quiet_until().is_some() && self.waiting.is_empty());
         if now.after(self.replica.wake_at()) {
             let mut px = paxos::Output::default();
             self.replica.tick(now, &mut px);
@@ -405,13 +425,16 @@ impl Group {
         out: &mut Output,
         mine: &mut GroupOutput,
     ) -> Timestamp {
+        self.resume(now, out, mine);
         let mut px = paxos::Output::default();
         self.replica.flush(now, &mut px);
         self.take(px, mine);
         self.settle(now, out, mine);
         let head = self.heads.front().filter(|_| !self.replica.wants_tablet());
         let head = head.and_then(|(_, head)| head.wait_for());
-        let quiet = self.replica.asleep().and_then(|_| self.manager.quiet_until());
+        self.renews = self.replica.renews(now);
+        let is_quiet = self.is_dormant() && !self.renews;
+        let quiet = is_quiet.then(|| self.manager.quiet_until()).flatten();
         let tick = self.manager.serving().map(|_| quiet.unwrap_or(self.tick_at).max(self.tick_at));
         let hand_over = self.replica.may_hand_over().then(|| self.manager.bound_until()).flatten();
         let wakes = [head, tick, hand_over].into_iter().flatten();
@@ -689,7 +712,7 @@ impl Group {
             changing: self.changing(),
             repairing: self.replica.is_in_repair() || self.replica.wants_tablet(),
             generation: self.descriptor.generation,
-            asleep: self.replica.asleep().is_some(),
+            asleep: self.is_dormant(),
             removed: self.replica.is_removed(),
             stopped: self.stopped(),
         }

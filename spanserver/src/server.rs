@@ -494,7 +494,7 @@ impl Server {
                 Input::Envelope(from, one) => self.message(now, from, one, &mut out, &mut touched),
                 Input::Call(id, call) => self.call(now, id, call, &mut out, &mut touched),
                 Input::ClientLeft(client) => self.each_awake(|id, group| {
-                    if group.manager().lock_holders() > 0 {
+                    if group.has_clients() {
                         group.client_left(now, client, &mut out, touched.entry(id).or_default());
                     }
                 }),

@@ -178,7 +178,7 @@ impl World {
     }
 
     /// Whether a node would serve requests for a group right now. It must be the leader, and its
-    /// lease must be valid by its own clock (L2).
+    /// lease must be valid by its own clock (L2), or have lapsed in a rest (L10).
     pub fn serves(&self, node: NodeId, group: GroupId) -> bool {
         let Ok(now) = self.nodes[&node].clock.now() else { return false };
         let mut servers = self.servers();
@@ -186,7 +186,8 @@ impl World {
         let group = server.groups().find(|(id, _)| *id == group);
         group.is_some_and(|(_, group)| {
             let end = group.replica().lease_end();
-            group.manager().serving().is_some() && end.is_some_and(|end| now.before(end))
+            let has_lease = group.replica().rests() || end.is_some_and(|end| now.before(end));
+            group.manager().serving().is_some() && has_lease
         })
     }
 
