@@ -29,6 +29,9 @@ const LONG_PAGE_ROWS: usize = 64;
 /// The most bytes to reserve for such a page.
 const RESERVED_BYTES_MAX: usize = 1 << 20;
 
+/// A larger row is not folded, because each total and each key of an order may copy a part of it.
+const FOLDED_ROW_BYTES_MAX: usize = 16 << 10;
+
 /// A page that is being filled.
 pub struct Sieve<'r> {
     read: &'r RangeRead,
@@ -99,6 +102,7 @@ impl<'r> Sieve<'r> {
             && fields.cut(row.value)
         {
             if let Some(held) = self.held.as_mut().filter(|_| verdict == Verdict::Passes)
+                && row.key.len() + row.value.len() <= FOLDED_ROW_BYTES_MAX
                 && fields.split(row.key)
                 && held.take(row, fields)
                 && !has_fault(Fault::RowFoldedAndSent)

@@ -47,6 +47,16 @@ fn a_row_keeps_only_the_named_columns_unless_it_is_not_understood() {
 }
 
 #[test]
+fn a_large_row_is_sent_once_however_many_totals_name_it() {
+    let fold = Fold::Totals { same: Vec::new(), totals: vec![(Total::Max, 1); 64] };
+    let value = [&[1, 1, 5, 0x80, 0x80, 0x02][..], &[b'z'; 1 << 15]].concat();
+    let large = Row { value: value.into(), ..row(2, "", None) };
+    let rows = [row(1, "a", None), large.clone(), row(3, "b", None)];
+    let found = sift(&read(reduction(Some(fold)), 9), &rows);
+    assert_eq!((keys(&found), &found[1]), (vec![1, 2], &large));
+}
+
+#[test]
 fn equal_rows_become_one_and_a_missing_cell_makes_another_group() {
     let totals = vec![(Total::Sum, 2), (Total::Max, 2), (Total::Sum, 0), (Total::Count, 2)];
     let read = read(reduction(Some(Fold::Totals { same: vec![1], totals })), 9);

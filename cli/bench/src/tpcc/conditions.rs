@@ -28,7 +28,8 @@ const CONDITIONS: [Condition; 12] = [
     Condition {
         claim: "d_next_o_id follows the last order, and the last new order if there is one",
         table: "district",
-        query: "SELECT d_w_id, d_id FROM district
+        query:
+            "SELECT d_w_id, d_id FROM district
                 LEFT JOIN (SELECT o_w_id, o_d_id, MAX(o_id) AS last_order
                            FROM orders GROUP BY o_w_id, o_d_id) AS o
                   ON o_w_id = d_w_id AND o_d_id = d_id

@@ -2,14 +2,14 @@
 
 use super::condition::Condition;
 use super::estimate::{Estimate, Goal};
-use super::node::{Call, Code, ColumnTest, Subplan, SubplanResult};
+use super::node::{Call, Check, Code, ColumnTest, Subplan, SubplanResult};
 use super::order::one;
 use super::{Planner, Rule};
-use crate::tree::{Col, Expr, ExprKind, Scan, Subquery, SubqueryKind};
-use proto::filter::TESTS_MAX;
+use crate::tree::{Col, Expr, ExprKind, Scan, ScanColumn, Subquery, SubqueryKind};
+use proto::filter::{TESTS_MAX, Test};
 use scalar::functions::casts::READ;
 use scalar::functions::operators::ARRAY;
-use scalar::{Datum, Volatility};
+use scalar::{Datum, Type, Volatility};
 use std::sync::Arc;
 use tables::Result;
 use tables::catalog::Path;
@@ -72,29 +72,50 @@ impl Planner {
         Ok((!all.is_empty()).then_some(Code::All(all)))
     }
 
-    /// Compiles the comparisons of stored values with constants (O25).
+    /// Compiles the conditions on stored values that servers can check (O25). Also returns the
+    /// slots that the other conditions read.
     pub(super) fn compile_tests(
         &mut self,
         scan: &Scan,
-        path: &Path,
+        (path, columns): (&Path, &[ScanColumn]),
         conditions: &[Condition],
-    ) -> Result<Vec<ColumnTest>> {
-        let mut tests = Vec::new();
-        for (column, comparison, value) in conditions.iter().filter_map(Condition::comparison) {
-            let Some(scanned) = scan.columns.iter().find(|candidate| candidate.column == column)
-            else {
-                continue;
-            };
-            if self.has(Rule::Filter)
+    ) -> Result<(Vec<ColumnTest>, Vec<usize>)> {
+        let slot_of = |column: &Col| columns.iter().position(|scanned| scanned.column == *column);
+        let (mut tests, mut untested) = (Vec::new(), Vec::new());
+        for condition in conditions {
+            if let [column] = &condition.columns[..]
+                && let Some(slot) = slot_of(column)
+                && self.has(Rule::Filter)
                 && tests.len() < TESTS_MAX
-                && path.places()[scanned.position].is_none()
+                && path.places()[columns[slot].position].is_none()
+                && let Some(check) = self.compile_check(condition)?
             {
-                let id = scan.table.columns()[scanned.position].id;
-                let value = self.compile_keys(vec![value], &[])?.remove(0);
-                tests.push(ColumnTest { id, comparison, value });
+                let id = scan.table.columns()[columns[slot].position].id;
+                tests.push(ColumnTest { id, slot, check });
+            } else if !condition.is_hint() {
+                untested.extend(condition.columns.iter().filter_map(slot_of));
             }
         }
-        Ok(tests)
+        Ok((tests, untested))
+    }
+
+    fn compile_check(&mut self, condition: &Condition) -> Result<Option<Check>> {
+        let mut constant = |value| self.compile_keys(vec![value], &[]).map(|mut all| all.remove(0));
+        if let Some((_, comparison, value)) = condition.comparison() {
+            return Ok(Some(Check::Compare(comparison, constant(value)?)));
+        }
+        if let Some(pattern) = condition.pattern() {
+            return Ok(Some(Check::Like(constant(pattern)?)));
+        }
+        Ok(match condition.not_null() {
+            Some(Type::Int64 | Type::Numeric | Type::Date | Type::Timestamp) => {
+                Some(Check::Any(Test::Between(i128::MIN, i128::MAX)))
+            }
+            Some(Type::String | Type::Bytes) => {
+                Some(Check::Any(Test::Contains(proto::Value::new())))
+            }
+            _ => None,
+        })
     }
 
     fn once(&mut self, code: Code) -> Code {

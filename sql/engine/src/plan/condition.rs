@@ -6,6 +6,8 @@
 //! keeps each row for which it fails.
 
 use crate::tree::{Col, Expr, ExprKind};
+use scalar::Type;
+use scalar::functions::operators::LIKE;
 use scalar::order::Comparison;
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -138,6 +140,21 @@ impl Condition {
         let is_constant = !value.uses(|_| true) && !value.has_subquery() && !self.is_volatile;
         Some((column.as_column()?, comparison, value))
             .filter(|_| is_constant && column.data_type.has_order())
+    }
+
+    /// The pattern, if the condition is `column LIKE constant`.
+    pub fn pattern(&self) -> Option<&Expr> {
+        let ExprKind::Call(function, arguments) = &self.expr.kind else { return None };
+        let [column, pattern] = &arguments[..] else { return None };
+        let is_constant = !pattern.uses(|_| true) && !pattern.has_subquery() && !self.is_volatile;
+        (**function == LIKE && column.as_column().is_some() && is_constant).then_some(pattern)
+    }
+
+    /// The column's type, if the condition is `column IS NOT NULL`.
+    pub fn not_null(&self) -> Option<&Type> {
+        let ExprKind::Not(inner) = &self.expr.kind else { return None };
+        let ExprKind::IsNull(column) = &inner.kind else { return None };
+        column.as_column().map(|_| &column.data_type)
     }
 
     /// Whether the condition is never true for a row in which the columns of `is_null` are NULL.

@@ -5,6 +5,7 @@ use super::restriction::Restriction;
 use crate::tree::{Col, JoinKind, Recursion, ScanColumn, SortKey, Window};
 use proto::KeyRange;
 use proto::claim::{Claim, Columns, Need};
+use proto::filter::Test;
 use proto::plant::{Fault, has_fault};
 use proto::request::LockMode;
 use scalar::aggregates::Aggregate;
@@ -109,14 +110,26 @@ pub(crate) struct Scan {
     pub gate: Option<Code>,
     /// The conditions that servers can check (O25).
     pub tests: Vec<ColumnTest>,
+    /// If the next step checks the scan's conditions: the slots of those without a test (O26).
+    pub untested: Option<Vec<usize>>,
 }
 
-/// Compares the column with this id to a constant, or for equality to the elements of an array.
+/// A condition on the column with this id and slot.
 #[derive(Debug)]
 pub(crate) struct ColumnTest {
     pub id: u32,
-    pub comparison: Comparison,
-    pub value: Code,
+    pub slot: usize,
+    pub check: Check,
+}
+
+#[derive(Debug)]
+pub(crate) enum Check {
+    /// Compares the column to a constant, or for equality to the elements of an array.
+    Compare(Comparison, Code),
+    /// The column matches a constant pattern.
+    Like(Code),
+    /// The column is not NULL, so any value passes this test.
+    Any(Test),
 }
 
 /// The *span template* of one path: expressions that become keys when the scan starts (O7).

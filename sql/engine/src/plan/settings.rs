@@ -38,13 +38,15 @@ pub enum Rule {
     Statistics,
     /// Servers filter the rows of a long scan (O25).
     Filter,
+    /// Servers cut the rows of a long scan to its columns, and fold them (O26).
+    Fold,
     /// A long scan runs in parts (Q8).
     Parts,
 }
 
 impl Rule {
     /// All rules.
-    pub const ALL: [Rule; 18] = [
+    pub const ALL: [Rule; 19] = [
         Rule::Pushdown,
         Rule::InnerJoin,
         Rule::Equivalence,
@@ -62,6 +64,7 @@ impl Rule {
         Rule::Ranks,
         Rule::Statistics,
         Rule::Filter,
+        Rule::Fold,
         Rule::Parts,
     ];
 }

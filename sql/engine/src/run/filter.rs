@@ -1,7 +1,7 @@
-//! Turns the comparisons of a scan into a filter, with which servers leave rows out (O25).
+//! Turns the conditions of a scan into a filter, with which servers leave rows out (O25).
 
 use super::Run;
-use crate::plan::node::{ColumnTest, Scan};
+use crate::plan::node::{Check, ColumnTest, Scan};
 use proto::filter::{Filter, TESTS_MAX, Test};
 use proto::plant::{Fault, has_fault};
 use scalar::Datum;
@@ -11,31 +11,41 @@ use tables::Result;
 /// A longer text is not sent to the servers.
 const TEXT_BYTES_MAX: usize = 256;
 
+/// A test, and whether it admits only the values that its condition does.
+type Made = (Test, bool);
+
 impl Run {
-    /// A measured run has no filter, because servers do not count the rows that they leave out.
-    pub(super) async fn filter_of(&self, scan: &Scan) -> Result<Filter> {
-        let mut tests = Vec::new();
-        if !self.host.is_locking() && !self.inputs.is_measured {
-            for ColumnTest { id, comparison, value } in &scan.tests {
-                let value = self.constant(value, &[]).await?;
-                tests.extend(test(*comparison, &value).map(|test| (*id, test)));
-            }
+    /// Returns the filter, and the slots of the tests that it lacks or that are not exact. A
+    /// measured run has no filter, because servers do not count the rows that they leave out.
+    pub(super) async fn filter_of(&self, scan: &Scan) -> Result<(Filter, Vec<usize>)> {
+        let (mut tests, mut inexact) = (Vec::new(), Vec::new());
+        for ColumnTest { id, slot, check } in &scan.tests {
+            let made = match check {
+                _ if self.host.is_locking() || self.inputs.is_measured => None,
+                Check::Compare(comparison, value) => {
+                    test(*comparison, &self.constant(value, &[]).await?)
+                }
+                Check::Like(pattern) => substring(&self.constant(pattern, &[]).await?),
+                Check::Any(test) => Some((test.clone(), true)),
+            };
+            inexact.extend(made.as_ref().is_none_or(|(_, is_exact)| !is_exact).then_some(*slot));
+            tests.extend(made.map(|(test, _)| (*id, test)));
         }
-        Ok(Filter::new(tests))
+        Ok((Filter::new(tests), inexact))
     }
 }
 
 /// A key that has failed is a STRUCT, and so gives no test.
-fn test(comparison: Comparison, value: &Datum) -> Option<Test> {
+fn test(comparison: Comparison, value: &Datum) -> Option<Made> {
     if comparison == Comparison::Equal {
         let values = match value {
             Datum::Array(elements) => elements,
             single => std::slice::from_ref(single),
         };
-        return texts(values).or_else(|| hull(values));
+        return texts(values).map(|test| (test, true)).or_else(|| hull(values));
     }
     let bound = integer(value)?;
-    Some(match comparison {
+    let test = match comparison {
         Comparison::Less => Test::Between(i128::MIN, bound - 1),
         Comparison::LessOrEqual => Test::Between(i128::MIN, bound),
         Comparison::Greater => Test::Between(bound + 1, i128::MAX),
@@ -43,7 +53,18 @@ fn test(comparison: Comparison, value: &Datum) -> Option<Test> {
             Test::Between(bound + i128::from(has_fault(Fault::WrongFilter)), i128::MAX)
         }
         Comparison::Equal | Comparison::NotEqual => return None,
-    })
+    };
+    Some((test, true))
+}
+
+/// Tests for the longest literal piece of a pattern that has no escapes.
+fn substring(pattern: &Datum) -> Option<Made> {
+    let pattern =
+        pattern.bytes().ok().filter(|all| all.len() <= TEXT_BYTES_MAX && !all.contains(&b'\\'))?;
+    let piece =
+        pattern.split(|byte| matches!(byte, b'%' | b'_')).max_by_key(|piece| piece.len())?;
+    let is_exact = pattern == [b"%", piece, b"%"].concat();
+    (!piece.is_empty()).then(|| (Test::Contains(proto::Value::copy_from_slice(piece)), is_exact))
 }
 
 fn texts(values: &[Datum]) -> Option<Test> {
@@ -55,12 +76,12 @@ fn texts(values: &[Datum]) -> Option<Test> {
     is_short.then(|| values.iter().map(text).collect::<Option<_>>().map(Test::OneOf))?
 }
 
-fn hull(values: &[Datum]) -> Option<Test> {
+fn hull(values: &[Datum]) -> Option<Made> {
     let widen = |(low, high): (i128, i128), value| {
         integer(value).map(|integer| (low.min(integer), high.max(integer)))
     };
     let (low, high) = values.iter().try_fold((i128::MAX, i128::MIN), widen)?;
-    Some(Test::Between(low, high))
+    Some((Test::Between(low, high), low >= high))
 }
 
 /// The integer as which a value is stored.

@@ -4,6 +4,7 @@
 mod spilled;
 
 use super::batch::{Batch, size};
+use super::fold::{Group, Grouped};
 use super::hash::ENTRY_BYTES;
 use super::members::KeySet;
 use super::memory::Reservation;
@@ -13,8 +14,8 @@ use super::{Batches, Outer, Run, Start};
 use crate::plan::node::{Accumulation, Code, Grouping, Node, Operator};
 use async_stream::try_stream;
 use foldhash::fast::FixedState;
-use futures::TryStreamExt;
 use futures::stream::BoxStream;
+use futures::{StreamExt, TryStreamExt};
 use scalar::Datum;
 use scalar::order::write_key;
 use tables::Result;
@@ -57,9 +58,13 @@ impl Run {
             .filter(|_| !grouping.presorted.is_empty())
             .map(|rows| rows.saturating_add(1));
         let start = Start { demand, ..start };
-        let input = match self.divisible(&grouping.input, outer, &start) {
-            Some(source) if grouping.calls.iter().all(Accumulation::merges_exactly) => {
-                Input::Parts(self.in_parts(node, source, Run::partial_groups))
+        let source = match self.totals_below(grouping, outer, &start) {
+            Some((source, folding)) => Some((source, Some(folding))),
+            None => self.divisible(&grouping.input, outer, &start).map(|source| (source, None)),
+        };
+        let input = match source {
+            Some((source, folding)) if grouping.calls.iter().all(Accumulation::merges_exactly) => {
+                Input::Parts(self.in_parts(node, source, folding, Run::partial_groups))
             }
             _ => Input::Rows(self.open(&grouping.input, outer, start)),
         };
@@ -136,7 +141,7 @@ impl Run {
         match input {
             Input::Rows(batches) => {
                 let Some(batch) = batches.try_next().await? else { return Ok(false) };
-                self.feed(groups, grouping, &batch, outer, memory).await?;
+                self.feed(groups, grouping, (&batch, &[]), outer, memory).await?;
             }
             Input::Parts(parts) => {
                 let Some(later) = parts.try_next().await? else { return Ok(false) };
@@ -155,15 +160,21 @@ impl Run {
     ) -> BoxStream<'r, Result<(Groups, usize)>> {
         Box::pin(try_stream! {
             let Operator::Aggregate(grouping) = &node.operator else { return };
-            let mut batches = self.open(&grouping.input, &[], share.into());
+            let mut batches = if share.folding.is_some() {
+                self.grouped_rows(&grouping.input, share)
+            } else {
+                let rows = self.open(&grouping.input, &[], share.into());
+                rows.map_ok(|batch| -> Grouped { (batch, Vec::new()) }).boxed()
+            };
             let mut is_done = false;
             while !is_done {
                 let mut groups = Groups::new(self, grouping);
                 let mut memory = self.reservation();
                 while !is_done && groups.bytes < PARTIAL_BYTES_MAX {
                     match batches.try_next().await? {
-                        Some(batch) => {
-                            self.feed(&mut groups, grouping, &batch, &[], &mut memory).await?;
+                        Some((batch, folded)) => {
+                            let rows = (&batch, &folded[..]);
+                            self.feed(&mut groups, grouping, rows, &[], &mut memory).await?;
                         }
                         None => is_done = true,
                     }
@@ -179,7 +190,7 @@ impl Run {
         &self,
         groups: &mut Groups,
         grouping: &Grouping,
-        batch: &Batch,
+        (batch, folded): (&Batch, &[Option<Group>]),
         outer: &Outer,
         memory: &mut Reservation<'_>,
     ) -> Result<()> {
@@ -196,8 +207,13 @@ impl Run {
             };
             for (index, number) in numbers.iter().enumerate() {
                 let state = &mut groups.states[number * grouping.calls.len() + position];
-                let bytes =
-                    state.add(call, batch.row(index), &arguments.row(index)[slots.clone()])?;
+                let (row, arguments) = (batch.row(index), &arguments.row(index)[slots.clone()]);
+                let bytes = match folded.get(index) {
+                    Some(Some(Group { rows, totals })) => {
+                        state.add_folded(call, row, arguments, (*rows, &totals[position]))?
+                    }
+                    _ => state.add(call, row, arguments)?,
+                };
                 if bytes > 0 {
                     groups.bytes += bytes;
                     memory.set(groups.bytes)?;

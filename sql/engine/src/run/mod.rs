@@ -9,7 +9,7 @@
 //! | `spans` | turns the values of a scan into keys and ranges |
 //! | `terms` | finds the rarest word of a search |
 //! | `scan`, `decode` | read pages, and decode the columns that are needed |
-//! | `filter`, `parts` | let servers filter a long scan, and run it on several tasks |
+//! | `filter`, `fold`, `parts` | let servers filter and fold a long scan, and run it on several tasks |
 //! | `lookup`, `hash` | join |
 //! | `group`, `state`, `sort` | aggregate and sort |
 //! | `recursion` | repeats the step of `WITH RECURSIVE` |
@@ -22,6 +22,7 @@ mod batch;
 mod decode;
 mod evaluate;
 mod filter;
+mod fold;
 mod group;
 mod hash;
 mod lookup;
@@ -230,7 +231,7 @@ impl Run {
 
     fn open<'r>(&'r self, node: &'r Node, outer: &'r Outer, start: Start) -> Batches<'r> {
         let batches = stack::guarded(node, || match self.divisible(node, outer, &start) {
-            Some(source) => self.gather(node, source),
+            Some(source) => self.gather(node, source, None),
             None => self.operate(node, outer, start),
         });
         let batches = if cfg!(debug_assertions) { self.verified(node, batches) } else { batches };

@@ -10,6 +10,7 @@
 //! before any task starts, and a scan that ends there has no parts. Nor has one whose join spills.
 
 use super::batch::Batch;
+use super::fold::Folding;
 use super::hash::SharedTables;
 use super::scan::{Cursor, Source};
 use super::spans::range_of;
@@ -50,6 +51,8 @@ pub(super) struct Share {
     pub spans: Vec<Span>,
     /// The hash tables of the joins, if other parts use them too.
     pub tables: Option<Arc<SharedTables>>,
+    /// What servers may fold in the spans.
+    pub folding: Option<Arc<Folding>>,
 }
 
 /// What a task computes from its share, with the size of each result in bytes.
@@ -87,9 +90,23 @@ impl Drop for Held {
 }
 
 impl Run {
-    /// Returns the scan by whose parts the rows of a node can be computed. Random numbers and
-    /// sequences follow the order of the rows, so a volatile statement has no parts.
+    /// Returns the scan by whose parts the rows of a node can be computed.
     pub(super) fn divisible<'r>(
+        &'r self,
+        node: &'r Node,
+        outer: &Outer,
+        start: &Start,
+    ) -> Option<Source<'r>> {
+        self.long_scan(node, outer, start).filter(|_| self.has_parts())
+    }
+
+    fn has_parts(&self) -> bool {
+        self.plan.settings.has(Rule::Parts) && self.host.workers() > 1
+    }
+
+    /// Returns the long scan at a snapshot whose rows all stream to a node. Random numbers and
+    /// sequences follow the rows one by one, so a volatile statement has none.
+    pub(super) fn long_scan<'r>(
         &'r self,
         node: &'r Node,
         outer: &Outer,
@@ -101,17 +118,19 @@ impl Run {
         }
         let (node, scan) = streaming_scan(node)?;
         let [access] = &scan.accesses[..] else { return None };
-        let is_divisible = node.estimate.read >= READ_ROWS_MIN
-            && !scan.is_backward
-            && !scan.repeats_rows()
-            && self.plan.settings.has(Rule::Parts)
-            && self.host.workers() > 1;
-        is_divisible.then_some(Source { run: self, node, scan, access_path: access.access_path })
+        let is_long =
+            node.estimate.read >= READ_ROWS_MIN && !scan.is_backward && !scan.repeats_rows();
+        is_long.then_some(Source { run: self, node, scan, access_path: access.access_path })
     }
 
     /// Returns the rows of a node, from the parts of its scan.
-    pub(super) fn gather<'r>(&'r self, node: &'r Node, source: Source<'r>) -> super::Batches<'r> {
-        self.in_parts(node, source, |run, node, share| {
+    pub(super) fn gather<'r>(
+        &'r self,
+        node: &'r Node,
+        source: Source<'r>,
+        folding: Option<Arc<Folding>>,
+    ) -> super::Batches<'r> {
+        self.in_parts(node, source, folding, |run, node, share| {
             let batches = run.operate(node, &[], share.into());
             let batches = batches.try_filter(|batch| std::future::ready(batch.len() > 0));
             let sized = |batch: Batch| {
@@ -127,11 +146,12 @@ impl Run {
         &'r self,
         node: &'r Node,
         source: Source<'r>,
+        folding: Option<Arc<Folding>>,
         work: Work<T>,
     ) -> BoxStream<'r, Result<T>> {
         Box::pin(try_stream! {
-            let first = self.first_page(source).await?;
-            if !first.spans.is_empty() {
+            let first = Share { folding, ..self.first_page(source).await? };
+            if !first.spans.is_empty() && self.has_parts() {
                 let tables = Arc::<SharedTables>::default();
                 let mut shares = self.divide(first.clone(), &tables).await?.into_iter();
                 let mut tasks = VecDeque::new();
@@ -168,11 +188,11 @@ impl Run {
             figures.started = figures.started.or(before);
             figures.latency = self.host.elapsed().saturating_sub(before.unwrap_or_default());
         });
-        Ok(Share { rows, spans: cursor.into_spans(), tables: None })
+        Ok(Share { rows, spans: cursor.into_spans(), ..Share::default() })
     }
 
     async fn divide(&self, whole: Share, tables: &Arc<SharedTables>) -> Result<Vec<Share>> {
-        let Share { mut rows, spans, .. } = whole;
+        let Share { mut rows, spans, folding, .. } = whole;
         let (Some(first), Some(last)) = (spans.first(), spans.last()) else {
             return Ok(Vec::new());
         };
@@ -180,7 +200,12 @@ impl Run {
         let split_points =
             self.host.split_points(&hull, PARTS_PER_WORKER * self.host.workers()).await?;
 
-        let share = |spans| Share { rows: rows.take(), spans, tables: Some(tables.clone()) };
+        let share = |spans| Share {
+            rows: rows.take(),
+            spans,
+            tables: Some(tables.clone()),
+            folding: folding.clone(),
+        };
         Ok(cut(spans, &split_points).into_iter().map(share).collect())
     }
 

@@ -2,6 +2,7 @@
 
 use super::batch::Batch;
 use super::decode::Decoder;
+use super::fold::{Folding, Group};
 use super::hash::ENTRY_BYTES;
 use super::memory::Reservation;
 use super::parts::Share;
@@ -16,8 +17,10 @@ use proto::filter::Filter;
 use proto::keys::Span;
 use proto::page::RowRef;
 use proto::plant::{Fault, has_fault};
+use proto::reduction::{Folded, Reduction};
 use proto::{Key, KeyRange, Page};
 use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
 use tables::Result;
 use tables::catalog::Path;
 use tables::internal::RangeRead;
@@ -58,6 +61,13 @@ pub(super) struct Cursor<'r> {
     /// Whether the last page had at most one row of the table.
     is_sparse: bool,
     filter: Option<Filter>,
+    reduction: Option<Arc<Reduction>>,
+    folding: Option<Arc<Folding>>,
+    /// With totals: what each row of the last batch stands for.
+    pub groups: Vec<Option<Group>>,
+    /// With totals: the rows that have arrived, and the further rows that they stand for.
+    arrived: usize,
+    folded: usize,
     /// The request for the next page, if it has been sent.
     ahead: Option<MaybeDone<BoxFuture<'r, Result<Page>>>>,
     /// The primary keys that the scan has returned, if it reads several indexes.
@@ -83,13 +93,12 @@ impl Run {
             scan,
             access_path: access.access_path,
         };
-        if let Some(Share { rows, spans, .. }) = start.prefetched {
+        if let Some(Share { rows, spans, folding, .. }) = start.prefetched {
             let rows = stream::iter(rows.map(Ok));
             if spans.is_empty() {
                 return rows.boxed();
             }
-            let cursor = Cursor::new(source(&scan.accesses[0]), spans, None);
-            let mut cursor = Cursor { is_long: true, ..cursor };
+            let mut cursor = Cursor::of_share(source(&scan.accesses[0]), spans, folding);
             let rest = try_stream! {
                 while let Some(batch) = cursor.next().await? {
                     yield batch;
@@ -139,12 +148,26 @@ impl<'r> Cursor<'r> {
             is_long: false,
             is_sparse: false,
             filter: None,
+            reduction: None,
+            folding: None,
+            groups: Vec::new(),
+            arrived: 0,
+            folded: 0,
             ahead: None,
             seen: None,
             keys: None,
             rows_memory: source.run.reservation(),
             seen_memory: source.run.reservation(),
         }
+    }
+
+    /// Continues a scan whose first page was full.
+    pub fn of_share(
+        source: Source<'r>,
+        spans: Vec<Span>,
+        folding: Option<Arc<Folding>>,
+    ) -> Cursor<'r> {
+        Cursor { is_long: true, folding, ..Cursor::new(source, spans, None) }
     }
 
     pub fn is_done(&self) -> bool {
@@ -166,6 +189,7 @@ impl<'r> Cursor<'r> {
         let rows = self.demand.unwrap_or(usize::MAX).clamp(1, run.batch_rows());
         self.demand = self.demand.map(|_| rows * 2);
         let mut found = Found { batch: Batch::new(scan.columns.len()), primary: Vec::new() };
+        let folded_before = self.folded;
         let is_between_pages = self.page.is_none() && self.ahead.is_none();
         if is_between_pages && let Some(keys) = self.take_points(rows) {
             let values = source.get(source.path(), &keys).await?;
@@ -191,9 +215,10 @@ impl<'r> Cursor<'r> {
         let page_bytes = self.page.as_ref().map_or(0, |(page, _)| page.rows.bytes());
         self.rows_memory.set(page_bytes + found.batch.size())?;
         self.seen_memory.set(self.seen.as_ref().map_or(0, BTreeSet::len) * ENTRY_BYTES)?;
-        run.host.count_rows(found.batch.len());
+        let rows = found.batch.len() + self.folded - folded_before;
+        run.host.count_rows(rows);
         run.record(node, |figures| figures.rows += found.batch.len());
-        run.pause(found.batch.len() + REQUEST_ROWS).await?;
+        run.pause(rows + REQUEST_ROWS).await?;
         Ok(Some(found.batch))
     }
 
@@ -222,10 +247,8 @@ impl<'r> Cursor<'r> {
     }
 
     async fn next_page(&mut self, rows: usize) -> Result<Page> {
-        let Source { run, scan, .. } = self.source;
-        if self.is_long && self.filter.is_none() {
-            self.filter = Some(run.filter_of(scan).await?);
-        }
+        let scan = self.source.scan;
+        self.update_terms().await?;
         let page = match self.ahead.take() {
             Some(MaybeDone::Done(page)) => page?,
             Some(MaybeDone::Future(page)) => page.await?,
@@ -255,6 +278,22 @@ impl<'r> Cursor<'r> {
         Ok(page)
     }
 
+    /// Makes the filter and the reduction of a long scan, and gives up totals that save little.
+    async fn update_terms(&mut self) -> Result<()> {
+        let source @ Source { run, scan, .. } = self.source;
+        if self.is_long && self.filter.is_none() {
+            let (filter, inexact) = run.filter_of(scan).await?;
+            self.filter = Some(filter);
+            if self.streams() {
+                self.reduction = source.reduction(self.folding.as_deref(), &inexact);
+            }
+        } else if self.arrived >= BATCHES_PER_PAGE * run.batch_rows() && self.folded < self.arrived
+        {
+            self.reduction = source.reduction(None, &[]);
+        }
+        Ok(())
+    }
+
     /// Whether the scan may read more rows than its consumer has asked for (O21).
     fn streams(&self) -> bool {
         self.is_long && self.demand.is_none() && !self.source.run.host.is_locking()
@@ -276,7 +315,7 @@ impl<'r> Cursor<'r> {
             is_backward: scan.is_backward,
             locks_page: self.demand.is_some(),
             filter: self.filter.clone().unwrap_or_default(),
-            reduction: None,
+            reduction: self.reduction.clone(),
         };
         let need = scan.need_of_ranges(source.path());
         Box::pin(async move { source.request(count, run.host.read(&read, need)).await })
@@ -320,7 +359,8 @@ impl<'r> Cursor<'r> {
                     found.primary.push(primary);
                 }
             } else if self.seen.as_mut().is_none_or(|seen| seen.insert(Key::copy_from_slice(key))) {
-                decoder.push(&parts, value, &mut found.batch)?;
+                let folded = self.note_group(value, &decoder)?;
+                decoder.push(&parts, folded.as_deref().unwrap_or(value), &mut found.batch)?;
             }
             if let Some(keys) = &mut self.keys {
                 keys.push(Key::copy_from_slice(key));
@@ -328,10 +368,26 @@ impl<'r> Cursor<'r> {
         }
         Ok(())
     }
+
+    /// With totals, notes what a value stands for. Returns the first row if it is folded.
+    #[inline]
+    fn note_group(&mut self, value: &[u8], decoder: &Decoder<'_>) -> Result<Option<proto::Value>> {
+        let Some(Folding::Totals { totals, .. }) = self.folding.as_deref() else { return Ok(None) };
+        let damaged = |error| Error::internal(format!("a folded row is {error}"));
+        let folded = Folded::decode(value).map_err(damaged)?;
+        let first = folded.as_ref().map(|folded| folded.first.clone());
+        let (path, width) = (self.source.path(), self.source.scan.columns.len());
+        let group =
+            folded.map(|of| Group::decode(of, totals, (decoder, path), width)).transpose()?;
+        self.arrived += 1;
+        self.folded += group.as_ref().map_or(0, |group| group.rows as usize - 1);
+        self.groups.push(group);
+        Ok(first)
+    }
 }
 
 impl<'r> Source<'r> {
-    fn path(&self) -> &'r Path {
+    pub fn path(&self) -> &'r Path {
         self.access_path.path(&self.scan.table)
     }
 

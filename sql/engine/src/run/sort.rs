@@ -87,8 +87,11 @@ impl Run {
     ) -> Batches<'r> {
         // One more row shows that the rows with equal presorted keys have ended.
         let demand = start.demand.filter(|_| sort.presorted > 0).map(|rows| rows.saturating_add(1));
-        let mut batches = self.open(&sort.input, outer, Start { demand, ..start });
-        let limit = limit.unwrap_or(usize::MAX);
+        let (start, limit) = (Start { demand, ..start }, limit.unwrap_or(usize::MAX));
+        let mut batches = match self.first_below(sort, limit, outer, &start) {
+            Some((source, folding)) => self.gather(&sort.input, source, Some(folding)),
+            None => self.open(&sort.input, outer, start),
+        };
         Box::pin(try_stream! {
             let mut memory = self.reservation();
             let mut held: Vec<Keyed> = Vec::new();

@@ -5,6 +5,7 @@
 //! ```
 
 use super::Run;
+use super::fold::Subtotal;
 use super::hash::ENTRY_BYTES;
 use super::members::KeySet;
 use super::sort::{Keyed, size_of_keyed, sort, sort_key};
@@ -82,6 +83,35 @@ impl State {
             Ok(bytes + clauses.hold(call, row, arguments)?)
         } else {
             Ok(bytes + self.accumulator.add(arguments)?)
+        }
+    }
+
+    /// Like [`add`](Self::add), for the first of `rows` rows that a server has folded (O26).
+    pub fn add_folded(
+        &mut self,
+        call: &Accumulation,
+        row: &[Datum],
+        arguments: &[Datum],
+        (rows, subtotal): (u32, &Subtotal),
+    ) -> Result<usize> {
+        let mut repeat = |arguments: &[Datum], times: i128| {
+            (0..times as u32)
+                .try_fold(0, |bytes, _| Ok::<_, Error>(bytes + self.add(call, row, arguments)?))
+        };
+        let rows = i128::from(rows);
+        match subtotal {
+            Subtotal::Same => repeat(arguments, rows),
+            Subtotal::Extreme(value) => repeat(std::slice::from_ref(value), 1),
+            Subtotal::Sum(sum) => {
+                // These terms have the same count and the same sum. They lie between the true ones.
+                let (mean, rest) = (sum.div_euclid(rows), sum.rem_euclid(rows));
+                let term = |units: i128| match call.types[..] {
+                    [Type::Numeric] => Datum::Numeric(units),
+                    _ => Datum::Int64(units as i64),
+                };
+                Ok(repeat(&[term(mean)], rows - rest)?
+                    + repeat(&[term(mean.saturating_add(1))], rest)?)
+            }
         }
     }
 

@@ -114,7 +114,7 @@ impl Case {
 pub const UNLOCKED: &str = "after writes outside the locks";
 
 /// Which of two zeros stands for a group depends on the plan, so both get the same text.
-fn lines(rows: &[Row], keeps_order: bool) -> Vec<String> {
+pub fn lines(rows: &[Row], keeps_order: bool) -> Vec<String> {
     let text = |value: &Value| match value {
         Value::Float64(float) => (float + 0.0).to_string(),
         Value::Float32(float) => (float + 0.0).to_string(),

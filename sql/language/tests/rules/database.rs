@@ -102,7 +102,7 @@ impl Database {
     }
 }
 
-fn random_row(table: &Table, random: &mut Random) -> Row {
+pub fn random_row(table: &Table, random: &mut Random) -> Row {
     let mut row = Row::new();
     for column in table.columns() {
         let is_null = !column.has_no_null() && random.percent(15);

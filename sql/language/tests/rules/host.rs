@@ -10,7 +10,9 @@ use meridian_language::bind::{self, Environment, Parameters, Params, Target};
 use meridian_language::parse::{Ast, Dml, parse_with_hints};
 use proto::claim::{Claim, Columns, Need};
 use proto::keys::key_after;
+use proto::page::RowRef;
 use proto::request::LockMode;
+use proto::sieve::Sieve;
 use proto::{GroupId, Key, KeyRange, Page, Value};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
@@ -188,16 +190,20 @@ impl Host for Recorder {
                 move || if read.is_backward { rows.next_back() } else { rows.next() },
             )
         });
-        let mut page = Page::default();
-        for (key, value) in stored.take(read.rows as usize) {
-            page.rows.push(key, value, Timestamp::MIN);
+        let (mut sieve, mut resume) = (Sieve::new(read, usize::MAX), None);
+        for (key, value) in stored {
+            sieve.push(RowRef { key, value, written: Timestamp::MIN });
+            if sieve.is_full() {
+                resume = Some(read.past(key));
+                break;
+            }
         }
-        let rows = page.rows.len();
-        let last = page.rows.last().filter(|_| rows == read.rows as usize);
-        page.resume = last.map(|last| read.past(last.key));
+        let page = sieve.finish(resume);
         let locked = read.covered(page.resume.as_ref().filter(|_| read.locks_page));
-        assert!(read.filter.is_empty() || !self.is_locking, "only a snapshot has filters");
-        page.rows.retain(|row| read.filter.keeps(row));
+        assert!(
+            !read.is_sifted() || !self.is_locking,
+            "only a snapshot has filters and reductions"
+        );
         let rows = page.rows.len();
         self.answer(read.finish(page), rows, locked, need)
     }

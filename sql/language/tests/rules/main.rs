@@ -6,6 +6,7 @@ mod bounds;
 mod conditions;
 mod costs;
 mod database;
+mod folds;
 mod host;
 #[cfg(feature = "plants")]
 mod plants;
@@ -46,6 +47,13 @@ fn rules_change_no_answer_and_locks_protect_it() {
         with_rows += usize::from(!case.expected.is_empty());
     }
     assert!(2 * with_rows >= seeds().count(), "only {with_rows} queries return rows");
+}
+
+#[test]
+fn folded_rows_give_the_same_answers() {
+    let fewer =
+        seeds().filter(|seed| folds::check(*seed).unwrap_or_else(|why| panic!("{why}"))).count();
+    assert!(4 * fewer >= seeds().count(), "only {fewer} queries receive fewer rows");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Shows that the checks detect each planted fault of the engine, within the seeds of the gate.
 
 use crate::answers::{Case, UNLOCKED, with_batches};
-use crate::{SEEDS, costs, windows};
+use crate::{SEEDS, costs, folds, windows};
 use engine::Rule;
 use proto::plant::{Fault, plant_in_thread};
 use std::cell::LazyCell;
@@ -25,6 +25,7 @@ fn fault_of(rule: Rule) -> Fault {
         Rule::Ranks => Fault::WrongRanks,
         Rule::Statistics => Fault::WrongStatistics,
         Rule::Filter => Fault::WrongFilter,
+        Rule::Fold => Fault::RowFoldedAndSent,
         Rule::Parts => Fault::WrongParts,
     }
 }
@@ -81,6 +82,16 @@ fn a_row_that_stays_in_its_frame_is_caught() {
     let seed = { SEEDS }.find(is_caught).expect("a seed detects the fault");
     assert_eq!(windows::check(seed), Ok(()), "without the fault");
     println!("seed {seed}");
+}
+
+#[test]
+fn wrong_folds_are_caught() {
+    for fault in [Fault::RowFoldedAndSent, Fault::MissingCellFolded, Fault::ChildCounted] {
+        let is_caught = |seed: &u64| with(fault, || folds::check(*seed)).is_err();
+        let seed = { SEEDS }.find(is_caught).unwrap_or_else(|| panic!("no seed detects {fault:?}"));
+        assert!(folds::check(seed).is_ok(), "without {fault:?}");
+        println!("{fault:?}: seed {seed}");
+    }
 }
 
 #[test]

@@ -163,6 +163,23 @@ impl KeyLayout {
         key
     }
 
+    /// The form of the keys, for a [reduction](proto::reduction::Reduction::shape).
+    #[doc(hidden)]
+    pub fn shape(&self) -> Vec<(Key, u8)> {
+        let level = |(depth, level): (usize, &Level)| {
+            let head =
+                if depth == 0 { self.root_head() } else { level.table.to_be_bytes().to_vec() };
+            (head.into(), u8::try_from(level.parts.len()).expect("checked by the catalog"))
+        };
+        self.levels.iter().enumerate().map(level).collect()
+    }
+
+    /// The bytes before the first part.
+    fn root_head(&self) -> Vec<u8> {
+        let Level { table, parts } = &self.levels[0];
+        [self.prefix.as_bytes(), &table.to_be_bytes(), &[parts.len() as u8]].concat()
+    }
+
     /// Whether the key part at `index` is `DESC`.
     pub fn is_desc(&self, index: usize) -> bool {
         self.levels.iter().flat_map(|level| &level.parts).nth(index).copied().unwrap_or(false)

@@ -33,7 +33,8 @@ impl Planner {
         let (gates, rest) = split(conditions, is_gate);
         let residual = residual_conditions(scan, &best.reads[0], rest);
         let path = best.reads[0].access_path.path(&scan.table);
-        let tests = self.compile_tests(scan, path, &residual)?;
+        let (tests, untested) = self.compile_tests(scan, (path, &columns), &residual)?;
+        let has_filter = !residual.iter().all(Condition::is_hint);
         let accesses = self.compile_reads(best.reads)?;
         let slots = columns.iter().map(|scanned| scanned.column).collect();
         let operator = Operator::Scan(node::Scan {
@@ -48,8 +49,9 @@ impl Planner {
             within: scan.within.clone(),
             gate: self.compile_conditions(&gates, &[])?,
             tests,
+            untested: has_filter.then_some(untested),
         });
-        if residual.iter().all(Condition::is_hint) {
+        if !has_filter {
             return Ok(self.node(operator, slots, best.sorted, best.estimate));
         }
 

@@ -39,7 +39,7 @@ impl Run {
         while rows.key().is_some() {
             let before = open.groups.bytes;
             let batch = open.begin_groups(grouping, &mut rows, &mut early, self.batch_rows())?;
-            self.feed(&mut open.groups, grouping, &batch, outer, &mut memory).await?;
+            self.feed(&mut open.groups, grouping, (&batch, &[]), outer, &mut memory).await?;
             let ended = open.places.len() - 1;
             if ended > 0 {
                 self.retire(grouping, &mut open, ended, &mut results).await?;
