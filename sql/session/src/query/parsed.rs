@@ -87,7 +87,8 @@ impl Parsed {
 
     /// Like [`new`](Self::new). Without the check, a query may force any `NULL_FILTERED` index.
     pub(super) fn with_index_check(sql: &str, is_checked: bool) -> Result<Parsed> {
-        let (ast, hints) = stack::parsing(|| parser::parse_with_hints(sql, !is_checked))?;
+        let (ast, hints) =
+            stack::for_text(sql.len(), || parser::parse_with_hints(sql, !is_checked))?;
         // U8: the text of a statement appears in statistics, logs and errors.
         let sql = match &ast {
             Ast::User(UserCommand::Create { .. }) if holds_secret(sql) => "CREATE USER …",
@@ -484,7 +485,7 @@ impl Parsed {
             }
             Program::new(bound, used, self.settings)
         });
-        stack::parsing(|| catch_unwind(compile))
+        stack::for_statement(&self.text, catalog, || catch_unwind(compile))
             .unwrap_or_else(|panic| Err(from_panic(&*panic)))
             .map_err(with_signatures)
     }

@@ -126,3 +126,52 @@ async fn chains_within_chains_are_answered_or_refused() {
         assert!(refusal.contains("more than 5000 levels"), "{refusal:.200}");
     }
 }
+
+/// The stack follows the length of the text, so these forms have few bytes for each level.
+#[tokio::test]
+async fn short_texts_with_many_levels_fit_their_stack() {
+    let mut session = database().await.1.session();
+    run_script(&mut session, "CREATE TABLE t (a INT64) PRIMARY KEY (a); INSERT INTO t VALUES (7)")
+        .await;
+    for levels in [10, 25, 50, 75] {
+        let nest = |open: &str, close: &str| {
+            format!("SELECT {}a{} FROM t", open.repeat(levels), close.repeat(levels))
+        };
+        let joined: String = (0..levels).map(|n| format!(",t t{n}")).collect();
+        for sql in [
+            nest("~~", ""),
+            nest("", "+0"),
+            nest("(", ")"),
+            nest("(", "+0+0+0+0+0+0+0+0)"),
+            nest("ABS(", ")"),
+            format!("SELECT t.a FROM t{joined}"),
+            format!("FROM t{}", "|>SET a=a".repeat(levels)),
+            format!("SELECT*FROM{}t{}", "(FROM ".repeat(levels / 2), ")".repeat(levels / 2)),
+        ] {
+            assert_eq!(result_text(&mut session, &sql).await, "7", "{sql}");
+        }
+        let unclosed = format!("SELECT{}", "(".repeat(2 * levels));
+        assert!(result_text(&mut session, &unclosed).await.starts_with("Syntax"), "{unclosed}");
+    }
+}
+
+/// With this variable, the next test plants a fault. It ends the process.
+#[cfg(feature = "plants")]
+pub const PLANTED: &str = "MERIDIAN_TEST_STACK_FAULT";
+
+#[tokio::test]
+async fn a_short_text_may_use_a_deep_view_or_function() {
+    let deep = format!("{}7{}", "(".repeat(47), format!("{})", " + 0".repeat(99)).repeat(47));
+    for (declaration, query) in [
+        (format!("CREATE VIEW v SQL SECURITY INVOKER AS SELECT {deep} AS x"), "FROM v"),
+        (format!("CREATE FUNCTION f() RETURNS INT64 AS ({deep})"), "SELECT f()"),
+    ] {
+        let mut session = database().await.1.session();
+        run_script(&mut session, &declaration).await;
+        #[cfg(feature = "plants")]
+        proto::plant::plant_fault(
+            std::env::var_os(PLANTED).map(|_| proto::plant::Fault::StackIgnoresViews),
+        );
+        assert_eq!(result_text(&mut session, query).await, "7");
+    }
+}

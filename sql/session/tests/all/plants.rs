@@ -113,3 +113,11 @@ async fn the_checker_of_batches_catches_each_planted_fault() {
     plant_in_thread(None);
     assert_eq!(missed, []);
 }
+
+#[test]
+fn a_stack_that_ignores_views_overflows() {
+    let mut test = std::process::Command::new(std::env::current_exe().expect("the test's path"));
+    test.args(["--exact", "long_expressions::a_short_text_may_use_a_deep_view_or_function"]);
+    let ended = test.env(crate::long_expressions::PLANTED, "1").output().expect("it starts");
+    assert_eq!(ended.status.code(), None, "a signal ends the process: {ended:?}");
+}
