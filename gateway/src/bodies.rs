@@ -14,6 +14,8 @@ use tokio::time::timeout;
 
 /// A smaller body needs no reservation.
 const SMALL_BYTES: usize = 256 << 10;
+/// A smaller body of a gRPC call is decoded in a moment.
+const SHORT_BYTES: usize = 16 << 10;
 /// The assumed size of a body that does not state its own.
 const UNKNOWN_BYTES: usize = 10 << 20;
 /// How long a request waits for the memory.
@@ -26,6 +28,10 @@ pub(crate) struct Bodies {
     free: Semaphore,
     total: u32,
 }
+
+/// Marks a gRPC request whose body is short, and not compressed (Q11).
+#[derive(Clone, Copy)]
+pub(crate) struct Short;
 
 impl Bodies {
     pub fn new(bytes: usize) -> Bodies {
@@ -48,7 +54,11 @@ pub(crate) async fn reserve(
         None if is_grpc => message_bytes(body).await,
         None => (UNKNOWN_BYTES, body),
     };
-    let request = Request::from_parts(head, body);
+    let mut request = Request::from_parts(head, body);
+    let is_plain = request.headers().get("grpc-encoding").is_none_or(|name| name == "identity");
+    if is_grpc && is_plain && bytes < SHORT_BYTES {
+        request.extensions_mut().insert(Short);
+    }
     if bytes < SMALL_BYTES {
         return next.run(request).await;
     }

@@ -48,6 +48,7 @@ mod stop;
 mod strict;
 mod users;
 mod web_pages;
+mod work;
 
 pub use faults::Faults;
 pub use gateway::Gateway;

@@ -15,6 +15,7 @@ use crate::services::spanner_server::SpannerServer;
 use crate::stop;
 use crate::users;
 use crate::web_pages::{self, Origin};
+use crate::work;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
@@ -190,13 +191,17 @@ async fn log_request(request: Request, next: Next) -> Response {
     response
 }
 
-/// Runs a call with SQL on the runtime for statements. The tasks that it starts run there too.
+/// Runs a call with SQL on the runtime for statements, and the tasks that it starts too. One with a
+/// short body moves there by itself, if it must ([`work`]).
 async fn run_statements_apart(
     State(runtime): State<Option<Handle>>,
     request: Request,
     next: Next,
 ) -> Response {
-    let Some(runtime) = runtime.filter(|_| CallKind::of(&request) == CallKind::Statement) else {
+    let can_move = request.extensions().get::<bodies::Short>().is_some()
+        && request.uri().path().starts_with("/google.spanner.v1.Spanner/Execute");
+    let is_apart = |_: &Handle| !can_move && CallKind::of(&request) == CallKind::Statement;
+    let Some(runtime) = runtime.filter(is_apart) else {
         return next.run(request).await;
     };
     let is_grpc = is_grpc(request.headers());
@@ -205,9 +210,7 @@ async fn run_statements_apart(
     call.spawn_on(next.run(request), &runtime);
     match call.join_next().await {
         Some(Ok(response)) => response,
-        Some(Err(error)) if error.is_panic() => {
-            refuse(is_grpc, Status::internal("The request failed"))
-        }
+        Some(Err(error)) if error.is_panic() => refuse(is_grpc, work::failed()),
         _ => refuse(is_grpc, stop::stopping()),
     }
 }

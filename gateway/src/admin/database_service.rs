@@ -75,7 +75,7 @@ impl DatabaseAdmin for Gateway {
             crate::strict::check_changes(&request.extra_statements, "")?;
         }
         let gateway = self.clone();
-        let operation = crate::data::to_the_end(async move {
+        let operation = self.to_the_end(async move {
             let schema = &request.extra_statements;
             let descriptors = &request.proto_descriptors;
             let database = create_database(&gateway, &name, schema, descriptors).await?;

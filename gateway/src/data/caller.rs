@@ -1,7 +1,7 @@
 //! Stops a statement when its client no longer waits for the answer (Q10).
 //!
-//! A call runs in its own task, because it must leave its transaction in a consistent state. When
-//! the client leaves, only the statement is dropped. It has no effect, and the task gets an error.
+//! A call runs to its end, because it must leave its transaction in a consistent state. When
+//! the client leaves, only the statement is dropped. It has no effect, and the call gets an error.
 
 use super::results::Sender;
 use std::future::Future;

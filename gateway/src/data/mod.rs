@@ -20,6 +20,7 @@ use crate::services::spanner_server::Spanner;
 use crate::session::calls::call_id;
 use crate::session::tags::Tags;
 use crate::session::transactions::is_read_write;
+use crate::work::Work;
 use access::Level;
 use caller::Caller;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::*;
@@ -34,17 +35,16 @@ const SESSIONS_MAX: i32 = 100;
 
 type Reply<T> = Result<Response<T>, Status>;
 
-/// Runs `work` to completion, even if the client stops waiting, so that it leaves its transaction in
-/// order. A statement within it ends earlier; see [`caller`].
-pub(crate) async fn to_the_end<T: Send + 'static>(
-    work: impl Future<Output = Result<T, Status>> + Send + 'static,
-) -> Reply<T> {
-    let done = tokio::spawn(work).await;
-    let done = done.map_err(|error| Status::internal(format!("The request failed: {error}")))?;
-    done.map(Response::new)
-}
-
 impl Gateway {
+    /// Runs `work` to completion, even if the client stops waiting, so that it leaves its transaction
+    /// in order. A statement within it ends earlier; see [`caller`].
+    pub(crate) async fn to_the_end<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = Result<T, Status>> + Send + 'static,
+    ) -> Reply<T> {
+        Work::new(self.statements.as_ref(), work).finish().await.map(Response::new)
+    }
+
     /// Checks the database and the role of a new session. Also returns the database's prefix.
     ///
     /// # Errors
@@ -141,8 +141,10 @@ impl Spanner for Gateway {
         let gateway = self.of_call(&request);
         let call = call_id(request.metadata());
         let (caller, _waiting) = Caller::of_handler();
-        to_the_end(async move { query::whole(&gateway, request.into_inner(), call, caller).await })
-            .await
+        self.to_the_end(
+            async move { query::whole(&gateway, request.into_inner(), call, caller).await },
+        )
+        .await
     }
 
     async fn execute_streaming_sql(&self, request: Request<ExecuteSqlRequest>) -> Reply<Receiver> {
@@ -153,7 +155,7 @@ impl Spanner for Gateway {
             let ended = query::stream(&gateway, request, call, &sender).await;
             ended.inspect_err(|status| gateway.log_if_refused(status.code(), status.message()))
         };
-        Ok(Response::new(results::spawn(self.ambient.clone(), work)))
+        Ok(Response::new(results::start(self, work).await))
     }
 
     async fn execute_batch_dml(
@@ -163,8 +165,10 @@ impl Spanner for Gateway {
         let gateway = self.of_call(&request);
         let call = call_id(request.metadata());
         let (caller, _waiting) = Caller::of_handler();
-        to_the_end(async move { query::batch(&gateway, request.into_inner(), call, &caller).await })
-            .await
+        self.to_the_end(
+            async move { query::batch(&gateway, request.into_inner(), call, &caller).await },
+        )
+        .await
     }
 
     async fn read(&self, request: Request<ReadRequest>) -> Reply<ResultSet> {
@@ -178,7 +182,7 @@ impl Spanner for Gateway {
             let ended = read::stream(&gateway, request, &sender).await;
             ended.inspect_err(|status| gateway.log_if_refused(status.code(), status.message()))
         };
-        Ok(Response::new(results::spawn(self.ambient.clone(), work)))
+        Ok(Response::new(results::start(self, work).await))
     }
 
     async fn begin_transaction(
@@ -198,7 +202,7 @@ impl Spanner for Gateway {
 
     async fn commit(&self, request: Request<CommitRequest>) -> Reply<CommitResponse> {
         let gateway = self.of_call(&request);
-        to_the_end(async move { commit::commit(&gateway, request.into_inner()).await }).await
+        self.to_the_end(async move { commit::commit(&gateway, request.into_inner()).await }).await
     }
 
     async fn rollback(&self, request: Request<RollbackRequest>) -> Reply<()> {

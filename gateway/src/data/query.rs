@@ -22,7 +22,7 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
 };
 use prost::Message;
 use prost_types::Struct;
-use sql::internal::{Parsed, Share, example_value};
+use sql::internal::{Parsed, Share, example_value, leave_connection};
 use sql::{Command, Error, Field, Params, Row, StatementKind};
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -108,6 +108,9 @@ async fn run(
     if changes::is_token(&request.resume_token) {
         return Err(failure::invalid("The resume token is invalid"));
     }
+    if partition.is_some() || statement.mode != QueryMode::Normal {
+        leave_connection().await; // these are planned again
+    }
     if partition.is_some() {
         statement.parsed = Arc::new(statement.parsed.restricted(partition));
     }
@@ -147,6 +150,7 @@ async fn run(
             done
         }
         Chosen::Partitioned { is_excluded } => {
+            leave_connection().await;
             output.send(partitioned(&session, &statement, is_excluded).await?).await
         }
     }
@@ -215,7 +219,7 @@ impl Statement {
         caller: Caller,
     ) -> Result<Statement, Status> {
         let invalid = |error: Error| failure::of_statement(&error, sql);
-        let mut parsed = session.database.parse(sql).map_err(invalid)?;
+        let mut parsed = session.database.parse_for_server(sql).await.map_err(invalid)?;
         let mut is_declared = true;
         for name in values.iter().flat_map(|values| values.fields.keys()) {
             let of = declared.get(name).map(convert::read_type).transpose()?;
@@ -246,6 +250,7 @@ impl Statement {
         }
         let protos = protos::selected(&parsed, declared);
         let parsed = parsed.typed(&types, &params);
+        session.database.leave_unless_short(&parsed, &params).await;
         let mode = QueryMode::Normal;
         let change = Change::default();
         let tags = Tags::default();

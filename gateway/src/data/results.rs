@@ -12,12 +12,13 @@
 //! unless its last value is chunked. So a message ends after a row, with a token. Only a row that is
 //! larger than a message is split, and then inside a value.
 
-use crate::ambient::Ambient;
+use crate::Gateway;
 use crate::convert;
 use crate::convert::failure::{self, Request};
 use crate::data::chunks::{cut, size};
 use crate::data::plan::Profile;
 use crate::session::transactions::{ID_BYTES, is_read_write};
+use crate::work::{self, Work};
 use bytes::{Buf, BufMut, Bytes};
 use futures::FutureExt;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::result_set_stats::RowCount;
@@ -32,7 +33,6 @@ use std::collections::VecDeque;
 use std::future::Future;
 use std::hash::{DefaultHasher, Hasher};
 use std::panic::AssertUnwindSafe;
-use std::sync::Arc;
 use std::time::Duration;
 use tables::encoding::Prefix;
 use tokio::sync::mpsc;
@@ -143,28 +143,31 @@ impl Resume {
     }
 }
 
-/// Starts a task that sends a result, and returns the stream of its messages.
+/// Starts to send a result, and returns the stream of its messages. A short call has its first
+/// message by then, so that all of its answer leaves in one write.
 ///
 /// An error is always sent inside the stream, even before the first message, because some clients
 /// retry automatically if a request fails before its stream starts.
-pub(crate) fn spawn<F, Fut>(ambient: Arc<Ambient>, work: F) -> Receiver
+pub(crate) async fn start<F, Fut>(gateway: &Gateway, work: F) -> Receiver
 where
     F: FnOnce(Sender) -> Fut,
     Fut: Future<Output = Result<(), Status>> + Send + 'static,
 {
     let (sender, receiver) = mpsc::channel(AHEAD);
-    let work = work(sender.clone());
-    tokio::spawn(async move {
+    let (work, ambient) = (work(sender.clone()), gateway.ambient.clone());
+    let whole = async move {
         // Send an error after a panic too. If the stream simply ended, the client would mistake the
         // rows so far for the whole result.
-        let panicked = |_| Err(Status::internal("The request failed"));
-        if let Err(status) = AssertUnwindSafe(work).catch_unwind().await.unwrap_or_else(panicked) {
+        let ended = AssertUnwindSafe(work).catch_unwind().await;
+        if let Err(status) = ended.unwrap_or_else(|_| Err(work::failed())) {
             if status.code() == Code::Unavailable {
                 ambient.sleep(PAUSE).await; // some clients retry immediately and would spin
             }
             let _ = sender.send(Err(status)).await; // fails if the client has disconnected
         }
-    });
+        Ok(())
+    };
+    Work::new(gateway.statements.as_ref(), whole).begin(|| !receiver.is_empty()).await;
     Receiver::new(receiver)
 }
 

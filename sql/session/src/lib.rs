@@ -74,6 +74,7 @@ pub mod internal {
     pub use crate::query::lines::CONTINUATION;
     pub use crate::query::memory::{Memory, Share};
     pub use crate::query::parsed::{Parsed, check_time_zone};
+    pub use crate::query::place::{leave_connection, on_connection};
     pub use crate::query::stored::refuse_pending;
     pub use crate::system::statements::{Recent, Totals};
     pub use language::parse::user::holds_secret;

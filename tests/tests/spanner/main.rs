@@ -7,6 +7,7 @@ mod balancer;
 mod bounds;
 mod connections;
 mod emulator;
+mod hand_offs;
 mod migrations;
 mod plain;
 mod protos;

@@ -24,7 +24,7 @@ pub type Client = SpannerClient<Channel>;
 
 /// A running emulator with the databases [`SHOP`] and [`BANK`].
 pub struct TwoDatabases {
-    _process: Process,
+    pub process: Process,
     _folder: tempfile::TempDir,
     pub port: u16,
     pub rest_port: u16,
@@ -47,7 +47,7 @@ impl TwoDatabases {
         command.arg("--data").arg(folder.path().join("data"));
         let mut process = Process::start(&mut command);
         assert_eq!(process.line().as_deref(), Some("Cloud Spanner emulator running."));
-        TwoDatabases { _process: process, _folder: folder, port, rest_port }
+        TwoDatabases { process, _folder: folder, port, rest_port }
     }
 }
 

@@ -150,6 +150,7 @@ impl Planner {
                     self.readings.insert(index, expr.clone());
                 }
                 self.is_volatile |= function.volatility == Volatility::Volatile;
+                self.has_costly_call |= !super::cheap::is_cheap(function);
                 function.volatility != Volatility::Volatile
             }
             _ => true,

@@ -19,8 +19,10 @@
 //! | `estimate` | compares plans | O18, O19, O21 |
 //! | `statistics` | estimates rows from samples | O20 |
 //! | `compile` | turns expressions into code, and plans subqueries | O2, O13 |
+//! | `cheap` | lists the functions of short statements | Q11 |
 
 mod access;
+mod cheap;
 mod compile;
 mod condition;
 mod derive;
@@ -58,6 +60,8 @@ use tables::{Error, ErrorKind};
 const STEPS_TO_COMPARE: usize = 5_000;
 /// After this many steps it gives up.
 const STEPS_MAX: usize = 500_000;
+/// A short statement is planned in at most this many steps.
+const STEPS_OF_SHORT: usize = 1_000;
 /// The number of rows that a system table is taken for.
 const SYSTEM_ROWS: usize = 1_000;
 
@@ -81,6 +85,7 @@ pub struct Plan {
     /// Whether the estimates come from samples.
     pub(crate) is_informed: bool,
     has_subqueries: bool,
+    is_short: bool,
 }
 
 impl Plan {
@@ -103,11 +108,13 @@ impl Plan {
         let readings = planner.compile_all(readings.values(), &[])?;
         let output = |(column, data_type): (Col, Type)| Ok((root.slot(column)?, data_type));
         let has_choice = planner.has_choice || !planner.subplans.is_empty();
+        let is_long = root.is_long();
         Ok(Plan {
             outputs: tree.outputs.iter().cloned().map(output).collect::<Result<_>>()?,
             is_informed: planner.is_informed(),
             tables: planner.tables.into_values().collect(),
-            needs_statistics: has_choice && !planner.has_exclusive_scan && root.is_long(),
+            needs_statistics: has_choice && !planner.has_exclusive_scan && is_long,
+            is_short: !is_long && !planner.has_costly_call && planner.steps <= STEPS_OF_SHORT,
             has_subqueries: !planner.subplans.is_empty(),
             root,
             readings,
@@ -132,6 +139,11 @@ impl Plan {
     /// Whether an expression has a subquery. Only then can a run have several reads at once.
     pub fn has_subqueries(&self) -> bool {
         self.has_subqueries
+    }
+
+    /// Whether a run is expected to end in its first turn, and no single call can take long (Q11).
+    pub fn is_short(&self) -> bool {
+        self.is_short
     }
 
     /// Whether the plan reads one key of a table, or one key of a `UNIQUE` index and its row. Such
@@ -176,6 +188,7 @@ struct Planner {
     /// The rows of the last round, while the step of a recursion is planned.
     previous_round: Option<Col>,
     is_volatile: bool,
+    has_costly_call: bool,
 }
 
 impl Planner {
@@ -198,6 +211,7 @@ impl Planner {
             is_repeated: false,
             previous_round: None,
             is_volatile: false,
+            has_costly_call: false,
         }
     }
 

@@ -17,6 +17,7 @@ use crate::query::Params;
 use crate::query::engine::Engine;
 use crate::query::memory::Share;
 use crate::query::parsed::Parsed;
+use crate::query::place::leave_connection;
 use crate::query::profile::Profile;
 use crate::query::program::{Program, StatementContext, pages};
 use crate::query::result::{Command, ResultSet};
@@ -115,6 +116,21 @@ impl<'c> Change<'c> {
         Ok(result.with_profile(profile))
     }
 
+    /// Finds the changed table. The statement is not short if the writer computes with its values,
+    /// or may delete rows of other tables (Q11).
+    async fn target(&self, name: &Name, access: Access<'_>) -> Result<&'c Arc<Table>> {
+        let table = find(self.catalog, name, access)?;
+        let computes = !table.definition().checks.is_empty()
+            || table.columns().iter().any(|column| column.generated.is_some());
+        let cascades = matches!(access, Access::Delete)
+            && (self.catalog.children(table.id()).next().is_some()
+                || !self.catalog.referring(table.id()).is_empty());
+        if computes || cascades {
+            leave_connection().await;
+        }
+        Ok(table)
+    }
+
     /// Checks the number of changed rows against the `ASSERT_ROWS_MODIFIED` count.
     fn check_count(&self, count: &Expr, changed: u64) -> Result<()> {
         let expected = match stored::constant(count, &Type::Int64, None, self.params)? {
@@ -188,7 +204,7 @@ impl<'c> Change<'c> {
     }
 
     async fn insert(&self, insert: &Insert) -> Result<ResultSet> {
-        let table = find(self.catalog, &insert.table, Access::Insert(&[]))?;
+        let table = self.target(&insert.table, Access::Insert(&[])).await?;
         let mut columns = insert_columns(insert, table)?;
         let returned =
             Returned::new(self.statement(), table, None, insert.returning.as_ref(), "INSERT")?;
@@ -291,7 +307,7 @@ impl<'c> Change<'c> {
     }
 
     async fn update(&self, update: &Update) -> Result<ResultSet> {
-        let table = find(self.catalog, &update.table, Access::Update(&[]))?;
+        let table = self.target(&update.table, Access::Update(&[])).await?;
         let alias = update.alias.as_deref();
         let assigned = assigned(self.parsed, update, table)?;
         let search = self.statement().updated(update, table, &assigned)?;
@@ -377,7 +393,7 @@ impl<'c> Change<'c> {
     }
 
     async fn delete(&self, delete: &Delete) -> Result<ResultSet> {
-        let table = find(self.catalog, &delete.table, Access::Delete)?;
+        let table = self.target(&delete.table, Access::Delete).await?;
         let alias = delete.alias.as_deref();
         let (search, needed) = self.statement().deleted(delete, table)?;
         let returned =
@@ -420,6 +436,7 @@ impl Parts {
     async fn next(&mut self, engine: &Engine) -> Option<Vec<Row>> {
         if std::mem::replace(&mut self.has_begun, true) {
             self.rest.as_slice().first()?;
+            leave_connection().await;
             tokio::task::yield_now().await;
         }
         engine.rows_changed.fetch_add(self.rest.len().min(WRITE_ROWS) as u64, Relaxed);

@@ -8,6 +8,7 @@ use super::session::Session;
 use super::transaction::{ReadOnlyTransaction, Transaction};
 use crate::query::Params;
 use crate::query::parsed::{Parsed, StatementKind};
+use crate::query::place::leave_connection;
 use crate::query::result::ResultSet;
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
@@ -111,6 +112,25 @@ impl Database {
         self.engine.parse(sql)
     }
 
+    /// Like [`parse`](Self::parse), for a server. A new text first leaves the thread of its
+    /// connection (Q11).
+    #[doc(hidden)]
+    pub async fn parse_for_server(&self, sql: &str) -> Result<Arc<Parsed>> {
+        if let Some(kept) = self.engine.kept(sql) {
+            return Ok(kept);
+        }
+        leave_connection().await;
+        self.parse(sql)
+    }
+
+    /// Leaves the thread of a connection, unless short plans for these values are kept (Q11).
+    #[doc(hidden)]
+    pub async fn leave_unless_short(&self, parsed: &Parsed, params: &Params) {
+        if !parsed.is_short(&self.schema.last(), params) {
+            leave_connection().await;
+        }
+    }
+
     /// Returns a statement's parameters, with the types that their places imply beside the
     /// `declared` ones.
     #[doc(hidden)]
@@ -120,9 +140,17 @@ impl Database {
         declared: &'a [Field],
     ) -> BoxFuture<'a, BTreeMap<String, Option<Type>>> {
         Box::pin(async move {
-            if let Ok(leased) = self.schema.enter().await
-                && let (types, true) = parameters::infer(parsed, leased.catalog(), declared)
+            let leased = self.schema.enter().await.map(|leased| leased.catalog().clone()).ok();
+            if let Some(types) =
+                leased.as_ref().and_then(|of| parsed.programs.inferred(of, declared))
             {
+                return types;
+            }
+            leave_connection().await;
+            if let Some(catalog) = leased
+                && let (types, true) = parameters::infer(parsed, &catalog, declared)
+            {
+                parsed.programs.keep_inferred(&catalog, declared, types.clone());
                 return types;
             }
             // The leased catalog may lack a table that another client has just created.

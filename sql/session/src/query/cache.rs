@@ -4,10 +4,11 @@ use super::program::Program;
 use crate::query::Params;
 use language::bind::{Declared, Parameters};
 use parking_lot::Mutex;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::Result;
 use tables::catalog::Catalog;
-use tables::{Error, ErrorKind, Prefix};
+use tables::{Error, ErrorKind, Field, Prefix, Type};
 use truetime::Timestamp;
 
 /// The most programs that a statement keeps. NULLs among its parameters give it several.
@@ -25,9 +26,22 @@ pub(crate) enum Part {
     ConflictValue(usize),
 }
 
-/// The entries, the oldest first.
+/// The parameters of a statement, with the types that their places imply.
+pub(crate) type Inferred = BTreeMap<String, Option<Type>>;
+
 #[derive(Default)]
-pub(crate) struct Cache(Mutex<Vec<Entry>>);
+pub(crate) struct Cache {
+    /// The oldest first.
+    entries: Mutex<Vec<Entry>>,
+    inference: Mutex<Option<Inference>>,
+}
+
+/// The latest types, and what they follow from.
+struct Inference {
+    schema: (Prefix, Timestamp),
+    declared: Vec<Field>,
+    types: Inferred,
+}
 
 struct Entry {
     part: Part,
@@ -38,6 +52,31 @@ struct Entry {
 }
 
 impl Cache {
+    /// Whether programs for this schema and these parameters are kept, and all are short (Q11).
+    pub(crate) fn is_short(&self, catalog: &Catalog, params: &Params, declared: &Declared) -> bool {
+        let entries = self.entries.lock();
+        let schema = (catalog.prefix, catalog.since);
+        let fits =
+            |entry: &&Entry| entry.schema == schema && entry.parameters.fit(params, declared);
+        let mut kept = entries.iter().filter(fits).peekable();
+        let is_short =
+            |program: &Arc<Program>| program.plan.is_short() && program.system.is_empty();
+        kept.peek().is_some() && kept.all(|entry| entry.program.as_ref().is_ok_and(is_short))
+    }
+
+    pub(crate) fn inferred(&self, catalog: &Catalog, declared: &[Field]) -> Option<Inferred> {
+        let kept = self.inference.lock();
+        let fits = |of: &&Inference| {
+            of.schema == (catalog.prefix, catalog.since) && of.declared == declared
+        };
+        kept.as_ref().filter(fits).map(|of| of.types.clone())
+    }
+
+    pub(crate) fn keep_inferred(&self, catalog: &Catalog, declared: &[Field], types: Inferred) {
+        let schema = (catalog.prefix, catalog.since);
+        *self.inference.lock() = Some(Inference { schema, declared: declared.to_vec(), types });
+    }
+
     pub(crate) fn get(
         &self,
         part: Part,
@@ -50,7 +89,7 @@ impl Cache {
         let fits = |entry: &&Entry| {
             (entry.part, entry.schema) == (part, schema) && entry.parameters.fit(params, declared)
         };
-        if let Some(entry) = self.0.lock().iter().find(fits) {
+        if let Some(entry) = self.entries.lock().iter().find(fits) {
             return entry.program.clone();
         }
         let parameters = Parameters::declared(params, declared);
@@ -59,7 +98,7 @@ impl Cache {
         // may have a new table, and the hint for a column must not reach a session with a role.
         let kind = program.as_ref().err().map(Error::kind);
         if !matches!(kind, Some(ErrorKind::UnknownTable | ErrorKind::UnknownColumn)) {
-            let mut entries = self.0.lock();
+            let mut entries = self.entries.lock();
             if entries.len() >= ENTRIES_MAX {
                 entries.remove(0);
             }

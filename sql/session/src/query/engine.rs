@@ -63,10 +63,15 @@ impl Engine {
         catalog.is_strict() || self.is_always_strict.load(Ordering::Relaxed)
     }
 
+    /// Returns a statement from the cache.
+    pub(crate) fn kept(&self, sql: &str) -> Option<Arc<Parsed>> {
+        self.parsed.lock().get(sql).cloned()
+    }
+
     /// Parses a statement, or returns it from the cache.
     pub(crate) fn parse(&self, sql: &str) -> Result<Arc<Parsed>> {
-        if let Some(known) = self.parsed.lock().get(sql) {
-            return Ok(known.clone());
+        if let Some(known) = self.kept(sql) {
+            return Ok(known);
         }
         let mut parsed =
             Parsed::with_index_check(sql, !self.skips_index_check.load(Ordering::Relaxed))?;

@@ -2,6 +2,7 @@
 
 use crate::parser::sequence::NEXT_VALUE;
 use crate::query::memory::Share;
+use crate::query::place::leave_connection;
 use crate::query::program::StatementContext;
 use engine::Host;
 use engine::sorter::Disk;
@@ -25,6 +26,8 @@ use txn::client::Snapshot;
 
 /// The most threads that one scan keeps busy.
 const WORKERS_MAX: usize = 8;
+/// A statement is not short once a read has returned this many bytes (Q11).
+const SHORT_READ_BYTES: usize = 256 << 10;
 
 pub(super) struct Transactional {
     reader: Reader,
@@ -79,17 +82,26 @@ impl Host for Transactional {
             // A read first yields, so that other reads can share its request. That yield wakes
             // another thread of the runtime. If no read can join, a poll without a waker avoids the
             // wake-up.
-            if !self.gathers_reads
-                && let Some(values) = read.as_mut().now_or_never()
-            {
-                return values;
+            let early = if self.gathers_reads { None } else { read.as_mut().now_or_never() };
+            let values = match early {
+                Some(values) => values?,
+                None => read.await?,
+            };
+            if values.iter().flatten().map(Value::len).sum::<usize>() > SHORT_READ_BYTES {
+                leave_connection().await;
             }
-            read.await
+            Ok(values)
         })
     }
 
     fn read<'a>(&'a self, read: &'a RangeRead, need: Need) -> BoxFuture<'a, Result<Page>> {
-        Box::pin(async move { self.reader(need).read_ranges(read).await })
+        Box::pin(async move {
+            let page = self.reader(need).read_ranges(read).await?;
+            if page.rows.bytes() > SHORT_READ_BYTES {
+                leave_connection().await;
+            }
+            Ok(page)
+        })
     }
 
     fn lock<'a>(&'a self, range: &'a KeyRange, need: Need) -> BoxFuture<'a, Result<()>> {
@@ -112,6 +124,7 @@ impl Host for Transactional {
 
     fn next_turn(&self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async {
+            leave_connection().await;
             match &self.ticket {
                 Some(ticket) => ticket.turn().await,
                 None => Ok(()),
@@ -138,6 +151,7 @@ impl Host for Transactional {
     ) -> BoxFuture<'a, Result<Vec<Key>>> {
         Box::pin(async move {
             let Reader::Snapshot(snapshot) = &self.reader else { return Ok(Vec::new()) };
+            leave_connection().await; // the tasks of the parts start beside the statement
             split_points(snapshot, range, parts).await
         })
     }

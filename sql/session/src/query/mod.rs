@@ -22,6 +22,7 @@ pub(crate) mod host;
 pub(crate) mod lines;
 pub(crate) mod memory;
 pub(crate) mod parsed;
+pub(crate) mod place;
 pub(crate) mod profile;
 pub(crate) mod program;
 pub mod result;

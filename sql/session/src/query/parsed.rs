@@ -55,7 +55,7 @@ pub struct Parsed {
     settings: Settings,
     /// The primary key range to which a partitioned change or query is restricted.
     pub(crate) within: Option<KeyRange>,
-    programs: Arc<Cache>,
+    pub(crate) programs: Arc<Cache>,
 }
 
 /// What a statement does with rows.
@@ -286,6 +286,11 @@ impl Parsed {
         }
         let call = stack::parsing(|| parser::stream::call(query))?;
         Ok(call.map(|(stream, arguments)| (stream, self.with_tree(arguments))))
+    }
+
+    /// Whether plans for this schema and these parameters are kept, and all are short (Q11).
+    pub(crate) fn is_short(&self, catalog: &Catalog, params: &Params) -> bool {
+        self.programs.is_short(catalog, params, &self.declared)
     }
 
     /// The text, as the user wrote it.

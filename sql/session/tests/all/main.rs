@@ -37,6 +37,7 @@ mod negative_zero;
 mod parameters;
 mod partitioned_dml;
 mod placement;
+mod places;
 #[cfg(feature = "plants")]
 mod plants;
 mod prepared_statements;
