@@ -14,7 +14,7 @@ pub enum Connection {
 }
 
 /// The result of a statement.
-pub(super) struct Answer {
+pub struct Answer {
     pub rows: Vec<Row>,
     /// The number of inserted, updated or deleted rows.
     pub changed: u64,
@@ -76,7 +76,8 @@ impl Connection {
         }
     }
 
-    async fn run(&mut self, sql: &'static str, params: &Params) -> Result<Answer, Error> {
+    /// Runs any statement.
+    pub async fn run(&mut self, sql: &'static str, params: &Params) -> Result<Answer, Error> {
         match self {
             Connection::Meridian(connection) => connection.run(sql, params).await,
             Connection::Postgres(connection) => connection.run(sql, params).await,

@@ -14,7 +14,7 @@ use super::load::each;
 use super::processor::ProcessorTime;
 use clap::Args;
 use client::{Database, Error, Params};
-pub use connection::{Connection, integer, text};
+pub use connection::{Answer, Connection, integer, text};
 use meridian_command::exit::Exit;
 use meridian_command::target::{Opened, Target};
 use sql::{Row, Value};

@@ -2,9 +2,9 @@
 //! the result of each statement is known.
 
 use crate::Random;
-use crate::backend::{Batch, Connection, Dataset};
+use crate::backend::{Answer, Batch, Dataset};
 use clap::ValueEnum;
-use client::{Error, params};
+use client::{Error, Params, params};
 use sql::{Row, Value};
 use std::sync::atomic::{AtomicI64, Ordering};
 
@@ -40,7 +40,8 @@ impl Statement {
         }
     }
 
-    fn sql(self) -> &'static str {
+    /// The text, which all measured systems accept.
+    pub fn sql(self) -> &'static str {
         match self {
             Statement::Select => "SELECT title, body FROM posts WHERE id = @id",
             Statement::Join => {
@@ -63,6 +64,26 @@ impl Statement {
     }
 }
 
+/// One run of a statement.
+pub struct Trial {
+    statement: Statement,
+    post: i64,
+    pub params: Params,
+    /// The rows of a query. Any other statement must change one row.
+    expected: Option<Vec<Row>>,
+}
+
+impl Trial {
+    /// Checks the result.
+    pub fn check(&self, answer: &Answer) -> Result<(), Error> {
+        if self.expected.as_ref().map_or(answer.changed == 1, |rows| *rows == answer.rows) {
+            return Ok(());
+        }
+        let (name, post) = (self.statement.name(), self.post);
+        Err(Error::internal(format!("`{name}` has a wrong result for post {post}")))
+    }
+}
+
 /// The size of the tables.
 #[derive(Clone, Copy)]
 pub struct Forum {
@@ -71,47 +92,36 @@ pub struct Forum {
 }
 
 impl Forum {
-    /// Runs a statement for a random post, and checks its result. `last_comment` is the greatest
-    /// key that any client has used in `comments`.
-    ///
-    /// # Errors
-    /// The statement fails, or its result is wrong.
-    pub async fn run(
+    /// Chooses a random post for a statement. `last_comment` is the greatest key that any client
+    /// has used in `comments`.
+    pub fn draw(
         self,
         statement: Statement,
-        connection: &mut Connection,
         random: &mut Random,
         last_comment: &AtomicI64,
-    ) -> Result<(), Error> {
+    ) -> Trial {
         let id = random.between(0, self.posts - 1);
         let author = self.author_of(id);
-        let sql = statement.sql();
         let (params, expected) = match statement {
-            Statement::Select => (params! { "id" => id }, vec![vec![name("post", id), body(id)]]),
+            Statement::Select => {
+                (params! { "id" => id }, Some(vec![vec![name("post", id), body(id)]]))
+            }
             Statement::Join => {
                 let team = self.team_of(author);
                 let row = vec![name("post", id), name("user", author), name("team", team)];
-                (params! { "id" => id }, vec![row])
+                (params! { "id" => id }, Some(vec![row]))
             }
-            Statement::Page => {
-                (params! { "topic" => id % TOPICS, "created" => created(id) }, page_before(id))
-            }
-            Statement::Update => {
-                return connection
-                    .change(1, sql, &params! { "id" => id, "author" => author })
-                    .await;
-            }
+            Statement::Page => (
+                params! { "topic" => id % TOPICS, "created" => created(id) },
+                Some(page_before(id)),
+            ),
+            Statement::Update => (params! { "id" => id, "author" => author }, None),
             Statement::Insert => {
                 let comment = last_comment.fetch_add(1, Ordering::Relaxed) + 1;
-                let params = params! { "comment" => comment, "id" => id, "body" => body(id) };
-                return connection.change(1, sql, &params).await;
+                (params! { "comment" => comment, "id" => id, "body" => body(id) }, None)
             }
         };
-        if connection.query(sql, &params).await? != expected {
-            let name = statement.name();
-            return Err(Error::internal(format!("`{name}` returned wrong rows for post {id}")));
-        }
-        Ok(())
+        Trial { statement, post: id, params, expected }
     }
 
     fn users(self) -> i64 {

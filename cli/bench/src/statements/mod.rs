@@ -2,6 +2,7 @@
 //! applications send.
 
 mod forum;
+mod sqlite;
 
 use super::backend::{Backend, Connection, Dataset, Flags, Store, integer};
 use super::results::{Files, Measurement, Results};
@@ -11,6 +12,7 @@ use client::{Error, Params};
 use forum::{Forum, Statement};
 use meridian_command::exit::Exit;
 use meridian_command::interrupt::{self, or_stopped};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
 use std::time::{Duration, Instant};
@@ -21,6 +23,10 @@ use tokio::task::JoinSet;
 pub struct Arguments {
     #[command(flatten)]
     backend: Flags,
+    /// Measure SQLite instead of a universe, with a file in this folder and a thread for each client.
+    #[arg(long, value_name = "DIR", group = "universe",
+          conflicts_with_all = ["replicas", "clock", "tls_cert", "tls_key", "tls_ca", "server_pid"])]
+    sqlite: Option<PathBuf>,
     /// Run this many clients at the same time; several numbers are measured one after another.
     #[arg(long, value_name = "N,N", default_value = "1", value_delimiter = ',',
           value_parser = value_parser!(u16).range(1..=4096))]
@@ -55,6 +61,9 @@ const HEADER: &str = "statement  clients  per second   p50 ms   p99 ms     cpu Â
 /// The database fails, a result is wrong, or Ctrl-C is pressed.
 pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     interrupt::install_handler();
+    if let Some(folder) = &arguments.sqlite {
+        return or_stopped(measure_sqlite(folder, &arguments)).await;
+    }
     let backend = arguments.backend.open().await?;
     let result = or_stopped(measure(&backend, &arguments)).await;
     backend.close();
@@ -62,17 +71,51 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
 }
 
 async fn measure(backend: &Backend, arguments: &Arguments) -> Result<(), Exit> {
-    let mut results = Results::begin(&arguments.files)?;
+    let results = Results::begin(&arguments.files)?;
     let forum = Forum { posts: arguments.rows };
     println!("{}", backend.headline().await?);
     println!("rows            {}", forum.origin());
     let store = backend.load(forum).await?;
+    let time_clients = async |statement, count| {
+        let clients = warm_up(&store, forum, statement, count).await.map_err(failed)?;
+        let start =
+            |until| clients.into_iter().map(|client| client.repeat(statement, until)).collect();
+        time(statement, arguments, start).await
+    };
+    report(results, arguments, time_clients).await
+}
+
+async fn measure_sqlite(folder: &Path, arguments: &Arguments) -> Result<(), Exit> {
+    let results = Results::begin(&arguments.files)?;
+    let forum = Forum { posts: arguments.rows };
+    println!("SQLite          {}", rusqlite::version());
+    println!("rows            {}", forum.origin());
+    let file = sqlite::File::load(folder, forum).map_err(failed)?;
+    let time_threads = async |statement, count| {
+        let start = |until| {
+            let mut tasks = Tasks::new();
+            for seed in 1..=u64::from(count) {
+                let file = file.clone();
+                tasks.spawn_blocking(move || file.repeat(statement, Random(seed), until));
+            }
+            tasks
+        };
+        time(statement, arguments, start).await
+    };
+    report(results, arguments, time_threads).await
+}
+
+/// Measures each statement with each number of clients.
+async fn report(
+    mut results: Results<'_>,
+    arguments: &Arguments,
+    measure: impl AsyncFn(Statement, u16) -> Result<Measurement, Exit>,
+) -> Result<(), Exit> {
     println!();
     println!("{HEADER}");
     for count in &arguments.clients {
         for statement in &arguments.statements {
-            let clients = warm_up(&store, forum, *statement, *count).await.map_err(failed)?;
-            let measured = time(clients, *statement, arguments).await?;
+            let measured = measure(*statement, *count).await?;
             println!("{}", line(&measured));
             results.add(measured);
         }
@@ -106,21 +149,21 @@ async fn warm_up(
     Ok(clients)
 }
 
-/// Lets the clients repeat the statement until the time is up.
+/// The clients of a measurement. Each returns its latencies.
+type Tasks = JoinSet<Result<Vec<Duration>, Error>>;
+
+/// Starts clients that repeat the statement until the time is up, and waits for them.
 async fn time(
-    clients: Vec<Client>,
     statement: Statement,
     arguments: &Arguments,
+    start: impl FnOnce(Instant) -> Tasks,
 ) -> Result<Measurement, Exit> {
-    let count = clients.len() as u16;
     let before = arguments.backend.processor_time()?;
     let began = Instant::now();
     let until = began + Duration::from_secs(u64::from(arguments.seconds));
     // If this future is dropped, the tasks are aborted.
-    let mut tasks = JoinSet::new();
-    for client in clients {
-        tasks.spawn(client.repeat(statement, until));
-    }
+    let mut tasks = start(until);
+    let count = tasks.len() as u16;
     let mut latencies = Vec::new();
     while let Some(ended) = tasks.join_next().await {
         latencies.extend(ended.map_err(Exit::failed)?.map_err(failed)?);
@@ -141,7 +184,8 @@ struct Client {
 
 impl Client {
     async fn run(&mut self, statement: Statement) -> Result<(), Error> {
-        self.forum.run(statement, &mut self.connection, &mut self.random, &self.last_comment).await
+        let trial = self.forum.draw(statement, &mut self.random, &self.last_comment);
+        trial.check(&self.connection.run(statement.sql(), &trial.params).await?)
     }
 
     /// Runs the statement at least once, and returns the latencies.

@@ -179,6 +179,7 @@ Examples:
   meridian bench statements --data ./universe
   meridian bench statements --data ./universe --rows 1000000 --statements join,page
   meridian bench statements --connect db1:7100,db2:7100 --clients 1,64
+  meridian bench statements --sqlite ./sqlite --clients 1,16
   meridian bench statements --postgres postgres://bench@127.0.0.1/postgres --server-pid 4242";
 
 pub const SUSTAIN: &str = "\
