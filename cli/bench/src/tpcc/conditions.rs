@@ -11,7 +11,8 @@ struct Condition {
     claim: &'static str,
     /// The table whose rows the claim describes.
     table: &'static str,
-    /// Returns the key of a row for which the claim is false, if there is one.
+    /// Returns the keys of the rows for which the claim is false. With a `LIMIT`, the planner would
+    /// expect an early end, and look up each row of a join by itself.
     query: &'static str,
 }
 
@@ -23,7 +24,7 @@ const CONDITIONS: [Condition; 12] = [
         query: "SELECT w_id FROM warehouse
                 LEFT JOIN (SELECT d_w_id, SUM(d_ytd) AS paid FROM district GROUP BY d_w_id) AS d
                   ON d_w_id = w_id
-                WHERE w_ytd <> COALESCE(paid, 0) LIMIT 1",
+                WHERE w_ytd <> COALESCE(paid, 0)",
     },
     Condition {
         claim: "d_next_o_id follows the last order, and the last new order if there is one",
@@ -36,14 +37,13 @@ const CONDITIONS: [Condition; 12] = [
                 LEFT JOIN (SELECT no_w_id, no_d_id, MAX(no_o_id) AS last_waiting
                            FROM new_order GROUP BY no_w_id, no_d_id) AS n
                   ON no_w_id = d_w_id AND no_d_id = d_id
-                WHERE d_next_o_id - 1 <> COALESCE(last_order, 0) OR d_next_o_id - 1 <> last_waiting
-                LIMIT 1",
+                WHERE d_next_o_id - 1 <> COALESCE(last_order, 0) OR d_next_o_id - 1 <> last_waiting",
     },
     Condition {
         claim: "the numbers of the new orders have no gap",
         table: "district",
         query: "SELECT no_w_id, no_d_id FROM new_order GROUP BY no_w_id, no_d_id
-                HAVING MAX(no_o_id) - MIN(no_o_id) + 1 <> COUNT(*) LIMIT 1",
+                HAVING MAX(no_o_id) - MIN(no_o_id) + 1 <> COUNT(*)",
     },
     Condition {
         claim: "the sum of o_ol_cnt is the number of order lines",
@@ -54,14 +54,14 @@ const CONDITIONS: [Condition; 12] = [
                 LEFT JOIN (SELECT ol_w_id, ol_d_id, COUNT(*) AS line_count
                            FROM order_line GROUP BY ol_w_id, ol_d_id) AS l
                   ON ol_w_id = o_w_id AND ol_d_id = o_d_id
-                WHERE expected <> COALESCE(line_count, 0) LIMIT 1",
+                WHERE expected <> COALESCE(line_count, 0)",
     },
     Condition {
         claim: "an order has no carrier exactly if it is a new order",
         table: "orders",
         query: "SELECT o_w_id, o_d_id, o_id FROM orders
                 LEFT JOIN new_order ON no_w_id = o_w_id AND no_d_id = o_d_id AND no_o_id = o_id
-                WHERE (o_carrier_id IS NULL) = (no_o_id IS NULL) LIMIT 1",
+                WHERE (o_carrier_id IS NULL) = (no_o_id IS NULL)",
     },
     Condition {
         claim: "o_ol_cnt is the number of order lines",
@@ -70,14 +70,14 @@ const CONDITIONS: [Condition; 12] = [
                 LEFT JOIN (SELECT ol_w_id, ol_d_id, ol_o_id, COUNT(*) AS line_count
                            FROM order_line GROUP BY ol_w_id, ol_d_id, ol_o_id) AS l
                   ON ol_w_id = o_w_id AND ol_d_id = o_d_id AND ol_o_id = o_id
-                WHERE o_ol_cnt <> COALESCE(line_count, 0) LIMIT 1",
+                WHERE o_ol_cnt <> COALESCE(line_count, 0)",
     },
     Condition {
         claim: "a line has a delivery date exactly if its order has a carrier",
         table: "order_line",
         query: "SELECT ol_w_id, ol_d_id, ol_o_id, ol_number FROM order_line
                 JOIN orders ON o_w_id = ol_w_id AND o_d_id = ol_d_id AND o_id = ol_o_id
-                WHERE (ol_delivery_d IS NULL) <> (o_carrier_id IS NULL) LIMIT 1",
+                WHERE (ol_delivery_d IS NULL) <> (o_carrier_id IS NULL)",
     },
     Condition {
         claim: "w_ytd is the sum of the payments",
@@ -85,7 +85,7 @@ const CONDITIONS: [Condition; 12] = [
         query: "SELECT w_id FROM warehouse
                 LEFT JOIN (SELECT h_w_id, SUM(h_amount) AS paid FROM history GROUP BY h_w_id) AS h
                   ON h_w_id = w_id
-                WHERE w_ytd <> COALESCE(paid, 0) LIMIT 1",
+                WHERE w_ytd <> COALESCE(paid, 0)",
     },
     Condition {
         claim: "d_ytd is the sum of the payments",
@@ -94,7 +94,7 @@ const CONDITIONS: [Condition; 12] = [
                 LEFT JOIN (SELECT h_w_id, h_d_id, SUM(h_amount) AS paid
                            FROM history GROUP BY h_w_id, h_d_id) AS h
                   ON h_w_id = d_w_id AND h_d_id = d_id
-                WHERE d_ytd <> COALESCE(paid, 0) LIMIT 1",
+                WHERE d_ytd <> COALESCE(paid, 0)",
     },
     Condition {
         claim: "c_balance is the amount of the delivered lines minus the payments",
@@ -107,7 +107,7 @@ const CONDITIONS: [Condition; 12] = [
                 LEFT JOIN (SELECT h_c_w_id, h_c_d_id, h_c_id, SUM(h_amount) AS paid
                            FROM history GROUP BY h_c_w_id, h_c_d_id, h_c_id) AS h
                   ON h_c_w_id = c_w_id AND h_c_d_id = c_d_id AND h_c_id = c_id
-                WHERE c_balance <> COALESCE(billed, 0) - COALESCE(paid, 0) LIMIT 1",
+                WHERE c_balance <> COALESCE(billed, 0) - COALESCE(paid, 0)",
     },
     // TPC-C states this condition for the initial rows. Here it also counts the deliveries.
     Condition {
@@ -122,8 +122,7 @@ const CONDITIONS: [Condition; 12] = [
                 LEFT JOIN (SELECT no_w_id, no_d_id, COUNT(*) AS waiting
                            FROM new_order GROUP BY no_w_id, no_d_id) AS n
                   ON no_w_id = c_w_id AND no_d_id = c_d_id
-                WHERE COALESCE(entered, 0) - COALESCE(waiting, 0) <> deliveries + @delivered
-                LIMIT 1",
+                WHERE COALESCE(entered, 0) - COALESCE(waiting, 0) <> deliveries + @delivered",
     },
     Condition {
         claim: "c_balance plus c_ytd_payment is the amount of the delivered lines",
@@ -133,7 +132,7 @@ const CONDITIONS: [Condition; 12] = [
                            JOIN orders ON o_w_id = ol_w_id AND o_d_id = ol_d_id AND o_id = ol_o_id
                            WHERE ol_delivery_d IS NOT NULL GROUP BY o_w_id, o_d_id, o_c_id) AS o
                   ON o_w_id = c_w_id AND o_d_id = c_d_id AND o_c_id = c_id
-                WHERE c_balance + c_ytd_payment <> COALESCE(billed, 0) LIMIT 1",
+                WHERE c_balance + c_ytd_payment <> COALESCE(billed, 0)",
     },
 ];
 
