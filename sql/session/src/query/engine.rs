@@ -4,24 +4,22 @@ use super::ambient::Ambient;
 use super::memory::Memory;
 use super::parsed::Parsed;
 use super::statistics::Samples;
+use super::texts::Texts;
 use crate::system::activity::Activity;
 use parking_lot::Mutex;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use tables::Result;
 use tables::catalog::Catalog;
 use txn::client::Client;
 
-/// The maximum number of parsed statements to cache, and the maximum length of a cached statement
-/// in bytes.
-const PARSED_MAX: usize = 1_024;
+/// The maximum length of a cached statement in bytes.
 const PARSED_BYTES_MAX: usize = 4_096;
 
 pub(crate) struct Engine {
     pub(crate) ambient: Arc<Ambient>,
     pub(crate) memory: Arc<Memory>,
-    parsed: Mutex<BTreeMap<String, Arc<Parsed>>>,
+    parsed: Mutex<Texts<Arc<Parsed>>>,
     pub(crate) samples: Samples,
     pub(crate) activity: Arc<Activity>,
     pub(crate) admission: Arc<super::admission::Admission>,
@@ -42,7 +40,7 @@ impl Engine {
             ambient: Arc::new(Ambient::new(simulated)?),
             memory,
             admission: Arc::default(),
-            parsed: Mutex::default(),
+            parsed: Mutex::new(Texts::new()),
             samples: Samples::default(),
             activity: Arc::default(),
             rows_read: Arc::default(),
@@ -55,7 +53,7 @@ impl Engine {
     /// Puts all databases into strict mode.
     pub(crate) fn make_strict(&self) {
         self.is_always_strict.store(true, Ordering::Relaxed);
-        self.parsed.lock().clear();
+        *self.parsed.lock() = Texts::new();
     }
 
     /// Whether the database with this catalog is in strict mode.
@@ -65,7 +63,7 @@ impl Engine {
 
     /// Returns a statement from the cache.
     pub(crate) fn kept(&self, sql: &str) -> Option<Arc<Parsed>> {
-        self.parsed.lock().get(sql).cloned()
+        self.parsed.lock().get(sql)
     }
 
     /// Parses a statement, or returns it from the cache.
@@ -78,11 +76,7 @@ impl Engine {
         parsed.is_always_strict = self.is_always_strict.load(Ordering::Relaxed);
         let parsed = Arc::new(parsed);
         if sql.len() <= PARSED_BYTES_MAX && parsed.is_repeatable() {
-            let mut all = self.parsed.lock();
-            if all.len() >= PARSED_MAX {
-                all.clear();
-            }
-            all.insert(sql.to_owned(), parsed.clone());
+            self.parsed.lock().insert(sql, parsed.clone());
         }
         Ok(parsed)
     }

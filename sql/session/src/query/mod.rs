@@ -29,6 +29,7 @@ pub mod result;
 pub(crate) mod stack;
 mod statistics;
 pub(crate) mod stored;
+mod texts;
 pub(crate) mod uses;
 
 use std::collections::BTreeMap;
