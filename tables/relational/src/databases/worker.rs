@@ -22,6 +22,9 @@ const LOOK_EVERY: Duration = Duration::from_secs(5);
 /// The number of job searches between two runs of the row deletion policies, which amounts to one
 /// hour. The first run follows the first search.
 const LOOKS_PER_EXPIRY: u32 = 720;
+/// Each read costs an idle universe of one node a sync (L10). While that has no work, only one of
+/// this many searches takes place.
+const IDLE_STRIDE: u32 = 4;
 
 /// How often in a row a task must fail before its error is reported. A change of leader can make a
 /// task fail once or twice.
@@ -74,7 +77,12 @@ impl Databases {
     pub async fn work(&self, report: Report<'_>) {
         let mut seen = BTreeMap::new();
         let mut failures = Failures { report, before: BTreeMap::new(), now: BTreeMap::new() };
+        let mut is_idle = false;
         for look in (0..LOOKS_PER_EXPIRY).cycle() {
+            if is_idle && !look.is_multiple_of(IDLE_STRIDE) {
+                self.client.pause(LOOK_EVERY).await;
+                continue;
+            }
             match self.look(&seen, &mut failures).await {
                 Ok(now) => seen = now,
                 Err(error) => failures.add("list the databases", &error),
@@ -85,6 +93,9 @@ impl Databases {
             if let Err(error) = claim::expire(&self.client).await {
                 failures.add("delete the records of old jobs", &error);
             }
+            is_idle = failures.now.is_empty()
+                && seen.values().all(|seen| !seen.has_work)
+                && self.client.router().nodes().len() == 1;
             failures.end_search();
             if look == 0
                 && let Err(error) = self.expire_batches().await
