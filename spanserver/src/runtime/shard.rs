@@ -70,7 +70,7 @@ pub(super) struct Workers {
     pub versions: Sender<version_writer::Job>,
 }
 
-/// Who steps a shard.
+/// The kind of thread that steps a shard.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stepper {
     /// A thread of the node.

@@ -35,7 +35,7 @@ impl Reach {
         }
     }
 
-    /// Takes a shared lock whose writers may wait for the disk.
+    /// Takes a shared lock. Its writers may wait for the disk.
     pub fn lock<T>(self, lock: &RwLock<T>) -> Result<RwLockReadGuard<'_, T>, Stop> {
         match self {
             Reach::Memory => lock.try_read().ok_or(Stop::OutOfReach),
@@ -56,7 +56,7 @@ impl Reach {
 }
 
 impl Stop {
-    /// Returns what has stopped a cursor, unless that is the end of the data.
+    /// Returns the error of a cursor that has stopped before the end of the data.
     pub fn check(cursor: &Cursor<'_>, group: GroupId) -> Result<(), Stop> {
         if cursor.status().is_err_and(|error| error.kind() == ErrorKind::Incomplete) {
             return if has_fault(Fault::IncompleteIsAbsent) {

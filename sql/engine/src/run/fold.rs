@@ -41,7 +41,7 @@ pub(super) enum Folding {
 /// The rows that one row of a batch stands for.
 pub(super) struct Group {
     pub rows: u32,
-    /// What they add to each call.
+    /// Their total for each call.
     pub totals: Vec<Subtotal>,
 }
 
