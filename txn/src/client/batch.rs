@@ -18,7 +18,7 @@ use proto::request::Versioned;
 use proto::{Error, Key};
 use std::collections::BTreeMap;
 use std::future::Future;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::task::Poll;
 
 /// Per-message limits on the number of keys and their total size in bytes. The size limit applies
@@ -37,7 +37,25 @@ type Gathered = Arc<Mutex<Option<Vec<Key>>>>;
 
 struct Batch {
     keys: Gathered,
-    answer: Shared<BoxFuture<'static, Result<Arc<Values>, Error>>>,
+    /// Sends the keys when it is first polled. It moves to `shared` if several reads wait for it.
+    answer: Mutex<Option<Answer>>,
+    shared: OnceLock<Shared<Answer>>,
+}
+
+type Answer = BoxFuture<'static, Result<Arc<Values>, Error>>;
+
+impl Batch {
+    /// A shared future wakes its own task when it ends, and a runtime then wakes another thread.
+    /// So a lone read does not share.
+    async fn values(self: Arc<Batch>) -> Result<Arc<Values>, Error> {
+        let take = |batch: &Batch| batch.answer.lock().take().expect("only one read takes it");
+        let batch = match Arc::try_unwrap(self) {
+            Ok(alone) if alone.shared.get().is_none() => return take(&alone).await,
+            Ok(last) => Arc::new(last),
+            Err(batch) => batch,
+        };
+        batch.shared.get_or_init(|| take(&batch).shared()).clone().await
+    }
 }
 
 impl<To> Default for Batches<To> {
@@ -60,7 +78,7 @@ impl<To: Ord> Batches<To> {
         let count = keys.len();
         let (batch, first) = self.join(to, keys, send);
         turn().await;
-        let values = batch.answer.clone().await?;
+        let values = batch.values().await?;
         Ok(values[first..first + count].to_vec())
     }
 
@@ -81,8 +99,9 @@ impl<To: Ord> Batches<To> {
             return (batch.clone(), first);
         }
         let keys = Arc::new(Mutex::new(Some(keys)));
-        let answer = answer(keys.clone(), send).boxed().shared();
-        let batch = Arc::new(Batch { keys, answer });
+        let answer = answer(keys.clone(), send).boxed();
+        let batch =
+            Arc::new(Batch { keys, answer: Mutex::new(Some(answer)), shared: OnceLock::new() });
         open.insert(to, Arc::downgrade(&batch));
         (batch, 0)
     }
