@@ -152,7 +152,7 @@ bench: ## benchmarks, with the release profile
 	@$(ENV) && cargo bench --locked
 
 # MERIDIAN names another binary to measure.
-peers: ## Meridian beside etcd and PostgreSQL; writes a table into docs/internals/performance.md
+peers: ## Meridian beside etcd, PostgreSQL and SQLite; writes the figures of the manual and the README
 	@[ -n "$(MERIDIAN)" ] || $(MAKE) release
 	@scripts/peers.sh "$(or $(MERIDIAN),$(TARGET)/release/meridian)"
 

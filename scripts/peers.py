@@ -1,4 +1,4 @@
-"""Measures Meridian beside etcd, PostgreSQL and Google's emulator of Cloud Spanner.
+"""Measures Meridian beside etcd, PostgreSQL, SQLite and Google's emulator of Cloud Spanner.
 
 Called by peers.sh, which finds or installs the programs. All servers run on the loopback interface, in
 a temporary folder, and end with this script. Standard library only.
@@ -25,6 +25,10 @@ import tempfile
 import textwrap
 import time
 import urllib.request
+
+sys.dont_write_bytecode = True
+import peers_summary
+from peers_summary import BEGIN
 
 # The rows of the table: the work, and its name in the results of Meridian and of the other program.
 # A name is a program, an operation and a number of clients.
@@ -54,6 +58,9 @@ EMULATOR_ROWS = [
 # The statements of `meridian bench statements`.
 STATEMENTS = {"select": "`SELECT` by key", "join": "key join of three tables", "page": "page by index",
               "update": "`UPDATE` by key with a condition", "insert": "`INSERT`"}
+SQLITE_CLIENTS = (1, 16)
+SQLITE_ROWS = [(f"embedded {text}, {clients} client{'s' * (clients > 1)}", (work, clients), ("SQLite", work, clients))
+               for work, text in STATEMENTS.items() for clients in SQLITE_CLIENTS]
 TPCC_CLIENTS = (1, 8)
 TPCC_REPLICATED = ["--warehouses", 4, "--clients", 16]
 
@@ -62,6 +69,9 @@ ROWS_READ = 10_000
 CLIENTS = (1, 64)
 FLIGHTS = ["airlines", "airports", "planes", "weather", "flights"]
 SCHEMA = "examples/flights/schema.sql"
+# A run for this document also writes the chart and the README's figures.
+DOCUMENT = pathlib.Path("docs/internals/performance.md")
+CHART, README = pathlib.Path("docs/images/peers.svg"), pathlib.Path("README.md")
 # Types of GoogleSQL in PostgreSQL.
 TYPES = {"STRING(MAX)": "text", "STRING": "varchar", "INT64": "bigint", "FLOAT64": "double precision",
          "TIMESTAMP": "timestamptz"}
@@ -82,7 +92,6 @@ SELECT id, value FROM bench_reads WHERE id = :id;
 POSTGRES_INSERT = "INSERT INTO bench_rows (value) VALUES (:value);"
 # A server that does not answer within this time has failed.
 SECONDS_TO_START = 60
-BEGIN, END = "<!-- peers: begin -->", "<!-- peers: end -->"
 
 
 def say(text):
@@ -439,6 +448,19 @@ def side_by_side(speeds, postgres, *workload):
     return row
 
 
+# -------------------------------------------------------------------------------------------- SQLite
+
+
+def compare_sqlite(speeds: Speeds) -> None:
+    """Runs prepared statements in an embedded universe and in SQLite, in turn."""
+    options = speeds.options
+    workload = ["statements", "--rows", options.rows, "--seconds", options.seconds,
+                "--clients", ",".join(map(str, SQLITE_CLIENTS))]
+    for _ in range(options.rounds):
+        speeds.bench("Meridian", *workload, "--data", speeds.folder / "beside-sqlite")
+        speeds.bench("SQLite", *workload, "--sqlite", speeds.folder / "sqlite")
+
+
 # ------------------------------------------------------------------------------------------ emulator
 
 
@@ -485,6 +507,18 @@ def table(rows, speeds):
     return lines
 
 
+def summarize(speeds: Speeds) -> None:
+    """Writes the chart, and the README's figures."""
+    def ratio(ours: tuple[str, int], theirs: tuple[str, str, int]) -> float:
+        return speeds.median("Meridian", *ours)[0] / speeds.median(*theirs)[0]
+    ratios = [(f"{work}: {theirs[0]}", ratio(ours, theirs)) for work, ours, theirs in ROWS + SQLITE_ROWS]
+    CHART.write_text(peers_summary.chart(ratios))
+    inserts, reads = ("INSERT", 64), ("strong", 64)
+    peers_summary.replace(README, peers_summary.headline(
+        speeds.median("Meridian", *inserts)[0], ratio(inserts, ("PostgreSQL", *inserts)),
+        speeds.median("Meridian", *reads)[0], ratio(reads, ("etcd", "linearizable", 64))))
+
+
 def quoted(settings):
     return ", ".join(f"`{name} = {value}`" for name, value in settings.items())
 
@@ -505,7 +539,8 @@ def versions(options):
         "a folder opened by the client.",
         f"- etcd {etcd}: three servers with default settings.",
         f"- PostgreSQL {postgres}: {settings}. A commit waits for one of two standbys.",
-        "- With replicas, the workload derived from TPC-C has 4 warehouses, and is serializable in both.",
+        "- SQLite: `journal_mode = WAL`, `synchronous = FULL`, and a thread for each client.",
+        "- With replicas, the workload derived from TPC-C has 4 warehouses of full size, and is serializable in both.",
         "- For the queries, both databases have an index on `lineitem (l_partkey, l_suppkey)`.",
         f"- Values of {VALUE_BYTES:,} bytes. Each figure is the median of {options.rounds} rounds of "
         f"{options.seconds} s: operations per second, and the median latency.",
@@ -568,12 +603,18 @@ def measure(servers, options):
         lines += [*compare_processor_time(servers, speeds), ""]
     else:
         lines += ["Processor time was not compared, because that needs Linux.", ""]
+    say("SQLite")
+    compare_sqlite(speeds)
+    lines += [*table(SQLITE_ROWS, speeds), ""]
     if emulator := find_emulator():
         say("Google's emulator of Cloud Spanner")
         compare_emulators(servers, speeds, emulator)
         lines += [*table(EMULATOR_ROWS, speeds), ""]
     else:
         lines += ["Google's emulator of Cloud Spanner (`gateway_main`) was not installed.", ""]
+    if options.document == DOCUMENT:
+        summarize(speeds)
+        lines = [f"![The ratios of operations per second, as bars](../images/{CHART.name})", "", *lines]
     return lines + about
 
 
@@ -601,7 +642,7 @@ def main():
     parser.add_argument("--rows", type=int, default=100_000)
     parser.add_argument("--warehouses", type=int, default=2)
     parser.add_argument("--flights", default="examples/flights")
-    parser.add_argument("--document", type=pathlib.Path, default="docs/internals/performance.md")
+    parser.add_argument("--document", type=pathlib.Path, default=DOCUMENT)
     parser.add_argument("--only-queries", action="store_true", help="print them, and keep the document")
     parser.add_argument("--only-writes", action="store_true", help="print them, and keep the document")
     options = parser.parse_args()
@@ -620,9 +661,7 @@ def main():
     print("\n".join(lines))
     if options.only_queries or options.only_writes:
         return
-    before, rest = options.document.read_text().split(BEGIN)
-    after = rest.split(END)[1]
-    options.document.write_text("\n".join([before + BEGIN, "", *lines, "", END + after]))
+    peers_summary.replace(options.document, lines)
 
 
 if __name__ == "__main__":
