@@ -76,11 +76,13 @@ pub struct Trial {
 impl Trial {
     /// Checks the result.
     pub fn check(&self, answer: &Answer) -> Result<(), Error> {
-        if self.expected.as_ref().map_or(answer.changed == 1, |rows| *rows == answer.rows) {
-            return Ok(());
-        }
+        let fault = match &self.expected {
+            Some(rows) if *rows != answer.rows => "returned wrong rows",
+            None if answer.changed != 1 => "did not change exactly one row",
+            _ => return Ok(()),
+        };
         let (name, post) = (self.statement.name(), self.post);
-        Err(Error::internal(format!("`{name}` has a wrong result for post {post}")))
+        Err(Error::internal(format!("`{name}` {fault} for post {post}")))
     }
 }
 
