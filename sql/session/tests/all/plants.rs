@@ -65,9 +65,11 @@ async fn a_run_catches_a_false_order() {
     let script = "CREATE TABLE t (id INT64) PRIMARY KEY (id); INSERT INTO t VALUES (NULL), (1)";
     run_script(&mut session, script).await;
     plant_in_thread(Some(Fault::ScanRunsForward));
-    let answer =
-        result_text(&mut session, "SELECT COUNT(id) FROM (SELECT id FROM t ORDER BY id DESC)")
-            .await;
+    let answer = result_text(
+        &mut session,
+        "SELECT COUNT(id) FROM (SELECT id FROM t ORDER BY id DESC LIMIT 9)",
+    )
+    .await;
     plant_in_thread(None);
     assert!(answer.contains("a plan wrongly claims that rows are sorted"), "{answer}");
 }
