@@ -105,7 +105,7 @@ impl History {
 
 /// The key of a version, as a cursor over all versions returns it.
 #[derive(Clone, Copy)]
-pub struct Entry<'c> {
+pub(crate) struct Entry<'c> {
     /// The row's key, with the prefix of its tablet.
     pub key: &'c [u8],
     /// Compaction may have set this to zero, if it is below the horizon.
