@@ -29,7 +29,7 @@ pub(crate) struct Bodies {
     total: u32,
 }
 
-/// Marks a gRPC request whose body is short, and not compressed (Q11).
+/// Marks a gRPC request with a short, uncompressed body (Q11).
 #[derive(Clone, Copy)]
 pub(crate) struct Short;
 

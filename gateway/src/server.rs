@@ -191,8 +191,8 @@ async fn log_request(request: Request, next: Next) -> Response {
     response
 }
 
-/// Runs a call with SQL on the runtime for statements, and the tasks that it starts too. One with a
-/// short body moves there by itself, if it must ([`work`]).
+/// Runs a call with SQL, and its tasks, on the runtime for statements. A call with a short body
+/// begins on its connection instead, and moves later if it must ([`work`]).
 async fn run_statements_apart(
     State(runtime): State<Option<Handle>>,
     request: Request,

@@ -20,7 +20,7 @@ pub(super) struct Totals<'r> {
     index: BTreeMap<Vec<u8>, usize>,
     groups: Vec<Group>,
     bytes: usize,
-    /// The identity of the latest row, and what it adds to each total.
+    /// The group key of the latest row, and its term for each total.
     identity: Vec<u8>,
     terms: Vec<Term>,
 }

@@ -12,7 +12,7 @@ use txn::server::RequestId;
 
 const G: GroupId = GroupId(1);
 
-/// One server, whose syncs end when the test says so.
+/// One server. The test decides when its syncs end.
 struct Alone {
     server: Server,
     engine: Memory,

@@ -189,7 +189,7 @@ impl Run {
         Some((source, Chain::below(node)?))
     }
 
-    /// Returns the rows of a node above a scan whose share has totals.
+    /// Runs the steps up to `node` on rows that servers have folded.
     pub(super) fn grouped_rows<'r>(
         &'r self,
         node: &'r Node,
@@ -235,8 +235,8 @@ impl Source<'_> {
             && !matches!(self.access_path, AccessPath::Rows(_))
     }
 
-    /// The reduction for the scan's pages. `inexact` has the slots whose tests are missing from the
-    /// filter, or admit more than their conditions do.
+    /// The reduction for the scan's pages. The filter does not fully check the conditions on the
+    /// slots in `inexact`.
     pub(super) fn reduction(
         &self,
         folding: Option<&Folding>,

@@ -90,7 +90,7 @@ impl Drop for Held {
 }
 
 impl Run {
-    /// Returns the scan by whose parts the rows of a node can be computed.
+    /// Returns the scan below a node, if the node can run on parts of that scan.
     pub(super) fn divisible<'r>(
         &'r self,
         node: &'r Node,
@@ -104,7 +104,7 @@ impl Run {
         self.plan.settings.has(Rule::Parts) && self.host.workers() > 1
     }
 
-    /// Returns the long scan at a snapshot whose rows all stream to a node. Random numbers and
+    /// Returns the long snapshot scan that streams all its rows to a node. Random numbers and
     /// sequences follow the rows one by one, so a volatile statement has none.
     pub(super) fn long_scan<'r>(
         &'r self,

@@ -161,7 +161,7 @@ impl<'r> Cursor<'r> {
         }
     }
 
-    /// Continues a scan whose first page was full.
+    /// Continues a scan after a full first page.
     pub fn of_share(
         source: Source<'r>,
         spans: Vec<Span>,

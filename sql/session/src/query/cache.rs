@@ -36,7 +36,7 @@ pub(crate) struct Cache {
     inference: Mutex<Option<Inference>>,
 }
 
-/// The latest types, and what they follow from.
+/// The types that were last inferred, with their schema and declarations.
 struct Inference {
     schema: (Prefix, Timestamp),
     declared: Vec<Field>,
