@@ -5,7 +5,6 @@ use proto::control::RangeUsage;
 use proto::{GroupId, KeyRange};
 use spanserver::Server;
 use spanserver::runtime::Node;
-use spanserver::storage::key_behind;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -169,9 +168,7 @@ impl GroupUsage {
             let middle = match known {
                 Some(known) => known.middle.clone(),
                 None if bytes < MIDDLE_FROM_BYTES => None,
-                None => key_behind(&range, bytes / 2, bytes / PRECISION, |part| {
-                    node.range_bytes(group, part)
-                }),
+                None => node.key_behind(group, &range, bytes / 2, bytes / PRECISION),
             };
             let age = |at: &Timestamp| now.micros().saturating_sub(at.micros()) / 1_000;
             let writes = usage.writes.iter().rev().filter(|(_, key)| range.contains(key));

@@ -15,7 +15,7 @@ use crossbeam::channel::{self, Receiver, Sender};
 use parking_lot::{Mutex, RwLock};
 use proto::operation::Call;
 use proto::request::{GroupStatus, Reply};
-use proto::{Error, GroupId, KeyRange, NodeId};
+use proto::{Error, GroupId, Key, KeyRange, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
@@ -369,6 +369,19 @@ impl Node {
     pub fn range_bytes(&self, group: GroupId, range: &KeyRange) -> u64 {
         let engine = self.shared.engine.lock().clone();
         engine.map_or(0, |engine| engine.range_bytes(group, range))
+    }
+
+    /// See [`Engine::key_behind`]. Blocks while it reads.
+    #[doc(hidden)]
+    pub fn key_behind(
+        &self,
+        group: GroupId,
+        range: &KeyRange,
+        bytes: u64,
+        error: u64,
+    ) -> Option<Key> {
+        let engine = self.shared.engine.lock().clone()?;
+        engine.key_behind(group, range, bytes, error)
     }
 
     /// Compacts the whole disk, which removes all versions that the groups' horizons have passed.

@@ -491,6 +491,13 @@ pub trait Engine: Send + Sync {
     /// are included until they are compacted. Versions in dropped ranges are not included.
     fn range_bytes(&self, group: GroupId, range: &KeyRange) -> u64;
 
+    /// Finds a key about `bytes` bytes into a range, as [`key_behind`] does with
+    /// [`range_bytes`](Self::range_bytes).
+    #[doc(hidden)]
+    fn key_behind(&self, group: GroupId, range: &KeyRange, bytes: u64, error: u64) -> Option<Key> {
+        key_behind(range, bytes, error, |part| self.range_bytes(group, part))
+    }
+
     /// Keys that cut a range into parts of about the same size, in ascending order. There are at
     /// most `parts` parts, and fewer if the range is small. The keys need not belong to existing
     /// rows.

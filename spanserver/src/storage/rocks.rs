@@ -531,6 +531,15 @@ impl Engine for Rocks {
         size::of(&self.db, &parts)
     }
 
+    fn key_behind(&self, group: GroupId, range: &KeyRange, bytes: u64, error: u64) -> Option<Key> {
+        let parts = |range: &KeyRange| self.tablets.read().parts(group, range);
+        let in_memory = size::InMemory::of(&self.db, &parts(range));
+        cut::key_behind(range, bytes, error, |part| {
+            let parts = parts(part);
+            size::in_files(&self.db, &parts) + in_memory.bytes(&parts)
+        })
+    }
+
     fn cuts(&self, group: GroupId, range: &KeyRange, parts: usize) -> Vec<Key> {
         cut::keys(range, parts, |part| {
             let parts = self.tablets.read().parts(group, part);

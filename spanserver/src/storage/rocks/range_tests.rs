@@ -3,6 +3,7 @@
 use super::tests::{G, put};
 use super::*;
 use crate::storage::WriteOp;
+use crate::storage::key_behind;
 
 fn range(start: &'static str, end: &'static str) -> KeyRange {
     KeyRange { start: Key::from(start), end: Key::from(end) }
@@ -176,6 +177,13 @@ fn sizes_count_files_too() {
         let half = engine.range_bytes(G, &half);
         assert!((1_800_000..2_300_000).contains(&all), "{all}");
         assert!((800_000..1_200_000).contains(&half), "{half}");
+        let upper =
+            KeyRange { start: Key::copy_from_slice(&500u16.to_be_bytes()), end: Key::new() };
+        for range in [KeyRange::all(), upper] {
+            let by_parts = key_behind(&range, half, all / 50, |part| engine.range_bytes(G, part));
+            assert!(by_parts.is_some());
+            assert_eq!(engine.key_behind(G, &range, half, all / 50), by_parts);
+        }
         engine.settle(true);
     }
     let cuts = engine.cuts(G, &KeyRange::all(), 2);
