@@ -6,6 +6,7 @@ use proto::claim::Columns;
 use proto::keys::{Span, Value};
 use proto::plant::{Fault, has_fault};
 use proto::{Error, Key, KeyRange, stamp};
+use std::collections::btree_map::Entry;
 use truetime::Timestamp;
 
 /// A buffered write.
@@ -55,8 +56,8 @@ impl State {
         )))
     }
 
-    /// Sets or removes the buffered write for a key. Returns the previous one.
-    fn replace(&mut self, key: &Key, write: Option<Buffered>) -> Option<Buffered> {
+    /// Sets or removes the buffered write for a key.
+    fn replace(&mut self, key: &Key, write: Option<Buffered>) {
         let bytes = |write: &Option<Buffered>| write.as_ref().map_or(0, |of| size(key, &of.value));
         self.written_bytes += bytes(&write);
         let before = match write {
@@ -64,7 +65,6 @@ impl State {
             None => self.writes.remove(key),
         };
         self.written_bytes -= bytes(&before);
-        before
     }
 
     /// Buffers a write, replacing any earlier write to the same key.
@@ -72,13 +72,23 @@ impl State {
         self.unknown.extend(write.unknown(&key));
         self.isolated.iter_mut().for_each(|isolated| isolated.note_write(&key));
         write.position = self.undo.len();
-        if let Some(before) = self.writes.get(&key) {
-            write.is_new |= before.is_new;
-            if let Some((_, columns)) = &mut write.changed {
-                *columns = *columns | before.changed.map_or(Columns::ALL, |(_, earlier)| earlier);
+        self.written_bytes += size(&key, &write.value);
+        let before = match self.writes.entry(key.clone()) {
+            Entry::Vacant(place) => {
+                place.insert(write);
+                None
             }
-        }
-        let before = self.replace(&key, Some(write));
+            Entry::Occupied(mut place) => {
+                let before = place.get();
+                self.written_bytes -= size(&key, &before.value);
+                write.is_new |= before.is_new;
+                if let Some((_, columns)) = &mut write.changed {
+                    *columns =
+                        *columns | before.changed.map_or(Columns::ALL, |(_, earlier)| earlier);
+                }
+                Some(place.insert(write))
+            }
+        };
         self.undo.push((key, before));
     }
 
