@@ -215,6 +215,27 @@ impl Column {
         precision.check(&value).map(|()| value)
     }
 
+    /// Whether the column's rules certainly accept a value, and leave it unchanged.
+    #[inline]
+    pub(crate) fn takes_as_given(&self, value: &Value) -> bool {
+        self.unchecked.is_none()
+            && self.precision.is_none()
+            && match (value, &self.data_type) {
+                (Value::Null, _) => !self.not_null,
+                (Value::Timestamp(at), Type::Timestamp) => {
+                    at.nanos == 0 && *value != Value::PENDING_COMMIT_TIMESTAMP
+                }
+                (Value::String(text), Type::String(Some(max))) => text.len() <= *max as usize,
+                (Value::Bool(_), Type::Bool)
+                | (Value::Int64(_), Type::Int64)
+                | (Value::Float64(_), Type::Float64)
+                | (Value::Numeric(_), Type::Numeric)
+                | (Value::Date(_), Type::Date)
+                | (Value::String(_), Type::String(None)) => true,
+                _ => false,
+            }
+    }
+
     /// The name, and the synonym if there is one.
     pub(crate) fn names(&self) -> impl Iterator<Item = &String> {
         std::iter::once(&self.name).chain(&self.synonym)

@@ -11,7 +11,7 @@ use crate::catalog::formula::{Formulas, InZone};
 use crate::encoding::Prefix;
 use crate::encoding::key::{KeyLayout, Level};
 use crate::error::{Code, Error, ErrorKind, Result, nearest};
-use crate::value::{Row, Type, Value};
+use crate::value::{Row, Value};
 use proto::{Key, KeyRange};
 use serde::{Deserialize, Serialize};
 use std::any::Any;
@@ -327,6 +327,9 @@ impl Table {
     /// # Errors
     /// The same as for [`check_row`](Self::check_row).
     pub fn check_value(&self, column: &Column, value: &mut Value) -> Result<()> {
+        if column.takes_as_given(value) {
+            return Ok(());
+        }
         self.check_rule(column, value)?;
         if column.unchecked.is_some() {
             self.check_new_rule(column, value)?;
@@ -337,22 +340,7 @@ impl Table {
     /// Whether [`check_row`](Self::check_row) would certainly accept a row and leave it unchanged.
     pub(crate) fn takes_as_given(&self, row: &[Value]) -> bool {
         let fits = |(column, value): (&Column, &Value)| {
-            column.generated.is_none()
-                && column.unchecked.is_none()
-                && column.precision.is_none()
-                && match (value, &column.data_type) {
-                    (Value::Null, _) => !column.not_null,
-                    (Value::Timestamp(at), Type::Timestamp) => {
-                        at.nanos == 0 && *value != Value::PENDING_COMMIT_TIMESTAMP
-                    }
-                    (Value::Bool(_), Type::Bool)
-                    | (Value::Int64(_), Type::Int64)
-                    | (Value::Float64(_), Type::Float64)
-                    | (Value::Numeric(_), Type::Numeric)
-                    | (Value::Date(_), Type::Date)
-                    | (Value::String(_), Type::String(None)) => true,
-                    _ => false,
-                }
+            column.generated.is_none() && column.takes_as_given(value)
         };
         row.len() == self.columns().len() && self.columns().iter().zip(row).all(fits)
     }

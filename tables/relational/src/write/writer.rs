@@ -24,6 +24,7 @@ use proto::Key;
 use proto::claim::{Claim, Columns, Need};
 use proto::plant::{Fault, has_fault};
 use proto::request::LockMode;
+use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use truetime::Timestamp;
@@ -560,7 +561,7 @@ impl<'t> Writer<'t> {
     }
 
     /// Checks that every row's parent exists, with one read per parent.
-    async fn check_parents(&self, table: &Table, rows: &[Keyed]) -> Result<()> {
+    async fn check_parents(&self, table: &Table, rows: &[(Key, impl Borrow<Row>)]) -> Result<()> {
         let parent = self.catalog.parent(table).filter(|_| !table.definition().is_loose);
         let Some(parent) = parent else { return Ok(()) };
         let mut parents: BTreeMap<&[u8], &Row> = BTreeMap::new();
@@ -569,7 +570,7 @@ impl<'t> Writer<'t> {
                 .layout()
                 .parent_key(key)
                 .ok_or_else(|| Error::internal("an interleaved key has a parent's prefix"))?;
-            parents.entry(above).or_insert(row);
+            parents.entry(above).or_insert(row.borrow());
         }
         let keys: Vec<Key> = parents.keys().map(|key| Key::copy_from_slice(key)).collect();
         let reader = self.txn.claiming(Claim::reader(parent.path().id(), Columns::NONE));

@@ -43,8 +43,7 @@ impl Writer<'_> {
     ) -> Result<bool> {
         let is_plain = columns.iter().copied().eq(0..table.columns().len())
             && table.definition().checks.is_empty()
-            && !table.is_watched()
-            && self.catalog.parent(table).is_none();
+            && !table.is_watched();
         if !is_plain || !rows.iter().all(|row| table.takes_as_given(row)) {
             return Ok(false);
         }
@@ -53,7 +52,9 @@ impl Writer<'_> {
         if !keys.is_sorted_by(|one, next| one < next) || !self.is_vacant(table, &keys).await? {
             return Ok(false);
         }
-        for (key, row) in keys.into_iter().zip(rows) {
+        let rows: Vec<(Key, &Row)> = keys.into_iter().zip(rows.iter().copied()).collect();
+        self.check_parents(table, &rows).await?;
+        for (key, row) in rows {
             self.put(table, key, None, row)?;
         }
         Ok(true)
