@@ -94,12 +94,9 @@ impl Spool {
     }
 
     /// Sends the rows in batches. Rows get their numbers if the table has gained a column for them.
-    pub fn send(mut self, columns: &Columns, cut: Cut, sender: &Sender) -> Result<(), Error> {
+    pub fn send(self, columns: &Columns, cut: Cut, sender: &Sender) -> Result<(), Error> {
         let numbered = columns.targets.iter().position(|of| of.omitted == Omitted::RowNumber);
-        for shape in &mut self.shapes {
-            let lacking = numbered.filter(|column| !shape.written.contains(column));
-            Arc::make_mut(shape).written.extend(lacking);
-        }
+        let shapes = Vec::from_iter(self.shapes.iter().map(|given| Shape::of(given, numbered)));
         let (rows_max, bytes_max, is_sorted) = match cut {
             Cut::Rows(rows) => (rows, usize::MAX, false),
             Cut::Sorted { rows, bytes } => (rows, bytes, true),
@@ -116,7 +113,7 @@ impl Spool {
             {
                 bytes += key.len() + record.len();
                 number += 1;
-                rows.push(decode(record, number, &self.shapes, columns).map_err(damaged)?);
+                rows.push(decode(record, number, &shapes, columns).map_err(damaged)?);
                 sorted.advance()?;
             }
             if rows.is_empty() {
@@ -128,28 +125,44 @@ impl Spool {
     }
 }
 
+/// The columns of rows that are sent. They have the table's order, so that the writer need not copy
+/// the rows.
+struct Shape {
+    matched: Arc<Matched>,
+    /// For each value of a record, its position in the row.
+    places: Vec<usize>,
+}
+
+impl Shape {
+    fn of(given: &Matched, numbered: Option<usize>) -> Shape {
+        let mut matched = given.clone();
+        matched.written.extend(numbered.filter(|column| !given.written.contains(column)));
+        matched.written.sort_unstable();
+        let place = |column: &usize| matched.written.partition_point(|other| other < column);
+        Shape { places: given.written.iter().map(place).collect(), matched: Arc::new(matched) }
+    }
+}
+
 fn decode(
     record: &[u8],
     number: i64,
-    shapes: &[Arc<Matched>],
+    shapes: &[Shape],
     columns: &Columns,
 ) -> postcard::Result<FileRow> {
     let ((line, shape, count), mut rest) =
         postcard::take_from_bytes::<(u64, usize, usize)>(record)?;
-    let matched = shapes[shape].clone();
-    // A row that was decoded as a whole would have no room for its number.
-    let mut values = Row::with_capacity(matched.written.len());
-    values.resize_with(count, || Value::Int64(0));
-    for value in &mut values {
-        match (rest, value) {
+    let Shape { matched, places } = &shapes[shape];
+    // The value that the record lacks is the row's number.
+    let mut values = Row::from_iter(matched.written.iter().map(|_| Value::Int64(number)));
+    for place in &places[..count] {
+        match (rest, &mut values[*place]) {
             ([SMALL, a, b, c, d, behind @ ..], Value::Int64(number)) => {
                 (*number, rest) = (i32::from_le_bytes([*a, *b, *c, *d]).into(), behind);
             }
             (_, value) => ((_, *value), rest) = postcard::take_from_bytes::<(u8, Value)>(rest)?,
         }
     }
-    values.resize(matched.written.len(), Value::Int64(number));
-    Ok(FileRow::new(line, String::new(), matched, values, columns))
+    Ok(FileRow::new(line, String::new(), matched.clone(), values, columns))
 }
 
 fn damaged(error: postcard::Error) -> Error {
@@ -164,4 +177,34 @@ pub fn failure(error: Error) -> ReadError {
         std::env::temp_dir().display(),
         error.message()
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::columns::Target;
+    use sql::Type;
+
+    #[test]
+    fn rows_leave_with_the_columns_in_the_order_of_the_table() {
+        let mut targets = Vec::from_iter(["a", "b", "c", "d"].map(|n| Target::new(n, Type::Int64)));
+        targets[1].omitted = Omitted::RowNumber;
+        let columns = Columns { table: "t".into(), targets, key: vec![1], map: Vec::new() };
+        let shape = |written: &[usize]| {
+            Arc::new(Matched { written: written.to_vec(), ..Matched::default() })
+        };
+        let [large, small] = [Value::Int64(1 << 40), Value::Int64(-7)];
+        let mut spool = Spool::new(1 << 10);
+        spool
+            .push(b"y", 1, &shape(&[3, 0, 2]), &[large.clone(), Value::Null, small.clone()])
+            .unwrap();
+        spool.push(b"x", 2, &shape(&[2, 1]), std::slice::from_ref(&large)).unwrap();
+        let mut batches = spool.start(Arc::new(columns), Cut::Rows(9));
+        let rows = batches.blocking_recv().unwrap().ok().unwrap().rows;
+        let found =
+            Vec::from_iter(rows.into_iter().map(|row| (row.matched.written.clone(), row.values)));
+        let first = (vec![1, 2], vec![Value::Int64(1), large.clone()]);
+        let second = (vec![0, 1, 2, 3], vec![Value::Null, Value::Int64(2), small, large]);
+        assert_eq!(found, [first, second]);
+    }
 }
