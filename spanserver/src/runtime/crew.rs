@@ -35,7 +35,7 @@ pub(super) struct Crew {
     plan: Plan,
     threads: Vec<JoinHandle<()>>,
     log: Arc<Mailbox<log_writer::Job>>,
-    reads: Sender<reader::Job>,
+    reads: Arc<Mailbox<reader::Job>>,
     versions: Sender<version_writer::Job>,
 }
 
@@ -55,7 +55,7 @@ impl Crew {
         };
         let servers = (0..shards).map(recover).collect::<Result<Vec<_>, _>>()?;
         let log = Arc::new(Mailbox::default());
-        let (reads, read_jobs) = channel::unbounded();
+        let reads = Arc::new(Mailbox::default());
         let (versions, version_jobs) = channel::unbounded();
         let (house, compactions) = channel::bounded(1);
         shared.long_writes.store(0, Ordering::Relaxed);
@@ -67,7 +67,7 @@ impl Crew {
             housekeeper::start(shared.clone(), engine.clone(), compactions, plan.collect_every),
         ];
         for _ in 0..plan.readers.max(1) {
-            threads.push(reader::start(shared.clone(), engine.clone(), read_jobs.clone()));
+            threads.push(reader::start(shared.clone(), engine.clone(), reads.clone()));
         }
         for (index, server) in servers.into_iter().enumerate() {
             let workers =
@@ -87,7 +87,7 @@ impl Crew {
         let _ = self.versions.send(version_writer::Job::Stop);
         shared.house.lock().take();
         for _ in &self.threads {
-            let _ = self.reads.send(reader::Job::Stop);
+            self.reads.send(reader::Job::Stop);
         }
         for thread in self.threads {
             let _ = thread.join();

@@ -1,4 +1,4 @@
-//! A queue for one thread. Unlike with a channel, that thread can wait without taking anything, so
+//! A queue for threads. Unlike with a channel, a thread can wait without taking anything, so
 //! an empty mailbox means that no event is on its way to a step (P16). It never polls.
 
 use parking_lot::{Condvar, Mutex};
@@ -58,6 +58,17 @@ impl<T> Mailbox<T> {
         let waited = self.bell.wait_while_for(&mut state, is_quiet, limit);
         state.is_rung = false;
         !waited.timed_out()
+    }
+
+    /// Waits for an item, and removes it. Several threads may do so.
+    pub fn next(&self) -> T {
+        let mut state = self.state.lock();
+        loop {
+            match state.items.pop_front() {
+                Some(item) => return item,
+                None => self.bell.wait(&mut state),
+            }
+        }
     }
 
     /// Removes the first items, at most `count`.

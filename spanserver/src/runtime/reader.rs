@@ -1,12 +1,12 @@
 //! Threads for long reads, so that a scan does not delay commits.
 
+use super::mailbox::Mailbox;
 use super::node::Shared;
 use super::shard::{ShardEvent, Stepper};
 use super::spawn;
 use crate::Input;
 use crate::storage::Engine;
 use crate::storage::reads::{execute, execute_scan};
-use crossbeam::channel::Receiver;
 use proto::GroupId;
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -21,17 +21,17 @@ pub(super) enum Job {
 pub(super) fn start(
     shared: Arc<Shared>,
     engine: Arc<dyn Engine>,
-    jobs: Receiver<Job>,
+    jobs: Arc<Mailbox<Job>>,
 ) -> JoinHandle<()> {
     let name = format!("{}-reader", shared.node);
     spawn(name, move || {
         loop {
-            let (group, tag, found) = match jobs.recv() {
-                Ok(Job::Read { group, job }) => (group, job.tag, execute(&*engine, group, &job)),
-                Ok(Job::Scan { group, scan }) => {
+            let (group, tag, found) = match jobs.next() {
+                Job::Read { group, job } => (group, job.tag, execute(&*engine, group, &job)),
+                Job::Scan { group, scan } => {
                     (group, scan.tag, execute_scan(&*engine, group, &scan))
                 }
-                Ok(Job::Stop) | Err(_) => return,
+                Job::Stop => return,
             };
             let done = match found {
                 Ok(found) => Input::ReadDone { group, tag, found },

@@ -66,7 +66,7 @@ impl ShardEvent {
 /// The threads to which a shard hands work.
 pub(super) struct Workers {
     pub log: Arc<Mailbox<log_writer::Job>>,
-    pub reads: Sender<reader::Job>,
+    pub reads: Arc<Mailbox<reader::Job>>,
     pub versions: Sender<version_writer::Job>,
 }
 
@@ -428,7 +428,7 @@ impl Shard {
             self.engine.follow_writes(now.latest());
         }
         self.shared.count_hand_off();
-        let _ = self.workers.reads.send(reader::Job::Read { group, job: Box::new(job) });
+        self.workers.reads.send(reader::Job::Read { group, job: Box::new(job) });
         None
     }
 
@@ -438,7 +438,7 @@ impl Shard {
             return self.finish_read(group, scan.tag, found, reply);
         }
         self.shared.count_hand_off();
-        let _ = self.workers.reads.send(reader::Job::Scan { group, scan: Box::new(scan) });
+        self.workers.reads.send(reader::Job::Scan { group, scan: Box::new(scan) });
         None
     }
 
