@@ -12,6 +12,9 @@ use truetime::{ClockError, Interval, TrueTime};
 use txn::client::ClientClock;
 use txn::client::network::{Network, Sent};
 
+/// A time that is shorter than the time-outs of a request.
+const NEAR: Duration = Duration::from_millis(100);
+
 /// Sends requests to the nodes of this process.
 pub struct InProcess {
     nodes: BTreeMap<NodeId, Arc<Node>>,
@@ -54,12 +57,23 @@ impl Network for InProcess {
 /// A client clock backed by Tokio timers.
 pub struct TokioClock {
     clock: TrueTime,
+    /// The task of [`keep_a_near_timer`](Self::keep_a_near_timer) has a clone.
+    near_timer: Arc<()>,
 }
 
 impl TokioClock {
     /// Creates a client clock. `clock` may, but need not, belong to a server in this process (T6).
     pub fn new(clock: TrueTime) -> TokioClock {
-        TokioClock { clock }
+        TokioClock { clock, near_timer: Arc::default() }
+    }
+
+    /// Tokio wakes a thread for each timer that becomes the earliest. The time-outs of a request
+    /// are cancelled with its answer, so those of the next one would do that again.
+    fn keep_a_near_timer(&self) {
+        if Arc::strong_count(&self.near_timer) == 1 {
+            let running = self.near_timer.clone();
+            tokio::spawn(tokio::time::sleep(NEAR).map(move |()| drop(running)));
+        }
     }
 }
 
@@ -69,6 +83,9 @@ impl ClientClock for TokioClock {
     }
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
+        if duration > NEAR {
+            self.keep_a_near_timer();
+        }
         tokio::time::sleep(duration).boxed()
     }
 }
@@ -76,4 +93,22 @@ impl ClientClock for TokioClock {
 /// The error returned for requests while the clock has no bound (T5).
 pub(super) fn unavailable(error: &ClockError) -> Error {
     Error::ClockUnavailable { reason: error.to_string() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn time_outs_share_one_near_timer() {
+        let clock = TokioClock::new(TrueTime::new(truetime::providers::Local::default()));
+        let tasks = || tokio::runtime::Handle::current().metrics().num_alive_tasks();
+        for _ in 0..2 {
+            clock.sleep(NEAR).await;
+            assert_eq!(tasks(), 0);
+            let time_outs = Vec::from_iter((0..100).map(|_| clock.sleep(2 * NEAR)));
+            assert_eq!(tasks(), 1);
+            futures::future::join_all(time_outs).await;
+        }
+    }
 }
