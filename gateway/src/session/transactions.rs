@@ -14,6 +14,7 @@
 //! `Rollback` succeeds only if the transaction can no longer commit. It cancels a commit that still
 //! waits (X24), and otherwise waits for the commit's outcome.
 
+mod later;
 pub(crate) mod outcomes;
 
 use crate::ambient::Ambient;
@@ -23,6 +24,7 @@ use crate::registry::Registry;
 use crate::session::answers::{Answer, Answers, Change};
 use bytes::Bytes;
 use futures::future::join;
+use later::Later;
 use parking_lot::Mutex;
 use proto::request::{Age, Outcome};
 use sql::internal::Parsed;
@@ -53,6 +55,9 @@ const IDLE_MAX_UNMARKED: Duration = Duration::from_secs(9);
 const FIRST_REPEATED_FOR: Duration = Duration::from_secs(10);
 /// Interval between keep-alives.
 const KEEP_ALIVE: Duration = Duration::from_secs(3);
+/// A transaction gets its keep-alive task after at most this time. Most end before, and so wake no
+/// other thread.
+const TASK_AFTER: Duration = Duration::from_millis(100);
 /// Once `KNOWN_MAX` transactions are tracked, each new transaction evicts one that has ended.
 const KNOWN_MAX: usize = 20_000;
 /// How long commit results are kept, and the maximum number kept. Clients retry a commit if its
@@ -73,6 +78,7 @@ pub(crate) struct Transactions {
     /// The last transaction of each regular session.
     last: Mutex<BTreeMap<String, u64>>,
     commits: Arc<Commits>,
+    later: Arc<Later>,
 }
 
 /// The results of recent commits and their databases, keyed by transaction number.
@@ -105,6 +111,7 @@ pub(crate) struct OpenTransaction {
     last_use: Mutex<Timestamp>,
     keep_alive: Mutex<Option<AbortHandle>>,
     commits: Arc<Commits>,
+    later: Arc<Later>,
 }
 
 /// A transaction's state. Only one request can use it at a time.
@@ -148,6 +155,7 @@ impl Transactions {
             known: Mutex::default(),
             last: Mutex::default(),
             commits: Arc::default(),
+            later: Arc::default(),
         }
     }
 
@@ -228,6 +236,7 @@ impl Transactions {
             last_use: Mutex::new(began),
             keep_alive: Mutex::default(),
             commits: self.commits.clone(),
+            later: self.later.clone(),
         });
         open.start_keep_alive(&transaction);
         open
@@ -361,14 +370,20 @@ impl OpenTransaction {
         TransactionGuard { turn, open: self.clone() }
     }
 
-    /// Starts the transaction's keep-alive task, and stops the previous one.
-    fn start_keep_alive(self: &Arc<Self>, transaction: &Transaction) {
-        let yielding = transaction.yield_to_schema_changes();
-        let task =
-            tokio::spawn(join(keep_alive(self.ambient.clone(), Arc::downgrade(self)), yielding));
-        if let Some(earlier) = self.keep_alive.lock().replace(task.abort_handle()) {
-            earlier.abort();
-        }
+    /// Soon starts the keep-alive task and stops the previous one, unless the transaction has ended.
+    fn start_keep_alive(self: &Arc<Self>, attempt: &Transaction) {
+        let (ambient, weak, attempt) =
+            (self.ambient.clone(), Arc::downgrade(self), attempt.clone());
+        self.later.run(async move { ambient.sleep(TASK_AFTER).await }, move || {
+            let Some(open) = weak.upgrade().filter(|open| open.alive.lock().is_some()) else {
+                return;
+            };
+            let yielding = attempt.yield_to_schema_changes();
+            let task = tokio::spawn(join(keep_alive(open.ambient.clone(), weak), yielding));
+            if let Some(earlier) = open.keep_alive.lock().replace(task.abort_handle()) {
+                earlier.abort();
+            }
+        });
     }
 
     /// The age of an aborted transaction.
