@@ -6,8 +6,10 @@ use axum::extract::Request;
 /// The kind of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CallKind {
-    /// Plans or runs SQL, which can occupy a thread for any length of time.
+    /// Runs SQL, which can occupy a thread for any length of time.
     Statement,
+    /// `PartitionQuery`, which plans SQL.
+    Partition,
     /// `Commit` or `Rollback`.
     End,
     /// `BatchWrite`, which commits while it answers.
@@ -24,9 +26,8 @@ impl CallKind {
         let grpc = request.uri().path().strip_prefix("/google.spanner.v1.Spanner/");
         let call = grpc.map(str::to_owned).or_else(|| rest::session_verb(request));
         match call.map(|call| call.to_ascii_lowercase()).as_deref() {
-            Some("executesql" | "executestreamingsql" | "executebatchdml" | "partitionquery") => {
-                CallKind::Statement
-            }
+            Some("executesql" | "executestreamingsql" | "executebatchdml") => CallKind::Statement,
+            Some("partitionquery") => CallKind::Partition,
             Some("commit" | "rollback") => CallKind::End,
             Some("batchwrite") => CallKind::BatchWrite,
             Some(_) => CallKind::Session,

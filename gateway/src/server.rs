@@ -133,15 +133,17 @@ impl Gateway {
             .add_service(service!(DatabaseAdminServer, self))
             .add_service(service!(InstanceAdminServer, self))
             .add_service(service!(OperationsServer, self));
-        // A request passes the layers from the last to the first.
-        let router = routes
-            .into_axum_router()
-            .layer(from_fn_with_state(self.statements.clone(), run_statements_apart))
-            .layer(from_fn_with_state(self.bodies.clone(), bodies::reserve))
-            .layer(from_fn_with_state(self.stop.clone(), stop::guard))
-            .layer(from_fn_with_state(Arc::new(self.clone()), users::guard))
-            .layer(from_fn_with_state(Arc::new(self.clone()), web_pages::guard))
-            .layer(from_fn(deadline::enforce));
+        // A request passes the layers in this order. As separate layers of the router, each would
+        // copy all later ones for each request.
+        let gateway = Arc::new(self.clone());
+        let router = routes.into_axum_router().layer((
+            from_fn(deadline::enforce),
+            from_fn_with_state(gateway.clone(), web_pages::guard),
+            from_fn_with_state(gateway, users::guard),
+            from_fn_with_state(self.stop.clone(), stop::guard),
+            from_fn_with_state(self.bodies.clone(), bodies::reserve),
+            from_fn_with_state(self.statements.clone(), run_statements_apart),
+        ));
         let router = if self.logs_requests { router.layer(from_fn(log_request)) } else { router };
         let routes = Routes::from(with_refusals::<C::ConnectInfo>(router, refusal));
         let served = tonic::transport::Server::builder()
@@ -198,9 +200,10 @@ async fn run_statements_apart(
     request: Request,
     next: Next,
 ) -> Response {
-    let can_move = request.extensions().get::<bodies::Short>().is_some()
-        && request.uri().path().starts_with("/google.spanner.v1.Spanner/Execute");
-    let is_apart = |_: &Handle| !can_move && CallKind::of(&request) == CallKind::Statement;
+    let is_apart = |_: &Handle| match CallKind::of(&request) {
+        CallKind::Statement => request.extensions().get::<bodies::Short>().is_none(),
+        kind => kind == CallKind::Partition,
+    };
     let Some(runtime) = runtime.filter(is_apart) else {
         return next.run(request).await;
     };

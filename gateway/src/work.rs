@@ -41,7 +41,8 @@ impl<T: Send + 'static> Work<T> {
         statements: Option<&Handle>,
         work: impl Future<Output = Answer<T>> + Send + 'static,
     ) -> Work<T> {
-        let work = AssertUnwindSafe(work)
+        // The future has up to 26 KiB, and each wrapper would copy it.
+        let work = AssertUnwindSafe(work.boxed())
             .catch_unwind()
             .map(|done| done.unwrap_or_else(|_| Err(failed())));
         Work {

@@ -38,11 +38,12 @@ type Reply<T> = Result<Response<T>, Status>;
 impl Gateway {
     /// Runs `work` to completion, even if the client stops waiting, so that it leaves its transaction
     /// in order. A statement within it ends earlier; see [`caller`].
-    pub(crate) async fn to_the_end<T: Send + 'static>(
+    pub(crate) fn to_the_end<T: Send + 'static>(
         &self,
         work: impl Future<Output = Result<T, Status>> + Send + 'static,
-    ) -> Reply<T> {
-        Work::new(self.statements.as_ref(), work).finish().await.map(Response::new)
+    ) -> impl Future<Output = Reply<T>> {
+        let work = Work::new(self.statements.as_ref(), work);
+        async { work.finish().await.map(Response::new) }
     }
 
     /// Checks the database and the role of a new session. Also returns the database's prefix.

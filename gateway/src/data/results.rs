@@ -154,7 +154,7 @@ where
     Fut: Future<Output = Result<(), Status>> + Send + 'static,
 {
     let (sender, receiver) = mpsc::channel(AHEAD);
-    let (work, ambient) = (work(sender.clone()), gateway.ambient.clone());
+    let (work, ambient) = (Box::pin(work(sender.clone())), gateway.ambient.clone());
     let whole = async move {
         // Send an error after a panic too. If the stream simply ended, the client would mistake the
         // rows so far for the whole result.
