@@ -487,7 +487,8 @@ impl Shared {
             _ => None,
         };
         let call = self.inner.router.call_replicas(group, body, strong_at, self.limits);
-        let Some(reply) = call.await? else { return Ok(None) };
+        // Without the box, each caller would copy 4 KiB several times.
+        let Some(reply) = Box::pin(call).await? else { return Ok(None) };
         let ReplyBody::Snapshot { at: served, found } = reply.body else {
             return Err(unexpected(&reply.body));
         };

@@ -252,15 +252,17 @@ impl Session {
             Box::pin(self.database.check_rights(parsed)).await?;
         }
         match ast {
-            Ast::Batch(command) => self.batch_command(command).await,
+            Ast::Batch(command) => Box::pin(self.batch_command(command)).await,
             // The timeout statements run at once, even in a batch.
             Ast::Session(
                 command @ (SessionCommand::SetTimeout(_) | SessionCommand::ShowTimeout),
-            ) => self.session_command(command).await,
+            ) => Box::pin(self.session_command(command)).await,
             _ if self.in_batch() => Box::pin(self.add_to_batch(parsed)).await,
-            Ast::Session(command) => self.session_command(command).await,
-            Ast::Schema(SchemaCommand::ShowJobs) => show::jobs(&self.database.schema).await,
-            Ast::Schema(SchemaCommand::CancelJob(job)) => self.cancel_job(job).await,
+            Ast::Session(command) => Box::pin(self.session_command(command)).await,
+            Ast::Schema(SchemaCommand::ShowJobs) => {
+                Box::pin(show::jobs(&self.database.schema)).await
+            }
+            Ast::Schema(SchemaCommand::CancelJob(job)) => Box::pin(self.cancel_job(job)).await,
             Ast::Schema(SchemaCommand::Analyze) => {
                 Box::pin(self.database.analyze()).await?;
                 Ok(ResultSet::done(Command::Analyze))
@@ -276,9 +278,9 @@ impl Session {
             {
                 Box::pin(self.truncate(parsed, params)).await
             }
-            Ast::Schema(_) => self.change_schema(parsed).await,
-            Ast::Database(command) => self.database_command(command).await,
-            Ast::Placement(command) => self.placement_command(command, params).await,
+            Ast::Schema(_) => Box::pin(self.change_schema(parsed)).await,
+            Ast::Database(command) => Box::pin(self.database_command(command)).await,
+            Ast::Placement(command) => Box::pin(self.placement_command(command, params)).await,
             Ast::User(command) => {
                 self.check_idle()?;
                 Box::pin(users::run(&self.database, command)).await

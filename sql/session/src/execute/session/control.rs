@@ -37,7 +37,7 @@ impl Session {
         match &self.state {
             State::Idle => Box::pin(self.autocommit(parsed, params)).await,
             State::ReadWrite(transaction, _) => {
-                let result = transaction.run_any(parsed, params).await;
+                let result = Box::pin(transaction.run_any(parsed, params)).await;
                 self.fail_on_abort(result).await
             }
             State::ReadOnly(transaction) => {
@@ -85,7 +85,7 @@ impl Session {
                 txn.run_any(parsed, params).await
             })
         });
-        let (result, receipt) = run.await?;
+        let (result, receipt) = Box::pin(run).await?;
         self.has_committed(receipt.clone());
         Ok(result.committed(receipt))
     }
