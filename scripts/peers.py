@@ -496,7 +496,7 @@ def table(rows, speeds):
     """The rows as a table in Markdown."""
     def cell(speed):
         per_second, p50_ms = speed
-        latency = f"{p50_ms:,.0f} ms" if p50_ms >= 100 else f"{p50_ms:.2f} ms"
+        latency = f"{p50_ms:,.0f} ms" if p50_ms >= 100 else f"{p50_ms:.{2 if p50_ms >= 0.1 else 3}f} ms"
         return latency if per_second < 10 else f"{per_second:,.0f}/s, {latency}"
     lines = ["| work | Meridian | beside it | ratio |", "|---|---|---|---|"]
     for work, ours, theirs in rows:
