@@ -47,15 +47,16 @@ fn change_and_dump(
 ) -> (String, String) {
     let change = match step % 4 {
         0 => format!(
-            "CREATE TABLE t{step} (id INT64) PRIMARY KEY (id); INSERT INTO t{step} VALUES (1), (2)"
+            "CREATE TABLE IF NOT EXISTS t{step} (id INT64) PRIMARY KEY (id);
+            INSERT OR IGNORE INTO t{step} VALUES (1), (2)"
         ),
-        1 => format!("ALTER TABLE t{} ADD COLUMN n INT64 DEFAULT ({step})", step - 1),
+        1 => format!("ALTER TABLE t{} ADD COLUMN IF NOT EXISTS n INT64 DEFAULT ({step})", step - 1),
         2 => format!(
             "MOVE DIRECTORY bench_recorded ('{}') TO GROUP {}",
             ["AA", "DL", "UA", "WN"][rng.random_range(0..4)],
             rng.random_range(1..3)
         ),
-        _ => format!("DROP TABLE t{}", step - 3),
+        _ => format!("DROP TABLE IF EXISTS t{}", step - 3),
     };
     insist(cluster, &change);
     let dump =

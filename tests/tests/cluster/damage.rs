@@ -15,8 +15,9 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-const FILL: &str = "CREATE TABLE t (id INT64, s BYTES(MAX)) PRIMARY KEY (id);
-    INSERT INTO t SELECT n, SHA512(CAST(n AS STRING)) FROM UNNEST(GENERATE_ARRAY(1, 20000)) n";
+const FILL: &str = "CREATE TABLE IF NOT EXISTS t (id INT64, s BYTES(MAX)) PRIMARY KEY (id);
+    INSERT OR IGNORE INTO t
+    SELECT n, SHA512(CAST(n AS STRING)) FROM UNNEST(GENERATE_ARRAY(1, 20000)) n";
 const RIGHT_ROWS: &str = "SELECT COUNTIF(s = SHA512(CAST(id AS STRING))) AS n FROM t";
 
 /// Flips three bits of a database's largest table file, within these thousandths of its length.

@@ -18,7 +18,8 @@ use std::time::{Duration, Instant};
 /// The number of rows appended between checks.
 const APPENDED: u64 = 60_000;
 
-/// Runs statements, retrying on failure because a server may have just been killed.
+/// Runs statements, retrying on failure because a server may have just been killed. A failed
+/// attempt may have had an effect, so they must be safe to repeat.
 pub fn insist(cluster: &Cluster, statements: &str) -> String {
     let begun = Instant::now();
     loop {
@@ -28,6 +29,7 @@ pub fn insist(cluster: &Cluster, statements: &str) -> String {
         if ended.code == Some(0) {
             return ended.stdout;
         }
+        println!("an attempt has failed: {}", ended.stderr.trim_end());
         assert!(begun.elapsed() < PATIENCE, "{statements}: {ended:?}");
         sleep(LOOK_EVERY);
     }
@@ -154,7 +156,10 @@ fn nodes_come_and_go_under_load() {
 fn a_table_that_grows_at_its_end_is_cut_ahead() {
     let plan = Plan { flags: &["--split-rate", "20"], ..Plan::default() };
     let cluster = Cluster::start(plan);
-    insist(&cluster, "CREATE TABLE log (id INT64 NOT NULL, text STRING(MAX)) PRIMARY KEY (id);");
+    insist(
+        &cluster,
+        "CREATE TABLE IF NOT EXISTS log (id INT64 NOT NULL, text STRING(MAX)) PRIMARY KEY (id);",
+    );
     assert_eq!(spread(&cluster, "log"), (1, 1));
     // Now one group has the whole table. Every few seconds, the end of the table moves to another
     // group.

@@ -24,9 +24,10 @@ const DAYS: [&str; 10] = [
     "Backups fail",
     "Most servers are lost",
 ];
-const ORDERS: &str = "CREATE TABLE orders (id INT64, item STRING(9)) PRIMARY KEY (id);
-    CREATE INDEX by_item ON orders (item);
-    INSERT INTO orders SELECT n, CAST(n AS STRING) FROM UNNEST(GENERATE_ARRAY(1, 100)) n";
+const ORDERS: &str =
+    "CREATE TABLE IF NOT EXISTS orders (id INT64, item STRING(9)) PRIMARY KEY (id);
+    CREATE INDEX IF NOT EXISTS by_item ON orders (item);
+    INSERT OR IGNORE INTO orders SELECT n, CAST(n AS STRING) FROM UNNEST(GENERATE_ARRAY(1, 100)) n";
 
 /// The heading and the commands of each recipe.
 fn recipes() -> Vec<(String, String)> {
@@ -236,7 +237,9 @@ fn three_disks_fill_up() {
     cluster.found();
     insist(
         &cluster,
-        &format!("{ORDERS}; CREATE TABLE big (id INT64, b BYTES(MAX)) PRIMARY KEY (id)"),
+        &format!(
+            "{ORDERS}; CREATE TABLE IF NOT EXISTS big (id INT64, b BYTES(MAX)) PRIMARY KEY (id)"
+        ),
     );
     let insert = |first: u32| {
         let noise = "STRING_AGG(SHA512(FORMAT('%d.%d', n, k)), b'')";
@@ -255,7 +258,7 @@ fn three_disks_fill_up() {
     cluster.has_all_orders();
     cluster.command(&["backup", "--to", text(&cluster.path("backup"))]).ok();
     cluster.follow(DAYS[6], &[("TABLE", "big")]);
-    insist(&cluster, "INSERT INTO orders VALUES (101, 'more')");
+    insist(&cluster, "INSERT OR IGNORE INTO orders VALUES (101, 'more')");
     assert!((1..=3).all(|node| cluster.goes_on(node)));
 }
 
