@@ -1,11 +1,9 @@
 //! Binds calls of aggregate functions, with their clauses.
 
 use super::scope::{Level, Named};
-use super::{Binder, Operand, has_order, not_allowed, refusal};
-use crate::googlesql;
+use super::{Binder, not_allowed, refusal};
 use crate::parse::position;
 use engine::tree::{AggregateCall, Col, Expr, ExprKind, SortKey};
-use scalar::aggregates::COUNT;
 use scalar::functions::strings::COLLATE;
 use scalar::{Datum, Type};
 use sqlparser::ast::{
@@ -156,28 +154,7 @@ impl Binder<'_> {
 
     /// Binds the function and its arguments, and the clauses that window functions have too.
     pub(super) fn plain_call(&mut self, written: &Written<'_>) -> Result<(AggregateCall, Type)> {
-        let name = &written.name;
-        let sorted = written.within_group.iter().map(|key| &key.expr);
-        let operands =
-            sorted.chain(written.arguments.iter().copied()).map(|operand| self.expr(operand));
-        let operands: Vec<Operand> = operands.collect::<Result<_>>()?;
-        if let ("MIN" | "MAX", [value]) = (&name[..], &operands[..]) {
-            has_order(name, &value.expr.data_type)?;
-        }
-        let (mut function, arguments, data_type) = if name == "COUNT" && operands.is_empty() {
-            (&COUNT, Vec::new(), Type::Int64)
-        } else {
-            googlesql::aggregate(name, operands, self.zone())?
-        };
-        if let Some(key) = written.within_group.first() {
-            function = googlesql::within_group(function, key.options.asc == Some(false))?;
-        }
-        if written.is_distinct {
-            arguments.iter().try_for_each(|argument| has_order("DISTINCT", &argument.data_type))?;
-        }
-        if data_type.element().is_some_and(|element| element.element().is_some()) {
-            return Err(not_allowed("arrays of arrays are not supported"));
-        }
+        let (function, arguments, data_type) = self.dialect.aggregate(self, written)?;
         let call = AggregateCall {
             is_distinct: written.is_distinct,
             skips_null: written.skips_null(function.skips_null)?,
@@ -232,7 +209,7 @@ impl Binder<'_> {
         }
         if let Some(HavingBound(kind, bound)) = written.having {
             let bound = self.expr(bound)?.expr;
-            has_order(&format!("HAVING {kind}"), &bound.data_type)?;
+            self.dialect.check_order(&format!("HAVING {kind}"), &bound.data_type)?;
             let column = self.column_for(bound, "key", &locals, computed);
             call.extreme = Some(SortKey::new(column, *kind == HavingBoundKind::Max));
         }

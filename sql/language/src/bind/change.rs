@@ -6,13 +6,9 @@ use super::from::positions;
 use super::precision::has_micros;
 use super::scope::{Level, Locals, Named};
 use super::with::uses_in;
-use super::{Binder, Bound, Environment, Form, Output, Relation};
-use crate::googlesql::conversions::{convert, cost};
-use crate::googlesql::{assign, make_storable, syntax};
+use super::{Binder, Bound, Environment, Output, Relation};
 use crate::parse::Clauses;
 use crate::parse::dml::is_default;
-use crate::parse::nested::Nested;
-use crate::strict;
 use engine::tree::{Col, Expr, Rel, ScanColumn};
 use proto::KeyRange;
 use proto::claim::Columns;
@@ -55,12 +51,12 @@ pub struct Given<'g> {
 /// The column that receives a new value.
 #[derive(Clone)]
 pub struct Receiver<'c> {
-    data_type: Type,
-    has_micros: bool,
+    pub(super) data_type: Type,
+    pub(super) has_micros: bool,
     /// The name of its protocol buffer type.
-    proto: Option<&'c str>,
+    pub(super) proto: Option<&'c str>,
     /// The descriptors that it keeps for the expressions of its table.
-    pinned: Option<&'c str>,
+    pub(super) pinned: Option<&'c str>,
 }
 
 impl<'c> From<&'c Column> for Receiver<'c> {
@@ -107,7 +103,7 @@ pub fn values(
         if is_default(expr) {
             Ok(Expr::literal(Datum::Null, to.data_type.clone()))
         } else {
-            binder.new_value(expr, to)
+            binder.dialect.new_value(&mut binder, expr, to)
         }
     };
     let rows = rows.iter().map(|row| row.iter().zip(types).map(&mut value).collect());
@@ -116,8 +112,7 @@ pub fn values(
     Ok(binder.finish(Relation { rel, outputs, is_value: false }))
 }
 
-/// Binds the query of `INSERT … SELECT`. A number literal takes the type of its column, as in
-/// `VALUES`.
+/// Binds the query of `INSERT … SELECT`.
 ///
 /// # Errors
 /// The query is invalid.
@@ -127,32 +122,8 @@ pub fn inserted(
     types: &[Receiver<'_>],
 ) -> Result<Bound> {
     let mut binder = Binder::new(environment);
-    let mut relation = binder.result(query)?;
-    let mut computed = Vec::new();
-    for (output, to @ Receiver { data_type, .. }) in relation.outputs.iter_mut().zip(types) {
-        let mut value = output.operand();
-        if to.proto.is_none() {
-            assign(&binder, &mut value, data_type)?;
-        }
-        if matches!(value.form, Form::Number(_))
-            && matches!(data_type, Type::Numeric | Type::Float32)
-            && cost(&value, data_type).is_some()
-        {
-            *output = Output::unnamed(binder.new_column("value"), data_type.clone());
-            computed.push((output.column, convert(value, data_type, binder.zone())?));
-        } else if value.expr.data_type != output.data_type {
-            *output = Output::unnamed(binder.value_column(to), value.expr.data_type.clone());
-            computed.push((output.column, value.expr));
-        } else if to.has_micros {
-            let value = output.expr();
-            output.column = binder.value_column(to);
-            computed.push((output.column, value));
-        }
-    }
-    relation.rel = relation.rel.map(computed);
-    let mut bound = binder.finish(relation);
-    make_storable(&mut bound.tree);
-    Ok(bound)
+    let relation = binder.result(query)?;
+    binder.dialect.inserted(binder, relation, types)
 }
 
 /// Binds the search for the rows of a change, under exclusive locks (O22). Each result row has the
@@ -246,7 +217,7 @@ pub fn proto_names(
 ) -> Vec<String> {
     let mut binder = Binder::new(environment);
     let level = Level { takes_any_table: true, ..Level::of(binder.given(given)) };
-    let _ = binder.within(level, |binder| binder.new_value(expr, to));
+    let _ = binder.within(level, |binder| binder.dialect.new_value(binder, expr, to));
     binder.proto_names.take()
 }
 
@@ -296,25 +267,10 @@ impl Binder<'_> {
     }
 
     /// Creates the column for a new value.
-    fn value_column(&mut self, receiver: &Receiver<'_>) -> Col {
+    pub(super) fn value_column(&mut self, receiver: &Receiver<'_>) -> Col {
         let column = self.new_column("value");
         self.micros.extend(receiver.has_micros.then_some(column));
         column
-    }
-
-    /// Binds the new value of a column.
-    fn new_value(&mut self, expr: &ast::Expr, to: &Receiver<'_>) -> Result<Expr> {
-        if let Some(nested) = Nested::of(expr) {
-            return self.nested(&nested);
-        }
-        let is_new = |set: &&str| self.pinned.iter().all(|known| known != set);
-        let pinned = to.pinned.filter(is_new).map(str::to_owned);
-        self.pinned.extend(pinned);
-        let value = syntax::for_column(self, expr, &to.data_type, to.proto)?;
-        if self.is_strict() {
-            strict::types::check_assigned(&value, &to.data_type)?;
-        }
-        Ok(value)
     }
 
     fn new_values(
@@ -324,7 +280,7 @@ impl Binder<'_> {
     ) -> Result<Vec<Output>> {
         let mut outputs = Vec::with_capacity(values.len());
         for (expr, to) in values {
-            let value = self.new_value(expr, to)?;
+            let value = self.dialect.new_value(self, expr, to)?;
             let column = self.value_column(to);
             outputs.push(Output::unnamed(column, value.data_type.clone()));
             computed.push((column, value));

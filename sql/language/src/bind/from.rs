@@ -4,9 +4,7 @@ use super::encoded::Encoded;
 use super::items::fields_of;
 use super::join::drops_left;
 use super::scope::{Level, Named};
-use super::series::SERIES;
-use super::{Binder, Form, Operand, Output, Relation, refusal, refuse_if, repeats};
-use crate::googlesql::signature;
+use super::{Binder, Form, Operand, Relation, refuse_if, repeats};
 use crate::parse::habits::FROM_FILE;
 use crate::parse::hints::{self, StatementHints};
 use crate::parse::{Ast, is_system_schema, parse_with_hints, position};
@@ -48,7 +46,7 @@ impl Source {
     }
 
     /// Applies the list in `AS alias (a, b)`, if there is one.
-    fn rename_columns(&mut self, alias: &ast::TableAlias) -> Result<()> {
+    pub fn rename_columns(&mut self, alias: &ast::TableAlias) -> Result<()> {
         let mut listed: Vec<_> = self.names.iter_mut().filter(|named| named.is_listed()).collect();
         let names = column_names(alias, listed.len())?;
         for (named, name) in listed.iter_mut().zip(names) {
@@ -123,21 +121,6 @@ impl Binder<'_> {
                 let source = self.named(&marked_name(name), name_of(alias));
                 (source.map_err(|error| error.at(position(name.span())))?, alias, sample)
             }
-            TableFactor::Table {
-                name,
-                alias,
-                args: Some(ast::TableFunctionArgs { args, settings: None }),
-                with_ordinality: false,
-                sample: None,
-                ..
-            }
-            | TableFactor::Function { name, alias, args, with_ordinality: false, .. }
-                if marked_name(name).eq_ignore_ascii_case(SERIES) =>
-            {
-                let bind =
-                    |binder: &mut Self| binder.series(args, name_of(alias).unwrap_or(SERIES));
-                (self.within(Level::of(left.concat()), bind)?.0, alias, &None)
-            }
             TableFactor::Derived { lateral, subquery, alias, sample } => {
                 let visible = Level::of(if *lateral { left.concat() } else { Vec::new() });
                 let (relation, _) = self.within(visible, |binder| binder.query(subquery))?;
@@ -148,23 +131,7 @@ impl Binder<'_> {
                 name_of(alias).into_iter().for_each(|alias| source.rename_table(alias));
                 (source, alias, &None)
             }
-            TableFactor::UNNEST {
-                alias,
-                array_exprs,
-                with_offset,
-                with_offset_alias,
-                with_ordinality,
-            } => {
-                let [array] = &array_exprs[..] else {
-                    return Err(refusal("UNNEST of several arrays"));
-                };
-                let (array, _) =
-                    self.within(Level::of(left.concat()), |binder| binder.flattened(array))?;
-                let offset = with_offset_alias.as_ref().map_or("offset", |name| &name.value);
-                let offset = with_offset.then_some(offset);
-                return self.unnest(array, alias, offset, *with_ordinality);
-            }
-            factor => return Err(refused_table(factor)),
+            call => return self.dialect.table_function(self, call, left),
         };
         alias.iter().try_for_each(|alias| source.rename_columns(alias))?;
         Ok(Source { rel: self.sampled(source.rel, sample.as_ref())?, names: source.names })
@@ -312,36 +279,6 @@ impl Binder<'_> {
         Ok(relation)
     }
 
-    fn unnest(
-        &mut self,
-        array: Operand,
-        alias: &Option<ast::TableAlias>,
-        offset_name: Option<&str>,
-        has_ordinal: bool,
-    ) -> Result<Source> {
-        let data_type = element_type(&array)?;
-        let name = name_of(alias).unwrap_or("unnest");
-        let element = self.new_column(name);
-        let offset = self.new_column(offset_name.unwrap_or("offset"));
-        self.pass_proto(&array.expr, element);
-        let rel = Rel::Unnest { array: array.expr, element, offset };
-        let output = Output { name: name.to_owned(), ..Output::unnamed(element, data_type) };
-        let elements = Relation { rel, outputs: vec![output], is_value: true };
-        let mut source = self.source_of(elements, name_of(alias));
-        let offset = Expr::column(offset, Type::Int64);
-        // `WITH ORDINALITY` adds its column only if the alias names it.
-        if has_ordinal && alias.as_ref().is_some_and(|alias| alias.columns.len() > 1) {
-            let one = Expr::literal(1, Type::Int64);
-            let ordinal =
-                signature::call("SAFE_ADD", vec![offset.clone().into(), one.into()], None)?;
-            source.names.push(Named::new(name, "ordinality", ordinal));
-        }
-        alias.iter().try_for_each(|alias| source.rename_columns(alias))?;
-        let offset = |name| Named::new("", name, offset);
-        source.names.extend(offset_name.map(offset));
-        Ok(source)
-    }
-
     /// Names the rows of a subquery. If each row is one value, the alias stands for that value, and
     /// the fields of a STRUCT are columns.
     pub(super) fn source_of(&mut self, relation: Relation, alias: Option<&str>) -> Source {
@@ -383,45 +320,13 @@ pub(super) fn element_type(array: &Operand) -> Result<Type> {
     }
 }
 
-fn refused_table(factor: &TableFactor) -> Error {
-    match factor {
-        TableFactor::Table { version: Some(_), .. } => refusal("FOR SYSTEM_TIME")
-            .with_hint("to read old versions, use SET READ_ONLY_STALENESS = 'READ_TIMESTAMP …'"),
-        TableFactor::Table { with_ordinality: true, .. } => {
-            refusal("WITH ORDINALITY after a table function")
-                .with_hint("write UNNEST(GENERATE_ARRAY(1, 3)) WITH OFFSET")
-        }
-        TableFactor::Table { name, args: Some(_), .. } | TableFactor::Function { name, .. } => {
-            let error = refusal(&format!("the table function {name}"));
-            match name.to_string().to_lowercase() {
-                name if ["read_csv", "read_json", "read_parquet", "read_xlsx"]
-                    .iter()
-                    .any(|prefix| name.starts_with(prefix)) =>
-                {
-                    error.with_hint(FROM_FILE)
-                }
-                name if name.starts_with("read_") => error.with_hint(
-                    "read a change stream with `meridian watch`, or through the Cloud Spanner API",
-                ),
-                name if name == "generate_series" || name == "range" => {
-                    error.with_hint("write UNNEST(GENERATE_ARRAY(1, 3)) AS n")
-                }
-                _ => error,
-            }
-        }
-        TableFactor::Pivot { .. } => refusal("PIVOT"),
-        TableFactor::Unpivot { .. } => refusal("UNPIVOT"),
-        _ => refusal("this kind of table"),
-    }
-}
-
 /// A dotted name, with the mark of `FORCE_INDEX` if it has one.
 pub(super) fn marked_name(name: &ast::ObjectName) -> String {
     let parts = name.0.iter().filter_map(|part| Some(&part.as_ident()?.value[..]));
     parts.collect::<Vec<&str>>().join(".")
 }
 
-fn name_of(alias: &Option<ast::TableAlias>) -> Option<&str> {
+pub(super) fn name_of(alias: &Option<ast::TableAlias>) -> Option<&str> {
     alias.as_ref().map(|alias| &alias.name.value[..])
 }
 

@@ -1,9 +1,8 @@
 //! Binds a select list, and expands its stars (B6).
 
+use super::parts::{by_fields, construct, field};
 use super::scope::{Level, Locals, Named};
 use super::{Binder, Form, Operand, Output, Relation, TYPE_PARTS_MAX, is_same, refusal};
-use crate::googlesql::conversions::construct;
-use crate::googlesql::syntax;
 use crate::parse::position;
 use engine::tree::{Col, Expr, ExprKind, JoinKind, Rel};
 use scalar::order::Comparison;
@@ -17,7 +16,7 @@ impl Binder<'_> {
         let mut items = Vec::with_capacity(list.len());
         for item in list {
             match item {
-                SelectItem::UnnamedExpr(expr) => items.extend(self.unnamed(expr)?),
+                SelectItem::UnnamedExpr(expr) => items.extend(self.dialect.unnamed(self, expr)?),
                 SelectItem::ExprWithAlias { expr, alias } => {
                     items.push(Named { is_alias: true, ..self.item(expr, Some(alias))? });
                 }
@@ -36,24 +35,7 @@ impl Binder<'_> {
         Ok(items)
     }
 
-    /// `UNNEST` of a STRUCT gives a column for each field. All other expressions give one.
-    fn unnamed(&mut self, expr: &ast::Expr) -> Result<Vec<Named>> {
-        if let Some(argument) = unnested(expr) {
-            let value = self.expr(argument)?;
-            if matches!(value.expr.data_type, Type::Struct(_)) {
-                let unnamed = |field: Named| Named { is_named: false, ..field };
-                return Ok(fields_of(&value)?.into_iter().map(unnamed).collect());
-            }
-            let element = self.element(value)?;
-            return Ok(vec![Named {
-                is_named: false,
-                ..Named::new("", &expr.to_string(), element)
-            }]);
-        }
-        Ok(vec![self.item(expr, implicit_name(expr))?])
-    }
-
-    fn item(&mut self, expr: &ast::Expr, name: Option<&Ident>) -> Result<Named> {
+    pub(super) fn item(&mut self, expr: &ast::Expr, name: Option<&Ident>) -> Result<Named> {
         let value = self.expr(expr)?;
         if value.expr.data_type.has_more_parts_than(TYPE_PARTS_MAX) {
             let message = format!("a STRUCT has more than {TYPE_PARTS_MAX} fields at all depths");
@@ -158,8 +140,8 @@ impl Binder<'_> {
                 computed.push((column, value.expr));
                 column
             });
-        let flexible = constant
-            .or_else(|| syntax::by_fields(value.form, Expr::column(column, data_type.clone())));
+        let flexible =
+            constant.or_else(|| by_fields(value.form, Expr::column(column, data_type.clone())));
         Output {
             table,
             name,
@@ -176,11 +158,11 @@ impl Binder<'_> {
 
     /// Makes one STRUCT of each row.
     pub(super) fn as_struct(&mut self, Relation { rel, outputs, .. }: Relation) -> Relation {
-        let field = |output: &Output| Field {
+        let field_of = |output: &Output| Field {
             name: if output.is_named { output.name.clone() } else { String::new() },
             of: output.data_type.clone(),
         };
-        let data_type = Type::Struct(outputs.iter().map(field).collect());
+        let data_type = Type::Struct(outputs.iter().map(field_of).collect());
         let row = construct(outputs.iter().map(Output::expr).collect(), data_type.clone());
         let column = self.new_column("row");
         let form = Form::Parts(outputs.iter().map(Output::operand).collect());
@@ -247,7 +229,7 @@ pub(super) fn fields_of(value: &Operand) -> Result<Vec<Named>> {
     };
     let item = |(index, Field { name, of: data_type }): (usize, &Field)| Named {
         is_named: !name.is_empty(),
-        ..Named::new("", name, syntax::field(&value.expr, index, data_type))
+        ..Named::new("", name, field(&value.expr, index, data_type))
     };
     Ok(fields.iter().enumerate().map(item).collect())
 }

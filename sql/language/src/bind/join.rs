@@ -3,11 +3,9 @@
 use super::from::Source;
 use super::scope::{Level, Named, meaning};
 use super::{Binder, is_same, not_allowed, refusal};
-use crate::googlesql::{conversions, syntax};
 use crate::parse::position;
 use engine::tree::{Col, Expr, ExprKind, Join, JoinHints, JoinKind, Rel, SubqueryKind};
 use scalar::Type;
-use scalar::order::Comparison;
 use sqlparser::ast::{self, Ident, JoinConstraint, JoinOperator, Spanned, TableFactor};
 use tables::Error;
 use tables::Result;
@@ -121,10 +119,10 @@ impl Binder<'_> {
             let left = self.take_key(&mut sides[0], key)?;
             let right = self.take_key(&mut sides[1], key)?;
             let [left_value, right_value] = [&left, &right].map(|side| side.value.clone());
-            pairing.on.push(syntax::compare(self, Comparison::Equal, left_value, right_value)?);
+            pairing.on.push(self.dialect.equality(self, left_value, right_value)?);
             let merged = match kind {
                 Kind::Pairs(JoinKind::Full) => {
-                    let both = conversions::unify(vec![left.value, right.value], self.zone())?;
+                    let both = self.dialect.unify(self, vec![left.value, right.value])?;
                     let data_type = both[0].data_type.clone();
                     let column = self.new_column(&left.name);
                     let value =

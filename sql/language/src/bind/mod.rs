@@ -8,7 +8,8 @@
 //! | `aggregate`, `window`, `frame` | aggregate and window functions |
 //! | `grouping_sets` | `ROLLUP`, `CUBE` and `GROUPING SETS` |
 //! | `query`, `with`, `sets`, `pipes` | what surrounds a `SELECT` |
-//! | `expr`, `paths` | the expressions that need a scope: names and subqueries |
+//! | `dialect` | what a dialect decides: types, calls and the syntax of expressions |
+//! | `expr`, `paths`, `parts` | names, subqueries, and the parts of rows |
 //! | `functions`, `encoded` | declared functions; protocol buffer fields and lists of tokens |
 //! | `change` | the rows of a change, and expressions over given rows (B10) |
 //! | `precision` | parameters that meet a column with microseconds |
@@ -21,6 +22,7 @@
 
 mod aggregate;
 mod change;
+mod dialect;
 mod encoded;
 mod expr;
 mod frame;
@@ -32,6 +34,7 @@ mod join;
 mod nested;
 mod operand;
 mod parameters;
+mod parts;
 mod paths;
 mod pipes;
 mod precision;
@@ -54,11 +57,13 @@ pub(crate) use encoded::plain;
 pub use items::implicit_name;
 pub use operand::{Form, Operand};
 pub use parameters::{Declared, Parameters, Params, parameter_name, parameter_uses};
+pub(crate) use parts::{construct, field};
 pub use privileges::Privileges;
 pub use sequences::refuse_sequences;
 pub use uses::declared;
 
 use crate::parse::hints::StatementHints;
+use dialect::Dialect;
 use engine::tree::{Col, Expr, ExprKind, Rel, Tree};
 use proto::request::LockMode;
 use scalar::{Type, Zone};
@@ -141,6 +146,8 @@ pub fn no_system_tables(schema: &str, name: &str) -> Result<&'static [Column]> {
 /// Binds one statement.
 pub(crate) struct Binder<'b> {
     environment: Environment<'b>,
+    /// The dialect of the current text.
+    dialect: &'static dyn Dialect,
     /// The name of each column so far.
     names: Vec<String>,
     /// The enclosing `SELECT`s, the innermost last.
@@ -265,6 +272,7 @@ impl<'b> Binder<'b> {
     fn new(environment: Environment<'b>) -> Binder<'b> {
         let mut binder = Binder {
             environment,
+            dialect: &dialect::GoogleSql,
             names: Vec::new(),
             levels: Vec::new(),
             with_queries: Vec::new(),
@@ -292,20 +300,10 @@ impl<'b> Binder<'b> {
         binder
     }
 
-    /// Binds the outermost query. Unlike a subquery, it cannot return a STRUCT column.
+    /// Binds the outermost query.
     fn result(&mut self, query: &ast::Query) -> Result<Relation> {
         let relation = self.query(query)?;
-        if relation.outputs.iter().any(|output| output.has_tokens) {
-            return Err(not_allowed("a TOKENLIST cannot be returned")
-                .with_hint("pass it to SEARCH or SCORE"));
-        }
-        if relation.outputs.iter().any(|output| matches!(output.data_type, Type::Struct(_))) {
-            let error = Error::unsupported("a STRUCT cannot be returned as a column value");
-            return Err(
-                error.with_hint("return its fields as columns, or an array of STRUCTs: [value]")
-            );
-        }
-        Ok(relation)
+        self.dialect.result(self, relation)
     }
 
     fn finish(self, Relation { mut rel, outputs, .. }: Relation) -> Bound {
@@ -386,14 +384,6 @@ fn refuse_if(is_used: bool, feature: &str) -> Result<()> {
 /// The error for a construct that GoogleSQL forbids.
 fn not_allowed(message: impl Into<String>) -> Error {
     Error::new(Code::NotAllowed, message)
-}
-
-/// Checks that a clause can sort or group values of a type.
-fn has_order(clause: &str, data_type: &Type) -> Result<()> {
-    if data_type.has_order() {
-        return Ok(());
-    }
-    Err(Error::type_error(format!("{clause} does not accept {data_type}")))
 }
 
 /// Whether two names are the same. GoogleSQL ignores their case.

@@ -1,9 +1,10 @@
 //! Binds nested statements on an array to an ordinary new value of its column. Each statement
 //! becomes a subquery over the old elements, and [`CHANGE_ARRAY`] combines their results.
 
+use super::construct;
 use super::scope::{Level, Named};
 use super::{Binder, Operand};
-use crate::googlesql::conversions::{construct, convert, cost};
+use crate::googlesql::conversions::{convert, cost};
 use crate::parse::dml::is_default;
 use crate::parse::nested::{Action, Elements, Nested};
 use crate::parse::position;

@@ -4,7 +4,7 @@ mod columns;
 
 use super::from::Source;
 use super::scope::{Level, Locals, Named};
-use super::select::{GroupBy, Shape, distinct};
+use super::select::{GroupBy, Shape};
 use super::{Binder, Relation, refusal};
 use crate::parse::pipes::Call;
 use engine::tree::{Expr, Rel};
@@ -132,7 +132,7 @@ impl Binder<'_> {
                 if super::aggregate::Written::of(function)?.arguments.is_empty() =>
             {
                 let mut rows = self.all_of(source);
-                rows.rel = distinct(rows.rel, &rows.outputs)?;
+                rows.rel = self.distinct(rows.rel, &rows.outputs)?;
                 return Ok(self.with_tables(rows));
             }
             _ => return Err(refusal("|> CALL")),

@@ -3,15 +3,12 @@
 use super::items::aliases;
 use super::scope::{Level, Locals};
 use super::with::uses_in;
-use super::{Binder, Form, Operand, Relation, has_order, refusal, refuse_if};
-use crate::googlesql::conversions::convert;
-use crate::googlesql::syntax;
-use engine::tree::{Col, Expr, ExprKind, Rel, SortKey};
+use super::{Binder, Operand, Relation, refusal, refuse_if};
+use engine::tree::{Col, Expr, Rel, SortKey};
 use proto::request::LockMode;
-use scalar::{Datum, Type};
 use sqlparser::ast::{self, SetExpr};
+use tables::Error;
 use tables::Result;
-use tables::{Code, Error};
 
 /// A key of `ORDER BY`, before it has a column.
 pub(super) type Key<'o> = (Expr, &'o ast::OrderByOptions);
@@ -145,18 +142,7 @@ impl Binder<'_> {
 
     /// Binds a number of rows.
     pub(super) fn count(&mut self, clause: &str, count: &ast::Expr) -> Result<Expr> {
-        let count = self.constant(clause, count)?;
-        if count.expr.data_type != Type::Int64 && !matches!(count.form, Form::Null) {
-            return Err(Error::type_error(format!(
-                "{clause} needs an INT64, not {}",
-                count.expr.data_type
-            )));
-        }
-        if let ExprKind::Literal(Datum::Int64(rows @ ..0)) = count.expr.kind {
-            let message = format!("{clause} must not be negative or NULL, but is {rows}");
-            return Err(Error::new(Code::InvalidArgument, message));
-        }
-        convert(count, &Type::Int64, None)
+        self.dialect.row_count(self, clause, count)
     }
 
     /// Binds the body of a query, and the keys of its `ORDER BY`.
@@ -206,9 +192,9 @@ impl Binder<'_> {
                 None => None,
             };
             let key = listed.map_or_else(|| self.expr(expr).map(|operand| operand.expr), Ok)?;
-            has_order("ORDER BY", &key.data_type)?;
+            self.dialect.check_order("ORDER BY", &key.data_type)?;
             let key = match collation {
-                Some(collation) => syntax::collated(self, key, collation)?,
+                Some(collation) => self.dialect.collated(self, key, collation)?,
                 None => key,
             };
             keys.push((key, options));

@@ -3,8 +3,7 @@
 //! name is used.
 
 use super::window::Windows;
-use super::{Binder, Operand, is_same};
-use crate::googlesql::conversions::construct;
+use super::{Binder, Operand, construct, is_same};
 use crate::parse::{is_system_schema, position};
 use engine::tree::{AggregateCall, Col, Expr, Rel};
 use scalar::{Field, Type};

@@ -13,7 +13,7 @@ use super::items::{aliases, without_repeats};
 use super::query::{Key, ordinal};
 use super::scope::{Level, Locals, Named};
 use super::window::Windows;
-use super::{Binder, Output, Relation, has_order, is_same, refusal, refuse_if};
+use super::{Binder, Output, Relation, is_same, refusal, refuse_if};
 use engine::tree::{Col, Expr, Rel, SortKey, Window, WindowCall, WindowFunction};
 use proto::plant::{Fault, has_fault};
 use scalar::Type;
@@ -189,7 +189,7 @@ impl Binder<'_> {
         order.iter_mut().for_each(|(key, _)| replace(key, &computed));
         rel = self.zipped(rel, level.arrays.unwrap_or_default()).map(computed);
         if shape.is_distinct() {
-            rel = distinct(rel, &outputs)?;
+            rel = self.distinct(rel, &outputs)?;
             let keys = order.iter().map(|(key, _)| key);
             self.check_columns(keys, &rel, locals, "of ORDER BY must appear in SELECT DISTINCT")?;
         }
@@ -228,7 +228,7 @@ impl Binder<'_> {
         if let Some(ast::Distinct::On(keys)) = shape.distinct {
             for key in keys {
                 let key = self.expr(key)?.expr;
-                has_order("DISTINCT ON", &key.data_type)?;
+                self.dialect.check_order("DISTINCT ON", &key.data_type)?;
                 clauses.distinct_on.push(key);
             }
         }
@@ -279,7 +279,7 @@ impl Binder<'_> {
         let sets = sets.unwrap_or_else(|| vec![(0..keys.len()).collect()]);
         let mut columns = Vec::new();
         for key in keys {
-            has_order("GROUP BY", &key.data_type)?;
+            self.dialect.check_order("GROUP BY", &key.data_type)?;
             if self.level().is_aggregated(&key) || self.level().is_windowed(&key) {
                 return Err(Error::syntax("GROUP BY cannot use an aggregate or window function"));
             }
@@ -473,6 +473,15 @@ impl Binder<'_> {
         Rel::Window { input: Box::new(rel.map(computed)), window }.filter(vec![is_first])
     }
 
+    pub(super) fn distinct(&self, rel: Rel, outputs: &[Output]) -> Result<Rel> {
+        for output in outputs {
+            self.dialect.check_order("DISTINCT", &output.data_type)?;
+        }
+        let mut seen = BTreeSet::new();
+        let keys = outputs.iter().map(|output| output.column).filter(|column| seen.insert(*column));
+        Ok(Rel::Aggregate { input: Box::new(rel), keys: keys.collect(), calls: Vec::new() })
+    }
+
     /// Applies `AS STRUCT` or `AS VALUE`.
     pub(super) fn in_mode(
         &mut self,
@@ -494,13 +503,6 @@ impl Binder<'_> {
 
 fn conditions(condition: Option<Expr>) -> Vec<Expr> {
     condition.map(Expr::conjuncts).unwrap_or_default()
-}
-
-pub(super) fn distinct(rel: Rel, outputs: &[Output]) -> Result<Rel> {
-    outputs.iter().try_for_each(|output| has_order("DISTINCT", &output.data_type))?;
-    let mut seen = BTreeSet::new();
-    let keys = outputs.iter().map(|output| output.column).filter(|column| seen.insert(*column));
-    Ok(Rel::Aggregate { input: Box::new(rel), keys: keys.collect(), calls: Vec::new() })
 }
 
 /// Replaces each part that is computed already by its column. Parts match by their bound form.

@@ -8,9 +8,7 @@
 //! | `INTERSECT ALL`, `EXCEPT ALL` | the same, after each input has numbered its equal rows |
 
 use super::scope::{Level, Locals};
-use super::select::distinct;
-use super::{Binder, Form, Operand, Output, Relation, has_order, is_same, refusal};
-use crate::googlesql::conversions::{convert, convert_all, find_common};
+use super::{Binder, Form, Operand, Output, Relation, is_same, refusal};
 use engine::tree::{AggregateCall, Col, Expr, Rel, Window, WindowCall, WindowFunction};
 use scalar::Type;
 use scalar::aggregates::{COUNT, MAX};
@@ -58,14 +56,16 @@ impl Binder<'_> {
         let outputs = self.common_outputs(&rows, operator)?;
         if !is_all || operator != SetOperator::Union {
             let name = format!("{operator} {}", if is_all { "ALL" } else { "DISTINCT" });
-            outputs.iter().try_for_each(|output| has_order(&name, &output.data_type))?;
+            for output in &outputs {
+                self.dialect.check_order(&name, &output.data_type)?;
+            }
         }
         let inputs = inputs.into_iter().map(|input| self.converted(input, &outputs));
         let inputs = inputs.collect::<Result<_>>()?;
         let columns = outputs.iter().map(|output| output.column).collect();
         let rel = match operator {
             SetOperator::Union if is_all => Rel::Union { columns, inputs },
-            SetOperator::Union => distinct(Rel::Union { columns, inputs }, &outputs)?,
+            SetOperator::Union => self.distinct(Rel::Union { columns, inputs }, &outputs)?,
             SetOperator::Intersect => self.matched(columns, inputs, is_all, true),
             SetOperator::Except => self.matched(columns, inputs, is_all, false),
             SetOperator::Minus => return Err(refusal("MINUS")),
@@ -158,7 +158,7 @@ impl Binder<'_> {
             let is_null = operands.iter().all(|operand| matches!(operand.form, Form::Null));
             outputs.push(Output {
                 column: self.new_column(&leading.name),
-                data_type: column_type(&operands, index, "a set operation")?,
+                data_type: self.dialect.column_type(&operands, index, "a set operation")?,
                 proto: leading
                     .proto
                     .clone()
@@ -180,7 +180,7 @@ impl Binder<'_> {
             let value = if from.data_type == to.data_type {
                 from.expr()
             } else {
-                convert(from.operand(), &to.data_type, self.zone())?
+                self.convert(from.operand(), &to.data_type)?
             };
             columns.push(self.column_for(value, &from.name, &Locals::all(), &mut computed));
         }
@@ -200,9 +200,10 @@ impl Binder<'_> {
             let bind =
                 |binder: &mut Self| written.iter().map(|row| binder.expr(&row[index])).collect();
             let (operands, _): (Vec<Operand>, _) = self.within(Level::default(), bind)?;
-            let data_type = column_type(&operands, index, "VALUES")?;
-            let values = convert_all(operands, &data_type, self.zone())?;
-            rows.iter_mut().zip(values).for_each(|(row, value)| row.push(value));
+            let data_type = self.dialect.column_type(&operands, index, "VALUES")?;
+            for (row, operand) in rows.iter_mut().zip(operands) {
+                row.push(self.convert(operand, &data_type)?);
+            }
             let name = format!("column{}", index + 1);
             outputs.push(Output::named(&name, self.new_column(&name), data_type));
         }
@@ -210,19 +211,4 @@ impl Binder<'_> {
             Rel::Values { columns: outputs.iter().map(|output| output.column).collect(), rows };
         Ok(Relation { rel, outputs, is_value: false })
     }
-}
-
-fn column_type(operands: &[Operand], index: usize, place: &str) -> Result<Type> {
-    find_common(operands).map_err(|mut mismatch| {
-        mismatch.sort_by_key(|data_type| {
-            operands.iter().position(|operand| operand.expr.data_type == *data_type)
-        });
-        let found = match mismatch {
-            _ if matches!(operands[0].expr.data_type, Type::Struct(_)) => {
-                "has STRUCTs of different types".to_owned()
-            }
-            [left, right] => format!("is {left} and {right}"),
-        };
-        Error::type_error(format!("column {} of {place} {found}", index + 1))
-    })
 }

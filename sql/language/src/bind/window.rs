@@ -3,10 +3,7 @@
 
 use super::aggregate::Written;
 use super::scope::Named;
-use super::{Binder, Operand, has_order, not_allowed};
-use crate::googlesql::conversions::{common_type, convert, cost};
-use crate::googlesql::signature::misuse;
-use crate::googlesql::syntax;
+use super::{Binder, not_allowed};
 use engine::tree::{Col, Expr, Rel, Window, WindowCall, WindowFunction};
 use scalar::Type;
 use sqlparser::ast::{self, Ident, NamedWindowDefinition, NamedWindowExpr, WindowSpec, WindowType};
@@ -105,7 +102,7 @@ impl Binder<'_> {
         let mut partition = Vec::with_capacity(spec.partition_by.len());
         for key in &spec.partition_by {
             let key = self.expr(key)?.expr;
-            has_order("PARTITION BY", &key.data_type)?;
+            self.dialect.check_order("PARTITION BY", &key.data_type)?;
             let column = self.column_for(key, "key", &locals, &mut windows.computed);
             partition.extend((!partition.contains(&column)).then_some(column));
         }
@@ -147,7 +144,8 @@ impl Binder<'_> {
         let builtin = WindowFunction::NAMED.iter().find(|(known, _)| known == name);
         let (function, mut arguments, data_type, skips_null) = match builtin {
             Some((_, function)) => {
-                let (arguments, data_type) = self.window_arguments(*function, written)?;
+                let (arguments, data_type) =
+                    self.dialect.window_arguments(self, *function, written)?;
                 (*function, arguments, data_type, written.skips_null(false)?)
             }
             None => {
@@ -172,42 +170,6 @@ impl Binder<'_> {
             ..WindowCall::plain(function)
         };
         Ok((call, data_type))
-    }
-
-    /// Binds the arguments of a non-aggregate window function. Also returns its result type.
-    fn window_arguments(
-        &mut self,
-        function: WindowFunction,
-        written: &Written<'_>,
-    ) -> Result<(Vec<Expr>, Type)> {
-        use WindowFunction as F;
-        let operands = written.arguments.iter().map(|argument| self.expr(argument));
-        let operands: Vec<Operand> = operands.collect::<Result<_>>()?;
-        let is_number = |operand: &Operand| cost(operand, &Type::Int64).is_some();
-        let data_type = match (function, &operands[..]) {
-            _ if written.is_distinct || written.filter.is_some() => None,
-            (F::RowNumber | F::Rank | F::DenseRank, []) => Some(Type::Int64),
-            (F::PercentRank | F::CumeDist, []) => Some(Type::Float64),
-            (F::Ntile, [buckets]) => is_number(buckets).then_some(Type::Int64),
-            (F::FirstValue | F::LastValue | F::Lag | F::Lead, [value]) => {
-                Some(value.expr.data_type.clone())
-            }
-            (F::NthValue | F::Lag | F::Lead, [value, offset]) => {
-                is_number(offset).then(|| value.expr.data_type.clone())
-            }
-            (F::Lag | F::Lead, [value, offset, default]) => is_number(offset).then(|| {
-                common_type([value, default]).unwrap_or_else(|_| value.expr.data_type.clone())
-            }),
-            _ => None,
-        };
-        let data_type = data_type.ok_or_else(|| misuse(&written.name, &operands))?;
-        let converted = |(operand, to): (Operand, &Type)| match cost(&operand, to) {
-            Some(_) => convert(operand, to, self.zone()),
-            None => Ok(syntax::cast(operand, to, false)?.expr),
-        };
-        let arguments =
-            operands.into_iter().zip([&data_type, &Type::Int64, &data_type]).map(converted);
-        Ok((arguments.collect::<Result<_>>()?, data_type))
     }
 }
 

@@ -7,7 +7,6 @@
 mod recursive;
 
 use super::{Binder, Output, Relation, is_same, refuse_if};
-use crate::googlesql::syntax;
 use engine::tree::{Expr, Rel, SubqueryKind};
 use sqlparser::ast::{self, Visit, visit_relations};
 use std::collections::BTreeMap;
@@ -162,7 +161,7 @@ impl Binder<'_> {
             |output: &Output| Output { column: self.new_column(&output.name), ..output.clone() };
         let outputs: Vec<Output> = outputs.iter().map(renumbered).map(Output::fixed).collect();
         let field = |(index, output): (usize, &Output)| {
-            (output.column, syntax::field(row, index, &output.data_type))
+            (output.column, super::field(row, index, &output.data_type))
         };
         let fields = outputs.iter().enumerate().map(field).collect();
         Relation { rel: rel.map(fields), outputs, is_value }

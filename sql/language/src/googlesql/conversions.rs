@@ -11,9 +11,9 @@
 //!
 //! An array of number literals converts only as its type does: `[0.5]` is an `ARRAY<FLOAT64>`.
 
-use crate::bind::{Form, Operand};
+use crate::bind::{Form, Operand, construct};
 use engine::tree::{Expr, ExprKind};
-use scalar::functions::{casts, operators};
+use scalar::functions::casts;
 use scalar::{Datum, Field, Type, Zone};
 use tables::Error;
 use tables::Result;
@@ -242,18 +242,4 @@ pub(crate) fn convert_all(
     zone: Option<&Zone>,
 ) -> Result<Vec<Expr>> {
     operands.into_iter().map(|operand| convert(operand, to, zone)).collect()
-}
-
-/// Builds an array or a STRUCT of the type `of`. It is a literal if all its parts are.
-pub(crate) fn construct(parts: Vec<Expr>, of: Type) -> Expr {
-    let literal = |part: &Expr| match &part.kind {
-        ExprKind::Literal(value) => Some(value.clone()),
-        _ => None,
-    };
-    match (parts.iter().map(literal).collect(), &of) {
-        (Some(values), Type::Array(_)) => Expr::literal(Datum::Array(values), of),
-        (Some(values), _) => Expr::literal(Datum::Struct(values), of),
-        (None, Type::Array(_)) => Expr::call(&operators::ARRAY, parts, of),
-        (None, _) => Expr::call(&operators::STRUCT, parts, of),
-    }
 }

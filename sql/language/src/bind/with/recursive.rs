@@ -1,8 +1,7 @@
 //! Binds a `WITH` query that names itself. In its step, the name stands for the rows of the last round.
 
 use super::{Rows, WithQuery, uses_in};
-use crate::bind::{Binder, Output, Relation, has_order, refuse_if};
-use crate::googlesql::conversions::cost;
+use crate::bind::{Binder, Output, Relation, refuse_if};
 use engine::tree::{Col, Expr, Recursion, Rel};
 use scalar::Type;
 use sqlparser::ast::{self, SetExpr, SetOperator, SetQuantifier};
@@ -23,7 +22,7 @@ impl Binder<'_> {
         for output in &mut start.outputs {
             output.flexible = None;
             if is_distinct {
-                has_order("UNION DISTINCT", &output.data_type)?;
+                self.dialect.check_order("UNION DISTINCT", &output.data_type)?;
             }
         }
         let (outputs, is_value) = (start.outputs.clone(), start.is_value);
@@ -64,7 +63,7 @@ impl Binder<'_> {
         }
         for (found, Output { name: column, data_type, .. }) in step.outputs.iter().zip(start) {
             let later = &found.data_type;
-            if later != data_type && cost(&found.operand(), data_type).is_none() {
+            if later != data_type && !self.dialect.converts(&found.operand(), data_type) {
                 let message = format!(
                     "column `{column}` of `{name}` starts as {data_type}, but continues as {later}"
                 );

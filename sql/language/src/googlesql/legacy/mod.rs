@@ -14,10 +14,10 @@ mod time;
 pub(crate) use names::without_names;
 pub(super) use time::{dated, part_named, zoned};
 
-use super::conversions::construct;
 use super::signature::{self, misuse};
 use super::standard;
 use super::time::operands;
+use crate::bind::construct;
 use crate::bind::{Binder, Form, Operand};
 use conversions::{converted, union};
 use engine::tree::{Expr, ExprKind};

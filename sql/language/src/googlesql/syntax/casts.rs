@@ -2,8 +2,9 @@
 
 use super::literals;
 use super::types::Target;
+use crate::bind::construct;
 use crate::bind::{Binder, Form, Operand};
-use crate::googlesql::conversions::{construct, number};
+use crate::googlesql::conversions::number;
 use crate::googlesql::{signature, standard, time};
 use crate::strict::types::check_implicit;
 use engine::tree::{Expr, ExprKind};

@@ -1,8 +1,9 @@
 //! Comparisons: `=` and `<`, `IS`, `BETWEEN`, `IN` and `ANY`.
 
 use super::{bind_all, literals, sharing};
+use crate::bind::construct;
 use crate::bind::{Binder, Form, Operand, plain};
-use crate::googlesql::conversions::{Mismatch, construct, convert, convert_all, find_common};
+use crate::googlesql::conversions::{Mismatch, convert, convert_all, find_common};
 use crate::googlesql::standard::{read_literal, read_literals_among};
 use engine::tree::{Expr, ExprKind};
 use scalar::Type;

@@ -1,11 +1,11 @@
 //! Arrays and STRUCTs: their constructors, and the access to their parts.
 
 use super::{bind_all, casts};
-use crate::bind::{Binder, Form, Operand};
-use crate::googlesql::conversions::{combined_type, construct, convert, convert_all, cost};
+use crate::bind::{Binder, Form, Operand, construct, field};
+use crate::googlesql::conversions::{combined_type, convert, convert_all, cost};
 use crate::googlesql::{arrays, json};
-use engine::tree::{Expr, ExprKind};
-use scalar::functions::operators::{FIELD, REPLACE_FIELDS};
+use engine::tree::Expr;
+use scalar::functions::operators::REPLACE_FIELDS;
 use scalar::{Datum, Field, Type, Zone};
 use sqlparser::ast::{self, AccessExpr, StructField, Subscript};
 use tables::Result;
@@ -109,26 +109,6 @@ pub(crate) fn member(of: Operand, name: &ast::Ident) -> Result<Operand> {
         },
         _ => field(&of.expr, index, &result).into(),
     })
-}
-
-/// The field of a STRUCT at a position. It has the type `of`.
-pub(crate) fn field(row: &Expr, index: usize, of: &Type) -> Expr {
-    Expr::call(&FIELD, vec![row.clone(), Expr::literal(index as i64, Type::Int64)], of.clone())
-}
-
-/// Describes `row`, which has the value of a STRUCT that was written in this form. Its literals can
-/// then still take other types.
-pub(crate) fn by_fields(form: Form, row: Expr) -> Option<Operand> {
-    let (Form::Parts(parts), Type::Struct(_)) = (form, &row.data_type) else { return None };
-    let part = |(index, part): (usize, Operand)| {
-        if matches!(part.expr.kind, ExprKind::Literal(_)) {
-            return part;
-        }
-        let value = field(&row, index, &part.expr.data_type);
-        by_fields(part.form, value.clone()).unwrap_or_else(|| value.into())
-    };
-    let form = Form::Parts(parts.into_iter().enumerate().map(part).collect());
-    Some(Operand { expr: row, form })
 }
 
 /// Binds `REPLACE_FIELDS(whole, value AS a.b, …)`.

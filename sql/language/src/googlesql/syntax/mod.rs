@@ -14,7 +14,7 @@ mod variables;
 
 pub(crate) use casts::cast;
 pub(crate) use comparisons::compare;
-pub(crate) use constructors::{access, by_fields, field, member};
+pub(crate) use constructors::{access, member};
 pub(crate) use literals::{adapted, for_column};
 pub(crate) use patterns::collated;
 
