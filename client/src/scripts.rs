@@ -3,7 +3,8 @@
 use crate::migrations;
 use crate::queries::Pending;
 use crate::target::affected;
-use sql::{Code, Database, Error, Position, Session, StatementText, split};
+use sql::live::split_in;
+use sql::{Code, Database, Error, Position, Session, StatementText};
 use std::path::Path;
 
 /// Runs many statements on a [`Database`].
@@ -31,7 +32,7 @@ impl Scripts for Database {
         Box::pin(async move {
             let script = script.trim_start_matches('\u{feff}');
             let mut session = self.new_session();
-            for statement in split(script) {
+            for statement in split_in(script, self.live().dialect()) {
                 let done = run(&mut session, statement.sql).await;
                 done.map_err(|error| in_script(error, &statement, script))?;
             }

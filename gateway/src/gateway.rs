@@ -147,7 +147,15 @@ impl Gateway {
             admin::create_instance_if_missing(self, &name.instance).await?;
             match self.registry.open(&name).await {
                 Ok(_) => Ok(()),
-                Err(_) => admin::create_database(self, &name, schema, &[]).await.map(drop),
+                Err(_) => admin::create_database(
+                    self,
+                    &name,
+                    sql::catalog::Dialect::GoogleSql,
+                    schema,
+                    &[],
+                )
+                .await
+                .map(drop),
             }
         };
         created.await.map_err(|status: Status| status.message().to_owned())

@@ -283,12 +283,17 @@ impl Registry {
     ///
     /// # Errors
     /// Fails if a statement is invalid.
-    pub async fn create(&self, name: &DatabaseName, ddl: &[Ddl]) -> Result<String, Status> {
+    pub async fn create(
+        &self,
+        name: &DatabaseName,
+        dialect: sql::catalog::Dialect,
+        ddl: &[Ddl],
+    ) -> Result<String, Status> {
         for target in targets(name) {
             if self.is_taken(&target).await? {
                 continue;
             }
-            match self.databases.create_from(&target, TIME_ZONE, ddl).await {
+            match self.databases.create_from(&target, dialect, TIME_ZONE, ddl).await {
                 Ok(_) => return Ok(target),
                 // Another client may have taken the name since the check. If so, try the next name.
                 Err(_) if self.is_taken(&target).await? => {}

@@ -70,6 +70,7 @@ pub mod question;
 mod released;
 pub mod security;
 pub mod server;
+mod socket;
 mod stream;
 pub mod trace;
 
@@ -86,6 +87,8 @@ pub use limit::ConnectionLimit;
 pub use links::{Links, LinksConfig};
 pub use security::{Caller, Security};
 pub use server::{Handler, Server};
+#[doc(hidden)]
+pub use socket::Socket;
 /// The attribute macro required to implement [`Handler`].
 pub use tonic::async_trait;
 

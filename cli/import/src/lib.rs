@@ -248,6 +248,7 @@ async fn create(database: &Arc<Database>, options: &Options, print: Print) -> Re
         keeps_script,
         counts_on: options.is_temporary && !database.is_strict(),
         keeps_rows: loading.rejects.is_none() && loading.batch.is_none(),
+        dialect: database.dialect(),
     };
     let document = Document::open(&options.file, &loading.format, Ok)
         .map_err(|reason| options.failure(reason))?;

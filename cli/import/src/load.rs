@@ -15,6 +15,7 @@ use crate::write::Writer;
 use crate::{Options, Print, failed, sqlite};
 use meridian_command::exit::Exit;
 use sql::Database;
+use sql::catalog::Dialect;
 use sql::catalog::Table;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -135,7 +136,11 @@ pub async fn load(
 }
 
 async fn is_empty(database: &Arc<Database>, table: &Table) -> Result<bool, Exit> {
-    let any_row = format!("SELECT 1 FROM {} LIMIT 1", quoted(table.name()));
+    let name = match database.dialect() {
+        Dialect::GoogleSql => quoted(table.name()),
+        dialect => dialect.quoted(table.name()),
+    };
+    let any_row = format!("SELECT 1 FROM {name} LIMIT 1");
     let found = async { database.session().execute(&any_row).await?.collect().await };
     Ok(found.await.map_err(failed)?.is_empty())
 }

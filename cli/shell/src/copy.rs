@@ -7,7 +7,7 @@ use clap::error::ContextKind;
 use meridian_command::exit::Exit;
 use meridian_command::output::{RowFormat, print_line, print_message};
 use meridian_import::{Options, import};
-use sql::catalog::{Column, quoted_name};
+use sql::catalog::Column;
 use sql::parts;
 
 const USAGE: &str =
@@ -48,7 +48,7 @@ pub async fn run(shell: &mut Shell, argument: &str) -> Result<(), ShellError> {
         return Err(ShellError::command(message));
     }
     let words = words(rest).ok_or_else(usage_error)?;
-    let table = ["--table".to_owned(), target.replace('`', "")];
+    let table = ["--table".to_owned(), target.replace(['`', '"'], "")];
     let Copy { options } =
         Copy::try_parse_from(table.into_iter().chain(words)).map_err(|mut error| {
             // The usage would describe `meridian import`, and the shell prints its own prefix.
@@ -73,10 +73,10 @@ pub async fn run(shell: &mut Shell, argument: &str) -> Result<(), ShellError> {
 /// columns, and queries do not see columns that a job is still filling. Returns `*` for a view.
 async fn columns(shell: &Shell, table: &str) -> String {
     let catalog = shell.database.catalog().await;
-    let Some(table) = catalog.find(&table.replace('`', "")) else { return "*".into() };
-    let is_written = |column: &&Column| column.generated.is_none() && !column.filling;
+    let Some(table) = catalog.find(&table.replace(['`', '"'], "")) else { return "*".into() };
+    let is_written = |column: &&Column| column.is_loaded() && !column.filling;
     let written = table.columns().iter().filter(is_written);
-    written.map(|column| quoted_name(&column.name)).collect::<Vec<_>>().join(", ")
+    written.map(|column| catalog.dialect.quoted(&column.name)).collect::<Vec<_>>().join(", ")
 }
 
 /// Splits the argument into the table name or parenthesised query at its start, and the rest.

@@ -59,6 +59,7 @@ async fn read_and_run(
         if let Some(assistant) = editor.helper_mut() {
             prepare(shell, assistant, &splitter).await;
         }
+        splitter.dialect = shell.database.dialect();
         let prompt = prompt_of(shell, &splitter);
         let text = std::mem::take(&mut initial);
         let read = || editor.readline_with_initial(&prompt, (&text, ""));

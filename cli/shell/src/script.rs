@@ -1,5 +1,6 @@
 //! Splits the lines of a script or a prompt into statements and shell commands.
 
+use sql::catalog::Dialect;
 use sql::{Part, PartKind, Scanner, parts};
 
 /// A statement or a shell command.
@@ -48,6 +49,8 @@ pub struct Splitter {
     pending_line: u64,
     /// The scanner's state after the last byte of `pending`.
     scanner: Scanner,
+    /// The dialect of the next statement.
+    pub dialect: Dialect,
     lines: u64,
 }
 
@@ -125,7 +128,7 @@ impl Splitter {
     /// Discards the pending text.
     pub fn clear(&mut self) {
         self.pending.clear();
-        self.scanner = Scanner::default();
+        self.scanner = Scanner::of(self.dialect);
     }
 
     /// Removes the complete statements from `pending`, and returns them. The first `scanned` bytes

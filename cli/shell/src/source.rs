@@ -97,6 +97,7 @@ pub async fn run_script(shell: &mut Shell, mut script: Script) -> Result<Next, E
         let (pieces, is_end) = match line {
             Some(Ok(line)) => {
                 line_number += 1;
+                splitter.dialect = shell.database.dialect();
                 (splitter.line(&line), false)
             }
             Some(Err(error)) => return Err(script.failure(line_number + 1, &error.to_string())),

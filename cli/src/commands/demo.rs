@@ -41,6 +41,7 @@ Examples:
   meridian demo
   meridian demo --nodes 5 --zones a,b,c,d,e
   meridian demo --regions three-continents          delay the messages between the nodes
+  meridian demo --pg-listen 127.0.0.1:5432          also serve psql and its drivers
   meridian demo --data ./cluster                    keep the data for the next start";
 
 /// Arguments for `meridian demo`.
@@ -63,6 +64,9 @@ pub struct Arguments {
     /// 7101, or any free ports].
     #[arg(long, value_name = "P")]
     base_port: Option<u16>,
+    /// Serve psql and the drivers of PostgreSQL on this address of loopback, at the first node.
+    #[arg(long, value_name = "HOST:PORT")]
+    pg_listen: Option<String>,
     /// Create a new cluster with this many data groups.
     #[arg(long, value_name = "N", default_value_t = 4)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=10_000))]
@@ -203,6 +207,9 @@ fn show(
                 node.zone
             )?;
         }
+    }
+    if let Some(port) = children.all().find_map(|child| child.postgres()) {
+        writeln!(out, "  psql postgresql://postgres@{port}/main")?;
     }
     writeln!(out, "  meridian admin status --connect {address}\n")?;
     writeln!(

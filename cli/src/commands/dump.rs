@@ -9,12 +9,13 @@ use indicatif::HumanCount;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use meridian_command::output::progress::ProgressDisplay;
-use meridian_command::output::{Heading, Printer, RowFormat, Style};
+use meridian_command::output::{Heading, Inserts, Printer, RowFormat, Style};
 use meridian_command::private_files;
 use meridian_command::target::{DatabaseChoice, Opened, Target};
 use snapshot::KeptSnapshot;
-use sql::catalog::{Column, Table, quoted_name};
+use sql::catalog::{Dialect, Table};
 use sql::internal::{Broken, Dump};
+use sql::postgres::literal;
 use sql::timestamp_text;
 use sql::{Database, Error};
 use std::collections::BTreeSet;
@@ -108,6 +109,9 @@ async fn write(
             }
         }
     });
+    if dump.catalog.dialect == Dialect::Postgres {
+        writeln!(out, "-- Load this after: CREATE DATABASE name DIALECT POSTGRESQL")?;
+    }
     before_rows.iter().try_for_each(|statement| writeln!(out, "{statement};"))?;
     if !arguments.schema_only {
         let rows = write_rows(snapshot, &tables, &mut out, arguments.csv.as_deref()).await?;
@@ -152,9 +156,10 @@ async fn write_rows(
             Some(file) => (RowFormat::Csv, file),
             None => (RowFormat::Insert, out),
         };
+        let dialect = table.definition().dialect();
         if let (None, [], [first, ..]) = (csv, &written(table)[..], table.columns()) {
             // All columns are generated, but an INSERT must name one.
-            let (name, column) = (quoted_name(table.name()), quoted_name(&first.name));
+            let (name, column) = (dialect.quoted(table.name()), dialect.quoted(&first.name));
             let mut rows = snapshot.reads.rows(table).map_err(failed)?;
             while let Some(page) = rows.next_page().await.map_err(failed)? {
                 for _ in page {
@@ -162,6 +167,10 @@ async fn write_rows(
                     writeln!(out, "INSERT INTO {name} ({column}) VALUES (DEFAULT);")?;
                 }
             }
+            continue;
+        }
+        if csv.is_none() && dialect == Dialect::Postgres {
+            count += write_postgres_rows(snapshot, table, out).await?;
             continue;
         }
         let style = Style { table: table.name().into(), ..format.into() };
@@ -185,11 +194,35 @@ async fn write_rows(
     Ok(count)
 }
 
-/// The positions of the columns to write. Generated columns are left out, because their values are
-/// computed from other columns.
+/// Writes the rows of a table as statements of PostgreSQL's dialect, and returns their number.
+async fn write_postgres_rows(
+    snapshot: &mut KeptSnapshot,
+    table: &Arc<Table>,
+    out: &mut (dyn Write + Send),
+) -> Result<u64, Exit> {
+    let (positions, quoted) = (written(table), |name: &str| Dialect::Postgres.quoted(name));
+    let names =
+        Vec::from_iter(positions.iter().map(|at| quoted(&table.columns()[*at].name))).join(", ");
+    let mut inserts = Inserts::after(format!(
+        "INSERT INTO {} ({names}) OVERRIDING SYSTEM VALUE VALUES",
+        quoted(table.name())
+    ));
+    let (mut rows, mut count) = (snapshot.reads.rows(table).map_err(failed)?, 0);
+    while let Some(page) = rows.next_page().await.map_err(failed)? {
+        count += page.len() as u64;
+        for row in page {
+            let literals = positions.iter().map(|at| literal(&row[*at], &table.columns()[*at]));
+            inserts
+                .literals(out, literals.collect::<Result<Vec<String>, Error>>().map_err(failed)?)?;
+        }
+        snapshot.renew().await?;
+    }
+    Ok(inserts.end(out).map(|()| count)?)
+}
+
+/// The positions of the columns to write.
 fn written(table: &Table) -> Vec<usize> {
-    let is_written = |column: &Column| column.generated.is_none();
-    (0..table.columns().len()).filter(|index| is_written(&table.columns()[*index])).collect()
+    (0..table.columns().len()).filter(|index| table.columns()[*index].is_loaded()).collect()
 }
 
 fn headings(table: &Table) -> Vec<Heading> {

@@ -3,12 +3,15 @@
 use super::backup;
 use clap::Args;
 use client::Universe;
+use futures::FutureExt;
 use gateway::{Faults, Gateway, Origin};
 use meridian_command::data;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use meridian_command::temporary::TemporaryFolder;
-use meridian_node::{EmulatorPages, Threads, embedded_guard, serve_spanner_api, spanner_gateway};
+use meridian_node::{
+    EmulatorPages, Postgres, Threads, embedded_guard, serve_spanner_api, spanner_gateway,
+};
 use rpc::{ConnectionLimit, Security};
 use std::io::Write;
 use std::path::PathBuf;
@@ -38,6 +41,7 @@ While it runs, `meridian backup --data DIR --to BACKUP` backs it up.
 Examples:
   meridian emulator                                   keep data until Ctrl-C
   meridian emulator --data ./universe                 keep data for the next start
+  meridian emulator --pg-listen localhost:5432        also serve psql and its drivers
   meridian emulator --strict                          accept only what Cloud Spanner accepts
   meridian emulator --faults faults.toml              cause the faults in this file
   meridian emulator --create projects/p/instances/i/databases/shop --schema schema.sql";
@@ -64,6 +68,9 @@ pub struct Arguments {
     /// Also serve the REST (JSON) API on this port [default: 9020, if it is free].
     #[arg(long, visible_alias = "http_port", alias = "http-port", value_name = "PORT")]
     rest_port: Option<u16>,
+    /// Also serve psql and the drivers of PostgreSQL on this address.
+    #[arg(long, value_name = "HOST:PORT")]
+    pg_listen: Option<String>,
     /// Keep the data in this folder, which is created if necessary.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
@@ -190,6 +197,21 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     let addresses = [arguments.http.as_deref(), arguments.console.as_deref()];
     let pages = EmulatorPages::open(&universe, &guard, addresses, arguments.query_memory, &threads);
     let pages = pages.await.map_err(Exit::failed)?;
+    let mut postgres = future::pending().boxed();
+    if let Some(address) = &arguments.pg_listen {
+        let databases = universe.databases().live().clone();
+        let open = Postgres::open(
+            address,
+            (Security::Plaintext, true),
+            databases,
+            guard,
+            &threads,
+            limit.clone(),
+        );
+        let open = open.await.map_err(Exit::failed)?;
+        eprintln!("meridian: PostgreSQL's protocol on {}", open.address);
+        postgres = open.serving;
+    }
     let backups = backup::served::Socket::open(&folder);
     pages.http.iter().for_each(|http| eprintln!("meridian: metrics at http://{http}/metrics"));
     let mut out = io::stdout();
@@ -222,6 +244,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     let served = tokio::select! {
         served = serve(listener) => served.map_err(Exit::failed),
         served = json => served.map_err(Exit::failed),
+        served = postgres => served.map_err(Exit::failed),
         served = pages.serving => served.map_err(Exit::failed),
         never = backup::served::serve(backups, &universe) => match never {},
         () = stop => Ok(()),

@@ -99,6 +99,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     let stop = signals::stop_request(settings.drain, arguments.until_stdin_closes)?;
     let options = Options {
         spanner_listen: settings.spanner_listen.clone(),
+        pg_listen: settings.pg_listen.clone(),
         origins: settings.allow_origin.clone(),
         query_memory: settings.query_memory,
         query_disk: settings.query_disk,

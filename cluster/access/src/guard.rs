@@ -11,7 +11,8 @@ use crate::Error;
 use crate::account::{Account, Users};
 use crate::log::AccessLog;
 use crate::rows;
-use crate::secret::{Digest, Verifier};
+use crate::scram::Exchange;
+use crate::secret::{Digest, Secret, Verifier};
 use crate::throttle::Throttle;
 use parking_lot::{Mutex, RwLock};
 use proto::NodeId;
@@ -305,10 +306,7 @@ impl Guard {
         let busy = || Error::Throttled("too many sign-ins at this server; try again".into());
         let _pending = self.sign_ins.try_acquire().map_err(|_| busy())?;
         let address = peer.address.ip();
-        self.throttle.lock().attempt(name, address, Instant::now()).map_err(|pause| {
-            let seconds = pause.as_secs_f64().ceil();
-            Error::Throttled(format!("too many wrong passwords; try again in {seconds} s"))
-        })?;
+        self.throttle.lock().attempt(name, address, Instant::now()).map_err(throttled)?;
         self.refresh().await;
         let account = self.users()?.and_then(|users| users.by_name.get(name).cloned());
         let verifier = account.as_ref().and_then(|account| account.user.password.clone());
@@ -318,9 +316,62 @@ impl Guard {
         // The task holds the turn, because it continues if the caller leaves.
         let hashed = tokio::task::spawn_blocking(move || (verifier.accepts(&password), turn).0);
         let is_right = hashed.await.map_err(|_| busy())?;
-        let wrong = || Error::Unauthenticated("the user or the password is wrong".into());
         let account = account.filter(|_| is_right).ok_or_else(wrong)?;
         self.throttle.lock().succeeded(name, address);
         Ok(account)
     }
+
+    /// Begins a sign-in with SCRAM. An unknown user gets a salt that looks like any other (U9).
+    ///
+    /// # Errors
+    /// `Unauthenticated` if the message is malformed, or `Unread`.
+    pub fn challenge(&self, peer: &Peer, name: &str, message: &str) -> Result<Exchange, Error> {
+        if peer.identity == Identity::Plaintext && !peer.address.ip().to_canonical().is_loopback() {
+            return Err(Error::Unauthenticated("beyond loopback, a password needs TLS".into())); // U8
+        }
+        let users = self.users()?.ok_or_else(wrong)?;
+        // The salt must be the same at all servers, and only they may be able to compute it.
+        let known = users
+            .by_name
+            .values()
+            .filter_map(|account| {
+                Some((account.user.id, account.user.password.as_ref()?.server_key))
+            })
+            .min();
+        let invented =
+            Verifier::invented(&format!("{}{name}", hex::encode(known.unwrap_or_default().1)));
+        let verifier = users.by_name.get(name).and_then(|account| account.user.password.clone());
+        Exchange::new(name, verifier.unwrap_or(invented), message, Secret::random().reveal())
+            .ok_or_else(|| Error::Unauthenticated("the message of SCRAM is malformed".into()))
+    }
+
+    /// Ends a sign-in with SCRAM. Also returns the server's last message.
+    ///
+    /// # Errors
+    /// `Unauthenticated`, `Throttled`, or `Unread`.
+    pub fn by_proof(
+        &self,
+        peer: &Peer,
+        exchange: &Exchange,
+        message: &str,
+    ) -> Result<(Arc<Account>, String), Error> {
+        let account = self.users()?.and_then(|users| users.by_name.get(&exchange.name).cloned());
+        let account =
+            account.filter(|account| account.user.password.as_ref() == Some(&exchange.verifier));
+        // The check is short, so the connections of a pool do not count as each other's failures.
+        let mut throttle = self.throttle.lock();
+        throttle.attempt(&exchange.name, peer.address.ip(), Instant::now()).map_err(throttled)?;
+        let admitted = account.zip(exchange.verify(message)).ok_or_else(wrong)?;
+        throttle.succeeded(&exchange.name, peer.address.ip());
+        Ok(admitted)
+    }
+}
+
+fn wrong() -> Error {
+    Error::Unauthenticated("the user or the password is wrong".into())
+}
+
+fn throttled(pause: Duration) -> Error {
+    let seconds = pause.as_secs_f64().ceil();
+    Error::Throttled(format!("too many wrong passwords; try again in {seconds} s"))
 }

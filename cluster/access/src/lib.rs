@@ -29,6 +29,7 @@ pub mod native;
 mod question;
 mod request;
 mod rows;
+mod scram;
 mod secret;
 mod throttle;
 
@@ -39,6 +40,7 @@ pub use guard::{Guard, Start};
 pub use log::{AccessLog, Listener, Visit};
 pub use question::Question;
 pub use request::{Change, NewUser, PastChange, Reply, Request};
+pub use scram::Exchange;
 pub use secret::{Digest, Secret, Verifier};
 
 /// The level that a universe with users has at least (U1).

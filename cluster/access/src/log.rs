@@ -27,6 +27,8 @@ pub enum Listener {
     Spanner,
     /// The web console.
     Console,
+    /// PostgreSQL's protocol.
+    Postgres,
 }
 
 /// A caller at a listener.

@@ -59,10 +59,10 @@ impl Digest {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Verifier {
-    iterations: NonZeroU32,
-    salt: Vec<u8>,
-    stored_key: [u8; 32],
-    server_key: [u8; 32],
+    pub(crate) iterations: NonZeroU32,
+    pub(crate) salt: Vec<u8>,
+    pub(crate) stored_key: [u8; 32],
+    pub(crate) server_key: [u8; 32],
 }
 
 impl Verifier {
@@ -93,7 +93,7 @@ impl Verifier {
         derived.stored_key.ct_eq(&self.stored_key).into()
     }
 
-    fn derive(password: &str, salt: Vec<u8>, iterations: NonZeroU32) -> Verifier {
+    pub(crate) fn derive(password: &str, salt: Vec<u8>, iterations: NonZeroU32) -> Verifier {
         // Like PostgreSQL, use the password as it is if SASLprep refuses it.
         let prepared = stringprep::saslprep(password).unwrap_or(password.into());
         let prepared = Zeroizing::new(prepared.into_owned());

@@ -71,7 +71,7 @@ pub(crate) async fn query(page: Page<'_>, database: &str, script: &str) -> Resul
     let mut session = page.as_user(database).await?.session();
     let mut results = Vec::new();
     let mut room = BYTES_MAX;
-    for statement in sql::split(script) {
+    for statement in sql::split_in(script, session.database().dialect()) {
         match run(page, &mut session, statement.sql, &mut room).await {
             Ok(result) => results.push(result),
             Err(error) => {

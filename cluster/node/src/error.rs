@@ -17,6 +17,9 @@ pub enum Error {
     /// Other hosts could reach the Cloud Spanner API without TLS.
     #[error(transparent)]
     ApiExposed(SecurityError),
+    /// Other hosts could reach the PostgreSQL port without TLS.
+    #[error("--pg-listen: {0}")]
+    PostgresExposed(SecurityError),
     /// Other hosts could reach the console without TLS.
     #[error(
         "--console {0}: other hosts can reach this address, so the console needs the certificates \

@@ -5,14 +5,14 @@ use crate::console::{Cluster, ConsolePort};
 use crate::port::Port;
 use crate::program::{DroppedLines, Parts, ServerParts};
 use crate::spanner_api::Api;
-use crate::{Error, Threads, spanner_gateway};
+use crate::{Error, Postgres, Threads, spanner_gateway};
 use access::{Account, NewUser, Question, Rank, Request, Verifier};
 use backup::internal::Scheduler;
 use cluster::Server;
 use cluster::config::Config;
 use cluster::internal::{Extras, Handle, Program};
 use futures::FutureExt;
-use futures::future::{BoxFuture, join_all, select_all};
+use futures::future::{BoxFuture, OptionFuture, join, join_all, select_all};
 use gateway::Origin;
 use meridian_command::backups::catalog;
 use meridian_console::{Console, Recorder};
@@ -47,6 +47,8 @@ pub struct Options {
     pub config: Config,
     /// The address of the Cloud Spanner API, if the node serves it.
     pub spanner_listen: Option<String>,
+    /// The address of the PostgreSQL port, if the node serves it.
+    pub pg_listen: Option<String>,
     /// The origins of the web pages that may use the Cloud Spanner API.
     pub origins: Vec<Origin>,
     /// The memory limit of all statements together, in bytes.
@@ -69,6 +71,13 @@ pub struct Options {
     pub dropped_lines: DroppedLines,
 }
 
+/// The ports whose clients have transactions in this process.
+#[derive(Default)]
+struct Ports {
+    api: Option<Api>,
+    postgres: Option<Postgres>,
+}
+
 /// A request to stop a node.
 pub struct Stop {
     /// The reason, for the log.
@@ -79,7 +88,7 @@ pub struct Stop {
 }
 
 /// Runs a node until `stop` completes. When the node is ready, `on_ready` receives a line that
-/// names its addresses, and then one with the link to its console.
+/// names its addresses, and then one each for its PostgreSQL port and its console.
 ///
 /// # Errors
 /// The server cannot start, cannot serve the Cloud Spanner API, or has been removed from the
@@ -105,9 +114,9 @@ pub async fn run(
         }
     };
     let statements = Threads::for_statements()?;
-    let mut api = None;
+    let mut ports = Ports::default();
     let ended = tokio::select! {
-        failed = serve(&server, options, &statements, &mut api, on_ready) => failed.map(|()| Stop { reason: "a port has closed", drain: None }),
+        failed = serve(&server, options, &statements, &mut ports, on_ready) => failed.map(|()| Stop { reason: "a port has closed", drain: None }),
         stop = stop => Ok(stop),
         reason = server.expelled() => Err(Error::Removed(reason.to_string())),
     };
@@ -121,7 +130,7 @@ pub async fn run(
     };
     info!(target: LOG, "{reason}: stopping");
     if let Some(drain) = drain {
-        let left = stop_api(&server, api, drain).await;
+        let left = stop_ports(&server, ports, drain).await;
         drop(statements);
         hand_over(&server, left).await;
     }
@@ -130,13 +139,13 @@ pub async fn run(
     Ok(())
 }
 
-/// Starts the parts above the node, and serves its ports until one fails. The caller keeps `api`,
-/// to end its transactions in order.
+/// Starts the parts above the node, and serves its ports until one fails. The caller keeps `ports`,
+/// to end their transactions in order.
 async fn serve(
     server: &Server,
     options: Options,
     statements: &Threads,
-    api: &mut Option<Api>,
+    Ports { api, postgres }: &mut Ports,
     on_ready: impl Fn(&str),
 ) -> Result<(), Error> {
     let Options { config, spanner_listen, origins, query_memory, admin_password, .. } = &options;
@@ -159,6 +168,18 @@ async fn serve(
     if let Some(password) = admin_password {
         create_admin(&handle, password.clone()).await;
     }
+    let mut lines =
+        Vec::from_iter(console.iter().map(|console| format!("console: {}", console.link())));
+    if let Some(address) = &options.pg_listen {
+        let (security, limit) =
+            ((config.security.clone(), config.insecure), server.connection_limit());
+        let open =
+            Postgres::open(address, security, databases.clone(), guard.clone(), statements, limit)
+                .await?;
+        info!(target: LOG, "serving the protocol of PostgreSQL on {}", open.address);
+        lines.insert(0, format!("postgres: {}", open.address));
+        serving.push((&mut postgres.insert(open).serving).boxed());
+    }
     let gateway =
         spanner_gateway(databases.clone(), origins.clone(), statements, guard, *query_memory);
     statements.handle().spawn(async move { databases.work().await });
@@ -176,7 +197,7 @@ async fn serve(
         warn!(target: LOG, "{message}; {hint}");
     }
     on_ready(&report_ready(config.node, server));
-    console.iter().for_each(|console| on_ready(&format!("console: {}", console.link())));
+    lines.iter().for_each(|line| on_ready(line));
     select_all(serving).await.0
 }
 
@@ -212,12 +233,14 @@ async fn parts(
 async fn listeners(server: &Server, options: &Options) -> Vec<(String, std::net::SocketAddr)> {
     let node = options.config.node;
     let mut listeners = vec![(format!("n{node}'s --listen"), server.address())];
-    if let Some(address) = &options.spanner_listen
-        && let Ok(mut resolved) = tokio::net::lookup_host(address).await
+    for (flag, address) in
+        [("--spanner-listen", &options.spanner_listen), ("--pg-listen", &options.pg_listen)]
     {
-        listeners.extend(
-            resolved.next().map(|address| (format!("n{node}'s --spanner-listen"), address)),
-        );
+        if let Some(address) = address
+            && let Ok(mut resolved) = tokio::net::lookup_host(address).await
+        {
+            listeners.extend(resolved.next().map(|address| (format!("n{node}'s {flag}"), address)));
+        }
     }
     listeners
 }
@@ -258,14 +281,21 @@ fn report_ready(node: u32, server: &Server) -> String {
     line
 }
 
-/// Ends the calls and transactions of the Cloud Spanner API. This comes before the hand-over,
+/// Ends the calls and transactions of clients. This comes before the hand-over,
 /// because a group's locks are lost with its leader. Returns the part of `limit` that is left.
-async fn stop_api(server: &Server, api: Option<Api>, limit: Duration) -> Duration {
-    let Some(api) = api else { return limit };
+async fn stop_ports(server: &Server, Ports { api, postgres }: Ports, limit: Duration) -> Duration {
+    if api.is_none() && postgres.is_none() {
+        return limit;
+    }
     let begun = Instant::now();
     let share = limit / 3;
     server.handle().set_unready(Some("the node is closing its ports"));
-    api.stop(share.min(GRACE_MAX)).await;
+    let grace = share.min(GRACE_MAX);
+    join(
+        OptionFuture::from(api.map(|api| api.stop(grace))),
+        OptionFuture::from(postgres.map(|port| port.stop(grace))),
+    )
+    .await;
     limit.saturating_sub(begun.elapsed()).max(share)
 }
 

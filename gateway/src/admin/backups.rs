@@ -88,7 +88,7 @@ pub(super) async fn create(gateway: &Gateway, request: CreateBackupRequest) -> R
         max_expire_time: Some(convert::write_timestamp(latest)),
         state: State::Creating as i32,
         encryption_info: Some(default_encryption()),
-        database_dialect: DatabaseDialect::GoogleStandardSql as i32,
+        database_dialect: databases::dialect_of(&source),
         ..Backup::default()
     };
     let stored = Stored { backup, retention: databases::retention(&source).await? };
@@ -190,7 +190,7 @@ pub(super) async fn restore(
         state: database::State::Creating as i32,
         create_time: Some(convert::write_timestamp(at)),
         restore_info: Some(restored),
-        database_dialect: DatabaseDialect::GoogleStandardSql as i32,
+        database_dialect: original.database_dialect,
         ..Database::default()
     };
     let row = Resource::new(&record.name, None, &record);

@@ -19,6 +19,7 @@ use googleapis_tonic_google_iam_v1::google::iam::v1::{
 };
 use googleapis_tonic_google_longrunning::google::longrunning::Operation;
 use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::database::v1::*;
+use sql::catalog::Dialect;
 use sql::catalog::{SYSTEM_ROLES, is_system};
 use sql::{Error, MutationKind};
 use tonic::{Code, Request, Response, Status};
@@ -63,13 +64,13 @@ impl DatabaseAdmin for Gateway {
         let request = request.into_inner();
         let instance = InstanceName::parse(&request.parent)?;
         self.registry.check_instance(&instance).await?;
-        if request.database_dialect == DatabaseDialect::Postgresql as i32 {
-            return Err(Status::unimplemented("The PostgreSQL dialect is not supported"));
-        }
+        let is_postgres = request.database_dialect() == DatabaseDialect::Postgresql;
+        let dialect = if is_postgres { Dialect::Postgres } else { Dialect::GoogleSql };
         if request.encryption_config.as_ref().is_some_and(|keys| *keys != Default::default()) {
             return Err(backups::no_client_keys());
         }
-        let name = DatabaseName { instance, database: created_name(&request.create_statement)? };
+        let name =
+            DatabaseName { instance, database: created_name(&request.create_statement, dialect)? };
         check_free(self, &name).await?;
         if self.registry.databases().is_strict_with(&[]) {
             crate::strict::check_changes(&request.extra_statements, "")?;
@@ -78,7 +79,7 @@ impl DatabaseAdmin for Gateway {
         let operation = self.to_the_end(async move {
             let schema = &request.extra_statements;
             let descriptors = &request.proto_descriptors;
-            let database = create_database(&gateway, &name, schema, descriptors).await?;
+            let database = create_database(&gateway, &name, dialect, schema, descriptors).await?;
             let text = name.to_string();
             let metadata = CreateDatabaseMetadata { database: text.clone() };
             let kinds = kinds("CreateDatabaseMetadata", "Database");

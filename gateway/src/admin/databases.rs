@@ -9,6 +9,7 @@ use crate::names::{DatabaseName, check_id};
 use crate::registry::schema_status;
 use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::database::v1::database::State;
 use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::database::v1::*;
+use sql::catalog::Dialect;
 use sql::internal::Ddl;
 use std::sync::Arc;
 use tonic::{Code, Status};
@@ -17,8 +18,16 @@ use truetime::Timestamp;
 /// Maximum length of a database id, in characters.
 pub(super) const ID_MAX: usize = 30;
 
+/// The dialect of a database, as the API has it.
+pub(super) fn dialect_of(database: &sql::Database) -> i32 {
+    match database.dialect() {
+        Dialect::GoogleSql => DatabaseDialect::GoogleStandardSql as i32,
+        Dialect::Postgres => DatabaseDialect::Postgresql as i32,
+    }
+}
+
 /// Extracts the name from `CREATE DATABASE name`.
-pub(super) fn created_name(statement: &str) -> Result<String, Status> {
+pub(super) fn created_name(statement: &str, dialect: Dialect) -> Result<String, Status> {
     let words = statement.trim().trim_end_matches(';').trim_end();
     let mut parts = words.splitn(3, char::is_whitespace);
     let is =
@@ -27,7 +36,8 @@ pub(super) fn created_name(statement: &str) -> Result<String, Status> {
         return Err(failure::invalid("The create_statement must be CREATE DATABASE name"));
     }
     let name = parts.next().unwrap_or_default().trim();
-    let name = name.strip_prefix('`').and_then(|name| name.strip_suffix('`')).unwrap_or(name);
+    let quote = if dialect == Dialect::Postgres { '"' } else { '`' };
+    let name = name.strip_prefix(quote).and_then(|name| name.strip_suffix(quote)).unwrap_or(name);
     check_id("database", name, ID_MAX)?;
     Ok(name.to_owned())
 }
@@ -123,7 +133,7 @@ impl Gateway {
             state: State::Ready as i32,
             version_retention_period: retention(open).await?,
             earliest_version_time: Some(convert::write_timestamp(earliest)),
-            database_dialect: DatabaseDialect::GoogleStandardSql as i32,
+            database_dialect: dialect_of(open),
             ..stored
         })
     }
@@ -133,17 +143,18 @@ impl Gateway {
 pub(crate) async fn create_database(
     gateway: &Gateway,
     name: &DatabaseName,
+    dialect: Dialect,
     schema: &[String],
     descriptors: &[u8],
 ) -> Result<Database, Status> {
     let registry = &gateway.registry;
-    let all = ddl::parse(schema, descriptors)?;
-    if registry.databases().is_strict_with(&all) {
+    let all = ddl::parse(schema, dialect, descriptors)?;
+    if dialect == Dialect::GoogleSql && registry.databases().is_strict_with(&all) {
         registry.databases().check_strictly(&all).map_err(schema_status)?;
     }
     let (options, statements): (Vec<Ddl>, Vec<Ddl>) =
         all.into_iter().partition(Ddl::runs_after_creation);
-    let target = registry.create(name, &statements).await?;
+    let target = registry.create(name, dialect, &statements).await?;
     let claimed = async {
         if !options.is_empty() {
             let database = registry.databases().open(&target).await.map_err(schema_status)?;
@@ -170,12 +181,18 @@ mod tests {
 
     #[test]
     fn the_name_is_in_the_statement() {
-        assert_eq!(created_name("CREATE DATABASE `a-b`").expect("valid"), "a-b");
-        assert_eq!(created_name(" create database shop_1 ;").expect("valid"), "shop_1");
+        assert_eq!(
+            created_name("CREATE DATABASE `a-b`", Dialect::GoogleSql).expect("valid"),
+            "a-b"
+        );
+        assert_eq!(
+            created_name(" create database shop_1 ;", Dialect::GoogleSql).expect("valid"),
+            "shop_1"
+        );
         for wrong in
             ["CREATE DATABASE", "CREATE DATABASE a", "CREATE DATABASE Shop", "DROP DATABASE ab"]
         {
-            assert!(created_name(wrong).is_err(), "{wrong}");
+            assert!(created_name(wrong, Dialect::GoogleSql).is_err(), "{wrong}");
         }
     }
 }

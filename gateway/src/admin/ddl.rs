@@ -22,6 +22,7 @@ use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::d
 };
 use parking_lot::Mutex;
 use prost::Message;
+use sql::catalog::Dialect;
 use sql::internal::{Ddl, finish_batch, run_batch_once};
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,7 +51,7 @@ pub(super) async fn update(
     if request.statements.is_empty() {
         return Err(failure::invalid("The request has no statements"));
     }
-    let statements = parse(&request.statements, &request.proto_descriptors)?;
+    let statements = parse(&request.statements, database.dialect(), &request.proto_descriptors)?;
     // Check all statements now: a server that takes the operation over does not know its user.
     for statement in statements.iter().filter(|_| database.acts_as().is_some()) {
         check_ddl(statement)?;
@@ -203,7 +204,8 @@ async fn run(
     running: &Running,
 ) -> Result<(), Status> {
     let may_begin = requested.is_some();
-    let statements = requested.map_or_else(|| parse(&metadata.statements, &[]), Ok)?;
+    let statements =
+        requested.map_or_else(|| parse(&metadata.statements, database.dialect(), &[]), Ok)?;
     loop {
         let done = metadata.commit_timestamps.len();
         let Some(rest @ [first, ..]) = statements.get(done..) else { return Ok(()) };
@@ -212,12 +214,18 @@ async fn run(
             metadata.commit_timestamps.push(convert::write_timestamp(at));
         } else {
             let count = rest.iter().take_while(|statement| !statement.runs_alone()).count();
+            let is_postgres = database.dialect() == Dialect::Postgres;
+            let count = if is_postgres { 1 } else { count };
             let name = format!("{}/{done}", running.lock().name);
-            let (commits, result) = if may_begin {
+            let (mut commits, result) = if may_begin {
                 run_batch_once(database, &name, &rest[..count]).await
             } else {
                 finish_batch(database, &name).await
             };
+            if is_postgres {
+                // The one statement has taken effect with the last of its changes.
+                commits = Vec::from_iter(commits.pop().filter(|_| result.is_ok()));
+            }
             if let Some(first) = commits.first() {
                 let texts = rest.iter().take(commits.len()).map(|ddl| ddl.parsed().text());
                 database.note_schema_change(*first, Vec::from_iter(texts).join("; ")).await;
@@ -233,8 +241,12 @@ async fn run(
 ///
 /// # Errors
 /// Fails if a statement is invalid.
-pub(crate) fn parse(statements: &[String], descriptors: &[u8]) -> Result<Vec<Ddl>, Status> {
-    let parse = |sql: &String| match Ddl::parse(sql) {
+pub(crate) fn parse(
+    statements: &[String],
+    dialect: Dialect,
+    descriptors: &[u8],
+) -> Result<Vec<Ddl>, Status> {
+    let parse = |sql: &String| match Ddl::parse(sql, dialect) {
         Ok(statement) => Ok(statement.with_default_zone(TIME_ZONE)),
         Err(error) => Err(failure::of_unparsed(&error, sql)),
     };
@@ -296,7 +308,7 @@ mod tests {
     use super::*;
 
     fn checked(sql: &str) -> Result<Ddl, Status> {
-        let statement = parse(&[sql.to_owned()], &[])?.remove(0);
+        let statement = parse(&[sql.to_owned()], Dialect::GoogleSql, &[])?.remove(0);
         check_ddl(&statement).map(|()| statement)
     }
 

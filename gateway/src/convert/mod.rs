@@ -18,10 +18,13 @@ pub(crate) mod structs;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 pub(crate) use googleapis_tonic_google_spanner_v1::google::spanner::v1::struct_type::Field as FieldMessage;
-use googleapis_tonic_google_spanner_v1::google::spanner::v1::{StructType, Type, TypeCode};
+use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
+    StructType, Type, TypeAnnotationCode, TypeCode,
+};
 use prost_types::value::Kind;
 use prost_types::{ListValue, Timestamp};
 use sql::{Element, Field, Value};
+use tables::postgres::BaseType;
 use tonic::Status;
 
 /// The placeholder string for the commit timestamp in mutations.
@@ -37,12 +40,12 @@ pub(crate) fn type_message(of: &Field) -> Type {
         sql::Type::Int64 => TypeCode::Int64,
         sql::Type::Float64 => TypeCode::Float64,
         sql::Type::Interval => TypeCode::Interval,
-        sql::Type::String(_) => TypeCode::String,
+        sql::Type::String(_) | sql::Type::Time => TypeCode::String,
         sql::Type::Bytes(_) | sql::Type::TokenList => TypeCode::Bytes,
         sql::Type::Date => TypeCode::Date,
         sql::Type::Timestamp => TypeCode::Timestamp,
         sql::Type::Float32 => TypeCode::Float32,
-        sql::Type::Numeric => TypeCode::Numeric,
+        sql::Type::Numeric | sql::Type::Decimal => TypeCode::Numeric,
         sql::Type::Json => TypeCode::Json,
         sql::Type::Uuid => TypeCode::Uuid,
         sql::Type::Struct => {
@@ -63,7 +66,18 @@ pub(crate) fn type_message(of: &Field) -> Type {
         }
     };
     let proto_type_fqn = of.proto.clone().unwrap_or_default();
-    Type { code: code as i32, proto_type_fqn, ..Type::default() }
+    let annotation = match of.declared.map(|declared| declared.base) {
+        _ if of.data_type == sql::Type::Decimal => TypeAnnotationCode::PgNumeric,
+        Some(BaseType::Json | BaseType::Jsonb) => TypeAnnotationCode::PgJsonb,
+        Some(BaseType::Oid) => TypeAnnotationCode::PgOid,
+        _ => TypeAnnotationCode::Unspecified,
+    };
+    Type {
+        code: code as i32,
+        proto_type_fqn,
+        type_annotation: annotation as i32,
+        ..Type::default()
+    }
 }
 
 /// Converts a list of fields, with their names and types, to a `StructType` message.
@@ -88,6 +102,9 @@ pub(crate) fn read_type(message: &Type) -> Result<Option<sql::Type>, Status> {
         Ok(TypeCode::String) => sql::Type::String(None),
         Ok(TypeCode::Interval) => sql::Type::Interval,
         Ok(TypeCode::Bytes | TypeCode::Proto) => sql::Type::Bytes(None),
+        Ok(TypeCode::Numeric) if message.type_annotation() == TypeAnnotationCode::PgNumeric => {
+            sql::Type::Decimal
+        }
         Ok(TypeCode::Numeric) => sql::Type::Numeric,
         Ok(TypeCode::Json) => sql::Type::Json,
         Ok(TypeCode::Uuid) => sql::Type::Uuid,
@@ -123,6 +140,8 @@ pub(crate) fn write(value: &Value) -> prost_types::Value {
         Value::Int64(_)
         | Value::Date(_)
         | Value::Numeric(_)
+        | Value::Decimal(_)
+        | Value::Time(_)
         | Value::Uuid(_)
         | Value::Interval(_) => Kind::StringValue(value.to_string()),
     };

@@ -70,7 +70,8 @@ mod tests {
 
     #[test]
     fn the_copies_of_descriptors_have_a_limit() {
-        let statement = Ddl::parse("ALTER PROTO BUNDLE INSERT (a.B)").expect("valid");
+        let statement =
+            Ddl::parse("ALTER PROTO BUNDLE INSERT (a.B)", Default::default()).expect("valid");
         let descriptors = vec![0; COPIES_BYTES_MAX / 2 + 1];
         let mut statements = vec![statement; 2];
         let refused = add_descriptors(&mut statements.clone(), &descriptors).err();

@@ -296,7 +296,13 @@ pub(crate) fn row_type(result: &sql::ResultSet) -> StructType {
     let column = |(index, column): (usize, &sql::ResultColumn)| {
         let fields = result.fields(index).into();
         let proto = result.proto(index).map(str::to_owned);
-        Field { name: name(index), data_type: column.data_type, fields, proto }
+        Field {
+            name: name(index),
+            data_type: column.data_type,
+            fields,
+            proto,
+            declared: result.declared(index),
+        }
     };
     let columns: Vec<Field> = result.columns.iter().enumerate().map(column).collect();
     convert::struct_message(&columns)

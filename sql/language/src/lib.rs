@@ -4,7 +4,8 @@
 //!
 //! ```text
 //! text ─ parse ─▶ Ast ─ bind ─▶ Tree
-//!                         └─ googlesql: calls, conversions, the syntax of expressions
+//!                         ├─ googlesql: calls, conversions, the syntax of expressions
+//!                         └─ postgres: the same for the other dialect
 //! ```
 //!
 //! Take `SELECT name FROM users WHERE born > '2000-01-01'`.
@@ -25,4 +26,5 @@
 pub mod bind;
 pub mod googlesql;
 pub mod parse;
+pub mod postgres;
 pub mod strict;

@@ -156,6 +156,7 @@ pub fn parse(sql: &str) -> Result<Statement> {
         }
         Ast::Database(DatabaseCommand::Tune { .. }) => return Err(needs_session("this option")),
         Ast::Operator(_) => return Err(needs_session("a statement of an operator")),
+        Ast::Postgres(_) => return Err(needs_session("a statement of PostgreSQL")),
         Ast::User(_) => return Err(needs_session("a statement about users")),
         Ast::Database(DatabaseCommand::SetSwitch { switch, .. }) => {
             return Err(needs_session(&format!("the option {}", switch.name())));

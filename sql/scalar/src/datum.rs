@@ -7,6 +7,7 @@ use smol_str::SmolStr;
 use std::fmt;
 use std::sync::Arc;
 use tables::encoding::row::Cell;
+use tables::postgres::Decimal;
 use tables::{Struct, Value};
 
 /// A value while a statement runs. A clone never allocates. The variants mean the same as those of
@@ -27,10 +28,12 @@ pub enum Datum {
     Timestamp(Timestamp),
     Interval(Interval),
     Uuid([u8; 16]),
+    Time(i64),
     // The variants that own memory come last, so that one comparison drops any other.
     String(SmolStr),
     Json(SmolStr),
     Bytes(Arc<[u8]>),
+    Decimal(Arc<Decimal>),
     Array(Arc<[Datum]>),
     /// The values of the fields. Their names are in the [`Type`].
     Struct(Arc<[Datum]>),
@@ -71,6 +74,7 @@ impl Datum {
             + match self {
                 Datum::String(text) | Datum::Json(text) if text.is_heap_allocated() => text.len(),
                 Datum::Bytes(bytes) => bytes.len(),
+                Datum::Decimal(number) => size_of::<Decimal>() + number.size(),
                 Datum::Array(parts) | Datum::Struct(parts) => size_of_parts(parts),
                 _ => 0,
             }
@@ -92,6 +96,8 @@ impl Datum {
             Datum::Interval(interval) => Value::Interval(*interval),
             Datum::Json(text) => Value::Json(text.as_str().to_owned()),
             Datum::Uuid(bytes) => Value::Uuid(*bytes),
+            Datum::Time(micros) => Value::Time(*micros),
+            Datum::Decimal(number) => Value::Decimal(number.clone()),
             Datum::Array(elements) => {
                 let of = of.element().unwrap_or(of);
                 let element = |element: &Datum| match element.to_value(of) {
@@ -136,6 +142,8 @@ impl From<&Value> for Datum {
             Value::Interval(interval) => Datum::Interval(*interval),
             Value::Json(text) => Datum::Json(text.into()),
             Value::Uuid(bytes) => Datum::Uuid(*bytes),
+            Value::Time(micros) => Datum::Time(*micros),
+            Value::Decimal(number) => Datum::Decimal(number.clone()),
             Value::Array(elements) => Datum::Array(elements.iter().map(Datum::from).collect()),
             Value::Struct(of) => Datum::Struct(of.values.iter().map(Datum::from).collect()),
         }
@@ -150,7 +158,6 @@ impl From<Cell<'_>> for Datum {
             Cell::Json(text) => Datum::Json(text.into()),
             Cell::Bytes(bytes) => Datum::Bytes(bytes.into()),
             Cell::Array(elements) => Datum::Array(elements.iter().map(Datum::from).collect()),
-            // These values own no memory.
             other => Datum::from(&other.to_value()),
         }
     }
@@ -167,7 +174,7 @@ macro_rules! datum_from {
 }
 
 datum_from!(bool => Bool, i64 => Int64, f32 => Float32, f64 => Float64, &str => String, String => String,
-    &[u8] => Bytes, Vec<u8> => Bytes, Vec<Datum> => Array, Interval => Interval, Timestamp => Timestamp);
+    &[u8] => Bytes, Vec<u8> => Bytes, Vec<Datum> => Array, Interval => Interval, Timestamp => Timestamp, Decimal => Decimal);
 
 impl<T: Into<Datum>> From<Option<T>> for Datum {
     fn from(value: Option<T>) -> Datum {

@@ -1,6 +1,7 @@
 //! What a function is, and what it may know besides its arguments.
 
 use crate::functions::casts;
+use crate::postgres::Connection;
 use crate::{Datum, Type, Zone};
 use sha2::{Digest, Sha256};
 use std::cell::Cell;
@@ -54,6 +55,8 @@ pub struct Context<'c> {
     pub zone: Option<&'c Zone>,
     /// The time at which the statement began, in microseconds since 1970.
     pub now: i64,
+    /// The connection of a client of PostgreSQL, if the statement comes from one.
+    pub connection: Option<&'c dyn Connection>,
     secret: u128,
     seed: u64,
     draws: Cell<u64>,
@@ -121,7 +124,12 @@ fn content_bytes(of: &Datum) -> usize {
         Datum::Bytes(bytes) => bytes.len(),
         Datum::Array(parts) | Datum::Struct(parts) => parts.iter().map(content_bytes).sum(),
         Datum::Bool(_) | Datum::Date(_) | Datum::Float32(_) => 4,
-        Datum::Null | Datum::Int64(_) | Datum::Float64(_) | Datum::Timestamp(_) => 8,
+        Datum::Null
+        | Datum::Int64(_)
+        | Datum::Float64(_)
+        | Datum::Timestamp(_)
+        | Datum::Time(_) => 8,
+        Datum::Decimal(number) => number.size(),
         Datum::Numeric(_) | Datum::Uuid(_) | Datum::Interval(_) => 16,
     }
 }
@@ -141,7 +149,7 @@ impl fmt::Debug for Function {
 impl<'c> Context<'c> {
     /// Creates a context. Equal seeds give equal random numbers.
     pub fn new(zone: Option<&'c Zone>, now: i64, seed: u64) -> Context<'c> {
-        Context { zone, now, secret: 0, seed, draws: Cell::new(0) }
+        Context { zone, now, connection: None, secret: 0, seed, draws: Cell::new(0) }
     }
 
     /// Makes the random numbers depend on a secret too.

@@ -7,6 +7,7 @@
 //! | `-0.0` | equals `0.0` | equals `0.0` |
 
 use crate::Datum;
+use crate::postgres::order::document_key;
 use std::cmp::Ordering;
 
 /// A comparison operator.
@@ -89,8 +90,10 @@ impl Comparison {
 pub fn compare(left: &Datum, right: &Datum) -> Ordering {
     use Datum as D;
     match (left, right) {
-        (D::Int64(a), D::Int64(b)) => a.cmp(b),
-        (D::String(a), D::String(b)) | (D::Json(a), D::Json(b)) => a.as_str().cmp(b.as_str()),
+        (D::Int64(a), D::Int64(b)) | (D::Time(a), D::Time(b)) => a.cmp(b),
+        (D::Decimal(a), D::Decimal(b)) => a.compare(b),
+        (D::String(a), D::String(b)) => a.as_str().cmp(b.as_str()),
+        (D::Json(a), D::Json(b)) => document_key(a).cmp(&document_key(b)),
         (D::Bool(a), D::Bool(b)) => a.cmp(b),
         (D::Float32(a), D::Float32(b)) => float_rank((*a).into()).cmp(&float_rank((*b).into())),
         (D::Float64(a), D::Float64(b)) => float_rank(*a).cmp(&float_rank(*b)),
@@ -115,7 +118,8 @@ pub fn write_key(key: &mut Vec<u8>, value: &Datum) {
     match value {
         Datum::Null => {}
         Datum::Bool(value) => key.push(u8::from(*value)),
-        Datum::Int64(int) => write_int(key, *int),
+        Datum::Int64(int) | Datum::Time(int) => write_int(key, *int),
+        Datum::Decimal(number) => write_bytes(key, &number.key()),
         Datum::Timestamp(at) => {
             write_int(key, at.micros);
             key.extend(at.nanos.to_be_bytes());
@@ -125,7 +129,8 @@ pub fn write_key(key: &mut Vec<u8>, value: &Datum) {
         Datum::Float64(float) => key.extend(float_rank(*float).to_be_bytes()),
         Datum::Numeric(units) => key.extend((units ^ i128::MIN).to_be_bytes()),
         Datum::Interval(of) => key.extend((of.length() ^ i128::MIN).to_be_bytes()),
-        Datum::String(text) | Datum::Json(text) => write_bytes(key, text.as_bytes()),
+        Datum::String(text) => write_bytes(key, text.as_bytes()),
+        Datum::Json(text) => write_bytes(key, &document_key(text)),
         Datum::Bytes(bytes) => write_bytes(key, bytes),
         Datum::Uuid(bytes) => key.extend(bytes),
         Datum::Array(parts) | Datum::Struct(parts) => {

@@ -3,6 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 use tables::Element;
+use tables::catalog::Column;
+use tables::postgres::{BaseType, Declared};
 
 /// The type of an expression. Unlike the type of a column, it has no maximum length.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,6 +22,8 @@ pub enum Type {
     Interval,
     Json,
     Uuid,
+    /// A type of PostgreSQL without a counterpart above. Only `char(n)` keeps its modifier.
+    Postgres(Declared),
     Array(Arc<Type>),
     Struct(Arc<[Field]>),
 }
@@ -75,6 +79,8 @@ impl Type {
             tables::Type::Timestamp => Type::Timestamp,
             tables::Type::Json => Type::Json,
             tables::Type::Uuid => Type::Uuid,
+            tables::Type::Decimal => BaseType::Numeric.into(),
+            tables::Type::Time => BaseType::Time.into(),
             tables::Type::Array(element) => Type::of_stored(&(*element).into(), fields).array(),
             tables::Type::Struct => {
                 let field = |field: &tables::Field| Field {
@@ -88,7 +94,45 @@ impl Type {
 
     /// The inverse of [`described`](Self::described).
     pub fn of_field(field: &tables::Field) -> Type {
-        Type::of_stored(&field.data_type, &field.fields)
+        match field.declared {
+            Some(declared) => Type::declared(declared, field.data_type),
+            None => Type::of_stored(&field.data_type, &field.fields),
+        }
+    }
+
+    /// The type of a column.
+    pub fn of_column(column: &Column) -> Type {
+        column.declared.map_or_else(
+            || (&column.data_type).into(),
+            |declared| Type::declared(declared, column.data_type),
+        )
+    }
+
+    fn declared(declared: Declared, stored: tables::Type) -> Type {
+        let is_array = |stored| matches!(stored, tables::Type::Array(_));
+        let is_array = is_array(stored) && !is_array(declared.base.facts().stored);
+        if is_array { Type::from(declared).array() } else { declared.into() }
+    }
+
+    /// The type in PostgreSQL's dialect, unless this is an array or a STRUCT.
+    pub fn base(&self) -> Option<BaseType> {
+        match self {
+            Type::Postgres(declared) => Some(declared.base),
+            Type::Array(_) | Type::Struct(_) => None,
+            other => Some(Declared::of_stored(other.stored()).base),
+        }
+    }
+
+    /// The type of GoogleSQL that has the same [`Datum`](crate::Datum)s and the same order, or else
+    /// the type itself.
+    #[must_use]
+    pub fn represented(&self) -> Type {
+        match self {
+            Type::Postgres(declared) if declared.base.facts().stored != tables::Type::Json => {
+                (&declared.base.facts().stored).into()
+            }
+            other => other.clone(),
+        }
     }
 
     /// Whether the type has more than `count` parts. STRUCTs of STRUCTs can have very many.
@@ -118,6 +162,7 @@ impl Type {
             Type::Timestamp => tables::Type::Timestamp,
             Type::Json => tables::Type::Json,
             Type::Uuid => tables::Type::Uuid,
+            Type::Postgres(declared) => declared.base.facts().stored,
             Type::Array(element) => {
                 tables::Type::Array(element.stored().as_element().unwrap_or(Element::String(None)))
             }
@@ -130,6 +175,7 @@ impl Type {
         let described = tables::Field::new(name, self.stored());
         match self.element().unwrap_or(self) {
             Type::Struct(fields) => tables::Field { fields: describe(fields), ..described },
+            Type::Postgres(declared) => tables::Field { declared: Some(*declared), ..described },
             _ => described,
         }
     }
@@ -145,10 +191,37 @@ impl From<&tables::Type> for Type {
     }
 }
 
+impl From<Declared> for Type {
+    fn from(declared: Declared) -> Type {
+        use BaseType as B;
+        match declared.base {
+            B::Bool
+            | B::Int8
+            | B::Float4
+            | B::Float8
+            | B::Text
+            | B::Bytea
+            | B::Date
+            | B::Timestamptz
+            | B::Interval
+            | B::Uuid => (&declared.base.facts().stored).into(),
+            B::Bpchar => Type::Postgres(declared),
+            base => Type::Postgres(base.into()),
+        }
+    }
+}
+
+impl From<BaseType> for Type {
+    fn from(base: BaseType) -> Type {
+        Declared::from(base).into()
+    }
+}
+
 impl fmt::Display for Type {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Type::Array(element) => write!(f, "ARRAY<{element}>"),
+            Type::Postgres(declared) => declared.fmt(f),
             other => f.write_str(&tables::kind_name(&other.stored())),
         }
     }

@@ -41,6 +41,13 @@ impl Zone {
         Ok((name != "UTC").then(|| Zone { name: name.into(), clocks }))
     }
 
+    /// Looks up the value of PostgreSQL's setting `TimeZone`.
+    pub fn of_setting(name: &str) -> Option<Zone> {
+        let clocks = crate::postgres::time::zones::find(name)?;
+        let name = if let Clocks::Named(zone) = clocks { zone.name() } else { name };
+        Some(Zone { name: name.into(), clocks })
+    }
+
     /// The name.
     pub fn name(&self) -> &str {
         &self.name

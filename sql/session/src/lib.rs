@@ -53,6 +53,7 @@
 
 pub mod execute;
 pub mod functions;
+pub mod postgres;
 pub mod query;
 pub mod sorter;
 pub(crate) mod system;
@@ -92,7 +93,9 @@ pub use execute::{
     params,
 };
 pub use language::parse::placement::retention_text;
-pub use language::parse::{Literal, Part, PartKind, Scanner, StatementText, parts, quoted, split};
+pub use language::parse::{
+    Literal, Part, PartKind, Scanner, StatementText, parts, quoted, split, split_in,
+};
 pub use query::profile::{Profile, ProfileStep};
 pub use tables::databases::{CopyProgress, MAIN, SavedDatabase};
 pub use tables::encoding::key::{CATALOG_PREFIX, directory_of};

@@ -25,6 +25,9 @@ const HEADS: [&str; 2] = [
     include_str!("../../../tests/levels/announced/head.txt"),
 ];
 
+/// The head of a database with PostgreSQL's dialect.
+const POSTGRES: &str = include_str!("../../../tests/levels/6/head.txt");
+
 /// The files that define the stored types.
 const TYPES: [&str; 14] = [
     include_str!("catalog/bundle.rs"),
@@ -79,7 +82,7 @@ fn rewritten(key: &[u8], row: &[u8]) -> Vec<u8> {
 
 #[test]
 fn stored_rows_keep_their_bytes() {
-    for line in CATALOGS.lines().chain(BATCHES.lines()) {
+    for line in CATALOGS.lines().chain(BATCHES.lines()).chain(POSTGRES.lines()) {
         let (key, row) = line.split_once(' ').expect("a key and a row");
         let key = hex::decode(key).expect("hexadecimal digits");
         assert_eq!(String::from_utf8_lossy(&rewritten(&key, row.as_bytes())), row);
@@ -160,7 +163,7 @@ fn without_fixture(sources: &[&str], rows: &str) -> Vec<String> {
 /// A renamed field would pass the test above, because unknown fields are written back.
 #[test]
 fn every_stored_field_and_variant_has_a_fixture() {
-    let rows = [CATALOGS, BATCHES, LEVEL_5, LEVEL_6, HEADS[0], HEADS[1]].concat();
+    let rows = [CATALOGS, BATCHES, LEVEL_5, LEVEL_6, HEADS[0], HEADS[1], POSTGRES].concat();
     assert_eq!(without_fixture(&TYPES, &rows), [""; 0]);
     let renamed = TYPES[1].replace("pub hidden:", "pub invisible:");
     assert_eq!(without_fixture(&[&renamed], &rows), ["invisible"]);

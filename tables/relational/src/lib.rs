@@ -95,6 +95,17 @@ pub mod internal {
     pub use proto::ranges::RangeRead;
 }
 
+/// The types and the error codes of PostgreSQL's dialect.
+pub mod postgres {
+    pub use crate::catalog::postgres::{quote_ident, quote_path, type_text};
+    pub use crate::change::default_name;
+    pub use crate::error::SqlState;
+    pub use crate::value::{
+        BaseType, Decimal, Declared, EPOCH_MICROS, Jsonb, Modifier, NAME_BYTES_MAX, RawJson,
+        Rounding,
+    };
+}
+
 pub use capture::{ChangeBatch, ChangeKind, RowChange};
 pub use catalog::formula;
 pub use encoding::Prefix;

@@ -117,7 +117,15 @@ impl Databases {
         statements: &'a [Statement],
     ) -> BoxFuture<'a, Result<(Named, Arc<Schema>)>> {
         Box::pin(async move {
-            self.0.create_in(name, time_zone, &Statement::changes(statements)?).await.release()
+            self.0
+                .create_in(
+                    name,
+                    live::catalog::Dialect::GoogleSql,
+                    time_zone,
+                    &Statement::changes(statements)?,
+                )
+                .await
+                .release()
         })
     }
 

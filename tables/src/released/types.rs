@@ -296,7 +296,7 @@ impl FromLive<live::Type> for Type {
             live::Type::Struct => Type::Struct,
             live::Type::String(length) => Type::String(length),
             live::Type::Bytes(length) => Type::Bytes(length),
-            live::Type::Interval => Type::String(None),
+            live::Type::Interval | live::Type::Decimal | live::Type::Time => Type::String(None),
             live::Type::TokenList => Type::Bytes(None),
             live::Type::Array(element) => {
                 Type::Array(Type::from_live(element.into()).as_element().expect(NO_NESTING))
@@ -326,12 +326,14 @@ impl ToLive for Field {
             }
             _ => (data_type.to_live(), proto),
         };
-        live::Field { name, data_type, fields: fields.to_live().into(), proto }
+        live::Field { name, data_type, fields: fields.to_live().into(), proto, declared: None }
     }
 }
 
 impl FromLive<live::Field> for Field {
-    fn from_live(live::Field { name, data_type, fields, proto }: live::Field) -> Field {
+    fn from_live(
+        live::Field { name, data_type, fields, proto, declared: _ }: live::Field,
+    ) -> Field {
         let fields = fields.iter().cloned().map(Field::from_live).collect();
         let proto = marker(data_type).map(str::to_owned).or(proto);
         Field { name, data_type: data_type.release(), fields, proto }

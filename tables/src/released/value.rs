@@ -283,7 +283,9 @@ impl FromLive<live::Value> for Value {
             live::Value::Float64(value) => Value::Float64(value),
             live::Value::Date(value) => Value::Date(value),
             live::Value::Timestamp(at) => Value::timestamp_with_nanos(at.micros, at.nanos),
-            live::Value::Interval(interval) => Value::String(interval.to_string()),
+            live::Value::Interval(_) | live::Value::Decimal(_) | live::Value::Time(_) => {
+                Value::String(live.to_string())
+            }
             live::Value::Float32(value) => Value::Float32(value),
             live::Value::Numeric(value) => Value::Numeric(value),
             live::Value::Uuid(value) => Value::Uuid(value),

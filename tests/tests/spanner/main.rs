@@ -6,6 +6,7 @@ mod bad_input;
 mod balancer;
 mod bounds;
 mod connections;
+mod dialect;
 mod emulator;
 mod hand_offs;
 mod migrations;

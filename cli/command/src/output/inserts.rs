@@ -4,7 +4,7 @@ use super::Heading;
 use sql::catalog::quoted_name;
 use sql::{Literal, Value};
 use std::borrow::Cow;
-use std::fmt::Write as _;
+use std::fmt::{Display, Write as _};
 use std::io::{self, Write};
 
 /// Maximum number of rows per statement. Each statement is one transaction.
@@ -33,6 +33,11 @@ impl Inserts {
         let names = headings.iter().map(|heading| name_of(&heading.name));
         let names = names.collect::<Vec<_>>().join(", ");
         let head = format!("INSERT INTO {} ({names}) VALUES", name_of(table));
+        Inserts::after(head)
+    }
+
+    /// Creates a writer whose statements begin with `head`, which ends with `VALUES`.
+    pub fn after(head: String) -> Inserts {
         Inserts { head, text: String::new(), rows: 0 }
     }
 
@@ -41,10 +46,22 @@ impl Inserts {
     /// # Errors
     /// The output cannot be written.
     pub fn row(&mut self, out: &mut dyn Write, row: &[Value]) -> io::Result<()> {
+        self.literals(out, row.iter().map(Literal))
+    }
+
+    /// Like [`row`](Self::row), for the literals of any dialect.
+    ///
+    /// # Errors
+    /// The output cannot be written.
+    pub fn literals(
+        &mut self,
+        out: &mut dyn Write,
+        row: impl IntoIterator<Item = impl Display>,
+    ) -> io::Result<()> {
         self.text.push_str(if self.rows == 0 { &self.head } else { "," });
         let mut before = "\n  (";
         for value in row {
-            write!(self.text, "{before}{}", Literal(value)).expect("a string takes everything");
+            write!(self.text, "{before}{value}").expect("a string takes everything");
             before = ", ";
         }
         self.text.push(')');

@@ -36,7 +36,7 @@ use crate::exit::Exit;
 use csv::Reader;
 use escape::escape_message;
 pub use escape::{escape, escape_json};
-use inserts::Inserts;
+pub use inserts::Inserts;
 use sql::{Row, Type, Value};
 use std::fmt;
 use std::io::{self, Write};

@@ -102,7 +102,9 @@ fn field(name: &str, data_type: Type) -> Result<Schema> {
         Type::Float64 => (Physical::DOUBLE, None),
         Type::Date => (Physical::INT32, Some(LogicalType::Date)),
         Type::Timestamp => (Physical::INT64, Some(LogicalType::timestamp(true, TimeUnit::MICROS))),
-        Type::String(_) | Type::Interval => (Physical::BYTE_ARRAY, Some(LogicalType::String)),
+        Type::String(_) | Type::Interval | Type::Decimal | Type::Time => {
+            (Physical::BYTE_ARRAY, Some(LogicalType::String))
+        }
         Type::Bytes(_) | Type::TokenList => (Physical::BYTE_ARRAY, None),
         Type::Json | Type::Struct | Type::Array(_) => {
             (Physical::BYTE_ARRAY, Some(LogicalType::Json))

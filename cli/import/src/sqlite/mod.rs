@@ -37,6 +37,11 @@ pub fn is_database(path: &Path) -> bool {
 }
 
 pub async fn import(database: &Arc<Database>, options: &Options, print: Print) -> Result<(), Exit> {
+    if database.dialect() == sql::catalog::Dialect::Postgres {
+        return Err(Exit::failed(
+            "a file of SQLite can only be imported into a database with the dialect GoogleSQL",
+        ));
+    }
     let (file, mut plan) = prepare(database, options).await?;
     let file = Arc::new(Mutex::new(file));
     let shown = options.file.display();

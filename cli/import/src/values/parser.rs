@@ -175,9 +175,9 @@ impl CellParser {
             }
             .ok_or_else(|| CellError::new("the bytes are not UTF-8")),
             (_, Type::String(_)) => Ok(cell.text.to_owned()),
-            (_, Type::Uuid) => Ok(text.to_owned()),
+            (_, Type::Uuid | Type::Time) => Ok(text.to_owned()),
             (_, Type::Bool) => truth(text).map(str::to_owned),
-            (_, Type::Int64 | Type::Float64 | Type::Float32 | Type::Numeric) => {
+            (_, Type::Int64 | Type::Float64 | Type::Float32 | Type::Numeric | Type::Decimal) => {
                 self.number(cell, column, data_type)
             }
             (_, Type::Date | Type::Timestamp) => self.moment(text, column, data_type),

@@ -40,6 +40,8 @@ pub struct Server {
     log_begin: u64,
     /// The link to the console, which the server prints when it is ready.
     console: Arc<OnceLock<String>>,
+    /// The address of its PostgreSQL port, which it prints before that link.
+    postgres: Arc<OnceLock<String>>,
 }
 
 impl Server {
@@ -84,6 +86,11 @@ impl Server {
     /// Whether the server has printed its `ready` line.
     fn is_ready(&self) -> bool {
         self.console.get().is_some()
+    }
+
+    /// The address of the server's PostgreSQL port, if it has one.
+    pub fn postgres(&self) -> Option<&str> {
+        self.postgres.get().map(String::as_str)
     }
 
     /// The link to the server's console. It is empty until the server is ready.
@@ -194,17 +201,20 @@ fn start(binary: &Path, plan: &Plan, node: &Node, folder: &Folder) -> io::Result
     command.args(plan.delays(node)).args(flags(plan, node, folder));
     command.stdin(Stdio::piped()).stderr(out).stdout(Stdio::piped()).process_group(0);
     let mut child = command.spawn()?;
-    let console = Arc::new(OnceLock::new());
+    let [console, postgres] = std::array::from_fn(|_| Arc::new(OnceLock::new()));
     // The link contains a secret, so standard output does not go to the log (U8).
     if let Some(out) = child.stdout.take() {
-        let console = console.clone();
+        let (console, postgres) = (console.clone(), postgres.clone());
         std::thread::spawn(move || {
             let mut lines = BufReader::new(out).lines().map_while(Result::ok);
-            let link = lines.find_map(|line| Some(line.strip_prefix("console: ")?.to_owned()));
+            let link = lines.find_map(|line| {
+                line.strip_prefix("postgres: ").map(|address| postgres.set(address.to_owned()));
+                Some(line.strip_prefix("console: ")?.to_owned())
+            });
             link.map(|link| console.set(link))
         });
     }
-    Ok(Server { number: node.number, child, log, ended: None, log_begin, console })
+    Ok(Server { number: node.number, child, log, ended: None, log_begin, console, postgres })
 }
 
 /// Returns a node's flags. The node does not drain before it stops, because all nodes stop at the
@@ -227,6 +237,7 @@ fn flags(plan: &Plan, node: &Node, folder: &Folder) -> Vec<String> {
     let replicas = plan.replicas.to_string();
     if node.number == 1 {
         all.extend(["--init", "--groups", &groups, "--replicas", &replicas]);
+        all.extend(plan.pg_listen.iter().flat_map(|address| ["--pg-listen", address]));
     }
     all.into_iter().map(str::to_owned).collect()
 }
@@ -249,7 +260,15 @@ mod tests {
         command.args(["-c", script]).stdin(Stdio::piped()).process_group(0);
         let child = command.spawn().expect("there is a shell");
         let console = Arc::default();
-        Server { number: 2, child, log: log.to_owned(), ended: None, log_begin: 4, console }
+        Server {
+            number: 2,
+            child,
+            log: log.to_owned(),
+            ended: None,
+            log_begin: 4,
+            console,
+            postgres: Arc::default(),
+        }
     }
 
     #[tokio::test]

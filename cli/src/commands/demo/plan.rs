@@ -30,6 +30,9 @@ pub struct Plan {
     /// The distances between the zones in this run.
     #[serde(skip)]
     pub regions: Option<Regions>,
+    /// The first node's `--pg-listen`.
+    #[serde(skip)]
+    pub pg_listen: Option<String>,
 }
 
 /// A node.
@@ -73,7 +76,7 @@ impl Plan {
             let text = toml::to_string(&plan).map_err(|error| failed(&error))?;
             fs::write(&path, text).map_err(|error| failed(&error))?;
         }
-        Ok(Plan { regions: arguments.regions, ..plan })
+        Ok(Plan { regions: arguments.regions, pg_listen: arguments.pg_listen.clone(), ..plan })
     }
 
     /// The flag that puts a process into the region of a node.
@@ -87,7 +90,7 @@ impl Plan {
         let node = |(number, port)| Node { number, port, zone: zone(&arguments.zones, number) };
         let nodes = (1..).zip(ports).map(node).collect();
         let replicas = if count < 3 { 1 } else { 3 };
-        Ok(Plan { replicas, groups: arguments.groups, nodes, regions: None })
+        Ok(Plan { replicas, groups: arguments.groups, nodes, regions: None, pg_listen: None })
     }
 
     /// Returns the plan stored in an existing folder, unless the arguments contradict it.
@@ -251,7 +254,7 @@ mod tests {
 
     fn arguments(nodes: Option<u32>, zones: &[&str], base_port: Option<u16>) -> Arguments {
         let zones = zones.iter().map(|zone| (*zone).to_owned()).collect();
-        Arguments { nodes, zones, regions: None, data: None, base_port, groups: 4 }
+        Arguments { nodes, zones, regions: None, data: None, base_port, pg_listen: None, groups: 4 }
     }
 
     fn zones(plan: &Plan) -> Vec<&str> {

@@ -116,12 +116,21 @@ pub const FIELDS: &[Field] = &[
                --listen",
     },
     Field {
+        name: "pg-listen",
+        placeholder: "HOST:PORT",
+        kind: Text,
+        default: None,
+        heading: NODE,
+        help: "Serve psql and the drivers of PostgreSQL on this address, with the same \
+               certificates as --listen",
+    },
+    Field {
         name: "query-memory-mib",
         placeholder: "N",
         kind: Number,
         default: Some("1024"),
         heading: NODE,
-        help: "Limit the memory of all statements of --spanner-listen to this many MiB; \
+        help: "Limit the memory of all statements of this node to this many MiB; \
                sorts, groupings and joins then spill to disk",
     },
     Field {

@@ -31,6 +31,7 @@ pub struct Settings {
     pub join: Vec<String>,
     pub zone: String,
     pub spanner_listen: Option<String>,
+    pub pg_listen: Option<String>,
     /// In bytes.
     pub query_memory: usize,
     pub query_disk: usize,
@@ -82,6 +83,7 @@ impl Settings {
             join: parser.optional("join", addresses)?.unwrap_or_default(),
             zone: parser.required("zone", zone)?,
             spanner_listen: parser.optional("spanner-listen", address)?,
+            pg_listen: parser.optional("pg-listen", address)?,
             query_memory: parser.required("query-memory-mib", query_memory)?,
             query_disk: parser.required("query-disk-mib", query_disk)?,
             disk_reserve: parser

@@ -117,6 +117,26 @@ impl Caller<'_> {
         SpannerClient::new(endpoint.connect_with_connector(connect).await.expect("a channel"))
     }
 
+    /// A connection to the PostgreSQL port. Without a certificate, the password counts.
+    pub async fn postgres(
+        &self,
+        proof: Proof,
+        password: &str,
+        database: &str,
+    ) -> Result<tokio_postgres::Client, tokio_postgres::Error> {
+        let stream = secure(self.connector(proof, b"postgresql"), self.ports.postgres).await;
+        let mut config = tokio_postgres::Config::new();
+        config
+            .user(self.name)
+            .password(password)
+            .dbname(database)
+            .ssl_mode(tokio_postgres::config::SslMode::Disable);
+        let (client, connection) =
+            config.connect_raw(stream.expect("TLS"), tokio_postgres::NoTls).await?;
+        tokio::spawn(connection);
+        Ok(client)
+    }
+
     /// Adds the caller's token to a message.
     pub fn request<T>(&self, message: T) -> tonic::Request<T> {
         let mut request = tonic::Request::new(message);

@@ -14,4 +14,5 @@ mod matrix;
 mod plants;
 #[path = "../../../../tests/tests/support/ports.rs"]
 mod ports;
+mod postgres;
 mod universe;

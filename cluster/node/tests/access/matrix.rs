@@ -10,7 +10,7 @@ pub const ADMIN: &[&str] = &["admin"];
 pub const MONITORS: &[&str] = &["admin", "monitor"];
 pub const OWNERS: &[&str] = &["admin", "owner"];
 pub const READERS: &[&str] = &["admin", "owner", "reader"];
-const CLERKS: &[&str] = &["admin", "owner", "reader", "clerk"];
+pub const CLERKS: &[&str] = &["admin", "owner", "reader", "clerk"];
 pub const USERS: &[&str] = &["admin", "monitor", "owner", "reader", "clerk", "neighbour", "nobody"];
 
 /// Statements in `shop`, and who may run them where a server runs the SQL. `ME` is the caller, and

@@ -38,6 +38,7 @@ pub struct Ports {
     pub native: u16,
     pub api: u16,
     pub console: u16,
+    pub postgres: u16,
 }
 
 struct Running {
@@ -58,7 +59,12 @@ pub struct Universe {
 impl Universe {
     /// Starts n1, whose only user is `admin`.
     pub async fn founded() -> Universe {
-        let ports = || Ports { native: free_port(), api: free_port(), console: free_port() };
+        let ports = || Ports {
+            native: free_port(),
+            api: free_port(),
+            console: free_port(),
+            postgres: free_port(),
+        };
         let mut universe = Universe {
             authority: Authority::new("test"),
             ports: [ports(), ports()],
@@ -90,7 +96,7 @@ impl Universe {
     }
 
     pub fn start(&mut self, node: u32) {
-        let Ports { native, api, console } = self.ports(node);
+        let Ports { native, api, console, postgres } = self.ports(node);
         let config = Config {
             node,
             listen: format!("127.0.0.1:{native}"),
@@ -108,6 +114,7 @@ impl Universe {
         };
         let options = Options {
             config,
+            pg_listen: Some(format!("127.0.0.1:{postgres}")),
             spanner_listen: Some(format!("127.0.0.1:{api}")),
             origins: Vec::new(),
             query_memory: 256 << 20,

@@ -107,7 +107,7 @@ impl Planner {
         if let Some(pattern) = condition.pattern() {
             return Ok(Some(Check::Like(constant(pattern)?)));
         }
-        Ok(match condition.not_null() {
+        Ok(match condition.not_null().map(Type::represented) {
             Some(Type::Int64 | Type::Numeric | Type::Date | Type::Timestamp) => {
                 Some(Check::Any(Test::Between(i128::MIN, i128::MAX)))
             }

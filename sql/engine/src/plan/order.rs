@@ -178,7 +178,7 @@ impl Planner {
         Ok(Accumulation {
             function: call.function,
             arguments: self.compile_all(&call.arguments, &input.columns)?,
-            types: call.arguments.iter().map(|argument| argument.data_type.clone()).collect(),
+            types: call.arguments.iter().map(|argument| argument.data_type.represented()).collect(),
             is_distinct: call.is_distinct,
             skips_null: call.skips_null,
             order: with_slots(&call.order, input)?,

@@ -22,6 +22,7 @@ use std::collections::btree_map::Entry;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, LazyLock};
 use tables::Result;
+use tables::postgres::SqlState;
 use tables::{Error, ErrorKind};
 
 /// The number of runs of a subquery that proceed together at a snapshot. Under locks they take
@@ -254,7 +255,7 @@ impl Run {
                 SubplanResult::Exists => continue,
                 SubplanResult::Scalar(_) if values.len() + batch.len() > 1 => {
                     let message = "Scalar subquery returned more than one row";
-                    let error = Error::new(ErrorKind::OutOfRange, message);
+                    let error = SqlState::CardinalityViolation.error(message);
                     return Err(error.with_hint("add LIMIT 1, or use ARRAY(SELECT …)"));
                 }
                 SubplanResult::Scalar(slot) | SubplanResult::Array(slot) => slot,
@@ -281,8 +282,9 @@ impl<'e, 'c, 'r> Evaluator<'e, 'c, 'r> {
         awaited: &'e mut Awaited<'c>,
         meter: &'e mut Meter<'r>,
     ) -> Self {
-        let context =
+        let mut context =
             Context::new(run.plan.zone.as_ref(), run.inputs.now, seed).with_secret(run.inputs.seed);
+        context.connection = run.inputs.connection.as_deref();
         Evaluator { run, row, outer, seed, context, locals: Vec::new(), stack, awaited, meter }
     }
 

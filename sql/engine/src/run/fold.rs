@@ -21,7 +21,7 @@ use scalar::aggregates::{AVG, COUNT, MAX, MIN, SUM};
 use scalar::{Datum, Type};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use tables::catalog::Path;
+use tables::catalog::{Path, has_tail};
 use tables::{Error, Result};
 
 /// What the consumer of a scan lets servers fold. The numbers are slots of the scan.
@@ -253,7 +253,10 @@ impl Source<'_> {
             (reduction.parts() + reduction.columns.partition_point(|other| *other < id)) as Field
         };
         let field = |slot: usize| {
-            path.places()[scan.columns[slot].position].map_or(cell(slot), |part| part as Field)
+            let position = scan.columns[slot].position;
+            let part = path.places()[position]
+                .filter(|_| !has_tail(&scan.table.columns()[position].data_type));
+            part.map_or(cell(slot), |part| part as Field)
         };
         reduction.fold = match folding {
             Some(Folding::Totals { same, totals }) => {

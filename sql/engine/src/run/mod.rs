@@ -81,6 +81,8 @@ pub struct Inputs {
     pub system: Vec<Vec<Vec<Datum>>>,
     /// The time at which the statement began, in microseconds since 1970.
     pub now: i64,
+    /// The connection of a client of PostgreSQL, if the statement comes from one.
+    pub connection: Option<Arc<dyn scalar::postgres::Connection>>,
     /// The seed of the random numbers.
     pub seed: u128,
     /// Whether the run keeps [`Figures`].

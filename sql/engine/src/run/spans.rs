@@ -118,7 +118,12 @@ fn span(path: &Path, boxed: &Boxed) -> Option<Span> {
     }
     let prefix = path.layout().encode_prefix(&fixed);
     let is_descending = path.layout().is_desc(fixed.len());
-    let Interval { low, high } = interval(fixed.len()).cloned().unwrap_or_default();
+    let Interval { mut low, mut high } = interval(fixed.len()).cloned().unwrap_or_default();
+    if path.layout().has_nulls_last() && low.is_some() {
+        // A lower bound leaves NULL out, which lies at the other end here (G10).
+        low.take_if(|(value, _)| value.is_null());
+        high.get_or_insert((Datum::Null, false));
+    }
     let (first, last) = if is_descending { (high, low) } else { (low, high) };
     let key = |bound: Bound, is_end: bool| {
         let mut key = prefix.clone();

@@ -136,7 +136,12 @@ pub(super) fn encode(out: &mut Vec<u8>, value: &Datum) {
         Datum::Numeric(value) => put(6, &value.to_le_bytes(), &[]),
         Datum::Date(value) => put(7, &value.to_le_bytes(), &[]),
         Datum::Timestamp(time) => put(8, &time.micros.to_le_bytes(), &time.nanos.to_le_bytes()),
-        Datum::Interval(value) => put(9, value.fields().map(i128::to_le_bytes).as_flattened(), &[]),
+        Datum::Interval(value) => put(9, &value.encode(), &[]),
+        Datum::Time(micros) => put(16, &micros.to_le_bytes(), &[]),
+        Datum::Decimal(number) => {
+            let bytes = number.encode();
+            put(17, &count(bytes.len()), &bytes);
+        }
         Datum::Uuid(bytes) => put(10, bytes, &[]),
         Datum::String(text) => put(11, &count(text.len()), text.as_bytes()),
         Datum::Json(text) => put(12, &count(text.len()), text.as_bytes()),
@@ -174,10 +179,9 @@ impl<'b> Decoder<'b> {
                 micros: i64::from_le_bytes(self.take()?),
                 nanos: u16::from_le_bytes(self.take()?),
             }),
-            9 => {
-                let fields = [self.take()?, self.take()?, self.take()?];
-                Datum::Interval(Interval::new(fields.map(i128::from_le_bytes)).ok()?)
-            }
+            9 => Datum::Interval(Interval::decode(&self.take::<20>()?)?),
+            16 => Datum::Time(i64::from_le_bytes(self.take()?)),
+            17 => tables::postgres::Decimal::decode(self.bytes()?).into(),
             10 => Datum::Uuid(self.take()?),
             11 => Datum::String(str::from_utf8(self.bytes()?).ok()?.into()),
             12 => Datum::Json(str::from_utf8(self.bytes()?).ok()?.into()),

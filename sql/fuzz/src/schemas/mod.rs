@@ -245,12 +245,15 @@ impl Case<'_> {
     /// the API counts the statements in effect.
     async fn submit(&self, database: &Arc<Database>) -> (Option<usize>, Option<Error>) {
         if self.seed % 2 == 1 {
-            let batch =
-                match self.batch.iter().map(|sql| Ddl::parse(sql)).collect::<Result<Vec<Ddl>, _>>()
-                {
-                    Ok(batch) => batch,
-                    Err(error) => return (Some(0), Some(error)),
-                };
+            let batch = match self
+                .batch
+                .iter()
+                .map(|sql| Ddl::parse(sql, Default::default()))
+                .collect::<Result<Vec<Ddl>, _>>()
+            {
+                Ok(batch) => batch,
+                Err(error) => return (Some(0), Some(error)),
+            };
             let (commits, result) = run_batch_once(database, "checked", &batch).await;
             return (Some(commits.len()), result.err());
         }

@@ -13,6 +13,7 @@ use sqlparser::ast::{
 use sqlparser::tokenizer::Span;
 use tables::Error;
 use tables::Result;
+use tables::postgres::SqlState;
 
 /// The parts of a call of an aggregate or a window function.
 pub(super) struct Written<'c> {
@@ -92,6 +93,7 @@ impl<'c> Written<'c> {
     pub fn misplaced(&self) -> Error {
         Error::syntax(format!("aggregate or window function {} is not allowed here", self.name))
             .at(position(self.span))
+            .with_state(SqlState::GroupingError)
             .with_hint("compute it in a subquery")
     }
 }
@@ -191,19 +193,37 @@ impl Binder<'_> {
     ) -> Result<(AggregateCall, Type)> {
         let (mut call, data_type) = self.plain_call(written)?;
         let locals = self.level().locals.clone();
-        let keys = self.order_by(written.order, None)?;
+        let is_sorted_by_call =
+            written.order.is_empty() && self.dialect.rules().has_standard_groups;
+        let keys = self
+            .order_by(if is_sorted_by_call { written.within_group } else { written.order }, None)?;
         let is_argument = |(key, _): &(Expr, _)| {
             let key = match &key.kind {
                 ExprKind::Call(function, operands) if **function == COLLATE => &operands[0],
                 _ => key,
             };
-            call.arguments.first().is_some_and(|argument| argument.is_like(key))
+            call.arguments
+                .iter()
+                .take(if self.dialect.rules().has_standard_groups { usize::MAX } else { 1 })
+                .any(|argument| argument.is_like(key))
         };
         if call.is_distinct && !keys.iter().all(is_argument) {
             let message = format!("{}(DISTINCT …) can sort only by its argument", written.name);
-            return Err(not_allowed(message));
+            return Err(not_allowed(message).with_state(SqlState::InvalidColumnReference));
         }
         call.order = self.sort_keys(keys, &locals, computed);
+        let is_collected =
+            matches!(call.function.name, "ARRAY_AGG" | "string_agg" | "json_agg" | "jsonb_agg");
+        if call.is_distinct
+            && is_collected
+            && call.order.is_empty()
+            && self.dialect.rules().has_standard_groups
+        {
+            // Programs rely on the sort with which PostgreSQL finds the distinct values.
+            let options = &ast::OrderByOptions { asc: None, nulls_first: Some(false) };
+            call.order =
+                self.sort_keys(vec![(call.arguments[0].clone(), options)], &locals, computed);
+        }
         if let Some(condition) = self.filter(written, &mut call.arguments)? {
             call.filter = Some(self.column_for(condition, "filter", &locals, computed));
         }

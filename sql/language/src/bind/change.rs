@@ -3,6 +3,7 @@
 
 use super::from::Source;
 use super::from::positions;
+use super::join::refuse_same_alias;
 use super::precision::has_micros;
 use super::scope::{Level, Locals, Named};
 use super::with::uses_in;
@@ -52,6 +53,7 @@ pub struct Given<'g> {
 #[derive(Clone)]
 pub struct Receiver<'c> {
     pub(super) data_type: Type,
+    pub(super) column: Option<&'c Column>,
     pub(super) has_micros: bool,
     /// The name of its protocol buffer type.
     pub(super) proto: Option<&'c str>,
@@ -62,7 +64,8 @@ pub struct Receiver<'c> {
 impl<'c> From<&'c Column> for Receiver<'c> {
     fn from(column: &'c Column) -> Receiver<'c> {
         Receiver {
-            data_type: (&column.data_type).into(),
+            data_type: Type::of_column(column),
+            column: Some(column),
             has_micros: has_micros(column),
             proto: column.proto.as_deref(),
             pinned: None,
@@ -73,14 +76,22 @@ impl<'c> From<&'c Column> for Receiver<'c> {
 impl<'c> Receiver<'c> {
     /// A column without a protocol buffer type.
     pub fn of(data_type: impl Into<Type>) -> Self {
-        Receiver { data_type: data_type.into(), has_micros: false, proto: None, pinned: None }
+        Receiver {
+            data_type: data_type.into(),
+            column: None,
+            has_micros: false,
+            proto: None,
+            pinned: None,
+        }
     }
 
     /// Adds the protocol buffer type and the descriptors of the column that gets the value.
     #[must_use]
     pub fn stored_in(self, column: Option<&'c Column>) -> Self {
-        let Some(Column { proto, fields, .. }) = column else { return self };
-        Receiver { proto: proto.as_deref(), pinned: fields.as_deref(), ..self }
+        let Some(target @ Column { proto, fields, .. }) = column else { return self };
+        let data_type =
+            if target.declared.is_some() { Type::of_column(target) } else { self.data_type };
+        Receiver { data_type, column, proto: proto.as_deref(), pinned: fields.as_deref(), ..self }
     }
 }
 
@@ -122,7 +133,7 @@ pub fn inserted(
     types: &[Receiver<'_>],
 ) -> Result<Bound> {
     let mut binder = Binder::new(environment);
-    let relation = binder.result(query)?;
+    let relation = binder.query(query)?;
     binder.dialect.inserted(binder, relation, types)
 }
 
@@ -149,9 +160,12 @@ pub fn changed_rows(
         let declared = &target.table.columns()[position];
         let column = binder.new_column(&declared.name);
         scan.columns.push(ScanColumn { column, position, is_carried: true });
-        outputs.push(Output::unnamed(column, (&declared.data_type).into()));
+        outputs.push(Output::unnamed(column, Type::of_column(declared)));
     }
     let mut computed = Vec::new();
+    if let Some(others) = others.as_ref().filter(|_| environment.postgres.is_some()) {
+        refuse_same_alias(&names, &others.names, &binder)?;
+    }
     names.extend(others.iter().flat_map(|others| others.names.clone()));
     let (filter, _) = binder.within(Level::of(names), |binder| {
         outputs.extend(binder.new_values(values, &mut computed)?);
@@ -189,12 +203,18 @@ pub fn over_rows(
     let mut binder = Binder::new(environment);
     let names = given.iter().flat_map(|given| binder.given(given)).collect();
     let end = binder.next_column();
-    let level = Level { takes_any_table: given.len() == 1, ..Level::of(names) };
+    let level = Level {
+        takes_any_table: given.len() == 1
+            && (environment.postgres.is_none() || given[0].name.is_none()),
+        ..Level::of(names)
+    };
     let mut computed = Vec::new();
     let (outputs, _) = binder.within(level, |binder| {
-        let items = binder.items(items)?.into_iter();
-        let mut outputs: Vec<Output> =
-            items.map(|item| binder.output(item, &Locals::since(end), &mut computed)).collect();
+        let mut outputs = Vec::new();
+        for mut item in binder.items(items)? {
+            item.value = binder.dialect.returned(binder, item.value)?;
+            outputs.push(binder.output(item, &Locals::since(end), &mut computed));
+        }
         outputs.extend(binder.new_values(values, &mut computed)?);
         Ok(outputs)
     })?;
@@ -250,7 +270,7 @@ impl Binder<'_> {
         for (column, declared) in columns.into_iter().zip(given.columns) {
             self.note_proto(column, declared.proto.as_deref());
             self.pinned.extend(declared.fields.clone());
-            let value = Expr::column(column, (&declared.data_type).into());
+            let value = Expr::column(column, Type::of_column(declared));
             self.micros.extend(has_micros(declared).then_some(column));
             if !declared.filling || given.table.is_none() && !given.needs_name {
                 names.push(Named {

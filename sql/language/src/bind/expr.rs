@@ -31,7 +31,7 @@ impl Binder<'_> {
     }
 
     /// Applies an implicit conversion.
-    pub(super) fn convert(&self, operand: Operand, to: &Type) -> Result<Expr> {
+    pub(super) fn convert(&mut self, operand: Operand, to: &Type) -> Result<Expr> {
         self.dialect.convert(self, operand, to)
     }
 

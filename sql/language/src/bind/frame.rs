@@ -7,6 +7,7 @@ use engine::tree::{Col, Distance, Expr, Frame, FrameBound};
 use sqlparser::ast::{self, WindowFrameBound, WindowFrameUnits};
 use tables::Error;
 use tables::Result;
+use tables::postgres::SqlState;
 
 impl Binder<'_> {
     /// `keys` are those of the window's `ORDER BY`. Without a frame, a row sees all rows up to its
@@ -30,7 +31,7 @@ impl Binder<'_> {
                 | (CurrentRow, Preceding(_))
         ) {
             let message = format!("a frame cannot begin at {start_bound} and end at {end_bound}");
-            return Err(Error::syntax(message));
+            return Err(Error::syntax(message).with_state(SqlState::WindowingError));
         }
         let mut bound = |bound: &WindowFrameBound| match bound {
             Preceding(None) | Following(None) => Ok(FrameBound::Unbounded),
@@ -59,7 +60,8 @@ impl Binder<'_> {
             return Ok(if is_rows { FrameBound::Rows } else { FrameBound::Groups }(distance));
         }
         let [(key, options)] = keys else {
-            return Err(Error::syntax("RANGE with an offset needs ORDER BY with one key"));
+            return Err(Error::syntax("RANGE with an offset needs ORDER BY with one key")
+                .with_state(SqlState::WindowingError));
         };
         let is_lower = is_preceding != (options.asc == Some(false));
         let RangeBound { key, value, distance } =

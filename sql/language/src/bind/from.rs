@@ -1,5 +1,6 @@
 //! Binds a `FROM` clause: tables, views, subqueries and arrays.
 
+use super::dialect::{GoogleSql, Rules};
 use super::encoded::Encoded;
 use super::items::fields_of;
 use super::join::drops_left;
@@ -8,13 +9,15 @@ use super::{Binder, Form, Operand, Relation, refuse_if, repeats};
 use crate::parse::habits::FROM_FILE;
 use crate::parse::hints::{self, StatementHints};
 use crate::parse::{Ast, is_system_schema, parse_with_hints, position};
+use crate::postgres;
 use engine::tree::{Col, Expr, Rel, Scan, ScanColumn};
 use scalar::Type;
 use sqlparser::ast::{self, JoinConstraint, JoinOperator, Spanned, TableFactor};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::Result;
-use tables::catalog::{Table, View};
+use tables::catalog::{Dialect, Table, View};
+use tables::postgres::SqlState;
 use tables::{Code, Error};
 
 /// The deepest nesting of views.
@@ -32,6 +35,8 @@ pub(super) struct ViewContext {
     /// Whether this view or an enclosing one has `SQL SECURITY DEFINER`.
     has_all_rights: bool,
     pub hints: StatementHints,
+    /// The schemas in which its text finds names, in PostgreSQL's dialect.
+    pub path: Vec<String>,
 }
 
 impl Source {
@@ -46,9 +51,9 @@ impl Source {
     }
 
     /// Applies the list in `AS alias (a, b)`, if there is one.
-    pub fn rename_columns(&mut self, alias: &ast::TableAlias) -> Result<()> {
+    pub fn rename_columns(&mut self, alias: &ast::TableAlias, rules: Rules) -> Result<()> {
         let mut listed: Vec<_> = self.names.iter_mut().filter(|named| named.is_listed()).collect();
-        let names = column_names(alias, listed.len())?;
+        let names = column_names(alias, listed.len(), rules)?;
         for (named, name) in listed.iter_mut().zip(names) {
             (named.name, named.is_named, named.is_repeat) = (name, true, false);
         }
@@ -58,8 +63,8 @@ impl Source {
 
 impl Relation {
     /// Applies the list in `WITH name (a, b)`, if there is one.
-    pub(super) fn with_names(mut self, alias: &ast::TableAlias) -> Result<Relation> {
-        let names = column_names(alias, self.outputs.len())?;
+    pub(super) fn with_names(mut self, alias: &ast::TableAlias, rules: Rules) -> Result<Relation> {
+        let names = column_names(alias, self.outputs.len(), rules)?;
         self.is_value &= names.is_empty();
         for (output, name) in self.outputs.iter_mut().zip(names) {
             (output.name, output.is_named) = (name, true);
@@ -77,8 +82,9 @@ impl Binder<'_> {
             return Ok(Source { rel: Rel::unit(), names: Vec::new() });
         };
         let mut source = self.joins(first, &[])?;
+        let is_standard = self.dialect.rules().has_standard_tables;
         for item in rest {
-            if item.joins.iter().any(|join| drops_left(&join.join_operator)) {
+            if item.joins.iter().any(|join| is_standard || drops_left(&join.join_operator)) {
                 let table_with_joins = Box::new(item.clone());
                 let nested = TableFactor::NestedJoin { table_with_joins, alias: None };
                 source = self.join(source, &nested, &cross, &[])?;
@@ -133,15 +139,25 @@ impl Binder<'_> {
             }
             call => return self.dialect.table_function(self, call, left),
         };
-        alias.iter().try_for_each(|alias| source.rename_columns(alias))?;
+        alias.iter().try_for_each(|alias| source.rename_columns(alias, self.dialect.rules()))?;
         Ok(Source { rel: self.sampled(source.rel, sample.as_ref())?, names: source.names })
     }
 
     fn named(&mut self, written: &str, alias: Option<&str>) -> Result<Source> {
         let catalog = self.environment.catalog;
-        let (name, index) = hints::split(written);
-        let alias = alias.unwrap_or(name.rsplit('.').next().unwrap_or(name));
+        let short = hints::split(written).0;
+        let alias = alias.unwrap_or(short.rsplit('.').next().unwrap_or(short));
         if let Some(relation) = self.with_query(written)? {
+            return Ok(self.source_of(relation, Some(alias)));
+        }
+        let written = &self.dialect.table_name(self, written)?;
+        let (name, index) = hints::split(written);
+        if let Some(text) = self.environment.postgres.and_then(|_| postgres::catalog_view(name)) {
+            let Ast::Query(query) = crate::parse::postgres::parse(text)?.0 else {
+                return Err(Error::internal("a view of the catalog is not a query"));
+            };
+            let relation =
+                self.apart(0, 0, |binder| binder.query(&query)).map_err(Error::without_position)?;
             return Ok(self.source_of(relation, Some(alias)));
         }
         if let Some(object) = catalog.objects.find(written)
@@ -150,9 +166,10 @@ impl Binder<'_> {
             let relation = self.expanding(object, |binder| binder.view(written, view))?;
             return Ok(self.source_of(relation, Some(alias)));
         }
-        if let Some((schema, name)) =
-            name.split_once('.').filter(|(prefix, _)| is_system_schema(prefix))
-        {
+        if let Some((schema, name)) = name.split_once('.').filter(|(prefix, _)| {
+            is_system_schema(prefix)
+                || self.environment.postgres.is_some() && *prefix == postgres::CATALOG
+        }) {
             return self.system_table(schema, name, alias);
         }
         let is_file = [".csv", ".tsv", ".json", ".jsonl", ".parquet", ".xlsx", ".gz"]
@@ -200,7 +217,13 @@ impl Binder<'_> {
         });
         let columns: Vec<_> = declared.iter().map(|column| self.new_column(&column.name)).collect();
         let names = declared.iter().zip(&columns).map(|(definition, column)| {
-            Ok(Named::new(alias, &definition.name, Expr::column(*column, system_type(definition)?)))
+            let value = self.dialect.imported(Expr::column(*column, system_type(definition)?));
+            let name = if self.environment.postgres.is_some() {
+                definition.name.to_lowercase()
+            } else {
+                definition.name.clone()
+            };
+            Ok(Named { is_hidden: definition.hidden, ..Named::new(alias, &name, value) })
         });
         Ok(Source {
             names: names.collect::<Result<_>>()?,
@@ -224,15 +247,30 @@ impl Binder<'_> {
             }
             names.push(Named {
                 is_hidden: declared.hidden,
+                // No name reaches the hidden key of PostgreSQL's dialect (G13).
+                is_named: !declared.hidden || declared.declared.is_none(),
                 synonym: declared.synonym.clone(),
                 proto: declared.proto.clone(),
                 has_tokens: declared.is_tokenlist(),
                 ..Named::new(
                     alias,
                     &declared.name,
-                    Expr::column(column, (&declared.data_type).into()),
+                    self.dialect.imported(Expr::column(column, Type::of_column(declared))),
                 )
             });
+        }
+        if self.dialect.rules().has_standard_groups {
+            let added = table
+                .indexes()
+                .iter()
+                .find(|index| index.is_public() && index.definition().is_primary);
+            let key = added.map_or(table.path().parts(), |index| index.indexed());
+            let key =
+                columns.iter().filter(|read| key.contains(&read.position)).map(|read| read.column);
+            let all = columns
+                .iter()
+                .map(|read| (read.column, Type::of_column(&table.columns()[read.position])));
+            self.dependencies.push((key.collect(), all.collect()));
         }
         let table = table.clone();
         (
@@ -263,13 +301,34 @@ impl Binder<'_> {
         if !self.has_all_rights() {
             self.privileges.add_view(name);
         }
-        let (Ast::Query(query), hints) = parse_with_hints(&view.query, false)? else {
+        let catalog = self.environment.catalog;
+        let is_foreign =
+            self.environment.postgres.is_some() && catalog.dialect == Dialect::GoogleSql;
+        let zone = self.zone().map_or("UTC", |zone| zone.name());
+        if is_foreign && zone != catalog.time_zone.as_deref().unwrap_or("UTC") {
+            return Err(Error::unsupported(
+                "a view in GoogleSQL needs the time zone of its database",
+            ));
+        }
+        let (Ast::Query(query), hints) = (match catalog.dialect {
+            Dialect::GoogleSql => parse_with_hints(&view.query, false)?,
+            Dialect::Postgres => {
+                (crate::parse::postgres::parse(&view.query)?.0, StatementHints::default())
+            }
+        }) else {
             return Err(Error::internal("the query of a view cannot be read"));
         };
         let has_all_rights = self.has_all_rights() || view.is_definer;
-        let outer = self.view.replace(ViewContext { depth, has_all_rights, hints });
+        let outer = self.view.replace(ViewContext {
+            depth,
+            has_all_rights,
+            hints,
+            path: postgres::path_of_view(name),
+        });
+        let dialect = self.dialect;
+        self.dialect = if is_foreign { &GoogleSql } else { dialect };
         let relation = self.apart(0, 0, |binder| binder.query(&query));
-        self.view = outer;
+        (self.view, self.dialect) = (outer, dialect);
         let mut relation = relation.map_err(Error::without_position)?;
         if view.is_definer {
             // The empty filter is a barrier: the planner reorders no join across it. So an
@@ -287,7 +346,13 @@ impl Binder<'_> {
         let mut names: Vec<Named> =
             outputs.into_iter().map(|output| output.into_named(table)).collect();
         let ([row], true) = (&mut names[..], is_value) else {
-            repeats::mark(&mut names, &rel);
+            if self.dialect.rules().has_standard_tables {
+                names.iter_mut().for_each(|named| {
+                    named.value = self.dialect.imported(named.value.expr.clone()).into()
+                });
+            } else {
+                repeats::mark(&mut names, &rel);
+            }
             return Source { rel, names };
         };
         (row.is_row, row.is_named) = (true, alias.is_some());
@@ -331,12 +396,13 @@ pub(super) fn name_of(alias: &Option<ast::TableAlias>) -> Option<&str> {
 }
 
 /// The names that an alias lists for `count` columns. It may list none.
-fn column_names(alias: &ast::TableAlias, count: usize) -> Result<Vec<String>> {
+fn column_names(alias: &ast::TableAlias, count: usize, rules: Rules) -> Result<Vec<String>> {
     let ast::TableAlias { explicit: _, name, columns, at } = alias;
     refuse_if(at.is_some(), "AT after an alias")?;
-    if !columns.is_empty() && columns.len() != count {
+    if columns.len() > count || (1..count).contains(&columns.len()) && !rules.has_standard_tables {
         let listed = columns.len();
-        return Err(Error::syntax(format!("`{name}` has {count} columns, but names {listed}")));
+        let error = Error::syntax(format!("`{name}` has {count} columns, but names {listed}"));
+        return Err(error.with_state(SqlState::InvalidColumnReference));
     }
     Ok(columns.iter().map(|column| column.name.value.clone()).collect())
 }
@@ -344,7 +410,7 @@ fn column_names(alias: &ast::TableAlias, count: usize) -> Result<Vec<String>> {
 /// The type of a system table's column. The options of an array of STRUCTs are its fields.
 fn system_type(column: &tables::catalog::Column) -> Result<Type> {
     if column.options.is_empty() {
-        return Ok((&column.data_type).into());
+        return Ok(Type::of_column(column));
     }
     let field = |(name, of): &(String, String)| {
         let of = of

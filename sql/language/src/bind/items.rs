@@ -55,7 +55,10 @@ impl Binder<'_> {
     }
 
     /// The columns of `table.*`, or the fields of `value.*`.
-    fn parts_of(&mut self, qualifier: &SelectItemQualifiedWildcardKind) -> Result<Vec<Named>> {
+    pub(super) fn parts_of(
+        &mut self,
+        qualifier: &SelectItemQualifiedWildcardKind,
+    ) -> Result<Vec<Named>> {
         let name = match qualifier {
             SelectItemQualifiedWildcardKind::Expr(value) => return fields_of(&self.expr(value)?),
             SelectItemQualifiedWildcardKind::ObjectName(name) => name,
@@ -65,9 +68,10 @@ impl Binder<'_> {
         if *takes_any_table {
             return Ok(columns.clone());
         }
+        let case = self.case();
         let table = &path[usize::from(path.len() == 2 && self.is_schema_of(&path))..];
         let columns = |level: &Level| {
-            Some(level.table(&table[0].value)).filter(|columns| !columns.is_empty())
+            Some(level.table(&table[0].value, case)).filter(|columns| !columns.is_empty())
         };
         let found = self.levels.iter().rev().filter(|_| table.len() == 1).find_map(columns);
         found.map_or_else(|| fields_of(&self.path(&path)?), Ok)
@@ -112,7 +116,10 @@ impl Binder<'_> {
             }
         }
         items.retain(|item| !item.is_hidden);
-        if items.is_empty() && !is_returned {
+        if items.is_empty()
+            && !is_returned
+            && (!self.dialect.rules().has_standard_tables || self.level().columns.is_empty())
+        {
             return Err(Error::syntax("`*` has no columns"));
         }
         Ok(items)
@@ -183,7 +190,15 @@ impl Binder<'_> {
     }
 
     /// Joins rows with the elements of their arrays. Several arrays are read side by side.
-    pub(super) fn zipped(&mut self, rows: Rel, arrays: Vec<(Col, Expr)>) -> Rel {
+    pub(super) fn zipped(&mut self, mut rows: Rel, mut arrays: Vec<(Col, Expr)>) -> Rel {
+        // In PostgreSQL the elements follow their row. The planner keeps that order if they need it.
+        if let Some((_, array)) =
+            arrays.first_mut().filter(|_| self.dialect.rules().has_standard_tables)
+        {
+            let column = self.new_column("array");
+            let held = Expr::column(column, array.data_type.clone());
+            rows = rows.map(vec![(column, std::mem::replace(array, held))]);
+        }
         let mut offsets = Vec::new();
         let mut all: Option<Rel> = None;
         for (element, array) in arrays {

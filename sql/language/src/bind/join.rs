@@ -2,13 +2,14 @@
 
 use super::from::Source;
 use super::scope::{Level, Named, meaning};
-use super::{Binder, is_same, not_allowed, refusal};
+use super::{Binder, Case, not_allowed, refusal};
 use crate::parse::position;
 use engine::tree::{Col, Expr, ExprKind, Join, JoinHints, JoinKind, Rel, SubqueryKind};
 use scalar::Type;
 use sqlparser::ast::{self, Ident, JoinConstraint, JoinOperator, Spanned, TableFactor};
 use tables::Error;
 use tables::Result;
+use tables::postgres::SqlState;
 
 /// Which rows a join returns.
 #[derive(Clone, Copy, PartialEq)]
@@ -69,9 +70,21 @@ impl Binder<'_> {
         if drops_left(operator) && !left.rel.columns().is_disjoint(&right.outer_columns()) {
             return Err(not_allowed(
                 "a RIGHT or FULL JOIN cannot use the columns of its left side",
-            ));
+            )
+            .with_state(SqlState::InvalidColumnReference));
         }
-        refuse_same_alias(&left.names, &right.names)?;
+        refuse_same_alias(&left.names, &right.names, self)?;
+        let (mut left, mut right) = (left, right);
+        if let (Kind::Pairs(kind @ (JoinKind::Left | JoinKind::Full)), true) =
+            (kind, self.dialect.rules().has_standard_tables)
+        {
+            if is_swapped || kind == JoinKind::Full {
+                left = self.marked(left);
+            }
+            if !is_swapped {
+                right = self.marked(right);
+            }
+        }
         let kept = matches!(kind, Kind::Matching(_))
             .then(|| if is_swapped { right.names.clone() } else { left.names.clone() });
         let sides = [left.names, right.names];
@@ -85,7 +98,7 @@ impl Binder<'_> {
                 self.using(&key_names(keys)?, sides, kind, is_swapped)?
             }
             JoinConstraint::Natural => {
-                self.using(&common_names(&sides), sides, kind, is_swapped)?
+                self.using(&common_names(&sides, self.case()), sides, kind, is_swapped)?
             }
             JoinConstraint::None if is_array || kind == Kind::Pairs(JoinKind::Inner) => {
                 Pairing { names: sides.concat(), ..Pairing::default() }
@@ -104,6 +117,30 @@ impl Binder<'_> {
             }
         };
         Ok(Source { rel: rel.map(merged), names: kept.unwrap_or(names) })
+    }
+
+    /// Lets the whole rows of a side be NULL where the join adds them. A scan needs no further column.
+    fn marked(&mut self, Source { mut rel, mut names }: Source) -> Source {
+        let never_null = match &rel {
+            Rel::Scan(scan) => scan
+                .columns
+                .iter()
+                .map(|read| (read.column, &scan.table.columns()[read.position]))
+                .find(|(_, column)| column.has_no_null()),
+            _ => None,
+        };
+        let presence = match never_null.filter(|_| self.has_all_rights()) {
+            Some((column, declared)) => Expr::column(column, Type::of_column(declared)),
+            None => {
+                let column = self.new_column("is_present");
+                rel = rel.map(vec![(column, Expr::literal(true, Type::Bool))]);
+                Expr::column(column, Type::Bool)
+            }
+        };
+        names
+            .iter_mut()
+            .for_each(|named| _ = named.presence.get_or_insert_with(|| presence.clone()));
+        Source { rel, names }
     }
 
     /// The keys of `USING` come first among the names (B6).
@@ -130,6 +167,12 @@ impl Binder<'_> {
                     pairing.merged.push((column, value));
                     Named::new("", &left.name, Expr::column(column, data_type))
                 }
+                _ if self.dialect.rules().has_standard_tables
+                    && left.value.expr.data_type != right.value.expr.data_type =>
+                {
+                    let mut both = self.dialect.unify(self, vec![left.value, right.value])?;
+                    Named::new("", &left.name, both.remove(usize::from(is_swapped)))
+                }
                 _ if is_swapped => right,
                 _ => left,
             };
@@ -141,11 +184,13 @@ impl Binder<'_> {
     }
 
     fn take_key(&mut self, side: &mut [Named], key: &Ident) -> Result<Named> {
-        let found = meaning(side.iter().filter(|named| !named.needs_table), key)?.cloned();
+        let found =
+            meaning(side.iter().filter(|named| !named.needs_table), key, self.case())?.cloned();
         let found = found
             .ok_or_else(|| Level::of(side.to_vec()).unknown(std::slice::from_ref(key), self))?;
-        let is_found =
-            |named: &&mut Named| named.has_name(&key.value) && named.is_row == found.is_row;
+        let is_found = |named: &&mut Named| {
+            named.is_called(&key.value, self.case()) && named.is_row == found.is_row
+        };
         side.iter_mut().filter(is_found).for_each(|named| named.needs_table = true);
         Ok(found)
     }
@@ -160,30 +205,38 @@ fn key_names(keys: &[ast::ObjectName]) -> Result<Vec<Ident>> {
 }
 
 /// The keys of a `NATURAL` join.
-fn common_names([left, right]: &[Vec<Named>; 2]) -> Vec<Ident> {
+fn common_names([left, right]: &[Vec<Named>; 2], case: Case) -> Vec<Ident> {
     let is_common = |named: &&Named| {
         named.is_named
-            && right.iter().any(|partner| partner.is_listed() && partner.has_name(&named.name))
+            && right
+                .iter()
+                .any(|partner| partner.is_listed() && partner.is_called(&named.name, case))
     };
     let common = left.iter().filter(|named| named.is_listed()).filter(is_common);
     common.map(|named| Ident::new(&named.name)).collect()
 }
 
 /// Two tables may have one alias only if `alias.column` still has one meaning.
-fn refuse_same_alias(left: &[Named], right: &[Named]) -> Result<()> {
+pub(super) fn refuse_same_alias(
+    left: &[Named],
+    right: &[Named],
+    binder: &Binder<'_>,
+) -> Result<()> {
+    let (case, is_standard) = (binder.case(), binder.dialect.rules().has_standard_tables);
     let Some(mut alias) = right.iter().map(|named| &named.table).find(|table| !table.is_empty())
     else {
         return Ok(());
     };
     let mut rivals: Vec<&Named> =
-        left.iter().filter(|rival| is_same(&rival.table, alias)).collect();
+        left.iter().filter(|rival| case.is_same(&rival.table, alias)).collect();
     for named in right.iter().filter(|named| !named.table.is_empty()) {
         if named.table != *alias {
             alias = &named.table;
-            rivals = left.iter().filter(|rival| is_same(&rival.table, alias)).collect();
+            rivals = left.iter().filter(|rival| case.is_same(&rival.table, alias)).collect();
         }
-        if !named.is_row && rivals.iter().any(|rival| rival.has_name(&named.name)) {
-            let error = Error::syntax(format!("two tables in FROM have the name `{alias}`"));
+        if !named.is_row && rivals.iter().any(|rival| is_standard || rival.has_name(&named.name)) {
+            let error = Error::syntax(format!("two tables in FROM have the name `{alias}`"))
+                .with_state(SqlState::DuplicateAlias);
             return Err(error.with_hint("give one of them another name with AS"));
         }
     }

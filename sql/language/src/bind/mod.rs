@@ -53,6 +53,7 @@ mod window;
 mod with;
 
 pub use change::{Given, Receiver, Target, changed_rows, inserted, over_rows, proto_names, values};
+pub use dialect::deparsed;
 pub(crate) use encoded::plain;
 pub use items::implicit_name;
 pub use operand::{Form, Operand};
@@ -70,8 +71,9 @@ use scalar::{Type, Zone};
 use scope::{Level, Named};
 use sqlparser::ast;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use tables::Result;
-use tables::catalog::{Catalog, Column};
+use tables::catalog::{Catalog, Column, Dialect as DatabaseDialect, Table};
 use tables::{Code, Error, Field};
 
 /// The most uses of tables inside views and copies of `WITH` queries. Nesting can multiply them.
@@ -96,6 +98,8 @@ pub struct Environment<'e> {
     pub hints: &'e StatementHints,
     /// Finds the columns of a system table, by its schema and its name.
     pub system: fn(&str, &str) -> Result<&'static [Column]>,
+    /// Set if the statement is in PostgreSQL's dialect.
+    pub postgres: Option<&'e crate::postgres::Options>,
 }
 
 /// A bound statement.
@@ -122,6 +126,8 @@ pub struct ResultColumn {
     pub field: Field,
     /// False if the name is only the text of the expression.
     pub is_named: bool,
+    /// The table and the position of the column, if the result returns one unchanged.
+    pub origin: Option<(Arc<Table>, usize)>,
 }
 
 /// Binds a query.
@@ -148,6 +154,8 @@ pub(crate) struct Binder<'b> {
     environment: Environment<'b>,
     /// The dialect of the current text.
     dialect: &'static dyn Dialect,
+    /// One for each scan so far.
+    dependencies: Vec<Dependency>,
     /// The name of each column so far.
     names: Vec<String>,
     /// The enclosing `SELECT`s, the innermost last.
@@ -272,7 +280,12 @@ impl<'b> Binder<'b> {
     fn new(environment: Environment<'b>) -> Binder<'b> {
         let mut binder = Binder {
             environment,
-            dialect: &dialect::GoogleSql,
+            dialect: if environment.postgres.is_some() {
+                &dialect::Postgres
+            } else {
+                &dialect::GoogleSql
+            },
+            dependencies: Vec::new(),
             names: Vec::new(),
             levels: Vec::new(),
             with_queries: Vec::new(),
@@ -309,12 +322,23 @@ impl<'b> Binder<'b> {
     fn finish(self, Relation { mut rel, outputs, .. }: Relation) -> Bound {
         precision::cut_parameters(&mut rel, &self.micros);
         rel.defer_failures();
+        let mut origins = BTreeMap::new();
+        rel.each(&mut |rel| {
+            if let Rel::Scan(scan) = rel {
+                origins.extend(
+                    scan.columns
+                        .iter()
+                        .map(|read| (read.column, (scan.table.clone(), read.position))),
+                );
+            }
+        });
         let described = |output: &Output| ResultColumn {
             field: Field {
                 proto: output.proto.clone(),
                 ..output.data_type.described(&output.name)
             },
             is_named: output.is_named,
+            origin: origins.get(&output.column).cloned(),
         };
         let columns = outputs.iter().map(described).collect();
         let outputs = outputs.into_iter().map(|output| (output.column, output.data_type)).collect();
@@ -323,6 +347,12 @@ impl<'b> Binder<'b> {
         let Binder { mut privileges, is_for_update, system, .. } = self;
         privileges.keep(&engine::plan::needed(&tree));
         Bound { tree, columns, privileges, is_for_update, searches_unhinted, system }
+    }
+
+    /// How the current text compares names. Those of a GoogleSQL database match in any case (G2).
+    fn case(&self) -> Case {
+        let is_exact = self.environment.catalog.dialect == DatabaseDialect::Postgres;
+        if is_exact { Case::Exact } else { Case::Any }
     }
 
     /// The database's default time zone, or `None` for UTC.
@@ -384,6 +414,22 @@ fn refuse_if(is_used: bool, feature: &str) -> Result<()> {
 /// The error for a construct that GoogleSQL forbids.
 fn not_allowed(message: impl Into<String>) -> Error {
     Error::new(Code::NotAllowed, message)
+}
+
+/// The columns of a primary key, and all columns of its table.
+type Dependency = (Vec<Col>, Vec<(Col, Type)>);
+
+/// How names are compared.
+#[derive(Clone, Copy, PartialEq)]
+enum Case {
+    Any,
+    Exact,
+}
+
+impl Case {
+    fn is_same(self, left: &str, right: &str) -> bool {
+        left == right || self == Case::Any && is_same(left, right)
+    }
 }
 
 /// Whether two names are the same. GoogleSQL ignores their case.

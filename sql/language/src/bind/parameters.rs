@@ -23,11 +23,13 @@ pub struct Declared {
     pub types: Vec<Field>,
     /// The type of an undeclared NULL, unless its context requires another.
     pub other_nulls: Type,
+    /// The types of the parameters that have one whatever their values are.
+    pub exact: BTreeMap<String, Type>,
 }
 
 impl Default for Declared {
     fn default() -> Declared {
-        Declared { types: Vec::new(), other_nulls: Type::Int64 }
+        Declared { types: Vec::new(), other_nulls: Type::Int64, exact: BTreeMap::new() }
     }
 }
 
@@ -39,6 +41,8 @@ enum Shape {
     /// An array that is empty or holds only NULL.
     EmptyArray,
     Typed(Type),
+    /// See [`Declared::exact`].
+    Exact(Type),
     /// A STRUCT or an array of them, and for each field whether its type is undetermined.
     OpenFields(Type, Vec<bool>),
     /// The value holds an INTERVAL, or a TIMESTAMP with nanoseconds, as a string.
@@ -78,10 +82,11 @@ impl Parameters {
             })
     }
 
-    pub(super) fn bind(&self, placeholder: &str) -> Result<Operand> {
-        let name = parameter_name(placeholder).ok_or_else(|| {
-            Error::unsupported(format!("invalid parameter `{placeholder}`; write @name"))
-        })?;
+    pub(super) fn bind(&self, placeholder: &str, sign: char) -> Result<Operand> {
+        let name =
+            parameter_name(placeholder).filter(|_| placeholder.starts_with(sign)).ok_or_else(
+                || Error::unsupported(format!("invalid parameter `{placeholder}`; write @name")),
+            )?;
         let Ok(index) = self.0.binary_search_by(|(known, _)| known.cmp(&name)) else {
             return Err(Error::new(
                 ErrorKind::Parameter,
@@ -96,7 +101,7 @@ impl Parameters {
             {
                 (data_type.clone(), Form::Text)
             }
-            Shape::Typed(data_type) => (data_type.clone(), Form::Fixed),
+            Shape::Typed(data_type) | Shape::Exact(data_type) => (data_type.clone(), Form::Fixed),
             Shape::OpenFields(data_type, open) => {
                 let form = |is_open: &bool| if *is_open { Form::Null } else { Form::Fixed };
                 (data_type.clone(), Form::Fields(open.iter().map(form).collect()))
@@ -133,13 +138,20 @@ pub fn parameter_uses(rel: &Rel) -> Vec<(usize, Type)> {
     found
 }
 
-/// Converts a placeholder to its key in [`Params`].
+/// Converts a placeholder to its key in [`Params`]. That of `$1` is `p1`.
 pub fn parameter_name(placeholder: &str) -> Option<String> {
-    placeholder.strip_prefix('@').map(str::to_lowercase)
+    let numbered = placeholder.strip_prefix('$').filter(|digits| digits.parse::<u16>().is_ok());
+    placeholder
+        .strip_prefix('@')
+        .map(str::to_lowercase)
+        .or(numbered.map(|digits| format!("p{digits}")))
 }
 
 impl Shape {
     fn declared(name: &str, value: &Value, declared: &Declared) -> Shape {
+        if let Some(exact) = declared.exact.get(name) {
+            return Shape::Exact(exact.clone());
+        }
         let declared_type = || {
             let field = declared.types.iter().find(|field| super::is_same(&field.name, name))?;
             let data_type = Type::of_field(field);

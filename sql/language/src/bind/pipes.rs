@@ -7,7 +7,7 @@ use super::scope::{Level, Locals, Named};
 use super::select::{GroupBy, Shape};
 use super::{Binder, Relation, refusal};
 use crate::parse::pipes::Call;
-use engine::tree::{Expr, Rel};
+use engine::tree::Rel;
 use sqlparser::ast::{self, PipeOperator, SelectItem, SetOperator, SetQuantifier, ValueTableMode};
 use tables::Result;
 
@@ -179,7 +179,7 @@ impl Binder<'_> {
 
     fn sorted(&mut self, source: Source, order: &[ast::OrderByExpr]) -> Result<Source> {
         let listed = source.names.iter().filter(|named| named.is_listed());
-        let positions: Vec<Expr> = listed.map(|named| named.value.expr.clone()).collect();
+        let positions = Vec::from_iter(listed.cloned());
         let bind = |binder: &mut Self| binder.order_by(order, Some(&positions));
         let (keys, level) = self.within(Level::of(source.names), bind)?;
         let mut computed = Vec::new();

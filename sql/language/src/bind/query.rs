@@ -1,14 +1,16 @@
 //! Binds the clauses around a `SELECT`: `ORDER BY`, `LIMIT` and `FOR UPDATE`.
 
 use super::items::aliases;
-use super::scope::{Level, Locals};
+use super::scope::{Level, Locals, Named};
 use super::with::uses_in;
-use super::{Binder, Operand, Relation, refusal, refuse_if};
+use super::{Binder, Operand, Output, Relation, refusal, refuse_if};
+use crate::parse::position;
 use engine::tree::{Col, Expr, Rel, SortKey};
 use proto::request::LockMode;
 use sqlparser::ast::{self, SetExpr};
-use tables::Error;
 use tables::Result;
+use tables::postgres::SqlState;
+use tables::{Code, Error};
 
 /// A key of `ORDER BY`, before it has a column.
 pub(super) type Key<'o> = (Expr, &'o ast::OrderByOptions);
@@ -161,8 +163,8 @@ impl Binder<'_> {
             SetExpr::Values(values) => self.listed(values)?,
             _ => return Err(refusal("a statement inside a query")),
         };
-        let positions: Vec<Expr> = relation.outputs.iter().map(super::Output::expr).collect();
-        let mut level = Level { aliases: aliases(&relation.outputs), ..Level::default() };
+        let positions = positions(&relation.outputs);
+        let mut level = Level { aliases: self.aliases(&relation.outputs), ..Level::default() };
         if !order.is_empty() {
             let source = self.source_of(relation.clone(), None);
             (relation.rel, level.columns) = (source.rel, source.names);
@@ -178,7 +180,7 @@ impl Binder<'_> {
     pub(super) fn order_by<'o>(
         &mut self,
         order: &'o [ast::OrderByExpr],
-        positions: Option<&[Expr]>,
+        positions: Option<&[Named]>,
     ) -> Result<Vec<Key<'o>>> {
         let mut keys = Vec::with_capacity(order.len());
         for ast::OrderByExpr { expr, options, with_fill } in order {
@@ -188,7 +190,7 @@ impl Binder<'_> {
                 plain => (plain, None),
             };
             let listed = match positions {
-                Some(all) => ordinal("ORDER BY", expr, all.len())?.map(|index| all[index].clone()),
+                Some(all) => self.listed_key("ORDER BY", expr, all)?,
                 None => None,
             };
             let key = listed.map_or_else(|| self.expr(expr).map(|operand| operand.expr), Ok)?;
@@ -202,6 +204,39 @@ impl Binder<'_> {
         Ok(keys)
     }
 
+    /// The aliases that expressions after the select list see.
+    pub(super) fn aliases(&self, outputs: &[Output]) -> Vec<Named> {
+        if self.dialect.rules().has_visible_aliases { aliases(outputs) } else { Vec::new() }
+    }
+
+    /// The item that a key stands for: by its number or, if aliases are not visible, by its name.
+    pub(super) fn listed_key(
+        &self,
+        clause: &str,
+        key: &ast::Expr,
+        items: &[Named],
+    ) -> Result<Option<Expr>> {
+        let (ast::Expr::Identifier(name), false) = (key, self.dialect.rules().has_visible_aliases)
+        else {
+            return Ok(
+                ordinal(clause, key, items.len())?.map(|index| items[index].value.expr.clone())
+            );
+        };
+        let mut found = items
+            .iter()
+            .filter(|item| item.is_called(&name.value, self.case()))
+            .map(|item| &item.value.expr);
+        let first = found.next();
+        if found.any(|other| Some(other) != first) {
+            let error = Error::new(
+                Code::AmbiguousColumn,
+                format!("{clause} `{}` is ambiguous", name.value),
+            );
+            return Err(error.at(position(name.span)));
+        }
+        Ok(first.cloned())
+    }
+
     /// Gives each key a column. See [`column_for`](Self::column_for).
     pub(super) fn sort_keys(
         &mut self,
@@ -210,7 +245,7 @@ impl Binder<'_> {
         computed: &mut Vec<(Col, Expr)>,
     ) -> Vec<SortKey> {
         let key = |(expr, ast::OrderByOptions { asc, nulls_first }): Key<'_>| {
-            let column = self.column_for(expr, "key", locals, computed);
+            let column = self.column_for(self.dialect.sortable(expr), "key", locals, computed);
             let key = SortKey::new(column, *asc == Some(false));
             SortKey { has_nulls_first: nulls_first.unwrap_or(key.has_nulls_first), ..key }
         };
@@ -250,5 +285,12 @@ pub(super) fn ordinal(clause: &str, expr: &ast::Expr, count: usize) -> Result<Op
     }
     let number = digits.parse::<usize>().ok().filter(|number| (1..=count).contains(number));
     let message = || format!("{clause} {digits} is no position in a list of {count} columns");
-    number.map(|number| Some(number - 1)).ok_or_else(|| Error::syntax(message()))
+    number
+        .map(|number| Some(number - 1))
+        .ok_or_else(|| Error::syntax(message()).with_state(SqlState::InvalidColumnReference))
+}
+
+/// What the numbers in `ORDER BY` stand for.
+pub(super) fn positions(outputs: &[Output]) -> Vec<Named> {
+    outputs.iter().map(|output| Named::new("", &output.name, output.expr())).collect()
 }

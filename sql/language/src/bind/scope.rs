@@ -3,10 +3,10 @@
 //! name is used.
 
 use super::window::Windows;
-use super::{Binder, Operand, construct, is_same};
+use super::{Binder, Case, Operand, construct};
 use crate::parse::{is_system_schema, position};
-use engine::tree::{AggregateCall, Col, Expr, Rel};
-use scalar::{Field, Type};
+use engine::tree::{AggregateCall, Col, Expr, ExprKind, Rel};
+use scalar::{Datum, Field, Type};
 use sqlparser::ast::{self, Ident};
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -40,6 +40,8 @@ pub(super) struct Named {
     pub proto: Option<String>,
     /// Whether it is a `TOKENLIST` column of a table.
     pub has_tokens: bool,
+    /// A value that is NULL where an outer join has found no row of its table.
+    pub presence: Option<Expr>,
 }
 
 impl Named {
@@ -57,13 +59,18 @@ impl Named {
             is_repeat: false,
             proto: None,
             has_tokens: false,
+            presence: None,
         }
     }
 
     /// A call without an alias can be named by its text, as in `` `count(*)` ``.
     pub fn has_name(&self, name: &str) -> bool {
-        let is_meant =
-            is_same(&self.name, name) || self.synonym.iter().any(|other| is_same(other, name));
+        self.is_called(name, Case::Any)
+    }
+
+    pub fn is_called(&self, name: &str, case: Case) -> bool {
+        let is_meant = case.is_same(&self.name, name)
+            || self.synonym.iter().any(|other| case.is_same(other, name));
         is_meant && !self.is_repeat && (self.is_named || name.ends_with(')'))
     }
 
@@ -167,19 +174,19 @@ impl Level {
     }
 
     /// The columns of the table with this name.
-    pub fn table(&self, name: &str) -> Vec<Named> {
-        self.columns.iter().filter(|named| is_same(&named.table, name)).cloned().collect()
+    pub fn table(&self, name: &str, case: Case) -> Vec<Named> {
+        self.columns.iter().filter(|named| case.is_same(&named.table, name)).cloned().collect()
     }
 
     fn find(&self, path: &[Ident], binder: &Binder<'_>) -> Result<Option<Meaning>> {
         let takes_any_table = self.takes_any_table && binder.subquery_depth == 0;
-        let first = &path[0].value;
+        let (first, case) = (&path[0].value, binder.case());
         if let Some(found) = self.copies.iter().rfind(|named| named.has_name(first)) {
             return Ok(Some(Meaning::Value(found.clone().into(), 1)));
         }
-        let of_table = || self.columns.iter().filter(|named| is_same(&named.table, first));
+        let of_table = || self.columns.iter().filter(|named| case.is_same(&named.table, first));
         if let Some(second) = path.get(1)
-            && let Some(found) = meaning(of_table(), second)?
+            && let Some(found) = meaning(of_table(), second, case)?
         {
             return Ok(Some(Meaning::Value(found.clone().into(), 2)));
         }
@@ -191,12 +198,12 @@ impl Level {
         let is_table = |named: &Named| takes_any_table && path.len() > 1 && !has_members(named);
         let is_meant = |named: &&Named| !named.needs_table && !is_table(named);
         for names in [&self.aliases, &self.columns] {
-            if let Some(found) = meaning(names.iter().filter(is_meant), &path[0])? {
+            if let Some(found) = meaning(names.iter().filter(is_meant), &path[0], case)? {
                 return Ok(Some(Meaning::Value(found.clone().into(), 1)));
             }
         }
         match path {
-            [_] if of_table().next().is_some() => Ok(Some(Meaning::Row(self.table(first)))),
+            [_] if of_table().next().is_some() => Ok(Some(Meaning::Row(self.table(first, case)))),
             _ if of_table().next().is_some() => Err(self.unknown(path, binder)),
             [_, rest @ ..]
                 if !rest.is_empty() && (takes_any_table || binder.is_schema_of(path)) =>
@@ -213,20 +220,22 @@ impl Level {
     pub fn unknown(&self, path: &[Ident], binder: &Binder<'_>) -> Error {
         if let [table, _, ..] = path
             && !self.takes_any_table
-            && !self.columns.iter().any(|named| is_same(&named.table, &table.value))
+            && !self.columns.iter().any(|named| binder.case().is_same(&named.table, &table.value))
         {
             let message = format!("the statement has no table `{}`", table.value);
             let error = Error::new(Code::UnknownTable, message).with_table(&table.value);
             return error.at(position(table.span));
         }
         let name = &path[path.len().min(2) - 1];
-        let shown = name.value.to_lowercase();
+        let shown =
+            if binder.case() == Case::Any { name.value.to_lowercase() } else { name.value.clone() };
         let error = Error::new(Code::UnknownColumn, format!("column `{shown}` does not exist"));
         let error = error.with_column(&shown).with_subject(Subject::Name(name.value.clone()));
         let error = error.at(position(name.span));
         // A hint must not reveal a column to a role.
         let has_role = binder.environment.catalog.rights.is_some();
-        let known = self.columns.iter().filter(|_| !has_role);
+        let known =
+            self.columns.iter().filter(|named| !has_role && (named.is_named || !named.is_hidden));
         match nearest(&name.value, known.map(|named| &named.name[..])) {
             Some(meant) => error.with_hint(format!("did you mean `{meant}`?")),
             None => error,
@@ -238,8 +247,9 @@ impl Level {
 pub(super) fn meaning<'n>(
     names: impl Iterator<Item = &'n Named>,
     name: &Ident,
+    case: Case,
 ) -> Result<Option<&'n Named>> {
-    let mut found: Vec<&Named> = names.filter(|named| named.has_name(&name.value)).collect();
+    let mut found: Vec<&Named> = names.filter(|named| named.is_called(&name.value, case)).collect();
     if found.iter().any(|named| named.is_row) {
         found.retain(|named| named.is_row);
     }
@@ -281,6 +291,7 @@ impl Binder<'_> {
             format!("{}.{}", schema.value, table.value)
         };
         is_system_schema(&schema.value)
+            || schema.value == crate::postgres::CATALOG
             || catalog.table(&name).is_ok()
             || catalog.objects.view(&name).is_some()
     }
@@ -383,12 +394,17 @@ impl Binder<'_> {
 }
 
 /// The name of a table stands for a STRUCT of its columns.
-fn row_of(mut columns: Vec<Named>) -> Expr {
+pub(super) fn row_of(mut columns: Vec<Named>) -> Expr {
     columns.retain(|named| !named.is_hidden);
     let field = |named: &Named| Field {
         name: if named.is_named { named.name.clone() } else { String::new() },
         of: named.value.expr.data_type.clone(),
     };
     let data_type = Type::Struct(columns.iter().map(field).collect());
-    construct(columns.into_iter().map(|column| column.value.expr).collect(), data_type)
+    let presence = columns.first().and_then(|named| named.presence.clone());
+    let row =
+        construct(columns.into_iter().map(|column| column.value.expr).collect(), data_type.clone());
+    let Some(presence) = presence else { return row };
+    let parts = vec![presence.is_null(), Expr::literal(Datum::Null, data_type.clone()), row];
+    Expr { kind: ExprKind::Case(parts), data_type }
 }

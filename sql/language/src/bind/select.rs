@@ -9,8 +9,8 @@
 
 use super::from::Source;
 use super::grouping_sets::Sets;
-use super::items::{aliases, without_repeats};
-use super::query::{Key, ordinal};
+use super::items::without_repeats;
+use super::query::{Key, positions};
 use super::scope::{Level, Locals, Named};
 use super::window::Windows;
 use super::{Binder, Output, Relation, is_same, refusal, refuse_if};
@@ -22,6 +22,7 @@ use sqlparser::ast::{self, SelectItem, ValueTableMode};
 use std::collections::BTreeSet;
 use tables::Error;
 use tables::Result;
+use tables::postgres::SqlState;
 
 /// The clauses of a `SELECT` after `FROM`, as they are written.
 pub(super) struct Shape<'s> {
@@ -77,7 +78,7 @@ impl<'s> Shape<'s> {
         }
     }
 
-    fn of(select: &'s ast::Select) -> Result<Shape<'s>> {
+    fn of(select: &'s ast::Select, may_be_empty: bool) -> Result<Shape<'s>> {
         let ast::Select {
             select_token: _,
             top_before_distinct: _,
@@ -109,7 +110,8 @@ impl<'s> Shape<'s> {
         };
         let others = [lateral_views.len(), connect_by.len(), cluster_by.len(), distribute_by.len()];
         refuse_if(others.iter().sum::<usize>() + sort_by.len() > 0, "this form of SELECT")?;
-        if projection.is_empty() && *flavor != ast::SelectFlavor::FromFirstNoSelect {
+        if projection.is_empty() && *flavor != ast::SelectFlavor::FromFirstNoSelect && !may_be_empty
+        {
             return Err(Error::syntax("the select list is empty"));
         }
         let (group_by, modifiers) = match group_by {
@@ -144,8 +146,8 @@ impl Binder<'_> {
         order: &[ast::OrderByExpr],
     ) -> Result<(Relation, Vec<SortKey>)> {
         let all = [SelectItem::Wildcard(Default::default())];
-        let mut shape = Shape::of(select)?;
-        if shape.items.is_empty() {
+        let mut shape = Shape::of(select, self.dialect.rules().has_standard_tables)?;
+        if select.flavor == ast::SelectFlavor::FromFirstNoSelect {
             shape.items = &all;
         }
         let first = self.next_column();
@@ -175,8 +177,9 @@ impl Binder<'_> {
         })?;
         let mut rel = source.rel.filter(conditions(filter));
         let mut windows = level.windows.take().unwrap_or_default();
-        let has_groups =
-            !matches!(shape.group_by, GroupBy::Keys([])) || !level.groupings.is_empty();
+        let has_groups = !matches!(shape.group_by, GroupBy::Keys([]))
+            || !level.groupings.is_empty()
+            || shape.having.is_some() && self.dialect.rules().has_standard_groups;
         if has_groups || level.aggregates.as_ref().is_some_and(|calls| !calls.is_empty()) {
             rel = self.grouped(rel, &mut level, &mut windows, &mut clauses)?;
         } else if clauses.having.is_some() {
@@ -191,7 +194,8 @@ impl Binder<'_> {
         if shape.is_distinct() {
             rel = self.distinct(rel, &outputs)?;
             let keys = order.iter().map(|(key, _)| key);
-            self.check_columns(keys, &rel, locals, "of ORDER BY must appear in SELECT DISTINCT")?;
+            self.check_columns(keys, &rel, locals, "of ORDER BY must appear in SELECT DISTINCT")
+                .map_err(|error| error.with_state(SqlState::InvalidColumnReference))?;
         }
         let mut computed = Vec::new();
         let keys = self.sort_keys(order, locals, &mut computed);
@@ -212,29 +216,38 @@ impl Binder<'_> {
         level.arrays = Some(Vec::new());
         level.subqueries = (!matches!(shape.group_by, GroupBy::Keys([]))).then(Vec::new);
         let mut items = self.items(shape.items)?;
-        let arrays = self.level().arrays.take();
+        // Without visible aliases, a key of `GROUP BY` repeats the set-returning call of its item.
+        let has_aliases = self.dialect.rules().has_visible_aliases;
+        let arrays = self.level().arrays.take_if(|_| has_aliases);
         self.group_keys(shape.group_by, &mut items, &mut clauses)?;
         if shape.having.is_some() || shape.qualify.is_some() {
             self.draw(&mut items, &mut clauses.drawn);
         }
-        self.level().items = without_repeats(items.clone());
+        if has_aliases {
+            self.level().items = without_repeats(items.clone());
+        }
         clauses.having =
             shape.having.map(|having| self.having(having, shape.group_by)).transpose()?;
         clauses.qualify =
             shape.qualify.map(|qualify| self.qualify(qualify, shape.group_by)).transpose()?;
         let output = |item| self.output(item, locals, &mut clauses.computed);
         clauses.outputs = items.into_iter().map(output).collect();
-        self.level().aliases = aliases(&clauses.outputs);
+        self.level().aliases = self.aliases(&clauses.outputs);
+        let positions = positions(&clauses.outputs);
         if let Some(ast::Distinct::On(keys)) = shape.distinct {
             for key in keys {
-                let key = self.expr(key)?.expr;
+                let listed = if has_aliases {
+                    None
+                } else {
+                    self.listed_key("DISTINCT ON", key, &positions)?
+                };
+                let key = listed.map_or_else(|| self.expr(key).map(|key| key.expr), Ok)?;
                 self.dialect.check_order("DISTINCT ON", &key.data_type)?;
                 clauses.distinct_on.push(key);
             }
         }
-        let positions: Vec<Expr> = clauses.outputs.iter().map(Output::expr).collect();
         clauses.order = self.order_by(order, Some(&positions))?;
-        self.level().arrays = arrays;
+        self.level().arrays = arrays.or(self.level().arrays.take());
         Ok(clauses)
     }
 
@@ -267,10 +280,7 @@ impl Binder<'_> {
                         !level.columns.iter().any(|column| column.has_name(&alias.name))
                     });
                 }
-                let key = |key: &ast::Expr| match ordinal("GROUP BY", key, items.len())? {
-                    Some(index) => Ok(items[index].value.expr.clone()),
-                    None => self.group_key(key, &aliases),
-                };
+                let key = |key: &ast::Expr| self.group_key(key, items, &aliases);
                 sets = Some(written.sets);
                 written.keys.into_iter().map(key).collect::<Result<_>>()?
             }
@@ -281,7 +291,8 @@ impl Binder<'_> {
         for key in keys {
             self.dialect.check_order("GROUP BY", &key.data_type)?;
             if self.level().is_aggregated(&key) || self.level().is_windowed(&key) {
-                return Err(Error::syntax("GROUP BY cannot use an aggregate or window function"));
+                return Err(Error::syntax("GROUP BY cannot use an aggregate or window function")
+                    .with_state(SqlState::GroupingError));
             }
             let needs_column = key.is_volatile() || sets.len() > 1 && !key.uses(|_| true);
             let drawn = items.iter_mut().find(|item| needs_column && item.value.expr == key);
@@ -297,8 +308,15 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// An alias hides a column only if it is the whole key.
-    fn group_key(&mut self, key: &ast::Expr, aliases: &[Named]) -> Result<Expr> {
+    /// A visible alias hides a column only if it is the whole key. Any other never does.
+    fn group_key(&mut self, key: &ast::Expr, items: &[Named], aliases: &[Named]) -> Result<Expr> {
+        let (case, has_aliases) = (self.case(), self.dialect.rules().has_visible_aliases);
+        let is_column = matches!(key, ast::Expr::Identifier(name)
+            if self.level().columns.iter().any(|column| column.is_called(&name.value, case)));
+        if !is_column && let Some(item) = self.listed_key("GROUP BY", key, items)? {
+            return Ok(item);
+        }
+        let aliases = if has_aliases { aliases } else { &[] };
         let level = self.level();
         let is_visible = |alias: &&Named| match key {
             ast::Expr::Identifier(name) => alias.has_name(&name.value),
@@ -376,6 +394,12 @@ impl Binder<'_> {
         let Clauses { keys, computed_keys, drawn, having, qualify, outputs, computed, .. } =
             clauses;
         let mut arrays = level.arrays.take().unwrap_or_default();
+        let is_grouped =
+            |key: &Vec<Col>| key.iter().all(|part| keys.iter().any(|(column, _)| column == part));
+        let determined =
+            self.dependencies.iter().filter(|(key, _)| !key.is_empty() && is_grouped(key));
+        let determined =
+            Vec::from_iter(determined.flat_map(|(_, all)| all).map(|(column, _)| *column));
         let is_key = |column: Col| {
             keys.iter().any(|(key, _)| *key == column)
                 || computed_keys.iter().any(|(_, expr)| expr.uses(|used| used == column))
@@ -393,7 +417,7 @@ impl Binder<'_> {
         later.iter_mut().for_each(|expr| replace(expr, computed_keys));
 
         let input = rows.map(std::mem::take(&mut level.computed)).map(computed_keys.clone());
-        let rel = if clauses.sets.len() > 1 || !level.groupings.is_empty() {
+        let mut rel = if clauses.sets.len() > 1 || !level.groupings.is_empty() {
             level
                 .groupings
                 .iter_mut()
@@ -418,6 +442,13 @@ impl Binder<'_> {
         let mut used: BTreeSet<Col> = outputs.iter().map(|output| output.column).collect();
         later.iter().for_each(|expr| expr.each_column(&mut |column| _ = used.insert(column)));
         used.extend(windows.operands());
+        if let Rel::Aggregate { keys, .. } = &mut rel {
+            keys.extend(Vec::from_iter(
+                determined
+                    .into_iter()
+                    .filter(|column| used.contains(column) && !keys.contains(column)),
+            ));
+        }
         defined.extend(rel.columns());
         used.retain(|column| !defined.contains(column) && !windows.has_result(*column));
         self.refuse_columns(
@@ -425,7 +456,11 @@ impl Binder<'_> {
             &level.locals,
             "must appear in GROUP BY or in an aggregate function",
         )
-        .map_err(|error| error.with_hint("add it to GROUP BY, or use ANY_VALUE"))?;
+        .map_err(|error| {
+            error
+                .with_state(SqlState::GroupingError)
+                .with_hint("add it to GROUP BY, or use ANY_VALUE")
+        })?;
         level.arrays = Some(arrays);
         Ok(rel)
     }
@@ -474,6 +509,7 @@ impl Binder<'_> {
     }
 
     pub(super) fn distinct(&self, rel: Rel, outputs: &[Output]) -> Result<Rel> {
+        refuse_if(outputs.is_empty(), "DISTINCT without columns")?;
         for output in outputs {
             self.dialect.check_order("DISTINCT", &output.data_type)?;
         }

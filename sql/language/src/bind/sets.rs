@@ -149,7 +149,8 @@ impl Binder<'_> {
         let first = inputs[0];
         if let Some(misfit) = inputs.iter().find(|input| input.len() != first.len()) {
             let counts = format!("{} and {}", first.len(), misfit.len());
-            return Err(Error::type_error(format!("the queries of {op} have {counts} columns")));
+            let error = Error::type_error(format!("the queries of {op} have {counts} columns"));
+            return Err(error.with_state(tables::postgres::SqlState::SyntaxError));
         }
         let mut outputs = Vec::with_capacity(first.len());
         for (index, leading) in first.iter().enumerate() {

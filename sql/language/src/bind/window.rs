@@ -9,6 +9,7 @@ use scalar::Type;
 use sqlparser::ast::{self, Ident, NamedWindowDefinition, NamedWindowExpr, WindowSpec, WindowType};
 use tables::Error;
 use tables::Result;
+use tables::postgres::SqlState;
 
 /// The window functions of one `SELECT`.
 #[derive(Default)]
@@ -26,7 +27,8 @@ impl Windows {
         let mut windows = Windows::default();
         for NamedWindowDefinition(name, window) in definitions {
             if windows.defined(name).is_ok() {
-                return Err(Error::syntax(format!("window `{}` is defined twice", name.value)));
+                return Err(Error::syntax(format!("window `{}` is defined twice", name.value))
+                    .with_state(SqlState::WindowingError));
             }
             let window = match window {
                 NamedWindowExpr::NamedWindow(base) => windows.defined(base)?,
@@ -58,7 +60,10 @@ impl Windows {
 
     fn defined(&self, name: &Ident) -> Result<WindowSpec> {
         let found = self.named.iter().find(|(defined, _)| super::is_same(defined, &name.value));
-        let unknown = || Error::syntax(format!("window `{}` is not defined", name.value));
+        let unknown = || {
+            Error::syntax(format!("window `{}` is not defined", name.value))
+                .with_state(SqlState::UndefinedObject)
+        };
         found.map(|(_, window)| window.clone()).ok_or_else(unknown)
     }
 
@@ -78,7 +83,8 @@ impl Windows {
             window.window_frame = window.window_frame.or_else(|| spec.window_frame.clone());
             return Ok(window);
         };
-        Err(Error::syntax(format!("{clause} cannot be added to window `{}`", name.value)))
+        Err(Error::syntax(format!("{clause} cannot be added to window `{}`", name.value))
+            .with_state(SqlState::WindowingError))
     }
 }
 
@@ -88,7 +94,10 @@ impl Binder<'_> {
         let level = self.level();
         let is_visible = |item: &&Named| !level.is_windowed(&item.value.expr);
         let visible = level.items.iter().filter(is_visible).cloned().collect();
-        let mut windows = level.windows.take().ok_or_else(|| written.misplaced())?;
+        let mut windows = level
+            .windows
+            .take()
+            .ok_or_else(|| written.misplaced().with_state(SqlState::WindowingError))?;
         let aliases = std::mem::replace(&mut level.aliases, visible);
         let spec = match over {
             WindowType::NamedWindow(name) => windows.defined(name)?,
@@ -162,7 +171,7 @@ impl Binder<'_> {
         let locals = self.level().locals.clone();
         let mut column = |expr| self.column_for(expr, "argument", &locals, computed);
         let call = WindowCall {
-            types: arguments.iter().map(|argument| argument.data_type.clone()).collect(),
+            types: arguments.iter().map(|argument| argument.data_type.represented()).collect(),
             arguments: arguments.into_iter().map(&mut column).collect(),
             is_distinct: written.is_distinct,
             skips_null,

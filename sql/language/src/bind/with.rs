@@ -6,7 +6,7 @@
 
 mod recursive;
 
-use super::{Binder, Output, Relation, is_same, refuse_if};
+use super::{Binder, Output, Relation, refuse_if};
 use engine::tree::{Expr, Rel, SubqueryKind};
 use sqlparser::ast::{self, Visit, visit_relations};
 use std::collections::BTreeMap;
@@ -60,8 +60,12 @@ impl Binder<'_> {
             refuse_if(from.is_some(), "this form of WITH")?;
             let own_uses = recursive.then(|| uses_in(query).remove(&key)).flatten().unwrap_or(0);
             let is_recursive = own_uses > 0;
-            if self.with_queries[first..].iter().any(|earlier| is_same(&earlier.name, name)) {
-                return Err(Error::syntax(format!("WITH query `{name}` is defined twice")));
+            if self.with_queries[first..]
+                .iter()
+                .any(|earlier| self.case().is_same(&earlier.name, name))
+            {
+                let error = Error::syntax(format!("WITH query `{name}` is defined twice"));
+                return Err(error.with_state(tables::postgres::SqlState::DuplicateAlias));
             }
             self.count_layer()?;
             let before = self.tables;
@@ -94,7 +98,7 @@ impl Binder<'_> {
             return self.with_lock(self.least_lock(), |binder| binder.recursive(definition));
         }
         let relation = self.with_lock(self.least_lock(), |binder| binder.query(&definition.query));
-        relation?.with_names(&definition.alias)
+        relation?.with_names(&definition.alias, self.dialect.rules())
     }
 
     fn rows(&mut self, relation: Relation, tables: usize, has_copies: bool) -> Rows {
@@ -123,7 +127,8 @@ impl Binder<'_> {
 
     /// Binds a use of the `WITH` query with this name, if there is one.
     pub(super) fn with_query(&mut self, name: &str) -> Result<Option<Relation>> {
-        let Some(index) = self.with_queries.iter().rposition(|query| is_same(&query.name, name))
+        let Some(index) =
+            self.with_queries.iter().rposition(|query| self.case().is_same(&query.name, name))
         else {
             return Ok(None);
         };

@@ -42,6 +42,8 @@ pub enum Ast {
     User(UserCommand),
     /// A statement of a cluster's operator.
     Operator(super::operator::OperatorCommand),
+    /// A statement that only PostgreSQL's dialect has.
+    Postgres(Box<super::postgres::Command>),
 }
 
 /// A change of rows, which a read-write transaction runs.
@@ -69,6 +71,8 @@ pub struct Clauses {
     pub from: Vec<TableWithJoins>,
     /// The alias of an `INSERT`'s table.
     pub alias: Option<String>,
+    /// Whether an `INSERT` has `OVERRIDING SYSTEM VALUE`.
+    pub overrides_identity: bool,
     /// A spelling that Cloud Spanner lacks, and what to write there.
     pub foreign: Option<(&'static str, &'static str)>,
 }

@@ -9,10 +9,18 @@ use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::Result;
 
-/// Parses the rest of `CREATE DATABASE [IF NOT EXISTS] name [LIKE other]`.
+/// Parses the rest of `CREATE DATABASE [IF NOT EXISTS] name [LIKE other]`, or of
+/// `CREATE DATABASE name DIALECT POSTGRESQL`.
 pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {
     let if_not_exists = parser.parse_keywords(&[Keyword::IF, Keyword::NOT, Keyword::EXISTS]);
     let name = name(parser)?;
+    if !if_not_exists && eat(parser, "DIALECT") {
+        let is_postgres = eat(parser, "POSTGRESQL");
+        let command = super::postgres::Command::CreateDatabase(name.text);
+        return is_postgres
+            .then(|| Ast::Postgres(command.into()))
+            .ok_or_else(|| expected(parser, "POSTGRESQL"));
+    }
     let like = eat(parser, "LIKE").then(|| self::name(parser)).transpose()?;
     Ok(Ast::Database(DatabaseCommand::Create { name, like, if_not_exists }))
 }

@@ -52,8 +52,8 @@ impl fmt::Display for Literal<'_> {
                 }
                 f.write_str("]")
             }
-            // A table stores an interval as a string.
-            Value::Interval(_) => write!(f, "'{}'", self.0),
+            // GoogleSQL has no literals that a table stores as these types.
+            Value::Interval(_) | Value::Decimal(_) | Value::Time(_) => write!(f, "'{}'", self.0),
             Value::Struct(of) => {
                 f.write_str("STRUCT(")?;
                 for (index, (name, value)) in of.iter().enumerate() {

@@ -16,6 +16,8 @@
 //! - [`session`]: transactions and staleness
 //! - [`user`]: users, their grants and tokens
 //!
+//! [`postgres`] parses the other dialect into the same trees.
+//!
 //! [`split()`] splits a script into statements without parsing them, and [`Literal`] formats
 //! values.
 
@@ -49,6 +51,7 @@ pub mod pending;
 pub(crate) mod pipes;
 pub mod placement;
 pub mod positions;
+pub mod postgres;
 mod role;
 pub mod schema;
 pub mod sequence;
@@ -71,7 +74,7 @@ pub use dml::{Delete, Insert, InsertKind, InsertSource, Name, Update};
 pub use literal::Literal;
 pub use placement::{DefinePlacement, Keys, Move, SetOptions};
 pub use session::{Characteristics, TransactionKind, Variable};
-pub use split::{Part, PartKind, Scanner, StatementText, parts, quoted, split};
+pub use split::{Part, PartKind, Scanner, StatementText, parts, quoted, split, split_in};
 
 use tables::Result;
 pub use tables::change::{ColumnDefinition, CreateTable};

@@ -1,6 +1,7 @@
 //! Splits scripts into statements.
 
 use std::ops::Range;
+use tables::catalog::Dialect;
 
 /// One statement in a script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,8 +20,13 @@ pub struct StatementText<'s> {
 /// Splits a script at the semicolons outside of strings, quoted names and comments. Skips empty
 /// statements.
 pub fn split(script: &str) -> Vec<StatementText<'_>> {
+    split_in(script, Dialect::GoogleSql)
+}
+
+/// Like [`split`], with the strings, names and comments of a dialect.
+pub fn split_in(script: &str, dialect: Dialect) -> Vec<StatementText<'_>> {
     let mut statements = Vec::new();
-    let mut scanner = Scanner::default();
+    let mut scanner = Scanner::of(dialect);
     let mut start = 0;
     let mut line = 1_u32;
     let mut counted = 0;
@@ -97,8 +103,10 @@ pub fn parts(sql: &str) -> Vec<Part> {
         at = scanner.step(bytes, at);
         let kind = match (scanner.inside, bytes[start]) {
             (Inside::Quotes { quote: b'`', .. }, _) => PartKind::QuotedName,
-            (Inside::Quotes { .. }, _) => PartKind::String,
-            (Inside::Comment, _) | (Inside::Nothing, b'#') => PartKind::Comment,
+            (Inside::Quotes { .. } | Inside::Text { .. }, _) => PartKind::String,
+            (Inside::Comment | Inside::Comments(_), _) | (Inside::Nothing, b'#') => {
+                PartKind::Comment
+            }
             (Inside::Nothing, b'-') if at > start + 1 => PartKind::Comment,
             (Inside::Nothing, byte) if is_word(byte) => {
                 let rest = bytes[at..].iter().take_while(|byte| is_word(**byte));
@@ -156,6 +164,9 @@ pub struct Semicolon {
 pub struct Scanner {
     inside: Inside,
     has_words: bool,
+    dialect: Dialect,
+    /// What ends the open string of PostgreSQL: a quote, or a tag with its two dollars.
+    end: Vec<u8>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -166,9 +177,18 @@ enum Inside {
     Quotes { quote: u8, length: usize },
     /// `/* … */`.
     Comment,
+    /// A string or a quoted name of PostgreSQL, in which a backslash may be an escape.
+    Text { escapes: bool },
+    /// So many comments of PostgreSQL, one inside the other.
+    Comments(usize),
 }
 
 impl Scanner {
+    /// Creates a scanner for a dialect. The default is GoogleSQL.
+    pub fn of(dialect: Dialect) -> Scanner {
+        Scanner { dialect, ..Scanner::default() }
+    }
+
     /// Returns the first statement-separating semicolon in `text` at or after byte offset `from`.
     pub fn semicolon(&mut self, text: &str, from: usize) -> Option<Semicolon> {
         let bytes = text.as_bytes();
@@ -199,7 +219,8 @@ impl Scanner {
         match self.inside {
             Inside::Nothing => None,
             Inside::Quotes { quote, .. } => Some(quote.into()),
-            Inside::Comment => Some('*'),
+            Inside::Text { .. } => self.end.first().copied().map(char::from),
+            Inside::Comment | Inside::Comments(_) => Some('*'),
         }
     }
 
@@ -212,7 +233,11 @@ impl Scanner {
     /// Returns the next position.
     fn step(&mut self, bytes: &[u8], at: usize) -> usize {
         let end = match self.inside {
+            Inside::Nothing if self.dialect == Dialect::Postgres => {
+                return self.open_postgres(bytes, at);
+            }
             Inside::Nothing => return self.open(bytes, at),
+            Inside::Text { .. } | Inside::Comments(_) => return self.step_postgres(bytes, at),
             Inside::Quotes { quote, length } => quoted_end(bytes, at, quote, length),
             Inside::Comment => comment_end(bytes, at),
         };
@@ -244,6 +269,56 @@ impl Scanner {
                 at + 1
             }
         }
+    }
+
+    /// Like [`open`](Self::open). It reads a whole word, because `$` and `E` can be a part of one.
+    fn open_postgres(&mut self, bytes: &[u8], at: usize) -> usize {
+        let rest = &bytes[at..];
+        let word = |from: usize, has_dollars: bool| {
+            from + rest[from..]
+                .iter()
+                .take_while(|byte| is_word(**byte) || has_dollars && **byte == b'$')
+                .count()
+        };
+        let (opening, escapes) = match rest {
+            [b'-', b'-', ..] => return line_end(bytes, at),
+            [b'/', b'*', ..] => {
+                self.inside = Inside::Comments(1);
+                return at + 2;
+            }
+            [b'e' | b'E', b'\'', ..] => (1..2, true),
+            [b'\'' | b'"', ..] => (0..1, false),
+            [b'$', next, ..]
+                if !next.is_ascii_digit() && rest.get(word(1, false)) == Some(&b'$') =>
+            {
+                (0..word(1, false) + 1, false)
+            }
+            _ => {
+                self.has_words |= !rest[0].is_ascii_whitespace();
+                return at + if is_word(rest[0]) { word(0, true) } else { 1 };
+            }
+        };
+        (self.inside, self.has_words, self.end) =
+            (Inside::Text { escapes }, true, rest[opening.clone()].to_vec());
+        at + opening.end
+    }
+
+    /// Reads one item inside a string or a comment of PostgreSQL.
+    fn step_postgres(&mut self, bytes: &[u8], at: usize) -> usize {
+        let (inside, length) = match (self.inside, &bytes[at..]) {
+            (Inside::Text { escapes: true }, [b'\\', _, ..] | [b'\'', b'\'', ..]) => {
+                (self.inside, 2)
+            }
+            (Inside::Text { .. }, rest) if rest.starts_with(&self.end) => {
+                (Inside::Nothing, self.end.len())
+            }
+            (Inside::Comments(1), [b'*', b'/', ..]) => (Inside::Nothing, 2),
+            (Inside::Comments(depth), [b'*', b'/', ..]) => (Inside::Comments(depth - 1), 2),
+            (Inside::Comments(depth), [b'/', b'*', ..]) => (Inside::Comments(depth + 1), 2),
+            _ => (self.inside, 1),
+        };
+        self.inside = inside;
+        at + length
     }
 }
 
@@ -277,6 +352,20 @@ pub(super) fn comment_end(bytes: &[u8], from: usize) -> Option<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_script_of_postgres_has_its_own_strings_and_comments() {
+        let statements = [
+            r"SELECT 'a\', E'\';''\';' # 1",
+            "SELECT $x$;$$;$x$, a$b$, $1",
+            "SELECT /* /* ; */ ; */ \";`\"",
+        ];
+        let script = statements.join(";\n") + "; -- ;";
+        assert_eq!(
+            Vec::from_iter(split_in(&script, Dialect::Postgres).iter().map(|one| one.sql)),
+            statements
+        );
+    }
     use proptest::prelude::*;
 
     fn texts(script: &str) -> Vec<&str> {

@@ -243,6 +243,7 @@ impl Transition<'_> {
     fn bound<T>(&self, bind: impl FnOnce(Environment<'_>) -> Result<T>) -> Result<Option<T>> {
         let zone = Zone::of(self.after)?;
         match bind(Environment {
+            postgres: None,
             catalog: self.after,
             zone: zone.as_ref(),
             parameters: &Parameters::default(),

@@ -61,6 +61,7 @@ impl Statement {
         let (ast, hints) = parse_with_hints(sql, false)?;
         let parameters = &Parameters::of(params);
         let environment = Environment {
+            postgres: None,
             catalog: &CATALOG,
             zone: None,
             parameters,

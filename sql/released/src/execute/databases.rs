@@ -53,6 +53,18 @@ impl Databases {
         Box::pin(async move { self.0.create(name, statements).await.release() })
     }
 
+    /// Creates an empty database whose statements are in PostgreSQL's dialect. Their parameter `$1`
+    /// has the name `p1`.
+    ///
+    /// # Errors
+    /// Fails if the name is invalid or taken.
+    pub fn create_postgres<'a>(
+        self: &'a Arc<Self>,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Arc<Database>>> {
+        Box::pin(async move { self.0.create_postgres(name).await.release() })
+    }
+
     /// Like [`create`](Self::create), but with a default time zone other than UTC. The statements
     /// can override the zone. If they set `default_time_zone = NULL`, the database uses
     /// `time_zone`.

@@ -12,7 +12,7 @@ use futures::future::BoxFuture;
 use proto::request::Receipt;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tables::catalog::Catalog;
+use tables::catalog::{Catalog, Dialect};
 use tables::databases::{MAIN, Named};
 use tables::internal::{Audit, Dump, audit};
 use tables::lease::{Schema, SchemaPin, SnapshotSchema};
@@ -94,6 +94,11 @@ impl Database {
     /// The database name.
     pub fn name(&self) -> &str {
         &self.named.name
+    }
+
+    /// The dialect of the database's statements.
+    pub fn dialect(&self) -> Dialect {
+        self.schema.last().dialect
     }
 
     /// The database's key prefix. It is the same in all processes, and no two databases in a
@@ -262,6 +267,7 @@ impl Database {
             schema: None,
             reader: Reader::Snapshot(self.client.snapshot(TimestampBound::Strong)?),
             params: &NO_PARAMS,
+            connection: None,
             is_measured: false,
         })
     }

@@ -14,6 +14,7 @@ use proto::request::Receipt;
 use scalar::Zone;
 use std::sync::Arc;
 use std::time::Duration;
+use tables::catalog::{Catalog, Dialect, Switch};
 use tables::change::Change;
 use tables::databases::{self, CopyProgress, Named, SavedDatabase};
 use tables::lease::{FILL_ROWS, Raise, Schema, Settings};
@@ -128,8 +129,10 @@ impl Databases {
         statements: &'a [&'a str],
     ) -> BoxFuture<'a, Result<Arc<Database>>> {
         Box::pin(async move {
-            let statements = ddl::changes(&ddl::parse_all(statements)?)?;
-            let (named, schema) = self.known.create_in(name, None, &statements).await?;
+            let statements =
+                ddl::changes(&ddl::parse_all(statements)?, Arc::default(), &*self.engine)?;
+            let (named, schema) =
+                self.known.create_in(name, Dialect::GoogleSql, None, &statements).await?;
             self.database(named, schema)
         })
     }
@@ -146,9 +149,10 @@ impl Databases {
         time_zone: &'a str,
         statements: &'a [&'a str],
     ) -> BoxFuture<'a, Result<Arc<Database>>> {
-        Box::pin(
-            async move { self.create_from(name, time_zone, &ddl::parse_all(statements)?).await },
-        )
+        Box::pin(async move {
+            self.create_from(name, Dialect::GoogleSql, time_zone, &ddl::parse_all(statements)?)
+                .await
+        })
     }
 
     /// Like [`create_in`](Self::create_in), for parsed statements.
@@ -156,14 +160,35 @@ impl Databases {
     pub fn create_from<'a>(
         self: &'a Arc<Self>,
         name: &'a str,
+        dialect: Dialect,
         time_zone: &'a str,
         statements: &'a [Ddl],
     ) -> BoxFuture<'a, Result<Arc<Database>>> {
         Box::pin(async move {
             Zone::find(time_zone)?;
             let zoned = statements.iter().map(|ddl| ddl.clone().with_default_zone(time_zone));
-            let changes = ddl::changes(&zoned.collect::<Vec<Ddl>>())?;
-            let (named, schema) = self.known.create_in(name, Some(time_zone), &changes).await?;
+            let changes = ddl::changes(
+                &zoned.collect::<Vec<Ddl>>(),
+                Catalog::empty(dialect).into(),
+                &*self.engine,
+            )?;
+            let (named, schema) =
+                self.known.create_in(name, dialect, Some(time_zone), &changes).await?;
+            self.database(named, schema)
+        })
+    }
+
+    /// Creates an empty database in PostgreSQL's dialect. Its transactions can ask for snapshots.
+    ///
+    /// # Errors
+    /// The name is invalid or taken.
+    pub fn create_postgres<'a>(
+        self: &'a Arc<Self>,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Arc<Database>>> {
+        Box::pin(async move {
+            let (named, schema) = self.known.create_in(name, Dialect::Postgres, None, &[]).await?;
+            schema.set_switch(Switch::SnapshotIsolation, true).await?;
             self.database(named, schema)
         })
     }
@@ -310,18 +335,24 @@ impl Databases {
 }
 
 /// Runs schema statements as a batch with a name, or returns the result of the batch that has this
-/// name. Also returns the commit timestamp of each statement that has taken effect.
+/// name. Also returns the commit timestamp of each change that has taken effect.
 #[doc(hidden)]
 pub async fn run_batch_once(
     database: &Database,
     name: &str,
     statements: &[Ddl],
 ) -> (Vec<Timestamp>, Result<()>) {
-    match ddl::changes(statements) {
-        Ok(statements) => {
-            tables::internal::run_once(&database.schema, name, Some(&statements)).await
+    let schema = &database.schema;
+    match ddl::changes(statements, schema.newest().await, schema.formulas()) {
+        Ok(changes) if changes.is_empty() => {
+            (Vec::from_iter(database.client.now().map(|now| now.latest())), Ok(()))
         }
-        Err(error) => (Vec::new(), Err(error)),
+        Ok(changes) => tables::internal::run_once(schema, name, Some(&changes)).await,
+        // A statement that has run may be invalid for the schema that it has made.
+        Err(error) => match finish_batch(database, name).await {
+            (commits, Ok(())) => (commits, Ok(())),
+            _ => (Vec::new(), Err(error)),
+        },
     }
 }
 

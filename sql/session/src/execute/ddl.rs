@@ -5,11 +5,14 @@ use crate::parser::{
     Ast, DatabaseCommand, Keys, Name, PlacementCommand, SchemaCommand, SetOptions,
 };
 use crate::query::parsed::Parsed;
+use language::postgres::ddl::add_to;
 use std::sync::Arc;
 use tables::Error;
 use tables::Result;
+use tables::catalog::{Catalog, Dialect};
 use tables::change::Change::{AlterBundle, CreateBundle};
-use tables::internal::Change;
+use tables::formula::Formulas;
+use tables::internal::{Change, Plan};
 
 /// A statement of such a request.
 #[derive(Clone)]
@@ -17,8 +20,10 @@ pub struct Ddl(Arc<Parsed>);
 
 impl Ddl {
     /// Parses a statement. `ALTER DATABASE` refers to the request's database, whatever its name.
-    pub fn parse(sql: &str) -> Result<Ddl> {
-        let ddl = Ddl(Arc::new(Parsed::new(sql)?));
+    pub fn parse(sql: &str, dialect: Dialect) -> Result<Ddl> {
+        let parsed =
+            if dialect == Dialect::Postgres { Parsed::in_postgres(sql) } else { Parsed::new(sql) };
+        let ddl = Ddl(Arc::new(parsed?));
         Ok(match *ddl.0.statement() {
             Ast::Placement(PlacementCommand::SetOptions(ref set)) => {
                 let set = SetOptions { database: None, ..set.clone() };
@@ -50,6 +55,7 @@ impl Ddl {
     /// Whether the statement defines something in a database. Queries and `COMMIT` do not.
     pub fn is_definition(&self) -> bool {
         match self.0.statement() {
+            Ast::Postgres(_) => self.0.postgres_ddl().is_some(),
             Ast::Schema(command) => {
                 !matches!(command, SchemaCommand::ShowJobs | SchemaCommand::CancelJob(_))
             }
@@ -120,12 +126,23 @@ impl Ddl {
 
 /// Parses statements.
 pub(super) fn parse_all(statements: &[&str]) -> Result<Vec<Ddl>> {
-    statements.iter().map(|sql| Ddl::parse(sql)).collect()
+    statements.iter().map(|sql| Ddl::parse(sql, Dialect::GoogleSql)).collect()
 }
 
-/// Returns the schema changes that statements make.
-pub(super) fn changes(statements: &[Ddl]) -> Result<Vec<Change>> {
+/// Returns the schema changes that statements make in a catalog.
+pub(super) fn changes(
+    statements: &[Ddl],
+    catalog: Arc<Catalog>,
+    formulas: &dyn Formulas,
+) -> Result<Vec<Change>> {
     let other =
         || Error::unsupported("a new database takes only statements that change the schema");
-    statements.iter().map(|ddl| ddl.0.schema_change().ok_or_else(other)).collect()
+    let (mut plan, mut changes) = (Plan::new(catalog), Vec::new());
+    for Ddl(parsed) in statements {
+        match parsed.postgres_ddl() {
+            Some(ddl) => changes.extend(add_to(&mut plan, ddl, parsed.search_path(), formulas)?),
+            None => changes.push(parsed.schema_change().ok_or_else(other)?),
+        }
+    }
+    Ok(changes)
 }

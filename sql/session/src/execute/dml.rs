@@ -2,9 +2,9 @@
 //! It ends before the first write, so a statement never sees its own writes (B10).
 
 mod ahead;
-pub(super) mod columns;
+pub(crate) mod columns;
 mod conflict;
-pub(super) mod search;
+pub(crate) mod search;
 mod size;
 
 use super::locate::name_column;
@@ -22,7 +22,7 @@ use crate::query::profile::Profile;
 use crate::query::program::{Program, StatementContext, pages};
 use crate::query::result::{Command, ResultSet};
 use crate::query::stored;
-use columns::{Assigned, assigned, insert_columns};
+use columns::{Assigned, assigned};
 use conflict::Resolution;
 use futures::TryStreamExt;
 use proto::request::LockMode;
@@ -31,6 +31,7 @@ use search::{Statement, heading};
 use size::Written;
 use sqlparser::ast::Expr;
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use tables::Result;
@@ -61,16 +62,21 @@ pub(crate) struct Change<'c> {
     held: Share,
 }
 
-/// Looks up a statement's target table, and checks that the session has the privileges for
-/// `access`.
-fn find<'c>(catalog: &'c Catalog, name: &Name, access: Access<'_>) -> Result<&'c Arc<Table>> {
-    if catalog.objects.view(&name.text).is_some() {
-        let message = format!("`{}` is a view, so its rows cannot be changed", name.text);
-        return Err(Error::new(Code::NotAllowed, message).with_table(&name.text).at(name.position));
+impl<'s> Statement<'s> {
+    /// Looks up the target table, and checks that the session has the privileges for `access`.
+    pub(crate) fn find(self, name: &Name, access: Access<'_>) -> Result<&'s Arc<Table>> {
+        let Statement { parsed, catalog, .. } = self;
+        let full = parsed.table_name(catalog, name)?;
+        if catalog.objects.view(&full).is_some() {
+            let message = format!("`{}` is a view, so its rows cannot be changed", name.text);
+            return Err(Error::new(Code::NotAllowed, message)
+                .with_table(&name.text)
+                .at(name.position));
+        }
+        let found = catalog.table(&full);
+        let found = found.and_then(|table| catalog.check(table, access).map(|()| table));
+        found.map_err(|error| error.at(name.position))
     }
-    let found = catalog.table(&name.text);
-    let found = found.and_then(|table| catalog.check(table, access).map(|()| table));
-    found.map_err(|error| error.at(name.position))
 }
 
 impl<'c> Change<'c> {
@@ -119,7 +125,7 @@ impl<'c> Change<'c> {
     /// Finds the changed table. The statement is not short if the writer computes with its values,
     /// or may delete rows of other tables (Q11).
     async fn target(&self, name: &Name, access: Access<'_>) -> Result<&'c Arc<Table>> {
-        let table = find(self.catalog, name, access)?;
+        let table = self.statement().find(name, access)?;
         let computes = !table.definition().checks.is_empty()
             || table.columns().iter().any(|column| column.generated.is_some());
         let cascades = matches!(access, Access::Delete)
@@ -151,6 +157,9 @@ impl<'c> Change<'c> {
 
     /// Applies the database's options to values that will be stored in `columns`.
     fn fit(&self, table: &Table, columns: &[usize], rows: &mut [Row]) -> Result<()> {
+        if self.parsed.postgres.is_some() {
+            return Ok(());
+        }
         if self.engine.is_strict(self.catalog) {
             rows.iter().flatten().try_for_each(language::strict::check_value)?;
         }
@@ -177,6 +186,7 @@ impl<'c> Change<'c> {
             schema: Some(self.schema),
             reader: Reader::ReadWrite(self.before.clone(), LockMode::Shared),
             params: self.params,
+            connection: self.parsed.connection(),
             is_measured,
         }
     }
@@ -205,7 +215,7 @@ impl<'c> Change<'c> {
 
     async fn insert(&self, insert: &Insert) -> Result<ResultSet> {
         let table = self.target(&insert.table, Access::Insert(&[])).await?;
-        let mut columns = insert_columns(insert, table)?;
+        let mut columns = self.statement().insert_columns(insert, table)?;
         let returned =
             Returned::new(self.statement(), table, None, insert.returning.as_ref(), "INSERT")?;
         let resolution = self
@@ -230,9 +240,12 @@ impl<'c> Change<'c> {
         if let InsertSource::Values(given) = &insert.source {
             self.fill_defaults(table, &mut columns, given, &mut rows, &writer).await?;
         }
-        let (inserted, updated) = match &resolution {
+        let mut places = Vec::new();
+        let count = match &resolution {
             Some(resolution) => {
-                Box::pin(resolution.write(self, &mut writer, table, &columns, rows)).await?
+                places =
+                    Box::pin(resolution.write(self, &mut writer, table, &columns, rows)).await?;
+                places.len() as u64
             }
             None => {
                 let mut inserted = 0;
@@ -240,17 +253,21 @@ impl<'c> Change<'c> {
                 while let Some(rows) = parts.next(self.engine).await {
                     inserted += writer.insert(table, &columns, rows, insert.kind).await?;
                 }
-                (inserted, 0)
+                inserted
             }
         };
-        let written = writer.take_written();
+        let mut written = writer.take_written();
+        if self.parsed.postgres.is_some() && !places.is_empty() {
+            // Clients pair the returned rows with the given ones by their positions.
+            written = BTreeMap::from_iter(places.into_iter().zip(written)).into_values().collect();
+        }
         let updates = writer.take_updates();
         writer.finish().await?;
         match returned {
             Some(returned) => {
                 returned.with_updates(updates).result(self, Command::Insert, written).await
             }
-            None => Ok(ResultSet::changed(Command::Insert, inserted + updated as u64)),
+            None => Ok(ResultSet::changed(Command::Insert, count)),
         }
     }
 
@@ -319,7 +336,7 @@ impl<'c> Change<'c> {
         let stored = kept.map(|index| (index, index)).chain((width..).zip(set.iter().copied()));
         let written = Written::of(table, stored);
         let rows = self.found(&search, written).await?;
-        if rows.is_empty() {
+        if rows.is_empty() && self.parsed.postgres.is_none() {
             self.check_constants(table, &set, &values, &search)?;
         }
         let count = rows.len() as u64;
@@ -327,9 +344,14 @@ impl<'c> Change<'c> {
         if returned.is_some() {
             writer.record();
         }
-        let mut parts = Parts::of(rows);
-        while let Some(rows) = parts.next(self.engine).await {
+        if moves(table, &[&set[..], &reset].concat()) {
+            // A row can take the key that a later row gives up, so all go together.
             self.replace(&mut writer, table, &set, &reset, rows).await?;
+        } else {
+            let mut parts = Parts::of(rows);
+            while let Some(rows) = parts.next(self.engine).await {
+                self.replace(&mut writer, table, &set, &reset, rows).await?;
+            }
         }
         let written = writer.take_written();
         writer.finish().await?;
@@ -389,7 +411,7 @@ impl<'c> Change<'c> {
         if !reset.is_empty() {
             writer.reset(table, reset, &mut new).await?;
         }
-        writer.replace(table, &[set, reset].concat(), old.into_iter().zip(new).collect())
+        store(writer, table, &[set, reset].concat(), old.into_iter().zip(new).collect()).await
     }
 
     async fn delete(&self, delete: &Delete) -> Result<ResultSet> {
@@ -417,6 +439,25 @@ impl<'c> Change<'c> {
         }
         writer.finish().await?;
         Ok(result.unwrap_or_else(|| ResultSet::changed(Command::Delete, count)))
+    }
+}
+
+/// Whether new values for these columns can give a row another key.
+fn moves(table: &Table, columns: &[usize]) -> bool {
+    columns.iter().any(|position| table.key_places()[*position].is_some())
+}
+
+/// Replaces old rows by new ones, which differ only in `columns`.
+async fn store(
+    writer: &mut Writer<'_>,
+    table: &Arc<Table>,
+    columns: &[usize],
+    rows: Vec<(Row, Row)>,
+) -> Result<()> {
+    if moves(table, columns) {
+        Box::pin(writer.rekey(table, columns, rows)).await
+    } else {
+        writer.replace(table, columns, rows)
     }
 }
 

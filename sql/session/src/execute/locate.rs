@@ -14,7 +14,7 @@ use tables::{Code, Error, ErrorKind, Type, Value};
 
 /// If an error has no position, adds the position of its subject.
 pub(super) fn locate(error: Error, parsed: &Parsed) -> Error {
-    if error.position().is_some() {
+    if error.position().is_some() || parsed.postgres.is_some() {
         return error;
     }
     let sql = parsed.text();
@@ -69,7 +69,7 @@ fn first_invalid(statement: &Ast, catalog: &Catalog) -> Option<Error> {
         Ast::Dml(Dml::Insert(insert), _) => {
             let InsertSource::Values(rows) = &insert.source else { return None };
             let table = catalog.find(&insert.table.text)?;
-            let columns = insert_columns(insert, table).ok()?;
+            let columns = insert_columns(insert.columns.as_deref(), table).ok()?;
             let whole = rows.iter().filter(|row| row.len() == columns.len());
             let mut values = whole.flat_map(|row| row.iter().zip(&columns));
             values.find_map(|(value, index)| invalid_literal(table, *index, value))

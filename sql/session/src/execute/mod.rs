@@ -15,7 +15,7 @@ mod locate;
 pub(crate) mod manual_transaction;
 mod mend;
 pub(crate) mod operator;
-mod parameters;
+pub(crate) mod parameters;
 mod partitioned;
 mod partitions;
 pub(crate) mod placement;

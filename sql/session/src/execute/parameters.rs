@@ -5,7 +5,7 @@
 //! another default detects this case.
 
 use super::dml::search::Statement;
-use crate::parser::{self, Ast};
+use crate::parser::Ast;
 use crate::query::Params;
 use crate::query::parsed::Parsed;
 use language::bind::{Declared, parameter_name};
@@ -27,11 +27,21 @@ pub(super) fn infer(
         return (BTreeMap::new(), true);
     }
     let params: Params =
-        parser::parameter_names(parsed.text()).map(|name| (name, Value::Null)).collect();
+        parsed.parameter_names().into_iter().map(|name| (name, Value::Null)).collect();
     let uses = |other_nulls| {
-        let parsed = parsed.declaring(Declared { types: declared.to_vec(), other_nulls });
+        let parsed = parsed.declaring(Declared {
+            types: declared.to_vec(),
+            other_nulls,
+            ..Declared::default()
+        });
         types_of_uses(Statement { parsed: &parsed, catalog, params: &params })
     };
+    if parsed.postgres.is_some() {
+        let found = uses(scalar::Type::String);
+        let types = found.iter().flatten().map(|uses| Some(decided(uses).stored()));
+        let types = types.chain(std::iter::repeat(None));
+        return (params.keys().cloned().zip(types).collect(), found.is_ok());
+    }
     let first = uses(scalar::Type::Int64);
     let is_valid = first.is_ok();
     let first = first.unwrap_or_default();
@@ -45,8 +55,13 @@ pub(super) fn infer(
     (params.keys().enumerate().map(typed).collect(), is_valid)
 }
 
+/// The type of a parameter with these uses in PostgreSQL's dialect, where `text` is the default.
+pub(crate) fn decided(uses: &[scalar::Type]) -> scalar::Type {
+    uses.iter().find(|used| **used != scalar::Type::String).cloned().unwrap_or(scalar::Type::String)
+}
+
 /// Returns for each parameter the types that its uses have.
-fn types_of_uses(statement: Statement<'_>) -> Result<Vec<Vec<scalar::Type>>> {
+pub(crate) fn types_of_uses(statement: Statement<'_>) -> Result<Vec<Vec<scalar::Type>>> {
     let mut types = vec![Vec::new(); statement.params.len()];
     for program in statement.programs()? {
         program.parameters.iter().for_each(|(index, of)| types[*index].push(of.clone()));

@@ -206,6 +206,7 @@ impl Partitioned<'_> {
             schema: None,
             reader: Reader::Snapshot(snapshot.snapshot.clone()),
             params: self.params,
+            connection: None,
             is_measured: false,
         };
         let mut keys = pages(program.start(context, Vec::new()).await?);

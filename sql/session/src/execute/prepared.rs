@@ -109,14 +109,14 @@ impl Database {
     /// Parses a statement, or returns it from the cache.
     #[doc(hidden)]
     pub fn parse(&self, sql: &str) -> Result<Arc<Parsed>> {
-        self.engine.parse(sql)
+        self.engine.parse(sql, self.dialect())
     }
 
     /// Like [`parse`](Self::parse), for a server. A new text first leaves the thread of its
     /// connection (Q11).
     #[doc(hidden)]
     pub async fn parse_for_server(&self, sql: &str) -> Result<Arc<Parsed>> {
-        if let Some(kept) = self.engine.kept(sql) {
+        if let Some(kept) = self.engine.kept(sql, self.dialect()) {
             return Ok(kept);
         }
         leave_connection().await;
@@ -198,7 +198,7 @@ impl Transaction {
     /// Parses a statement, or returns it from the cache.
     #[doc(hidden)]
     pub fn parse(&self, sql: &str) -> Result<Arc<Parsed>> {
-        self.engine.parse(sql)
+        self.engine.parse(sql, self.pins.begun.catalog().dialect)
     }
 
     /// Runs a prepared query or DML statement. If it fails, its writes are undone.
@@ -221,7 +221,7 @@ impl ReadOnlyTransaction {
     /// Parses a statement, or returns it from the cache.
     #[doc(hidden)]
     pub fn parse(&self, sql: &str) -> Result<Arc<Parsed>> {
-        self.engine.parse(sql)
+        self.engine.parse(sql, self.catalog().dialect)
     }
 
     /// Runs a prepared query.
@@ -256,6 +256,8 @@ pub fn example_value(of: Type) -> Value {
         Type::Json => Value::Json("null".into()),
         Type::Uuid => Value::Uuid([0; 16]),
         Type::Array(_) => Value::Array(Vec::new()),
+        Type::Decimal => tables::postgres::Decimal::from(1).into(),
+        Type::Time => Value::Time(0),
         Type::Struct => Value::Null,
     }
 }

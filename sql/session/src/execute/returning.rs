@@ -7,10 +7,11 @@ use crate::query::cache::Part;
 use crate::query::program::Program;
 use crate::query::result::{Command, ResultSet, RowStream};
 use language::bind::{self, Environment, Given};
+use sqlparser::ast::SelectItem;
 use std::sync::Arc;
 use tables::Result;
 use tables::catalog::Table;
-use tables::{Error, Field, Row, Type, Value};
+use tables::{Error, ErrorKind, Field, Row, Type, Value};
 
 /// A compiled `THEN RETURN` clause.
 pub(crate) struct Returned {
@@ -39,8 +40,26 @@ impl Returned {
         let given =
             [Given { name, columns: table.columns(), table: Some(table), needs_name: false }];
         let bind = |of: Environment<'_>| bind::over_rows(of, &given, &clause.items, &[]);
-        let program = parsed.program(Part::Returning, catalog, params, bind)?;
-        if program.columns.iter().any(|column| column.field.data_type == Type::Struct) {
+        let program = parsed.program(Part::Returning, catalog, params, bind);
+        // PostgreSQL would also return the columns of the other tables.
+        if parsed.postgres.is_some()
+            && parsed.clauses().is_some_and(|clauses| !clauses.from.is_empty())
+        {
+            let is_unknown = |error: &Error| {
+                matches!(error.kind(), ErrorKind::UnknownTable | ErrorKind::UnknownColumn)
+            };
+            if program.as_ref().is_err_and(is_unknown)
+                || clause.items.iter().any(|item| matches!(item, SelectItem::Wildcard(_)))
+            {
+                let error =
+                    Error::unsupported("RETURNING can name only the columns of the changed table");
+                return Err(error.with_hint("name them, or write table.*"));
+            }
+        }
+        let program = program?;
+        if parsed.postgres.is_none()
+            && program.columns.iter().any(|column| column.field.data_type == Type::Struct)
+        {
             let error = Error::unsupported("a STRUCT cannot be returned as a column value");
             return Err(
                 error.with_hint("return its fields as columns, or an array of STRUCTs: [value]")
@@ -82,6 +101,6 @@ impl Returned {
         }
         let mut result = ResultSet::of_query(command, self.columns(), RowStream::Ready(values));
         result.affected = Some(affected);
-        Ok(result.with_unnamed(self.program.unnamed()))
+        Ok(result.of_program(&self.program))
     }
 }

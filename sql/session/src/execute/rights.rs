@@ -7,6 +7,7 @@
 //! `SET ROLE` replaces the list by one role that it includes.
 
 use super::database::Database;
+use crate::parser::postgres::Command;
 use crate::parser::{Ast, DatabaseCommand, PlacementCommand, SchemaCommand, SetOptions};
 use crate::query::parsed::Parsed;
 use access::{Account, DatabaseId, Level, Rank, Role};
@@ -143,6 +144,9 @@ impl Database {
             Ast::Database(_) | Ast::Placement(_) | Ast::Operator(_) => {
                 user.check_rank(Rank::Admin).map_err(|error| denied(&error))?;
             }
+            Ast::Postgres(command) if matches!(**command, Command::CreateDatabase(_)) => {
+                user.check_rank(Rank::Admin).map_err(|error| denied(&error))?;
+            }
             _ => {}
         }
         self.check_entry()?;
@@ -159,6 +163,9 @@ impl Database {
             | Ast::Dml(..)
             | Ast::Partitioned(_)
             | Ast::Session(_) => true,
+            Ast::Postgres(command) => {
+                !matches!(**command, Command::Ddl(_) | Command::CreateDatabase(_))
+            }
             Ast::Show(_) | Ast::Schema(SchemaCommand::ShowJobs) => {
                 role.split(ROLE_SEPARATOR).any(|role| role == ALL_READER)
             }

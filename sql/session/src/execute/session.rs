@@ -18,11 +18,12 @@ mod bulk;
 mod calls;
 mod control;
 mod create_as;
+pub(crate) mod postgres;
 mod progress;
 mod savepoints;
 mod schema;
 mod settings;
-mod timeout;
+pub(crate) mod timeout;
 mod universe;
 
 use super::database::Database;
@@ -94,7 +95,9 @@ pub struct Session {
     state: State,
     /// The savepoints of the open transaction, oldest first.
     savepoints: Vec<Savepoint>,
-    staleness: TimestampBound,
+    pub(crate) staleness: TimestampBound,
+    /// What the last schema change in PostgreSQL's dialect has skipped.
+    pub(crate) notices: Vec<String>,
     commit: Option<Receipt>,
     read: Option<Timestamp>,
     token: SessionToken,
@@ -119,6 +122,7 @@ impl Session {
             state: State::Idle,
             savepoints: Vec::new(),
             staleness: TimestampBound::Strong,
+            notices: Vec::new(),
             commit: None,
             read: None,
             token: SessionToken::default(),
@@ -235,7 +239,7 @@ impl Session {
     }
 
     /// Marks the transaction as failed if it was aborted while its last result was being read.
-    fn notice_abort(&mut self) {
+    pub(crate) fn notice_abort(&mut self) {
         let State::ReadWrite(transaction, _) = &self.state else { return };
         let reason = transaction.aborted.lock().take();
         if let Some(reason) = reason {
@@ -243,15 +247,20 @@ impl Session {
         }
     }
 
-    /// Runs a statement. The futures that this function awaits are boxed. In an unoptimised build,
-    /// they would otherwise overflow the 2 MiB stack of a tokio thread.
-    async fn dispatch(&mut self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
+    /// Notices an abort, and refuses a statement that the user or the role may not run.
+    pub(crate) async fn check_access(&mut self, parsed: &Parsed) -> Result<()> {
         self.notice_abort();
-        let ast = parsed.statement();
         if self.database.user.is_some() || self.database.role.is_some() {
             Box::pin(self.database.check_rights(parsed)).await?;
         }
-        match ast {
+        Ok(())
+    }
+
+    /// Runs a statement. The futures that this function awaits are boxed. In an unoptimised build,
+    /// they would otherwise overflow the 2 MiB stack of a tokio thread.
+    async fn dispatch(&mut self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
+        self.check_access(parsed).await?;
+        match parsed.statement() {
             Ast::Batch(command) => Box::pin(self.batch_command(command)).await,
             // The timeout statements run at once, even in a batch.
             Ast::Session(
@@ -268,7 +277,7 @@ impl Session {
                 Ok(ResultSet::done(Command::Analyze))
             }
             Ast::Schema(SchemaCommand::CreateTableAs(statement)) => {
-                Box::pin(self.create_table_as(statement, parsed, params)).await
+                Box::pin(self.create_table_as(statement, &[], true, parsed, params)).await
             }
             Ast::Partitioned(change) => {
                 Box::pin(self.partitioned(&parsed.part(change), params)).await
@@ -279,6 +288,9 @@ impl Session {
                 Box::pin(self.truncate(parsed, params)).await
             }
             Ast::Schema(_) => Box::pin(self.change_schema(parsed)).await,
+            Ast::Postgres(command) => {
+                Box::pin(self.postgres_command(command, parsed, params)).await
+            }
             Ast::Database(command) => Box::pin(self.database_command(command)).await,
             Ast::Placement(command) => Box::pin(self.placement_command(command, params)).await,
             Ast::User(command) => {
@@ -294,13 +306,17 @@ impl Session {
             | Ast::ExplainChange { .. }
             | Ast::Dml(..)
             | Ast::Show(_) => match self.timeout {
-                Some(timeout) => Box::pin(self.data_within(timeout, parsed, params)).await,
+                Some(_) => {
+                    let timer = self.timer();
+                    let result = Box::pin(self.data_within(&timer, parsed, params)).await?;
+                    Ok(result.until(timer))
+                }
                 None => Box::pin(self.data(parsed, params)).await,
             },
         }
     }
 
-    async fn session_command(&mut self, command: &SessionCommand) -> Result<ResultSet> {
+    pub(crate) async fn session_command(&mut self, command: &SessionCommand) -> Result<ResultSet> {
         match command {
             SessionCommand::Begin(wanted) => self.begin(*wanted),
             SessionCommand::Commit => self.commit().await,
@@ -343,5 +359,6 @@ fn state_error(message: &str) -> Error {
 
 fn failed(reason: &str) -> Error {
     state_error(&format!("the transaction was aborted: {reason}"))
+        .with_state(tables::postgres::SqlState::SerializationFailure)
         .with_hint("ROLLBACK, then run the whole transaction again")
 }

@@ -159,7 +159,7 @@ impl Transaction {
 fn stamped_columns(table: &Table, change: &Dml) -> Result<Vec<usize>> {
     match change {
         Dml::Insert(insert) if let InsertSource::Values(rows) = &insert.source => {
-            let columns = insert_columns(insert, table)?;
+            let columns = insert_columns(insert.columns.as_deref(), table)?;
             let values = rows.iter().flat_map(|row| row.iter().zip(&columns));
             Ok(values.filter(|(value, _)| pending::is_call(value)).map(|(_, at)| *at).collect())
         }

@@ -43,7 +43,7 @@ impl Transaction {
     /// Returns the statement's error. If it is `Aborted`, propagate it out of the closure.
     pub fn execute<'a>(&'a self, sql: &'a str, params: &'a Params) -> BoxFuture<'a, Result<u64>> {
         Box::pin(async move {
-            let parsed = self.engine.parse(sql)?;
+            let parsed = self.parse(sql)?;
             if !parsed.is_dml() {
                 return Err(Error::unsupported("execute() accepts only INSERT, UPDATE and DELETE"));
             }
@@ -62,7 +62,7 @@ impl Transaction {
         params: &'a Params,
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
-            let parsed = self.engine.parse(sql)?;
+            let parsed = self.parse(sql)?;
             parsed.check_query()?;
             self.run_any(&parsed, params).await
         })
@@ -80,7 +80,7 @@ impl Transaction {
         params: &'a Params,
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
-            let parsed = self.engine.parse(sql)?;
+            let parsed = self.parse(sql)?;
             self.run_parsed(&parsed, params).await
         })
     }
@@ -96,7 +96,7 @@ impl Transaction {
         params: &'a Params,
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
-            let parsed = self.engine.parse(sql)?.profiled()?;
+            let parsed = self.parse(sql)?.profiled()?;
             self.run_parsed(&parsed, params).await
         })
     }
@@ -114,7 +114,7 @@ impl ReadOnlyTransaction {
         params: &'a Params,
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
-            let parsed = self.engine.parse(sql)?;
+            let parsed = self.parse(sql)?;
             self.run_parsed(&parsed, params).await
         })
     }
@@ -130,7 +130,7 @@ impl ReadOnlyTransaction {
         params: &'a Params,
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
-            let parsed = self.engine.parse(sql)?.profiled()?;
+            let parsed = self.parse(sql)?.profiled()?;
             self.run_parsed(&parsed, params).await
         })
     }
@@ -147,7 +147,7 @@ impl Database {
         sql: &'a str,
     ) -> BoxFuture<'a, Result<BTreeMap<String, Option<Type>>>> {
         Box::pin(async move {
-            let parsed = self.engine.parse(sql)?;
+            let parsed = self.parse(sql)?;
             Ok(self.infer_parameters(&parsed, &[]).await)
         })
     }
@@ -163,7 +163,7 @@ impl Database {
         params: &'a Params,
     ) -> BoxFuture<'a, Result<Vec<Field>>> {
         Box::pin(async move {
-            let parsed = self.engine.parse(sql)?;
+            let parsed = self.parse(sql)?;
             self.result_columns(&parsed, params).await
         })
     }
@@ -183,7 +183,7 @@ impl Database {
         params: &'a Params,
     ) -> BoxFuture<'a, Result<u64>> {
         Box::pin(async move {
-            let parsed = self.engine.parse(sql)?;
+            let parsed = self.parse(sql)?;
             self.run_partitioned(&parsed, params).await
         })
     }

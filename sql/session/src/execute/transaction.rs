@@ -41,7 +41,7 @@ pub struct Transaction {
     /// Lists the transaction in `SPANNER_SYS` until the last clone is dropped.
     pub(crate) active: Arc<Active>,
     /// Counts the writes of statements until the last clone is dropped (Q9).
-    pub(super) written: Arc<Share>,
+    pub(crate) written: Arc<Share>,
     /// What strict mode remembers of the statements so far.
     pub(super) ledger: Arc<Mutex<Ledger>>,
     /// Why a statement has failed with `Aborted`.
@@ -243,6 +243,16 @@ impl Transaction {
         }
     }
 
+    /// Runs the only statement of the transaction. A query reads all its rows before the commit.
+    pub(super) async fn run_to_end(&self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
+        let result = self.run_any(parsed, params).await?;
+        if parsed.is_dml() {
+            Ok(result)
+        } else {
+            Box::pin(result.gathered(self.engine.memory.share())).await
+        }
+    }
+
     /// Returns the error to report for a failed statement or mutation. That is `Aborted` if the
     /// transaction has lost a lock, because `error` may come from a state that never existed (X30).
     #[doc(hidden)]
@@ -291,6 +301,7 @@ impl Transaction {
             schema: Some(self.pin().schema()),
             reader: self.reader(LockMode::Shared),
             params,
+            connection: parsed.connection(),
             is_measured: parsed.is_profiled,
         };
         if let Some(result) = read_statement(context, parsed, &self.request_tag).await {
@@ -320,6 +331,9 @@ impl Transaction {
             Box::pin(self.txn.verify_writes()).await?;
         }
         let result = result?;
+        if let Some(connection) = statement.parsed.connection() {
+            connection.rest().await;
+        }
         let counted = self.written.set(self.txn.written_bytes());
         counted.map_err(|error| error.with_hint("change fewer rows in one transaction"))?;
         self.count_change(statement.parsed, statement.catalog, result.affected.unwrap_or(0))?;
@@ -509,6 +523,7 @@ impl ReadOnlyTransaction {
             schema: None,
             reader: self.reader(),
             params,
+            connection: parsed.connection(),
             is_measured: parsed.is_profiled,
         };
         match read_statement(context, parsed, &self.request_tag).await {

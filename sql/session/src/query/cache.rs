@@ -1,5 +1,6 @@
 //! Keeps the programs of one statement (Q2).
 
+use super::postgres::Scope;
 use super::program::Program;
 use crate::query::Params;
 use language::bind::{Declared, Parameters};
@@ -47,18 +48,33 @@ struct Entry {
     part: Part,
     /// The database, and the time of its schema.
     schema: (Prefix, Timestamp),
+    scope: Option<Arc<Scope>>,
     parameters: Parameters,
     program: Result<Arc<Program>>,
 }
 
+/// All that a program depends on, besides its statement.
+#[derive(Clone, Copy)]
+pub(crate) struct Key<'k> {
+    pub(crate) catalog: &'k Catalog,
+    pub(crate) params: &'k Params,
+    pub(crate) declared: &'k Declared,
+    pub(crate) scope: Option<&'k Arc<Scope>>,
+}
+
+impl Entry {
+    fn fits(&self, Key { catalog, params, declared, scope }: Key<'_>) -> bool {
+        self.schema == (catalog.prefix, catalog.since)
+            && self.scope.as_ref() == scope
+            && self.parameters.fit(params, declared)
+    }
+}
+
 impl Cache {
     /// Whether programs for this schema and these parameters are kept, and all are short (Q11).
-    pub(crate) fn is_short(&self, catalog: &Catalog, params: &Params, declared: &Declared) -> bool {
+    pub(crate) fn is_short(&self, key: Key<'_>) -> bool {
         let entries = self.entries.lock();
-        let schema = (catalog.prefix, catalog.since);
-        let fits =
-            |entry: &&Entry| entry.schema == schema && entry.parameters.fit(params, declared);
-        let mut kept = entries.iter().filter(fits).peekable();
+        let mut kept = entries.iter().filter(|entry| entry.fits(key)).peekable();
         let is_short =
             |program: &Arc<Program>| program.plan.is_short() && program.system.is_empty();
         kept.peek().is_some() && kept.all(|entry| entry.program.as_ref().is_ok_and(is_short))
@@ -80,19 +96,14 @@ impl Cache {
     pub(crate) fn get(
         &self,
         part: Part,
-        catalog: &Catalog,
-        params: &Params,
-        declared: &Declared,
+        key: Key<'_>,
         compile: impl FnOnce(&Parameters) -> Result<Program>,
     ) -> Result<Arc<Program>> {
-        let schema = (catalog.prefix, catalog.since);
-        let fits = |entry: &&Entry| {
-            (entry.part, entry.schema) == (part, schema) && entry.parameters.fit(params, declared)
-        };
+        let fits = |entry: &&Entry| entry.part == part && entry.fits(key);
         if let Some(entry) = self.entries.lock().iter().find(fits) {
             return entry.program.clone();
         }
-        let parameters = Parameters::declared(params, declared);
+        let parameters = Parameters::declared(key.params, key.declared);
         let program = compile(&parameters).map(Arc::new);
         // Errors for unknown tables and columns are not cached. A catalog with the same timestamp
         // may have a new table, and the hint for a column must not reach a session with a role.
@@ -102,7 +113,8 @@ impl Cache {
             if entries.len() >= ENTRIES_MAX {
                 entries.remove(0);
             }
-            entries.push(Entry { part, schema, parameters, program: program.clone() });
+            let (schema, scope) = ((key.catalog.prefix, key.catalog.since), key.scope.cloned());
+            entries.push(Entry { part, schema, scope, parameters, program: program.clone() });
         }
         program
     }

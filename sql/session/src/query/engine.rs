@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use tables::Result;
-use tables::catalog::Catalog;
+use tables::catalog::{Catalog, Dialect};
 use txn::client::Client;
 
 /// The maximum length of a cached statement in bytes.
@@ -19,7 +19,8 @@ const PARSED_BYTES_MAX: usize = 4_096;
 pub(crate) struct Engine {
     pub(crate) ambient: Arc<Ambient>,
     pub(crate) memory: Arc<Memory>,
-    parsed: Mutex<Texts<Arc<Parsed>>>,
+    /// For each dialect.
+    parsed: [Mutex<Texts<Arc<Parsed>>>; 2],
     pub(crate) samples: Samples,
     pub(crate) activity: Arc<Activity>,
     pub(crate) admission: Arc<super::admission::Admission>,
@@ -40,7 +41,7 @@ impl Engine {
             ambient: Arc::new(Ambient::new(simulated)?),
             memory,
             admission: Arc::default(),
-            parsed: Mutex::new(Texts::new()),
+            parsed: std::array::from_fn(|_| Mutex::new(Texts::new())),
             samples: Samples::default(),
             activity: Arc::default(),
             rows_read: Arc::default(),
@@ -53,30 +54,36 @@ impl Engine {
     /// Puts all databases into strict mode.
     pub(crate) fn make_strict(&self) {
         self.is_always_strict.store(true, Ordering::Relaxed);
-        *self.parsed.lock() = Texts::new();
+        *self.parsed[Dialect::GoogleSql as usize].lock() = Texts::new();
     }
 
     /// Whether the database with this catalog is in strict mode.
     pub(crate) fn is_strict(&self, catalog: &Catalog) -> bool {
-        catalog.is_strict() || self.is_always_strict.load(Ordering::Relaxed)
+        catalog.dialect == Dialect::GoogleSql
+            && (catalog.is_strict() || self.is_always_strict.load(Ordering::Relaxed))
     }
 
     /// Returns a statement from the cache.
-    pub(crate) fn kept(&self, sql: &str) -> Option<Arc<Parsed>> {
-        self.parsed.lock().get(sql)
+    pub(crate) fn kept(&self, sql: &str, dialect: Dialect) -> Option<Arc<Parsed>> {
+        self.parsed[dialect as usize].lock().get(sql)
     }
 
     /// Parses a statement, or returns it from the cache.
-    pub(crate) fn parse(&self, sql: &str) -> Result<Arc<Parsed>> {
-        if let Some(known) = self.kept(sql) {
+    pub(crate) fn parse(&self, sql: &str, dialect: Dialect) -> Result<Arc<Parsed>> {
+        if let Some(known) = self.kept(sql, dialect) {
             return Ok(known);
         }
-        let mut parsed =
-            Parsed::with_index_check(sql, !self.skips_index_check.load(Ordering::Relaxed))?;
-        parsed.is_always_strict = self.is_always_strict.load(Ordering::Relaxed);
-        let parsed = Arc::new(parsed);
+        let parsed = Arc::new(match dialect {
+            Dialect::Postgres => Parsed::in_postgres(sql)?,
+            Dialect::GoogleSql => {
+                let checks_index = !self.skips_index_check.load(Ordering::Relaxed);
+                let mut parsed = Parsed::with_index_check(sql, checks_index)?;
+                parsed.is_always_strict = self.is_always_strict.load(Ordering::Relaxed);
+                parsed
+            }
+        });
         if sql.len() <= PARSED_BYTES_MAX && parsed.is_repeatable() {
-            self.parsed.lock().insert(sql, parsed.clone());
+            self.parsed[dialect as usize].lock().insert(sql, parsed.clone());
         }
         Ok(parsed)
     }

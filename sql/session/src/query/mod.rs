@@ -3,6 +3,7 @@
 //! ```text
 //! engine      what all statements of a universe share: parsed texts, memory, time and randomness
 //! parsed      a statement, with a program for each schema and each set of parameter types (Q2)
+//! postgres    the same for the other dialect
 //! program     a bound and planned statement, and its runs
 //!   ├─ host      gives a run its transaction
 //!   └─ result    hands its rows to the caller; `profile` and `explain` show its plan
@@ -23,6 +24,7 @@ pub(crate) mod lines;
 pub(crate) mod memory;
 pub(crate) mod parsed;
 pub(crate) mod place;
+pub(crate) mod postgres;
 pub(crate) mod profile;
 pub(crate) mod program;
 pub mod result;

@@ -1,8 +1,9 @@
 //! A parsed statement, with its plans.
 
 use super::Params;
-use super::cache::{Cache, Part};
+use super::cache::{Cache, Key, Part};
 use super::failures::{from_panic, with_signatures};
+use super::postgres::Postgres;
 use super::program::Program;
 use super::result::Command;
 use super::stack;
@@ -50,6 +51,8 @@ pub struct Parsed {
     pub(super) is_always_strict: bool,
     hints: Arc<StatementHints>,
     declared: Arc<Declared>,
+    /// Set if the statement is in PostgreSQL's dialect.
+    pub(crate) postgres: Option<Postgres>,
     /// The names of the parameters that got an example value, because the client sent none.
     examples: Vec<String>,
     settings: Settings,
@@ -120,6 +123,14 @@ impl Parsed {
         Ok(Parsed { hints: Arc::new(hints), ..Parsed::of(ast, sql.into()) })
     }
 
+    /// Wraps the tree of a statement in PostgreSQL's dialect.
+    pub(super) fn of_postgres(ast: Ast, text: &str, postgres: Postgres) -> Parsed {
+        let shows_schema = postgres.facts.reads_catalog;
+        let parsed = Parsed::of(ast, text.into());
+        let shows_schema = shows_schema || parsed.shows_schema;
+        Parsed { shows_schema, reads_stream: false, postgres: Some(postgres), ..parsed }
+    }
+
     /// Wraps the tree of a statement with this text.
     pub(crate) fn of(ast: Ast, text: Arc<str>) -> Parsed {
         Parsed {
@@ -128,6 +139,7 @@ impl Parsed {
 
             hints: Arc::default(),
             declared: Arc::default(),
+            postgres: None,
             examples: Vec::new(),
             settings: Settings::default(),
             tree: Arc::new(Box::new(ast)),
@@ -146,6 +158,7 @@ impl Parsed {
             text: self.text.clone(),
             within: self.within.clone(),
             declared: self.declared.clone(),
+            postgres: self.postgres.clone(),
             examples: self.examples.clone(),
             hints: self.hints.clone(),
             programs: Arc::default(),
@@ -158,11 +171,18 @@ impl Parsed {
         Parsed {
             hints: self.hints.clone(),
             declared: self.declared.clone(),
+            postgres: self.postgres.clone(),
             examples: self.examples.clone(),
             settings: self.settings,
             is_always_strict: self.is_always_strict,
+            shows_schema: self.shows_schema,
             ..Parsed::of(ast, self.text.clone())
         }
+    }
+
+    /// Returns the same statement for another connection. Both share their programs.
+    pub(crate) fn with_postgres(&self, postgres: Postgres) -> Parsed {
+        Parsed { postgres: Some(postgres), programs: self.programs.clone(), ..self.uncached() }
     }
 
     /// Returns the same statement for other settings of the planner.
@@ -272,7 +292,15 @@ impl Parsed {
 
     /// Whether the statement uses a parameter.
     pub fn has_parameters(&self) -> bool {
-        parser::parameter_names(&self.text).next().is_some()
+        !self.parameter_names().is_empty()
+    }
+
+    /// The keys that the statement's parameters have in [`Params`].
+    pub(crate) fn parameter_names(&self) -> Vec<String> {
+        match &self.postgres {
+            Some(postgres) => (1..=postgres.facts.parameters).map(|at| format!("p{at}")).collect(),
+            None => parser::parameter_names(&self.text).collect(),
+        }
     }
 
     /// If the query reads a change stream, returns its name, and a query for its four arguments.
@@ -290,7 +318,12 @@ impl Parsed {
 
     /// Whether plans for this schema and these parameters are kept, and all are short (Q11).
     pub(crate) fn is_short(&self, catalog: &Catalog, params: &Params) -> bool {
-        self.programs.is_short(catalog, params, &self.declared)
+        self.programs.is_short(self.key(catalog, params))
+    }
+
+    fn key<'k>(&'k self, catalog: &'k Catalog, params: &'k Params) -> Key<'k> {
+        let scope = self.postgres.as_ref().map(|postgres| &postgres.scope);
+        Key { catalog, params, declared: &self.declared, scope }
     }
 
     /// The text, as the user wrote it.
@@ -324,6 +357,7 @@ impl Parsed {
                 self.statement(),
                 Ast::Partitioned(_) | Ast::Schema(SchemaCommand::CreateTableAs(_))
             )
+            || self.needs_locks()
     }
 
     /// Whether the statement only changes or shows the state of a session.
@@ -342,6 +376,7 @@ impl Parsed {
     /// Whether the statement returns rows and changes nothing.
     pub fn only_reads(&self) -> bool {
         !self.is_dml()
+            && !self.needs_locks()
             && matches!(
                 self.statement(),
                 Ast::Query(_)
@@ -464,7 +499,7 @@ impl Parsed {
             }
             program => program,
         };
-        let program = self.programs.get(part, catalog, params, &self.declared, compile)?;
+        let program = self.programs.get(part, self.key(catalog, params), compile)?;
         program.privileges.check(catalog).map(|()| program)
     }
 
@@ -474,7 +509,9 @@ impl Parsed {
         parameters: &Parameters,
         bind: impl FnOnce(Environment<'_>) -> Result<(Bound, Vec<usize>)>,
     ) -> Result<Program> {
-        let zone = Zone::of(catalog)?;
+        let scope = self.postgres.as_ref().map(|postgres| &postgres.scope);
+        let own = scope.and_then(|scope| scope.zone.clone());
+        let zone = own.map_or_else(|| Zone::of(catalog), |zone| Ok(Some(zone)))?;
         let forced = self.is_always_strict.then(|| catalog.clone().with_strict(true));
         let catalog = forced.as_ref().unwrap_or(catalog);
         let compile = AssertUnwindSafe(|| {
@@ -484,15 +521,16 @@ impl Parsed {
                 parameters,
                 hints: &self.hints,
                 system: system::columns,
+                postgres: scope.map(|scope| &scope.options),
             })?;
-            if catalog.is_strict() {
+            if catalog.is_strict() && scope.is_none() {
                 language::strict::check(&self.text, catalog)?;
             }
             Program::new(bound, used, self.settings)
         });
         stack::for_statement(&self.text, catalog, || catch_unwind(compile))
             .unwrap_or_else(|panic| Err(from_panic(&*panic)))
-            .map_err(with_signatures)
+            .map_err(|error| if scope.is_some() { error } else { with_signatures(error) })
     }
 }
 

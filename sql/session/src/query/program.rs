@@ -7,6 +7,7 @@ use super::host::Transactional;
 use super::profile::Profile;
 use super::result::{Command, ResultSet, RowStream};
 use super::statistics::Plans;
+use crate::postgres::State;
 use crate::system;
 use engine::{Inputs, Plan, Run, Settings, Statistics};
 use futures::StreamExt;
@@ -31,7 +32,7 @@ pub(crate) struct Program {
     pub(crate) plan: Arc<Plan>,
     /// The other plans, unless statistics cannot change the first one.
     others: Option<Plans>,
-    pub(crate) columns: Vec<ResultColumn>,
+    pub(crate) columns: Arc<[ResultColumn]>,
     pub(crate) privileges: Privileges,
     pub(crate) is_for_update: bool,
     /// See [`Bound::searches_unhinted`].
@@ -54,6 +55,7 @@ pub(crate) struct StatementContext<'o> {
     pub(crate) schema: Option<&'o Arc<Schema>>,
     pub(crate) reader: Reader,
     pub(crate) params: &'o Params,
+    pub(crate) connection: Option<&'o Arc<State>>,
     pub(crate) is_measured: bool,
 }
 
@@ -75,7 +77,7 @@ impl Program {
         Ok(Program {
             plan,
             others,
-            columns,
+            columns: columns.into(),
             privileges,
             is_for_update,
             searches_unhinted,
@@ -88,11 +90,6 @@ impl Program {
 
     pub(crate) fn fields(&self) -> Vec<Field> {
         self.columns.iter().map(|column| column.field.clone()).collect()
-    }
-
-    /// The positions of the columns whose names are only the text of their expressions.
-    pub(crate) fn unnamed(&self) -> Vec<usize> {
-        (0..self.columns.len()).filter(|index| !self.columns[*index].is_named).collect()
     }
 
     /// Prepares a run. `given` are the rows of a plan from `bind::over_rows`.
@@ -127,12 +124,15 @@ impl Program {
         context: StatementContext<'_>,
         given: Vec<Vec<Datum>>,
     ) -> Result<Arc<Run>> {
-        let StatementContext { engine, catalog, params, is_measured, .. } = context;
+        let StatementContext { engine, catalog, params, connection, is_measured, .. } = context;
         let mut system = Vec::new();
         if !self.system.is_empty() {
-            system = Box::pin(system::load(&self.system, catalog, &engine.activity)).await?;
+            system =
+                Box::pin(system::load(&self.system, catalog, &engine.activity, connection)).await?;
         }
-        let inputs = Inputs { given, system, is_measured, ..engine.ambient.inputs(params) };
+        let connection = connection.map(|state| state.clone() as _);
+        let inputs =
+            Inputs { given, system, connection, is_measured, ..engine.ambient.inputs(params) };
         let host = Transactional::new(context, plan.has_subqueries());
         Ok(Run::new(plan, Box::new(host), inputs))
     }
@@ -149,7 +149,7 @@ impl Program {
         let profile = is_measured.then(|| Profile::of_run(run.clone(), is_locking));
         let rows = begin(run).await?;
         let result = ResultSet::of_query(Command::Select, self.fields(), rows.holding(held));
-        Ok(result.with_unnamed(self.unnamed()).with_profile(profile))
+        Ok(result.of_program(self).with_profile(profile))
     }
 }
 

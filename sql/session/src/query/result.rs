@@ -1,10 +1,13 @@
 //! The result of a statement.
 
 pub use super::command::Command;
+use super::memory::Share;
 use super::profile::Profile;
+use super::program::Program;
 use crate::system::statements::Execution;
 use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt, TryStreamExt};
+use language::bind;
 use parking_lot::Mutex;
 use proto::request::Receipt;
 use std::fmt;
@@ -66,8 +69,8 @@ pub struct ResultSet {
     pub receipt: Option<Receipt>,
     /// The STRUCT fields for each column of a query.
     fields: Vec<Arc<[Field]>>,
-    /// The positions of the unnamed columns, which use their expression text as a name.
-    unnamed: Vec<usize>,
+    /// What the binder knows about the columns, if a program computes them.
+    pub(crate) bound: Option<Arc<[bind::ResultColumn]>>,
     /// The position and type name of each column that has a protocol buffer type.
     protos: Vec<(usize, String)>,
     rows: RowStream,
@@ -84,7 +87,7 @@ impl ResultSet {
             affected: None,
             receipt: None,
             fields: Vec::new(),
-            unnamed: Vec::new(),
+            bound: None,
             protos: Vec::new(),
             rows,
             profile: None,
@@ -121,15 +124,34 @@ impl ResultSet {
         self.protos.iter().find(|(index, _)| *index == column).map(|(_, name)| &name[..])
     }
 
-    /// Marks the given columns as unnamed.
-    pub(crate) fn with_unnamed(self, unnamed: Vec<usize>) -> ResultSet {
-        ResultSet { unnamed, ..self }
+    /// The type that a column has in PostgreSQL's dialect, unless GoogleSQL has the same one.
+    pub fn declared(&self, column: usize) -> Option<tables::postgres::Declared> {
+        self.bound.as_ref()?.get(column)?.field.declared
+    }
+
+    pub(crate) fn of_program(self, program: &Program) -> ResultSet {
+        ResultSet { bound: Some(program.columns.clone()), ..self }
+    }
+
+    /// Computes all rows, so that they outlive their transaction. `held` counts them.
+    pub(crate) async fn gathered(mut self, held: Share) -> Result<ResultSet> {
+        let mut pages = Vec::new();
+        while let Some(page) = self.next_batch().await? {
+            held.hold_for_change(&page)?;
+            pages.push(Ok(page));
+        }
+        Ok(ResultSet { rows: RowStream::Pages(stream::iter(pages).boxed()).holding(held), ..self })
+    }
+
+    /// The same result without its rows.
+    pub(crate) fn emptied(self) -> ResultSet {
+        ResultSet { rows: RowStream::Ready(Vec::new()), ..self }
     }
 
     /// Whether the statement gives the column a name. Otherwise its name is the text of its
     /// expression.
     pub fn is_named(&self, column: usize) -> bool {
-        !self.unnamed.contains(&column)
+        self.bound.as_ref().and_then(|bound| bound.get(column)).is_none_or(|bound| bound.is_named)
     }
 
     /// Keeps the plan that computes the rows.

@@ -17,7 +17,7 @@ use std::ops::ControlFlow;
 use std::sync::{Arc, OnceLock};
 use tables::Result;
 use tables::catalog::Object;
-use tables::catalog::{Catalog, Column};
+use tables::catalog::{Catalog, Column, Dialect};
 use tables::formula::{Compiled, Formulas, Text};
 use tables::internal::NEXT_NUMBER;
 use tables::internal::Uses;
@@ -74,8 +74,10 @@ impl Formulas for SharedEngine {
         let given = Given { name: None, columns, table: None, needs_name: false };
         stack::parsing(|| {
             // Compiling the text reports its errors.
-            let Ok(expr) = parse(text.text) else { return Vec::new() };
-            without_tables(None, &NO_PARAMS, |environment| {
+            let (Ok(expr), Dialect::GoogleSql) = (parse(text.text), Dialect::of(columns)) else {
+                return Vec::new();
+            };
+            without_tables(Dialect::GoogleSql, None, &NO_PARAMS, |environment| {
                 bind::proto_names(environment, &given, &expr, &receiver(&text))
             })
         })
@@ -100,6 +102,9 @@ impl Stored {
         columns: &[Column],
         texts: &[Text<'_>],
     ) -> Result<Stored> {
+        let dialect =
+            Dialect::of(columns.iter().chain(texts.iter().filter_map(|text| text.target)));
+        let parse = if dialect == Dialect::Postgres { parser::postgres::expression } else { parse };
         let mut exprs = texts.iter().map(|text| parse(text.text)).collect::<Result<Vec<Expr>>>()?;
         if matches!(columns, [only] if only.name == NEXT_NUMBER) {
             let _: ControlFlow<()> = visit_expressions_mut(&mut exprs, |part| {
@@ -113,7 +118,7 @@ impl Stored {
         let targets: Vec<Option<Type>> = texts.iter().map(|text| text.column).collect();
         let values: Vec<_> = exprs.iter().zip(texts.iter().map(receiver)).collect();
         let given = [Given { name: None, columns, table: None, needs_name: false }];
-        let bound = without_tables(zone.as_ref(), &NO_PARAMS, |of| {
+        let bound = without_tables(dialect, zone.as_ref(), &NO_PARAMS, |of| {
             bind::over_rows(of, &given, &[], &values)
         });
         // A position would refer to the stored text, and not to the statement.
@@ -186,7 +191,7 @@ pub(crate) fn constant(
     params: &Params,
 ) -> Result<Option<Value>> {
     let rows = [vec![expr.clone()]];
-    let bound: Bound = match without_tables(zone, params, |environment| {
+    let bound: Bound = match without_tables(Dialect::GoogleSql, zone, params, |environment| {
         bind::values(environment, &rows, &[bind::Receiver::of(of)])
     }) {
         Err(error)
@@ -214,14 +219,16 @@ pub(crate) fn constant(
     }
 }
 
-fn without_tables<T>(
+pub(crate) fn without_tables<T>(
+    dialect: Dialect,
     zone: Option<&Zone>,
     params: &Params,
     bind: impl FnOnce(Environment<'_>) -> T,
 ) -> T {
     let parameters = &Parameters::of(params);
     bind(Environment {
-        catalog: &Catalog::default(),
+        catalog: &Catalog::empty(dialect),
+        postgres: (dialect == Dialect::Postgres).then_some(&language::postgres::Options::default()),
         zone,
         parameters,
         hints: &StatementHints::default(),

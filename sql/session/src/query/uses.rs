@@ -10,7 +10,7 @@ use language::bind::{self, Environment, Parameters};
 use scalar::Zone;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use tables::Result;
-use tables::catalog::{Catalog, Object};
+use tables::catalog::{Catalog, Dialect, Object};
 use tables::internal::Uses;
 use tables::{Code, Error};
 
@@ -20,8 +20,10 @@ pub(crate) fn resolve(catalog: &Catalog, object: &Object) -> Result<Uses> {
     let mut catalog = catalog.clone().with_strict(false);
     catalog.rights = None;
     let zone = Zone::of(&catalog)?;
+    let options = language::postgres::Options::default();
     let plan = AssertUnwindSafe(|| {
         let environment = Environment {
+            postgres: (catalog.dialect == Dialect::Postgres).then_some(&options),
             catalog: &catalog,
             zone: zone.as_ref(),
             parameters: &Parameters::of(&NO_PARAMS),

@@ -21,6 +21,7 @@ mod jobs;
 mod locks;
 pub(crate) mod observe;
 mod optimizer;
+pub(crate) mod postgres;
 mod privileges;
 mod relations;
 mod routines;
@@ -30,8 +31,10 @@ mod streams;
 mod unmeasured;
 
 use crate::parser::{INFORMATION_SCHEMA, SPANNER_SYS, is_system_schema};
+use crate::postgres::State;
 use activity::Activity;
 use futures::future::BoxFuture;
+use language::postgres::CATALOG;
 use scalar::Datum;
 use sqlparser::ast::{ObjectName, Query, visit_relations};
 use std::ops::ControlFlow;
@@ -119,6 +122,9 @@ pub(crate) fn is_read_by(query: &Query) -> bool {
 
 /// Returns the columns of a system table.
 pub(crate) fn columns(schema: &str, name: &str) -> Result<&'static [Column]> {
+    if schema == CATALOG {
+        return postgres::columns(name);
+    }
     Ok(&find(schema, name)?.columns)
 }
 
@@ -130,10 +136,15 @@ pub(crate) async fn load(
     named: &[[String; 2]],
     catalog: &Catalog,
     activity: &Activity,
+    connection: Option<&Arc<State>>,
 ) -> Result<Vec<Vec<Vec<Datum>>>> {
     let mut loaded = Vec::with_capacity(named.len());
     let closed = || Error::internal("the database of this query is not open");
     for [schema, name] in named {
+        if schema.eq_ignore_ascii_case(CATALOG) {
+            loaded.push(postgres::load(&name.to_lowercase(), catalog, connection).await?);
+            continue;
+        }
         let table = find(schema, name)?;
         privileges::check(table, catalog)?;
         let mut rows = match table.rows {

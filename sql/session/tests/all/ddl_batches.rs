@@ -161,7 +161,7 @@ async fn a_batch_with_a_name_runs_once_and_is_forgotten_after_a_day() {
     ];
     let statements = statements.map(str::to_owned);
     assert!(finish_batch(&database, "m").await.1.is_err(), "no such batch has begun");
-    let statements = statements.map(|sql| Ddl::parse(&sql).expect("valid"));
+    let statements = statements.map(|sql| Ddl::parse(&sql, Default::default()).expect("valid"));
     let (commits, first) = run_batch_once(&database, "m", &statements).await;
     assert!(matches!(commits[..], [column, index] if column < index), "{commits:?}");
     let (again, second) = run_batch_once(&database, "m", &statements).await;

@@ -1,7 +1,7 @@
 //! What a schema change writes to the catalog.
 
-use super::{Object, Record};
-use crate::catalog::record::LEVEL_4;
+use super::{Dialect, Object, Record};
+use crate::catalog::record::{LEVEL_4, LEVEL_6};
 use proto::keys::Write;
 use std::collections::{BTreeMap, BTreeSet};
 use truetime::Timestamp;
@@ -19,6 +19,8 @@ pub struct Changes {
     pub continued: BTreeSet<u32>,
     /// The new value of the `default_time_zone` option, or `None` if it is unchanged.
     pub time_zone: Option<Option<String>>,
+    /// The dialect, if the changes create a database.
+    pub dialect: Dialect,
     /// The id to assign to the next new table, index, constraint or object.
     pub next_id: u32,
     /// The timestamp at which the database goes out of use, if the change drops the whole database.
@@ -42,7 +44,16 @@ impl Changes {
         let notes = Vec::new();
         let time_zone = None;
         let dropped = None;
-        Changes { records, objects, continued, time_zone, next_id, dropped, notes }
+        Changes {
+            records,
+            objects,
+            continued,
+            time_zone,
+            dialect: Dialect::GoogleSql,
+            next_id,
+            dropped,
+            notes,
+        }
     }
 
     /// Whether the counter of a changed sequence is reset or deleted.
@@ -62,6 +73,11 @@ impl Changes {
         let records = self.records.values().flatten().map(|record| record.encode().0);
         let objects = self.objects.values().flatten().map(|object| object.needs.read);
         let options = self.time_zone.iter().flatten().map(|_| LEVEL_4);
-        records.chain(objects).chain(options).max().unwrap_or(1)
+        records
+            .chain(objects)
+            .chain(options)
+            .chain((self.dialect == Dialect::Postgres).then_some(LEVEL_6))
+            .max()
+            .unwrap_or(1)
     }
 }

@@ -108,6 +108,7 @@ impl Dump {
         for table in tables {
             let indexes = table.declared_indexes().filter(|index| !index.definition().is_managed);
             after.extend(indexes.map(|index| statements.index(table, index)));
+            after.extend(statements.restarts(table));
         }
         after.extend(tables.iter().flat_map(|table| statements.references(table)));
         after.extend(tables.iter().filter_map(|table| statements.add_deletion(table)));

@@ -63,7 +63,7 @@ impl TableIndex {
         let placed: usize = above.iter().map(|level| level.parts.len()).sum();
         let parts = key[placed..].iter().map(|part| part.desc).collect();
         above.push(Level { table: index.id, parts });
-        let layout = KeyLayout::new(above).within(prefix);
+        let layout = KeyLayout::new(above).within(prefix).with_nulls_last(index.has_nulls_last);
         let mut used = index.key.iter().map(|part| &part.column).chain(&index.storing);
         if !index.is_written() && used.any(|id| table.column(*id).is_none()) {
             // A repair has dropped the index. The layout suffices to find and delete its entries.
@@ -77,6 +77,8 @@ impl TableIndex {
         let stored = stored.chain(others.iter().filter(|_| index.unique).map(|part| part.column));
         let mut packed = stored.map(place).collect::<Result<Vec<usize>>>()?;
         packed.extend(parts.iter().filter(|place| is_ambiguous(&columns[**place].data_type)));
+        packed.sort_unstable();
+        packed.dedup();
         let filtered = index.key.iter().filter(|_| index.null_filtered).map(|part| part.column);
         let lists = index.search.iter().flat_map(|search| &search.lists).copied();
         Ok(TableIndex {

@@ -14,6 +14,7 @@ pub(crate) mod codec;
 pub(crate) mod counter;
 mod definition;
 pub(crate) mod descriptors;
+mod dialect;
 pub(crate) mod dump;
 pub(crate) mod former;
 pub mod formula;
@@ -23,6 +24,7 @@ mod names;
 pub mod object;
 pub(crate) mod options;
 mod path;
+pub(crate) mod postgres;
 pub(crate) mod proven;
 pub mod record;
 pub(crate) mod repair;
@@ -43,8 +45,9 @@ pub(crate) mod work;
 pub use bundle::{Bundle, ProtoKind};
 pub use definition::{
     Check, Column, Defaults, Definition, Deletion, ForeignKey, Formula, Index, Interleave,
-    KeyColumn, OnDelete, ParentRule, Phase, Rule, Search, Unknown,
+    KeyColumn, Numbering, OnDelete, ParentRule, Phase, Rule, Search, Unknown,
 };
+pub use dialect::Dialect;
 pub use index::TableIndex;
 pub(crate) use names::SameName;
 pub use names::quoted_name;
@@ -53,7 +56,7 @@ pub use object::{
     VectorIndex, View,
 };
 pub use options::Options;
-pub use path::Path;
+pub use path::{Path, has_tail};
 pub use record::Record;
 pub use role::{
     Access, Grant, INFO_READER, PUBLIC, Privilege, Rights, Role, SYS_READER, SYSTEM_ROLES,
@@ -87,6 +90,8 @@ pub struct Catalog {
     /// The option can change only while there are no tables, so a client with an older catalog
     /// cannot write values that were computed in another time zone.
     pub time_zone: Option<Arc<str>>,
+    /// The dialect.
+    pub dialect: Dialect,
     /// The privileges of the session's role. If `None`, the session has no role and is
     /// unrestricted.
     pub rights: Option<Arc<Rights>>,
@@ -171,6 +176,11 @@ impl Catalog {
         }
         let tables = Arc::new(tables);
         Ok(Catalog { prefix, since, time_zone, tables, ..Catalog::default() })
+    }
+
+    /// The catalog of a database without tables.
+    pub fn empty(dialect: Dialect) -> Catalog {
+        Catalog { dialect, ..Catalog::default() }
     }
 
     /// Whether the option `strict` is set. Statements must then be valid in Cloud Spanner.

@@ -5,7 +5,7 @@
 //! the primary key columns that are not in the entry's key.
 //!
 //! A key encodes `-0.0` as `0.0`. So if an indexed column is `-0.0`, the entry's value contains
-//! that column too.
+//! that column too. A value always contains the DECIMAL and INTERVAL columns of its key.
 
 use super::definition::Column;
 use crate::encoding::key::KeyLayout;
@@ -121,7 +121,11 @@ impl Path {
     pub fn encode_value(&self, columns: &[Column], row: &[Value]) -> Result<proto::Value> {
         let needed = |index: &&usize| match &row[**index] {
             Value::Null => !self.missing(**index).is_null(),
-            value => self.places[**index].is_none() || is_negative_zero(value),
+            value => {
+                self.places[**index].is_none()
+                    || is_negative_zero(value)
+                    || matches!(value, Value::Decimal(_) | Value::Interval(_))
+            }
         };
         // The encoder stops at the first value that it rejects, so after an error `last` is that
         // value's column.
@@ -164,7 +168,12 @@ impl Path {
 
 /// Whether a column of this type can be in both the key and the value of an entry.
 pub(super) fn is_ambiguous(data_type: &Type) -> bool {
-    matches!(data_type, Type::Float64 | Type::Float32)
+    matches!(data_type, Type::Float64 | Type::Float32) || has_tail(data_type)
+}
+
+/// Whether equal values of this type can differ, so that a key does not hold all of one (G9).
+pub fn has_tail(data_type: &Type) -> bool {
+    matches!(data_type, Type::Decimal | Type::Interval)
 }
 
 pub(super) fn is_negative_zero(value: &Value) -> bool {

@@ -4,10 +4,11 @@ use super::definition::{Column, ForeignKey, Formula, OnDelete};
 use super::indexes::{self, options_clause, options_text};
 use super::names::quoted_name;
 use super::object::{Function, Parameter};
+use super::postgres::quote_path;
 use super::role::Privilege;
 use super::spelling::{SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
 use super::stream::Stream;
-use super::{Catalog, Grant, Object, ObjectKind, Sequence, Table, TableIndex, is_system};
+use super::{Catalog, Dialect, Grant, Object, ObjectKind, Sequence, Table, TableIndex, is_system};
 use crate::catalog::stream::function_of_stream;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,7 +16,7 @@ use std::iter::once;
 
 /// Generates the statements that create the parts of a catalog.
 pub struct Statements<'c> {
-    catalog: &'c Catalog,
+    pub(super) catalog: &'c Catalog,
     /// The next counter value for each sequence, keyed by sequence id. A sequence that is not
     /// listed here uses its declared start.
     pub counters: BTreeMap<u32, u64>,
@@ -23,6 +24,10 @@ pub struct Statements<'c> {
     pub has_descriptors: bool,
     /// Whether the text has the spelling of Google's emulator.
     is_google: bool,
+}
+
+fn is_postgres(table: &Table) -> bool {
+    table.definition().dialect() == Dialect::Postgres
 }
 
 impl<'c> Statements<'c> {
@@ -258,6 +263,13 @@ impl<'c> Statements<'c> {
 
     /// Returns the statement that adds a table's row deletion policy, if it has one.
     pub fn add_deletion(&self, table: &Table) -> Option<String> {
+        if is_postgres(table) {
+            return Some(format!(
+                "ALTER TABLE {} ADD {}",
+                quote_path(table.name()),
+                Self::postgres_deletion(table)?
+            ));
+        }
         let name = quoted_name(table.name());
         let policy = self.deletion(table)?;
         Some(format!("ALTER TABLE {name} ADD ROW DELETION POLICY ({policy})"))
@@ -267,6 +279,12 @@ impl<'c> Statements<'c> {
     pub fn references(&self, table: &Table) -> Vec<String> {
         let name = quoted_name(table.name());
         let all = table.definition().foreign_keys.iter();
+        if is_postgres(table) {
+            let clauses = all.filter_map(|key| self.postgres_reference(table, key));
+            return clauses
+                .map(|clause| format!("ALTER TABLE {} ADD {clause}", quote_path(table.name())))
+                .collect();
+        }
         all.filter_map(|key| {
             Some(format!("ALTER TABLE {name} ADD {}", self.reference(table, key)?))
         })
@@ -281,12 +299,24 @@ impl<'c> Statements<'c> {
             .as_ref()
             .map_or(index.definition().interleaved_in, |of| of.interleaved_in);
         let parent = parent.and_then(|id| self.catalog.by_id(id));
+        if is_postgres(table) {
+            return Self::postgres_index(
+                table,
+                index.definition(),
+                parent.map(|parent| parent.name()),
+            );
+        }
         indexes::written(table, index.definition(), parent.map(|parent| parent.name()), self.gap())
     }
 
     /// Returns the statement that creates an object. Returns `None` for a system role, and for the
     /// sequence of an identity column, which `CREATE TABLE` creates.
     pub fn object(&self, object: &Object) -> Option<String> {
+        if self.catalog.dialect == Dialect::Postgres
+            && let Some(statement) = self.postgres_object(object)
+        {
+            return Some(statement);
+        }
         let name = quoted_name(&object.name);
         let spellings = &self.spellings(&object.spellings);
         let has_start = spellings.contains_key(SEQUENCE_START);
@@ -343,7 +373,9 @@ impl<'c> Statements<'c> {
         has_references: bool,
     ) -> String {
         let mut text = self.create_without_deletion(table, parent, has_references);
-        if let Some(policy) = self.deletion(table) {
+        if is_postgres(table) {
+            text.extend(Self::postgres_deletion(table).map(|policy| format!(" {policy}")));
+        } else if let Some(policy) = self.deletion(table) {
             let gap = if self.is_google { " " } else { "\n  " };
             text.push_str(&format!(",{gap}ROW DELETION POLICY ({policy})"));
         }
@@ -356,6 +388,9 @@ impl<'c> Statements<'c> {
         parent: Option<&str>,
         has_references: bool,
     ) -> String {
+        if is_postgres(table) {
+            return self.postgres_table(table, parent, has_references);
+        }
         let definition = table.definition();
         let gap = self.gap();
         let mut items: Vec<String> =

@@ -12,14 +12,15 @@
 //! `00000000`, but none of them sorts between the catalog rows. In every other database, all keys
 //! begin with the database's [`Prefix`].
 
-use super::Switch;
 use super::changes::Changes;
 use super::codec::{is_default, sorted};
 use super::former::Former;
 use super::object::{Object, Objects};
+use super::record::LEVEL_6;
 use super::record::{LEVEL_4, LEVEL_5, Needs, Record, unreadable};
 use super::repair;
 use super::timeline::Timeline;
+use super::{Dialect, Switch};
 use crate::encoding::Prefix;
 
 use super::counter;
@@ -51,6 +52,9 @@ pub struct Head {
     /// The `default_time_zone` option, which names a time zone. `None` means UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time_zone: Option<String>,
+    /// The dialect.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub dialect: Dialect,
     /// What an announced change replaces.
     #[serde(default, skip_serializing_if = "is_default", serialize_with = "sorted")]
     pub(crate) former: Option<Former>,
@@ -80,6 +84,7 @@ impl Default for Head {
             dropped: None,
             needs: None,
             time_zone: None,
+            dialect: Dialect::GoogleSql,
             former: None,
             snapshot_isolation: false,
             strict: false,
@@ -102,7 +107,11 @@ impl Head {
 
     /// Whether nothing but the time zone can need a level.
     pub(super) fn has_only_zone(&self) -> bool {
-        self.former.is_none() && !self.snapshot_isolation && !self.strict && self.unknown.is_empty()
+        self.dialect == Dialect::GoogleSql
+            && self.former.is_none()
+            && !self.snapshot_isolation
+            && !self.strict
+            && self.unknown.is_empty()
     }
 
     /// Whether an option is on.
@@ -222,7 +231,7 @@ impl Stored {
         let mut timeline =
             Timeline::announced(prefix, newest(rows), &records, &self.objects, zone, former)?;
         timeline.repairs = repairs;
-        timeline.set_switches(&self.head);
+        timeline.set_options(&self.head);
         let timeline = timeline.of(&self.head.name);
         // If the head is missing, the database was dropped and its rows have been deleted.
         let is_gone = prefix != Prefix::MAIN && !rows.iter().any(|row| row.key == head_key(prefix));
@@ -371,7 +380,10 @@ impl Locked {
 
 /// Writes the catalog of a new database.
 pub fn create(txn: &ReadWrite, prefix: Prefix, name: &str, changes: &Changes) {
-    write(txn, prefix, Head { name: name.to_owned(), ..Head::default() }, changes, None);
+    let dialect = changes.dialect;
+    let needs = (dialect == Dialect::Postgres).then_some(Needs { read: LEVEL_6, write: LEVEL_6 });
+    let head = Head { name: name.to_owned(), dialect, needs, ..Head::default() };
+    write(txn, prefix, head, changes, None);
 }
 
 /// Returns the timeline of a database that was created at `at`. Unlike the timeline that [`load`]
@@ -383,7 +395,9 @@ pub fn created(prefix: Prefix, changes: Changes, at: Timestamp) -> Result<Timeli
     let records: Vec<Record> = changes.records.into_values().flatten().collect();
     let objects: Objects = changes.objects.into_values().flatten().collect();
     let zone = changes.time_zone.flatten();
-    Timeline::in_zone(prefix, at, &records, &objects, zone.as_deref())
+    let mut timeline = Timeline::in_zone(prefix, at, &records, &objects, zone.as_deref())?;
+    timeline.set_options(&Head { dialect: changes.dialect, ..Head::default() });
+    Ok(timeline)
 }
 
 fn write(txn: &ReadWrite, prefix: Prefix, head: Head, changes: &Changes, former: Option<Former>) {

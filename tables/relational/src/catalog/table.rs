@@ -3,7 +3,7 @@
 use super::definition::{Column, Definition, Interleave};
 use super::index::TableIndex;
 use super::names::quoted_name;
-use super::path::{Path, is_negative_zero};
+use super::path::{Path, has_tail, is_negative_zero};
 use super::rules::Rules;
 use super::statements::Statements;
 use super::{Catalog, TableState};
@@ -93,7 +93,8 @@ impl Table {
         });
         let key = key.collect::<Result<Vec<KeyPart>>>()?;
         let parts: Vec<usize> = key.iter().map(|part| part.column).collect();
-        let packed = (0..columns.len()).filter(|column| !parts.contains(column)).collect();
+        let is_packed = |at: &usize| !parts.contains(at) || has_tail(&columns[*at].data_type);
+        let packed = (0..columns.len()).filter(is_packed).collect();
         let layout = KeyLayout::new(levels(&tables)).within(prefix);
         let path = Path::new(columns, layout, parts, packed);
         let indexes = definition.indexes.iter();

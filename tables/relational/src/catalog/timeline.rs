@@ -101,12 +101,13 @@ impl Timeline {
         Ok(Timeline { entries, database: String::new(), repairs: Vec::new(), former, damage: None })
     }
 
-    /// Gives the entries the switches of a head, or the former ones.
-    pub(super) fn set_switches(&mut self, head: &Head) {
+    /// Gives the entries the dialect of a head, and its switches or the former ones.
+    pub(super) fn set_options(&mut self, head: &Head) {
         for entry in &mut self.entries {
             let former = self.former.as_ref().filter(|former| entry.since < former.until);
             let is_on = |switch| former.map_or(head.has(switch), |former| former.has(switch));
-            Arc::make_mut(entry).switches = Switch::ALL.map(is_on);
+            let entry = Arc::make_mut(entry);
+            (entry.switches, entry.dialect) = (Switch::ALL.map(is_on), head.dialect);
         }
     }
 
@@ -130,14 +131,14 @@ impl Timeline {
     /// Ends the timeline at `at`, the timestamp at which the database is dropped.
     #[must_use]
     pub fn end(mut self, at: Timestamp) -> Timeline {
-        let prefix = self.last().prefix;
+        let (prefix, dialect) = (self.last().prefix, self.last().dialect);
         let since = at.max(self.since());
         self.entries.retain(|entry| entry.since < since);
         self.entries.push(Arc::new(Catalog {
             prefix,
             since,
             is_dropped: true,
-            ..Catalog::default()
+            ..Catalog::empty(dialect)
         }));
         self
     }

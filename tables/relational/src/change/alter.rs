@@ -12,12 +12,12 @@ use super::draft::Draft;
 use super::index::check_schema_of_index;
 use super::names::constraint_meant;
 use super::statement::{ColumnDefinition, Expression, TableChange};
-use super::table::{COLUMNS_MAX, check_column, check_name, deletion, limit};
+use super::table::{COLUMNS_MAX, check_column, check_name_in, deletion, limit};
 use crate::catalog::Phase;
 use crate::catalog::SameName;
 use crate::catalog::proven::length;
 use crate::catalog::{Column, Definition, OnDelete, Rule, unknown_column};
-use crate::error::{Code, Error, Result};
+use crate::error::{Code, Error, Result, SqlState};
 use crate::value::{Type, unbounded};
 
 impl Draft<'_> {
@@ -45,6 +45,9 @@ impl Draft<'_> {
                 drop_column(&mut table, name)?;
                 self.drop_identities(table.id, Some(&table));
             }
+            TableChange::SetType(new) if new.declared.is_some() => {
+                super::postgres::widen(&mut table, new)?;
+            }
             TableChange::SetType(declared) => {
                 let not_null = table.columns[column(&table, &declared.name)?].not_null;
                 self.retype(
@@ -55,7 +58,10 @@ impl Draft<'_> {
             TableChange::SetNotNull { name, not_null } => {
                 let old = &table.columns[column(&table, name)?];
                 let (proto, precision) = (old.proto.clone(), old.precision);
-                let plain = ColumnDefinition::new(name, old.data_type, *not_null);
+                let plain = ColumnDefinition {
+                    declared: old.declared,
+                    ..ColumnDefinition::new(name, old.data_type, *not_null)
+                };
                 self.retype(&mut table, &ColumnDefinition { proto, precision, ..plain })?;
             }
             TableChange::AlterColumn(expected) => {
@@ -105,6 +111,8 @@ impl Draft<'_> {
             }
             TableChange::AddCheck(check) => self.add_check(&mut table, check)?,
             TableChange::AddUnique(unique) => self.add_unique(&mut table, unique)?,
+            TableChange::AddPrimaryKey(key) => self.add_primary_key(&mut table, key)?,
+            TableChange::ReplaceKey { key, proof } => return self.replace_key(table, key, proof),
             TableChange::AddForeignKey(key) => self.add_foreign_key(&mut table, key)?,
             TableChange::DropConstraint { name } => self.drop_constraint(&mut table, name)?,
             TableChange::AddSynonym(name) => self.add_synonym(&mut table, name)?,
@@ -218,7 +226,7 @@ impl Draft<'_> {
     }
 
     fn rename_column(&self, table: &mut Definition, name: &str, to: &str) -> Result<()> {
-        check_name("column", to)?;
+        check_name_in(self.catalog.dialect, "column", to)?;
         self.check_unused(table, name)?;
         let column = column(table, name)?;
         if table.columns[column].name != to
@@ -337,9 +345,9 @@ fn add_column(table: &mut Definition, added: &ColumnDefinition, is_new: bool) ->
     let name = &added.name;
     if table.column_named(name).is_some() {
         let message = format!("table `{}` already has a column `{name}`", table.name);
-        return Err(
-            Error::schema(message).with_hint("ADD COLUMN IF NOT EXISTS keeps the existing column")
-        );
+        return Err(Error::schema(message)
+            .with_state(SqlState::DuplicateColumn)
+            .with_hint("ADD COLUMN IF NOT EXISTS keeps the existing column"));
     }
     if table.columns.len() >= COLUMNS_MAX {
         return Err(limit(format!("a table can have at most {COLUMNS_MAX} columns")));
@@ -361,7 +369,7 @@ fn add_column(table: &mut Definition, added: &ColumnDefinition, is_new: bool) ->
             )));
     }
     let plain = Column::new(table.next_column, name, added.data_type, added.not_null);
-    table.columns.push(Column { proto: added.proto.clone(), ..plain });
+    table.columns.push(Column { proto: added.proto.clone(), declared: added.declared, ..plain });
     table.next_column += 1;
     Ok(())
 }

@@ -61,6 +61,7 @@ impl Draft<'_> {
             vector_length: declared.vector_length,
             precision: declared.precision,
             synonym: declared.synonym.clone(),
+            numbering: declared.numbering,
             ..column.clone()
         };
         Ok(())

@@ -8,13 +8,13 @@
 use super::draft::Draft;
 use super::names::constraint_meant;
 use super::statement::{Expression, NewCheck, NewForeignKey};
-use super::table::{check_name, check_ordered};
-use crate::catalog::ParentRule;
+use super::table::{check_name_in, check_ordered};
 use crate::catalog::SameName;
 use crate::catalog::{
     Check, Definition, ForeignKey, Formula, Index, KeyColumn, Phase, Unknown, unknown_column,
     unknown_table,
 };
+use crate::catalog::{Dialect, ParentRule};
 use crate::error::{Code, Error, Result};
 use crate::value::Type;
 
@@ -28,8 +28,10 @@ impl Draft<'_> {
     /// Adds a `CHECK` to a table.
     pub(super) fn add_check(&mut self, table: &mut Definition, new: &NewCheck) -> Result<()> {
         let id = self.take_id();
-        let name =
-            constraint_name(table, new.name.as_deref(), || self.constraint_name(table, None, id))?;
+        let name = constraint_name(table, new.name.as_deref(), || match table.dialect() {
+            Dialect::GoogleSql => self.constraint_name(table, None, id),
+            Dialect::Postgres => self.check_name(table, &new.condition.columns),
+        })?;
         let phase = if self.is_new(table.id) { Phase::Public } else { Phase::Building };
         let formula = formula(table, &new.condition);
         table.checks.push(Check { id, name, phase, formula });
@@ -43,8 +45,9 @@ impl Draft<'_> {
         new: &NewForeignKey,
     ) -> Result<()> {
         let id = self.take_id();
-        let name = constraint_name(table, new.name.as_deref(), || {
-            self.constraint_name(table, Some(&new.table), id)
+        let name = constraint_name(table, new.name.as_deref(), || match table.dialect() {
+            Dialect::GoogleSql => self.constraint_name(table, Some(&new.table), id),
+            Dialect::Postgres => self.free_name(&table.name, &new.columns, "fkey", &[table]),
         })?;
         let is_self = table.name.is_same_name(&new.table);
         let other = if is_self { Some(&*table) } else { self.find(&new.table) };
@@ -56,7 +59,8 @@ impl Draft<'_> {
         };
         let columns = ids(table, &new.columns).map_err(in_key)?;
         let referenced = if new.referenced.is_empty() {
-            other.key.iter().map(|part| part.column).collect()
+            let added = other.unique_constraints().find(|index| index.is_primary);
+            added.map_or(&other.key, |index| &index.key).iter().map(|part| part.column).collect()
         } else {
             ids(&other, &new.referenced).map_err(in_key)?
         };
@@ -137,6 +141,8 @@ impl Draft<'_> {
             replaces: None,
             is_managed: true,
             is_constraint: false,
+            is_primary: false,
+            has_nulls_last: table.dialect() == Dialect::Postgres,
             options: Vec::new(),
             search: None,
             filter: Vec::new(),
@@ -177,8 +183,13 @@ impl Draft<'_> {
     }
 
     pub(super) fn drop_constraint(&mut self, table: &mut Definition, name: &str) -> Result<()> {
-        let name = &constraint_meant(table, name).to_owned();
+        let qualified = super::postgres::in_schema_of(&table.name, name);
+        let is_qualified = table.dialect() == Dialect::Postgres && table.has_constraint(&qualified);
+        let name = &if is_qualified { qualified } else { constraint_meant(table, name).to_owned() };
         let is_named = |own: &str| own.is_same_name(name);
+        if table.key_name.as_deref().is_some_and(is_named) {
+            return Err(Error::unsupported("dropping a table's primary key is not supported"));
+        }
         if table.unique_constraints().any(|index| is_named(&index.name)) {
             return self.drop_unique(table, name);
         }
@@ -396,10 +407,10 @@ pub(super) fn constraint_name(
     other: impl Fn() -> String,
 ) -> Result<String> {
     let Some(name) = given else { return Ok(other()) };
-    check_name("constraint", name)?;
+    check_name_in(table.dialect(), "constraint", name)?;
     if table.has_constraint(name) {
         let message = format!("table `{}` already has a constraint `{name}`", table.name);
-        return Err(Error::schema(message));
+        return Err(Error::schema(message).with_state(crate::error::SqlState::DuplicateObject));
     }
     Ok(name.to_owned())
 }

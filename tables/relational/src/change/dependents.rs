@@ -41,7 +41,12 @@ impl Draft<'_> {
         *self = before;
         let message = format!("{}: {user} uses it", refusal.message());
         let hint = refusal.hint().map(str::to_owned).or(reason);
-        Err(hint.into_iter().fold(refusal.with_message(message), Error::with_hint))
+        Err(hint.into_iter().fold(
+            refusal
+                .with_message(message)
+                .with_state(crate::error::SqlState::DependentObjectsStillExist),
+            Error::with_hint,
+        ))
     }
 
     /// Binds a new view or function, and stores what it uses. A schema from Cloud Spanner must load
@@ -155,7 +160,7 @@ impl Draft<'_> {
             table.indexes.extend(needed.map(|(_, index)| index.clone()));
             outcome(table)
         });
-        let mut catalog = Catalog::default();
+        let mut catalog = Catalog::empty(self.catalog.dialect);
         catalog.prefix = self.catalog.prefix;
         catalog.time_zone = self.time_zone().map(Arc::from);
         catalog.objects = self.all_objects().cloned().collect();

@@ -326,7 +326,15 @@ impl<'c> Draft<'c> {
         let continued = self.continued;
         let notes = self.notes;
         let time_zone = self.time_zone;
-        Changes { objects, continued, time_zone, notes, ..Changes::of(records, self.next_id) }
+        let dialect = self.catalog.dialect;
+        Changes {
+            objects,
+            continued,
+            time_zone,
+            dialect,
+            notes,
+            ..Changes::of(records, self.next_id)
+        }
     }
 
     /// Returns an unused id for a table, an index, a constraint or an object.

@@ -14,7 +14,7 @@ pub const INDEXES_MAX: usize = 128;
 
 impl Draft<'_> {
     pub(super) fn create_index(&mut self, statement: &CreateIndex) -> Result<()> {
-        let name = &statement.name;
+        let name = &self.index_name_of(statement);
         if statement.if_not_exists && self.table_of_index(name).is_some() {
             return Ok(());
         }
@@ -47,6 +47,8 @@ impl Draft<'_> {
             replaces: None,
             is_managed: false,
             is_constraint: false,
+            is_primary: false,
+            has_nulls_last: self.catalog.dialect == crate::catalog::Dialect::Postgres,
             options: Vec::new(),
             search: None,
             filter: Vec::new(),

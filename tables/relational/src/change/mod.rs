@@ -28,6 +28,7 @@ mod names;
 mod object;
 mod options;
 pub(crate) mod plan;
+mod postgres;
 mod role;
 mod search;
 mod statement;
@@ -41,6 +42,7 @@ pub use draft::Draft;
 pub use index::INDEXES_MAX;
 pub(crate) use list::named;
 pub(crate) use plan::Plan;
+pub use postgres::default_name;
 pub use role::ROLES_MAX;
 pub use statement::{
     AlterIndex, BundleChange, Change, Clauses, ColumnDefinition, CreateIndex, CreateObject,

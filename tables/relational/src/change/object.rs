@@ -2,7 +2,7 @@
 
 use super::draft::Draft;
 use super::statement::{CreateObject, NewObject, Skip};
-use super::table::check_name;
+use super::table::check_name_in;
 use crate::catalog::SameName;
 use crate::catalog::spelling;
 use crate::catalog::{
@@ -94,7 +94,7 @@ impl Draft<'_> {
             _ => {
                 self.check_free(name)?;
                 if expected.is_schema() {
-                    check_name("schema", name)?
+                    check_name_in(self.catalog.dialect, "schema", name)?
                 } else {
                     self.check_qualified(expected.what(), name)?
                 }
@@ -195,11 +195,13 @@ impl Draft<'_> {
 
     /// Checks a name that may be qualified with a schema, such as `sales.leads`.
     pub(super) fn check_qualified(&self, what: &str, name: &str) -> Result<()> {
-        let Some((schema, name)) = name.split_once('.') else { return check_name(what, name) };
+        let Some((schema, name)) = name.split_once('.') else {
+            return check_name_in(self.catalog.dialect, what, name);
+        };
         if !self.object(schema).is_some_and(Object::is_schema) {
             return Err(missing("schema", schema).with_hint("CREATE SCHEMA adds one"));
         }
-        check_name(what, name)
+        check_name_in(self.catalog.dialect, what, name)
     }
 }
 

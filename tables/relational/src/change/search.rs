@@ -64,6 +64,8 @@ impl Draft<'_> {
             replaces: None,
             is_managed: false,
             is_constraint: false,
+            is_primary: false,
+            has_nulls_last: false,
             options: Vec::new(),
             search: None,
             filter: Vec::new(),

@@ -7,9 +7,9 @@
 use crate::catalog::codec::is_default;
 use crate::catalog::record::LEVEL_5;
 use crate::catalog::spelling::Spellings;
-use crate::catalog::{ElementKind, Function, OnDelete, Privilege, Sequence};
+use crate::catalog::{ElementKind, Function, Numbering, OnDelete, Privilege, Sequence};
 use crate::error::{Error, Result};
-use crate::value::{Precision, Type, type_text};
+use crate::value::{Declared, Precision, Type, type_text};
 use serde::{Deserialize, Serialize};
 
 /// A schema change.
@@ -321,6 +321,9 @@ pub struct CreateTable {
     pub columns: Vec<ColumnDefinition>,
     /// The key columns, and whether each is `DESC`. `None` if there is no `PRIMARY KEY` clause.
     pub primary_key: Option<Vec<(String, bool)>>,
+    /// The name of the primary key, if PostgreSQL's dialect has given one.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub key_name: Option<String>,
     /// The name of the parent table, and the effect of deleting a parent row.
     pub interleave: Option<(String, OnDelete)>,
     /// `CHECK`.
@@ -416,6 +419,12 @@ pub struct ColumnDefinition {
     /// `SYNONYM`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub synonym: Option<String>,
+    /// The type in PostgreSQL's dialect.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub declared: Option<Declared>,
+    /// How that dialect has declared the `identity`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub numbering: Option<Numbering>,
 }
 
 impl ColumnDefinition {
@@ -438,18 +447,23 @@ impl ColumnDefinition {
             precision: None,
             ascends: false,
             synonym: None,
+            declared: None,
+            numbering: None,
         }
     }
 
     fn needs_level_6(&self) -> bool {
-        self.precision.is_some() || self.ascends || self.synonym.is_some()
+        self.precision.is_some()
+            || self.declared.is_some()
+            || self.ascends
+            || self.synonym.is_some()
     }
 }
 
 /// A `CREATE INDEX` statement.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct CreateIndex {
-    /// The index name.
+    /// The index name. In PostgreSQL's dialect, an empty one is chosen from the columns.
     pub name: String,
     /// Whether the statement has `IF NOT EXISTS`.
     pub if_not_exists: bool,
@@ -581,6 +595,15 @@ pub enum TableChange {
         /// The expression.
         on_update: Option<Expression>,
     },
+    /// `ADD PRIMARY KEY`, as a unique index over columns that are `NOT NULL` (G13).
+    AddPrimaryKey(NewUnique),
+    /// `ADD PRIMARY KEY`, in place of the hidden key of a table without rows.
+    ReplaceKey {
+        /// The new key.
+        key: NewUnique,
+        /// A `CHECK` constraint that no row satisfies. Its job has proved that there are none.
+        proof: String,
+    },
 }
 
 impl Change {
@@ -672,7 +695,12 @@ impl Change {
                 T::AddColumn { column, .. } | T::AlterColumn(column) => column.needs_level_6(),
                 other => matches!(
                     other,
-                    T::AddUnique(_) | T::SetNotNull { .. } | T::SetType(_) | T::SetOnUpdate { .. }
+                    T::AddUnique(_)
+                        | T::SetNotNull { .. }
+                        | T::SetType(_)
+                        | T::SetOnUpdate { .. }
+                        | T::AddPrimaryKey(_)
+                        | T::ReplaceKey { .. }
                 ),
             },
             Change::CreateObject(object) => object.clauses.ascends,

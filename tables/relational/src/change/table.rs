@@ -5,9 +5,9 @@ use super::draft::{Draft, check_reserved};
 use super::statement::{ColumnDefinition, CreateTable};
 use crate::catalog::SameName;
 use crate::catalog::unknown_column;
-use crate::catalog::{Column, Definition, Deletion, Interleave, KeyColumn, Sequence};
-use crate::error::{Code, Error, ErrorKind, Result};
-use crate::value::{Type, kind_name};
+use crate::catalog::{Column, Definition, Deletion, Dialect, Interleave, KeyColumn, Sequence};
+use crate::error::{Code, Error, ErrorKind, Result, SqlState};
+use crate::value::{BaseType, NAME_BYTES_MAX, Type, kind_name};
 use std::collections::BTreeSet;
 
 /// The maximum number of columns per table (as in Cloud Spanner).
@@ -40,7 +40,9 @@ impl CreateTable {
             name.push('_');
         }
         let identity = Some(Sequence { start: 1, ..Sequence::default() });
-        let key = ColumnDefinition::new(&name, Type::Int64, true);
+        let declared = self.columns.iter().find_map(|column| column.declared);
+        let declared = declared.map(|_| BaseType::Int8.into());
+        let key = ColumnDefinition { declared, ..ColumnDefinition::new(&name, Type::Int64, true) };
         self.columns.push(ColumnDefinition { identity, ascends, hidden: true, ..key });
         self.primary_key = Some(vec![(name, false)]);
     }
@@ -63,6 +65,12 @@ impl Draft<'_> {
         let resolved = statement.columns.iter().map(|column| self.resolved(column));
         let mut statement =
             CreateTable { columns: resolved.collect::<Result<_>>()?, ..statement.clone() };
+        if self.catalog.dialect == Dialect::Postgres
+            && statement.primary_key.is_some()
+            && statement.columns.iter().all(|column| !column.hidden)
+        {
+            statement.key_name.get_or_insert_with(|| self.free_name(name, &[], "pkey", &[]));
+        }
         if statement.interleave.is_none() && !statement.columns.is_empty() {
             statement.ensure_key(true);
         }
@@ -70,8 +78,11 @@ impl Draft<'_> {
         let columns = columns(statement)?;
         let key = key(statement, &columns)?;
         let parent = self.interleave(statement, &columns, &key)?;
-        let mut table =
-            Definition { parent, ..Definition::new(self.take_id(), name, columns, key) };
+        let mut table = Definition {
+            parent,
+            key_name: statement.key_name.clone(),
+            ..Definition::new(self.take_id(), name, columns, key)
+        };
         for (index, column) in statement.columns.iter().enumerate() {
             self.complete_column(&mut table, index, column)?;
         }
@@ -110,7 +121,9 @@ impl Draft<'_> {
         let refuse = |why: &str, names: &[&str], hint: &str| {
             let message =
                 format!("cannot drop table `{}` while {why}: {}", table.name, names.join(", "));
-            Err(Error::schema(message).with_hint(hint))
+            Err(Error::schema(message)
+                .with_state(SqlState::DependentObjectsStillExist)
+                .with_hint(hint))
         };
         let children = self.children_of(table.id);
         if !children.is_empty() {
@@ -214,6 +227,19 @@ pub(super) fn limit(message: String) -> Error {
     Error::new(ErrorKind::Limit, message)
 }
 
+/// In PostgreSQL's dialect, a name can have any character except a dot (G12).
+pub(super) fn check_name_in(dialect: Dialect, what: &str, name: &str) -> Result<()> {
+    match dialect {
+        Dialect::GoogleSql => check_name(what, name),
+        Dialect::Postgres if (1..=NAME_BYTES_MAX).contains(&name.len()) && !name.contains('.') => {
+            Ok(())
+        }
+        Dialect::Postgres => Err(Error::unsupported(format!(
+            "the {what} name `{name}` is not supported: it must have 1 to {NAME_BYTES_MAX} bytes, and no dot"
+        ))),
+    }
+}
+
 pub(super) fn check_name(what: &str, name: &str) -> Result<()> {
     if name.chars().count() > NAME_CHARS_MAX {
         return Err(limit(format!("a {what} name can have at most {NAME_CHARS_MAX} characters")));
@@ -247,17 +273,19 @@ fn columns(statement: &CreateTable) -> Result<Vec<Column>> {
     for (column, id) in statement.columns.iter().zip(1..) {
         check_column(column)?;
         if !names.insert(column.name.to_lowercase()) {
-            return Err(Error::schema(format!("column `{}` is declared twice", column.name)));
+            let error = Error::schema(format!("column `{}` is declared twice", column.name));
+            return Err(error.with_state(SqlState::DuplicateColumn));
         }
         let plain = Column::new(id, &column.name, column.data_type, column.not_null);
-        columns.push(Column { proto: column.proto.clone(), ..plain });
+        columns.push(Column { proto: column.proto.clone(), declared: column.declared, ..plain });
     }
     Ok(columns)
 }
 
 /// Checks a declared column's name and type.
 pub(super) fn check_column(column: &ColumnDefinition) -> Result<()> {
-    check_name("column", &column.name)?;
+    let dialect = if column.declared.is_some() { Dialect::Postgres } else { Dialect::GoogleSql };
+    check_name_in(dialect, "column", &column.name)?;
     let data_type = match column.data_type {
         Type::Array(element) => element.into(),
         data_type => data_type,
@@ -265,7 +293,7 @@ pub(super) fn check_column(column: &ColumnDefinition) -> Result<()> {
     let (length, max) = match data_type {
         Type::String(Some(length)) => (length, STRING_CHARS_MAX),
         Type::Bytes(Some(length)) => (length, BYTES_MAX),
-        Type::Struct => {
+        Type::Struct | Type::Interval | Type::Decimal | Type::Time if column.declared.is_none() => {
             let message = format!("column `{}` cannot have type {}", column.name, column.data_type);
             return Err(Error::schema(message));
         }
@@ -336,6 +364,7 @@ pub(super) fn check_ordered(of: &str, name: &str, column: &Column) -> Result<()>
     };
     let code = if of == "the primary key" { Code::InvalidDefinition } else { Code::Schema };
     Err(Error::new(code, format!("column `{name}` cannot be part of {of}: its type is {kind}"))
+        .with_state(crate::error::SqlState::FeatureNotSupported)
         .with_column(name))
 }
 

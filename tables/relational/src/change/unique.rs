@@ -3,9 +3,10 @@
 use super::constraint::{Need, constraint_name};
 use super::draft::Draft;
 use super::index::check_count;
+use super::postgres::in_schema_of;
 use super::statement::NewUnique;
 use super::table::{NAME_CHARS_MAX, key_columns};
-use crate::catalog::{Definition, Index, Phase, SameName};
+use crate::catalog::{Definition, Dialect, Index, Phase, SameName};
 use crate::error::{Code, Error, Result};
 
 /// The characters that a generated name keeps free for `_key` and a number.
@@ -14,7 +15,11 @@ const SUFFIX_CHARS: usize = 12;
 impl Draft<'_> {
     pub(super) fn add_unique(&mut self, table: &mut Definition, new: &NewUnique) -> Result<()> {
         check_count(table)?;
-        let name = constraint_name(table, new.name.as_deref(), || self.unused_name(table, new))?;
+        let mut name =
+            constraint_name(table, new.name.as_deref(), || self.unused_name(table, new))?;
+        if table.dialect() == Dialect::Postgres {
+            name = in_schema_of(&table.name, &name);
+        }
         self.check_free_beside(table, &name)?;
         let what = format!("constraint `{name}`");
         if new.columns.is_empty() {
@@ -44,6 +49,9 @@ impl Draft<'_> {
 
     /// Returns the name that PostgreSQL would choose, such as `users_mail_key`.
     fn unused_name(&self, table: &Definition, new: &NewUnique) -> String {
+        if table.dialect() == Dialect::Postgres {
+            return self.free_name(&table.name, &new.columns, "key", &[table]);
+        }
         let stem = format!("{}_{}", table.name, new.columns.join("_")).replace('.', "_");
         let stem: String = stem.chars().take(NAME_CHARS_MAX - SUFFIX_CHARS).collect();
         let mut name = format!("{stem}_key");

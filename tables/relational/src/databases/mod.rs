@@ -29,6 +29,7 @@ pub use names::{Named, check_name};
 pub use worker::Report;
 
 use crate::batch;
+use crate::catalog::Dialect;
 use crate::catalog::record::LEVEL;
 use crate::catalog::timeline::Timeline;
 use crate::catalog::{Catalog, Definition, store};
@@ -218,7 +219,7 @@ impl Databases {
         name: &'a str,
         statements: &'a [Change],
     ) -> BoxFuture<'a, Result<(Named, Arc<Schema>)>> {
-        self.create_in(name, None, statements)
+        self.create_in(name, Dialect::GoogleSql, None, statements)
     }
 
     /// Like [`create`](Self::create), but also sets the `default_time_zone` option. The statements
@@ -229,11 +230,12 @@ impl Databases {
     pub fn create_in<'a>(
         &'a self,
         name: &'a str,
+        dialect: Dialect,
         time_zone: Option<&'a str>,
         statements: &'a [Change],
     ) -> BoxFuture<'a, Result<(Named, Arc<Schema>)>> {
         Box::pin(async move {
-            let empty = Catalog::default();
+            let empty = Catalog::empty(dialect);
             let mut draft = Draft::new(&empty, 1);
             draft.set_time_zone(time_zone)?;
             for (index, statement) in statements.iter().enumerate() {
@@ -261,7 +263,7 @@ impl Databases {
             if catalog.is_dropped {
                 return Err(unknown(model));
             }
-            let empty = Catalog::default();
+            let empty = Catalog::empty(catalog.dialect);
             let mut draft = Draft::new(&empty, next_id(&catalog));
             draft.set_time_zone(catalog.time_zone.as_deref())?;
             let catalog = catalog.proven()?;

@@ -19,6 +19,9 @@
 //! | STRING, BYTES | bytes with `00` as `00 FF`, then `00 01` |
 //! | NUMERIC | 16 bytes, big endian, sign bit flipped |
 //! | UUID | 16 bytes |
+//! | TIME | as INT64 |
+//! | INTERVAL | its length in nanoseconds, as NUMERIC |
+//! | DECIMAL | [`Decimal::key`], as BYTES |
 //!
 //! A `DESC` part has every byte inverted. Its tag then has the high bit set, so keys can be split
 //! into parts without a schema. [`directory_of`] uses this to find a key's directory. A directory
@@ -30,7 +33,7 @@
 //! were encoded.
 
 use super::Prefix;
-use crate::value::{Type, Value};
+use crate::value::{Decimal, Interval, Type, Value};
 use crate::{Error, ErrorKind, Result};
 use proto::Key;
 use proto::directory::TAG_NANOS;
@@ -67,6 +70,8 @@ pub struct KeyLayout {
     types: Vec<Type>,
     /// The positions of the parts that have nanoseconds.
     precise: Vec<usize>,
+    /// Whether NULL sorts after all values of an ascending part (G10).
+    has_nulls_last: bool,
 }
 
 impl KeyLayout {
@@ -74,7 +79,13 @@ impl KeyLayout {
     /// root first.
     pub fn new(levels: Vec<Level>) -> KeyLayout {
         assert!(!levels.is_empty(), "a table is on its own path");
-        KeyLayout { prefix: Prefix::MAIN, levels, types: Vec::new(), precise: Vec::new() }
+        KeyLayout {
+            prefix: Prefix::MAIN,
+            levels,
+            types: Vec::new(),
+            precise: Vec::new(),
+            has_nulls_last: false,
+        }
     }
 
     /// Returns the same layout with the given key part types. NUMERIC and UUID parts can be decoded
@@ -87,6 +98,16 @@ impl KeyLayout {
     /// Returns the same layout, in which the parts at these positions have nanoseconds.
     pub(crate) fn with_nanos(self, precise: Vec<usize>) -> KeyLayout {
         KeyLayout { precise, ..self }
+    }
+
+    /// Returns the same layout, in which NULL has the tag of the opposite direction if `is_last`.
+    pub(crate) fn with_nulls_last(self, is_last: bool) -> KeyLayout {
+        KeyLayout { has_nulls_last: is_last, ..self }
+    }
+
+    /// Whether NULL sorts after all values of an ascending part, and before those of a `DESC` one.
+    pub fn has_nulls_last(&self) -> bool {
+        self.has_nulls_last
     }
 
     /// Whether the part at `index` has nanoseconds.
@@ -103,6 +124,7 @@ impl KeyLayout {
             Value::Timestamp(at) if self.has_nanos(index) => {
                 encode_time(key, at.micros, at.nanos, desc)
             }
+            Value::Null => encode_part(key, value, desc != self.has_nulls_last),
             _ => encode_part(key, value, desc),
         }
     }
@@ -346,7 +368,10 @@ pub fn encode_part(key: &mut Vec<u8>, value: &Value, desc: bool) {
             key.push(TAG_16_BYTES);
             key.extend_from_slice(bytes);
         }
-        Value::Json(_) | Value::Array(_) | Value::Interval(_) | Value::Struct(_) => {
+        Value::Time(micros) => return encode_part(key, &Value::Int64(*micros), desc),
+        Value::Interval(span) => return encode_part(key, &Value::Numeric(span.length()), desc),
+        Value::Decimal(number) => return encode_part(key, &Value::Bytes(number.key()), desc),
+        Value::Json(_) | Value::Array(_) | Value::Struct(_) => {
             unreachable!("the catalog refuses such keys")
         }
     }
@@ -369,7 +394,12 @@ pub fn decode_part(part: &[u8]) -> Option<Value> {
 
 /// Decodes a key part whose column has the type `data_type`.
 pub fn decode_part_as(part: &[u8], data_type: &Type) -> Option<Value> {
-    decode(part, Some(data_type))
+    Some(match (decode(part, Some(data_type))?, data_type) {
+        (Value::Int64(micros), Type::Time) => Value::Time(micros),
+        (Value::Numeric(nanos), Type::Interval) => Value::Interval(Interval::of_length(nanos)?),
+        (Value::Bytes(key), Type::Decimal) => Decimal::from_key(&key)?.into(),
+        (value, _) => value,
+    })
 }
 
 /// Returns the content of a STRING or BYTES part without copying it. Returns `None` if the content
@@ -408,7 +438,7 @@ fn decode_body(tag: u8, body: &[u8], data_type: Option<&Type>) -> Option<Value> 
         }
         TAG_FLOAT32 => Value::Float32(float32_of(u32::from_be_bytes(body.try_into().ok()?))),
         TAG_16_BYTES => match data_type? {
-            Type::Numeric => {
+            Type::Numeric | Type::Interval => {
                 Value::Numeric((u128::from_be_bytes(body.try_into().ok()?) ^ (1 << 127)) as i128)
             }
             Type::Uuid => Value::Uuid(body.try_into().ok()?),

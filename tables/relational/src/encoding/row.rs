@@ -14,8 +14,7 @@
 //! reader skip values in dropped columns even if it does not know their type. An array is encoded
 //! as a varint count, followed by each element's tag and value.
 
-use crate::value::Timestamp;
-use crate::value::Value;
+use crate::value::{Decimal, Interval, Timestamp, Value};
 use crate::{Error, ErrorKind, Result};
 
 const VERSION: u8 = 1;
@@ -38,6 +37,10 @@ const TAG_UUID: u8 = 12;
 const TAG_ARRAY: u8 = 13;
 /// Microseconds, and nanoseconds from 1 to 999 (level 5).
 const TAG_NANOS: u8 = 14;
+/// This tag and the next two need level 6.
+const TAG_DECIMAL: u8 = 15;
+const TAG_TIME: u8 = 16;
+const TAG_INTERVAL: u8 = 17;
 
 /// Encodes columns, which must be sorted by id. The caller must omit any column whose value equals
 /// what readers assume for a missing column.
@@ -113,7 +116,9 @@ fn write_value(bytes: &mut Vec<u8>, value: &Value) -> Result<()> {
             }
             write_text(bytes, TAG_ARRAY, &array)?;
         }
-        Value::Interval(_) => return Err(Error::type_error("a column cannot contain an INTERVAL")),
+        Value::Decimal(number) => write_text(bytes, TAG_DECIMAL, &number.encode())?,
+        Value::Time(micros) => write_text(bytes, TAG_TIME, &micros.to_le_bytes())?,
+        Value::Interval(interval) => write_text(bytes, TAG_INTERVAL, &interval.encode())?,
         Value::Struct(_) => return Err(Error::type_error("a column cannot contain a STRUCT")),
     }
     Ok(())
@@ -159,6 +164,12 @@ pub enum Cell<'r> {
     Json(&'r str),
     /// See [`Value::Uuid`].
     Uuid([u8; 16]),
+    /// The stored form of a [`Value::Decimal`].
+    Decimal(&'r [u8]),
+    /// See [`Value::Time`].
+    Time(i64),
+    /// The stored form of a [`Value::Interval`].
+    Interval(&'r [u8]),
     /// See [`Value::Array`].
     Array(Elements<'r>),
 }
@@ -179,6 +190,9 @@ impl Cell<'_> {
             Cell::Numeric(units) => Value::Numeric(units),
             Cell::Json(text) => Value::Json(text.to_owned()),
             Cell::Uuid(bytes) => Value::Uuid(bytes),
+            Cell::Decimal(bytes) => Decimal::decode(bytes).into(),
+            Cell::Time(micros) => Value::Time(micros),
+            Cell::Interval(bytes) => Interval::decode(bytes).map_or(Value::Null, Value::Interval),
             Cell::Array(elements) => Value::Array(elements.iter().map(Cell::to_value).collect()),
         }
     }
@@ -376,6 +390,11 @@ impl<'r> Cells<'r> {
             TAG_JSON => Cell::Json(std::str::from_utf8(self.take_text()?).ok()?),
             TAG_UUID => Cell::Uuid(self.take_text()?.try_into().ok()?),
             TAG_NANOS => Cell::Timestamp(i64::from_le_bytes(*self.take_text()?.first_chunk()?)),
+            TAG_DECIMAL => Cell::Decimal(self.take_text()?),
+            TAG_TIME => Cell::Time(i64::from_le_bytes(self.take_text()?.try_into().ok()?)),
+            TAG_INTERVAL => {
+                Cell::Interval(self.take_text().filter(|bytes| Interval::decode(bytes).is_some())?)
+            }
             TAG_ARRAY => return None,
             // A value with an unknown tag belongs to a dropped column. If the table still had the
             // column, this program would have rejected the table.

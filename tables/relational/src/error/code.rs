@@ -136,7 +136,7 @@ pub enum GrpcCode {
     Unavailable = 14,
 }
 
-/// A row of the table. Another protocol gets another field, such as PostgreSQL's SQLSTATE.
+/// A row of the table.
 struct Row {
     kind: ErrorKind,
     /// The status for each [`Request`], as Google's emulator chooses it.

@@ -2,8 +2,10 @@
 //! has to read its message.
 
 mod code;
+mod state;
 
 pub use code::{Code, GrpcCode, Request};
+pub use state::SqlState;
 
 use std::fmt;
 use txn::client::Retryable;
@@ -104,6 +106,9 @@ struct Details {
     constraint: Option<String>,
     object: Option<(&'static str, String)>,
     subject: Option<Subject>,
+    state: Option<SqlState>,
+    /// The values of the key that a row violates.
+    key: Option<String>,
 }
 
 /// What an error is about, where the Cloud Spanner API has a text of its own for it.
@@ -214,6 +219,8 @@ impl Error {
             constraint: None,
             object: None,
             subject: None,
+            state: None,
+            key: None,
         }))
     }
 
@@ -272,6 +279,30 @@ impl Error {
         self
     }
 
+    /// Gives the error a more exact SQLSTATE than its code has.
+    #[must_use]
+    pub fn with_state(mut self, state: SqlState) -> Error {
+        self.0.state = Some(state);
+        self
+    }
+
+    /// The SQLSTATE.
+    pub fn state(&self) -> SqlState {
+        self.0.state.unwrap_or_else(|| self.0.code.into())
+    }
+
+    /// Sets the values of the key that a row violates, as in `(UA, 1545)`.
+    #[must_use]
+    pub fn with_key(mut self, values: String) -> Error {
+        self.0.key = Some(values);
+        self
+    }
+
+    /// See [`with_key`](Self::with_key).
+    pub fn key(&self) -> Option<&str> {
+        self.0.key.as_deref()
+    }
+
     /// Replaces the hint.
     #[must_use]
     pub fn with_hint(mut self, hint: impl Into<String>) -> Error {
@@ -299,6 +330,7 @@ impl Error {
         self.0.message = message;
         self.0.hint = None;
         self.0.subject = None;
+        self.0.key = None;
         self
     }
 

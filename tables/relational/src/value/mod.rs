@@ -10,9 +10,13 @@
 //! | [`numeric`] | NUMERIC: decimal arithmetic |
 //! | [`precision`] | the declared digits of numbers and timestamps |
 //! | [`json`] | JSON documents |
+//! | [`declared`], [`decimal`], [`jsonb`] | the types of PostgreSQL |
 
+mod decimal;
+mod declared;
 mod interval;
 pub mod json;
+mod jsonb;
 pub mod numeric;
 mod precision;
 mod structs;
@@ -24,7 +28,10 @@ mod values;
 #[cfg(test)]
 pub(crate) mod tests;
 
+pub use decimal::{Decimal, Rounding};
+pub use declared::{BaseType, Declared, EPOCH_MICROS, Modifier, NAME_BYTES_MAX};
 pub use interval::Interval;
+pub use jsonb::{Jsonb, Raw as RawJson};
 pub use precision::Precision;
 pub use structs::{Field, Struct};
 pub use text::{timestamp_from_text, timestamp_text, unescape_bytes};

@@ -17,12 +17,14 @@ pub struct Field {
     /// The full protocol buffer type name, if a query returns a table column of that type
     /// unchanged.
     pub proto: Option<String>,
+    /// Its type in PostgreSQL's dialect, if `data_type` does not imply it.
+    pub declared: Option<super::Declared>,
 }
 
 impl Field {
     /// Creates a field of a type other than STRUCT and ARRAY of STRUCT.
     pub fn new(name: impl Into<String>, data_type: Type) -> Field {
-        Field { name: name.into(), data_type, fields: Arc::new([]), proto: None }
+        Field { name: name.into(), data_type, fields: Arc::new([]), proto: None, declared: None }
     }
 }
 

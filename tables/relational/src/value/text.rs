@@ -69,6 +69,12 @@ impl fmt::Display for Value {
             Value::Interval(interval) => interval.fmt(f),
             Value::Float32(value) => write_float(f, &format!("{value:?}")),
             Value::Numeric(units) => f.write_str(&numeric::text(*units)),
+            Value::Decimal(number) => number.fmt(f),
+            Value::Time(micros) => {
+                let (seconds, fraction) = (micros / 1_000_000, micros % 1_000_000);
+                write!(f, "{:02}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60)?;
+                f.write_str(format!(".{fraction:06}").trim_end_matches('0').trim_end_matches('.'))
+            }
             Value::Json(text) => f.write_str(text),
             Value::Uuid(bytes) => write!(f, "{}", Uuid::from_bytes(*bytes)),
             Value::Array(_) | Value::Struct(_) => write_json(f, self),
@@ -320,6 +326,14 @@ fn parse_element(json: Json, expected: &Type) -> Result<Value> {
     } else {
         Err(super::values::unreadable(&text, expected))
     }
+}
+
+/// Reads a time of day, such as `13:05:00.25`, as microseconds.
+pub(super) fn parse_time(text: &str) -> Option<i64> {
+    if text == "24:00:00" {
+        return Some(86_400_000_000);
+    }
+    (NaiveTime::parse_from_str(text, "%H:%M:%S%.f").ok()? - NaiveTime::MIN).num_microseconds()
 }
 
 /// Parses 32 hexadecimal digits. A single hyphen may appear between any two digits, which is more

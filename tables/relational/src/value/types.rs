@@ -32,8 +32,12 @@ pub enum Type {
     Uuid,
     /// A list of values of one type, which may include NULLs.
     Array(Element),
-    /// A length of time. No column has this type.
+    /// A length of time. Only columns of PostgreSQL's dialect have this type and the next two.
     Interval,
+    /// A decimal number of any size, with its scale.
+    Decimal,
+    /// A time of day, in microseconds.
+    Time,
     /// The tokens of a text, for search. Its values are `Value::Bytes`, and no result has them.
     TokenList,
     /// Values with named fields ([`Struct`](super::Struct)). No column has this type.
@@ -67,6 +71,10 @@ pub enum Element {
     Uuid,
     /// See [`Type::Interval`].
     Interval,
+    /// See [`Type::Decimal`].
+    Decimal,
+    /// See [`Type::Time`].
+    Time,
     /// See [`Type::TokenList`].
     TokenList,
     /// See [`Type::Struct`].
@@ -88,6 +96,8 @@ impl From<Element> for Type {
             Element::Json => Type::Json,
             Element::Uuid => Type::Uuid,
             Element::Interval => Type::Interval,
+            Element::Decimal => Type::Decimal,
+            Element::Time => Type::Time,
             Element::TokenList => Type::TokenList,
             Element::Struct => Type::Struct,
         }
@@ -118,6 +128,8 @@ impl Type {
             Type::Json => Element::Json,
             Type::Uuid => Element::Uuid,
             Type::Interval => Element::Interval,
+            Type::Decimal => Element::Decimal,
+            Type::Time => Element::Time,
             Type::TokenList => Element::TokenList,
             Type::Struct => Element::Struct,
             Type::Array(_) => return None,
@@ -160,6 +172,7 @@ impl Type {
             | Type::Array(_)
             | Type::Struct => 3,
             Type::Interval | Type::TokenList => 5,
+            Type::Decimal | Type::Time => 6,
         }
     }
 }
@@ -209,10 +222,16 @@ pub(crate) mod type_text {
     }
 
     pub fn deserialize<'d, D: Deserializer<'d>>(from: D) -> Result<Type, D::Error> {
-        // No column has these types, but a program can ask for such a column.
+        // `FromStr` reads only the types of GoogleSQL's columns.
         match &String::deserialize(from)?[..] {
             "STRUCT" => Ok(Type::Struct),
             "ARRAY<STRUCT>" => Ok(Type::Array(super::Element::Struct)),
+            "DECIMAL" => Ok(Type::Decimal),
+            "ARRAY<DECIMAL>" => Ok(Type::Array(super::Element::Decimal)),
+            "TIME" => Ok(Type::Time),
+            "ARRAY<TIME>" => Ok(Type::Array(super::Element::Time)),
+            "INTERVAL" => Ok(Type::Interval),
+            "ARRAY<INTERVAL>" => Ok(Type::Array(super::Element::Interval)),
             text => text.parse().map_err(D::Error::custom),
         }
     }
@@ -236,6 +255,8 @@ impl fmt::Display for Type {
             Type::Uuid => f.write_str("UUID"),
             Type::Array(element) => write!(f, "ARRAY<{}>", Type::from(*element)),
             Type::Interval => f.write_str("INTERVAL"),
+            Type::Decimal => f.write_str("DECIMAL"),
+            Type::Time => f.write_str("TIME"),
             Type::TokenList => f.write_str("TOKENLIST"),
             Type::Struct => f.write_str("STRUCT"),
         }

@@ -3,11 +3,14 @@
 use super::json::{Json, Numbers};
 use super::numeric::{self, Digits};
 use super::structs::Struct;
-use super::text::{parse_array, parse_bytes, parse_date, parse_float, parse_timestamp, parse_uuid};
+use super::text::{
+    parse_array, parse_bytes, parse_date, parse_float, parse_time, parse_timestamp, parse_uuid,
+};
 use super::types::{Element, Type, kind_name};
-use super::{Interval, Timestamp};
+use super::{Decimal, Interval, Timestamp};
 use crate::error::{Code, Error, Result};
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// A column value.
 ///
@@ -40,8 +43,12 @@ pub enum Value {
     Uuid([u8; 16]),
     /// The array elements. They all have the same non-ARRAY type, or are NULL.
     Array(Vec<Value>),
-    /// See [`Type::Interval`]. Such values are never stored.
+    /// See [`Type::Interval`].
     Interval(Interval),
+    /// See [`Type::Decimal`].
+    Decimal(Arc<Decimal>),
+    /// Microseconds since midnight, up to 24 hours.
+    Time(i64),
     /// See [`Type::Struct`]. Such values are never stored.
     #[serde(skip)]
     Struct(Box<Struct>),
@@ -71,6 +78,8 @@ impl PartialEq for Value {
             (Value::Uuid(a), Value::Uuid(b)) => a == b,
             (Value::Array(a), Value::Array(b)) => a == b,
             (Value::Interval(a), Value::Interval(b)) => a == b,
+            (Value::Decimal(a), Value::Decimal(b)) => a == b,
+            (Value::Time(a), Value::Time(b)) => a == b,
             (Value::Struct(a), Value::Struct(b)) => a == b,
             _ => false,
         }
@@ -130,6 +139,8 @@ impl Value {
                 Type::Array(element.unwrap_or(Element::Int64))
             }
             Value::Interval(_) => Type::Interval,
+            Value::Decimal(_) => Type::Decimal,
+            Value::Time(_) => Type::Time,
             Value::Struct(_) => Type::Struct,
         })
     }
@@ -176,13 +187,16 @@ impl Value {
                     refuse().with_hint("write an array as JSON: [1,2] or [\"a\",null]")
                 })??)
             }
+            Type::Decimal => Decimal::parse(text)?.into(),
+            Type::Time => Value::Time(parse_time(text).ok_or_else(refuse)?),
             Type::Interval | Type::Struct => return Err(refuse()),
         };
         value.check_length(expected)?;
         Ok(value)
     }
 
-    /// Like [`parse`](Self::parse), but a TIMESTAMP may have nine digits after the point.
+    /// Like [`parse`](Self::parse), but a TIMESTAMP may have nine digits after the point, and an
+    /// INTERVAL is read too.
     ///
     /// # Errors
     /// The text is no value of the type.
@@ -193,6 +207,7 @@ impl Value {
                     parse_timestamp(text).ok_or_else(|| unreadable(text, expected))?;
                 Ok(Value::Timestamp(Timestamp { micros, nanos }))
             }
+            Type::Interval => Interval::parse(text).map(Value::Interval),
             Type::Array(Element::Timestamp) => {
                 Value::parse(text, &Type::Array(Element::String(None)))?.read_times()
             }
@@ -226,9 +241,15 @@ impl Value {
             (Value::Interval(interval), Type::String(_)) => Value::String(interval.to_string()),
             (Value::Float32(float), Type::Float64) => Value::Float64(float.into()),
             (Value::Numeric(units), Type::Float64) => Value::Float64(numeric::to_float(units)),
-            (Value::String(text), Type::Date | Type::Timestamp | Type::Uuid) => {
-                Value::parse(&text, expected)?
+            (Value::Int64(int), Type::Decimal) => Decimal::from(i128::from(int)).into(),
+            (Value::Numeric(units), Type::Decimal) => {
+                Value::parse(&numeric::text(units), expected)?
             }
+            (Value::String(text), Type::Interval) => Value::parse_exact(&text, expected)?,
+            (
+                Value::String(text),
+                Type::Date | Type::Timestamp | Type::Uuid | Type::Decimal | Type::Time,
+            ) => Value::parse(&text, expected)?,
             (Value::Array(elements), Type::Array(element)) => {
                 let element = Type::from(*element);
                 let elements = elements.into_iter().map(|value| value.coerce(&element));
@@ -310,7 +331,7 @@ macro_rules! value_from {
     )*};
 }
 
-value_from!(bool => Bool, i64 => Int64, i32 => Int64, f64 => Float64, f32 => Float32, &str => String, String => String, Vec<u8> => Bytes, Timestamp => Timestamp);
+value_from!(bool => Bool, i64 => Int64, i32 => Int64, f64 => Float64, f32 => Float32, &str => String, String => String, Vec<u8> => Bytes, Timestamp => Timestamp, Decimal => Decimal);
 
 impl From<truetime::Timestamp> for Value {
     fn from(at: truetime::Timestamp) -> Value {

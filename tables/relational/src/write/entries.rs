@@ -205,5 +205,5 @@ fn duplicate(entry: &Entry, key: &[u8], mut rows: [&Key; 2]) -> Error {
             table.key_text(&values),
             index.name()
         ),
-    ).with_table(table.name()).with_constraint(index.name())
+    ).with_table(table.name()).with_constraint(index.name()).with_key(table.key_text(&values))
 }

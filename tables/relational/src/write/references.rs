@@ -129,6 +129,22 @@ impl References {
         Ok(())
     }
 
+    /// Records that a row leaves its key, and will come back as `new` under another one.
+    pub fn leave(
+        &mut self,
+        catalog: &Catalog,
+        table: &Arc<Table>,
+        row: &Key,
+        old: &[Value],
+        new: &[Value],
+    ) -> Result<()> {
+        self.change(catalog, table, row, Some(old), Some(new))?;
+        for constraint in &table.definition().foreign_keys {
+            self.needed.remove(&(constraint.id, row.clone()));
+        }
+        Ok(())
+    }
+
     fn release(&mut self, id: (u32, Key), gone: Released) {
         self.released.remove(&id);
         self.cascading.remove(&id);
@@ -372,7 +388,7 @@ fn unknown(from: &Table, constraint: usize, key: &[Value], values: &[Value]) -> 
             from.name(),
             constraint.name
         ),
-    ).with_table(from.name()).with_constraint(&constraint.name).with_subject(Subject::Referenced)
+    ).with_table(from.name()).with_constraint(&constraint.name).with_subject(Subject::Referenced).with_key(values)
 }
 
 fn in_use(gone: &Released, row: &[Value]) -> Error {
@@ -388,7 +404,7 @@ fn in_use(gone: &Released, row: &[Value]) -> Error {
             from.name(),
             constraint.name
         ),
-    ).with_table(from.name()).with_constraint(&constraint.name);
+    ).with_table(from.name()).with_constraint(&constraint.name).with_key(key);
     if gone.is_deleted && constraint.on_delete == OnDelete::Cascade {
         return error.with_hint("the foreign key cascades once the stored rows are checked");
     }

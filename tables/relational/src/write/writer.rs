@@ -3,6 +3,7 @@
 mod checks;
 mod conflicts;
 mod keys;
+mod moves;
 mod shared_keys;
 mod sorted;
 
@@ -62,6 +63,8 @@ pub struct Writer<'t> {
     /// For each written row, whether it replaced an existing row. `None` if the caller does not
     /// need to know.
     updates: Option<Vec<bool>>,
+    /// The positions of the proposed rows that `insert_or_find` has found stored.
+    conflicts: Vec<usize>,
     /// The newest caller-supplied timestamp in any column that accepts the commit timestamp.
     newest: Timestamp,
     /// The rows that may break a `CHECK` constraint, or `None` if such a row fails at once.
@@ -87,6 +90,7 @@ impl<'t> Writer<'t> {
             references,
             written,
             updates: None,
+            conflicts: Vec::new(),
             newest,
             suspects: None,
             inserted_keys: None,
@@ -113,6 +117,11 @@ impl<'t> Writer<'t> {
     /// Takes the results of [`record_updates`](Self::record_updates), in write order.
     pub fn take_updates(&mut self) -> Vec<bool> {
         self.updates.take().unwrap_or_default()
+    }
+
+    /// Returns the position of each conflict of [`insert_or_find`](Self::insert_or_find) among its rows.
+    pub fn take_conflicts(&mut self) -> Vec<usize> {
+        std::mem::take(&mut self.conflicts)
     }
 
     /// Makes [`insert`](Self::insert) refuse a key that it has got before, as Cloud Spanner does.
@@ -475,6 +484,23 @@ impl<'t> Writer<'t> {
         rows: Vec<(Row, Row)>,
     ) -> Result<()> {
         self.check_update(table, set)?;
+        let (old, new) = self.updated(table, set, rows)?;
+        for (old, new) in old.iter().zip(&new) {
+            let key = table.encode_key(old)?;
+            check_kept(table, self.rules(table)?, &key, new)?;
+            capture::note(self.txn, table, &key, Some(old), Some(new), set);
+            self.put(table, key, Some(old), new)?;
+        }
+        Ok(())
+    }
+
+    /// Completes and checks the new rows of an update. Returns the old rows and the new ones.
+    fn updated(
+        &mut self,
+        table: &Arc<Table>,
+        set: &[usize],
+        rows: Vec<(Row, Row)>,
+    ) -> Result<(Vec<Row>, Vec<Row>)> {
         check_given(table, set)?;
         let rules = self.rules(table)?;
         let (old, mut new): (Vec<Row>, Vec<Row>) = rows.into_iter().unzip();
@@ -486,13 +512,7 @@ impl<'t> Writer<'t> {
         }
         generate(table, rules, &mut new).map_err(|error| self.catalog.conceal_in(table, error))?;
         self.check_rows(table, &new)?;
-        for (old, new) in old.iter().zip(&new) {
-            let key = table.encode_key(old)?;
-            check_kept(table, rules, &key, new)?;
-            capture::note(self.txn, table, &key, Some(old), Some(new), set);
-            self.put(table, key, Some(old), new)?;
-        }
-        Ok(())
+        Ok((old, new))
     }
 
     /// Computes the values of a new column for rows that the transaction has read under exclusive
@@ -694,7 +714,10 @@ fn check_distinct(table: &Table, rows: &[Keyed]) -> Result<()> {
 fn changed_twice(table: &Table, row: &Row) -> Error {
     let key = table.key_text(&table.key_values(row));
     let message = format!("cannot affect a row second time for key {key}");
-    Error::new(Code::NotAllowed, message).with_table(table.name()).with_hint("give each key once")
+    Error::new(Code::NotAllowed, message)
+        .with_state(crate::error::SqlState::CardinalityViolation)
+        .with_table(table.name())
+        .with_hint("give each key once")
 }
 
 /// Rejects explicit values for generated columns.
@@ -705,7 +728,9 @@ fn check_given(table: &Table, columns: &[usize]) -> Result<()> {
     let table = table.name();
     let message =
         format!("column `{column}` of table `{table}` is generated and cannot be written");
-    Err(Error::new(ErrorKind::Schema, message).with_hint("leave the column out"))
+    Err(Error::schema(message)
+        .with_state(crate::error::SqlState::GeneratedAlways)
+        .with_hint("leave the column out"))
 }
 
 /// Checks the values of a row's non-generated columns. If a job has not filled a new column of the
@@ -733,6 +758,7 @@ fn exists(table: &Table, row: &Row) -> Error {
     let message =
         format!("row {} already exists in table `{}`", table.key_text(&key), table.name());
     let error = Error::new(ErrorKind::AlreadyExists, message).with_table(table.name());
+    let error = error.with_key(table.key_text(&key));
     error.with_subject(Subject::Key(Vec::from_iter(key.iter().map(Value::typed_text)).join(", ")))
 }
 

@@ -53,7 +53,7 @@ impl<'r> FromLive<Live<'r>> for Cell<'r> {
         match live {
             Live::Null => Cell::Null,
             Live::Bool(value) => Cell::Bool(value),
-            Live::Int64(value) => Cell::Int64(value),
+            Live::Int64(value) | Live::Time(value) => Cell::Int64(value),
             Live::Float64(value) => Cell::Float64(value),
             Live::Date(value) => Cell::Date(value),
             Live::Timestamp(value) => Cell::Timestamp(value),
@@ -61,7 +61,7 @@ impl<'r> FromLive<Live<'r>> for Cell<'r> {
             Live::Numeric(value) => Cell::Numeric(value),
             Live::Uuid(value) => Cell::Uuid(value),
             Live::String(value) => Cell::String(value),
-            Live::Bytes(value) => Cell::Bytes(value),
+            Live::Bytes(value) | Live::Decimal(value) | Live::Interval(value) => Cell::Bytes(value),
             Live::Json(value) => Cell::Json(value),
             Live::Array(elements) => Cell::Array(Elements(elements)),
         }

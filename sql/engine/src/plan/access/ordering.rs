@@ -24,7 +24,11 @@ impl Planner {
             return (Sorted::default(), false);
         }
         let forward = forward_order(scan, path, predicates);
-        let reverse = |key: &SortKey| SortKey::new(key.column, !key.is_descending);
+        let reverse = |key: &SortKey| SortKey {
+            is_descending: !key.is_descending,
+            has_nulls_first: !key.has_nulls_first,
+            ..*key
+        };
         let keys = forward.keys.iter().map(reverse).collect();
         let backward = Sorted { keys, ..forward.clone() };
         if backward.prefix_of(goal.order) > forward.prefix_of(goal.order) {
@@ -52,7 +56,9 @@ fn forward_order(scan: &Scan, path: &Path, predicates: &[&Expr]) -> Sorted {
             sorted.never_null.push(*column);
         }
         if !sorted.fixed.contains(column) {
-            sorted.keys.push(SortKey::new(*column, path.layout().is_desc(part)));
+            let key = SortKey::new(*column, path.layout().is_desc(part));
+            let has_nulls_first = key.has_nulls_first != path.layout().has_nulls_last();
+            sorted.keys.push(SortKey { has_nulls_first, ..key });
         }
     }
     sorted

@@ -7,6 +7,7 @@ use crate::tree::{WindowCall, WindowFunction};
 use scalar::Datum;
 use std::ops::Range;
 use tables::Result;
+use tables::postgres::SqlState;
 use tables::{Error, ErrorKind};
 
 pub(super) struct Computation<'p> {
@@ -112,7 +113,12 @@ impl Operands<'_> {
             let what = if argument == 0 { "number of buckets" } else { "offset" };
             let name = self.call.function.name();
             let message = format!("the {what} of {name} must be at least {least}, not {value}");
-            Error::new(ErrorKind::OutOfRange, message)
+            let state = match self.call.function {
+                _ if value.is_null() || least == 0 => SqlState::FeatureNotSupported,
+                WindowFunction::Ntile => SqlState::InvalidArgumentForNtile,
+                _ => SqlState::InvalidArgumentForNthValue,
+            };
+            Error::new(ErrorKind::OutOfRange, message).with_state(state)
         })
     }
 }

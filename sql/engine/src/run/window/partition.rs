@@ -8,7 +8,7 @@ use scalar::order::compare;
 use std::cmp::Ordering::{self, Greater, Less};
 use std::ops::Range;
 use tables::Result;
-use tables::{Error, ErrorKind};
+use tables::postgres::SqlState;
 
 /// The memory for a row besides its values, in bytes.
 pub(super) const ROW_BYTES: usize = 32;
@@ -127,6 +127,7 @@ impl<'p> Partition<'p> {
             Datum::Int64(int) => *int >= 0,
             Datum::Float64(float) => *float >= 0.0,
             Datum::Numeric(units) => *units >= 0,
+            Datum::Decimal(number) => number.parts().is_some() && number.compare(&0.into()).is_ge(),
             Datum::Interval(_) => compare(value, &Datum::Interval(Default::default())).is_ge(),
             _ => false,
         };
@@ -134,6 +135,11 @@ impl<'p> Partition<'p> {
             return Ok(value);
         }
         let message = format!("the bound of a window frame must be 0 or more, but is {value}");
-        Err(Error::new(ErrorKind::OutOfRange, message))
+        let state = if value.is_null() {
+            SqlState::NullValueNotAllowed
+        } else {
+            SqlState::InvalidPrecedingOrFollowingSize
+        };
+        Err(state.error(message))
     }
 }

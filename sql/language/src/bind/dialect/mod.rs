@@ -1,8 +1,11 @@
 //! What a dialect decides (G5). Scopes, joins, grouping, windows and privileges are the binder's.
 
 mod googlesql;
+mod postgres;
 
 pub(super) use googlesql::GoogleSql;
+pub(super) use postgres::Postgres;
+pub use postgres::deparsed;
 
 use super::aggregate::Written;
 use super::from::Source;
@@ -23,21 +26,46 @@ pub(super) struct RangeBound {
     pub distance: Expr,
 }
 
+/// Where the clauses of the dialects differ.
+#[derive(Clone, Copy)]
+pub(super) struct Rules {
+    /// Whether expressions after the select list see its aliases. Otherwise only a whole key of
+    /// `ORDER BY` or `GROUP BY` can name an item.
+    pub has_visible_aliases: bool,
+    /// Whether grouping follows the standard: `HAVING` alone makes one group, a grouped primary key
+    /// supplies its table's columns, and an aggregate belongs to the query whose columns it uses.
+    pub has_standard_groups: bool,
+    /// Whether `FROM` follows the standard: no two tables have one name, an alias may list only the
+    /// first columns, and a select list may be empty.
+    pub has_standard_tables: bool,
+}
+
 pub(super) trait Dialect: Sync {
+    fn rules(&self) -> Rules;
+
+    /// The name under which the catalog has a table, a view or a system table.
+    fn table_name(&self, binder: &Binder<'_>, written: &str) -> Result<String>;
+
+    /// Converts a column or a parameter to a type that the dialect has.
+    fn imported(&self, value: Expr) -> Expr;
+
+    /// A value that the engine sorts as the dialect sorts the key.
+    fn sortable(&self, key: Expr) -> Expr;
+
     /// Binds an operator, a call, a literal or a name.
     fn expr(&self, binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Operand>;
 
     /// Converts an operand to a truth value. `place` names its clause or operator.
-    fn condition(&self, binder: &Binder<'_>, operand: Operand, place: &str) -> Result<Expr>;
+    fn condition(&self, binder: &mut Binder<'_>, operand: Operand, place: &str) -> Result<Expr>;
 
     /// Whether an implicit conversion exists.
     fn converts(&self, operand: &Operand, to: &Type) -> bool;
 
     /// Applies an implicit conversion.
-    fn convert(&self, binder: &Binder<'_>, operand: Operand, to: &Type) -> Result<Expr>;
+    fn convert(&self, binder: &mut Binder<'_>, operand: Operand, to: &Type) -> Result<Expr>;
 
     /// Converts operands to their common type.
-    fn unify(&self, binder: &Binder<'_>, operands: Vec<Operand>) -> Result<Vec<Expr>>;
+    fn unify(&self, binder: &mut Binder<'_>, operands: Vec<Operand>) -> Result<Vec<Expr>>;
 
     /// The type of the column at `index` of a set operation or of `VALUES`.
     fn column_type(&self, operands: &[Operand], index: usize, place: &str) -> Result<Type>;
@@ -96,6 +124,9 @@ pub(super) trait Dialect: Sync {
 
     /// Checks and completes the result of the outermost query.
     fn result(&self, binder: &mut Binder<'_>, relation: Relation) -> Result<Relation>;
+
+    /// Converts a value that a client receives.
+    fn returned(&self, binder: &mut Binder<'_>, value: Operand) -> Result<Operand>;
 
     /// Binds the new value of a column.
     fn new_value(

@@ -86,7 +86,7 @@ impl Binder<'_> {
     fn places(&self, source: &Source, names: &[&Ident]) -> Result<Vec<usize>> {
         let mut places = Vec::new();
         for name in names {
-            meaning(source.names.iter().filter(|named| named.is_listed()), name)?;
+            meaning(source.names.iter().filter(|named| named.is_listed()), name, self.case())?;
             let place = self.place(source, name)?;
             if places.contains(&place) {
                 let message = format!("column `{}` is named twice", name.value);

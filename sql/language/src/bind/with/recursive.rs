@@ -18,7 +18,8 @@ impl Binder<'_> {
             let message = format!("recursive query `{name}` needs a start that does not name it");
             return Err(Error::syntax(message).with_hint("write start UNION ALL step"));
         }
-        let mut start = self.union_of(&starts)?.with_names(&definition.alias)?;
+        let mut start =
+            self.union_of(&starts)?.with_names(&definition.alias, self.dialect.rules())?;
         for output in &mut start.outputs {
             output.flexible = None;
             if is_distinct {

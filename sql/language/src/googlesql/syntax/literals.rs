@@ -155,6 +155,7 @@ mod tests {
     /// Computes a literal as `INSERT` does for a column of the type `of`.
     fn read(literal: &str, of: Type) -> Value {
         let environment = Environment {
+            postgres: None,
             catalog: &Catalog::default(),
             zone: None,
             parameters: &Parameters::default(),

@@ -270,7 +270,12 @@ fn required(of: &[Datum], first: i64) -> Result<Datum> {
 fn size(of: &Datum) -> usize {
     match of {
         Datum::Bool(_) | Datum::Date(_) | Datum::Float32(_) => 4,
-        Datum::Null | Datum::Int64(_) | Datum::Float64(_) | Datum::Timestamp(_) => 8,
+        Datum::Null
+        | Datum::Int64(_)
+        | Datum::Float64(_)
+        | Datum::Timestamp(_)
+        | Datum::Time(_) => 8,
+        Datum::Decimal(number) => 8 + number.size(),
         Datum::Numeric(_) | Datum::Uuid(_) | Datum::Interval(_) => 16,
         Datum::String(text) | Datum::Json(text) => 8 + text.len(),
         Datum::Bytes(bytes) => 8 + bytes.len(),

@@ -270,6 +270,7 @@ pub fn name(of: &Type) -> String {
         Type::Uuid => "FixedSizeBinary(16)",
         Type::Array(element) => return format!("List({})", name(element)),
         Type::Struct(_) => "Struct",
+        Type::Postgres(declared) => declared.base.facts().name,
     };
     name.to_owned()
 }

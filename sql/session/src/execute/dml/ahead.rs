@@ -1,9 +1,9 @@
 //! Reads the keys of a batch of statements before the first one runs (W10).
 
-use super::columns::{assigned, insert_columns};
+use super::Change;
+use super::columns::assigned;
 use super::search::Statement;
 use super::size::Written;
-use super::{Change, find};
 use crate::execute::transaction::Transaction;
 use crate::parser::dml::is_default;
 use crate::parser::{Ast, Dml, Insert, InsertSource};
@@ -47,8 +47,8 @@ impl Change<'_> {
     /// going to fail.
     async fn add_keys(&self, insert: &Insert, ahead: &mut Ahead<'_>) -> Option<()> {
         let InsertSource::Values(given) = &insert.source else { return Some(()) };
-        let table = find(self.catalog, &insert.table, Access::Insert(&[])).ok()?;
-        let columns = insert_columns(insert, table).ok()?;
+        let table = self.statement().find(&insert.table, Access::Insert(&[])).ok()?;
+        let columns = self.statement().insert_columns(insert, table).ok()?;
         let values = self.statement().inserted(insert, table, &columns).ok()?;
         let is_plain = self.parsed.conflict().is_none() && !given.iter().flatten().any(is_default);
         if !is_plain || !values.plan.can_run_ahead() {
@@ -63,13 +63,13 @@ impl Change<'_> {
         let search = match dml {
             Dml::Insert(_) => return None,
             Dml::Update(update) => {
-                let table = find(self.catalog, &update.table, Access::Update(&[])).ok()?;
+                let table = self.statement().find(&update.table, Access::Update(&[])).ok()?;
                 self.statement()
                     .updated(update, table, &assigned(self.parsed, update, table).ok()?)
                     .ok()?
             }
             Dml::Delete(delete) => {
-                let table = find(self.catalog, &delete.table, Access::Delete).ok()?;
+                let table = self.statement().find(&delete.table, Access::Delete).ok()?;
                 self.statement().deleted(delete, table).ok()?.0
             }
         };

@@ -3,12 +3,13 @@
 use super::short_name;
 use crate::parser::dml::is_default;
 use crate::parser::messages;
-use crate::parser::{Insert, Name, Update};
+use crate::parser::{Name, Update};
 use crate::query::parsed::Parsed;
 use sqlparser::ast::Expr;
 use std::borrow::Cow;
 use tables::Result;
-use tables::catalog::{Column, Path, Table, TableIndex};
+use tables::catalog::{Column, Numbering, Path, Table, TableIndex};
+use tables::postgres::SqlState;
 use tables::{Code, Error, ErrorKind};
 
 /// Returns the positions of the columns for which an `INSERT` has values. Without a column list,
@@ -16,9 +17,9 @@ use tables::{Code, Error, ErrorKind};
 ///
 /// # Errors
 /// `UnknownColumn` if a column does not exist or is listed twice.
-pub(crate) fn insert_columns(insert: &Insert, table: &Table) -> Result<Vec<usize>> {
-    let Some(names) = &insert.columns else {
-        let is_given = |c: &Column| !c.hidden && !c.filling && c.generated.is_none();
+pub(crate) fn insert_columns(names: Option<&[Name]>, table: &Table) -> Result<Vec<usize>> {
+    let Some(names) = names else {
+        let is_given = |c: &Column| is_listed(c) && c.generated.is_none();
         let columns = table.columns().iter().enumerate();
         return Ok(columns.filter(|(_, c)| is_given(c)).map(|(index, _)| index).collect());
     };
@@ -31,6 +32,28 @@ pub(crate) fn insert_columns(insert: &Insert, table: &Table) -> Result<Vec<usize
         columns.push(position);
     }
     Ok(columns)
+}
+
+/// Whether `SELECT *` returns the column.
+pub(crate) fn is_listed(column: &Column) -> bool {
+    !column.hidden && !column.filling
+}
+
+/// Refuses a value other than `DEFAULT` for a column with `GENERATED ALWAYS AS IDENTITY`.
+pub(super) fn check_settable(column: &Column) -> Result<()> {
+    if column.numbering != Some(Numbering::Always) {
+        return Ok(());
+    }
+    let message =
+        format!("column \"{}\" is an identity column defined as GENERATED ALWAYS", column.name);
+    Err(SqlState::GeneratedAlways
+        .error(message)
+        .with_hint("Write DEFAULT, or OVERRIDING SYSTEM VALUE in an INSERT."))
+}
+
+/// Whether a statement can change a column of the key. Only PostgreSQL's dialect can (G14).
+pub(super) fn is_fixed(table: &Table, position: usize) -> bool {
+    table.key_places()[position].is_some() && table.columns()[position].declared.is_none()
 }
 
 /// The columns of an `UPDATE`, by their positions.
@@ -63,15 +86,16 @@ fn positions<'s, 'u>(
     let mut assigned = Assigned { set: Vec::new(), values: Vec::new(), reset: Vec::new() };
     for (name, value) in set {
         let position = position_of(table, name)?;
-        if table.key_places()[position].is_some() {
+        if is_fixed(table, position) {
             return Err(key_is_fixed(name));
         }
         if assigned.set.contains(&position) || assigned.reset.contains(&position) {
-            return Err(twice(name));
+            return Err(twice(name).with_state(SqlState::SyntaxError));
         }
         if is_default(value) {
             assigned.reset.push(position);
         } else {
+            check_settable(&table.columns()[position])?;
             assigned.set.push(position);
             assigned.values.push(keep(value));
         }
@@ -93,13 +117,21 @@ pub(super) fn key_columns(table: &Table) -> Vec<usize> {
 }
 
 pub(super) fn position_of(table: &Table, name: &Name) -> Result<usize> {
-    table.column(&name.text).map_err(|error| error.at(name.position))
+    let position = table.column(&name.text).map_err(|error| error.at(name.position))?;
+    let column = &table.columns()[position];
+    if column.declared.is_some() && (column.name != name.text || column.hidden) {
+        return Err(Error::unknown_column(table.name(), &name.text).at(name.position));
+    }
+    Ok(position)
 }
 
 /// The error for a column that a statement names twice.
 pub(super) fn twice(name: &Name) -> Error {
     let message = format!("column `{}` is named twice", name.text);
-    Error::new(Code::AmbiguousColumn, message).with_column(&name.text).at(name.position)
+    Error::new(Code::AmbiguousColumn, message)
+        .with_state(SqlState::DuplicateColumn)
+        .with_column(&name.text)
+        .at(name.position)
 }
 
 /// The error for an attempt to update a primary key column.

@@ -3,9 +3,9 @@
 //! `DO UPDATE` expressions are evaluated over a *pair*: a combined row that has the stored row's
 //! columns, followed by the columns of the row that was not inserted.
 
-use super::columns::{key_is_fixed, position_of, twice};
+use super::columns::{is_fixed, key_is_fixed, position_of, twice};
 use super::search::Statement;
-use super::{Change, short_name};
+use super::{Change, short_name, store};
 use crate::parser::Name;
 use crate::parser::conflict::OnConflict;
 use crate::parser::dml::is_default;
@@ -19,6 +19,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::Result;
 use tables::catalog::Table;
+use tables::postgres::SqlState;
 use tables::write::Writer;
 use tables::{Error, Row, Type, Value};
 
@@ -53,6 +54,7 @@ impl Resolution {
         clause: &OnConflict,
     ) -> Result<Self> {
         let keys = match &clause.index {
+            Some(name) if table.definition().key_name.as_ref() == Some(&name.text) => vec![None],
             Some(name) => vec![Some(unique_index(table, name)?)],
             None => unique_keys(table, &clause.target)?,
         };
@@ -69,7 +71,10 @@ impl Resolution {
             if !seen.insert(position) {
                 return Err(twice(name));
             }
-            let source = match excluded_column(table, value) {
+            let has_same_type = |from: &usize| {
+                table.columns()[*from].declared == table.columns()[position].declared
+            };
+            let source = match excluded_column(table, value).filter(has_same_type) {
                 Some(from) => Source::Excluded(from),
                 None if is_default(value) => Source::Default,
                 None => {
@@ -83,11 +88,11 @@ impl Resolution {
                     )?)
                 }
             };
-            if table.key_places()[position].is_none() {
-                set.push((position, source));
-            } else if key.is_some() || !matches!(source, Source::Excluded(from) if from == position)
-            {
-                return Err(key_is_fixed(name));
+            let is_key = key.is_none() && table.key_places()[position].is_some();
+            match source {
+                Source::Excluded(from) if is_key && from == position => {}
+                _ if is_fixed(table, position) => return Err(key_is_fixed(name)),
+                source => set.push((position, source)),
             }
         }
         let filter = clause
@@ -114,8 +119,8 @@ impl Resolution {
         computed.chain(filter).collect()
     }
 
-    /// Writes the statement's rows, inserts before updates. Returns the number of inserted rows and
-    /// the number of updated rows.
+    /// Writes the statement's rows, inserts before updates. Returns for each written row its
+    /// position among the given ones.
     pub(super) async fn write(
         &self,
         change: &Change<'_>,
@@ -123,22 +128,29 @@ impl Resolution {
         table: &Arc<Table>,
         columns: &[usize],
         rows: Vec<Row>,
-    ) -> Result<(u64, usize)> {
+    ) -> Result<Vec<usize>> {
         let (key, set, filter) = match self {
             Resolution::Skip(keys) => {
-                return Ok((writer.insert_or_skip(table, columns, rows, keys).await?, 0));
+                return Ok((0..writer.insert_or_skip(table, columns, rows, keys).await? as usize)
+                    .collect());
             }
             Resolution::Update { key, set, filter } => (*key, set, filter.as_deref()),
         };
-        let (inserted, conflicts) = match key {
+        let count = rows.len();
+        let (_, conflicts) = match key {
             None => writer.insert_or_find(table, columns, rows).await?,
             Some(index) => writer.insert_or_find_by(table, columns, rows, index).await?,
         };
         let mut pairs: Vec<Row> =
             conflicts.into_iter().map(|(stored, excluded)| [stored, excluded].concat()).collect();
+        let mut updated = writer.take_conflicts();
+        let inserted =
+            Vec::from_iter((0..count).filter(|place| updated.binary_search(place).is_err()));
         if let Some(filter) = filter {
-            let mut conditions = change.over_rows(filter, &pairs).await?.into_iter().flatten();
-            pairs.retain(|_| conditions.next() == Some(Value::Bool(true)));
+            let conditions = change.over_rows(filter, &pairs).await?.concat();
+            let all = updated.into_iter().zip(pairs).zip(conditions);
+            (updated, pairs) =
+                all.filter(|(_, holds)| *holds == Value::Bool(true)).map(|(row, _)| row).unzip();
         }
         let width = table.columns().len();
         let old: Vec<Row> = pairs.iter().map(|pair| pair[..width].to_vec()).collect();
@@ -160,8 +172,8 @@ impl Resolution {
             }
         }
         let places: Vec<usize> = set.iter().map(|(index, _)| *index).collect();
-        writer.replace(table, &places, old.into_iter().zip(new).collect())?;
-        Ok((inserted, pairs.len()))
+        store(writer, table, &places, old.into_iter().zip(new).collect()).await?;
+        Ok([inserted, updated].concat())
     }
 }
 
@@ -186,6 +198,7 @@ fn unique_keys(table: &Table, target: &[Name]) -> Result<Vec<Option<usize>>> {
         let message =
             format!("the columns of ON CONFLICT do not match a unique key of `{}`", table.name());
         return Err(Error::schema(message)
+            .with_state(SqlState::InvalidColumnReference)
             .at(target.first().and_then(|name| name.position))
             .with_hint("name all columns of the primary key or of a UNIQUE index"));
     }
@@ -194,12 +207,16 @@ fn unique_keys(table: &Table, target: &[Name]) -> Result<Vec<Option<usize>>> {
 
 /// The position of the UNIQUE index with this name.
 fn unique_index(table: &Table, name: &Name) -> Result<usize> {
-    let named =
-        table.index(&name.text).filter(|index| index.is_public() && index.definition().unique);
+    let named = table
+        .index(&name.text)
+        .or_else(|| table.index(&format!("{}.{}", table.name().split_once('.')?.0, name.text)))
+        .filter(|index| index.is_public() && index.definition().unique);
     let position =
         named.and_then(|named| table.indexes().iter().position(|index| std::ptr::eq(index, named)));
     let message = || format!("table `{}` has no UNIQUE index `{}`", table.name(), name.text);
-    position.ok_or_else(|| Error::schema(message()).at(name.position))
+    position.ok_or_else(|| {
+        Error::schema(message()).with_state(SqlState::UndefinedObject).at(name.position)
+    })
 }
 
 /// Returns the column's position if `expr` is just `EXCLUDED.column`.
@@ -224,7 +241,12 @@ fn compile(
         table: Some(table),
         needs_name: false,
     };
-    let excluded = Given { name: Some(EXCLUDED), columns, table: None, needs_name: true };
+    let excluded = Given {
+        name: Some(EXCLUDED),
+        columns,
+        table: None,
+        needs_name: change.parsed.postgres.is_none(),
+    };
     let given = [stored, excluded];
     change.parsed.program(part, change.catalog, change.params, |environment| {
         bind::over_rows(environment, &given, &[], &[(expr, of.clone())])

@@ -1,9 +1,10 @@
 //! Plans the search for the rows of a change.
 
-use super::columns::{Assigned, assigned, insert_columns, key_columns};
+use super::columns::{Assigned, assigned, check_settable, insert_columns, is_listed, key_columns};
 use super::conflict::Resolution;
-use super::{find, short_name};
+use super::short_name;
 use crate::execute::returning::Returned;
+use crate::parser::dml::is_default;
 use crate::parser::{Ast, Delete, Dml, Insert, InsertSource, Update};
 use crate::query::cache::Part;
 use crate::query::parsed::Parsed;
@@ -17,6 +18,7 @@ use sqlparser::ast::Expr;
 use std::sync::Arc;
 use tables::Result;
 use tables::catalog::{Access, Catalog, Table};
+use tables::postgres::SqlState;
 use tables::{Error, Field};
 
 /// A change, with what it is planned against.
@@ -33,6 +35,39 @@ impl<'s> Statement<'s> {
         self.parsed.program(Part::Rows, self.catalog, self.params, bind)
     }
 
+    /// The columns for which an `INSERT` has values. In PostgreSQL's dialect, one without a list of
+    /// columns can leave out the last ones.
+    pub(super) fn insert_columns(self, insert: &Insert, table: &Table) -> Result<Vec<usize>> {
+        let mut columns = insert_columns(insert.columns.as_deref(), table)?;
+        let Some(clauses) = self.parsed.clauses().filter(|_| self.parsed.postgres.is_some()) else {
+            return Ok(columns);
+        };
+        if insert.columns.is_none() {
+            columns = Vec::from_iter(
+                (0..table.columns().len()).filter(|at| is_listed(&table.columns()[*at])),
+            );
+            columns.truncate(match &insert.source {
+                InsertSource::Values(rows) => rows.first().map_or(0, Vec::len),
+                InsertSource::Query(query) => self
+                    .search(|of| bind::inserted(of, query, &types_of(table, &columns)))?
+                    .columns
+                    .len(),
+            });
+        }
+        for (index, position) in columns.iter().enumerate() {
+            let is_given = match &insert.source {
+                InsertSource::Values(rows) => {
+                    rows.iter().any(|row| !row.get(index).is_none_or(is_default))
+                }
+                InsertSource::Query(_) => true,
+            };
+            if is_given && !clauses.overrides_identity {
+                check_settable(&table.columns()[*position])?;
+            }
+        }
+        Ok(columns)
+    }
+
     /// Each row has a value for each of the `columns`.
     pub(super) fn inserted(
         self,
@@ -42,7 +77,11 @@ impl<'s> Statement<'s> {
     ) -> Result<Arc<Program>> {
         let check_count = |found: usize| {
             let message = || format!("expected {} values, found {found}", columns.len());
-            let wrong = || Error::type_error(message()).at(insert.table.position);
+            let wrong = || {
+                Error::type_error(message())
+                    .with_state(SqlState::SyntaxError)
+                    .at(insert.table.position)
+            };
             (found == columns.len()).then_some(()).ok_or_else(wrong)
         };
         match &insert.source {
@@ -137,15 +176,15 @@ impl<'s> Statement<'s> {
     fn table_and_search(self) -> Result<(&'s Arc<Table>, Arc<Program>)> {
         Ok(match self.parsed.statement() {
             Ast::Dml(Dml::Insert(insert), _) => {
-                let table = find(self.catalog, &insert.table, Access::Insert(&[]))?;
-                (table, self.inserted(insert, table, &insert_columns(insert, table)?)?)
+                let table = self.find(&insert.table, Access::Insert(&[]))?;
+                (table, self.inserted(insert, table, &self.insert_columns(insert, table)?)?)
             }
             Ast::Dml(Dml::Update(update), _) => {
-                let table = find(self.catalog, &update.table, Access::Update(&[]))?;
+                let table = self.find(&update.table, Access::Update(&[]))?;
                 (table, self.updated(update, table, &assigned(self.parsed, update, table)?)?)
             }
             Ast::Dml(Dml::Delete(delete), _) => {
-                let table = find(self.catalog, &delete.table, Access::Delete)?;
+                let table = self.find(&delete.table, Access::Delete)?;
                 (table, self.deleted(delete, table)?.0)
             }
             _ => return Err(Error::internal("the statement is not INSERT, UPDATE or DELETE")),
@@ -171,6 +210,14 @@ impl<'s> Statement<'s> {
         Ok(returned.map(|returned| returned.columns()).unwrap_or_default())
     }
 
+    /// Like [`describe`](Self::describe), with all that the binder knows. `None` means no rows.
+    pub(crate) fn bound_columns(self) -> Result<Option<Arc<[bind::ResultColumn]>>> {
+        let mut programs = self.programs()?;
+        let has_rows =
+            matches!(self.parsed.statement(), Ast::Query(_)) || self.returned()?.is_some();
+        Ok(programs.pop().filter(|_| has_rows).map(|program| program.columns.clone()))
+    }
+
     /// Returns the programs of all parts of a query or a change.
     pub(crate) fn programs(self) -> Result<Vec<Arc<Program>>> {
         if let Ast::Query(_) | Ast::Explain { .. } = self.parsed.statement() {
@@ -194,14 +241,16 @@ impl<'s> Statement<'s> {
             Ast::Dml(Dml::Delete(of), _) => (&of.table, &of.alias, &of.returning, Access::Delete),
             _ => return Err(Error::unsupported("only queries and changes of rows have a plan")),
         };
-        let table = find(self.catalog, table, access)?;
+        let table = self.find(table, access)?;
         Returned::new(self, table, alias.as_deref(), clause.as_ref(), "")
     }
 }
 
 /// The first line of a change's plan.
 pub(crate) fn heading(parsed: &Parsed, catalog: &Catalog) -> String {
-    let table = parsed.changed_table().and_then(|(_, name)| catalog.find(&name.text));
+    let table = parsed
+        .changed_table()
+        .and_then(|(_, name)| catalog.find(&parsed.table_name(catalog, name).ok()?));
     let table = table.map_or("", |table| table.name());
     let name = match parsed.changed_table() {
         Some((Command::Insert, _)) => "Insert",

@@ -9,6 +9,7 @@ use crate::execute::strict;
 use crate::parser::{Ast, BatchCommand, SchemaCommand};
 use crate::query::parsed::Parsed;
 use crate::query::result::{Command, ResultSet};
+use language::postgres::ddl;
 use std::sync::Arc;
 use tables::Result;
 use tables::internal::Change;
@@ -42,6 +43,17 @@ impl Session {
     pub(super) async fn add_to_batch(&mut self, parsed: &Parsed) -> Result<ResultSet> {
         if let Ast::Schema(SchemaCommand::CreateTableAs(_)) = parsed.statement() {
             return Err(state_error("CREATE TABLE … AS cannot be part of a batch").with_hint(END));
+        }
+        if let (Some(batch), Some(ddl)) = (&mut self.batch, parsed.postgres_ddl()) {
+            let changes = ddl::add_to(
+                &mut batch.plan,
+                ddl,
+                parsed.search_path(),
+                self.database.schema.formulas(),
+            )?;
+            batch.statements.extend(changes);
+            batch.texts.push(parsed.text.clone());
+            return Ok(ResultSet::done(Command::Batched));
         }
         let Some(change) = parsed.schema_change() else {
             let message =

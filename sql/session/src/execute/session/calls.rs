@@ -1,7 +1,7 @@
 //! What the typed calls of programs need: reads and writes that are more than one statement, or
 //! none. They follow the session's transaction and settings, as statements do.
 
-use super::timeout::within;
+use super::timeout::{Timer, within};
 use super::{KeepAlive, Session, State, failed, state_error};
 use crate::execute::transaction::Transaction;
 use crate::parser::{Ast, SessionCommand};
@@ -21,8 +21,21 @@ impl Session {
         W: Fn(Transaction) -> F + Send + Sync + 'a,
         F: Future<Output = Result<T>> + Send + 'a,
     {
+        self.change_within(self.timer(), work)
+    }
+
+    /// Like [`change`](Self::change), unless `timer` fires first.
+    pub(crate) fn change_within<'a, T, W, F>(
+        &'a mut self,
+        timer: Timer,
+        work: W,
+    ) -> BoxFuture<'a, Result<T>>
+    where
+        T: Send + 'a,
+        W: Fn(Transaction) -> F + Send + Sync + 'a,
+        F: Future<Output = Result<T>> + Send + 'a,
+    {
         Box::pin(async move {
-            let timer = self.timer();
             within(&timer, Box::pin(self.enter_call())).await?;
             let transaction = match &self.state {
                 State::Idle => return Ok(self.commit_within(&timer, work).await?.0),

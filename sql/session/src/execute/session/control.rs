@@ -70,7 +70,7 @@ impl Session {
         parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
-        let changes = parsed.is_dml();
+        let changes = parsed.is_dml() || parsed.needs_locks();
         if !changes {
             let transaction = self.database.begin_read_only(self.bound()).await?;
             let result = transaction.run_any(parsed, params).await?;
@@ -82,7 +82,7 @@ impl Session {
         let run = self.database.run(|txn| {
             Box::pin(async move {
                 txn.inner().assume_new_keys(); // safe: the result is used only after the commit
-                txn.run_any(parsed, params).await
+                txn.run_to_end(parsed, params).await
             })
         });
         let (result, receipt) = Box::pin(run).await?;

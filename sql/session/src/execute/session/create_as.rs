@@ -7,10 +7,13 @@
 use super::Session;
 use crate::execute::database::Database;
 use crate::execute::transaction::Transaction;
+use crate::parser::postgres::TypeName;
 use crate::parser::{Ast, CreateTableAs};
+use crate::postgres::declared_of;
 use crate::query::Params;
 use crate::query::parsed::Parsed;
 use crate::query::result::{Command, ResultSet};
+use language::bind::ResultColumn;
 use language::strict;
 use std::sync::Arc;
 use tables::Result;
@@ -26,9 +29,12 @@ use txn::client::TimestampBound;
 const COPY_ROWS: usize = 4_096;
 
 impl Session {
+    /// The first columns get the `names`. Without `has_rows`, the table stays empty.
     pub(super) async fn create_table_as(
         &mut self,
         statement: &CreateTableAs,
+        names: &[String],
+        has_rows: bool,
         parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
@@ -45,7 +51,14 @@ impl Session {
         let query = parsed.part(&Ast::Query(statement.query.clone()));
         let reads = self.database.begin_read_only(self.bound()).await?;
         let rows = reads.run_any(&query, params).await?;
-        let mut table = definition(&statement.table, &rows)?;
+        let rows = if has_rows { rows } else { rows.emptied() };
+        let mut table = CreateTable { if_not_exists: false, ..statement.table.clone() };
+        table.columns.extend(match &rows.bound {
+            Some(bound) if parsed.postgres.is_some() => declared_columns(bound, names)?,
+            _ => columns(&rows)?,
+        });
+        // The copy numbers its rows itself, so an ascending sequence would repeat their keys.
+        table.ensure_key(false);
         // Errors of the definition come before the copy, and name the final table.
         let formulas = self.database.schema.formulas();
         Plan::new(catalog).add(&creation(&table)?, formulas)?;
@@ -173,9 +186,24 @@ impl Pass {
     }
 }
 
-/// Completes a table with the columns of a result. Without a key, it gets one that numbers the rows.
-fn definition(declared: &CreateTable, rows: &ResultSet) -> Result<CreateTable> {
-    let mut table = CreateTable { if_not_exists: false, ..declared.clone() };
+/// The columns for a result in PostgreSQL's dialect.
+fn declared_columns(bound: &[ResultColumn], names: &[String]) -> Result<Vec<ColumnDefinition>> {
+    if names.len() > bound.len() {
+        return Err(Error::syntax("too many column names were specified"));
+    }
+    let column = |(index, bound): (usize, &ResultColumn)| {
+        let (name, data_type) =
+            (names.get(index).unwrap_or(&bound.field.name), scalar::Type::of_field(&bound.field));
+        let declared = declared_of(bound)
+            .ok_or_else(|| Error::unsupported(format!("column \"{name}\" cannot store a row")))?;
+        TypeName { declared, is_array: data_type.element().is_some() }.column(name)
+    };
+    bound.iter().enumerate().map(column).collect()
+}
+
+/// The columns for a result in GoogleSQL.
+fn columns(rows: &ResultSet) -> Result<Vec<ColumnDefinition>> {
+    let mut columns = Vec::new();
     for (index, column) in rows.columns.iter().enumerate() {
         if !rows.is_named(index) {
             return Err(Error::new(
@@ -197,11 +225,9 @@ fn definition(declared: &CreateTable, rows: &ResultSet) -> Result<CreateTable> {
             Type::Array(Element::Interval) => Type::Array(Element::String(None)),
             other => other,
         };
-        table.columns.push(ColumnDefinition::new(&column.name, data_type, false));
+        columns.push(ColumnDefinition::new(&column.name, data_type, false));
     }
-    // The copy numbers its rows itself, so an ascending sequence would repeat their keys.
-    table.ensure_key(false);
-    Ok(table)
+    Ok(columns)
 }
 
 /// Drops an unfinished table. If that fails, the table stays, and its name says what it is.

@@ -23,7 +23,7 @@ use txn::client::Client;
 
 /// A future that resolves to the timeout error when the statement's timeout expires. The timer
 /// starts when it is first polled.
-type Timer = Shared<BoxFuture<'static, Error>>;
+pub(crate) type Timer = Shared<BoxFuture<'static, Error>>;
 
 impl Session {
     /// Runs `SHOW VARIABLE STATEMENT_TIMEOUT`.
@@ -31,22 +31,20 @@ impl Session {
         show::variable(NAME, self.timeout.map(duration_text).map_or(Value::Null, Value::from))
     }
 
-    /// Runs a statement that reads or writes rows, with a time limit.
-    pub(super) async fn data_within(
+    /// Runs a statement that reads or writes rows, unless `timer` fires first. The timer does not
+    /// stop the rows of the result.
+    pub(crate) async fn data_within(
         &mut self,
-        timeout: Duration,
+        timer: &Timer,
         parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
-        let timer = timer(self.database.client.clone(), timeout);
-        let changes = parsed.is_dml();
-        if changes && !self.in_transaction() {
-            let work = move |txn: Transaction| async move { txn.run_any(parsed, params).await };
-            let (result, receipt) = self.commit_within(&timer, work).await?;
+        if (parsed.is_dml() || parsed.needs_locks()) && !self.in_transaction() {
+            let work = move |txn: Transaction| async move { txn.run_to_end(parsed, params).await };
+            let (result, receipt) = self.commit_within(timer, work).await?;
             return Ok(result.committed(receipt));
         }
-        let result = within(&timer, self.data(parsed, params).boxed()).await?;
-        Ok(result.until(timer))
+        within(timer, self.data(parsed, params).boxed()).await
     }
 
     /// Returns the timer for one call. Without a timeout, it never fires.
@@ -106,7 +104,7 @@ fn timer(client: Client, timeout: Duration) -> Timer {
 }
 
 /// Awaits `work`, and drops it if `timer` fires first.
-pub(super) async fn within<T>(timer: &Timer, work: BoxFuture<'_, Result<T>>) -> Result<T> {
+pub(crate) async fn within<T>(timer: &Timer, work: BoxFuture<'_, Result<T>>) -> Result<T> {
     match select(timer.clone(), work).await {
         Either::Left((late, _)) => Err(late),
         Either::Right((done, _)) => done,

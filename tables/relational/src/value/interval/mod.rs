@@ -43,6 +43,43 @@ impl Interval {
         })
     }
 
+    /// Creates an interval in the range of PostgreSQL, which is wider than that of GoogleSQL.
+    pub fn exact(months: i32, days: i32, micros: i64) -> Interval {
+        let (seconds, fraction) = (micros / 1_000_000, (micros % 1_000_000) as i32 * 1_000);
+        Interval { months, days, seconds, fraction }
+    }
+
+    /// The time besides months and days, in microseconds.
+    pub fn micros(self) -> i64 {
+        (self.nanos() / 1_000) as i64
+    }
+
+    /// The stored form: months, days, seconds and nanoseconds, each little endian.
+    pub fn encode(self) -> [u8; 20] {
+        let mut bytes = [0; 20];
+        bytes[..4].copy_from_slice(&self.months.to_le_bytes());
+        bytes[4..8].copy_from_slice(&self.days.to_le_bytes());
+        bytes[8..16].copy_from_slice(&self.seconds.to_le_bytes());
+        bytes[16..].copy_from_slice(&self.fraction.to_le_bytes());
+        bytes
+    }
+
+    /// The inverse of [`encode`](Self::encode).
+    pub fn decode(bytes: &[u8]) -> Option<Interval> {
+        let int = |at: usize| Some(i32::from_le_bytes(*bytes.get(at..)?.first_chunk()?));
+        let seconds = i64::from_le_bytes(*bytes.get(8..)?.first_chunk()?);
+        Some(Interval { months: int(0)?, days: int(4)?, seconds, fraction: int(16)? })
+    }
+
+    /// An interval with this [`length`](Self::length).
+    pub(crate) fn of_length(nanos: i128) -> Option<Interval> {
+        let months = (nanos / (MONTH_DAYS * DAY)).clamp(i32::MIN.into(), i32::MAX.into());
+        let rest = nanos - months * MONTH_DAYS * DAY;
+        let days = (rest / DAY).clamp(i32::MIN.into(), i32::MAX.into());
+        let micros = i64::try_from((rest - days * DAY) / 1_000).ok()?;
+        Some(Interval::exact(months as i32, days as i32, micros))
+    }
+
     /// The months, the days and the nanoseconds. Each has its own sign.
     pub fn fields(self) -> [i128; 3] {
         [self.months.into(), self.days.into(), self.nanos()]

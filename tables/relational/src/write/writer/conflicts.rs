@@ -2,6 +2,7 @@
 
 use super::{InsertKind, Keyed, Writer, check_distinct, keys_of};
 use crate::catalog::{Path, Table};
+use crate::error::SqlState;
 use crate::error::{Error, ErrorKind, Result};
 use crate::value::Row;
 use crate::write::stamped;
@@ -76,12 +77,16 @@ impl Writer<'_> {
         rows: Vec<Row>,
     ) -> Result<(u64, Vec<(Row, Row)>)> {
         let (rows, _) = self.proposed(table, columns, rows, InsertKind::Insert).await?;
-        check_distinct(table, &rows)?;
+        check_distinct(table, &rows)
+            .map_err(|error| error.with_state(SqlState::CardinalityViolation))?;
         let found = stamped::get_many(self.txn, table, &keys_of(&rows), Columns::NONE).await?;
         let (mut new, mut conflicts) = (Vec::new(), Vec::new());
         for ((key, row), value) in rows.into_iter().zip(found) {
             match value.map(|value| table.decode(&key, &value)).transpose()?.flatten() {
-                Some(stored) => conflicts.push((stored, row)),
+                Some(stored) => {
+                    self.conflicts.push(new.len() + conflicts.len());
+                    conflicts.push((stored, row));
+                }
                 None => new.push((key, row)),
             }
         }
@@ -112,7 +117,10 @@ impl Writer<'_> {
         let (mut new, mut conflicts) = (Vec::new(), Vec::new());
         for ((key, row), stored) in rows.into_iter().zip(stored) {
             match stored {
-                Some(stored) => conflicts.push((stored, row)),
+                Some(stored) => {
+                    self.conflicts.push(new.len() + conflicts.len());
+                    conflicts.push((stored, row));
+                }
                 None => new.push((key, row)),
             }
         }
@@ -133,7 +141,8 @@ impl Writer<'_> {
             let Some((_, entry)) = unique_keys(table, row, &[Some(index)])?.pop() else { continue };
             if !stamped::is_pending(table, path, &entry) && places.insert(entry, place).is_some() {
                 let message = format!("two new rows have the same values in index `{name}`");
-                return Err(Error::new(ErrorKind::AlreadyExists, message));
+                return Err(Error::new(ErrorKind::AlreadyExists, message)
+                    .with_state(SqlState::CardinalityViolation));
             }
         }
         let entries = Vec::from_iter(places.keys().cloned());

@@ -55,7 +55,7 @@ impl Binder<'_> {
                 syntax::access(self, value, &steps)
             }
             E::Value(ast::ValueWithSpan { value: ast::Value::Placeholder(name), .. }) => {
-                self.environment.parameters.bind(name)
+                self.environment.parameters.bind(name, '@')
             }
             E::Subquery(query) => {
                 self.once(expr, |binder| binder.value_of(query, SubqueryKind::Scalar))

@@ -4,7 +4,7 @@ mod expr;
 mod tables;
 mod windows;
 
-use super::{Dialect, RangeBound};
+use super::{Dialect, RangeBound, Rules};
 use crate::bind::aggregate::Written;
 use crate::bind::from::Source;
 use crate::bind::items::{fields_of, implicit_name, unnested};
@@ -24,11 +24,27 @@ use sqlparser::ast;
 pub(in crate::bind) struct GoogleSql;
 
 impl Dialect for GoogleSql {
+    fn rules(&self) -> Rules {
+        Rules { has_visible_aliases: true, has_standard_groups: false, has_standard_tables: false }
+    }
+
+    fn table_name(&self, _: &Binder<'_>, written: &str) -> Result<String> {
+        Ok(written.to_owned())
+    }
+
+    fn imported(&self, value: Expr) -> Expr {
+        value
+    }
+
+    fn sortable(&self, key: Expr) -> Expr {
+        key
+    }
+
     fn expr(&self, binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Operand> {
         if binder.is_strict() { binder.strict_expr(expr) } else { binder.any_expr(expr) }
     }
 
-    fn condition(&self, binder: &Binder<'_>, operand: Operand, place: &str) -> Result<Expr> {
+    fn condition(&self, binder: &mut Binder<'_>, operand: Operand, place: &str) -> Result<Expr> {
         if operand.expr.data_type != Type::Bool && !matches!(operand.form, Form::Null) {
             return Err(Error::type_error(format!(
                 "{place} needs a BOOL, not {}",
@@ -42,11 +58,11 @@ impl Dialect for GoogleSql {
         cost(operand, to).is_some()
     }
 
-    fn convert(&self, binder: &Binder<'_>, operand: Operand, to: &Type) -> Result<Expr> {
+    fn convert(&self, binder: &mut Binder<'_>, operand: Operand, to: &Type) -> Result<Expr> {
         convert(operand, to, binder.zone())
     }
 
-    fn unify(&self, binder: &Binder<'_>, operands: Vec<Operand>) -> Result<Vec<Expr>> {
+    fn unify(&self, binder: &mut Binder<'_>, operands: Vec<Operand>) -> Result<Vec<Expr>> {
         unify(operands, binder.zone())
     }
 
@@ -168,6 +184,10 @@ impl Dialect for GoogleSql {
         Ok(relation)
     }
 
+    fn returned(&self, _: &mut Binder<'_>, value: Operand) -> Result<Operand> {
+        Ok(value)
+    }
+
     fn new_value(
         &self,
         binder: &mut Binder<'_>,
@@ -194,6 +214,7 @@ impl Dialect for GoogleSql {
         mut relation: Relation,
         types: &[Receiver<'_>],
     ) -> Result<Bound> {
+        relation = self.result(&mut binder, relation)?;
         let mut computed = Vec::new();
         for (output, to @ Receiver { data_type, .. }) in relation.outputs.iter_mut().zip(types) {
             let mut value = output.operand();

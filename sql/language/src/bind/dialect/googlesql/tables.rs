@@ -32,7 +32,9 @@ impl Binder<'_> {
                 let bind =
                     |binder: &mut Self| binder.series(args, name_of(alias).unwrap_or(SERIES));
                 let (mut source, _) = self.within(Level::of(left.concat()), bind)?;
-                alias.iter().try_for_each(|alias| source.rename_columns(alias))?;
+                alias
+                    .iter()
+                    .try_for_each(|alias| source.rename_columns(alias, self.dialect.rules()))?;
                 Ok(source)
             }
             TableFactor::UNNEST {
@@ -79,7 +81,7 @@ impl Binder<'_> {
                 signature::call("SAFE_ADD", vec![offset.clone().into(), one.into()], None)?;
             source.names.push(Named::new(name, "ordinality", ordinal));
         }
-        alias.iter().try_for_each(|alias| source.rename_columns(alias))?;
+        alias.iter().try_for_each(|alias| source.rename_columns(alias, self.dialect.rules()))?;
         let offset = |name| Named::new("", name, offset);
         source.names.extend(offset_name.map(offset));
         Ok(source)

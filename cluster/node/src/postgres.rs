@@ -1,0 +1,56 @@
+//! The PostgreSQL port of a server or an emulator.
+
+use crate::port::Port;
+use crate::{Error, LOG, Threads};
+use access::Guard;
+use futures::future::BoxFuture;
+use meridian_postgres::PostgresPort;
+use rpc::{ConnectionLimit, Security};
+use sql::Databases;
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// An open port.
+pub struct Postgres {
+    /// Where it listens.
+    pub address: SocketAddr,
+    /// Completes if the port is no longer served.
+    pub serving: BoxFuture<'static, Result<(), Error>>,
+    port: Arc<PostgresPort>,
+}
+
+impl Postgres {
+    /// Opens the address of `--pg-listen`. Its connections run on the threads `statements`.
+    ///
+    /// # Errors
+    /// The address is taken, or other hosts reach it without TLS although it is not `insecure`.
+    pub async fn open(
+        address: &str,
+        (security, insecure): (Security, bool),
+        databases: Arc<Databases>,
+        guard: Arc<Guard>,
+        statements: &Threads,
+        limit: Arc<ConnectionLimit>,
+    ) -> Result<Postgres, Error> {
+        let bound = Port::bind("--pg-listen", address).await?;
+        security.check_listen(bound.address, insecure).map_err(Error::PostgresExposed)?;
+        let port = PostgresPort::new(databases, guard, security);
+        if let Err(error) = port.create_default_database().await {
+            tracing::warn!(target: LOG, "cannot create the database postgres: {error}");
+        }
+        let (address, served) = (bound.address, port.clone());
+        let serving = statements
+            .run(bound.serve(async |listener| {
+                Err::<(), Infallible>(served.serve(listener, limit).await)
+            }));
+        Ok(Postgres { address, serving, port })
+    }
+
+    /// Gives open transactions the time `grace` to end, and closes the port.
+    pub async fn stop(self, grace: Duration) {
+        drop(self.serving);
+        self.port.stop(grace).await;
+    }
+}

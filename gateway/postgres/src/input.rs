@@ -1,0 +1,105 @@
+//! Reads whole messages. Memory grows with the bytes that arrive, never with a length that a client
+//! announces.
+
+use bytes::{Bytes, BytesMut};
+use std::sync::Arc;
+use std::time::Duration;
+use tables::postgres::SqlState;
+use tables::{Error, Result};
+use tokio::io::{AsyncRead, AsyncReadExt};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::time::timeout;
+
+/// The most bytes of a message, as in the Cloud Spanner API.
+const MESSAGE_BYTES_MAX: usize = 101 << 20;
+/// A larger message takes its bytes from a budget that all connections share.
+const SMALL_BYTES: usize = 128 << 10;
+pub(crate) const BUDGET_BYTES: usize = 256 << 20;
+/// The time in which a large message must get its budget and arrive.
+const LARGE_WITHIN: Duration = Duration::from_secs(60);
+const READ_BYTES: usize = 8 << 10;
+/// The bytes of the type and the length of a message.
+const HEAD: usize = 5;
+
+pub(crate) struct Message {
+    pub kind: u8,
+    pub body: Bytes,
+    _reserved: Option<OwnedSemaphorePermit>,
+}
+
+pub(crate) fn violation(message: impl Into<String>) -> Error {
+    SqlState::ProtocolViolation.error(message)
+}
+
+pub(crate) fn lost() -> Error {
+    violation("the connection was lost")
+}
+
+/// The bytes of the first message, once its head has arrived.
+fn size(buffer: &[u8]) -> Result<Option<usize>> {
+    let Some([_, length @ ..]) = buffer.first_chunk::<HEAD>() else { return Ok(None) };
+    match u32::from_be_bytes(*length) as usize {
+        ..4 => Err(violation("invalid message length")),
+        MESSAGE_BYTES_MAX.. => Err(SqlState::ProgramLimitExceeded
+            .error(format!("a message can have {MESSAGE_BYTES_MAX} bytes"))),
+        length => Ok(Some(length + 1)),
+    }
+}
+
+async fn fill(
+    from: &mut (impl AsyncRead + Unpin),
+    buffer: &mut BytesMut,
+    least: usize,
+) -> Result<()> {
+    while buffer.len() < least {
+        buffer.reserve(READ_BYTES.max((least - buffer.len()).min(SMALL_BYTES)) / 2);
+        if !matches!(from.read_buf(buffer).await, Ok(1..)) {
+            return Err(lost());
+        }
+    }
+    Ok(())
+}
+
+/// Hands over the messages that arrive together. Ends after `Terminate`.
+pub(crate) async fn read_all(
+    mut from: impl AsyncRead + Unpin,
+    to: mpsc::Sender<Vec<Message>>,
+    budget: &Arc<Semaphore>,
+) -> Result<()> {
+    let mut buffer = BytesMut::new();
+    loop {
+        fill(&mut from, &mut buffer, HEAD).await?;
+        let first = size(&buffer)?.unwrap_or(HEAD);
+        let mut reserved = None;
+        if first > SMALL_BYTES {
+            let arrival = async {
+                reserved = budget.clone().acquire_many_owned(first as u32).await.ok();
+                fill(&mut from, &mut buffer, first).await
+            };
+            let late = |_| {
+                SqlState::InsufficientResources.error("a large message has not arrived in time")
+            };
+            timeout(LARGE_WITHIN, arrival).await.map_err(late)??;
+        }
+        fill(&mut from, &mut buffer, first).await?;
+        let mut messages = Vec::new();
+        while let Ok(Some(size)) = size(&buffer)
+            && size <= buffer.len()
+        {
+            let mut message = buffer.split_to(size).freeze();
+            messages.push(Message {
+                kind: message[0],
+                body: message.split_off(HEAD),
+                _reserved: reserved.take(),
+            });
+        }
+        if first > SMALL_BYTES {
+            // The rest would keep the large allocation.
+            buffer = BytesMut::from(&buffer[..]);
+        }
+        let ends = messages.iter().any(|message| message.kind == b'X');
+        if to.send(messages).await.is_err() || ends {
+            return Ok(());
+        }
+    }
+}

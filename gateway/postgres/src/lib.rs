@@ -1,0 +1,110 @@
+//! # The PostgreSQL port
+//!
+//! Version 3.0 of PostgreSQL's protocol, with the users and certificates of the other ports (G16).
+//! This crate has no SQL logic: it hands each request to a [`sql::postgres::Connection`].
+//!
+//! ```text
+//! start      TLS, the start-up packet, cancel requests and the sign-in
+//! input      reads whole messages within a budget of memory; `decode` turns one into a request
+//! encode     turns a reply into a message
+//! serve      the life of a connection
+//! ```
+
+mod decode;
+mod encode;
+mod input;
+mod serve;
+mod start;
+
+use access::Guard;
+use parking_lot::Mutex;
+use rpc::{ConnectionLimit, Security, Socket};
+use sql::Databases;
+use sql::postgres::Interrupt;
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::net::TcpListener;
+use tokio::sync::{Semaphore, watch};
+use tokio::time::timeout;
+
+/// The database that tools connect to when they need none.
+const DEFAULT_DATABASE: &str = "postgres";
+/// How long interrupted connections have to say why they end.
+const CLOSE_WITHIN: Duration = Duration::from_millis(500);
+
+/// How far the port has come in stopping.
+#[derive(Clone, Copy, PartialEq, PartialOrd)]
+enum Phase {
+    Serving,
+    /// Only open transactions go on.
+    Draining,
+    Stopped,
+}
+
+/// What all connections of a port share.
+pub struct PostgresPort {
+    databases: Arc<Databases>,
+    guard: Arc<Guard>,
+    security: Security,
+    /// The bytes that large messages may take together.
+    budget: Arc<Semaphore>,
+    /// Each connection by its process id, with the secret that cancels its statement.
+    connections: Mutex<BTreeMap<i32, (i32, Arc<Interrupt>)>>,
+    /// Each connection has a receiver.
+    phase: watch::Sender<Phase>,
+}
+
+impl PostgresPort {
+    /// Creates a port for the callers that `guard` admits.
+    pub fn new(
+        databases: Arc<Databases>,
+        guard: Arc<Guard>,
+        security: Security,
+    ) -> Arc<PostgresPort> {
+        Arc::new(PostgresPort {
+            databases,
+            guard,
+            security,
+            budget: Arc::new(Semaphore::new(input::BUDGET_BYTES)),
+            connections: Mutex::default(),
+            phase: watch::Sender::new(Phase::Serving),
+        })
+    }
+
+    /// Creates the database `postgres`, unless it exists.
+    ///
+    /// # Errors
+    /// The universe cannot store it, for example because one of its servers is too old.
+    pub async fn create_default_database(&self) -> tables::Result<()> {
+        if self.databases.open(DEFAULT_DATABASE).await.is_ok() {
+            return Ok(());
+        }
+        match self.databases.create_postgres(DEFAULT_DATABASE).await {
+            // Another server may have been faster.
+            Err(error) => self.databases.open(DEFAULT_DATABASE).await.map(drop).or(Err(error)),
+            Ok(_) => Ok(()),
+        }
+    }
+
+    /// Accepts connections. Each runs its statements as a task of the current runtime.
+    pub async fn serve(
+        self: Arc<Self>,
+        listener: TcpListener,
+        limit: Arc<ConnectionLimit>,
+    ) -> Infallible {
+        loop {
+            tokio::spawn(serve::connection(self.clone(), Socket::accept(&listener, &limit).await));
+        }
+    }
+
+    /// Gives open transactions the time `grace` to end, and then ends all connections.
+    pub async fn stop(&self, grace: Duration) {
+        for (phase, limit) in [(Phase::Draining, grace), (Phase::Stopped, CLOSE_WITHIN)] {
+            self.phase.send_replace(phase);
+            // The connections that remain are closed with their threads.
+            let _ = timeout(limit, self.phase.closed()).await;
+        }
+    }
+}

@@ -1,0 +1,345 @@
+//! Calls of functions and operators.
+
+use super::{all_given, given};
+use crate::bind::aggregate::Written;
+use crate::bind::scope::{Level, Named};
+use crate::bind::window::needs_over;
+use crate::bind::{Binder, Operand};
+use crate::parse::postgres::{expression, sequence_of};
+use crate::postgres::resolve::{Binding, Failure, choose};
+use crate::postgres::{self, CATALOG};
+use engine::tree::{Expr, ExprKind};
+use scalar::functions::sequences::NEXT_VALUE;
+use scalar::postgres::order::EXTREMES;
+use scalar::postgres::signature::{Implementation, Signature, Slot, signatures};
+use scalar::postgres::{name_of, oid_of};
+use scalar::{Datum, Field, Type};
+use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
+use tables::postgres::{BaseType, SqlState};
+use tables::{Error, Result};
+
+/// The names of the parameters of the functions that take named arguments, with their defaults.
+const NAMED: [(&str, &[(&str, &str)]); 3] = [
+    (
+        "make_interval",
+        &[
+            ("years", "0"),
+            ("months", "0"),
+            ("weeks", "0"),
+            ("days", "0"),
+            ("hours", "0"),
+            ("mins", "0"),
+            ("secs", "0"),
+        ],
+    ),
+    (
+        "jsonb_set",
+        &[("jsonb_in", ""), ("path", ""), ("replacement", ""), ("create_if_missing", "true")],
+    ),
+    (
+        "jsonb_insert",
+        &[("jsonb_in", ""), ("path", ""), ("replacement", ""), ("insert_after", "false")],
+    ),
+];
+/// Functions of PostgreSQL that Meridian lacks, or has only for some types.
+const ABSENT: &str = "currval setval lastval nextval pg_notify pg_advisory_lock pg_try_advisory_lock pg_advisory_unlock \
+    pg_advisory_xact_lock pg_try_advisory_xact_lock to_char to_number gcd lcm hashtext txid_current pg_current_xact_id \
+    pg_size_pretty pg_table_size pg_relation_size pg_total_relation_size pg_database_size pg_cancel_backend \
+    pg_terminate_backend jsonb_path_query jsonb_path_query_first jsonb_path_query_array jsonb_path_exists to_tsvector \
+    to_tsquery plainto_tsquery regr_slope regr_intercept regr_r2 regr_count";
+/// The OID of the type `unknown`.
+const UNKNOWN_OID: u32 = 705;
+
+/// A call whose signature is chosen, and whose arguments are converted.
+pub(super) struct Resolved {
+    pub signature: &'static Signature,
+    pub arguments: Vec<Expr>,
+    /// The type of the result, or of each row of a set.
+    pub result: Type,
+}
+
+/// The error for a call that no signature fits, or several.
+pub(super) fn unresolved(failure: &Failure, name: &str, operands: &[Operand]) -> Error {
+    if ABSENT.split_ascii_whitespace().any(|absent| absent == name) {
+        return Error::unsupported(format!("{name} is not supported with these arguments"));
+    }
+    let types = Vec::from_iter(
+        operands.iter().map(|operand| given(operand).map_or("unknown".to_owned(), name_of)),
+    );
+    let (state, verb) = match failure {
+        Failure::NoneFits => (SqlState::UndefinedFunction, "does not exist"),
+        Failure::Ambiguous => (SqlState::AmbiguousFunction, "is not unique"),
+    };
+    let message = match &types[..] {
+        [left, right] if is_symbol(name) => format!("operator {verb}: {left} {name} {right}"),
+        [only] if is_symbol(name) => format!("operator {verb}: {name} {only}"),
+        _ => format!("function {name}({}) {verb}", types.join(", ")),
+    };
+    state.error(message).with_hint("You might need to add explicit type casts.")
+}
+
+pub(super) fn is_symbol(name: &str) -> bool {
+    !name.starts_with(|char: char| char.is_alphabetic() || char == '_')
+}
+
+/// The name of a function without its schema.
+pub(super) fn function_name(name: &ast::ObjectName) -> Result<&str> {
+    let parts = Vec::from_iter(name.0.iter().filter_map(|part| Some(&part.as_ident()?.value[..])));
+    match parts[..] {
+        [name] | [CATALOG | "information_schema" | postgres::PUBLIC, name] => Ok(name),
+        ["spanner", name @ "pending_commit_timestamp"] => Ok(name),
+        _ => Err(SqlState::UndefinedFunction
+            .error(format!("function {} does not exist", parts.join(".")))),
+    }
+}
+
+impl Binder<'_> {
+    pub(super) fn operator(&mut self, symbol: &str, mut operands: Vec<Operand>) -> Result<Expr> {
+        if let (Some(comparison), 2) = (super::comparisons::named(symbol), operands.len()) {
+            let right = operands.remove(1);
+            let [left, right] = self.comparable(comparison, operands.remove(0), right)?;
+            return Ok(Expr::compare(comparison, left, right));
+        }
+        let resolved = self.resolved(symbol, operands, None)?;
+        self.applied(resolved)
+    }
+
+    /// `row` is the type that a list of columns gives to a function that returns rows of any type.
+    pub(super) fn resolved(
+        &mut self,
+        name: &str,
+        operands: Vec<Operand>,
+        row: Option<Type>,
+    ) -> Result<Resolved> {
+        let (all, types) = (signatures(name), all_given(&operands));
+        let candidates =
+            Vec::from_iter(all.iter().map(|signature| signature.slots(operands.len())));
+        let index = choose(&candidates, &types, is_symbol(name))
+            .map_err(|failure| unresolved(&failure, name, &operands))?;
+        let (signature, slots) = (&all[index], candidates[index].as_deref().unwrap_or_default());
+        let binding = Binding::of(slots, &types)
+            .ok_or_else(|| unresolved(&Failure::NoneFits, name, &operands))?;
+        let wanted = slots
+            .iter()
+            .zip(&types)
+            .map(|(slot, given)| binding.type_of(slot, *given))
+            .collect::<Result<Vec<Type>>>()?;
+        let field = |(name, slot): &(&str, Slot)| {
+            Ok(Field { name: (*name).to_owned(), of: binding.type_of(slot, None)? })
+        };
+        let result = match &signature.results[..] {
+            [(_, Slot::Record)] => row.ok_or_else(|| {
+                Error::syntax(
+                    "a column definition list is required for functions returning \"record\"",
+                )
+            })?,
+            // The greatest of several `char(n)` keeps its length.
+            [(_, slot)] => binding.type_of(slot, wanted.first())?,
+            columns => Type::Struct(columns.iter().map(field).collect::<Result<_>>()?),
+        };
+        let arguments =
+            operands.into_iter().zip(&wanted).map(|(operand, to)| self.convert(operand, to));
+        Ok(Resolved { signature, arguments: arguments.collect::<Result<_>>()?, result })
+    }
+
+    /// The value of a call. That of a set is an array.
+    pub(super) fn applied(
+        &mut self,
+        Resolved { signature, arguments, result }: Resolved,
+    ) -> Result<Expr> {
+        let result = if signature.is_set { result.array() } else { result };
+        match signature.implementation {
+            Implementation::Own(function) => Ok(Expr::call(function, arguments, result)),
+            Implementation::Shared(function) => Ok(Expr::call(function, arguments, result)),
+            Implementation::Sql(text) => {
+                self.expanded_text(text, arguments).and_then(|value| self.cast_to(value, &result))
+            }
+            Implementation::Aggregate(_) => {
+                Err(SqlState::GroupingError.error("aggregate functions are not allowed here"))
+            }
+        }
+    }
+
+    /// Binds an expression of the dialect's own, in which `a1`, `a2` and so on are the arguments.
+    pub(super) fn expanded_text(&mut self, text: &str, arguments: Vec<Expr>) -> Result<Operand> {
+        let mut variables = Vec::new();
+        let named = |(index, argument): (usize, Expr)| {
+            Named::new("", &format!("a{}", index + 1), self.variable(argument, &mut variables))
+        };
+        let level = Level::of(arguments.into_iter().enumerate().map(named).collect());
+        let expr = expression(text)?;
+        let (value, _) = self
+            .apart(0, 0, |binder| binder.within(level, |binder| binder.expr(&expr)))
+            .map_err(Error::without_position)?;
+        Ok(with_variables(variables, value.expr).into())
+    }
+
+    /// Returns a value that can be used many times. If it must be computed, it joins the `variables`.
+    fn variable(&mut self, value: Expr, variables: &mut Vec<(engine::tree::Col, Expr)>) -> Expr {
+        if matches!(value.kind, ExprKind::Column(_) | ExprKind::Parameter(_) | ExprKind::Literal(_))
+        {
+            return value;
+        }
+        let (column, data_type) = (self.new_column("value"), value.data_type.clone());
+        variables.push((column, value));
+        Expr::column(column, data_type)
+    }
+
+    /// Builds an expression that uses a value several times, and computes it once (B6).
+    pub(super) fn shared(
+        &mut self,
+        value: Operand,
+        build: impl FnOnce(&mut Self, Operand) -> Result<Expr>,
+    ) -> Result<Expr> {
+        let mut variables = Vec::new();
+        let value = Operand { expr: self.variable(value.expr, &mut variables), form: value.form };
+        build(self, value).map(|body| with_variables(variables, body))
+    }
+
+    /// Binds the arguments, and puts named ones in their places.
+    pub(super) fn arguments(
+        &mut self,
+        name: &str,
+        written: &[FunctionArg],
+    ) -> Result<Vec<Operand>> {
+        let parameters = NAMED
+            .iter()
+            .find(|(known, _)| *known == name)
+            .map_or(&[][..], |(_, parameters)| parameters);
+        let unknown = || {
+            SqlState::UndefinedFunction
+                .error(format!("function {name} does not exist with these arguments"))
+        };
+        let mut all: Vec<Option<Operand>> = Vec::new();
+        for argument in written {
+            let (position, value) = match argument {
+                FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) => (all.len(), value),
+                FunctionArg::Named { name, arg: FunctionArgExpr::Expr(value), .. } => (
+                    parameters
+                        .iter()
+                        .position(|(known, _)| *known == name.value)
+                        .ok_or_else(unknown)?,
+                    value,
+                ),
+                _ => return Err(unknown()),
+            };
+            all.resize(all.len().max(position + 1), None);
+            all[position] = Some(self.expr(value)?);
+        }
+        let filled = |(position, given): (usize, Option<Operand>)| match given {
+            Some(operand) => Ok(operand),
+            None => self.expr(&expression(parameters[position].1).map_err(|_| unknown())?),
+        };
+        all.into_iter().enumerate().map(filled).collect()
+    }
+
+    pub(super) fn call(&mut self, whole: &ast::Expr, call: &ast::Function) -> Result<Expr> {
+        let name = function_name(&call.name)?;
+        let is_aggregate = signatures(name)
+            .first()
+            .is_some_and(|first| matches!(first.implementation, Implementation::Aggregate(_)));
+        let plain = ast::Function {
+            name: vec![ast::Ident::with_span(super::expr::name_span(call), name)].into(),
+            ..call.clone()
+        };
+        let wrong_kind = |why: &str| Err(SqlState::WrongObjectType.error(format!("{name} {why}")));
+        match (&call.over, &call.args) {
+            (_, FunctionArguments::List(list)) if name == "count" && list.args.is_empty() => {
+                wrong_kind("without arguments needs *")
+            }
+            (Some(window), _) if is_aggregate || needs_over(&plain) => {
+                self.without_sets(|binder| binder.window(&Written::of(&plain)?, window))
+            }
+            (None, _) if is_aggregate => self.aggregate_of_its_level(&plain),
+            (None, _) if needs_over(&plain) && call.within_group.is_empty() => {
+                wrong_kind("is a window function, and requires an OVER clause")
+            }
+            (None, FunctionArguments::List(list))
+                if call.filter.is_none()
+                    && call.within_group.is_empty()
+                    && list.clauses.is_empty()
+                    && list.duplicate_treatment.is_none() =>
+            {
+                match sequence_of(whole) {
+                    Some(sequence) => self.next_value(&sequence),
+                    None => self
+                        .arguments(name, &list.args)
+                        .and_then(|operands| self.plain_function(name, operands)),
+                }
+            }
+            _ if !call.within_group.is_empty() && signatures(name).is_empty() => {
+                Err(Error::unsupported(format!("{name} with WITHIN GROUP is not supported")))
+            }
+            _ => wrong_kind("is not an aggregate or window function"),
+        }
+    }
+
+    fn next_value(&mut self, name: &str) -> Result<Expr> {
+        crate::bind::refuse_if(self.view.is_some(), "nextval in a view")?;
+        let id = postgres::sequence(self.environment.catalog, name, self.search_path())?;
+        Ok(Expr::call(&NEXT_VALUE, vec![Expr::literal(i64::from(id), Type::Int64)], Type::Int64))
+    }
+
+    pub(super) fn plain_function(
+        &mut self,
+        name: &str,
+        mut operands: Vec<Operand>,
+    ) -> Result<Expr> {
+        match (name, &operands[..], BaseType::named(name)) {
+            ("coalesce", [_, ..], _) => self
+                .unified(operands, "COALESCE")
+                .map(|(all, data_type)| Expr { kind: ExprKind::Coalesce(all), data_type }),
+            ("greatest" | "least", [_, ..], _) => {
+                let (all, data_type) = self.unified(operands, &name.to_uppercase())?;
+                Ok(Expr::call(&EXTREMES[usize::from(name == "least")], all, data_type))
+            }
+            ("nullif", [_, _], _) => {
+                let other = operands.remove(1);
+                self.null_if(operands.remove(0), other)
+            }
+            ("pg_typeof", [value], _) => Ok(Expr::literal(
+                i64::from(given(value).map_or(UNKNOWN_OID, oid_of)),
+                BaseType::RegType.into(),
+            )),
+            ("pending_commit_timestamp", [], _) => {
+                Ok(Expr::literal(Datum::PENDING_COMMIT_TIMESTAMP, Type::Timestamp))
+            }
+            (_, [_], Some(base)) => self.cast_to(operands.remove(0), &base.into()),
+            _ => {
+                let resolved = self.resolved(name, operands, None)?;
+                let is_set = resolved.signature.is_set;
+                self.applied(resolved)
+                    .and_then(|value| if is_set { self.row_of_set(value) } else { Ok(value) })
+            }
+        }
+    }
+
+    /// A set in a select list repeats the row for each of its own. Equal calls advance together.
+    fn row_of_set(&mut self, array: Expr) -> Result<Expr> {
+        let misplaced = || Error::unsupported("set-returning functions are not supported here");
+        let known = self.level().arrays.as_ref().ok_or_else(misplaced)?;
+        if array.uses(|column| known.iter().any(|(element, _)| *element == column)) {
+            return Err(misplaced());
+        }
+        match known.iter().find(|(_, other)| other.is_like(&array) && !array.is_volatile()) {
+            Some((element, _)) => {
+                Ok(Expr::column(*element, crate::bind::from::element_type(&array.into())?))
+            }
+            None => self.element(array.into()),
+        }
+    }
+
+    pub(super) fn without_sets<T>(&mut self, bind: impl FnOnce(&mut Self) -> T) -> T {
+        let arrays = self.level().arrays.take();
+        let result = bind(self);
+        self.level().arrays = arrays;
+        result
+    }
+}
+
+fn with_variables(variables: Vec<(engine::tree::Col, Expr)>, body: Expr) -> Expr {
+    variables.into_iter().rfold(body, |body, (column, value)| Expr {
+        data_type: body.data_type.clone(),
+        kind: ExprKind::Let(column, Box::new([value, body])),
+    })
+}

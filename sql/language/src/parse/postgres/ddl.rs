@@ -1,0 +1,298 @@
+//! `CREATE`, `ALTER` and `DROP`. The names are as written, because only a session knows its
+//! `search_path`.
+
+#![allow(missing_docs, reason = "variants and fields are named after statements and clauses")]
+
+use super::{Command, Kind, Parser, command};
+use crate::parse::{Ast, DatabaseCommand, Name};
+use sqlparser::ast::{Query, visit_relations};
+use std::ops::ControlFlow;
+use tables::Result;
+use tables::catalog::Sequence;
+use tables::change::{CreateIndex, CreateTable, NewUnique, TableChange};
+
+/// A change of the schema.
+#[derive(Clone)]
+pub enum Ddl {
+    CreateTable(CreateTable),
+    CreateTableAs {
+        name: Name,
+        if_not_exists: bool,
+        columns: Vec<String>,
+        query: Box<Query>,
+        has_data: bool,
+    },
+    CreateIndex(CreateIndex),
+    /// `tables` are the names that the query reads.
+    CreateView {
+        name: Name,
+        or_replace: bool,
+        query: String,
+        tables: Vec<String>,
+    },
+    CreateSequence {
+        name: Name,
+        if_not_exists: bool,
+        sequence: Sequence,
+        ascends: bool,
+    },
+    CreateSchema {
+        name: String,
+        if_not_exists: bool,
+    },
+    Drop {
+        class: ObjectClass,
+        names: Vec<Name>,
+        if_exists: bool,
+        cascades: bool,
+    },
+    AlterTable {
+        name: Name,
+        if_exists: bool,
+        alterations: Vec<Alteration>,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ObjectClass {
+    Table,
+    Index,
+    View,
+    Sequence,
+    Schema,
+}
+
+/// A clause of `ALTER TABLE`.
+#[derive(Clone)]
+#[expect(clippy::large_enum_variant, reason = "most clauses have the large variant")]
+pub enum Alteration {
+    Change(TableChange),
+    AddPrimaryKey(NewUnique),
+    DropColumn { name: String, if_exists: bool, cascades: bool },
+}
+
+impl Parser<'_> {
+    pub(super) fn ddl(&mut self) -> Result<Ast> {
+        let verb = self.take().text;
+        let or_replace = self.eat("or replace");
+        self.eat("unlogged");
+        let is_unique = self.eat("unique");
+        let is_recursive = self.eat("recursive");
+        let feature = self.refusal(&format!("{verb} {}", self.next_word()).to_uppercase());
+        let (tag, ddl) = match (&verb[..], &self.take().text[..]) {
+            ("create", "database") => return self.create_database(),
+            ("drop", "database") => return self.drop_database(),
+            ("create", "extension") => return self.create_extension(),
+            ("create", "table") => ("CREATE TABLE", self.create_table()?),
+            ("create", "index") => ("CREATE INDEX", self.create_index(is_unique)?),
+            ("create", "view") => ("CREATE VIEW", self.create_view(or_replace, is_recursive)?),
+            ("create", "sequence") => {
+                let (if_not_exists, name) = (self.eat("if not exists"), self.name()?);
+                let (sequence, ascends) = self.sequence_options()?;
+                ("CREATE SEQUENCE", Ddl::CreateSequence { name, if_not_exists, sequence, ascends })
+            }
+            ("create", "schema") => (
+                "CREATE SCHEMA",
+                Ddl::CreateSchema { if_not_exists: self.eat("if not exists"), name: self.word()? },
+            ),
+            ("alter", "table") => ("ALTER TABLE", self.alter_table()?),
+            ("drop", "table") => ("DROP TABLE", self.drop(ObjectClass::Table)?),
+            ("drop", "index") => ("DROP INDEX", self.drop(ObjectClass::Index)?),
+            ("drop", "view") => ("DROP VIEW", self.drop(ObjectClass::View)?),
+            ("drop", "sequence") => ("DROP SEQUENCE", self.drop(ObjectClass::Sequence)?),
+            ("drop", "schema") => ("DROP SCHEMA", self.drop(ObjectClass::Schema)?),
+            _ => return Err(feature),
+        };
+        self.facts.tag = tag;
+        Ok(command(Command::Ddl(ddl)))
+    }
+
+    /// The options must ask for what every database has.
+    fn create_database(&mut self) -> Result<Ast> {
+        let name = self.word()?;
+        self.eat("with");
+        while self.token().kind == Kind::Word {
+            let (option, _) = (self.take().text, self.eat("="));
+            let value = self.token().text.to_ascii_lowercase().replace('-', "");
+            if option != "owner"
+                && !super::is_among("template0 template1 utf8 unicode c posix default", &value)
+            {
+                return Err(self.refusal(&format!("this {} of a database", option.to_uppercase())));
+            }
+            self.at += 1;
+        }
+        self.facts.tag = "CREATE DATABASE";
+        Ok(command(Command::CreateDatabase(name)))
+    }
+
+    fn drop_database(&mut self) -> Result<Ast> {
+        let (if_exists, name) = (self.eat("if exists"), self.column_name()?);
+        self.eat("with");
+        self.eat("( force )");
+        self.facts.tag = "DROP DATABASE";
+        Ok(Ast::Database(DatabaseCommand::Drop { name, if_exists }))
+    }
+
+    /// The functions for random UUIDs exist without their extensions.
+    fn create_extension(&mut self) -> Result<Ast> {
+        self.eat("if not exists");
+        if !matches!(&self.token().text[..], "uuid-ossp" | "pgcrypto") {
+            return Err(self.refusal(&format!("the extension {}", self.token().text)));
+        }
+        self.facts.tag = "CREATE EXTENSION";
+        Ok(self.skip_rest())
+    }
+
+    fn drop(&mut self, class: ObjectClass) -> Result<Ddl> {
+        self.eat("concurrently");
+        Ok(Ddl::Drop {
+            class,
+            if_exists: self.eat("if exists"),
+            names: self.list(Self::name)?,
+            cascades: self.cascades(),
+        })
+    }
+
+    fn create_index(&mut self, unique: bool) -> Result<Ddl> {
+        self.eat("concurrently");
+        let if_not_exists = self.eat("if not exists");
+        let name = if self.is("on") { String::new() } else { self.word()? };
+        self.expect("on")?;
+        self.eat("only");
+        let table = self.name()?.text;
+        if !self.eat("using btree") && self.is("using") {
+            return Err(self.refusal("an index other than btree"));
+        }
+        let columns = self.enclosed(|parser| parser.list(Self::index_column))?;
+        let storing = self.clause("include", Self::words)?.unwrap_or_default();
+        self.eat("nulls distinct");
+        self.refuse("nulls not distinct")?;
+        self.storage_parameters()?;
+        let interleave_in = self.clause("interleave in", Self::name)?.map(|name| name.text);
+        let mut not_null = Vec::new();
+        while self.eat(if not_null.is_empty() { "where" } else { "and" }) {
+            let is_enclosed = self.eat("(");
+            not_null.push(
+                self.word()
+                    .ok()
+                    .filter(|_| self.eat("is not null"))
+                    .ok_or_else(|| self.refusal("a partial index with this condition"))?,
+            );
+            is_enclosed.then(|| self.expect(")")).transpose()?;
+        }
+        // NULLs are distinct, so a unique index has no entries for them (G11).
+        Ok(Ddl::CreateIndex(CreateIndex {
+            name,
+            if_not_exists,
+            table,
+            columns,
+            storing,
+            unique,
+            null_filtered: unique,
+            not_null,
+            interleave_in,
+            ..CreateIndex::default()
+        }))
+    }
+
+    fn index_column(&mut self) -> Result<(String, bool)> {
+        if self.is("(") || self.word_at(1) == "(" {
+            return Err(self.refusal("an index on an expression"));
+        }
+        let name = self.word()?;
+        self.collation()?;
+        // With the collation C, all operator classes of a type have one order.
+        self.at += usize::from(self.next_word().ends_with("_ops"));
+        let is_descending = !self.eat("asc") && self.eat("desc");
+        self.eat(if is_descending { "nulls first" } else { "nulls last" });
+        if self.is("nulls") {
+            Err(self.refusal("this order of NULL in an index"))
+        } else {
+            Ok((name, is_descending))
+        }
+    }
+
+    pub(super) fn collation(&mut self) -> Result<()> {
+        match self.clause("collate", Self::path)?.and_then(|mut path| path.pop()) {
+            Some(name) if !matches!(&name.value[..], "C" | "POSIX" | "default") => {
+                Err(self.refusal("a collation other than C"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// They have no effect.
+    pub(super) fn storage_parameters(&mut self) -> Result<()> {
+        (self.is("with (") && self.eat("with")).then(|| self.options()).transpose().map(drop)
+    }
+
+    fn create_view(&mut self, or_replace: bool, is_recursive: bool) -> Result<Ddl> {
+        let name = self.name()?;
+        let (_, columns) =
+            self.with_text(|parser| parser.is("(").then(|| parser.words()).transpose())?;
+        self.refuse("with")?;
+        let (tree, mut query) = self.expect("as").and_then(|()| self.with_text(Self::query))?;
+        self.refuse("with")?;
+        let mut tables = Vec::new();
+        let _ = visit_relations(&tree, |name| {
+            tables.push(
+                Vec::from_iter(name.0.iter().filter_map(|part| Some(&part.as_ident()?.value[..])))
+                    .join("."),
+            );
+            ControlFlow::<()>::Continue(())
+        });
+        let own = scalar::postgres::strings::quote_ident(
+            name.text.rsplit('.').next().unwrap_or_default(),
+        );
+        if is_recursive {
+            tables.retain(|table| Some(&table[..]) != name.text.rsplit('.').next());
+            query = format!("WITH RECURSIVE {own} {columns} AS ({query}) SELECT * FROM {own}");
+        } else if !columns.is_empty() {
+            query = format!("SELECT * FROM ({query}) AS {own} {columns}");
+        }
+        Ok(Ddl::CreateView { name, or_replace, query, tables })
+    }
+
+    /// Also returns whether the sequence counts 1, 2, 3.
+    pub(super) fn sequence_options(&mut self) -> Result<(Sequence, bool)> {
+        let (mut sequence, mut ascends) = (Sequence { start: 1, ..Sequence::default() }, true);
+        let without_effect = [
+            "no minvalue",
+            "no maxvalue",
+            "no cycle",
+            "increment by 1",
+            "increment 1",
+            "minvalue 1",
+            "as bigint",
+            "as integer",
+            "owned by none",
+        ];
+        while self.token().kind == Kind::Word {
+            let is_one = |parser: &Self, distance: usize| parser.ahead(distance).text == "1";
+            if let Some(words) = without_effect.iter().find(|words| {
+                words.strip_suffix(" 1").map_or(self.is(words), |before| {
+                    self.is(before) && is_one(self, before.split(' ').count())
+                })
+            }) {
+                self.at += words.split(' ').count();
+            } else if self.eat("start") {
+                self.eat("counter");
+                self.eat("with");
+                sequence.start = u64::try_from(self.integer()?)
+                    .ok()
+                    .filter(|start| *start > 0)
+                    .ok_or_else(|| self.refusal("a start below 1"))?;
+            } else if self.eat("cache") {
+                self.integer()?;
+            } else if self.eat("bit_reversed_positive") {
+                ascends = false;
+            } else if self.eat("skip range") {
+                sequence.skip = Some((self.integer()?, self.integer()?));
+            } else {
+                return Err(self
+                    .refusal(&format!("this {} of a sequence", self.next_word().to_uppercase())));
+            }
+        }
+        Ok((sequence, ascends))
+    }
+}

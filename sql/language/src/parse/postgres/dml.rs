@@ -1,0 +1,228 @@
+//! `INSERT`, `UPDATE`, `DELETE` and `EXPLAIN`.
+
+use super::Parser;
+use super::query::{alone, query_of, select_of};
+use crate::parse::conflict::OnConflict;
+use crate::parse::dml::Returning;
+use crate::parse::{Ast, Clauses, Delete, Dml, Insert, InsertKind, InsertSource, Name, Update};
+use sqlparser::ast::{
+    self, Expr, Ident, Query, SelectItem, SetExpr, TableAlias, TableAliasColumnDef, TableFactor,
+    Value, With,
+};
+use tables::{Error, Result};
+
+impl Parser<'_> {
+    pub(super) fn query_or_change(&mut self) -> Result<Ast> {
+        let with = self.clause("with", Self::with)?;
+        let mut clauses = Box::new(Clauses::default());
+        let (tag, change) = match () {
+            _ if self.eat("insert into") => {
+                ("INSERT", Dml::Insert(self.insert(with, &mut clauses)?))
+            }
+            _ if self.eat("update") => ("UPDATE", Dml::Update(self.update(with, &mut clauses)?)),
+            _ if self.eat("delete from") => {
+                ("DELETE", Dml::Delete(self.delete(with, &mut clauses)?))
+            }
+            _ => {
+                return self
+                    .query_with(with)
+                    .map(|query| (self.facts.tag = "SELECT", Ast::Query(query)).1);
+            }
+        };
+        self.facts.tag = tag;
+        Ok(Ast::Dml(change, clauses))
+    }
+
+    pub(super) fn explain(&mut self) -> Result<Ast> {
+        self.expect("explain")?;
+        let mut analyze = self.eat_any("analyze analyse");
+        self.eat("verbose");
+        if self.is("(") && !super::is_among("select with values (", self.word_at(1)) {
+            for (name, value) in self.options()? {
+                analyze |= name == "analyze"
+                    && scalar::postgres::text::read_bool(value.as_deref().unwrap_or("on"))
+                        == Some(true);
+                if name == "format" && value.as_deref() != Some("text") {
+                    return Err(self.refusal("this format of EXPLAIN"));
+                }
+            }
+        }
+        let explained = match self.query_or_change()? {
+            Ast::Query(query) => Ast::Explain { analyze, query },
+            change => Ast::ExplainChange { analyze, change: change.into() },
+        };
+        self.facts.tag = "EXPLAIN";
+        Ok(explained)
+    }
+
+    /// An expression, or `DEFAULT`.
+    fn value(&mut self) -> Result<Expr> {
+        let span = self.token().span;
+        if self.eat("default") {
+            Ok(Expr::Identifier(Ident::with_span(span, "DEFAULT")))
+        } else {
+            self.expr()
+        }
+    }
+
+    fn insert(&mut self, with: Option<With>, clauses: &mut Clauses) -> Result<Insert> {
+        let table = self.name()?;
+        clauses.alias = self.clause("as", Self::word)?;
+        let has_columns =
+            self.is("(") && !super::is_among("select with table values (", self.word_at(1));
+        let mut columns = has_columns
+            .then(|| self.enclosed(|parser| parser.list(Self::assigned_column)))
+            .transpose()?;
+        clauses.overrides_identity = self.eat("overriding system value");
+        self.refuse("overriding user value")?;
+        let source = if self.eat("default values") {
+            columns = Some(Vec::new());
+            InsertSource::Values(vec![Vec::new()])
+        } else {
+            self.rows(with)?
+        };
+        clauses.conflict = self.clause("on conflict", Self::conflict)?;
+        Ok(Insert {
+            kind: InsertKind::Insert,
+            table,
+            columns,
+            source,
+            returning: self.returning()?,
+        })
+    }
+
+    fn rows(&mut self, with: Option<With>) -> Result<InsertSource> {
+        let start = self.at;
+        if with.is_none() && self.eat("values") {
+            let rows = self.list(|parser| parser.enclosed(|parser| parser.list(Self::value)))?;
+            if !self.continues_query() {
+                return Ok(InsertSource::Values(rows));
+            }
+            self.at = start;
+        }
+        let query = self.query()?;
+        Ok(InsertSource::Query(if with.is_none() {
+            query
+        } else {
+            Box::new(Query { with, ..*query_of(SetExpr::Query(query)) })
+        }))
+    }
+
+    fn conflict(&mut self) -> Result<OnConflict> {
+        let index = self.clause("on constraint", Self::column_name)?;
+        let target = self
+            .is("(")
+            .then(|| self.enclosed(|parser| parser.list(Self::column_name)))
+            .transpose()?
+            .unwrap_or_default();
+        self.refuse("where")?;
+        if self.eat("do nothing") {
+            return Ok(OnConflict { target, index, set: Vec::new(), filter: None });
+        }
+        if index.is_none() && target.is_empty() {
+            return Err(self.here(Error::syntax(
+                "ON CONFLICT DO UPDATE requires inference specification or constraint name",
+            )));
+        }
+        let set = self.expect("do update").and_then(|()| self.assignments())?;
+        Ok(OnConflict { target, index, set, filter: self.clause("where", Self::expr)? })
+    }
+
+    fn assigned_column(&mut self) -> Result<Name> {
+        let name = self.column_name()?;
+        if self.is_any(". [") {
+            Err(self.refusal("an assignment to a part of a column"))
+        } else {
+            Ok(name)
+        }
+    }
+
+    fn assignments(&mut self) -> Result<Vec<(Name, Expr)>> {
+        self.expect("set")?;
+        let all = self.list(|parser| {
+            if !parser.is("(") {
+                return Ok(vec![(
+                    parser.assigned_column()?,
+                    parser.expect("=").and_then(|()| parser.value())?,
+                )]);
+            }
+            let names = parser.enclosed(|parser| parser.list(Self::assigned_column))?;
+            parser.expect("=")?;
+            parser.eat("row");
+            let values = parser.enclosed(|parser| {
+                if parser.starts_query() {
+                    parser.query().map(|query| columns_of(&query, names.len()))
+                } else {
+                    parser.list(Self::value)
+                }
+            })?;
+            if values.len() != names.len() {
+                return Err(Error::syntax("number of columns does not match number of values"));
+            }
+            Ok(names.into_iter().zip(values).collect())
+        })?;
+        Ok(all.concat())
+    }
+
+    /// The table of an `UPDATE` or a `DELETE`, and its alias.
+    fn target(&mut self) -> Result<(Name, Option<String>)> {
+        self.eat("only");
+        let table = self.name()?;
+        Ok((
+            table,
+            (self.eat("as") || self.is_name() && !self.is("set"))
+                .then(|| self.word())
+                .transpose()?,
+        ))
+    }
+
+    fn filter(&mut self) -> Result<Expr> {
+        self.refuse("where current of")?;
+        Ok(self.clause("where", Self::expr)?.unwrap_or(Expr::value(Value::Boolean(true))))
+    }
+
+    fn update(&mut self, with: Option<With>, clauses: &mut Clauses) -> Result<Update> {
+        let (table, alias) = self.target()?;
+        let set = self.assignments()?;
+        (clauses.with, clauses.from) =
+            (with, self.clause("from", Self::tables)?.unwrap_or_default());
+        Ok(Update { table, alias, set, filter: self.filter()?, returning: self.returning()? })
+    }
+
+    fn delete(&mut self, with: Option<With>, clauses: &mut Clauses) -> Result<Delete> {
+        let (table, alias) = self.target()?;
+        (clauses.with, clauses.from) =
+            (with, self.clause("using", Self::tables)?.unwrap_or_default());
+        Ok(Delete { table, alias, filter: self.filter()?, returning: self.returning()? })
+    }
+
+    fn returning(&mut self) -> Result<Option<Returning>> {
+        Ok(self
+            .clause("returning", |parser| parser.list(Self::item))?
+            .map(|items| Returning { action: None, items }))
+    }
+}
+
+/// A subquery for each column of `SET (a, b) = (SELECT …)`.
+fn columns_of(query: &Query, count: usize) -> Vec<Expr> {
+    let name = |index: usize| Ident::with_quote('"', format!("column{}", index + 1));
+    let columns = Vec::from_iter(
+        (0..count).map(|index| TableAliasColumnDef { name: name(index), data_type: None }),
+    );
+    let alias =
+        Some(TableAlias { explicit: true, name: Ident::with_quote('"', "row"), columns, at: None });
+    let rows = alone(TableFactor::Derived {
+        lateral: false,
+        subquery: query.clone().into(),
+        alias,
+        sample: None,
+    });
+    let select = |index| {
+        select_of(vec![SelectItem::UnnamedExpr(Expr::Identifier(name(index)))], vec![rows.clone()])
+    };
+    (0..count)
+        .map(|index| {
+            Expr::Subquery(query_of(SetExpr::Select(Box::<ast::Select>::new(select(index)))))
+        })
+        .collect()
+}

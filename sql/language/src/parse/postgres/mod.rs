@@ -1,0 +1,341 @@
+//! Parses PostgreSQL's dialect into the trees that the binder reads (G3).
+//!
+//! | file | statements |
+//! |---|---|
+//! | `query`, `recursion` | queries |
+//! | `expr`, `operand`, `types` | their expressions |
+//! | `dml` | `INSERT`, `UPDATE` and `DELETE` |
+//! | `ddl`, `tables` | changes of the schema |
+//! | `command` | transactions, settings, prepared statements, cursors and `COPY` |
+//!
+//! As in PostgreSQL's own grammar, special syntax becomes calls: `TRIM(BOTH FROM s)` is `btrim(s)`,
+//! and `a LIKE b` is `a ~~ b`. Names are folded here, so the binder compares them exactly.
+
+mod command;
+mod ddl;
+mod dml;
+mod expr;
+mod lexer;
+mod operand;
+mod query;
+mod recursion;
+mod tables;
+mod types;
+
+pub use self::tables::sequence_of;
+pub use command::{Command, Copy, CopyFormat, CopyOptions};
+pub use ddl::{Alteration, Ddl, ObjectClass};
+pub use lexer::escaped_byte;
+pub use types::TypeName;
+
+use super::{Ast, Name, position};
+use ::tables::postgres::SqlState;
+use ::tables::{Error, Result};
+use lexer::{Kind, Token};
+use sqlparser::ast::{Expr, Ident};
+
+/// The deepest tree. A pair of parentheses counts [`NESTING`] times, and an operator once.
+const DEPTH_MAX: usize = 1_000;
+const NESTING: usize = 6;
+
+/// The words that are not names without quotes.
+const RESERVED: &str = "all analyse analyze and any array as asc asymmetric both case cast check collate column \
+    constraint create current_catalog current_date current_role current_time current_timestamp current_user default \
+    deferrable desc distinct do else end except false fetch for foreign from grant group having in initially \
+    intersect into lateral leading limit localtime localtimestamp not null offset on only or order placing primary \
+    references returning select session_user some symmetric table then to trailing true union unique user using \
+    variadic when where window with";
+/// The words that can name only functions and types.
+const ONLY_FUNCTIONS: &str = "authorization binary collation concurrently cross current_schema freeze full ilike inner \
+    is isnull join left like natural notnull outer overlaps right similar tablesample verbose";
+
+/// What a session must know about a statement before it binds it.
+#[derive(Clone, Debug, Default)]
+pub struct Facts {
+    /// The words of its tag, such as `CREATE TABLE`.
+    pub tag: &'static str,
+    /// The highest number of a parameter.
+    pub parameters: usize,
+    /// Whether it may read `pg_catalog`, so that it needs the newest catalog.
+    pub reads_catalog: bool,
+    /// Whether it is a query that needs a read-write transaction.
+    pub needs_locks: bool,
+}
+
+struct Parser<'t> {
+    text: &'t str,
+    tokens: Vec<Token>,
+    at: usize,
+    depth: usize,
+    facts: Facts,
+}
+
+/// Parses one statement, which may be empty.
+///
+/// # Errors
+/// `Syntax`, `Unsupported` or `Limit`, with the position.
+pub fn parse(text: &str) -> Result<(Ast, Facts)> {
+    let mut parser = Parser::new(text)?;
+    while parser.eat(";") {}
+    let ast = parser.statement()?;
+    let is_ended = parser.is(";");
+    while parser.eat(";") {}
+    if is_ended && parser.token().kind != Kind::End {
+        return Err(Error::syntax("cannot insert multiple commands into a prepared statement"));
+    }
+    parser.end().map(|()| (ast, parser.facts))
+}
+
+/// Parses an expression that a schema stores.
+///
+/// # Errors
+/// The text is not an expression.
+pub fn expression(text: &str) -> Result<Expr> {
+    let mut parser = Parser::new(text)?;
+    let expr = parser.expr().and_then(|expr| parser.end().map(|()| expr));
+    expr.map_err(Error::without_position)
+}
+
+/// Parses the name of a type.
+///
+/// # Errors
+/// The text is not a type.
+pub fn type_name(text: &str) -> Result<TypeName> {
+    let mut parser = Parser::new(text)?;
+    let name = parser.type_name().and_then(|name| parser.end().map(|()| name));
+    name.map_err(Error::without_position)
+}
+
+fn is_among(words: &str, word: &str) -> bool {
+    words.split_ascii_whitespace().any(|known| known == word)
+}
+
+fn command(command: Command) -> Ast {
+    Ast::Postgres(Box::new(command))
+}
+
+impl<'t> Parser<'t> {
+    fn new(text: &'t str) -> Result<Parser<'t>> {
+        Ok(Parser { text, tokens: lexer::tokens(text)?, at: 0, depth: 0, facts: Facts::default() })
+    }
+
+    fn statement(&mut self) -> Result<Ast> {
+        if self.token().kind == Kind::End {
+            return Ok(command(Command::Nothing));
+        }
+        if self.is("(") || self.is_any("select values table with insert update delete") {
+            return self.query_or_change();
+        }
+        match self.next_word() {
+            "explain" => self.explain(),
+            "create" | "alter" | "drop" => self.ddl(),
+            _ => self.command(),
+        }
+    }
+
+    fn ahead(&self, distance: usize) -> &Token {
+        &self.tokens[(self.at + distance).min(self.tokens.len() - 1)]
+    }
+
+    fn token(&self) -> &Token {
+        self.ahead(0)
+    }
+
+    fn take(&mut self) -> Token {
+        self.at += 1;
+        self.tokens[(self.at - 1).min(self.tokens.len() - 1)].clone()
+    }
+
+    /// The keyword, sign or operator at a distance. It is empty for any other token.
+    fn word_at(&self, distance: usize) -> &str {
+        let token = self.ahead(distance);
+        if matches!(token.kind, Kind::Word | Kind::Sign | Kind::Operator) {
+            &token.text
+        } else {
+            ""
+        }
+    }
+
+    fn next_word(&self) -> &str {
+        self.word_at(0)
+    }
+
+    /// Whether these words or signs come next. Blanks separate them.
+    fn is(&self, words: &str) -> bool {
+        words.split(' ').enumerate().all(|(distance, word)| self.word_at(distance) == word)
+    }
+
+    /// Whether one of these words comes next.
+    fn is_any(&self, words: &str) -> bool {
+        is_among(words, self.next_word())
+    }
+
+    fn eat(&mut self, words: &str) -> bool {
+        let is_next = self.is(words);
+        self.at += if is_next { words.split(' ').count() } else { 0 };
+        is_next
+    }
+
+    fn eat_any(&mut self, words: &str) -> bool {
+        self.is_any(words).then(|| self.at += 1).is_some()
+    }
+
+    fn expect(&mut self, words: &str) -> Result<()> {
+        words
+            .split(' ')
+            .try_for_each(|word| if self.eat(word) { Ok(()) } else { Err(self.unexpected()) })
+    }
+
+    fn end(&self) -> Result<()> {
+        if self.token().kind == Kind::End { Ok(()) } else { Err(self.unexpected()) }
+    }
+
+    /// Gives an error the position of the next token.
+    fn here(&self, error: Error) -> Error {
+        error.at(position(self.token().span))
+    }
+
+    fn unexpected(&self) -> Error {
+        self.here(Error::syntax(match self.token().kind {
+            Kind::End => "syntax error at end of input".to_owned(),
+            _ => format!("syntax error at or near \"{}\"", &self.text[self.token().bytes.clone()]),
+        }))
+    }
+
+    fn refusal(&self, feature: &str) -> Error {
+        self.here(Error::unsupported(format!("{feature} is not supported")))
+    }
+
+    /// Refuses the feature that begins with these words, if they come next.
+    fn refuse(&self, words: &str) -> Result<()> {
+        if self.is(words) { Err(self.refusal(&words.to_uppercase())) } else { Ok(()) }
+    }
+
+    fn refuse_any(&self, words: &str) -> Result<()> {
+        words.split(' ').try_for_each(|word| self.refuse(word))
+    }
+
+    fn deepen(&mut self, levels: usize) -> Result<()> {
+        self.depth += levels;
+        if self.depth > DEPTH_MAX {
+            return Err(self
+                .here(SqlState::StatementTooComplex.error("the statement is nested too deeply")));
+        }
+        Ok(())
+    }
+
+    fn nested<T>(&mut self, parse: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        let depth = self.depth;
+        let result = self.deepen(NESTING).and_then(|()| parse(self));
+        self.depth = depth;
+        result
+    }
+
+    /// Parses the content of parentheses.
+    fn enclosed<T>(&mut self, parse: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        self.expect("(")?;
+        let content = parse(self)?;
+        self.expect(")").map(|()| content)
+    }
+
+    /// Parses one or more items with commas between them.
+    fn list<T>(&mut self, mut item: impl FnMut(&mut Self) -> Result<T>) -> Result<Vec<T>> {
+        let mut items = vec![item(self)?];
+        while self.eat(",") {
+            items.push(item(self)?);
+        }
+        Ok(items)
+    }
+
+    /// Parses a clause, if its first words come next.
+    fn clause<T>(
+        &mut self,
+        words: &str,
+        parse: impl FnOnce(&mut Self) -> Result<T>,
+    ) -> Result<Option<T>> {
+        self.eat(words).then(|| parse(self)).transpose()
+    }
+
+    /// Also returns the text of what was parsed.
+    fn with_text<T>(&mut self, parse: impl FnOnce(&mut Self) -> Result<T>) -> Result<(T, String)> {
+        let start = self.token().bytes.start;
+        let parsed = parse(self)?;
+        let end = self.tokens[self.at.clamp(1, self.tokens.len()) - 1].bytes.end;
+        Ok((parsed, self.text[start..end.max(start)].to_owned()))
+    }
+
+    fn is_name(&self) -> bool {
+        match self.token().kind {
+            Kind::Word => !self.is_any(RESERVED) && !self.is_any(ONLY_FUNCTIONS),
+            _ => self.token().kind == Kind::Quoted,
+        }
+    }
+
+    /// Any word, as after `AS` or a dot.
+    fn label(&mut self) -> Result<Ident> {
+        if !matches!(self.token().kind, Kind::Word | Kind::Quoted) {
+            return Err(self.unexpected());
+        }
+        let Token { text, span, .. } = self.take();
+        self.facts.reads_catalog |= text.starts_with("pg_")
+            || text.starts_with("to_reg")
+            || text.starts_with("reg")
+            || text.ends_with("_schema")
+            || text == "current_schemas";
+        Ok(Ident { value: text, quote_style: Some('"'), span })
+    }
+
+    fn ident(&mut self) -> Result<Ident> {
+        if self.is_name() { self.label() } else { Err(self.unexpected()) }
+    }
+
+    fn word(&mut self) -> Result<String> {
+        self.ident().map(|ident| ident.value)
+    }
+
+    /// `(a, b)`.
+    fn words(&mut self) -> Result<Vec<String>> {
+        self.enclosed(|parser| parser.list(Self::word))
+    }
+
+    fn column_name(&mut self) -> Result<Name> {
+        self.ident().map(|ident| Name { position: position(ident.span), text: ident.value })
+    }
+
+    /// The parts of a name with a schema. A database before the schema is left out.
+    fn path(&mut self) -> Result<Vec<Ident>> {
+        let mut parts = vec![self.ident()?];
+        while parts.len() < 3 && self.eat(".") {
+            parts.push(self.label()?);
+        }
+        if parts.len() == 3 {
+            return Err(self.refusal("a name with a database"));
+        }
+        if parts.iter().any(|part| part.value.contains('.')) {
+            return Err(self.refusal("a dot in the name of a table"));
+        }
+        Ok(parts)
+    }
+
+    /// A name with its schema as written, such as `public.t`.
+    fn name(&mut self) -> Result<Name> {
+        let parts = self.path()?;
+        let text = Vec::from_iter(parts.iter().map(|part| &part.value[..])).join(".");
+        Ok(Name { text, position: position(parts[0].span) })
+    }
+
+    fn string(&mut self) -> Result<String> {
+        if self.token().kind == Kind::String {
+            Ok(self.take().text)
+        } else {
+            Err(self.unexpected())
+        }
+    }
+
+    fn integer(&mut self) -> Result<i64> {
+        let sign = if self.eat("-") { -1 } else { 1 };
+        let number =
+            self.token().text.parse::<i64>().ok().filter(|_| self.token().kind == Kind::Number);
+        number.map(|number| (self.take(), number * sign).1).ok_or_else(|| self.unexpected())
+    }
+}

@@ -1,0 +1,87 @@
+//! The views of `pg_catalog` and `information_schema`, as queries of the system tables (G19).
+
+const VIEWS: &[(&str, &str)] = &[
+    ("pg_catalog.pg_tables", "SELECT nspname AS schemaname, relname AS tablename, pg_get_userbyid(relowner) AS tableowner, NULL::name AS tablespace,
+        relhasindex AS hasindexes, false AS hasrules, relhastriggers AS hastriggers, false AS rowsecurity
+        FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace WHERE relkind = 'r'"),
+    ("pg_catalog.pg_views", "SELECT nspname AS schemaname, relname AS viewname, pg_get_userbyid(relowner) AS viewowner, definition
+        FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace WHERE relkind = 'v'"),
+    ("pg_catalog.pg_matviews", "SELECT schemaname, viewname AS matviewname, viewowner AS matviewowner, NULL::name AS tablespace, false AS hasindexes,
+        true AS ispopulated, definition FROM pg_catalog.pg_views WHERE false"),
+    ("pg_catalog.pg_indexes", "SELECT nspname AS schemaname, t.relname AS tablename, i.relname AS indexname, NULL::name AS tablespace, x.definition AS indexdef
+        FROM pg_catalog.pg_index x JOIN pg_catalog.pg_class t ON t.oid = indrelid JOIN pg_catalog.pg_class i ON i.oid = indexrelid
+        JOIN pg_catalog.pg_namespace n ON n.oid = t.relnamespace"),
+    ("pg_catalog.pg_user", "SELECT rolname AS usename, oid AS usesysid, rolcreatedb AS usecreatedb, rolsuper AS usesuper, rolreplication AS userepl,
+        rolbypassrls AS usebypassrls, rolpassword AS passwd, rolvaliduntil AS valuntil, rolconfig AS useconfig FROM pg_catalog.pg_roles WHERE rolcanlogin"),
+    ("pg_catalog.pg_statio_all_tables", "SELECT c.oid AS relid, nspname AS schemaname, relname
+        FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace WHERE relkind = 'r'"),
+    ("information_schema.schemata", "SELECT current_database() AS catalog_name, nspname AS schema_name, pg_get_userbyid(nspowner) AS schema_owner,
+        NULL::name AS default_character_set_catalog, NULL::name AS default_character_set_schema, NULL::name AS default_character_set_name,
+        NULL::varchar AS sql_path FROM pg_catalog.pg_namespace"),
+    ("information_schema.tables", "SELECT current_database() AS table_catalog, nspname AS table_schema, relname AS table_name,
+        CASE relkind WHEN 'r' THEN 'BASE TABLE' ELSE 'VIEW' END::varchar AS table_type, NULL::name AS self_referencing_column_name,
+        NULL::varchar AS reference_generation, NULL::name AS user_defined_type_catalog, NULL::name AS user_defined_type_schema,
+        NULL::name AS user_defined_type_name, CASE relkind WHEN 'r' THEN 'YES' ELSE 'NO' END::varchar AS is_insertable_into,
+        'NO'::varchar AS is_typed, NULL::varchar AS commit_action
+        FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace WHERE relkind IN ('r', 'v')"),
+    ("information_schema.views", "SELECT current_database() AS table_catalog, schemaname AS table_schema, viewname AS table_name,
+        definition::varchar AS view_definition, 'NONE'::varchar AS check_option, 'NO'::varchar AS is_updatable,
+        'NO'::varchar AS is_insertable_into FROM pg_catalog.pg_views"),
+    ("information_schema.columns", "SELECT current_database() AS table_catalog, nspname AS table_schema, relname AS table_name, attname AS column_name,
+        attnum::int AS ordinal_position, CASE WHEN attgenerated = '' THEN adbin END::varchar AS column_default,
+        CASE WHEN attnotnull THEN 'NO' ELSE 'YES' END::varchar AS is_nullable,
+        CASE WHEN typcategory = 'A' THEN 'ARRAY' ELSE format_type(atttypid, NULL) END::varchar AS data_type,
+        CASE WHEN atttypid IN (1042, 1043) AND atttypmod > 0 THEN atttypmod - 4 END AS character_maximum_length,
+        CASE WHEN atttypid IN (25, 1042, 1043) THEN CASE WHEN atttypmod > 0 THEN (atttypmod - 4) * 4 ELSE 1073741824 END END AS character_octet_length,
+        CASE atttypid WHEN 21 THEN 16 WHEN 23 THEN 32 WHEN 20 THEN 64 WHEN 700 THEN 24 WHEN 701 THEN 53
+            WHEN 1700 THEN nullif(atttypmod, -1) - 4 >> 16 END AS numeric_precision,
+        CASE WHEN atttypid IN (20, 21, 23, 700, 701) THEN 2 WHEN atttypid = 1700 THEN 10 END AS numeric_precision_radix,
+        CASE WHEN atttypid IN (20, 21, 23) THEN 0 WHEN atttypid = 1700 THEN nullif(atttypmod, -1) - 4 & 2047 END AS numeric_scale,
+        CASE WHEN atttypid = 1082 THEN 0 WHEN atttypid IN (1083, 1114, 1184, 1186) THEN coalesce(nullif(atttypmod, -1) & 7, 6) END AS datetime_precision,
+        NULL::varchar AS interval_type, NULL::int AS interval_precision, NULL::name AS character_set_catalog, NULL::name AS character_set_schema,
+        NULL::name AS character_set_name, NULL::name AS collation_catalog, NULL::name AS collation_schema, NULL::name AS collation_name,
+        NULL::name AS domain_catalog, NULL::name AS domain_schema, NULL::name AS domain_name, current_database() AS udt_catalog,
+        'pg_catalog'::name AS udt_schema, typname AS udt_name, attnum::name AS dtd_identifier, 'NO'::varchar AS is_self_referencing,
+        CASE WHEN attidentity = '' THEN 'NO' ELSE 'YES' END::varchar AS is_identity,
+        CASE attidentity WHEN 'a' THEN 'ALWAYS' WHEN 'd' THEN 'BY DEFAULT' END::varchar AS identity_generation,
+        CASE WHEN attgenerated = '' THEN 'NEVER' ELSE 'ALWAYS' END::varchar AS is_generated,
+        CASE WHEN attgenerated <> '' THEN adbin END::varchar AS generation_expression,
+        CASE relkind WHEN 'r' THEN 'YES' ELSE 'NO' END::varchar AS is_updatable
+        FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_class c ON c.oid = attrelid JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
+        JOIN pg_catalog.pg_type t ON t.oid = atttypid LEFT JOIN pg_catalog.pg_attrdef d ON adrelid = attrelid AND adnum = attnum WHERE relkind IN ('r', 'v')"),
+    ("information_schema.table_constraints", "SELECT current_database() AS constraint_catalog, nspname AS constraint_schema, conname AS constraint_name,
+        current_database() AS table_catalog, nspname AS table_schema, relname AS table_name,
+        CASE contype WHEN 'p' THEN 'PRIMARY KEY' WHEN 'u' THEN 'UNIQUE' WHEN 'f' THEN 'FOREIGN KEY' ELSE 'CHECK' END::varchar AS constraint_type,
+        'NO'::varchar AS is_deferrable, 'NO'::varchar AS initially_deferred, 'YES'::varchar AS enforced
+        FROM pg_catalog.pg_constraint k JOIN pg_catalog.pg_class c ON c.oid = conrelid JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace"),
+    ("information_schema.key_column_usage", "SELECT current_database() AS constraint_catalog, nspname AS constraint_schema, conname AS constraint_name,
+        current_database() AS table_catalog, nspname AS table_schema, relname AS table_name, attname AS column_name,
+        array_position(conkey, attnum) AS ordinal_position, CASE contype WHEN 'f' THEN array_position(conkey, attnum) END AS position_in_unique_constraint
+        FROM pg_catalog.pg_constraint k JOIN pg_catalog.pg_class c ON c.oid = conrelid JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
+        JOIN pg_catalog.pg_attribute ON attrelid = conrelid AND attnum = ANY (conkey) WHERE contype <> 'c'"),
+    ("information_schema.constraint_column_usage", "SELECT current_database() AS table_catalog, nspname AS table_schema, relname AS table_name,
+        attname AS column_name, current_database() AS constraint_catalog, connamespace::regnamespace::name AS constraint_schema, conname AS constraint_name
+        FROM pg_catalog.pg_constraint k JOIN pg_catalog.pg_class c ON c.oid = CASE contype WHEN 'f' THEN confrelid ELSE conrelid END
+        JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace JOIN pg_catalog.pg_attribute ON attrelid = c.oid AND attnum = ANY (coalesce(confkey, conkey))"),
+    ("information_schema.referential_constraints", "SELECT current_database() AS constraint_catalog, k.connamespace::regnamespace::name AS constraint_schema,
+        k.conname AS constraint_name, current_database() AS unique_constraint_catalog, u.connamespace::regnamespace::name AS unique_constraint_schema,
+        u.conname AS unique_constraint_name, 'NONE'::varchar AS match_option, 'NO ACTION'::varchar AS update_rule,
+        CASE k.confdeltype WHEN 'c' THEN 'CASCADE' ELSE 'NO ACTION' END::varchar AS delete_rule
+        FROM pg_catalog.pg_constraint k LEFT JOIN pg_catalog.pg_constraint u ON u.conindid = k.conindid AND u.contype IN ('p', 'u') WHERE k.contype = 'f'"),
+    ("information_schema.check_constraints", "SELECT current_database() AS constraint_catalog, connamespace::regnamespace::name AS constraint_schema,
+        conname AS constraint_name, substr(definition, 7)::varchar AS check_clause FROM pg_catalog.pg_constraint WHERE contype = 'c'"),
+    ("information_schema.sequences", "SELECT current_database() AS sequence_catalog, nspname AS sequence_schema, relname AS sequence_name,
+        format_type(seqtypid, NULL)::varchar AS data_type, seqstart::varchar AS start_value, seqmin::varchar AS minimum_value, seqmax::varchar AS maximum_value,
+        seqincrement::varchar AS increment, 'NO'::varchar AS cycle_option
+        FROM pg_catalog.pg_sequence JOIN pg_catalog.pg_class c ON c.oid = seqrelid JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace"),
+];
+
+/// The query of the view with this full name, if the catalog has one.
+pub fn catalog_view(name: &str) -> Option<&'static str> {
+    VIEWS.iter().find(|(known, _)| *known == name).map(|(_, query)| *query)
+}
+
+/// The full names of all views of the catalog.
+pub fn catalog_views() -> impl Iterator<Item = &'static str> {
+    VIEWS.iter().map(|(name, _)| *name)
+}

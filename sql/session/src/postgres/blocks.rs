@@ -1,0 +1,308 @@
+//! The transactions of a connection (G17).
+//!
+//! ```text
+//!          not the last statement        BEGIN            an error
+//!   None ─────────────────────▶ Implicit ─────▶ Explicit ─────────▶ Failed
+//!     ▲    the batch ends, or an error │           │ ▲  ROLLBACK TO   │
+//!     └────────────────────────────────┴───────────┘ └────────────────┤
+//!     └───────────────────────── COMMIT, ROLLBACK ────────────────────┘
+//! ```
+
+use super::state::Settings;
+use super::{Client, Connection, Reply, Report, Status};
+use crate::execute::session::postgres::ddl_in_block;
+use crate::parser::{Ast, Name, SessionCommand, TransactionKind};
+use crate::query::parsed::Parsed;
+use language::parse::Characteristics;
+use tables::catalog::{Dialect, Switch};
+use tables::postgres::SqlState;
+use tables::{Code, Error, Result};
+
+#[derive(Default)]
+pub(super) struct Block {
+    phase: Phase,
+    /// Whether a statement has read rows, and whether one has written some.
+    has_read: bool,
+    has_written: bool,
+    savepoints: Vec<(String, Settings)>,
+}
+
+impl Block {
+    /// The number of savepoints.
+    pub(super) fn level(&self) -> usize {
+        self.savepoints.len()
+    }
+}
+
+#[derive(Default)]
+enum Phase {
+    #[default]
+    None,
+    Implicit,
+    Explicit,
+    /// With the error, if Meridian has aborted the transaction.
+    Failed(Option<Error>),
+}
+
+impl Connection {
+    /// The state of the transaction.
+    pub fn status(&self) -> Status {
+        match self.block.phase {
+            Phase::None | Phase::Implicit => Status::Idle,
+            Phase::Explicit => Status::InTransaction,
+            Phase::Failed(_) => Status::Failed,
+        }
+    }
+
+    /// After an error, refuses all statements that do not end the transaction or a part of it.
+    pub(super) fn check_usable(&self, parsed: &Parsed) -> Result<()> {
+        use SessionCommand::{Commit, Rollback, RollbackTo};
+        match (&self.block.phase, parsed.statement()) {
+            (_, Ast::Session(Commit | Rollback))
+            | (Phase::Failed(None), Ast::Session(RollbackTo(_))) => Ok(()),
+            // Loops that repeat a transaction look at its last error.
+            (Phase::Failed(Some(abort)), _) => Err(abort.clone()),
+            (Phase::Failed(None), _) => Err(SqlState::InFailedSqlTransaction.error(
+                "current transaction is aborted, commands ignored until end of transaction block",
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// Prepares for a statement that reads or writes rows. One that is alone needs no transaction
+    /// of the connection, and is run again if it is aborted.
+    pub(super) async fn enter(&mut self, writes: Option<&str>, is_alone: bool) -> Result<()> {
+        self.session.staleness = self.state.values().staleness;
+        writes.map(|tag| self.check_writable(tag)).transpose()?;
+        if !is_alone && matches!(self.block.phase, Phase::None) {
+            self.begin(Phase::Implicit).await?;
+        }
+        self.block.has_read = true;
+        self.block.has_written |= writes.is_some();
+        Ok(())
+    }
+
+    pub(super) fn check_writable(&self, tag: &str) -> Result<()> {
+        let refusal = |place: &str| {
+            SqlState::ReadOnlySqlTransaction.error(format!("cannot execute {tag} in {place}"))
+        };
+        match self.dialect {
+            Dialect::GoogleSql => Err(refusal("a database with the dialect GoogleSQL").with_hint(
+                "This port only reads it. CREATE DATABASE makes one that it can change.",
+            )),
+            Dialect::Postgres if self.state.modes().0 => Err(refusal("a read-only transaction")),
+            Dialect::Postgres => Ok(()),
+        }
+    }
+
+    /// Prepares for a statement that cannot be a part of a transaction. No write is committed early.
+    pub(super) async fn leave_transaction(&mut self) -> Result<()> {
+        if self.status() != Status::Idle || self.block.has_written {
+            return Err(ddl_in_block());
+        }
+        // The batch has only read. Its settings go on until it ends.
+        if self.session.in_transaction() {
+            Box::pin(self.session.session_command(&SessionCommand::Commit)).await?;
+            self.portals.retain(|_, portal| portal.holds);
+        }
+        self.block = Block::default();
+        self.state.clear_modes();
+        Ok(())
+    }
+
+    async fn begin(&mut self, phase: Phase) -> Result<()> {
+        if matches!(self.block.phase, Phase::None) {
+            self.block = Block::default();
+            self.session.staleness = self.state.values().staleness;
+            self.session
+                .session_command(&SessionCommand::Begin(Characteristics::default()))
+                .await?;
+            self.block.phase = Phase::Implicit;
+            self.set_modes(Characteristics::default()).await?;
+        }
+        self.block.phase = phase;
+        Ok(())
+    }
+
+    async fn set_modes(&mut self, wanted: Characteristics) -> Result<()> {
+        let known = self.state.modes();
+        let is_read_only = wanted.kind.map_or(known.0, |kind| kind == TransactionKind::ReadOnly);
+        let has_snapshots = self.session.database().schema.last().has(Switch::SnapshotIsolation);
+        let is_repeatable_read = wanted.is_repeatable_read.unwrap_or(known.1) && has_snapshots;
+        if !self.block.has_read {
+            let only_reads = is_read_only || self.dialect == Dialect::GoogleSql;
+            let kind = Some(if only_reads {
+                TransactionKind::ReadOnly
+            } else {
+                TransactionKind::ReadWrite
+            });
+            let modes = Characteristics { kind, is_repeatable_read: Some(is_repeatable_read) };
+            self.session.session_command(&SessionCommand::SetTransaction(modes)).await?;
+        } else if is_repeatable_read != known.1 || known.0 && !is_read_only {
+            return Err(SqlState::ActiveSqlTransaction
+                .error("SET TRANSACTION must be called before any query"));
+        }
+        self.state.set_modes(is_read_only, is_repeatable_read);
+        Ok(())
+    }
+
+    /// Commits, unless `BEGIN` has opened the transaction.
+    pub(super) async fn end_implicit(&mut self) -> Result<()> {
+        if self.status() == Status::Idle { self.commit().await } else { Ok(()) }
+    }
+
+    async fn commit(&mut self) -> Result<()> {
+        let mut committed = Ok(());
+        if self.session.in_transaction() {
+            self.session.notice_abort();
+            committed = if self.session.is_failed() {
+                Err(Error::new(Code::Aborted, "the transaction was aborted"))
+            } else {
+                Box::pin(self.session.session_command(&SessionCommand::Commit)).await.map(drop)
+            };
+            self.portals.retain(|_, portal| portal.holds);
+        }
+        if committed.is_ok() {
+            self.block = Block::default();
+            self.state.end_transaction(true);
+            self.portals.values_mut().for_each(|portal| portal.level = None);
+        } else {
+            self.roll_back().await;
+        }
+        committed
+    }
+
+    pub(super) async fn roll_back(&mut self) {
+        self.free_locks().await;
+        self.block = Block::default();
+        self.state.end_transaction(false);
+        self.portals.retain(|_, portal| portal.level.is_none());
+    }
+
+    async fn free_locks(&mut self) {
+        if self.session.in_transaction() {
+            // A rollback fails only without a transaction.
+            let _ = Box::pin(self.session.session_command(&SessionCommand::Rollback)).await;
+        }
+    }
+
+    /// Applies an error to the transaction.
+    pub(super) async fn fail(&mut self, error: &Error) {
+        match self.block.phase {
+            Phase::None | Phase::Implicit => return self.roll_back().await,
+            Phase::Explicit => {
+                self.block.phase = Phase::Failed(
+                    (error.state() == SqlState::SerializationFailure).then(|| error.clone()),
+                )
+            }
+            Phase::Failed(_) => {}
+        }
+        if self.block.savepoints.is_empty() || matches!(self.block.phase, Phase::Failed(Some(_))) {
+            self.free_locks().await;
+        }
+    }
+
+    /// Runs a statement about the transaction. Returns its tag, if that is not the usual one.
+    pub(super) async fn control(
+        &mut self,
+        command: &SessionCommand,
+        is_last: bool,
+        client: &mut dyn Client,
+    ) -> Result<Option<&'static str>> {
+        let mut warn = |state: SqlState, message: &str| {
+            client.send(Reply::Notice(&Report::new("WARNING", &state.error(message))))
+        };
+        let status = self.status();
+        if status == Status::Idle
+            && matches!(command, SessionCommand::Commit | SessionCommand::Rollback)
+        {
+            warn(SqlState::NoActiveSqlTransaction, "there is no transaction in progress");
+        }
+        match command {
+            SessionCommand::Begin(modes) => {
+                if status != Status::Idle {
+                    warn(
+                        SqlState::ActiveSqlTransaction,
+                        "there is already a transaction in progress",
+                    );
+                }
+                self.begin(Phase::Explicit).await?;
+                self.set_modes(*modes).await?;
+            }
+            SessionCommand::SetTransaction(_) if status == Status::Idle && is_last => {
+                warn(
+                    SqlState::NoActiveSqlTransaction,
+                    "SET TRANSACTION can only be used in transaction blocks",
+                );
+            }
+            SessionCommand::SetTransaction(modes) => {
+                self.begin(if status == Status::Idle { Phase::Implicit } else { Phase::Explicit })
+                    .await?;
+                self.set_modes(*modes).await?;
+            }
+            SessionCommand::Commit if status != Status::Failed => self.commit().await?,
+            SessionCommand::Commit | SessionCommand::Rollback => {
+                let phase = std::mem::take(&mut self.block.phase);
+                self.roll_back().await;
+                return match (command, phase) {
+                    (SessionCommand::Commit, Phase::Failed(Some(abort))) => Err(abort),
+                    _ => Ok(Some("ROLLBACK")),
+                };
+            }
+            SessionCommand::Savepoint(name)
+            | SessionCommand::Release(name)
+            | SessionCommand::RollbackTo(name) => {
+                self.savepoint(command, name).await?;
+            }
+            _ if status != Status::Idle => {
+                return Err(Error::unsupported(
+                    "SET ROLE inside a transaction block is not supported",
+                ));
+            }
+            _ => {
+                self.leave_transaction().await?;
+                self.session.session_command(command).await?;
+            }
+        }
+        Ok(None)
+    }
+
+    /// The session compares names in any case, so it knows a savepoint by its number.
+    async fn savepoint(&mut self, command: &SessionCommand, name: &Name) -> Result<()> {
+        if self.status() == Status::Idle {
+            return Err(SqlState::NoActiveSqlTransaction
+                .error("savepoints can only be used in transaction blocks"));
+        }
+        let (savepoints, numbered) = (&mut self.block.savepoints, |index: usize| Name {
+            text: index.to_string(),
+            position: None,
+        });
+        if matches!(command, SessionCommand::Savepoint(_)) {
+            self.session
+                .session_command(&SessionCommand::Savepoint(numbered(savepoints.len())))
+                .await?;
+            savepoints.push((name.text.clone(), self.state.settings()));
+            self.block.has_read = true;
+            return Ok(());
+        }
+        let missing = || {
+            SqlState::InvalidSavepoint.error(format!("savepoint \"{}\" does not exist", name.text))
+        };
+        let index =
+            savepoints.iter().rposition(|(known, _)| *known == name.text).ok_or_else(missing)?;
+        if matches!(command, SessionCommand::Release(_)) {
+            self.session.session_command(&SessionCommand::Release(numbered(index))).await?;
+            savepoints.truncate(index);
+            self.portals
+                .values_mut()
+                .for_each(|portal| portal.level = portal.level.min(Some(index)));
+        } else {
+            self.session.session_command(&SessionCommand::RollbackTo(numbered(index))).await?;
+            savepoints.truncate(index + 1);
+            self.state.restore(savepoints[index].1.clone());
+            self.portals.retain(|_, portal| portal.level <= Some(index));
+            self.block.phase = Phase::Explicit;
+        }
+        Ok(())
+    }
+}

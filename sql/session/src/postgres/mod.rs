@@ -1,0 +1,241 @@
+//! A connection of a client of PostgreSQL, without its socket. It turns each [`Request`] into
+//! [`Reply`]s, and runs its statements in a [`Session`].
+//!
+//! ```text
+//! messages     the requests and the replies
+//! statements   prepared statements and portals
+//! run          executes a portal, and sends its rows
+//! blocks       implicit and explicit transactions, and the state after an error
+//! copy         COPY and its three formats
+//! settings     SET and SHOW; `state` shares them with the functions of a statement
+//! report       errors, in the words that clients look for
+//! ```
+
+mod blocks;
+mod copy;
+mod messages;
+mod report;
+mod run;
+mod settings;
+mod state;
+mod statements;
+
+pub use messages::{Client, Column, Formats, Reply, Request, Status, Target};
+pub use report::Report;
+pub use state::Interrupt;
+pub(crate) use state::{Named, State};
+pub(crate) use statements::declared_of;
+pub use tables::postgres::{quote_ident, quote_path, type_text};
+
+use crate::execute::{Database, Session};
+use crate::parser::{StatementText, split_in};
+use crate::query::parsed::Parsed;
+use blocks::Block;
+use futures::future::BoxFuture;
+use statements::{Portal, Statement};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tables::catalog::Dialect;
+use tables::{Error, Result, Value};
+
+/// A value of a column as a literal of PostgreSQL's dialect.
+///
+/// # Errors
+/// The value has no text.
+pub fn literal(value: &Value, column: &tables::catalog::Column) -> Result<String> {
+    if value.is_null() {
+        return Ok("NULL".to_owned());
+    }
+    let text = scalar::postgres::text::show(&value.into(), &scalar::Type::of_column(column), None)?;
+    Ok(scalar::postgres::strings::quote_literal(&text))
+}
+
+/// The user and the settings of a new connection.
+pub struct Start<'s> {
+    /// The number that `pg_backend_pid()` returns.
+    pub process_id: i32,
+    /// The name of the user.
+    pub user: &'s str,
+    /// Whether the user administers the universe.
+    pub is_admin: bool,
+    /// The settings that `RESET` returns to.
+    pub settings: &'s [(String, String)],
+}
+
+/// See the [module](self). Dropping a connection rolls its transaction back.
+pub struct Connection {
+    session: Session,
+    dialect: Dialect,
+    state: Arc<State>,
+    block: Block,
+    statements: BTreeMap<String, Arc<Statement>>,
+    portals: BTreeMap<String, Portal>,
+    /// Whether the client has been told that the connection waits for it.
+    is_ready: bool,
+    /// Whether an error has made the connection skip requests until `Sync`.
+    skips: bool,
+    /// Whether an earlier statement of the batch has changed the schema.
+    has_defined: bool,
+    /// The text that positions of errors refer to, and the characters before it.
+    source: (Arc<str>, usize),
+}
+
+impl Connection {
+    /// Opens a connection to a database in any dialect (G2).
+    ///
+    /// # Errors
+    /// A setting is unknown or invalid.
+    pub fn new(database: Arc<Database>, start: &Start<'_>) -> Result<Connection> {
+        Ok(Connection {
+            state: Arc::new(State::new(database.clone(), start)?),
+            dialect: database.dialect(),
+            session: database.session(),
+            block: Block::default(),
+            statements: BTreeMap::new(),
+            portals: BTreeMap::new(),
+            is_ready: false,
+            skips: false,
+            has_defined: false,
+            source: ("".into(), 0),
+        })
+    }
+
+    /// The handle with which another task stops the running statement.
+    pub fn interrupt(&self) -> Arc<Interrupt> {
+        self.state.interrupt.clone()
+    }
+
+    /// How long the client may stay silent now.
+    pub fn idle_limit(&self) -> Option<Duration> {
+        self.state
+            .values()
+            .idle_in_transaction
+            .filter(|_| self.is_ready && self.status() != Status::Idle)
+    }
+
+    /// Answers one request. The first one must be `Sync`, which reports the settings.
+    pub fn handle<'a>(
+        &'a mut self,
+        request: Request<'a>,
+        client: &'a mut dyn Client,
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let ends_batch = matches!(request, Request::Sync | Request::Query(_));
+            if self.skips && !matches!(request, Request::Sync) {
+                return;
+            }
+            if std::mem::take(&mut self.is_ready) {
+                self.state.interrupt.clear();
+            }
+            let mut done = self.answer(request, client).await;
+            if ends_batch && done.is_ok() {
+                done = self.end_implicit().await;
+            }
+            if let Err(error) = done {
+                self.report(&error, client).await;
+            }
+            if ends_batch {
+                self.end_batch(client);
+            }
+        })
+    }
+
+    /// Rolls the open transaction back, so that its locks are free at once.
+    pub async fn close(mut self) {
+        self.roll_back().await;
+    }
+
+    async fn answer(&mut self, request: Request<'_>, client: &mut dyn Client) -> Result<()> {
+        match request {
+            Request::Query(script) => {
+                Box::pin(self.script(scalar::postgres::binary::utf8(script)?, client)).await?
+            }
+            Request::Parse { name, text, types } => {
+                Box::pin(self.prepare_named(name, scalar::postgres::binary::utf8(text)?, types))
+                    .await?;
+                client.send(Reply::Parsed);
+            }
+            Request::Bind { portal, statement, formats, values, results } => {
+                self.bind(portal, statement, &formats, &values, results)?;
+                client.send(Reply::Bound);
+            }
+            Request::Describe(target) => self.describe(target, client)?,
+            Request::Execute { portal, limit, is_last } => {
+                self.execute(portal, limit, is_last, client).await?
+            }
+            Request::Close(target) => {
+                match target {
+                    Target::Statement(name) => drop(self.statements.remove(name)),
+                    Target::Portal(name) => drop(self.portals.remove(name)),
+                }
+                client.send(Reply::Closed);
+            }
+            Request::Sync => {}
+            Request::Invalid(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    /// Runs the statements of a simple query. None runs if one has an error of syntax.
+    async fn script(&mut self, script: &str, client: &mut dyn Client) -> Result<()> {
+        self.statements.remove("");
+        self.portals.remove("");
+        self.source = (script.into(), 0);
+        let (mut all, mut before, mut counted) = (Vec::new(), 0, 0);
+        for StatementText { sql, offset, .. } in split_in(script, Dialect::Postgres) {
+            before += script[counted..offset].chars().count();
+            counted = offset;
+            all.push((self.parse(sql, before)?, before));
+        }
+        if all.is_empty() {
+            client.send(Reply::Empty);
+        }
+        let count = all.len();
+        for (index, (parsed, before)) in all.into_iter().enumerate() {
+            self.source = (parsed.text.clone(), before);
+            self.run_simple(&parsed, index + 1 == count, client).await?;
+        }
+        Ok(())
+    }
+
+    fn parse(&mut self, text: &str, before: usize) -> Result<Arc<Parsed>> {
+        let parsed = self.session.database().engine.parse(text, Dialect::Postgres);
+        let parsed = parsed.inspect_err(|_| self.source = (text.into(), before))?;
+        if parsed.postgres.is_none() && parsed.needs_session() {
+            return Err(Error::unsupported(
+                "this statement is not supported at the PostgreSQL port",
+            ));
+        }
+        Ok(parsed)
+    }
+
+    async fn report(&mut self, error: &Error, client: &mut dyn Client) {
+        let mut report = Report::of_statement(
+            error,
+            &self.session.database().schema.last(),
+            &self.source.0,
+            self.source.1,
+        );
+        if self.has_defined {
+            report.context = Some(
+                "Earlier statements of this batch have changed the schema. Those changes stay."
+                    .into(),
+            );
+        }
+        self.fail(error).await;
+        self.skips = true;
+        client.send(Reply::Error(&report));
+    }
+
+    fn end_batch(&mut self, client: &mut dyn Client) {
+        if self.status() == Status::Idle {
+            self.portals.retain(|_, portal| portal.holds);
+        }
+        for (name, value) in self.state.unreported() {
+            client.send(Reply::Setting(name, &value));
+        }
+        (self.is_ready, self.skips, self.has_defined) = (true, false, false);
+        client.send(Reply::Ready(self.status()));
+    }
+}

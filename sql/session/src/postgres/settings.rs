@@ -1,0 +1,247 @@
+//! The settings of a connection. A setting that would change results is obeyed or refused.
+
+use crate::parser::session::staleness;
+use crate::query::postgres::Scope;
+use language::postgres::Options;
+use scalar::Zone;
+use scalar::postgres::session::{SERVER_VERSION, name_parts, unknown_setting};
+use scalar::postgres::text::read_bool;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tables::Result;
+use tables::postgres::SqlState;
+use txn::client::TimestampBound;
+
+/// The most settings of a connection, and the most bytes of a value.
+const SETTINGS_MAX: usize = 1_000;
+const VALUE_BYTES_MAX: usize = 64 << 10;
+
+#[derive(Clone, Copy)]
+pub(super) enum Kind {
+    /// It cannot be set.
+    Fixed,
+    /// Any text.
+    Free,
+    Bool,
+    Duration,
+    Zone,
+    Staleness,
+    /// Spellings without blanks and signs, each with the value that it stands for.
+    Choice(&'static [(&'static str, &'static str)]),
+}
+
+const ON: Kind = Kind::Choice(&[("on", "on"), ("true", "on")]);
+const LEVELS: Kind = Kind::Choice(&[
+    ("serializable", "serializable"),
+    ("repeatableread", "repeatable read"),
+    ("readcommitted", "serializable"),
+    ("readuncommitted", "serializable"),
+]);
+
+/// The settings that a client is told about whenever they change.
+pub(super) const REPORTED: usize = 13;
+pub(super) const KNOWN: &[(&str, &str, Kind)] = &[
+    ("application_name", "", Kind::Free),
+    (
+        "client_encoding",
+        "UTF8",
+        Kind::Choice(&[("utf8", "UTF8"), ("unicode", "UTF8"), ("sqlascii", "SQL_ASCII")]),
+    ),
+    (
+        "DateStyle",
+        "ISO, MDY",
+        Kind::Choice(&[
+            ("iso", "ISO, MDY"),
+            ("isomdy", "ISO, MDY"),
+            ("mdy", "ISO, MDY"),
+            ("isous", "ISO, MDY"),
+        ]),
+    ),
+    ("default_transaction_read_only", "off", Kind::Bool),
+    ("in_hot_standby", "off", Kind::Fixed),
+    ("integer_datetimes", "on", Kind::Fixed),
+    ("IntervalStyle", "postgres", Kind::Choice(&[("postgres", "postgres")])),
+    ("is_superuser", "off", Kind::Fixed),
+    ("server_encoding", "UTF8", Kind::Fixed),
+    ("server_version", SERVER_VERSION, Kind::Fixed),
+    ("session_authorization", "", Kind::Fixed),
+    ("standard_conforming_strings", "on", ON),
+    ("TimeZone", "UTC", Kind::Zone),
+    ("bytea_output", "hex", Kind::Choice(&[("hex", "hex")])),
+    ("check_function_bodies", "on", Kind::Bool),
+    ("client_min_messages", "notice", Kind::Free),
+    ("default_table_access_method", "heap", Kind::Free),
+    ("default_tablespace", "", Kind::Free),
+    ("default_transaction_deferrable", "off", Kind::Bool),
+    ("default_transaction_isolation", "serializable", LEVELS),
+    ("extra_float_digits", "1", Kind::Free),
+    ("idle_in_transaction_session_timeout", "0", Kind::Duration),
+    ("jit", "off", Kind::Bool),
+    ("lc_collate", "C", Kind::Fixed),
+    ("lc_ctype", "C", Kind::Fixed),
+    ("lock_timeout", "0", Kind::Choice(&[("0", "0")])),
+    ("max_identifier_length", "63", Kind::Fixed),
+    ("max_index_keys", "16", Kind::Fixed),
+    ("plan_cache_mode", "auto", Kind::Free),
+    ("row_security", "on", Kind::Bool),
+    ("search_path", "\"$user\", public", Kind::Free),
+    ("server_version_num", "150000", Kind::Fixed),
+    (
+        "spanner.autocommit_dml_mode",
+        "transactional",
+        Kind::Choice(&[
+            ("transactional", "transactional"),
+            ("partitionednonatomic", "partitioned_non_atomic"),
+        ]),
+    ),
+    ("spanner.read_only_staleness", "strong", Kind::Staleness),
+    ("statement_timeout", "0", Kind::Duration),
+    ("synchronize_seqscans", "on", Kind::Bool),
+    ("synchronous_commit", "on", Kind::Free),
+    ("transaction_isolation", "serializable", Kind::Fixed),
+    ("transaction_read_only", "off", Kind::Fixed),
+    ("work_mem", "4MB", Kind::Free),
+    ("xmloption", "content", Kind::Free),
+];
+
+/// The milliseconds of each unit of time.
+const UNITS: [(&str, u64); 5] =
+    [("d", 86_400_000), ("h", 3_600_000), ("min", 60_000), ("s", 1_000), ("ms", 1)];
+
+/// The values of all settings, and what they mean.
+#[derive(Clone, Debug)]
+pub(super) struct Values {
+    /// Those that differ from [`KNOWN`], by their names in lower case.
+    changed: BTreeMap<String, String>,
+    pub scope: Arc<Scope>,
+    pub timeout: Option<Duration>,
+    pub idle_in_transaction: Option<Duration>,
+    pub staleness: TimestampBound,
+    pub is_read_only: bool,
+    pub is_repeatable_read: bool,
+    pub is_partitioned: bool,
+}
+
+fn known(name: &str) -> Option<&'static (&'static str, &'static str, Kind)> {
+    KNOWN.iter().find(|(known, ..)| known.eq_ignore_ascii_case(name))
+}
+
+/// The name of a setting as `SHOW` prints it.
+pub(super) fn spelled(name: &str) -> &str {
+    known(name).map_or(name, |(known, ..)| known)
+}
+
+pub(super) fn on_or_off(is_on: bool) -> &'static str {
+    if is_on { "on" } else { "off" }
+}
+
+/// Checks a new value, and returns it as `SHOW` prints it.
+pub(super) fn checked(name: &str, value: &str) -> Result<String> {
+    let kind = known(name).map(|(.., kind)| *kind).or(name.contains('.').then_some(Kind::Free));
+    let found = match kind.ok_or_else(|| unknown_setting(name))? {
+        Kind::Fixed => {
+            return Err(SqlState::CantChangeRuntimeParameter
+                .error(format!("parameter \"{name}\" cannot be changed")));
+        }
+        _ if value.len() > VALUE_BYTES_MAX => {
+            return Err(SqlState::ProgramLimitExceeded.error("the value of a setting is too long"));
+        }
+        Kind::Free => Some(value.to_owned()),
+        Kind::Bool => read_bool(value).map(|is_on| on_or_off(is_on).to_owned()),
+        Kind::Duration => milliseconds(value).map(|total| {
+            let unit = UNITS.iter().find(|(_, size)| total > 0 && total % size == 0);
+            unit.map_or("0".to_owned(), |(unit, size)| format!("{}{unit}", total / size))
+        }),
+        Kind::Zone => Zone::of_setting(&zone_name(value)).map(|zone| zone.name().to_owned()),
+        Kind::Staleness => Some(staleness(value).map(|_| value.to_owned())?),
+        Kind::Choice(all) => {
+            let bare = String::from_iter(
+                value.to_ascii_lowercase().chars().filter(char::is_ascii_alphanumeric),
+            );
+            all.iter().find(|(spelling, _)| *spelling == bare).map(|(_, meant)| (*meant).to_owned())
+        }
+    };
+    found.ok_or_else(|| {
+        SqlState::InvalidParameterValue.error(format!(
+            "invalid or unsupported value for parameter \"{}\": \"{value}\"",
+            spelled(name)
+        ))
+    })
+}
+
+fn milliseconds(text: &str) -> Option<u64> {
+    let (number, unit) =
+        text.trim().split_at(text.trim().find(char::is_alphabetic).unwrap_or(text.trim().len()));
+    let size = if unit.is_empty() { 1 } else { UNITS.iter().find(|(known, _)| *known == unit)?.1 };
+    let total = (number.trim().parse::<f64>().ok()? * size as f64).round();
+    (0.0..=f64::from(i32::MAX)).contains(&total).then_some(total as u64)
+}
+
+/// A number of hours or an interval counts east of Greenwich, unlike the offset in a name.
+fn zone_name(value: &str) -> String {
+    use scalar::postgres::time::{SECOND, intervals};
+    let interval = value
+        .strip_prefix("INTERVAL '")
+        .and_then(|rest| intervals::read(rest.trim_end_matches('\''), SECOND).ok());
+    let hours = value
+        .parse::<f64>()
+        .ok()
+        .filter(|hours| hours.abs() < 168.0)
+        .map(|hours| (hours * 60.0) as i64);
+    let Some(minutes) = interval.map(|span| span.micros() / SECOND / 60).or(hours) else {
+        return value.to_owned();
+    };
+    let (hours, rest) = (minutes.abs() / 60, minutes.abs() % 60);
+    let size = if rest == 0 { format!("{hours:02}") } else { format!("{hours:02}:{rest:02}") };
+    if minutes < 0 { format!("<-{size}>+{size}") } else { format!("<+{size}>-{size}") }
+}
+
+impl Values {
+    /// Takes values that need no check.
+    pub fn new(changed: BTreeMap<String, String>) -> Result<Values> {
+        if changed.len() > SETTINGS_MAX {
+            return Err(SqlState::ProgramLimitExceeded
+                .error(format!("a connection can have {SETTINGS_MAX} settings")));
+        }
+        let get = |name: &str| {
+            changed
+                .get(name)
+                .map(String::as_str)
+                .or(known(name).map(|(_, value, _)| *value))
+                .unwrap_or_default()
+        };
+        let limit = |name: &str| {
+            milliseconds(get(name)).filter(|total| *total > 0).map(Duration::from_millis)
+        };
+        let schemas = get("search_path")
+            .split(',')
+            .flat_map(name_parts)
+            .filter(|schema| !schema.is_empty() && schema != "$user");
+        let options = Options { search_path: schemas.collect(), has_all_types: true };
+        Ok(Values {
+            scope: Arc::new(Scope { options, zone: Zone::of_setting(get("timezone")) }),
+            timeout: limit("statement_timeout"),
+            idle_in_transaction: limit("idle_in_transaction_session_timeout"),
+            staleness: staleness(get("spanner.read_only_staleness"))?,
+            is_read_only: get("default_transaction_read_only") == "on",
+            is_repeatable_read: get("default_transaction_isolation") == "repeatable read",
+            is_partitioned: get("spanner.autocommit_dml_mode") != "transactional",
+            changed,
+        })
+    }
+
+    pub fn get(&self, name: &str) -> Option<&str> {
+        self.changed
+            .get(&name.to_ascii_lowercase())
+            .map(String::as_str)
+            .or(known(name).map(|(_, value, _)| *value))
+    }
+
+    /// Returns these values with one that needs no check.
+    pub fn with(&self, name: &str, value: &str) -> Result<Arc<Values>> {
+        let mut changed = self.changed.clone();
+        changed.insert(name.to_ascii_lowercase(), value.to_owned());
+        Values::new(changed).map(Arc::new)
+    }
+}

@@ -1,0 +1,256 @@
+//! What a connection shares with the functions of its statements, and with other tasks.
+
+use super::Start;
+use super::settings::{KNOWN, REPORTED, Values, checked, on_or_off};
+use crate::execute::Database;
+use crate::execute::session::timeout::Timer;
+use futures::FutureExt;
+use futures::future::{pending, select};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+use tables::postgres::SqlState;
+use tables::{Error, Result};
+use tokio::sync::watch;
+
+/// Stops the running statement of a connection. A commit that has begun is not stopped.
+#[derive(Debug, Default)]
+pub struct Interrupt(watch::Sender<Option<Error>>);
+
+impl Interrupt {
+    /// Lets the statement fail with this error. An idle connection ignores it.
+    pub fn raise(&self, error: Error) {
+        self.0.send_replace(Some(error));
+    }
+
+    pub(super) fn clear(&self) {
+        self.0.send_if_modified(|raised| raised.take().is_some());
+    }
+
+    async fn raised(&self) -> Error {
+        let mut changes = self.0.subscribe();
+        let raised = changes.wait_for(Option::is_some).await.ok().and_then(|raised| raised.clone());
+        match raised {
+            Some(error) => error,
+            None => pending().await,
+        }
+    }
+}
+
+/// The settings at one moment of a transaction.
+#[derive(Clone)]
+pub(super) struct Settings {
+    current: Arc<Values>,
+    /// The same without the effects of `SET LOCAL`.
+    lasting: Arc<Values>,
+    /// Whether the open transaction is read-only, and whether it reads a snapshot.
+    modes: Option<(bool, bool)>,
+}
+
+impl Settings {
+    fn of(values: &Arc<Values>) -> Settings {
+        Settings { current: values.clone(), lasting: values.clone(), modes: None }
+    }
+}
+
+/// The names and texts of the cursors and prepared statements, when a query last read the catalog.
+#[derive(Clone, Default)]
+pub(crate) struct Named {
+    pub cursors: Vec<(String, Arc<str>)>,
+    pub statements: Vec<(String, Arc<str>)>,
+}
+
+struct Changing {
+    settings: Settings,
+    /// The values before the transaction.
+    committed: Arc<Values>,
+    /// The values that the client knows.
+    reported: Option<Arc<Values>>,
+    start: Option<i64>,
+    sleep: f64,
+    named: Named,
+}
+
+/// See the [module](self).
+pub(crate) struct State {
+    database: Arc<Database>,
+    process_id: i32,
+    defaults: Arc<Values>,
+    pub(super) interrupt: Arc<Interrupt>,
+    changing: Mutex<Changing>,
+}
+
+impl State {
+    pub(super) fn new(database: Arc<Database>, start: &Start<'_>) -> Result<State> {
+        let zone = database.schema.last().time_zone.as_deref().unwrap_or("UTC").to_owned();
+        let own = [
+            ("timezone", &zone[..]),
+            ("session_authorization", start.user),
+            ("is_superuser", on_or_off(start.is_admin)),
+        ];
+        let mut values =
+            BTreeMap::from_iter(own.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        for (name, value) in start.settings {
+            values.insert(name.to_ascii_lowercase(), checked(name, value)?);
+        }
+        let defaults = Arc::new(Values::new(values)?);
+        let settings = Settings::of(&defaults);
+        let changing = Changing {
+            settings,
+            committed: defaults.clone(),
+            reported: None,
+            start: None,
+            sleep: 0.0,
+            named: Named::default(),
+        };
+        Ok(State {
+            database,
+            process_id: start.process_id,
+            defaults,
+            interrupt: Arc::default(),
+            changing: changing.into(),
+        })
+    }
+
+    pub(super) fn values(&self) -> Arc<Values> {
+        self.changing.lock().settings.current.clone()
+    }
+
+    pub(super) fn settings(&self) -> Settings {
+        self.changing.lock().settings.clone()
+    }
+
+    pub(super) fn restore(&self, settings: Settings) {
+        self.changing.lock().settings = settings;
+    }
+
+    pub(super) fn reset_all(&self) {
+        let modes = self.settings().modes;
+        self.restore(Settings { modes, ..Settings::of(&self.defaults) });
+    }
+
+    pub(super) fn set_modes(&self, is_read_only: bool, is_repeatable_read: bool) {
+        self.changing.lock().settings.modes = Some((is_read_only, is_repeatable_read));
+    }
+
+    /// See [`Settings::modes`]. Without a transaction, those that one would have.
+    pub(super) fn modes(&self) -> (bool, bool) {
+        let Settings { modes, current, .. } = &self.changing.lock().settings;
+        modes.unwrap_or((current.is_read_only, current.is_repeatable_read))
+    }
+
+    pub(super) fn clear_modes(&self) {
+        self.changing.lock().settings.modes = None;
+    }
+
+    pub(super) fn end_transaction(&self, commits: bool) {
+        let changing = &mut *self.changing.lock();
+        if commits {
+            changing.committed = changing.settings.lasting.clone();
+        }
+        changing.settings = Settings::of(&changing.committed);
+        (changing.start, changing.sleep) = (None, 0.0);
+    }
+
+    /// The settings that the client must be told about now.
+    pub(super) fn unreported(&self) -> Vec<(&'static str, String)> {
+        let changing = &mut *self.changing.lock();
+        let current = &changing.settings.current;
+        let known = changing.reported.replace(current.clone());
+        if known.as_ref().is_some_and(|known| Arc::ptr_eq(known, current)) {
+            return Vec::new();
+        }
+        let is_new =
+            |name: &&str| known.as_ref().is_none_or(|known| known.get(name) != current.get(name));
+        let names = KNOWN[..REPORTED].iter().map(|(name, ..)| *name).filter(is_new);
+        names.map(|name| (name, current.get(name).unwrap_or_default().to_owned())).collect()
+    }
+
+    pub(crate) fn all_settings(&self) -> Vec<(&'static str, String)> {
+        let value = |name| scalar::postgres::Connection::setting(self, name).unwrap_or_default();
+        KNOWN.iter().map(|(name, ..)| (*name, value(name))).collect()
+    }
+
+    pub(super) fn set_named(&self, named: Named) {
+        self.changing.lock().named = named;
+    }
+
+    pub(crate) fn named(&self) -> Named {
+        self.changing.lock().named.clone()
+    }
+
+    pub(crate) async fn databases(&self) -> Result<Vec<String>> {
+        self.database.databases.list().await
+    }
+
+    /// Waits as long as calls of `pg_sleep` have asked for since the last call of this function.
+    pub(crate) async fn rest(&self) {
+        let seconds = std::mem::take(&mut self.changing.lock().sleep);
+        if seconds > 0.0 {
+            self.database.client.pause(Duration::from_secs_f64(seconds.min(u32::MAX.into()))).await;
+        }
+    }
+
+    /// Fires when the statement that begins now is interrupted or has taken too long.
+    pub(super) fn timer(&self) -> Timer {
+        let interrupt = self.interrupt.clone();
+        let Some(timeout) = self.values().timeout else {
+            return async move { interrupt.raised().await }.boxed().shared();
+        };
+        let client = self.database.client.clone();
+        let either = async move {
+            let late = client.pause(timeout).map(|()| {
+                SqlState::QueryCanceled.error("canceling statement due to statement timeout")
+            });
+            select(pin!(interrupt.raised()), pin!(late)).await.factor_first().0
+        };
+        either.boxed().shared()
+    }
+}
+
+impl scalar::postgres::Connection for State {
+    fn transaction_start(&self, now: i64) -> i64 {
+        *self.changing.lock().start.get_or_insert(now)
+    }
+
+    fn database(&self) -> String {
+        self.database.name().to_owned()
+    }
+
+    fn process_id(&self) -> i32 {
+        self.process_id
+    }
+
+    fn setting(&self, name: &str) -> Option<String> {
+        let (is_read_only, is_repeatable_read) = self.modes();
+        Some(match &name.to_ascii_lowercase()[..] {
+            "transaction_read_only" => on_or_off(is_read_only).to_owned(),
+            "transaction_isolation" if is_repeatable_read => "repeatable read".to_owned(),
+            _ => self.values().get(name)?.to_owned(),
+        })
+    }
+
+    fn set(&self, name: &str, value: Option<&str>, is_local: bool) -> Result<String> {
+        let value = checked(name, value.or(self.defaults.get(name)).unwrap_or_default())?;
+        let settings = &mut self.changing.lock().settings;
+        let current = settings.current.with(name, &value)?;
+        if !is_local {
+            settings.lasting = settings.lasting.with(name, &value)?;
+        }
+        settings.current = current;
+        Ok(value)
+    }
+
+    fn sleep(&self, seconds: f64) {
+        self.changing.lock().sleep += seconds.max(0.0);
+    }
+}
+
+impl fmt::Debug for State {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "connection {}", self.process_id)
+    }
+}

@@ -1,0 +1,419 @@
+//! Prepared statements, and the portals that give them values.
+
+use super::run::Rows;
+use super::settings::spelled;
+use super::{Client, Column, Connection, Formats, Reply, Target};
+use crate::execute::dml::search::Statement as Planned;
+use crate::execute::parameters::{decided, types_of_uses};
+use crate::parser::Ast;
+use crate::parser::postgres::Command;
+use crate::query::parsed::Parsed;
+use crate::query::postgres::Postgres;
+use crate::query::result::ResultSet;
+use crate::query::{NO_PARAMS, Params};
+use crate::system::postgres::{column_number, oid};
+use language::bind::{Declared, ResultColumn};
+use scalar::postgres::{binary, oid_of, text, type_of};
+use scalar::{Context, Type};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tables::catalog::Catalog;
+use tables::postgres::{self, SqlState};
+use tables::{Error, Result, Value};
+
+/// The most prepared statements of a connection, and the most portals.
+const STATEMENTS_MAX: usize = 10_000;
+const PORTALS_MAX: usize = 1_000;
+/// The OID of the type `unknown`, which declares as little as 0 does.
+const UNKNOWN_OID: u32 = 705;
+
+pub(super) struct Statement {
+    pub parsed: Arc<Parsed>,
+    pub parameters: Vec<Type>,
+    /// The columns that the client was told about. `None` means no rows.
+    pub columns: Option<Arc<[Column]>>,
+}
+
+pub(super) struct Portal {
+    pub statement: Arc<Statement>,
+    pub params: Params,
+    pub formats: Formats,
+    /// The rows that are left, once the statement has run.
+    pub rows: Option<Rows>,
+    pub has_run: bool,
+    /// Whether this is a cursor `WITH HOLD`.
+    pub holds: bool,
+    /// The number of savepoints when it was made, until its transaction commits.
+    pub level: Option<usize>,
+}
+
+/// The declared type of a result, or of its elements. A column of a table keeps its modifier.
+pub(crate) fn declared_of(column: &ResultColumn) -> Option<postgres::Declared> {
+    let data_type = Type::of_field(&column.field);
+    let own = match data_type.element().unwrap_or(&data_type) {
+        Type::Postgres(declared) => *declared,
+        other => other.base()?.into(),
+    };
+    let stored =
+        column.origin.as_ref().and_then(|(table, position)| table.columns()[*position].declared);
+    Some(stored.filter(|stored| stored.base == own.base).unwrap_or(own))
+}
+
+impl Column {
+    fn plain(name: &str, data_type: Type) -> Column {
+        let length = data_type.base().map_or(-1, |base| base.facts().length);
+        Column {
+            name: name.to_owned(),
+            origin: (0, 0),
+            type_oid: oid_of(&data_type),
+            length,
+            modifier: -1,
+            data_type,
+        }
+    }
+
+    fn bound(column: &ResultColumn) -> Column {
+        let origin = column.origin.as_ref().map(|(table, position)| {
+            (oid(table.id()) as u32, column_number(table, *position) as i16)
+        });
+        Column {
+            origin: origin.unwrap_or_default(),
+            modifier: declared_of(column).map_or(-1, postgres::Declared::typmod),
+            ..Column::plain(&column.field.name, Type::of_field(&column.field))
+        }
+    }
+
+    pub(super) fn texts(names: &[&str]) -> Arc<[Column]> {
+        names.iter().map(|name| Column::plain(name, Type::String)).collect()
+    }
+
+    /// The columns of a result, if it has rows.
+    pub(super) fn of(result: &ResultSet) -> Option<Arc<[Column]>> {
+        match &result.bound {
+            Some(bound) => Some(bound.iter().map(Column::bound).collect()),
+            None if result.command == crate::Command::Explain => {
+                Some(Column::texts(&["QUERY PLAN"]))
+            }
+            None if result.columns.is_empty() => None,
+            None => Some(
+                result
+                    .columns
+                    .iter()
+                    .map(|column| Column::plain(&column.name, (&column.data_type).into()))
+                    .collect(),
+            ),
+        }
+    }
+
+    pub(super) fn of_setting(name: Option<&str>) -> Arc<[Column]> {
+        name.map_or_else(
+            || Column::texts(&["name", "setting", "description"]),
+            |name| Column::texts(&[spelled(name)]),
+        )
+    }
+}
+
+fn parameter_name(index: usize) -> String {
+    format!("p{}", index + 1)
+}
+
+/// Binds a query or a change. A parameter without a type gets the one that its place implies (G6).
+fn planned(parsed: &Parsed, catalog: &Arc<Catalog>, given: &[Option<Type>]) -> Result<Statement> {
+    let typed = |types: &mut dyn Iterator<Item = (String, Type)>| {
+        parsed.declaring(Declared {
+            exact: types.collect(),
+            other_nulls: Type::String,
+            ..Declared::default()
+        })
+    };
+    let mut types = BTreeMap::from_iter(
+        given.iter().enumerate().map(|(index, of)| (parameter_name(index), of.clone())),
+    );
+    let params = &Params::from_iter(types.keys().map(|name| (name.clone(), Value::Null)));
+    let inner = |parsed: Parsed| parsed.explained_change().unwrap_or(parsed);
+    if given.contains(&None) {
+        let open = inner(typed(
+            &mut types.iter().filter_map(|(name, of)| Some((name.clone(), of.clone()?))),
+        ));
+        for (of, uses) in
+            types.values_mut().zip(types_of_uses(Planned { parsed: &open, catalog, params })?)
+        {
+            of.get_or_insert_with(|| decided(&uses));
+        }
+    }
+    let parameters =
+        Vec::from_iter((0..given.len()).filter_map(|index| types.remove(&parameter_name(index))?));
+    let parsed = typed(
+        &mut parameters.iter().enumerate().map(|(index, of)| (parameter_name(index), of.clone())),
+    );
+    let columns = match parsed.statement() {
+        Ast::Explain { .. } | Ast::ExplainChange { .. } => Some(Column::texts(&["QUERY PLAN"])),
+        _ => Planned { parsed: &parsed, catalog, params }
+            .bound_columns()?
+            .map(|bound| bound.iter().map(Column::bound).collect()),
+    };
+    Ok(Statement { parsed: Arc::new(parsed), parameters, columns })
+}
+
+impl Connection {
+    /// Returns the statement with the present settings of the connection.
+    pub(super) fn attached(&self, parsed: &Parsed) -> Option<Parsed> {
+        let facts = parsed.postgres.as_ref()?.facts.clone();
+        Some(parsed.with_postgres(Postgres {
+            facts,
+            scope: self.state.values().scope.clone(),
+            connection: Some(self.state.clone()),
+        }))
+    }
+
+    pub(super) async fn prepare_named(
+        &mut self,
+        name: &str,
+        text: &str,
+        oids: Vec<u32>,
+    ) -> Result<()> {
+        let declared = |oid: u32| match oid {
+            0 | UNKNOWN_OID => Ok(None),
+            _ => type_of(oid).map(Some).ok_or_else(|| {
+                Error::unsupported(format!("the type with OID {oid} is not supported"))
+            }),
+        };
+        if name.is_empty() {
+            self.statements.remove(name);
+        }
+        self.prepare_as(name, text, oids.into_iter().map(declared).collect::<Result<_>>()?).await
+    }
+
+    pub(super) async fn prepare_as(
+        &mut self,
+        name: &str,
+        text: &str,
+        types: Vec<Option<Type>>,
+    ) -> Result<()> {
+        let parsed = self.parse(text, 0)?;
+        self.source = (parsed.text.clone(), 0);
+        self.check_usable(&parsed)?;
+        if self.statements.contains_key(name) {
+            return Err(SqlState::DuplicatePreparedStatement
+                .error(format!("prepared statement \"{name}\" already exists")));
+        }
+        if self.statements.len() >= STATEMENTS_MAX {
+            return Err(SqlState::ProgramLimitExceeded
+                .error(format!("a connection can have {STATEMENTS_MAX} prepared statements")));
+        }
+        let statement = self.prepare(parsed, types).await?;
+        self.statements.insert(name.to_owned(), Arc::new(statement));
+        Ok(())
+    }
+
+    pub(super) async fn prepare(
+        &mut self,
+        parsed: Arc<Parsed>,
+        mut types: Vec<Option<Type>>,
+    ) -> Result<Statement> {
+        types.resize(
+            types
+                .len()
+                .max(parsed.postgres.as_ref().map_or(0, |postgres| postgres.facts.parameters)),
+            None,
+        );
+        let columns = match (parsed.statement(), parsed.command()) {
+            (Ast::Query(_) | Ast::Dml(..) | Ast::Explain { .. } | Ast::ExplainChange { .. }, _)
+                if let Some(parsed) = self.attached(&parsed) =>
+            {
+                return self.plan(&parsed, &types).await;
+            }
+            (_, Some(Command::Declare { query, .. })) => {
+                let query = self.parse(query, 0)?;
+                return Ok(Statement {
+                    parsed,
+                    columns: None,
+                    ..Box::pin(self.prepare(query, types)).await?
+                });
+            }
+            (_, Some(Command::Show(name))) => Some(Column::of_setting(name.as_deref())),
+            (_, Some(Command::Execute { name, .. })) => {
+                self.statements.get(name).and_then(|statement| statement.columns.clone())
+            }
+            (_, Some(Command::Fetch { name, is_move: false, .. })) => {
+                self.portals.get(name).and_then(|portal| portal.statement.columns.clone())
+            }
+            // Meridian's own `SHOW` statements know their columns only when they run.
+            _ if parsed.only_reads() => {
+                Column::of(&self.session.successor().run_parsed(&parsed, &NO_PARAMS).await?)
+            }
+            _ => None,
+        };
+        Ok(Statement {
+            parsed,
+            parameters: types.into_iter().map(|of| of.unwrap_or(Type::String)).collect(),
+            columns,
+        })
+    }
+
+    async fn plan(&mut self, parsed: &Parsed, types: &[Option<Type>]) -> Result<Statement> {
+        let pin = self.session.database().enter().await?;
+        let mut catalog = pin.catalog().clone();
+        loop {
+            match planned(parsed, &catalog, types) {
+                Err(error) => catalog = Box::pin(pin.newer(&catalog, error)).await?,
+                statement => return statement,
+            }
+        }
+    }
+
+    pub(super) fn statement(&self, name: &str) -> Result<&Arc<Statement>> {
+        self.statements.get(name).ok_or_else(|| {
+            SqlState::InvalidSqlStatementName
+                .error(format!("prepared statement \"{name}\" does not exist"))
+        })
+    }
+
+    pub(super) fn portal(
+        &self,
+        statement: Arc<Statement>,
+        params: Params,
+        formats: Formats,
+    ) -> Portal {
+        Portal {
+            statement,
+            params,
+            formats,
+            rows: None,
+            has_run: false,
+            holds: false,
+            level: Some(self.block.level()),
+        }
+    }
+
+    pub(super) fn add_portal(&mut self, name: &str, portal: Portal) -> Result<()> {
+        if !name.is_empty() && self.portals.contains_key(name) {
+            return Err(
+                SqlState::DuplicateCursor.error(format!("cursor \"{name}\" already exists"))
+            );
+        }
+        if self.portals.len() >= PORTALS_MAX {
+            return Err(SqlState::ProgramLimitExceeded
+                .error(format!("a connection can have {PORTALS_MAX} cursors")));
+        }
+        self.portals.insert(name.to_owned(), portal);
+        Ok(())
+    }
+
+    /// Runs `read` with what the input of values depends on.
+    pub(super) fn reading<T>(&self, read: impl FnOnce(&Context<'_>) -> T) -> T {
+        let (values, now) =
+            (self.state.values(), self.session.database().engine.ambient.inputs(&NO_PARAMS).now);
+        let mut context = Context::new(values.scope.zone.as_ref(), now, 0);
+        context.connection = Some(&*self.state);
+        read(&context)
+    }
+
+    pub(super) fn bind(
+        &mut self,
+        portal: &str,
+        name: &str,
+        formats: &Formats,
+        values: &[Option<&[u8]>],
+        results: Formats,
+    ) -> Result<()> {
+        let statement = self.statement(name)?.clone();
+        self.check_usable(&statement.parsed)?;
+        let (given, needed) = (values.len(), statement.parameters.len());
+        if given != needed {
+            let message = format!(
+                "bind message supplies {given} parameters, but prepared statement \"{name}\" requires {needed}"
+            );
+            return Err(SqlState::ProtocolViolation.error(message));
+        }
+        formats.check(given, "parameters")?;
+        statement.columns.iter().try_for_each(|columns| results.check(columns.len(), "columns"))?;
+        let params = self.reading(|context| {
+            let read = |(index, (bytes, of)): (usize, (&Option<&[u8]>, &Type))| {
+                let value = bytes.map_or(Ok(Value::Null), |bytes| {
+                    read_value(bytes, formats.is_binary(index), of, context)
+                });
+                Ok((parameter_name(index), value?))
+            };
+            values
+                .iter()
+                .zip(&statement.parameters)
+                .enumerate()
+                .map(read)
+                .collect::<Result<Params>>()
+        })?;
+        self.add_portal(portal, self.portal(statement, params, results))
+    }
+
+    /// Gives the values of `EXECUTE` to a statement.
+    pub(super) async fn arguments(
+        &mut self,
+        statement: &Statement,
+        arguments: &[String],
+    ) -> Result<Params> {
+        if arguments.len() != statement.parameters.len() {
+            return Err(Error::syntax("wrong number of parameters for prepared statement"));
+        }
+        let cast = |(argument, of): (&String, &Type)| {
+            let name = of.element().unwrap_or(of).base().map_or("record", |base| base.facts().name);
+            format!("({argument})::\"{name}\"{}", if of.element().is_some() { "[]" } else { "" })
+        };
+        let casts = Vec::from_iter(arguments.iter().zip(&statement.parameters).map(cast));
+        if casts.is_empty() {
+            return Ok(Params::new());
+        }
+        let query = self.parse(&format!("SELECT {}", casts.join(", ")), 0)?;
+        let values = self
+            .start(&query, &NO_PARAMS, true, &self.state.timer())
+            .await
+            .map_err(Error::without_position)?
+            .collect()
+            .await?;
+        Ok(values
+            .concat()
+            .into_iter()
+            .enumerate()
+            .map(|(index, value)| (parameter_name(index), value))
+            .collect())
+    }
+
+    pub(super) fn describe(&self, target: Target<'_>, client: &mut dyn Client) -> Result<()> {
+        let (statement, formats) = match target {
+            Target::Statement(name) => (self.statement(name)?, &Formats::default()),
+            Target::Portal(name) => self
+                .portals
+                .get(name)
+                .map(|portal| (&portal.statement, &portal.formats))
+                .ok_or_else(|| no_portal(name))?,
+        };
+        if matches!(target, Target::Statement(_)) {
+            client
+                .send(Reply::Parameters(&Vec::from_iter(statement.parameters.iter().map(oid_of))));
+        }
+        client.send(
+            statement
+                .columns
+                .as_ref()
+                .map_or(Reply::NoColumns, |columns| Reply::Columns(columns, formats)),
+        );
+        Ok(())
+    }
+}
+
+pub(super) fn read_value(
+    bytes: &[u8],
+    is_binary: bool,
+    of: &Type,
+    context: &Context<'_>,
+) -> Result<Value> {
+    let datum = if is_binary {
+        binary::read(bytes, of, context)
+    } else {
+        text::read(binary::utf8(bytes)?, of, context)
+    };
+    Ok(datum?.to_value(of))
+}
+
+pub(super) fn no_portal(name: &str) -> Error {
+    SqlState::InvalidCursorName.error(format!("cursor \"{name}\" does not exist"))
+}

@@ -1,0 +1,116 @@
+//! Statements in PostgreSQL's dialect, and what they are bound against.
+
+use super::parsed::Parsed;
+use super::stack;
+use crate::parser::postgres::{Command, Ddl, Facts, parse};
+use crate::parser::{Ast, Name, SchemaCommand, SessionCommand};
+use crate::postgres::State;
+use language::postgres::{Options, relation};
+use scalar::Zone;
+use std::borrow::Cow;
+use std::sync::Arc;
+use tables::Result;
+use tables::catalog::Catalog;
+use tables::change::Change;
+
+/// What a statement in this dialect has besides its tree.
+#[derive(Clone)]
+pub(crate) struct Postgres {
+    pub(crate) facts: Facts,
+    pub(crate) scope: Arc<Scope>,
+    /// `None` for a statement that does not come through the PostgreSQL port.
+    pub(crate) connection: Option<Arc<State>>,
+}
+
+/// The settings on which a plan depends.
+#[derive(Debug, Default)]
+pub(crate) struct Scope {
+    pub(crate) options: Options,
+    /// `None` is the zone of the database.
+    pub(crate) zone: Option<Zone>,
+}
+
+impl PartialEq for Scope {
+    fn eq(&self, other: &Scope) -> bool {
+        let [own, others] = [self, other].map(|scope| scope.zone.as_ref().map(Zone::name));
+        self.options == other.options && own == others
+    }
+}
+
+impl Parsed {
+    /// Parses one statement in PostgreSQL's dialect. The statements that administer Meridian have
+    /// the same grammar in both dialects (G4).
+    pub fn in_postgres(sql: &str) -> Result<Parsed> {
+        let parsed = stack::for_text(sql.len(), || parse(sql)).map(|(ast, facts)| {
+            Parsed::of_postgres(
+                ast,
+                sql,
+                Postgres { facts, scope: Arc::default(), connection: None },
+            )
+        });
+        if parsed.as_ref().is_ok_and(|parsed| !matches!(parsed.command(), Some(Command::Show(_)))) {
+            return parsed;
+        }
+        let is_setting = |own: &Parsed| parsed.is_ok() && own.needs_session();
+        let own = Parsed::new(sql).ok().filter(|own| own.administers() && !is_setting(own));
+        own.map_or(parsed, Ok)
+    }
+
+    fn administers(&self) -> bool {
+        match self.statement() {
+            Ast::Schema(SchemaCommand::Change(change)) => matches!(
+                change,
+                Change::CreateRole(_)
+                    | Change::DropRole(_)
+                    | Change::DropRoleIfExists(_)
+                    | Change::Grant(_)
+            ),
+            Ast::Schema(command) => {
+                matches!(command, SchemaCommand::ShowJobs | SchemaCommand::CancelJob(_))
+            }
+            Ast::Session(command) => {
+                matches!(command, SessionCommand::ShowVariable(_) | SessionCommand::ShowTimeout)
+            }
+            Ast::Batch(_)
+            | Ast::Database(_)
+            | Ast::User(_)
+            | Ast::Operator(_)
+            | Ast::Placement(_)
+            | Ast::Show(_) => true,
+            _ => false,
+        }
+    }
+
+    /// The statement, if only PostgreSQL's dialect has it.
+    pub(crate) fn command(&self) -> Option<&Command> {
+        if let Ast::Postgres(command) = self.statement() { Some(command) } else { None }
+    }
+
+    pub(crate) fn postgres_ddl(&self) -> Option<&Ddl> {
+        if let Command::Ddl(ddl) = self.command()? { Some(ddl) } else { None }
+    }
+
+    /// Whether the statement is a query that needs a read-write transaction.
+    pub(crate) fn needs_locks(&self) -> bool {
+        matches!(self.statement(), Ast::Query(_))
+            && self.postgres.as_ref().is_some_and(|postgres| postgres.facts.needs_locks)
+    }
+
+    pub(crate) fn connection(&self) -> Option<&Arc<State>> {
+        self.postgres.as_ref()?.connection.as_ref()
+    }
+
+    /// The schemas in which the statement looks for names.
+    pub(crate) fn search_path(&self) -> &[String] {
+        self.postgres.as_ref().map_or(&[], |postgres| &postgres.scope.options.search_path)
+    }
+
+    /// The name that the catalog has for a table of the statement.
+    pub(crate) fn table_name<'n>(&self, catalog: &Catalog, name: &'n Name) -> Result<Cow<'n, str>> {
+        if self.postgres.is_none() {
+            return Ok(Cow::Borrowed(&name.text));
+        }
+        let found = relation(catalog, &name.text, self.search_path());
+        found.map(Cow::Owned).map_err(|error| error.at(name.position))
+    }
+}

@@ -1,0 +1,197 @@
+//! The tables of `pg_catalog`, with the columns of PostgreSQL 15 (G19).
+//!
+//! A table declares its columns in one string: `name type`, or `name type=text` for a column that
+//! has this value in all rows. Nothing after `=` is NULL. A row lists only the other columns. A `*`
+//! marks a hidden column, from which a function such as `pg_get_indexdef` reads.
+
+mod constraints;
+mod empty;
+mod relations;
+mod server;
+
+pub(crate) use constraints::key_name;
+
+use crate::execute::dml::columns::is_listed;
+use crate::parser::postgres::type_name;
+use crate::postgres::State;
+use language::postgres::PUBLIC;
+use scalar::postgres::strings::quote_ident;
+use scalar::postgres::text;
+use scalar::{Context, Datum, Type};
+use std::sync::{Arc, LazyLock};
+use tables::catalog::{Catalog, Column, INFO_READER, Table};
+use tables::{Element, Error, Result};
+
+/// The first OID of the objects of users.
+const FIRST_OID: i64 = 16_384;
+/// The OID of the one role that owns everything.
+const OWNER: i64 = 10;
+
+type Rows = Vec<Vec<Datum>>;
+/// A table's name, its columns, and the function that builds its rows.
+type Declaration = (&'static str, &'static str, fn(&Source<'_>) -> Rows);
+
+/// What rows are built from.
+struct Source<'s> {
+    catalog: &'s Catalog,
+    connection: Option<&'s State>,
+    /// The names of all databases, if the table needs them.
+    databases: Vec<String>,
+}
+
+struct SystemTable {
+    name: &'static str,
+    columns: Vec<Column>,
+    constants: Vec<Option<Datum>>,
+    rows: fn(&Source<'_>) -> Rows,
+}
+
+macro_rules! row {
+    ($($value:expr),* $(,)?) => { vec![$(scalar::Datum::from($value)),*] };
+}
+use row;
+
+static TABLES: LazyLock<Vec<SystemTable>> = LazyLock::new(|| {
+    let empty = empty::TABLES
+        .iter()
+        .map(|(name, columns)| -> Declaration { (name, columns, |_| Vec::new()) });
+    let all =
+        [relations::TABLES, constraints::TABLES, server::TABLES].concat().into_iter().chain(empty);
+    let table = |(name, columns, rows): Declaration| {
+        let columns = columns
+            .split(',')
+            .zip(1..)
+            .map(|(text, id)| column(id, text).expect("a test reads every table"));
+        let (columns, constants) = columns.unzip();
+        SystemTable { name, columns, constants, rows }
+    };
+    all.map(table).collect()
+});
+
+fn column(id: u32, declaration: &str) -> Option<(Column, Option<Datum>)> {
+    let (name, rest) = declaration.trim().split_once(' ')?;
+    let (written, constant) =
+        rest.split_once('=').map_or((rest, None), |(of, text)| (of, Some(text)));
+    let of = type_name(if written == "char" { "\"char\"" } else { written }).ok()?;
+    let stored = of.declared.base.facts().stored;
+    let stored = if of.is_array {
+        tables::Type::Array(stored.as_element().unwrap_or(Element::String(None)))
+    } else {
+        stored
+    };
+    let mut column = Column::new(id, name.trim_start_matches('*'), stored, false);
+    (column.declared, column.hidden) = (Some(of.declared), name.starts_with('*'));
+    let read = |written: &str| match written {
+        "" => Some(Datum::Null),
+        _ => text::read(
+            written.trim_matches('\''),
+            &Type::of_column(&column),
+            &Context::new(None, 0, 0),
+        )
+        .ok(),
+    };
+    let constant = match constant {
+        Some(written) => Some(read(written)?),
+        None => None,
+    };
+    Some((column, constant))
+}
+
+fn find(name: &str) -> Result<&'static SystemTable> {
+    TABLES
+        .iter()
+        .find(|table| table.name == name)
+        .ok_or_else(|| Error::unknown_table(&format!("pg_catalog.{name}")))
+}
+
+pub(super) fn columns(name: &str) -> Result<&'static [Column]> {
+    Ok(&find(name)?.columns)
+}
+
+pub(super) async fn load(
+    name: &str,
+    catalog: &Catalog,
+    connection: Option<&Arc<State>>,
+) -> Result<Rows> {
+    let table = find(name)?;
+    let databases = match connection {
+        Some(connection) if name == "pg_database" => connection.databases().await?,
+        _ => Vec::new(),
+    };
+    let complete = |given: Vec<Datum>| {
+        debug_assert_eq!(
+            given.len(),
+            table.constants.iter().filter(|constant| constant.is_none()).count(),
+            "{name}"
+        );
+        let mut given = given.into_iter();
+        table
+            .constants
+            .iter()
+            .map(|constant| constant.clone().or_else(|| given.next()).unwrap_or(Datum::Null))
+            .collect()
+    };
+    let source = Source { catalog, connection: connection.map(|state| &**state), databases };
+    Ok((table.rows)(&source).into_iter().map(complete).collect())
+}
+
+impl Source<'_> {
+    /// Whether the session may know that a table, an object or a column exists.
+    fn knows(&self, id: u32, column: Option<u32>) -> bool {
+        self.catalog
+            .rights
+            .as_ref()
+            .is_none_or(|rights| rights.includes(INFO_READER) || rights.knows(id, column))
+    }
+
+    fn tables(&self) -> impl Iterator<Item = &Arc<Table>> {
+        self.catalog.tables().filter(|table| self.knows(table.id(), None))
+    }
+
+    /// The OID of the schema of an element.
+    fn namespace(&self, name: &str) -> i64 {
+        let schema = name.split_once('.').and_then(|(schema, _)| self.catalog.objects.find(schema));
+        schema.map_or(server::PUBLIC_OID, |schema| oid(schema.id))
+    }
+}
+
+/// The OID of a table, an index, a constraint or an object.
+pub(crate) fn oid(id: u32) -> i64 {
+    FIRST_OID + i64::from(id)
+}
+
+/// The number that `pg_attribute` gives to the column at a position, or 0 if it is hidden.
+pub(crate) fn column_number(table: &Table, position: usize) -> i64 {
+    let columns = &table.columns()[..=position];
+    if is_listed(&columns[position]) {
+        columns.iter().filter(|column| is_listed(column)).count() as i64
+    } else {
+        0
+    }
+}
+
+fn short(name: &str) -> &str {
+    name.rsplit('.').next().unwrap_or(name)
+}
+
+/// A name with its schema, as a statement has it.
+fn qualified(name: &str) -> String {
+    let (schema, name) = name.split_once('.').unwrap_or((PUBLIC, name));
+    format!("{}.{}", quote_ident(schema), quote_ident(name))
+}
+
+fn list<T: Into<Datum>>(values: impl IntoIterator<Item = T>) -> Datum {
+    Vec::from_iter(values.into_iter().map(Into::into)).into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_declaration_can_be_read() {
+        assert!(
+            TABLES.iter().all(|table| table.name.starts_with("pg_") && !table.columns.is_empty())
+        );
+    }
+}

@@ -1,0 +1,380 @@
+//! Tables, views, sequences and their columns.
+
+use super::constraints::indexes;
+use super::{
+    Declaration, Rows, Source, TABLES as SYSTEM, column_number, oid, qualified, row, server, short,
+};
+use crate::execute::dml::columns::is_listed;
+use crate::query::{NO_PARAMS, stack, stored, uses};
+use language::bind::deparsed;
+use language::postgres::{CATALOG, catalog_views, sequence_name};
+use scalar::postgres::oid_of;
+use scalar::postgres::strings::quote_literal;
+use scalar::{Datum, Type, Zone};
+use tables::catalog::{Column, Dialect, Numbering, Object, Table};
+use tables::postgres::{BaseType, Declared, quote_path};
+
+pub(super) const TABLES: &[Declaration] = &[
+    ("pg_class", "oid oid, relname name, relnamespace oid, reltype oid=0, reloftype oid=0, relowner oid=10, relam oid,
+        relfilenode oid=0, reltablespace oid=0, relpages int4=0, reltuples float4=-1, relallvisible int4=0, reltoastrelid oid=0,
+        relhasindex bool, relisshared bool=f, relpersistence char=p, relkind char, relnatts int2, relchecks int2,
+        relhasrules bool=f, relhastriggers bool, relhassubclass bool=f, relrowsecurity bool=f, relforcerowsecurity bool=f,
+        relispopulated bool=t, relreplident char=d, relispartition bool=f, relrewrite oid=0, relfrozenxid oid=0, relminmxid oid=0,
+        relacl text[]=, reloptions text[]=, relpartbound text=, *qualified text, *definition text", classes),
+    ("pg_attribute", "attrelid oid, attname name, atttypid oid, attstattarget int4=-1, attlen int2, attnum int2, attndims int4,
+        attcacheoff int4=-1, atttypmod int4, attbyval bool=f, attalign char=i, attstorage char, attcompression char='',
+        attnotnull bool, atthasdef bool, atthasmissing bool=f, attidentity char, attgenerated char, attisdropped bool=f,
+        attislocal bool=t, attinhcount int4=0, attcollation oid, attacl text[]=, attoptions text[]=, attfdwoptions text[]=,
+        attmissingval text[]=", attributes),
+    ("pg_attrdef", "oid oid, adrelid oid, adnum int2, adbin text, *pretty text", defaults),
+    ("pg_sequence", "seqrelid oid, seqtypid oid, seqstart int8, seqincrement int8=1, seqmax int8, seqmin int8=1, seqcache int8=1,
+        seqcycle bool=f", sequences),
+    ("pg_depend", "classid oid=1259, objid oid, objsubid int4=0, refclassid oid=1259, refobjid oid, refobjsubid int4, deptype char", dependencies),
+];
+
+/// The OIDs of the system tables that other tables of the catalog refer to.
+const FIXED_OIDS: [(&str, i64); 7] = [
+    ("pg_type", 1247),
+    ("pg_attribute", 1249),
+    ("pg_proc", 1255),
+    ("pg_class", 1259),
+    ("pg_constraint", 2606),
+    ("pg_namespace", 2615),
+    ("pg_extension", 3079),
+];
+/// The other system tables and views have the OIDs from here.
+const SYSTEM_OIDS: i64 = 12_000;
+/// The rows of `pg_attrdef` have the OIDs from here.
+const DEFAULT_OIDS: i64 = 1 << 31;
+
+/// A sequence, with the table and the position of the column that owns it.
+struct Sequence<'s> {
+    name: String,
+    object: &'s Object,
+    owner: Option<(&'s Table, usize)>,
+}
+
+impl Source<'_> {
+    fn views(&self) -> impl Iterator<Item = &Object> {
+        self.catalog
+            .objects
+            .iter()
+            .filter(|object| object.view().is_some() && self.knows(object.id, None))
+    }
+
+    fn sequences(&self) -> Vec<Sequence<'_>> {
+        let is_free = |object: &&Object| {
+            object.sequence().is_some_and(|sequence| sequence.identity_of.is_none())
+        };
+        let free = self
+            .catalog
+            .objects
+            .iter()
+            .filter(is_free)
+            .filter(|object| self.knows(object.id, None));
+        let mut all = Vec::from_iter(free.map(|object| Sequence {
+            name: object.name.clone(),
+            object,
+            owner: None,
+        }));
+        for table in self.tables() {
+            for (position, column) in
+                self.columns(table).filter(|(_, column)| column.numbering.is_some())
+            {
+                let (name, owner) =
+                    (sequence_name(table.name(), &column.name), Some((&**table, position)));
+                all.extend(
+                    column
+                        .sequence
+                        .and_then(|id| self.catalog.objects.by_id(id))
+                        .map(|object| Sequence { name, object, owner }),
+                );
+            }
+        }
+        all
+    }
+
+    fn columns<'t>(&'t self, table: &'t Table) -> impl Iterator<Item = (usize, &'t Column)> {
+        table
+            .columns()
+            .iter()
+            .enumerate()
+            .filter(|(_, column)| is_listed(column) && self.knows(table.id(), Some(column.id)))
+    }
+
+    /// An expression of a table with all its parentheses, and with fewer.
+    pub(super) fn printed(
+        &self,
+        table: &Table,
+        text: &str,
+        target: Option<&Column>,
+    ) -> [String; 2] {
+        if self.catalog.dialect == Dialect::GoogleSql {
+            return [text.to_owned(), text.to_owned()];
+        }
+        let zone = Zone::of(self.catalog).ok().flatten();
+        stack::parsing(|| {
+            stored::without_tables(Dialect::Postgres, zone.as_ref(), &NO_PARAMS, |of| {
+                deparsed(of, table.columns(), text, target)
+            })
+        })
+    }
+
+    fn default(&self, table: &Table, column: &Column) -> Option<[String; 2]> {
+        let sequence =
+            match (column.numbering, column.sequence.and_then(|id| self.catalog.objects.by_id(id)))
+            {
+                (Some(Numbering::Serial), _) => sequence_name(table.name(), &column.name),
+                (None, Some(object)) if object.sequence()?.identity_of.is_none() => {
+                    object.name.clone()
+                }
+                _ => {
+                    return Some(self.printed(
+                        table,
+                        &column.generated.as_ref().or(column.default.as_ref())?.text,
+                        Some(column),
+                    ));
+                }
+            };
+        let text = format!("nextval({}::regclass)", quote_literal(&quote_path(&sequence)));
+        Some([text.clone(), text])
+    }
+}
+
+fn system_oid(name: &str, index: usize) -> i64 {
+    FIXED_OIDS
+        .iter()
+        .find(|(known, _)| *known == name)
+        .map_or(SYSTEM_OIDS + index as i64, |(_, oid)| *oid)
+}
+
+/// A row of `pg_class`.
+#[derive(Default)]
+struct Class<'c> {
+    oid: i64,
+    name: &'c str,
+    kind: &'c str,
+    columns: usize,
+    checks: usize,
+    has_index: bool,
+    has_triggers: bool,
+    definition: Option<&'c str>,
+}
+
+impl Class<'_> {
+    fn row(self, source: &Source<'_>) -> Vec<Datum> {
+        let Class { oid, name, kind, columns, checks, has_index, has_triggers, definition } = self;
+        let system = server::SCHEMAS
+            .iter()
+            .find(|(_, schema)| name.split_once('.').is_some_and(|(own, _)| own == *schema));
+        let namespace = system.map_or_else(|| source.namespace(name), |(oid, _)| *oid);
+        let method = server::METHODS
+            .iter()
+            .find(|(_, _, used_by)| *used_by == kind)
+            .map_or(0, |(oid, ..)| *oid);
+        let definition = definition.map(|query| format!(" {query};"));
+        row![
+            oid,
+            short(name),
+            namespace,
+            method,
+            has_index,
+            kind,
+            columns as i64,
+            checks as i64,
+            has_triggers,
+            qualified(name),
+            definition
+        ]
+    }
+}
+
+fn classes(source: &Source<'_>) -> Rows {
+    let mut rows = Rows::new();
+    for table in source.tables() {
+        let (definition, indexes) = (table.definition(), indexes(table));
+        // Clients look for foreign keys only where PostgreSQL would have triggers for them.
+        let has_triggers =
+            !definition.foreign_keys.is_empty() || !source.catalog.referring(table.id()).is_empty();
+        let (columns, checks, has_index) =
+            (source.columns(table).count(), definition.checks.len(), !indexes.is_empty());
+        rows.push(
+            Class {
+                oid: oid(table.id()),
+                name: table.name(),
+                kind: "r",
+                columns,
+                checks,
+                has_index,
+                has_triggers,
+                definition: None,
+            }
+            .row(source),
+        );
+        let class = |index: &super::constraints::Index| {
+            Class {
+                oid: index.oid,
+                name: &index.name,
+                kind: "i",
+                columns: index.key.len(),
+                ..Class::default()
+            }
+            .row(source)
+        };
+        rows.extend(indexes.iter().map(class));
+    }
+    for object in source.views() {
+        let definition = object.view().map(|view| &view.query[..]);
+        rows.push(
+            Class {
+                oid: oid(object.id),
+                name: &object.name,
+                kind: "v",
+                definition,
+                ..Class::default()
+            }
+            .row(source),
+        );
+    }
+    for Sequence { name, object, .. } in source.sequences() {
+        rows.push(
+            Class { oid: oid(object.id), name: &name, kind: "S", ..Class::default() }.row(source),
+        );
+    }
+    let tables = SYSTEM.iter().map(|table| (format!("{CATALOG}.{}", table.name), "r"));
+    for (index, (name, kind)) in
+        tables.chain(catalog_views().map(|name| (name.to_owned(), "v"))).enumerate()
+    {
+        rows.push(
+            Class { oid: system_oid(short(&name), index), name: &name, kind, ..Class::default() }
+                .row(source),
+        );
+    }
+    rows
+}
+
+fn attribute(relation: i64, number: i64, column: &Column, has_default: bool) -> Vec<Datum> {
+    let data_type = Type::of_column(column);
+    let declared = column.declared.unwrap_or_else(|| Declared::of_stored(column.data_type));
+    let is_array = data_type.element().is_some();
+    let length = if is_array { -1 } else { i64::from(declared.base.facts().length) };
+    let identity = match column.numbering {
+        Some(Numbering::Always) => "a",
+        Some(Numbering::ByDefault) => "d",
+        _ => "",
+    };
+    let (storage, generated) =
+        (if length < 0 { "x" } else { "p" }, if column.generated.is_some() { "s" } else { "" });
+    let (type_oid, modifier, collation) = (
+        i64::from(oid_of(&data_type)),
+        i64::from(declared.typmod()),
+        server::collation(declared.base),
+    );
+    row![
+        relation,
+        &column.name[..],
+        type_oid,
+        length,
+        number,
+        i64::from(is_array),
+        modifier,
+        storage,
+        column.not_null,
+        has_default,
+        identity,
+        generated,
+        collation
+    ]
+}
+
+fn attributes(source: &Source<'_>) -> Rows {
+    let mut rows = Rows::new();
+    for table in source.tables() {
+        for (position, column) in source.columns(table) {
+            let has_default =
+                column.default.is_some() || column.generated.is_some() || column.sequence.is_some();
+            let has_default =
+                has_default && matches!(column.numbering, None | Some(Numbering::Serial));
+            rows.push(attribute(
+                oid(table.id()),
+                column_number(table, position),
+                column,
+                has_default,
+            ));
+        }
+        for index in indexes(table) {
+            for (position, number) in index.positions().zip(1..) {
+                let column = Column {
+                    not_null: false,
+                    numbering: None,
+                    generated: None,
+                    ..table.columns()[position].clone()
+                };
+                rows.push(attribute(index.oid, number, &column, false));
+            }
+        }
+    }
+    for view in source.views() {
+        // A view that cannot be bound any more is listed without columns.
+        for (field, number) in
+            uses::resolve(source.catalog, view).iter().flat_map(|uses| &uses.results).zip(1..)
+        {
+            let column = Column {
+                declared: field.declared,
+                ..Column::new(0, &field.name, field.data_type, false)
+            };
+            rows.push(attribute(oid(view.id), number, &column, false));
+        }
+    }
+    for (index, table) in SYSTEM.iter().enumerate() {
+        let columns = table.columns.iter().filter(|column| is_listed(column)).zip(1..);
+        rows.extend(columns.map(|(column, number)| {
+            attribute(system_oid(table.name, index), number, column, false)
+        }));
+    }
+    rows
+}
+
+fn defaults(source: &Source<'_>) -> Rows {
+    let mut rows = Rows::new();
+    for table in source.tables() {
+        for (position, column) in source.columns(table) {
+            if let Some([text, pretty]) = source.default(table, column) {
+                rows.push(row![
+                    DEFAULT_OIDS + rows.len() as i64,
+                    oid(table.id()),
+                    column_number(table, position),
+                    text,
+                    pretty
+                ]);
+            }
+        }
+    }
+    rows
+}
+
+fn sequences(source: &Source<'_>) -> Rows {
+    let row = |Sequence { object, owner, .. }: Sequence<'_>| {
+        let base = owner
+            .and_then(|(table, position)| table.columns()[position].declared)
+            .map_or(BaseType::Int8, |declared| declared.base);
+        let greatest = i64::MAX >> (64 - 8 * base.facts().length);
+        row![
+            oid(object.id),
+            i64::from(base.facts().oid),
+            object.sequence().map(|sequence| sequence.start as i64),
+            greatest
+        ]
+    };
+    source.sequences().into_iter().map(row).collect()
+}
+
+fn dependencies(source: &Source<'_>) -> Rows {
+    let row = |Sequence { object, owner, .. }: Sequence<'_>| {
+        let (table, position) = owner?;
+        let kind =
+            if table.columns()[position].numbering == Some(Numbering::Serial) { "a" } else { "i" };
+        Some(row![oid(object.id), oid(table.id()), column_number(table, position), kind])
+    };
+    source.sequences().into_iter().filter_map(row).collect()
+}

@@ -1,0 +1,218 @@
+//! The statements that recreate a schema in PostgreSQL's dialect (G37).
+
+use super::{
+    Column, ForeignKey, Index, Numbering, Object, ObjectKind, OnDelete, Sequence, Statements, Table,
+};
+use crate::value::{Declared, Type};
+
+/// The keywords that are not `unreserved`, and so need quotes as names.
+const KEYWORDS: &str = "all analyse analyze and any array as asc asymmetric authorization between bigint binary \
+    bit boolean both case cast char character check coalesce collate collation column concurrently \
+    constraint create cross current_catalog current_date current_role current_schema current_time \
+    current_timestamp current_user dec decimal default deferrable desc distinct do else end except exists \
+    extract false fetch float for foreign freeze from full grant greatest group grouping having ilike in \
+    initially inner inout int integer intersect interval into is isnull join lateral leading least left \
+    like limit localtime localtimestamp national natural nchar none normalize not notnull null nullif \
+    numeric offset on only or order out outer overlaps overlay placing position precision primary real \
+    references returning right row select session_user setof similar smallint some substring symmetric \
+    table tablesample then time timestamp to trailing treat trim true union unique user using values \
+    varchar variadic verbose when where window with";
+
+/// A name as a statement must write it.
+pub fn quote_ident(name: &str) -> String {
+    let is_plain = name.starts_with(|char: char| char.is_ascii_lowercase() || char == '_')
+        && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'))
+        && !KEYWORDS.split_whitespace().any(|keyword| keyword == name);
+    if is_plain { name.to_owned() } else { format!("\"{}\"", name.replace('"', "\"\"")) }
+}
+
+/// A name that may have a schema, as a statement must write it.
+pub fn quote_path(name: &str) -> String {
+    Vec::from_iter(name.split('.').map(quote_ident)).join(".")
+}
+
+/// The name of an index or a constraint, which is in the schema of its table.
+fn own_name(name: &str) -> String {
+    quote_ident(name.rsplit('.').next().unwrap_or(name))
+}
+
+/// The type that stands for a stored type, as a statement declares it.
+pub fn type_text(stored: Type, declared: Option<Declared>) -> String {
+    let declared = declared.unwrap_or_else(|| Declared::of_stored(stored));
+    format!("{declared}{}", if matches!(stored, Type::Array(_)) { "[]" } else { "" })
+}
+
+fn names(table: &Table, ids: impl IntoIterator<Item = u32>) -> String {
+    let name = |id| Some(quote_ident(&table.definition().column(id)?.name));
+    Vec::from_iter(ids.into_iter().filter_map(name)).join(", ")
+}
+
+fn action(action: OnDelete) -> &'static str {
+    if action == OnDelete::Cascade { " ON DELETE CASCADE" } else { "" }
+}
+
+impl Statements<'_> {
+    pub(super) fn postgres_table(
+        &self,
+        table: &Table,
+        parent: Option<&str>,
+        has_references: bool,
+    ) -> String {
+        let (definition, visible) =
+            (table.definition(), table.columns().iter().filter(|column| !column.hidden));
+        let mut items = Vec::from_iter(visible.map(|column| self.postgres_column(column)));
+        let key = names(table, definition.key.iter().map(|part| part.column));
+        items.extend(
+            definition
+                .key_name
+                .iter()
+                .map(|name| format!("CONSTRAINT {} PRIMARY KEY ({key})", own_name(name))),
+        );
+        items.extend(definition.checks.iter().map(|check| {
+            format!("CONSTRAINT {} CHECK ({})", own_name(&check.name), check.formula.text)
+        }));
+        items.extend(
+            definition
+                .foreign_keys
+                .iter()
+                .filter(|_| has_references)
+                .filter_map(|key| self.postgres_reference(table, key)),
+        );
+        let mut text =
+            format!("CREATE TABLE {} (\n  {}\n)", quote_path(table.name()), items.join(",\n  "));
+        match table.interleave().zip(parent.map(quote_path)) {
+            Some((_, parent)) if definition.is_loose => text += &format!(" INTERLEAVE IN {parent}"),
+            Some((link, parent)) => {
+                text += &format!(" INTERLEAVE IN PARENT {parent}{}", action(link.on_delete))
+            }
+            None => {}
+        }
+        text
+    }
+
+    fn postgres_column(&self, column: &Column) -> String {
+        let object = column.sequence.and_then(|id| self.catalog.objects.by_id(id));
+        let data_type = match (
+            column.numbering,
+            column.declared.map(|declared| declared.base.facts().length),
+        ) {
+            (Some(Numbering::Serial), Some(bytes)) => format!("serial{bytes}"),
+            _ if column.commit_timestamp => "spanner.commit_timestamp".to_owned(),
+            _ => type_text(column.data_type, column.declared),
+        };
+        let clause = match (
+            column.numbering,
+            object.and_then(|object| Some((object, object.sequence()?))),
+        ) {
+            (Some(Numbering::Serial), _) => None,
+            (Some(numbering), Some((object, sequence))) => {
+                let when = if numbering == Numbering::Always { "ALWAYS" } else { "BY DEFAULT" };
+                Some(format!(
+                    " GENERATED {when} AS IDENTITY ({})",
+                    self.postgres_sequence(object, sequence)
+                ))
+            }
+            (_, Some((object, _))) => Some(format!(
+                " DEFAULT nextval('{}')",
+                quote_path(&object.name).replace('\'', "''")
+            )),
+            _ => column.default.as_ref().map(|default| format!(" DEFAULT ({})", default.text)),
+        };
+        let generated = column
+            .generated
+            .as_ref()
+            .map(|value| format!(" GENERATED ALWAYS AS ({}) STORED", value.text));
+        let not_null = if column.not_null { " NOT NULL" } else { "" };
+        format!(
+            "{} {data_type}{}{not_null}",
+            quote_ident(&column.name),
+            clause.or(generated).unwrap_or_default()
+        )
+    }
+
+    fn postgres_sequence(&self, object: &Object, sequence: &Sequence) -> String {
+        let skip = sequence.skip.map(|(first, last)| format!(" SKIP RANGE {first} {last}"));
+        let start = self.counters.get(&object.id).copied().unwrap_or(sequence.start).max(1);
+        let words =
+            if object.ascends { "START WITH" } else { "BIT_REVERSED_POSITIVE START COUNTER WITH" };
+        format!("{words} {start}{}", skip.unwrap_or_default())
+    }
+
+    /// The statements that give `serial` columns their counters, which their type cannot say.
+    pub(super) fn restarts(&self, table: &Table) -> Vec<String> {
+        let restart = |column: &Column| {
+            let (name, next) = (
+                quote_ident(&column.name),
+                self.counters.get(&column.sequence?).filter(|next| **next > 1)?,
+            );
+            Some(format!(
+                "ALTER TABLE {} ALTER COLUMN {name} RESTART WITH {next}",
+                quote_path(table.name())
+            ))
+        };
+        table
+            .columns()
+            .iter()
+            .filter(|column| column.numbering == Some(Numbering::Serial))
+            .filter_map(restart)
+            .collect()
+    }
+
+    pub(super) fn postgres_deletion(table: &Table) -> Option<String> {
+        let deletion = table.definition().deletion?;
+        Some(format!(
+            "TTL INTERVAL '{} days' ON {}",
+            deletion.days,
+            names(table, [deletion.column])
+        ))
+    }
+
+    pub(super) fn postgres_reference(&self, table: &Table, key: &ForeignKey) -> Option<String> {
+        let to = self.catalog.by_id(key.table)?;
+        let (own, referenced) =
+            (names(table, key.columns.clone()), names(to, key.referenced.clone()));
+        let (name, to) = (own_name(&key.name), quote_path(to.name()));
+        Some(format!(
+            "CONSTRAINT {name} FOREIGN KEY ({own}) REFERENCES {to} ({referenced}){}",
+            action(key.on_delete)
+        ))
+    }
+
+    pub(super) fn postgres_index(table: &Table, index: &Index, parent: Option<&str>) -> String {
+        let parts = index
+            .key
+            .iter()
+            .map(|part| names(table, [part.column]) + if part.desc { " DESC" } else { "" });
+        let (name, on, key) =
+            (own_name(&index.name), quote_path(table.name()), Vec::from_iter(parts).join(", "));
+        if index.is_constraint {
+            return format!(
+                "ALTER TABLE {on} ADD CONSTRAINT {name} {} ({key})",
+                if index.is_primary { "PRIMARY KEY" } else { "UNIQUE" }
+            );
+        }
+        let mut text = format!(
+            "CREATE {}INDEX {name} ON {on} ({key})",
+            if index.unique { "UNIQUE " } else { "" }
+        );
+        text.extend(
+            (!index.storing.is_empty())
+                .then(|| format!(" INCLUDE ({})", names(table, index.storing.clone()))),
+        );
+        text.extend(parent.map(|parent| format!(" INTERLEAVE IN {}", quote_path(parent))));
+        text
+    }
+
+    /// `None` for the objects whose statements are the same in both dialects.
+    pub(super) fn postgres_object(&self, object: &Object) -> Option<String> {
+        let name = quote_path(&object.name);
+        match &object.kind {
+            ObjectKind::View(view) => Some(format!("CREATE VIEW {name} AS {}", view.query)),
+            ObjectKind::Sequence(sequence) if sequence.identity_of.is_none() => {
+                Some(format!("CREATE SEQUENCE {name} {}", self.postgres_sequence(object, sequence)))
+            }
+            ObjectKind::Schema => Some(format!("CREATE SCHEMA {name}")),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! Updates that change the primary key of a row (G14).
+
+use super::{Keyed, Writer, check_distinct, exists, keys_of};
+use crate::capture;
+use crate::catalog::Table;
+use crate::error::{Error, Result};
+use crate::value::Row;
+use crate::write::children::below;
+use crate::write::stamped;
+use proto::claim::Columns;
+use std::sync::Arc;
+
+impl Writer<'_> {
+    /// Like [`replace`](Self::replace), but the key may change. All old rows go before the first
+    /// new one comes. Foreign keys see an update, so nothing cascades.
+    ///
+    /// # Errors
+    /// As for `replace` and `insert`. `Unsupported` for a row with interleaved children.
+    pub async fn rekey(
+        &mut self,
+        table: &Arc<Table>,
+        set: &[usize],
+        rows: Vec<(Row, Row)>,
+    ) -> Result<()> {
+        self.catalog.check(table, crate::catalog::Access::Update(set))?;
+        let (old, new) = self.updated(table, set, rows)?;
+        let keyed = |rows: Vec<Row>| -> Result<Vec<Keyed>> {
+            rows.into_iter().map(|row| Ok((table.encode_key(&row)?, row))).collect()
+        };
+        let (old, new) = (keyed(old)?, keyed(new)?);
+        check_distinct(table, &new)?;
+        let has_children = self.catalog.children(table.id()).next().is_some();
+        for ((key, row), (to, _)) in old.iter().zip(&new) {
+            if has_children
+                && key != to
+                && !below(self.txn, self.catalog, table, key).await?.keys.is_empty()
+            {
+                return Err(Error::unsupported(
+                    "a row with interleaved rows cannot get another key",
+                ));
+            }
+            self.entries.change(table, key, Some(row), None)?;
+            capture::note(self.txn, table, key, Some(row), None, &[]);
+            stamped::delete(self.txn, table.path(), key.clone());
+        }
+        let found = stamped::get_many(self.txn, table, &keys_of(&new), Columns::ALL).await?;
+        if let Some(index) = found.iter().position(Option::is_some) {
+            return Err(exists(table, &new[index].1));
+        }
+        self.check_parents(table, &new).await?;
+        for ((key, row), (_, after)) in old.iter().zip(&new) {
+            self.references.leave(self.catalog, table, key, row, after)?;
+        }
+        self.put_new(table, new).map(drop)
+    }
+}

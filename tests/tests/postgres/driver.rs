@@ -1,0 +1,79 @@
+//! A real driver, which sends and reads binary values.
+
+use crate::Emulator;
+use crate::support::ports::free_port;
+use crate::support::servers::Servers;
+use std::time::{Duration, SystemTime};
+use tokio_postgres::error::SqlState;
+use tokio_postgres::types::{FromSqlOwned, ToSql};
+use tokio_postgres::{Client, NoTls};
+
+async fn connect(port: u16) -> Client {
+    let (client, connection) =
+        tokio_postgres::connect(&format!("host=127.0.0.1 port={port} user=postgres"), NoTls)
+            .await
+            .expect("it connects");
+    tokio::spawn(connection);
+    client
+}
+
+async fn returns<T: ToSql + FromSqlOwned + PartialEq + Sync>(client: &Client, of: &str, value: T) {
+    let row = client.query_one(&format!("SELECT $1::{of}"), &[&value]).await.expect(of);
+    assert_eq!(row.get::<_, T>(0), value, "{of}");
+}
+
+#[tokio::test]
+async fn a_value_of_each_type_returns() {
+    let emulator = Emulator::start();
+    let client = &connect(emulator.port).await;
+    returns(client, "bool", true).await;
+    returns(client, "int2", i16::MIN).await;
+    returns(client, "int4", None::<i32>).await;
+    returns(client, "int8", i64::MAX).await;
+    returns(client, "float4", 0.1_f32).await;
+    returns(client, "float8", f64::NEG_INFINITY).await;
+    returns(client, "varchar", "é'\\".to_owned()).await;
+    returns(client, "bytea", vec![0_u8, 255]).await;
+    returns(client, "timestamptz", SystemTime::UNIX_EPOCH + Duration::from_micros(1)).await;
+    returns(client, "text[]", vec![Some("{".to_owned()), None]).await;
+    returns(client, "int4[]", Vec::<i32>::new()).await;
+}
+
+/// Adds one to the counter in a transaction, which it repeats after 40001.
+async fn increment(client: &mut Client) {
+    loop {
+        let attempt = async {
+            let transaction = client.transaction().await?;
+            let count: i32 =
+                transaction.query_one("SELECT n FROM counter WHERE id = $1", &[&1]).await?.get(0);
+            transaction.execute("UPDATE counter SET n = $1 WHERE id = 1", &[&(count + 1)]).await?;
+            transaction.commit().await
+        };
+        match attempt.await {
+            Ok(()) => return,
+            Err(error) => {
+                assert_eq!(error.code(), Some(&SqlState::T_R_SERIALIZATION_FAILURE), "{error:?}")
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn two_servers_lose_no_update_and_one_can_restart() {
+    let flags =
+        [free_port(), free_port()].map(|port| (port, format!("--pg-listen=127.0.0.1:{port}")));
+    let mut servers = Servers::founded(&[&flags[0].1]);
+    servers.restart(2, &[&flags[1].1]);
+    let (mut first, mut second) = (connect(flags[0].0).await, connect(flags[1].0).await);
+    first.batch_execute("CREATE TABLE counter (id serial PRIMARY KEY, n int); INSERT INTO counter (n) VALUES (0)").await.expect("a table");
+    let work = async |client: &mut Client| {
+        for _ in 0..25 {
+            increment(client).await;
+        }
+    };
+    tokio::join!(work(&mut first), work(&mut second));
+    servers.restart(2, &[&flags[1].1]);
+    let row =
+        connect(flags[1].0).await.query_one("SELECT id, n FROM counter", &[]).await.expect("a row");
+    assert_eq!((row.get(0), row.get(1)), (1, 50));
+}

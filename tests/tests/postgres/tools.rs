@@ -1,0 +1,81 @@
+//! Databases with this dialect in the shell, in imports, in dumps and in backups.
+
+use crate::Emulator;
+use crate::support::{Ended, feed, meridian, repository, run};
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+/// Reads all that the script of the fixture has stored.
+const ROWS: &str = "SELECT k::text FROM kinds k ORDER BY price, id; SELECT t::text FROM shop.late t ORDER BY 1; TABLE cheap;
+    SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint ORDER BY 1; SELECT indexdef FROM pg_indexes ORDER BY 1;
+    SELECT table_name, column_name, udt_name, is_nullable, is_identity FROM information_schema.columns WHERE table_schema <> 'pg_catalog' ORDER BY 1, 2";
+
+fn command(name: &str, data: &Path) -> Command {
+    let mut command = meridian();
+    command.args([name, "--database=postgres", "--data"]).arg(data);
+    command
+}
+
+fn sql(data: &Path, script: &str) -> Ended {
+    feed(command("sql", data).args(["--format=csv", "-f", "-"]), script)
+}
+
+fn fixture(name: &str) -> String {
+    fs::read_to_string(repository().join("tests/levels/6").join(name)).expect("a fixture")
+}
+
+fn create(data: &Path) {
+    run(meridian()
+        .args(["sql", "-e", "CREATE DATABASE postgres DIALECT POSTGRESQL", "--data"])
+        .arg(data))
+    .ok();
+}
+
+#[test]
+fn a_stored_database_opens_and_goes_through_a_dump_and_a_backup() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let [old, dumped, backup, restored] =
+        ["postgres", "dumped", "backup", "restored"].map(|name| folder.path().join(name));
+    run(Command::new("tar")
+        .arg("xzf")
+        .arg(repository().join("tests/levels/6/postgres.tar.gz"))
+        .arg("-C")
+        .arg(folder.path()))
+    .ok();
+    create(&dumped);
+    sql(&dumped, &run(&mut command("dump", &old)).ok()).ok();
+    run(meridian().args(["backup", "--data"]).arg(&old).arg("--to").arg(&backup)).ok();
+    run(meridian().args(["restore", "--from"]).arg(&backup).arg("--data").arg(&restored)).ok();
+    for data in [old, dumped, restored] {
+        assert_eq!(sql(&data, ROWS).ok(), fixture("postgres.csv"), "{}", data.display());
+        assert_eq!(
+            sql(&data, "INSERT INTO kinds (price) VALUES (7) RETURNING id > 3 AS is_new").ok(),
+            "is_new\ntrue\n"
+        );
+        sql(&data, "INSERT INTO kinds (price) VALUES (1.5)").fails(&["kinds_price_key"]);
+        run(meridian().args(["check", "indexes", "--database=postgres", "--data"]).arg(&data)).ok();
+    }
+}
+
+#[test]
+fn the_script_of_the_fixture_still_stores_the_same() {
+    let emulator = Emulator::start();
+    for statement in fixture("postgres.sql").split(";\n") {
+        emulator.wire().rows(statement);
+    }
+    assert_eq!(emulator.process.interrupt().1, Some(0));
+    assert_eq!(sql(&emulator.folder.path().join("data"), ROWS).ok(), fixture("postgres.csv"));
+}
+
+#[test]
+fn an_import_creates_a_table_in_this_dialect() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (data, file) = (folder.path().join("data"), folder.path().join("prices.csv"));
+    create(&data);
+    fs::write(&file, "order,price,day\n7,1.50,2026-03-01\n7,1.50,2026-03-01\n").expect("a file");
+    let printed = run(command("import", &data).arg("--create").arg(&file)).ok();
+    assert!(printed.contains("\"order\" bigint"), "{printed}");
+    let query = "INSERT INTO prices (\"order\") VALUES (1); SELECT sum(\"order\"), max(day) + 1 AS next FROM prices";
+    assert_eq!(sql(&data, query).ok(), "sum,next\n15,2026-03-02\n");
+}
