@@ -155,8 +155,10 @@ fn bad_input_names_its_cause_and_restores_nothing() {
     let whole = fs::read(&part).expect("a part");
     assert!(whole.starts_with(b"MERIDIAN CRYPT 1"));
     fs::write(&part, [&whole[..60], &[!whole[60]], &whole[61..]].concat()).expect("it changes");
+    store.run();
     refused(&store, "s3://vault/b --key-file key", "part-000001");
     fs::remove_file(&part).expect("it goes");
+    store.run();
     refused(&store, "s3://vault/b --key-file key", "part-000001");
     fs::write(&part, whole).expect("it returns");
     store.process = None;

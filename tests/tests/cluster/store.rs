@@ -34,10 +34,12 @@ impl S3 {
         Some(store)
     }
 
-    /// Starts the process, and waits until it listens.
+    /// Starts a new process, and waits until it listens. Only a new one sees files that a test has
+    /// changed: without its cache of folders, rclone keeps a processor busy.
     pub fn run(&mut self) {
+        self.process = None;
         let mut command = Command::new(&self.program);
-        command.env_clear().args(["serve", "s3", "--config=", "--dir-cache-time=0s"]);
+        command.env_clear().args(["serve", "s3", "--config="]);
         command.args([
             format!("--addr=127.0.0.1:{}", self.port),
             format!("--auth-key={}", KEY.join(",")),
