@@ -216,3 +216,23 @@ ERROR 428C9
 INSERT INTO tickets OVERRIDING SYSTEM VALUE VALUES (5, 'mine')
 ----
 INSERT 0 1
+
+CREATE SCHEMA shop
+----
+CREATE SCHEMA
+
+CREATE TABLE shop.carts (id int)
+----
+CREATE TABLE
+
+SET search_path = shop
+----
+SET
+
+INSERT INTO carts VALUES (1)
+----
+INSERT 0 1
+
+DELETE FROM public.tickets
+----
+DELETE 2

@@ -239,3 +239,9 @@ SELECT 1
 SELECT lower(1)
 ----
 ERROR 42883
+
+SELECT nullif(1::real, 2), nullif(1, 2::real) AS wider, nullif(date '2026-03-01', timestamp '2026-03-02') AS day
+----
+columns nullif:700|wider:701|day:1082
+row 1|1|2026-03-01
+SELECT 1

@@ -23,11 +23,11 @@ impl Exchange {
     pub(crate) fn new(
         name: &str,
         verifier: Verifier,
-        message: &str,
+        sent: &str,
         own_nonce: &str,
     ) -> Option<Exchange> {
         let (header, first) =
-            message.split_at_checked(3).filter(|(header, _)| matches!(*header, "n,," | "y,,"))?;
+            sent.split_at_checked(3).filter(|(header, _)| matches!(*header, "n,," | "y,,"))?;
         let nonce = first.strip_prefix("n=")?.split(',').nth(1)?.strip_prefix("r=")?;
         let (salt, iterations) = (BASE64.encode(&verifier.salt), verifier.iterations);
         Some(Exchange {
@@ -45,9 +45,8 @@ impl Exchange {
     }
 
     /// Returns the server's last message, if the client's second one proves the password.
-    pub(crate) fn verify(&self, message: &str) -> Option<String> {
-        let (bare, proof) =
-            message.rsplit_once(",p=").filter(|(bare, _)| *bare == self.expected)?;
+    pub(crate) fn verify(&self, sent: &str) -> Option<String> {
+        let (bare, proof) = sent.rsplit_once(",p=").filter(|(bare, _)| *bare == self.expected)?;
         let proof: [u8; 32] = BASE64.decode(proof).ok()?.try_into().ok()?;
         let all = format!("{},{},{bare}", self.first, self.challenge);
         let signed =

@@ -86,10 +86,10 @@ pub(crate) async fn read_all(
         while let Ok(Some(size)) = size(&buffer)
             && size <= buffer.len()
         {
-            let mut message = buffer.split_to(size).freeze();
+            let mut bytes = buffer.split_to(size).freeze();
             messages.push(Message {
-                kind: message[0],
-                body: message.split_off(HEAD),
+                kind: bytes[0],
+                body: bytes.split_off(HEAD),
                 _reserved: reserved.take(),
             });
         }

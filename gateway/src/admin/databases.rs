@@ -149,7 +149,7 @@ pub(crate) async fn create_database(
 ) -> Result<Database, Status> {
     let registry = &gateway.registry;
     let all = ddl::parse(schema, dialect, descriptors)?;
-    if dialect == Dialect::GoogleSql && registry.databases().is_strict_with(&all) {
+    if registry.databases().is_strict_with(&all) {
         registry.databases().check_strictly(&all).map_err(schema_status)?;
     }
     let (options, statements): (Vec<Ddl>, Vec<Ddl>) =

@@ -13,8 +13,9 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_options
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_options::read_only::TimestampBound as Wanted;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_selector::Selector;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
-    ExecuteSqlRequest, PartialResultSet, ResultSetMetadata,
+    ExecuteSqlRequest, PartialResultSet, ResultSetMetadata, StructType,
 };
+use sql::catalog::Dialect;
 use sql::internal::Parsed;
 use sql::{Code, Params, Value, Watch};
 use std::ops::RangeInclusive;
@@ -47,6 +48,9 @@ struct Arguments {
 struct Output<'s> {
     sender: &'s Sender,
     metadata: Option<ResultSetMetadata>,
+    dialect: Dialect,
+    /// The type of a row in GoogleSQL.
+    row_type: StructType,
 }
 
 /// Whether a resume token is that of a change stream.
@@ -97,8 +101,14 @@ pub(super) async fn read(
         _ => failure::status(&error, Request::Sql),
     })?;
     let token = format!("{}-{stream}-{}", session.database.name(), watch.id()).to_lowercase();
-    let metadata = ResultSetMetadata { row_type: Some(records::row_type()), ..Default::default() };
-    let mut output = Output { sender, metadata: resume.is_none().then_some(metadata) };
+    let (dialect, row_type) = (session.database.dialect(), records::row_type());
+    let sent_type = match dialect {
+        Dialect::GoogleSql => row_type.clone(),
+        Dialect::Postgres => records::json_row_type(&stream),
+    };
+    let metadata = ResultSetMetadata { row_type: Some(sent_type), ..Default::default() };
+    let mut output =
+        Output { sender, metadata: resume.is_none().then_some(metadata), dialect, row_type };
     match partition {
         None if resume.is_some() => {}
         None => output.send(records::child(start, &token), after, ALL).await?,
@@ -185,7 +195,7 @@ impl Output<'_> {
             }
             let skipped = resume.filter(|(own, _)| *own == at).map_or(0, |(_, sent)| sent as usize);
             for (record, sent) in batch.records().iter().zip(1..).skip(skipped) {
-                self.send(records::data(at, record), at, sent).await?;
+                self.send(records::data(at, record, self.dialect), at, sent).await?;
             }
         }
         Ok(())
@@ -197,7 +207,10 @@ impl Output<'_> {
         at: Timestamp,
         sent: u32,
     ) -> Result<(), Status> {
-        let mut rest = Some(row);
+        let mut rest = Some(match self.dialect {
+            Dialect::GoogleSql => row,
+            Dialect::Postgres => records::in_json(row, &self.row_type),
+        });
         while let Some(value) = rest {
             let part;
             (part, rest) = cut(value, MESSAGE_BYTES);

@@ -286,6 +286,7 @@ fn head(table: &Table, columns: &[usize], transaction: Option<Transaction>) -> H
     let columns = columns.iter().map(|index| &table.columns()[*index]);
     let columns = columns.map(|column| Field {
         proto: column.proto.clone(),
+        declared: column.declared,
         ..Field::new(&column.name, column.data_type)
     });
     let row_type = Some(convert::struct_message(&columns.collect::<Vec<Field>>()));

@@ -5,9 +5,11 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{StructType, Type, 
 use prost_types::value::Kind;
 use prost_types::{ListValue, Value};
 use serde_json::{Value as Json, json};
+use sql::catalog::Dialect;
 use sql::{Element, Field};
 use std::collections::BTreeMap;
 use tables::internal::{ChangeRecord, ChangedColumn};
+use tables::postgres::{BaseType, Declared, STREAM_FUNCTION};
 use truetime::Timestamp;
 
 /// The type of a row.
@@ -60,10 +62,45 @@ pub(super) fn row_type() -> StructType {
     convert::struct_message(&[list("ChangeRecord", kinds)])
 }
 
-pub(super) fn data(at: Timestamp, record: &ChangeRecord) -> Value {
+/// The type of a row in PostgreSQL's dialect, where a record is one document.
+pub(super) fn json_row_type(stream: &str) -> StructType {
+    let column = Field::new(format!("{STREAM_FUNCTION}{stream}"), sql::Type::Json);
+    convert::struct_message(&[Field { declared: Some(BaseType::Jsonb.into()), ..column }])
+}
+
+/// Converts the value of a row to that of [`json_row_type`]. `of` is [`row_type`].
+pub(super) fn in_json(value: Value, of: &StructType) -> Value {
+    let list = of.fields.first().and_then(|column| column.r#type.as_ref());
+    let kinds = list.map(|list| typed_json(json_of(value), list)).unwrap_or_default();
+    let kinds = kinds[0].as_object().into_iter().flatten();
+    let record = kinds.filter_map(|(kind, records)| Some((kind, records.get(0)?)));
+    plain(json!(record.collect::<BTreeMap<_, _>>()).to_string())
+}
+
+/// Turns the lists of STRUCTs into objects, and the texts of numbers and documents into these.
+fn typed_json(value: Json, of: &Type) -> Json {
+    match (value, &of.array_element_type, &of.struct_type) {
+        (Json::Array(all), Some(element), _) => {
+            all.into_iter().map(|one| typed_json(one, element)).collect()
+        }
+        (Json::Array(all), _, Some(row)) => {
+            let field = |(value, field): (Json, &convert::FieldMessage)| {
+                Some((field.name.clone(), typed_json(value, field.r#type.as_ref()?)))
+            };
+            Json::Object(all.into_iter().zip(&row.fields).filter_map(field).collect())
+        }
+        (Json::String(text), ..) if matches!(of.code(), TypeCode::Int64 | TypeCode::Json) => {
+            text.parse().unwrap_or(Json::String(text))
+        }
+        (other, ..) => other,
+    }
+}
+
+pub(super) fn data(at: Timestamp, record: &ChangeRecord, dialect: Dialect) -> Value {
     let column = |of: &ChangedColumn| {
         let described = convert::type_message(&Field {
             proto: of.proto.clone(),
+            declared: (dialect == Dialect::Postgres).then(|| Declared::of_stored(of.data_type)),
             ..Field::new("", of.data_type)
         });
         list([
@@ -137,6 +174,9 @@ fn type_json(of: &Type) -> Json {
     let code = TypeCode::try_from(of.code).unwrap_or_default().as_str_name();
     match &of.array_element_type {
         Some(element) => json!({ "array_element_type": type_json(element), "code": code }),
+        None if of.type_annotation != 0 => {
+            json!({ "code": code, "type_annotation": of.type_annotation().as_str_name() })
+        }
         None if of.proto_type_fqn.is_empty() => json!({ "code": code }),
         None => json!({ "code": code, "proto_type_fqn": of.proto_type_fqn }),
     }

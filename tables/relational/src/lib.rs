@@ -97,7 +97,7 @@ pub mod internal {
 
 /// The types and the error codes of PostgreSQL's dialect.
 pub mod postgres {
-    pub use crate::catalog::postgres::{quote_ident, quote_path, type_text};
+    pub use crate::catalog::postgres::{STREAM_FUNCTION, quote_ident, quote_path, type_text};
     pub use crate::change::default_name;
     pub use crate::error::SqlState;
     pub use crate::value::{

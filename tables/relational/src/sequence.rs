@@ -8,11 +8,12 @@
 //! consecutive values land in different parts of the key range. All numbers are positive.
 //!
 //! An ascending sequence hands out the values themselves. Its gaps are visible, so its blocks start
-//! small, and grow with the number of values that the process has used.
+//! small, and grow with the number of values that the process has used. In PostgreSQL's dialect,
+//! processes that share a universe keep no blocks of such a sequence (G15).
 
 use crate::catalog::counter::counter_key;
 use crate::catalog::store::{Head, head_key};
-use crate::catalog::{Catalog, Sequence};
+use crate::catalog::{Catalog, Dialect, Sequence};
 use crate::lease::{Schema, changed};
 use crate::{Error, ErrorKind, Result};
 use futures::future::BoxFuture;
@@ -76,6 +77,14 @@ fn number(sequence: &Sequence, ascends: bool, counter: u64) -> Option<i64> {
     (!is_skipped).then_some(number)
 }
 
+/// No statement sees the numbers of a hidden key, so they need no order (G13).
+fn fills_hidden_key(catalog: &Catalog, id: u32, sequence: &Sequence) -> bool {
+    let table = sequence.identity_of.and_then(|table| catalog.by_id(table));
+    table.is_some_and(|table| {
+        table.columns().iter().any(|column| column.hidden && column.sequence == Some(id))
+    })
+}
+
 impl Schema {
     /// Generates `count` new numbers from the sequence `id`, and returns them in ascending order.
     ///
@@ -99,6 +108,10 @@ impl Schema {
                 // Another process may have restarted the sequence.
                 self.blocks().forget_older(id, catalog.since);
             }
+            let is_ordered = ascends
+                && self.is_shared()
+                && catalog.dialect == Dialect::Postgres
+                && !fills_hidden_key(catalog, id, sequence);
             while numbers.len() < count {
                 if skipped > SKIPPED_MAX {
                     let message = "the SKIP RANGE of the sequence leaves too few numbers";
@@ -108,6 +121,11 @@ impl Schema {
                 let expected = (count - numbers.len()) as u64;
                 let values = match self.blocks().take(id, expected) {
                     Some(values) => values,
+                    None if is_ordered => {
+                        self.complete_restart(id, catalog.since).await?;
+                        let reserve = |size| async move { Ok(self.take_block(id, size).await?.0) };
+                        self.draws.draw(id, expected, reserve).await?
+                    }
                     None => {
                         self.complete_restart(id, catalog.since).await?;
                         let grown = BLOCK.min(self.blocks().reserved(id) / USED_PER_SPARE);

@@ -72,8 +72,28 @@ async fn two_servers_lose_no_update_and_one_can_restart() {
         }
     };
     tokio::join!(work(&mut first), work(&mut second));
+    for expected in 2..100 {
+        let client = if expected % 3 == 0 { &first } else { &second };
+        let row = client.query_one("INSERT INTO counter DEFAULT VALUES RETURNING id", &[]).await;
+        assert_eq!(row.expect("a row").get::<_, i32>(0), expected, "G15");
+    }
+    first.batch_execute("CREATE TABLE log (n int)").await.expect("a table");
+    for (client, n) in
+        [(&first, "generate_series(-1000, -1)"), (&first, "1"), (&second, "2"), (&first, "3")]
+    {
+        client.batch_execute(&format!("INSERT INTO log SELECT {n}")).await.expect("rows");
+    }
+    let stored = first.query_one("SELECT array_agg(n) FROM log WHERE n > 0", &[]).await;
+    assert_eq!(
+        stored.expect("a row").get::<_, Vec<i32>>(0),
+        [1, 3, 2],
+        "a hidden key uses blocks (G13)"
+    );
     servers.restart(2, &[&flags[1].1]);
-    let row =
-        connect(flags[1].0).await.query_one("SELECT id, n FROM counter", &[]).await.expect("a row");
+    let row = connect(flags[1].0)
+        .await
+        .query_one("SELECT id, n FROM counter WHERE n > 0", &[])
+        .await
+        .expect("a row");
     assert_eq!((row.get(0), row.get(1)), (1, 50));
 }

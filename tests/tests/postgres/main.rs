@@ -4,6 +4,7 @@ mod bad_input;
 mod cases;
 mod driver;
 mod protocol;
+mod spanner;
 #[path = "../support/mod.rs"]
 mod support;
 mod tools;

@@ -190,7 +190,9 @@ fn a_statement_ends_when_it_is_cancelled_or_late() {
 fn the_statement_of_a_lost_client_ends() {
     let (emulator, mut wire) = with_table();
     let mut lost = emulator.wire();
-    lost.send(&[query("SELECT count(*) FROM generate_series(1, 9000000000000) g")]);
+    lost.send(&[query(
+        "SELECT count(*) FROM generate_series(1, 900000) a, generate_series(1, 900000) b WHERE a + b > 7",
+    )]);
     let mut runs = || wire.rows("SHOW QUERIES").iter().any(|row| row.contains("generate_series"));
     until("the statement runs", &mut runs);
     drop(lost);

@@ -8,6 +8,7 @@ use std::process::Command;
 
 /// Reads all that the script of the fixture has stored.
 const ROWS: &str = "SELECT k::text FROM kinds k ORDER BY price, id; SELECT t::text FROM shop.late t ORDER BY 1; TABLE cheap;
+    SELECT at = '2026-03-01' AS is_whole FROM moments ORDER BY at;
     SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint ORDER BY 1; SELECT indexdef FROM pg_indexes ORDER BY 1;
     SELECT table_name, column_name, udt_name, is_nullable, is_identity FROM information_schema.columns WHERE table_schema <> 'pg_catalog' ORDER BY 1, 2";
 

@@ -89,6 +89,7 @@ pub fn open(port: u16) -> io::Result<TcpStream> {
 }
 
 /// Sends an HTTP/1.1 request over a new connection. Returns the response's status and JSON body.
+/// The body of a stream is an array of its messages.
 pub fn rest(
     port: u16,
     method: &str,
@@ -107,5 +108,12 @@ pub fn rest(
     stream.read_to_string(&mut answer)?;
     let (head, body) = answer.split_once("\r\n\r\n").ok_or(io::ErrorKind::UnexpectedEof)?;
     let status: u16 = head.split(' ').nth(1).and_then(|code| code.parse().ok()).expect("a status");
-    Ok((status, serde_json::from_str(body).unwrap_or_else(|_| panic!("not JSON: {answer}"))))
+    // A stream has a chunk for each of its messages: a line with the length, and one with the text.
+    let body = if head.contains("transfer-encoding: chunked") {
+        let chunks = body.split("\r\n").skip(1).step_by(2).filter(|chunk| !chunk.is_empty());
+        format!("[{}]", Vec::from_iter(chunks).join(","))
+    } else {
+        body.to_owned()
+    };
+    Ok((status, serde_json::from_str(&body).unwrap_or_else(|_| panic!("not JSON: {answer}"))))
 }

@@ -147,11 +147,12 @@ impl Binder<'_> {
         let catalog = self.environment.catalog;
         let short = hints::split(written).0;
         let alias = alias.unwrap_or(short.rsplit('.').next().unwrap_or(short));
-        if let Some(relation) = self.with_query(written)? {
+        let index = hints::split(written).1;
+        if let Some(relation) = self.with_query(short)? {
+            refuse_if(index.is_some(), "FORCE_INDEX for a WITH query")?;
             return Ok(self.source_of(relation, Some(alias)));
         }
-        let written = &self.dialect.table_name(self, written)?;
-        let (name, index) = hints::split(written);
+        let name = &self.dialect.table_name(self, short)?[..];
         if let Some(text) = self.environment.postgres.and_then(|_| postgres::catalog_view(name)) {
             let Ast::Query(query) = crate::parse::postgres::parse(text)?.0 else {
                 return Err(Error::internal("a view of the catalog is not a query"));
@@ -160,10 +161,12 @@ impl Binder<'_> {
                 self.apart(0, 0, |binder| binder.query(&query)).map_err(Error::without_position)?;
             return Ok(self.source_of(relation, Some(alias)));
         }
-        if let Some(object) = catalog.objects.find(written)
+        if let Some(object) = catalog.objects.find(name)
             && let Some(view) = object.view()
+            && (index.is_none() || self.environment.postgres.is_some())
         {
-            let relation = self.expanding(object, |binder| binder.view(written, view))?;
+            refuse_if(index.is_some(), "FORCE_INDEX for a view")?;
+            let relation = self.expanding(object, |binder| binder.view(name, view))?;
             return Ok(self.source_of(relation, Some(alias)));
         }
         if let Some((schema, name)) = name.split_once('.').filter(|(prefix, _)| {
@@ -207,14 +210,19 @@ impl Binder<'_> {
         Ok(Source { rel: Rel::Scan(scan), names })
     }
 
+    /// The position of a table among those whose rows a run gets.
+    pub(super) fn system_index(&mut self, key: [String; 2]) -> usize {
+        self.system.iter().position(|known| *known == key).unwrap_or_else(|| {
+            self.system.push(key);
+            self.system.len() - 1
+        })
+    }
+
     fn system_table(&mut self, schema: &str, name: &str, alias: &str) -> Result<Source> {
         let declared = (self.environment.system)(schema, name)?;
         let key = [schema, name].map(str::to_uppercase);
         let name = key.join(".");
-        let index = self.system.iter().position(|known| *known == key).unwrap_or_else(|| {
-            self.system.push(key);
-            self.system.len() - 1
-        });
+        let index = self.system_index(key);
         let columns: Vec<_> = declared.iter().map(|column| self.new_column(&column.name)).collect();
         let names = declared.iter().zip(&columns).map(|(definition, column)| {
             let value = self.dialect.imported(Expr::column(*column, system_type(definition)?));
@@ -313,7 +321,7 @@ impl Binder<'_> {
         let (Ast::Query(query), hints) = (match catalog.dialect {
             Dialect::GoogleSql => parse_with_hints(&view.query, false)?,
             Dialect::Postgres => {
-                (crate::parse::postgres::parse(&view.query)?.0, StatementHints::default())
+                crate::parse::postgres::parse(&view.query).map(|(ast, facts)| (ast, facts.hints))?
             }
         }) else {
             return Err(Error::internal("the query of a view cannot be read"));

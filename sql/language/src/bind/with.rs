@@ -7,6 +7,7 @@
 mod recursive;
 
 use super::{Binder, Output, Relation, refuse_if};
+use crate::postgres::STEPS;
 use engine::tree::{Expr, Rel, SubqueryKind};
 use sqlparser::ast::{self, Visit, visit_relations};
 use std::collections::BTreeMap;
@@ -57,7 +58,7 @@ impl Binder<'_> {
                 definition;
             let name = &alias.name.value;
             let key = name.to_lowercase();
-            refuse_if(from.is_some(), "this form of WITH")?;
+            refuse_if(from.is_some() && self.environment.postgres.is_none(), "this form of WITH")?;
             let own_uses = recursive.then(|| uses_in(query).remove(&key)).flatten().unwrap_or(0);
             let is_recursive = own_uses > 0;
             if self.with_queries[first..]
@@ -97,8 +98,46 @@ impl Binder<'_> {
         if is_recursive {
             return self.with_lock(self.least_lock(), |binder| binder.recursive(definition));
         }
-        let relation = self.with_lock(self.least_lock(), |binder| binder.query(&definition.query));
-        relation?.with_names(&definition.alias, self.dialect.rules())
+        let bind = |binder: &mut Self| {
+            binder.with_lock(binder.least_lock(), |binder| binder.query(&definition.query))
+        };
+        // The table of a change is never a `WITH` query.
+        let is_change = definition.from.is_some() && definition.materialized.is_none();
+        let relation = if is_change { self.apart(0, 0, bind) } else { bind(self) };
+        let relation = match &definition.from {
+            Some(step) => self.rows_of_step(&step.value, &relation?.outputs)?,
+            None => relation?,
+        };
+        relation.with_names(&definition.alias, self.dialect.rules())
+    }
+
+    /// The rows that a step of the statement has left (G7). They arrive as those of a system table.
+    fn rows_of_step(&mut self, name: &str, outputs: &[Output]) -> Result<Relation> {
+        use tables::postgres::BaseType as B;
+        let is_kept = |output: &Output| {
+            let base = output.data_type.element().unwrap_or(&output.data_type).base();
+            !matches!(
+                base,
+                None | Some(
+                    B::RegClass | B::RegNamespace | B::RegType | B::Int2Vector | B::OidVector
+                )
+            )
+        };
+        refuse_if(
+            !outputs.iter().all(is_kept),
+            "a row or a name of the catalog in a WITH that changes rows",
+        )?;
+        let index = self.system_index([STEPS.to_owned(), name.to_owned()]);
+        let renumbered = |own: &Output| {
+            Output::named(&own.name, self.new_column(&own.name), own.data_type.clone())
+        };
+        let outputs = Vec::from_iter(outputs.iter().map(renumbered));
+        let columns = outputs.iter().map(|output| output.column).collect();
+        Ok(Relation {
+            rel: Rel::System { name: name.to_owned(), index, columns },
+            outputs,
+            is_value: false,
+        })
     }
 
     fn rows(&mut self, relation: Relation, tables: usize, has_copies: bool) -> Rows {
@@ -148,6 +187,9 @@ impl Binder<'_> {
                 relation
             }
         };
+        let is_silent =
+            relation.outputs.is_empty() && self.with_queries[index].definition.from.is_some();
+        refuse_if(is_silent, "a use of a change without RETURNING")?;
         Ok(Some(relation))
     }
 

@@ -189,7 +189,7 @@ impl Ast {
     /// Returns the schema change that the statement makes, if it is one. `ALTER DATABASE` is one if
     /// it sets only `default_time_zone` and names no database.
     pub fn schema_change(&self) -> Option<Change> {
-        let mut change = match self {
+        let change = match self {
             Ast::Schema(SchemaCommand::Change(change)) => change.clone(),
             Ast::Schema(SchemaCommand::DropTable { name, if_exists }) => {
                 Change::DropTable { name: name.text.clone(), if_exists: *if_exists }
@@ -206,11 +206,7 @@ impl Ast {
             })) => Change::SetTimeZone(zone.as_ref().map(|zone| zone.text.clone())),
             _ => return None,
         };
-        let has_nanos = adds_timestamps(&change);
-        if let Some(clauses) = change.clauses_mut() {
-            clauses.has_nanos = has_nanos;
-        }
-        Some(change)
+        Some(with_nanos(change))
     }
 }
 
@@ -218,6 +214,15 @@ impl From<Change> for Ast {
     fn from(change: Change) -> Ast {
         Ast::Schema(SchemaCommand::Change(change))
     }
+}
+
+/// Gives nanoseconds to the new columns of a statement.
+pub(crate) fn with_nanos(mut change: Change) -> Change {
+    let has_nanos = adds_timestamps(&change);
+    if let Some(clauses) = change.clauses_mut() {
+        clauses.has_nanos = has_nanos;
+    }
+    change
 }
 
 /// Whether a statement declares a new column with timestamps.

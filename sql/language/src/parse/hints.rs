@@ -8,8 +8,9 @@
 use super::position;
 use super::spelling::is_blank;
 use engine::tree::{JoinHints, JoinMethod};
+use sqlparser::dialect::GenericDialect;
 use sqlparser::keywords::{Keyword, RESERVED_FOR_TABLE_ALIAS};
-use sqlparser::tokenizer::{Token, TokenWithSpan, Whitespace, Word};
+use sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer, Whitespace, Word};
 use tables::Result;
 use tables::read::BASE_TABLE;
 use tables::{Code, Error, Position};
@@ -66,6 +67,12 @@ pub struct StatementHints {
 }
 
 impl StatementHints {
+    /// Adds the hints of the join whose right side begins at `start`.
+    pub(super) fn add_join(&mut self, start: Option<Position>, hints: &Hints) {
+        let own = Some(hints.join).filter(|own| *own != JoinHints::default());
+        self.joins.extend(start.zip(own));
+    }
+
     /// The hints of the join whose right side begins at `start`.
     pub(crate) fn of_join(&self, start: impl FnOnce() -> Option<Position>) -> JoinHints {
         let start = if self.joins.is_empty() { None } else { start() };
@@ -74,6 +81,12 @@ impl StatementHints {
         };
         let keeps_order = own.keeps_order || self.all_joins.keeps_order;
         JoinHints { method: own.method.or(self.all_joins.method), keeps_order }
+    }
+}
+
+impl From<Hints> for StatementHints {
+    fn from(Hints { join, locks_exclusively, allows_search, .. }: Hints) -> StatementHints {
+        StatementHints { locks_exclusively, allows_search, all_joins: join, joins: Vec::new() }
     }
 }
 
@@ -157,17 +170,34 @@ fn first_of(tokens: &[TokenWithSpan]) -> &Token {
 
 /// The hints in one list that have an effect.
 #[derive(Default)]
-struct Hints {
+pub(super) struct Hints {
     /// The index that `FORCE_INDEX` names.
     index: Option<String>,
     /// Whether [`UNCHECKED_HINT`] is true.
     is_unchecked: bool,
     join: JoinHints,
-    locks_exclusively: bool,
+    pub locks_exclusively: bool,
     allows_search: bool,
 }
 
 impl Hints {
+    /// Reads the content of a comment in PostgreSQL's dialect.
+    pub(super) fn of_text(text: &str) -> Result<Hints> {
+        let tokens = Tokenizer::new(&GenericDialect, text).tokenize_with_location();
+        let mut tokens = tokens.map_err(|error| Error::syntax(error.message))?;
+        tokens.retain(|token| !is_blank(token));
+        Hints::read(&tokens)
+    }
+
+    /// Appends the forced index, if there is one, to the name of a table.
+    pub(super) fn mark(&self, table: &mut String) {
+        if let Some(index) = &self.index {
+            table.push(MARK);
+            table.push_str(index);
+            table.extend(self.is_unchecked.then_some(UNCHECKED));
+        }
+    }
+
     /// Reads the tokens between the braces. A hint has the form `[engine.]name = value`. Hints of
     /// engines other than `spanner` are accepted, whatever their names.
     fn read(inside: &[TokenWithSpan]) -> Result<Hints> {

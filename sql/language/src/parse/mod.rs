@@ -66,6 +66,7 @@ pub mod user;
 pub(crate) mod variables;
 pub mod written;
 
+pub(crate) use ast::with_nanos;
 pub use ast::{
     Ast, BatchCommand, Clauses, CreateTableAs, DatabaseCommand, Dml, PlacementCommand,
     SchemaCommand, SessionCommand, Show,

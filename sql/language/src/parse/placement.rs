@@ -223,12 +223,20 @@ pub(super) fn alter(parser: &mut Parser<'_>) -> Result<Ast> {
         return Err(expected(parser, "SET OPTIONS").with_hint(hint));
     }
     let settings = settings(parser)?;
-    if keys == Keys::Database
-        && let Some((switch, is_on)) = switch(&settings)?
-    {
-        return Ok(Ast::Database(DatabaseCommand::SetSwitch { database, switch, is_on }));
+    if keys == Keys::Database {
+        alter_database(database, settings)
+    } else {
+        set_options(keys, None, settings)
     }
-    set_options(keys, database, settings)
+}
+
+pub(super) fn alter_database(database: Option<Name>, settings: Vec<Setting>) -> Result<Ast> {
+    match switch(&settings)? {
+        Some((switch, is_on)) => {
+            Ok(Ast::Database(DatabaseCommand::SetSwitch { database, switch, is_on }))
+        }
+        None => set_options(Keys::Database, database, settings),
+    }
 }
 
 /// Separates the options that have no effect from the others.

@@ -10,6 +10,7 @@ use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::Result;
 use tables::internal::{Change, NewOptions, Watched, stream_of_function};
+use tables::postgres::STREAM_FUNCTION;
 use tables::{Code, Error};
 
 /// The parameters of a stream's function. Only the last is optional.
@@ -21,6 +22,8 @@ const PARAMETERS: [&str; 5] = [
     "read_options",
 ];
 const ARGUMENTS: &str = "SELECT CAST(NULL AS TIMESTAMP), CAST(NULL AS TIMESTAMP), CAST(NULL AS STRING), CAST(NULL AS INT64)";
+const POSTGRES_ARGUMENTS: &str =
+    "SELECT NULL::timestamptz, NULL::timestamptz, NULL::text, NULL::bigint";
 
 /// Parses what follows `CREATE CHANGE STREAM`.
 pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {
@@ -77,27 +80,37 @@ fn watched(parser: &mut Parser<'_>) -> Result<Watched> {
 /// The query does more than that call, or the arguments are wrong.
 pub fn call(query: &Query) -> Result<Option<(String, Ast)>> {
     let from = query.body.as_select().and_then(|select| select.from.first());
-    let Some(factor @ TableFactor::Table { name, args: Some(given), .. }) =
-        from.map(|from| &from.relation)
-    else {
-        return Ok(None);
+    let Some(factor) = from.map(|from| &from.relation) else { return Ok(None) };
+    let (name, given, stream) = match factor {
+        TableFactor::Table { name, args: Some(given), .. } => {
+            (name, &given.args, stream_of_function(&name_of(name)))
+        }
+        TableFactor::Function { name, args, .. } => {
+            let function = name_of(name);
+            let stream =
+                function.strip_prefix("spanner.").and_then(|own| own.strip_prefix(STREAM_FUNCTION));
+            (name, args, stream.map(str::to_owned))
+        }
+        _ => return Ok(None),
     };
-    let Some(stream) = stream_of_function(&name_of(name)) else { return Ok(None) };
+    let Some(stream) = stream else { return Ok(None) };
+    let is_postgres = matches!(factor, TableFactor::Function { .. });
     let is_whole = |items: &str| {
         query.to_string().eq_ignore_ascii_case(&format!("SELECT {items} FROM {factor}"))
     };
-    if !is_whole("ChangeRecord") && !is_whole("*") {
-        let message =
-            format!("a change stream can only be read by SELECT ChangeRecord FROM {name}(…)");
+    let items = if is_postgres { "*" } else { "ChangeRecord" };
+    if !is_whole(items) && !is_whole("*") {
+        let message = format!("a change stream can only be read by SELECT {items} FROM {name}(…)");
         return Err(Error::unsupported(message));
     }
-    let mut arguments = parse(ARGUMENTS)?;
+    let mut arguments =
+        if is_postgres { super::postgres::parse(POSTGRES_ARGUMENTS)?.0 } else { parse(ARGUMENTS)? };
     if let Ast::Query(query) = &mut arguments
         && let SetExpr::Select(select) = &mut *query.body
     {
         for (position, item) in select.projection.iter_mut().enumerate() {
             if let SelectItem::UnnamedExpr(Expr::Cast { expr, .. }) = item {
-                **expr = argument(&given.args, position)?.clone();
+                **expr = argument(given, position)?.clone();
             }
         }
     }

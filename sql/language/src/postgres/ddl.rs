@@ -3,13 +3,16 @@
 //! Names get their schemas here. What PostgreSQL drops with a column or with `CASCADE` becomes a
 //! change of its own, ahead of the others.
 
-use super::{PUBLIC, find, full_name, path_of_view, relation};
-use crate::parse::Name;
+use super::{PUBLIC, find, full_name, numbered_by, path_of_view, relation};
 use crate::parse::postgres::{Alteration, Ddl, ObjectClass};
+use crate::parse::{Name, with_nanos};
 use tables::catalog::{Catalog, ElementKind, Object, Table};
-use tables::change::{Change, ColumnDefinition, CreateObject, CreateTable, NewObject, TableChange};
+use tables::change::{
+    AlterIndex, Change, ColumnDefinition, CreateObject, CreateTable, GrantOrRevoke, Granted,
+    NewObject, TableChange,
+};
 use tables::formula::Formulas;
-use tables::internal::{Clauses, Plan as Batch};
+use tables::internal::{Clauses, Plan as Batch, Watched};
 use tables::postgres::SqlState;
 use tables::{Error, Result};
 
@@ -104,6 +107,7 @@ pub fn altered(table: &str, change: TableChange) -> Change {
 
 impl Planner<'_> {
     fn push(&mut self, change: Change) {
+        let change = with_nanos(change);
         if !self.plan.changes.contains(&change) {
             self.plan.changes.push(change);
         }
@@ -149,9 +153,48 @@ impl Planner<'_> {
                     index.interleave_in.map(|name| self.existing(&name)).transpose()?;
                 self.push(Change::CreateIndex(index));
             }
-            Ddl::CreateView { name, or_replace, query, tables } => {
-                self.create_view(&name, or_replace, query, &tables)?
+            Ddl::CreateView { name, or_replace, is_definer, query, tables } => {
+                let name = new_name(self.catalog, &name.text, self.path)?;
+                let tables = self.read_by(&name, &tables)?;
+                let view = NewObject::View { query, is_definer, tables, names: Vec::new() };
+                self.object(name, view, or_replace, Clauses::default());
             }
+            Ddl::AlterIndex(index) => self.push(Change::AlterIndex(AlterIndex {
+                name: self.existing(&index.name)?,
+                ..index
+            })),
+            Ddl::AlterSequence { name, start, skip, .. }
+                if let Some((table, column)) = numbered_by(self.catalog, &name.text, self.path) =>
+            {
+                let change = TableChange::AlterIdentity { name: column.name.clone(), start, skip };
+                self.push(altered(table.name(), change));
+            }
+            Ddl::AlterSequence { name, if_exists, start, skip } => {
+                let name = self
+                    .existing(&name.text)
+                    .or_else(|error| if if_exists { Ok(name.text) } else { Err(error) })?;
+                self.push(Change::AlterSequence { name, start, skip, if_exists });
+            }
+            Ddl::CreateStream { name, if_not_exists, watched, options } => {
+                if let Some(name) = self.created(&name.text, if_not_exists)? {
+                    let watched = self.watched(watched)?;
+                    self.push(Change::CreateStream {
+                        name,
+                        if_not_exists: false,
+                        watched,
+                        options,
+                    });
+                }
+            }
+            Ddl::AlterStream { name, watched, options } => {
+                let watched = watched.map(|watched| self.watched(watched)).transpose()?;
+                self.push(Change::AlterStream {
+                    name: self.existing(&name.text)?,
+                    watched,
+                    options,
+                });
+            }
+            Ddl::Grant(grant) => self.grant(grant)?,
             Ddl::CreateSequence { name, if_not_exists, sequence, ascends } => {
                 if let Some(name) = self.created(&name.text, if_not_exists)? {
                     self.object(
@@ -213,30 +256,61 @@ impl Planner<'_> {
         Ok(())
     }
 
-    fn create_view(
-        &mut self,
-        name: &Name,
-        or_replace: bool,
-        query: String,
-        read: &[String],
-    ) -> Result<()> {
-        let name = new_name(self.catalog, &name.text, self.path)?;
+    /// The full names of the tables and views that a view reads.
+    fn read_by(&self, view: &str, read: &[String]) -> Result<Vec<String>> {
         let mut tables = Vec::new();
         for written in read {
             let found = find(self.catalog, written, self.path);
-            if found != find(self.catalog, written, &path_of_view(&name)) {
+            if found != find(self.catalog, written, &path_of_view(view)) {
                 return Err(Error::unsupported(format!(
                     "a view must name \"{written}\" with its schema"
                 )));
             }
             tables.extend(found.filter(|found| !tables.contains(found)));
         }
-        self.object(
-            name,
-            NewObject::View { query, is_definer: true, tables, names: Vec::new() },
-            or_replace,
-            Clauses::default(),
-        );
+        Ok(tables)
+    }
+
+    fn watched(&self, mut watched: Watched) -> Result<Watched> {
+        if let Watched::Tables(tables) = &mut watched {
+            for (name, columns) in tables {
+                *name = self.existing(name)?;
+                check_exact(self.catalog.table(name)?, columns.iter().flatten())?;
+            }
+        }
+        Ok(watched)
+    }
+
+    /// The word `TABLE` also stands for a view.
+    fn grant(&mut self, grant: GrantOrRevoke) -> Result<()> {
+        let Granted::Privileges { privileges, kind, names } = &grant.what else {
+            self.push(Change::Grant(grant));
+            return Ok(());
+        };
+        for written in names {
+            let is_open = match kind {
+                ElementKind::Schema => written == PUBLIC,
+                _ => {
+                    *kind == ElementKind::Sequence
+                        && numbered_by(self.catalog, written, self.path).is_some()
+                }
+            };
+            if is_open {
+                let error = || Error::unsupported(format!("every role can use \"{written}\""));
+                (!grant.is_revoked).then_some(()).ok_or_else(error)?;
+                continue;
+            }
+            let (kind, name) = match kind {
+                ElementKind::Schema | ElementKind::TableFunction => (*kind, written.clone()),
+                _ => match self.existing(written)? {
+                    name if self.class_of(&name) == ObjectClass::View => (ElementKind::View, name),
+                    name => (*kind, name),
+                },
+            };
+            let what =
+                Granted::Privileges { privileges: privileges.clone(), kind, names: vec![name] };
+            self.push(Change::Grant(GrantOrRevoke { what, ..grant.clone() }));
+        }
         Ok(())
     }
 
@@ -291,6 +365,7 @@ impl Planner<'_> {
             _ if self.catalog.find(name).is_some() => ObjectClass::Table,
             Some(object) if object.is_schema() => ObjectClass::Schema,
             Some(object) if object.view().is_some() => ObjectClass::View,
+            Some(object) if object.stream().is_some() => ObjectClass::Stream,
             Some(_) => ObjectClass::Sequence,
             None => ObjectClass::Index,
         }
@@ -360,6 +435,9 @@ impl Planner<'_> {
             }
             ObjectClass::Sequence => {
                 Change::DropObject { what: ElementKind::Sequence, name, if_exists: false }
+            }
+            ObjectClass::Stream => {
+                Change::DropObject { what: ElementKind::ChangeStream, name, if_exists: false }
             }
             ObjectClass::Schema => {
                 Change::DropObject { what: ElementKind::Schema, name, if_exists: false }

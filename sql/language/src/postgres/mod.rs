@@ -9,12 +9,14 @@ mod views;
 pub use steps::reverted;
 pub use views::{catalog_view, catalog_views};
 
-use tables::catalog::{Catalog, Dialect, Numbering};
+use tables::catalog::{Catalog, Column, Dialect, Numbering, Table};
 use tables::postgres::default_name;
 use tables::{Error, Result};
 
 /// The schema of the system tables.
 pub const CATALOG: &str = "pg_catalog";
+/// Stands for the schema of the rows that the steps of a statement leave.
+pub const STEPS: &str = "WITH";
 /// The name of the schema that has none in the catalog.
 pub const PUBLIC: &str = "public";
 
@@ -26,11 +28,17 @@ pub struct Options {
     /// Whether the client has all types of PostgreSQL. Otherwise it gets rows and names of the
     /// catalog as text.
     pub has_all_types: bool,
+    /// Whether operators compute with 64 bits, whatever the types of their integers (G35).
+    pub has_wide_integers: bool,
 }
 
 impl Default for Options {
     fn default() -> Options {
-        Options { search_path: vec![PUBLIC.to_owned()], has_all_types: false }
+        Options {
+            search_path: vec![PUBLIC.to_owned()],
+            has_all_types: false,
+            has_wide_integers: false,
+        }
     }
 }
 
@@ -91,21 +99,31 @@ pub fn sequence_name(table: &str, column: &str) -> String {
     full_name(schema, &default_name(table, column, "seq"))
 }
 
+/// The `serial` or identity column whose sequence a name means.
+fn numbered_by<'c>(
+    catalog: &'c Catalog,
+    written: &str,
+    path: &[String],
+) -> Option<(&'c Table, &'c Column)> {
+    let names = meanings(written, path).into_iter();
+    names.take_while(|name| catalog.objects.find(name).is_none()).find_map(|name| {
+        let columns = |table: &'c Table| table.columns().iter().map(move |column| (table, column));
+        let mut all = catalog.tables().flat_map(|table| columns(table));
+        all.find(|(table, column)| {
+            column.numbering.is_some() && sequence_name(table.name(), &column.name) == name
+        })
+    })
+}
+
 /// The id of the sequence that a name means.
 pub(crate) fn sequence(catalog: &Catalog, written: &str, path: &[String]) -> Result<u32> {
-    let owned = |name: &String| {
-        catalog.tables().find_map(|table| {
-            let numbered = table
-                .columns()
-                .iter()
-                .filter(|column| column.numbering.is_some_and(|how| how != Numbering::Always));
-            numbered
-                .filter(|column| sequence_name(table.name(), &column.name) == *name)
-                .find_map(|column| column.sequence)
-        })
+    let found = match numbered_by(catalog, written, path) {
+        Some((_, column)) => {
+            column.sequence.filter(|_| column.numbering != Some(Numbering::Always))
+        }
+        None => meanings(written, path)
+            .iter()
+            .find_map(|name| Some(catalog.objects.sequence(name).ok()?.0)),
     };
-    let found = meanings(written, path).into_iter().find_map(|name| {
-        catalog.objects.sequence(&name).ok().map(|(id, _)| id).or_else(|| owned(&name))
-    });
     found.ok_or_else(|| Error::unknown_table(written))
 }

@@ -22,7 +22,9 @@ const VIEWS: &[(&str, &str)] = &[
         CASE relkind WHEN 'r' THEN 'BASE TABLE' ELSE 'VIEW' END::varchar AS table_type, NULL::name AS self_referencing_column_name,
         NULL::varchar AS reference_generation, NULL::name AS user_defined_type_catalog, NULL::name AS user_defined_type_schema,
         NULL::name AS user_defined_type_name, CASE relkind WHEN 'r' THEN 'YES' ELSE 'NO' END::varchar AS is_insertable_into,
-        'NO'::varchar AS is_typed, NULL::varchar AS commit_action
+        'NO'::varchar AS is_typed, NULL::varchar AS commit_action, spanner_parent AS parent_table_name, spanner_on_delete AS on_delete_action,
+        CASE relkind WHEN 'r' THEN 'COMMITTED' END::varchar AS spanner_state, spanner_interleave AS interleave_type,
+        spanner_ttl AS row_deletion_policy_expression
         FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace WHERE relkind IN ('r', 'v')"),
     ("information_schema.views", "SELECT current_database() AS table_catalog, schemaname AS table_schema, viewname AS table_name,
         definition::varchar AS view_definition, 'NONE'::varchar AS check_option, 'NO'::varchar AS is_updatable,
@@ -46,7 +48,9 @@ const VIEWS: &[(&str, &str)] = &[
         CASE attidentity WHEN 'a' THEN 'ALWAYS' WHEN 'd' THEN 'BY DEFAULT' END::varchar AS identity_generation,
         CASE WHEN attgenerated = '' THEN 'NEVER' ELSE 'ALWAYS' END::varchar AS is_generated,
         CASE WHEN attgenerated <> '' THEN adbin END::varchar AS generation_expression,
-        CASE relkind WHEN 'r' THEN 'YES' ELSE 'NO' END::varchar AS is_updatable
+        CASE relkind WHEN 'r' THEN 'YES' ELSE 'NO' END::varchar AS is_updatable,
+        CASE WHEN spanner_is_stamp THEN 'spanner.commit_timestamp' ELSE format_type(atttypid, atttypmod) END::varchar AS spanner_type,
+        CASE WHEN attgenerated <> '' THEN 'YES' END::varchar AS is_stored, 'COMMITTED'::varchar AS spanner_state
         FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_class c ON c.oid = attrelid JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
         JOIN pg_catalog.pg_type t ON t.oid = atttypid LEFT JOIN pg_catalog.pg_attrdef d ON adrelid = attrelid AND adnum = attnum WHERE relkind IN ('r', 'v')"),
     ("information_schema.table_constraints", "SELECT current_database() AS constraint_catalog, nspname AS constraint_schema, conname AS constraint_name,
@@ -74,6 +78,34 @@ const VIEWS: &[(&str, &str)] = &[
         format_type(seqtypid, NULL)::varchar AS data_type, seqstart::varchar AS start_value, seqmin::varchar AS minimum_value, seqmax::varchar AS maximum_value,
         seqincrement::varchar AS increment, 'NO'::varchar AS cycle_option
         FROM pg_catalog.pg_sequence JOIN pg_catalog.pg_class c ON c.oid = seqrelid JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace"),
+    // Cloud Spanner's own views (G36) read those of GoogleSQL, whose names are in upper case.
+    ("information_schema.indexes", r#"SELECT current_database() AS table_catalog, coalesce(nullif(table_schema, ''), 'public') AS table_schema, table_name,
+        index_name, index_type, parent_table_name, CASE WHEN is_unique THEN 'YES' ELSE 'NO' END AS is_unique,
+        CASE WHEN is_null_filtered THEN 'YES' ELSE 'NO' END AS is_null_filtered, index_state,
+        CASE WHEN spanner_is_managed THEN 'YES' ELSE 'NO' END AS spanner_is_managed, i.filter
+        FROM information_schema."INDEXES" i"#),
+    ("information_schema.index_columns", r#"SELECT current_database() AS table_catalog, coalesce(nullif(table_schema, ''), 'public') AS table_schema, table_name,
+        index_name, index_type, column_name, ordinal_position, column_ordering, is_nullable,
+        (SELECT c.spanner_type FROM information_schema.columns c WHERE c.table_schema = coalesce(nullif(i.table_schema, ''), 'public')
+            AND c.table_name = i.table_name AND c.column_name = i.column_name) AS spanner_type
+        FROM information_schema."INDEX_COLUMNS" i"#),
+    ("information_schema.change_streams", r#"SELECT current_database() AS change_stream_catalog, coalesce(nullif(change_stream_schema, ''), 'public') AS change_stream_schema,
+        change_stream_name, CASE WHEN "all" THEN 'YES' ELSE 'NO' END AS "all"
+        FROM information_schema."CHANGE_STREAMS""#),
+    ("information_schema.change_stream_tables", r#"SELECT current_database() AS change_stream_catalog, coalesce(nullif(change_stream_schema, ''), 'public') AS change_stream_schema,
+        change_stream_name, current_database() AS table_catalog, coalesce(nullif(table_schema, ''), 'public') AS table_schema, table_name,
+        CASE WHEN all_columns THEN 'YES' ELSE 'NO' END AS all_columns
+        FROM information_schema."CHANGE_STREAM_TABLES""#),
+    ("information_schema.change_stream_columns", r#"SELECT current_database() AS change_stream_catalog, coalesce(nullif(change_stream_schema, ''), 'public') AS change_stream_schema,
+        change_stream_name, current_database() AS table_catalog, coalesce(nullif(table_schema, ''), 'public') AS table_schema, table_name, column_name
+        FROM information_schema."CHANGE_STREAM_COLUMNS""#),
+    ("information_schema.change_stream_options", r#"SELECT current_database() AS change_stream_catalog, coalesce(nullif(change_stream_schema, ''), 'public') AS change_stream_schema,
+        change_stream_name, option_name,
+        CASE option_type WHEN 'BOOL' THEN 'boolean' WHEN 'INT64' THEN 'bigint' ELSE 'character varying' END AS option_type, option_value
+        FROM information_schema."CHANGE_STREAM_OPTIONS""#),
+    ("information_schema.database_options", r#"SELECT current_database() AS catalog_name, 'public' AS schema_name, option_name,
+        CASE option_type WHEN 'BOOL' THEN 'boolean' WHEN 'INT64' THEN 'bigint' ELSE 'character varying' END AS option_type, option_value
+        FROM information_schema."DATABASE_OPTIONS""#),
 ];
 
 /// The query of the view with this full name, if the catalog has one.

@@ -5,7 +5,6 @@ use crate::{Context, Datum, Type, Zone};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
-use proptest::test_runner::RngSeed;
 
 /// The OID of a type, and a valid text.
 const SAMPLES: &[(u32, &str)] = &[
@@ -70,7 +69,6 @@ fn check_returns(value: &Datum, of: &Type, context: &Context<'_>) {
 proptest! {
     #![proptest_config(ProptestConfig {
         cases: ProptestConfig::default().cases * 20,
-        rng_seed: RngSeed::Fixed(16),
         failure_persistence: None,
         ..ProptestConfig::default()
     })]

@@ -268,6 +268,7 @@ impl Database {
             reader: Reader::Snapshot(self.client.snapshot(TimestampBound::Strong)?),
             params: &NO_PARAMS,
             connection: None,
+            steps: &[],
             is_measured: false,
         })
     }

@@ -113,7 +113,7 @@ impl Databases {
     fn database(self: &Arc<Self>, named: Named, schema: Arc<Schema>) -> Result<Arc<Database>> {
         let client = self.client.clone();
         let engine = self.engine.get()?;
-        engine.activity.open(&schema);
+        engine.activity.open(&schema, &named.name);
         let databases = self.clone();
         Ok(Arc::new(Database { client, engine, schema, named, databases, role: None, user: None }))
     }

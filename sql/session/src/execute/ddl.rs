@@ -21,8 +21,11 @@ pub struct Ddl(Arc<Parsed>);
 impl Ddl {
     /// Parses a statement. `ALTER DATABASE` refers to the request's database, whatever its name.
     pub fn parse(sql: &str, dialect: Dialect) -> Result<Ddl> {
-        let parsed =
-            if dialect == Dialect::Postgres { Parsed::in_postgres(sql) } else { Parsed::new(sql) };
+        let parsed = if dialect == Dialect::Postgres {
+            Parsed::with_width(sql, true)
+        } else {
+            Parsed::new(sql)
+        };
         let ddl = Ddl(Arc::new(parsed?));
         Ok(match *ddl.0.statement() {
             Ast::Placement(PlacementCommand::SetOptions(ref set)) => {

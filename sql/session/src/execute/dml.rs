@@ -56,6 +56,8 @@ pub(crate) struct Change<'c> {
     pub(crate) params: &'c Params,
     /// The transaction without the statement's own writes.
     before: ReadWrite,
+    /// See [`StatementContext::steps`].
+    steps: &'c [(&'c str, Vec<Row>)],
     /// The search of a profiled statement, once it has begun.
     profile: OnceLock<Profile>,
     /// Counts the rows that the search has found, until the statement ends.
@@ -96,9 +98,15 @@ impl<'c> Change<'c> {
             parsed,
             params,
             before,
+            steps: &[],
             profile: OnceLock::new(),
             held,
         }
+    }
+
+    /// Makes the change a later part of a statement, which reads what the first part has read (G7).
+    pub(crate) fn after(self, before: &ReadWrite, steps: &'c [(&'c str, Vec<Row>)]) -> Change<'c> {
+        Change { before: before.clone(), steps, ..self }
     }
 
     /// Runs an `INSERT`, `UPDATE` or `DELETE`. The result contains the affected row count and any
@@ -187,6 +195,7 @@ impl<'c> Change<'c> {
             reader: Reader::ReadWrite(self.before.clone(), LockMode::Shared),
             params: self.params,
             connection: self.parsed.connection(),
+            steps: self.steps,
             is_measured,
         }
     }

@@ -83,11 +83,11 @@ impl Database {
                 return Err(Error::unsupported(message).with_hint("run it in a transaction"));
             }
             let (table, alias, filter, has_subquery) = match parsed.statement() {
-                Ast::Dml(Dml::Update(of), _) if of.returning.is_none() => {
+                Ast::Dml(Dml::Update(of), _) if of.returning.is_none() && !parsed.has_steps() => {
                     let has_subquery = of.set.iter().any(|(_, value)| reads_tables(value));
                     (&of.table, of.alias.as_deref(), &of.filter, has_subquery)
                 }
-                Ast::Dml(Dml::Delete(of), _) if of.returning.is_none() => {
+                Ast::Dml(Dml::Delete(of), _) if of.returning.is_none() && !parsed.has_steps() => {
                     (&of.table, of.alias.as_deref(), &of.filter, false)
                 }
                 _ => {
@@ -193,7 +193,7 @@ impl Partitioned<'_> {
     async fn divide(&self, range: KeyRange, rows: usize) -> Result<Vec<(KeyRange, usize)>> {
         let snapshot = self.database.read_only(TimestampBound::Strong).await?;
         let catalog = snapshot.current_catalog().await?;
-        let table = catalog.table(&self.table.text)?;
+        let table = catalog.table(&self.parsed.table_name(&catalog, self.table)?)?;
         if bind::refuse_sequences(self.filter).is_err() {
             return Ok(vec![(range, rows)]); // a snapshot read cannot advance a sequence
         }
@@ -207,6 +207,7 @@ impl Partitioned<'_> {
             reader: Reader::Snapshot(snapshot.snapshot.clone()),
             params: self.params,
             connection: None,
+            steps: &[],
             is_measured: false,
         };
         let mut keys = pages(program.start(context, Vec::new()).await?);

@@ -7,6 +7,7 @@ use super::parameters;
 use super::session::Session;
 use super::transaction::{ReadOnlyTransaction, Transaction};
 use crate::query::Params;
+use crate::query::engine::Grammar;
 use crate::query::parsed::{Parsed, StatementKind};
 use crate::query::place::leave_connection;
 use crate::query::result::ResultSet;
@@ -15,6 +16,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use tables::Result;
+use tables::catalog::Dialect;
 use tables::{Field, Type, Value};
 
 /// A statement from [`Database::prepare`]. Sessions and transactions [`run`](Session::run) it any
@@ -112,15 +114,19 @@ impl Database {
         self.engine.parse(sql, self.dialect())
     }
 
-    /// Like [`parse`](Self::parse), for a server. A new text first leaves the thread of its
-    /// connection (Q11).
+    /// Like [`parse`](Self::parse), for the Cloud Spanner API. A new text first leaves the
+    /// thread of its connection (Q11).
     #[doc(hidden)]
     pub async fn parse_for_server(&self, sql: &str) -> Result<Arc<Parsed>> {
-        if let Some(kept) = self.engine.kept(sql, self.dialect()) {
+        let grammar = match self.dialect() {
+            Dialect::GoogleSql => Grammar::GoogleSql,
+            Dialect::Postgres => Grammar::WidePostgres,
+        };
+        if let Some(kept) = self.engine.kept(sql, grammar) {
             return Ok(kept);
         }
         leave_connection().await;
-        self.parse(sql)
+        self.engine.parse(sql, grammar)
     }
 
     /// Leaves the thread of a connection, unless short plans for these values are kept (Q11).

@@ -65,6 +65,7 @@ impl Databases {
     pub fn check_strictly(&self, statements: &[Ddl]) -> Result<()> {
         let mut plan = Plan::new(Arc::default());
         for parsed in statements.iter().map(Ddl::parsed) {
+            parsed.postgres_ddl().map(strict::check_postgres).transpose()?;
             let Some(change) = parsed.statement().schema_change() else { continue };
             check_change(parsed, &plan, &*self.engine)?;
             if plan.add(&change, &*self.engine).is_err() {
@@ -80,6 +81,12 @@ impl Database {
     #[doc(hidden)]
     pub fn is_strict(&self) -> bool {
         self.engine.is_strict(&self.schema.last())
+    }
+
+    /// In strict mode, examines a schema change in PostgreSQL's dialect.
+    pub(super) fn check_postgres(&self, ddl: &crate::parser::postgres::Ddl) -> Result<()> {
+        let is_strict = self.engine.has_strict_schema(&self.schema.last());
+        if is_strict { strict::check_postgres(ddl) } else { Ok(()) }
     }
 }
 
@@ -133,7 +140,7 @@ impl Transaction {
     pub(super) fn count_change(&self, parsed: &Parsed, catalog: &Catalog, rows: u64) -> Result<()> {
         let Ast::Dml(change, _) = parsed.statement() else { return Ok(()) };
         let Some((_, name)) = parsed.changed_table().filter(|_| rows > 0) else { return Ok(()) };
-        let table = catalog.table(&name.text)?;
+        let table = catalog.table(&parsed.table_name(catalog, name)?)?;
         let each = match change {
             Dml::Insert(insert) => {
                 insert.columns.as_ref().map_or(0, Vec::len) + table.indexes().len()

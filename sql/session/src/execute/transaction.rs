@@ -1,5 +1,7 @@
 //! Transactions for Rust programs.
 
+mod steps;
+
 use super::dml::Change;
 use super::dml::search::{Statement, heading};
 use super::locate::{locate, of_parameter};
@@ -302,27 +304,37 @@ impl Transaction {
             reader: self.reader(LockMode::Shared),
             params,
             connection: parsed.connection(),
+            steps: &[],
             is_measured: parsed.is_profiled,
         };
+        if parsed.has_steps() {
+            return Box::pin(self.run_steps(context, parsed)).await;
+        }
         if let Some(result) = read_statement(context, parsed, &self.request_tag).await {
             return result;
         }
         let Some(change) = parsed.explained_change() else {
-            return self.change(Statement { parsed, catalog, params }).await;
+            return self.change(Statement { parsed, catalog, params }, |change| change).await;
         };
         let change = change.measured();
-        let result = Box::pin(self.change(Statement { parsed: &change, catalog, params })).await?;
+        let result =
+            Box::pin(self.change(Statement { parsed: &change, catalog, params }, |change| change))
+                .await?;
         let first = format!("{}, rows={}", heading(&change, catalog), result.affected.unwrap_or(0));
         let below = result.profile().map(|profile| profile.lines()).unwrap_or_default();
         Ok(explain::result_of([vec![first], below].concat()))
     }
 
-    async fn change(&self, statement: Statement<'_>) -> Result<ResultSet> {
+    async fn change<'s>(
+        &'s self,
+        statement: Statement<'s>,
+        adjust: impl FnOnce(Change<'s>) -> Change<'s>,
+    ) -> Result<ResultSet> {
         let undo = Undo::new(&self.txn);
         let active =
             begin(&self.engine, statement.catalog, statement.parsed, true, &self.request_tag);
         let change = Change::new(&self.engine, &self.txn, self.pin().schema(), statement);
-        let result = unless(&mut active.cancelled(), Box::pin(change.run())).await;
+        let result = unless(&mut active.cancelled(), Box::pin(adjust(change).run())).await;
         // These checks compare rows of the snapshot with the newest rows (X29).
         let is_mixed = |error: &Error| {
             matches!(error.kind(), ErrorKind::AlreadyExists | ErrorKind::ForeignKey)
@@ -524,6 +536,7 @@ impl ReadOnlyTransaction {
             reader: self.reader(),
             params,
             connection: parsed.connection(),
+            steps: &[],
             is_measured: parsed.is_profiled,
         };
         match read_statement(context, parsed, &self.request_tag).await {

@@ -9,6 +9,7 @@
 //! copy         COPY and its three formats
 //! settings     SET and SHOW; `state` shares them with the functions of a statement
 //! report       errors, in the words that clients look for
+//! transcript   a client in the same process
 //! ```
 
 mod blocks;
@@ -19,6 +20,7 @@ mod run;
 mod settings;
 mod state;
 mod statements;
+mod transcript;
 
 pub use messages::{Client, Column, Formats, Reply, Request, Status, Target};
 pub use report::Report;
@@ -26,12 +28,14 @@ pub use state::Interrupt;
 pub(crate) use state::{Named, State};
 pub(crate) use statements::declared_of;
 pub use tables::postgres::{quote_ident, quote_path, type_text};
+pub use transcript::Transcript;
 
 use crate::execute::{Database, Session};
 use crate::parser::{StatementText, split_in};
 use crate::query::parsed::Parsed;
 use blocks::Block;
 use futures::future::BoxFuture;
+use scalar::functions::time::conversions::has_nanos;
 use statements::{Portal, Statement};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -44,8 +48,18 @@ use tables::{Error, Result, Value};
 /// # Errors
 /// The value has no text.
 pub fn literal(value: &Value, column: &tables::catalog::Column) -> Result<String> {
-    if value.is_null() {
-        return Ok("NULL".to_owned());
+    match value {
+        Value::Null => return Ok("NULL".to_owned()),
+        Value::Timestamp(at) if at.nanos != 0 => {
+            return Ok(format!("spanner.timestamp_with_nanos('{value}')"));
+        }
+        Value::Array(elements) if has_nanos(&value.into()) => {
+            let single =
+                &tables::catalog::Column { data_type: tables::Type::Timestamp, ..column.clone() };
+            let elements = elements.iter().map(|element| literal(element, single));
+            return Ok(format!("ARRAY[{}]", elements.collect::<Result<Vec<_>>>()?.join(", ")));
+        }
+        _ => {}
     }
     let text = scalar::postgres::text::show(&value.into(), &scalar::Type::of_column(column), None)?;
     Ok(scalar::postgres::strings::quote_literal(&text))

@@ -35,9 +35,9 @@ impl Report {
         Report {
             severity,
             state: error.state(),
-            message: error.message().replace('`', "\""),
+            message: error.message().to_owned(),
             detail: None,
-            hint: error.hint().map(|hint| hint.replace('`', "\"")),
+            hint: error.hint().map(str::to_owned),
             position: None,
             context: None,
             schema: None,

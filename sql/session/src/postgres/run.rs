@@ -268,7 +268,7 @@ impl Connection {
         let (parsed, params) = (&*statement.parsed, &portal.params);
         match parsed.statement() {
             Ast::Query(_) | Ast::Dml(..) | Ast::Explain { .. } | Ast::ExplainChange { .. } => {
-                if parsed.is_dml() && statement.columns.is_some() {
+                if (parsed.is_dml() || parsed.has_steps()) && statement.columns.is_some() {
                     // A change must not commit before its columns turn out to be wrong.
                     let types = statement.parameters.iter().cloned().map(Some).collect();
                     let now = Box::pin(self.prepare(statement.parsed.clone(), types)).await?;
@@ -468,7 +468,18 @@ impl Connection {
     }
 
     fn show(&self, name: Option<&str>) -> Result<Rows> {
+        let shown = |at: Option<truetime::Timestamp>| {
+            let zone = self.state.values().scope.zone.clone();
+            let text = |at| {
+                text::show(&Datum::from(&Value::from(at)), &scalar::Type::Timestamp, zone.as_ref())
+            };
+            Ok::<_, Error>(vec![vec![at.map(text).transpose()?.map_or(Value::Null, Value::String)]])
+        };
         let rows = match name {
+            Some("spanner.commit_timestamp") => {
+                shown(self.session.last_commit().map(|receipt| receipt.timestamp))?
+            }
+            Some("spanner.read_timestamp") => shown(self.session.last_read())?,
             Some(name) => {
                 vec![vec![self.state.setting(name).ok_or_else(|| unknown_setting(name))?.into()]]
             }

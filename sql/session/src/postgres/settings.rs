@@ -218,7 +218,11 @@ impl Values {
             .split(',')
             .flat_map(name_parts)
             .filter(|schema| !schema.is_empty() && schema != "$user");
-        let options = Options { search_path: schemas.collect(), has_all_types: true };
+        let options = Options {
+            search_path: schemas.collect(),
+            has_all_types: true,
+            has_wide_integers: false,
+        };
         Ok(Values {
             scope: Arc::new(Scope { options, zone: Zone::of_setting(get("timezone")) }),
             timeout: limit("statement_timeout"),

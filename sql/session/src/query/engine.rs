@@ -16,11 +16,29 @@ use txn::client::Client;
 /// The maximum length of a cached statement in bytes.
 const PARSED_BYTES_MAX: usize = 4_096;
 
+/// The ways to read a text.
+#[derive(Clone, Copy)]
+pub(crate) enum Grammar {
+    GoogleSql,
+    Postgres,
+    /// With the integers of Cloud Spanner (G35).
+    WidePostgres,
+}
+
+impl From<Dialect> for Grammar {
+    fn from(dialect: Dialect) -> Grammar {
+        match dialect {
+            Dialect::GoogleSql => Grammar::GoogleSql,
+            Dialect::Postgres => Grammar::Postgres,
+        }
+    }
+}
+
 pub(crate) struct Engine {
     pub(crate) ambient: Arc<Ambient>,
     pub(crate) memory: Arc<Memory>,
-    /// For each dialect.
-    parsed: [Mutex<Texts<Arc<Parsed>>>; 2],
+    /// For each grammar.
+    parsed: [Mutex<Texts<Arc<Parsed>>>; 3],
     pub(crate) samples: Samples,
     pub(crate) activity: Arc<Activity>,
     pub(crate) admission: Arc<super::admission::Admission>,
@@ -54,28 +72,34 @@ impl Engine {
     /// Puts all databases into strict mode.
     pub(crate) fn make_strict(&self) {
         self.is_always_strict.store(true, Ordering::Relaxed);
-        *self.parsed[Dialect::GoogleSql as usize].lock() = Texts::new();
+        *self.parsed[Grammar::GoogleSql as usize].lock() = Texts::new();
     }
 
     /// Whether the database with this catalog is in strict mode.
     pub(crate) fn is_strict(&self, catalog: &Catalog) -> bool {
-        catalog.dialect == Dialect::GoogleSql
-            && (catalog.is_strict() || self.is_always_strict.load(Ordering::Relaxed))
+        catalog.dialect == Dialect::GoogleSql && self.has_strict_schema(catalog)
+    }
+
+    /// Whether strict mode examines the changes of the schema. It does so in both dialects.
+    pub(crate) fn has_strict_schema(&self, catalog: &Catalog) -> bool {
+        catalog.is_strict() || self.is_always_strict.load(Ordering::Relaxed)
     }
 
     /// Returns a statement from the cache.
-    pub(crate) fn kept(&self, sql: &str, dialect: Dialect) -> Option<Arc<Parsed>> {
-        self.parsed[dialect as usize].lock().get(sql)
+    pub(crate) fn kept(&self, sql: &str, grammar: Grammar) -> Option<Arc<Parsed>> {
+        self.parsed[grammar as usize].lock().get(sql)
     }
 
     /// Parses a statement, or returns it from the cache.
-    pub(crate) fn parse(&self, sql: &str, dialect: Dialect) -> Result<Arc<Parsed>> {
-        if let Some(known) = self.kept(sql, dialect) {
+    pub(crate) fn parse(&self, sql: &str, grammar: impl Into<Grammar>) -> Result<Arc<Parsed>> {
+        let grammar = grammar.into();
+        if let Some(known) = self.kept(sql, grammar) {
             return Ok(known);
         }
-        let parsed = Arc::new(match dialect {
-            Dialect::Postgres => Parsed::in_postgres(sql)?,
-            Dialect::GoogleSql => {
+        let parsed = Arc::new(match grammar {
+            Grammar::Postgres => Parsed::in_postgres(sql)?,
+            Grammar::WidePostgres => Parsed::with_width(sql, true)?,
+            Grammar::GoogleSql => {
                 let checks_index = !self.skips_index_check.load(Ordering::Relaxed);
                 let mut parsed = Parsed::with_index_check(sql, checks_index)?;
                 parsed.is_always_strict = self.is_always_strict.load(Ordering::Relaxed);
@@ -83,7 +107,7 @@ impl Engine {
             }
         });
         if sql.len() <= PARSED_BYTES_MAX && parsed.is_repeatable() {
-            self.parsed[dialect as usize].lock().insert(sql, parsed.clone());
+            self.parsed[grammar as usize].lock().insert(sql, parsed.clone());
         }
         Ok(parsed)
     }

@@ -128,7 +128,8 @@ impl Parsed {
         let shows_schema = postgres.facts.reads_catalog;
         let parsed = Parsed::of(ast, text.into());
         let shows_schema = shows_schema || parsed.shows_schema;
-        Parsed { shows_schema, reads_stream: false, postgres: Some(postgres), ..parsed }
+        let hints = Arc::new(postgres.facts.hints.clone());
+        Parsed { shows_schema, hints, postgres: Some(postgres), ..parsed }
     }
 
     /// Wraps the tree of a statement with this text.
@@ -167,7 +168,7 @@ impl Parsed {
     }
 
     /// Wraps another tree for the same text.
-    fn with_tree(&self, ast: Ast) -> Parsed {
+    pub(super) fn with_tree(&self, ast: Ast) -> Parsed {
         Parsed {
             hints: self.hints.clone(),
             declared: self.declared.clone(),
@@ -335,6 +336,7 @@ impl Parsed {
     pub fn kind(&self) -> StatementKind {
         match self.statement() {
             Ast::Query(_) => StatementKind::Query,
+            Ast::Dml(..) if self.has_steps() => StatementKind::Change,
             Ast::Dml(
                 Dml::Update(Update { returning: None, .. })
                 | Dml::Delete(Delete { returning: None, .. }),

@@ -1,8 +1,8 @@
 //! Statements in PostgreSQL's dialect, and what they are bound against.
 
-use super::parsed::Parsed;
+use super::parsed::{Parsed, check_time_zone};
 use super::stack;
-use crate::parser::postgres::{Command, Ddl, Facts, parse};
+use crate::parser::postgres::{Command, Ddl, Facts, parse, parse_wide};
 use crate::parser::{Ast, Name, SchemaCommand, SessionCommand};
 use crate::postgres::State;
 use language::postgres::{Options, relation};
@@ -41,12 +41,21 @@ impl Parsed {
     /// Parses one statement in PostgreSQL's dialect. The statements that administer Meridian have
     /// the same grammar in both dialects (G4).
     pub fn in_postgres(sql: &str) -> Result<Parsed> {
-        let parsed = stack::for_text(sql.len(), || parse(sql)).map(|(ast, facts)| {
-            Parsed::of_postgres(
+        Parsed::with_width(sql, false)
+    }
+
+    /// Like [`in_postgres`](Self::in_postgres). Google's clients need wide integers (G35).
+    pub(crate) fn with_width(sql: &str, has_wide_integers: bool) -> Result<Parsed> {
+        let parse = if has_wide_integers { parse_wide } else { parse };
+        let parsed = stack::for_text(sql.len(), || parse(sql)).and_then(|(ast, facts)| {
+            check_time_zone(&ast)?;
+            let scope =
+                Scope { options: Options { has_wide_integers, ..Options::default() }, zone: None };
+            Ok(Parsed::of_postgres(
                 ast,
                 sql,
-                Postgres { facts, scope: Arc::default(), connection: None },
-            )
+                Postgres { facts, scope: scope.into(), connection: None },
+            ))
         });
         if parsed.as_ref().is_ok_and(|parsed| !matches!(parsed.command(), Some(Command::Show(_)))) {
             return parsed;
@@ -94,6 +103,22 @@ impl Parsed {
     pub(crate) fn needs_locks(&self) -> bool {
         matches!(self.statement(), Ast::Query(_))
             && self.postgres.as_ref().is_some_and(|postgres| postgres.facts.needs_locks)
+    }
+
+    /// Whether the statement has changes of rows inside `WITH`.
+    pub(crate) fn has_steps(&self) -> bool {
+        self.postgres.as_ref().is_some_and(|postgres| !postgres.facts.steps.is_empty())
+    }
+
+    /// What must run before the statement, each with the name of its rows (G7).
+    pub(crate) fn steps(&self) -> Vec<(&str, Parsed)> {
+        let steps = self.postgres.iter().flat_map(|postgres| &postgres.facts.steps[..]);
+        let parsed = |statement: &Ast| {
+            let mut step = self.with_tree(stack::for_text(self.text.len(), || statement.clone()));
+            step.postgres.iter_mut().for_each(|postgres| postgres.facts.steps = Arc::default());
+            step
+        };
+        steps.map(|step| (&step.name[..], parsed(&step.statement))).collect()
     }
 
     pub(crate) fn connection(&self) -> Option<&Arc<State>> {

@@ -56,6 +56,8 @@ pub(crate) struct StatementContext<'o> {
     pub(crate) reader: Reader,
     pub(crate) params: &'o Params,
     pub(crate) connection: Option<&'o Arc<State>>,
+    /// The rows that the statement's steps have left, by their names (G7).
+    pub(crate) steps: &'o [(&'o str, Vec<Row>)],
     pub(crate) is_measured: bool,
 }
 
@@ -127,8 +129,14 @@ impl Program {
         let StatementContext { engine, catalog, params, connection, is_measured, .. } = context;
         let mut system = Vec::new();
         if !self.system.is_empty() {
-            system =
-                Box::pin(system::load(&self.system, catalog, &engine.activity, connection)).await?;
+            system = Box::pin(system::load(
+                &self.system,
+                catalog,
+                &engine.activity,
+                connection,
+                context.steps,
+            ))
+            .await?;
         }
         let connection = connection.map(|state| state.clone() as _);
         let inputs =

@@ -49,8 +49,8 @@ pub(crate) struct Activity {
     past: Mutex<BTreeMap<Prefix, Past>>,
     /// All statements since the process started.
     pub(super) totals: Mutex<Totals>,
-    /// The schemas of the open databases.
-    schemas: Mutex<BTreeMap<Prefix, Weak<Schema>>>,
+    /// The schemas and the names of the open databases.
+    schemas: Mutex<BTreeMap<Prefix, (Weak<Schema>, String)>>,
 }
 
 /// This process's per-minute statistics for one database.
@@ -116,10 +116,10 @@ impl Activity {
     }
 
     /// Registers the schema of a newly opened database.
-    pub(crate) fn open(&self, schema: &Arc<Schema>) {
+    pub(crate) fn open(&self, schema: &Arc<Schema>, name: &str) {
         let mut schemas = self.schemas.lock();
-        schemas.retain(|_, schema| schema.strong_count() > 0);
-        schemas.insert(schema.prefix(), Arc::downgrade(schema));
+        schemas.retain(|_, (schema, _)| schema.strong_count() > 0);
+        schemas.insert(schema.prefix(), (Arc::downgrade(schema), name.to_owned()));
         self.past.lock().retain(|database, _| schemas.contains_key(database));
     }
 
@@ -140,7 +140,12 @@ impl Activity {
 
     /// Returns the schema of an open database.
     pub(super) fn schema(&self, database: Prefix) -> Option<Arc<Schema>> {
-        self.schemas.lock().get(&database)?.upgrade()
+        self.schemas.lock().get(&database)?.0.upgrade()
+    }
+
+    /// Returns the name of an open database.
+    pub(super) fn name(&self, database: Prefix) -> Option<String> {
+        self.schemas.lock().get(&database).map(|(_, name)| name.clone())
     }
 
     /// Returns a database's running queries and transactions, oldest first.

@@ -6,7 +6,7 @@ use super::{Declaration, named, none};
 use crate::parser::placement::retention_text;
 use tables::Result;
 use tables::catalog::ObjectKind;
-use tables::catalog::{Catalog, Object, Sequence};
+use tables::catalog::{Catalog, Dialect, Object, Sequence};
 use tables::databases::Databases;
 use tables::lease::Schema;
 use tables::{Row, Value};
@@ -36,7 +36,9 @@ pub(super) const TABLES: &[Declaration] = &[
 ];
 
 fn options(catalog: &Catalog) -> Vec<Row> {
-    let dialect = ["", "", "database_dialect", "STRING", "GOOGLE_STANDARD_SQL"];
+    let name =
+        if catalog.dialect == Dialect::Postgres { "POSTGRESQL" } else { "GOOGLE_STANDARD_SQL" };
+    let dialect = ["", "", "database_dialect", "STRING", name];
     let zone = catalog.time_zone.as_deref();
     let zone = zone.map(|zone| ["", "", "default_time_zone", "STRING", zone]);
     let switches = catalog.switches().map(|switch| ["", "", switch.name(), "BOOL", "TRUE"]);

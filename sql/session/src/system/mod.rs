@@ -34,7 +34,7 @@ use crate::parser::{INFORMATION_SCHEMA, SPANNER_SYS, is_system_schema};
 use crate::postgres::State;
 use activity::Activity;
 use futures::future::BoxFuture;
-use language::postgres::CATALOG;
+use language::postgres::{CATALOG, STEPS};
 use scalar::Datum;
 use sqlparser::ast::{ObjectName, Query, visit_relations};
 use std::ops::ControlFlow;
@@ -137,12 +137,22 @@ pub(crate) async fn load(
     catalog: &Catalog,
     activity: &Activity,
     connection: Option<&Arc<State>>,
+    steps: &[(&str, Vec<Row>)],
 ) -> Result<Vec<Vec<Vec<Datum>>>> {
     let mut loaded = Vec::with_capacity(named.len());
     let closed = || Error::internal("the database of this query is not open");
     for [schema, name] in named {
+        if schema == STEPS {
+            let (_, rows) = steps.iter().find(|(own, _)| own == name).ok_or_else(|| {
+                Error::unsupported(
+                    "a change of rows in WITH needs an ordinary read-write transaction",
+                )
+            })?;
+            loaded.push(rows.iter().map(|row| row.iter().map(Datum::from).collect()).collect());
+            continue;
+        }
         if schema.eq_ignore_ascii_case(CATALOG) {
-            loaded.push(postgres::load(&name.to_lowercase(), catalog, connection).await?);
+            loaded.push(postgres::load(&name.to_lowercase(), catalog, activity, connection).await?);
             continue;
         }
         let table = find(schema, name)?;

@@ -232,6 +232,9 @@ impl Column {
     /// A key to look for must not be rounded, because it would find another row.
     pub(crate) fn fit(&self, mut value: Value) -> crate::error::Result<Value> {
         if let Some(declared) = self.declared {
+            if self.has_timestamps() {
+                value = self.coerce(value)?;
+            }
             return declared.fit(value.coerce(&crate::value::unbounded(&self.data_type))?);
         }
         let Some(precision) = self.precision else { return self.coerce(value) };

@@ -1,9 +1,15 @@
 //! The statements that recreate a schema in PostgreSQL's dialect (G37).
 
+use super::stream::Stream;
 use super::{
-    Column, ForeignKey, Index, Numbering, Object, ObjectKind, OnDelete, Sequence, Statements, Table,
+    Column, ForeignKey, Grant, Index, Numbering, Object, ObjectKind, OnDelete, Privilege, Role,
+    Sequence, Statements, Table,
 };
+use crate::internal::options_text;
 use crate::value::{Declared, Type};
+
+/// The function that reads a change stream has this name in the schema `spanner`, and then the stream's.
+pub const STREAM_FUNCTION: &str = "read_json_";
 
 /// The keywords that are not `unreserved`, and so need quotes as names.
 const KEYWORDS: &str = "all analyse analyze and any array as asc asymmetric authorization between bigint binary \
@@ -203,11 +209,57 @@ impl Statements<'_> {
         text
     }
 
+    fn postgres_stream(&self, name: &str, stream: &Stream) -> String {
+        let table = |(id, columns): &(u32, Option<Vec<u32>>)| {
+            let table = self.catalog.by_id(*id)?;
+            let columns = columns.clone().map(|ids| format!("({})", names(table, ids)));
+            Some(quote_path(table.name()) + &columns.unwrap_or_default())
+        };
+        let watched = match Vec::from_iter(stream.tables.iter().filter_map(table)).join(", ") {
+            _ if stream.is_for_all => " FOR ALL".to_owned(),
+            tables if tables.is_empty() => tables,
+            tables => format!(" FOR {tables}"),
+        };
+        // No valid option of a stream has a character that needs an escape.
+        let options = Some(options_text(&stream.options)).filter(|text| !text.is_empty());
+        let options = options.map(|text| format!(" WITH ({text})")).unwrap_or_default();
+        format!("CREATE CHANGE STREAM {name}{watched}{options}")
+    }
+
+    /// The `GRANT` statements of one role.
+    pub(super) fn postgres_grants(&self, name: &str, role: &Role) -> Vec<String> {
+        let privilege = |grant: &Grant| {
+            let Grant { privilege, on, columns } = grant;
+            if let Some(table) = self.catalog.by_id(*on) {
+                let columns = Some(names(table, columns.clone())).filter(|_| !columns.is_empty());
+                let columns = columns.map(|names| format!("({names})")).unwrap_or_default();
+                return Some(format!("{privilege}{columns} ON TABLE {}", quote_path(table.name())));
+            }
+            let object = self.catalog.objects.by_id(*on)?;
+            let (kind, name) = match object.kind {
+                ObjectKind::View(_) => ("TABLE".to_owned(), quote_path(&object.name)),
+                ObjectKind::ChangeStream(_) if *privilege == Privilege::Execute => {
+                    let function = quote_ident(&format!("{STREAM_FUNCTION}{}", object.name));
+                    ("FUNCTION".to_owned(), format!("spanner.{function}"))
+                }
+                _ => (object.what().to_uppercase(), quote_path(&object.name)),
+            };
+            Some(format!("{privilege} ON {kind} {name}"))
+        };
+        let above = role.member_of.iter().map(|above| quote_ident(above));
+        let all = above.chain(role.grants.iter().filter_map(privilege));
+        all.map(|what| format!("GRANT {what} TO {}", quote_ident(name))).collect()
+    }
+
     /// `None` for the objects whose statements are the same in both dialects.
     pub(super) fn postgres_object(&self, object: &Object) -> Option<String> {
         let name = quote_path(&object.name);
         match &object.kind {
-            ObjectKind::View(view) => Some(format!("CREATE VIEW {name} AS {}", view.query)),
+            ObjectKind::View(view) => {
+                let security = if view.is_definer { "" } else { " SQL SECURITY INVOKER" };
+                Some(format!("CREATE VIEW {name}{security} AS {}", view.query))
+            }
+            ObjectKind::ChangeStream(stream) => Some(self.postgres_stream(&name, stream)),
             ObjectKind::Sequence(sequence) if sequence.identity_of.is_none() => {
                 Some(format!("CREATE SEQUENCE {name} {}", self.postgres_sequence(object, sequence)))
             }

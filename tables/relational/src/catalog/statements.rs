@@ -179,6 +179,10 @@ impl<'c> Statements<'c> {
     /// these statements run.
     pub fn grants(&self) -> Vec<String> {
         let all = self.catalog.objects.iter();
+        if self.catalog.dialect == Dialect::Postgres {
+            let grants = |object: &Object| Some(self.postgres_grants(&object.name, object.role()?));
+            return all.filter_map(grants).flatten().collect();
+        }
         let roles = all.filter_map(|object| Some((quoted_name(&object.name), object.role()?)));
         let mut statements = Vec::new();
         for (name, role) in roles {

@@ -30,6 +30,7 @@
 
 pub(crate) mod blocks;
 mod change;
+mod draws;
 mod gate;
 mod pin;
 mod renewal;
@@ -49,6 +50,7 @@ use crate::encoding::Prefix;
 use crate::{Error, ErrorKind, Result};
 use arc_swap::ArcSwap;
 use blocks::Blocks;
+use draws::Draws;
 use futures::future::BoxFuture;
 use gate::Gate;
 use parking_lot::Mutex;
@@ -203,6 +205,7 @@ pub struct Schema {
     level: AtomicU32,
     /// The numbers that this process has taken from sequences.
     blocks: Blocks,
+    pub(crate) draws: Draws,
     pub(crate) lanes: Lanes,
     running: Running,
 }
@@ -243,6 +246,7 @@ impl Schema {
             gate: Arc::default(),
             level: AtomicU32::new(1),
             blocks: Blocks::default(),
+            draws: Draws::default(),
             lanes,
             running: Running::default(),
         };

@@ -233,6 +233,8 @@ impl Declared {
             }
             Value::Decimal(number) if self.modifier.is_some() => self.fit_number(&number)?.into(),
             Value::Time(micros) => Value::Time(self.fit_micros(micros)),
+            // A plain `timestamptz` keeps the nanoseconds that Google's clients can send.
+            Value::Timestamp(_) if self == BaseType::Timestamptz.into() => value,
             Value::Timestamp(at) if value != Value::PENDING_COMMIT_TIMESTAMP => {
                 Value::from_micros(self.fit_micros(at.micros - EPOCH_MICROS) + EPOCH_MICROS)
             }

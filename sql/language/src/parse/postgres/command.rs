@@ -9,7 +9,7 @@ use tables::postgres::SqlState;
 use tables::{Error, Result};
 
 /// The statements of PostgreSQL that Meridian lacks.
-const ABSENT: &str = "call cluster comment do grant import listen load lock merge notify reassign refresh reindex revoke security";
+const ABSENT: &str = "call cluster comment do import listen load lock merge notify reassign refresh reindex security";
 
 /// A statement that only PostgreSQL's dialect has.
 #[derive(Clone)]
@@ -215,7 +215,7 @@ impl Parser<'_> {
         }
     }
 
-    fn setting(&mut self) -> Result<String> {
+    pub(super) fn setting(&mut self) -> Result<String> {
         let phrases = [
             ("time zone", "timezone"),
             ("transaction isolation level", "transaction_isolation"),
@@ -279,7 +279,7 @@ impl Parser<'_> {
     }
 
     /// A word, a string or a number.
-    fn plain_value(&mut self) -> Result<String> {
+    pub(super) fn plain_value(&mut self) -> Result<String> {
         let sign = if self.is_any("+ -") { self.take().text } else { String::new() };
         if matches!(self.token().kind, Kind::Word | Kind::Quoted | Kind::String | Kind::Number) {
             Ok(sign + &self.take().text)
@@ -306,7 +306,7 @@ impl Parser<'_> {
             .transpose()?;
         let (_, statement) =
             self.expect("as").and_then(|()| self.with_text(Self::query_or_change))?;
-        (self.facts.parameters, self.facts.needs_locks) = (0, false);
+        self.facts = super::Facts::default();
         Ok(Command::Prepare { name, types: types.unwrap_or_default(), statement })
     }
 

@@ -4,12 +4,15 @@
 #![allow(missing_docs, reason = "variants and fields are named after statements and clauses")]
 
 use super::{Command, Kind, Parser, command};
-use crate::parse::{Ast, DatabaseCommand, Name};
+use crate::parse::{Ast, DatabaseCommand, Name, hints};
 use sqlparser::ast::{Query, visit_relations};
 use std::ops::ControlFlow;
 use tables::Result;
 use tables::catalog::Sequence;
-use tables::change::{CreateIndex, CreateTable, NewUnique, TableChange};
+use tables::change::{
+    AlterIndex, CreateIndex, CreateTable, GrantOrRevoke, NewUnique, Skip, TableChange,
+};
+use tables::internal::{NewOptions, Watched};
 
 /// A change of the schema.
 #[derive(Clone)]
@@ -27,6 +30,7 @@ pub enum Ddl {
     CreateView {
         name: Name,
         or_replace: bool,
+        is_definer: bool,
         query: String,
         tables: Vec<String>,
     },
@@ -51,6 +55,25 @@ pub enum Ddl {
         if_exists: bool,
         alterations: Vec<Alteration>,
     },
+    AlterIndex(AlterIndex),
+    AlterSequence {
+        name: Name,
+        if_exists: bool,
+        start: Option<u64>,
+        skip: Option<Skip>,
+    },
+    CreateStream {
+        name: Name,
+        if_not_exists: bool,
+        watched: Watched,
+        options: NewOptions,
+    },
+    AlterStream {
+        name: Name,
+        watched: Option<Watched>,
+        options: NewOptions,
+    },
+    Grant(GrantOrRevoke),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,6 +83,7 @@ pub enum ObjectClass {
     View,
     Sequence,
     Schema,
+    Stream,
 }
 
 /// A clause of `ALTER TABLE`.
@@ -96,6 +120,18 @@ impl Parser<'_> {
                 Ddl::CreateSchema { if_not_exists: self.eat("if not exists"), name: self.word()? },
             ),
             ("alter", "table") => ("ALTER TABLE", self.alter_table()?),
+            ("alter", "database") => return self.alter_database(),
+            ("alter", "index") => ("ALTER INDEX", self.alter_index()?),
+            ("alter", "sequence") => ("ALTER SEQUENCE", self.alter_sequence()?),
+            ("create", "change") if self.eat("stream") => {
+                ("CREATE CHANGE STREAM", self.create_stream()?)
+            }
+            ("alter", "change") if self.eat("stream") => {
+                ("ALTER CHANGE STREAM", self.alter_stream()?)
+            }
+            ("drop", "change") if self.eat("stream") => {
+                ("DROP CHANGE STREAM", self.drop(ObjectClass::Stream)?)
+            }
             ("drop", "table") => ("DROP TABLE", self.drop(ObjectClass::Table)?),
             ("drop", "index") => ("DROP INDEX", self.drop(ObjectClass::Index)?),
             ("drop", "view") => ("DROP VIEW", self.drop(ObjectClass::View)?),
@@ -195,6 +231,38 @@ impl Parser<'_> {
         }))
     }
 
+    fn alter_index(&mut self) -> Result<Ddl> {
+        let (name, is_added) = (self.name()?.text, self.is("add"));
+        if !self.eat("add include column") && !self.eat("drop include column") {
+            return Err(self.refusal("this form of ALTER INDEX"));
+        }
+        Ok(Ddl::AlterIndex(AlterIndex { name, column: self.word()?, is_added }))
+    }
+
+    fn alter_sequence(&mut self) -> Result<Ddl> {
+        let (if_exists, name) = (self.eat("if exists"), self.name()?);
+        let (mut start, mut skip) = (None, None);
+        loop {
+            if self.eat("restart with") || self.eat("restart counter with") {
+                start = Some(self.start()?);
+            } else if self.eat("skip range") {
+                skip = Some(Skip::Range(self.integer()?, self.integer()?));
+            } else if self.eat("no skip range") {
+                skip = Some(Skip::Nothing);
+            } else if self.token().kind == Kind::Word || (start, skip) == (None, None) {
+                return Err(self.refusal("this form of ALTER SEQUENCE"));
+            } else {
+                return Ok(Ddl::AlterSequence { name, if_exists, start, skip });
+            }
+        }
+    }
+
+    /// The first value of a counter.
+    pub(super) fn start(&mut self) -> Result<u64> {
+        let start = u64::try_from(self.integer()?).ok().filter(|start| *start > 0);
+        start.ok_or_else(|| self.refusal("a start below 1"))
+    }
+
     fn index_column(&mut self) -> Result<(String, bool)> {
         if self.is("(") || self.word_at(1) == "(" {
             return Err(self.refusal("an index on an expression"));
@@ -231,13 +299,16 @@ impl Parser<'_> {
         let (_, columns) =
             self.with_text(|parser| parser.is("(").then(|| parser.words()).transpose())?;
         self.refuse("with")?;
+        let is_definer = self.eat("sql security definer") || !self.eat("sql security invoker");
         let (tree, mut query) = self.expect("as").and_then(|()| self.with_text(Self::query))?;
         self.refuse("with")?;
         let mut tables = Vec::new();
         let _ = visit_relations(&tree, |name| {
             tables.push(
-                Vec::from_iter(name.0.iter().filter_map(|part| Some(&part.as_ident()?.value[..])))
-                    .join("."),
+                Vec::from_iter(
+                    name.0.iter().filter_map(|part| Some(hints::split(&part.as_ident()?.value).0)),
+                )
+                .join("."),
             );
             ControlFlow::<()>::Continue(())
         });
@@ -250,7 +321,7 @@ impl Parser<'_> {
         } else if !columns.is_empty() {
             query = format!("SELECT * FROM ({query}) AS {own} {columns}");
         }
-        Ok(Ddl::CreateView { name, or_replace, query, tables })
+        Ok(Ddl::CreateView { name, or_replace, is_definer, query, tables })
     }
 
     /// Also returns whether the sequence counts 1, 2, 3.
@@ -278,10 +349,7 @@ impl Parser<'_> {
             } else if self.eat("start") {
                 self.eat("counter");
                 self.eat("with");
-                sequence.start = u64::try_from(self.integer()?)
-                    .ok()
-                    .filter(|start| *start > 0)
-                    .ok_or_else(|| self.refusal("a start below 1"))?;
+                sequence.start = self.start()?;
             } else if self.eat("cache") {
                 self.integer()?;
             } else if self.eat("bit_reversed_positive") {

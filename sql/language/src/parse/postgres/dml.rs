@@ -13,7 +13,10 @@ use tables::{Error, Result};
 
 impl Parser<'_> {
     pub(super) fn query_or_change(&mut self) -> Result<Ast> {
-        let with = self.clause("with", Self::with)?;
+        if self.eat("with") { self.statement_after_with() } else { self.statement_with(None) }
+    }
+
+    pub(super) fn statement_with(&mut self, with: Option<With>) -> Result<Ast> {
         let mut clauses = Box::new(Clauses::default());
         let (tag, change) = match () {
             _ if self.eat("insert into") => {
@@ -51,6 +54,9 @@ impl Parser<'_> {
             Ast::Query(query) => Ast::Explain { analyze, query },
             change => Ast::ExplainChange { analyze, change: change.into() },
         };
+        if !self.facts.steps.is_empty() {
+            return Err(Error::unsupported("EXPLAIN of a change of rows in WITH is not supported"));
+        }
         self.facts.tag = "EXPLAIN";
         Ok(explained)
     }
@@ -79,23 +85,30 @@ impl Parser<'_> {
             columns = Some(Vec::new());
             InsertSource::Values(vec![Vec::new()])
         } else {
-            self.rows(with)?
+            self.rows(with.as_ref())?
         };
         clauses.conflict = self.clause("on conflict", Self::conflict)?;
+        for OnConflict { set, filter, .. } in clauses.conflict.iter_mut() {
+            for value in set.iter_mut().map(|(_, value)| value).chain(filter) {
+                self.share_with(with.as_ref(), value);
+            }
+        }
         Ok(Insert {
             kind: InsertKind::Insert,
             table,
             columns,
             source,
-            returning: self.returning()?,
+            returning: self.returning(with.as_ref())?,
         })
     }
 
-    fn rows(&mut self, with: Option<With>) -> Result<InsertSource> {
+    fn rows(&mut self, with: Option<&With>) -> Result<InsertSource> {
         let start = self.at;
-        if with.is_none() && self.eat("values") {
-            let rows = self.list(|parser| parser.enclosed(|parser| parser.list(Self::value)))?;
+        if self.eat("values") {
+            let mut rows =
+                self.list(|parser| parser.enclosed(|parser| parser.list(Self::value)))?;
             if !self.continues_query() {
+                self.share_with(with, &mut rows);
                 return Ok(InsertSource::Values(rows));
             }
             self.at = start;
@@ -104,7 +117,7 @@ impl Parser<'_> {
         Ok(InsertSource::Query(if with.is_none() {
             query
         } else {
-            Box::new(Query { with, ..*query_of(SetExpr::Query(query)) })
+            Box::new(Query { with: with.cloned(), ..*query_of(SetExpr::Query(query)) })
         }))
     }
 
@@ -186,20 +199,31 @@ impl Parser<'_> {
         let set = self.assignments()?;
         (clauses.with, clauses.from) =
             (with, self.clause("from", Self::tables)?.unwrap_or_default());
-        Ok(Update { table, alias, set, filter: self.filter()?, returning: self.returning()? })
+        Ok(Update {
+            table,
+            alias,
+            set,
+            filter: self.filter()?,
+            returning: self.returning(clauses.with.as_ref())?,
+        })
     }
 
     fn delete(&mut self, with: Option<With>, clauses: &mut Clauses) -> Result<Delete> {
         let (table, alias) = self.target()?;
         (clauses.with, clauses.from) =
             (with, self.clause("using", Self::tables)?.unwrap_or_default());
-        Ok(Delete { table, alias, filter: self.filter()?, returning: self.returning()? })
+        Ok(Delete {
+            table,
+            alias,
+            filter: self.filter()?,
+            returning: self.returning(clauses.with.as_ref())?,
+        })
     }
 
-    fn returning(&mut self) -> Result<Option<Returning>> {
-        Ok(self
-            .clause("returning", |parser| parser.list(Self::item))?
-            .map(|items| Returning { action: None, items }))
+    fn returning(&mut self, with: Option<&With>) -> Result<Option<Returning>> {
+        let mut items = self.clause("returning", |parser| parser.list(Self::item))?;
+        self.share_with(with, &mut items);
+        Ok(items.map(|items| Returning { action: None, items }))
     }
 }
 

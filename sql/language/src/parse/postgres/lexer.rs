@@ -30,20 +30,23 @@ pub(super) struct Token {
     /// The bytes of the statement that it takes.
     pub bytes: std::ops::Range<usize>,
     pub span: Span,
+    /// The content of the last comment `/*@ … */` between the previous token and this one.
+    pub hints: Option<std::ops::Range<usize>>,
 }
 
 struct Lexer<'t> {
     text: &'t str,
     at: usize,
+    hints: Option<std::ops::Range<usize>>,
 }
 
 /// The last token is always an `End`.
 pub(super) fn tokens(text: &str) -> Result<Vec<Token>> {
-    let (mut lexer, mut tokens) = (Lexer { text, at: 0 }, Vec::new());
+    let (mut lexer, mut tokens) = (Lexer { text, at: 0, hints: None }, Vec::new());
     let (mut location, mut counted) = (Location::new(1, 1), 0);
     loop {
         let skipped = lexer.skip_blanks();
-        let start = lexer.at;
+        let (start, hints) = (lexer.at, lexer.hints.take());
         for char in text[counted..start].chars() {
             location = if char == '\n' {
                 Location::new(location.line + 1, 1)
@@ -57,7 +60,7 @@ pub(super) fn tokens(text: &str) -> Result<Vec<Token>> {
             .and_then(|()| lexer.token())
             .map_err(|error| error.at(crate::parse::position(span)))?;
         let is_last = kind == Kind::End;
-        tokens.push(Token { kind, text, bytes: start..lexer.at, span });
+        tokens.push(Token { kind, text, bytes: start..lexer.at, span, hints });
         if is_last {
             return Ok(tokens);
         }
@@ -107,6 +110,9 @@ impl<'t> Lexer<'t> {
                 [_, ..] => (depth, length + 1),
                 [] => return Err(Error::syntax("unterminated /* comment")),
             };
+        }
+        if self.rest().starts_with(b"/*@") && self.rest()[..length].contains(&b'=') {
+            self.hints = Some(self.at + 3..self.at + length - 2);
         }
         self.at += length;
         Ok(())

@@ -4,8 +4,9 @@
 //! |---|---|
 //! | `query`, `recursion` | queries |
 //! | `expr`, `operand`, `types` | their expressions |
-//! | `dml` | `INSERT`, `UPDATE` and `DELETE` |
+//! | `dml`, `steps` | `INSERT`, `UPDATE` and `DELETE`, also inside `WITH` |
 //! | `ddl`, `tables` | changes of the schema |
+//! | `grants`, `spanner` | privileges, and what Cloud Spanner adds |
 //! | `command` | transactions, settings, prepared statements, cursors and `COPY` |
 //!
 //! As in PostgreSQL's own grammar, special syntax becomes calls: `TRIM(BOTH FROM s)` is `btrim(s)`,
@@ -15,10 +16,13 @@ mod command;
 mod ddl;
 mod dml;
 mod expr;
+mod grants;
 mod lexer;
 mod operand;
 mod query;
 mod recursion;
+mod spanner;
+mod steps;
 mod tables;
 mod types;
 
@@ -26,13 +30,17 @@ pub use self::tables::sequence_of;
 pub use command::{Command, Copy, CopyFormat, CopyOptions};
 pub use ddl::{Alteration, Ddl, ObjectClass};
 pub use lexer::escaped_byte;
+pub use steps::Step;
 pub use types::TypeName;
 
+use super::hints::StatementHints;
 use super::{Ast, Name, position};
 use ::tables::postgres::SqlState;
 use ::tables::{Error, Result};
 use lexer::{Kind, Token};
 use sqlparser::ast::{Expr, Ident};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// The deepest tree. A pair of parentheses counts [`NESTING`] times, and an operator once.
 const DEPTH_MAX: usize = 1_000;
@@ -50,7 +58,7 @@ const ONLY_FUNCTIONS: &str = "authorization binary collation concurrently cross 
     is isnull join left like natural notnull outer overlaps right similar tablesample verbose";
 
 /// What a session must know about a statement before it binds it.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub struct Facts {
     /// The words of its tag, such as `CREATE TABLE`.
     pub tag: &'static str,
@@ -60,6 +68,10 @@ pub struct Facts {
     pub reads_catalog: bool,
     /// Whether it is a query that needs a read-write transaction.
     pub needs_locks: bool,
+    /// The hints that its tree has no place for.
+    pub hints: StatementHints,
+    /// What must run before it.
+    pub steps: Arc<[Step]>,
 }
 
 struct Parser<'t> {
@@ -68,6 +80,9 @@ struct Parser<'t> {
     at: usize,
     depth: usize,
     facts: Facts,
+    uses: steps::Uses,
+    /// Set if `int` has 64 bits. It has the start and the end of each such word.
+    widened: Option<BTreeMap<usize, usize>>,
 }
 
 /// Parses one statement, which may be empty.
@@ -75,8 +90,27 @@ struct Parser<'t> {
 /// # Errors
 /// `Syntax`, `Unsupported` or `Limit`, with the position.
 pub fn parse(text: &str) -> Result<(Ast, Facts)> {
-    let mut parser = Parser::new(text)?;
+    whole(Parser::new(text)?)
+}
+
+/// Like [`parse`], but `int` is `bigint`, as in Cloud Spanner. Stored texts say `bigint` (G35).
+///
+/// # Errors
+/// As for [`parse`].
+pub fn parse_wide(text: &str) -> Result<(Ast, Facts)> {
+    let (ast, facts) = whole(Parser { widened: Some(BTreeMap::new()), ..Parser::new(text)? })?;
+    // Google's clients repeat a query whose answer was lost.
+    if !facts.steps.is_empty() && matches!(ast, Ast::Query(_)) {
+        return Err(Error::unsupported(
+            "through the Cloud Spanner API, a query cannot change rows",
+        ));
+    }
+    Ok((ast, facts))
+}
+
+fn whole(mut parser: Parser<'_>) -> Result<(Ast, Facts)> {
     while parser.eat(";") {}
+    parser.facts.hints = parser.hints()?.into();
     let ast = parser.statement()?;
     let is_ended = parser.is(";");
     while parser.eat(";") {}
@@ -116,7 +150,15 @@ fn command(command: Command) -> Ast {
 
 impl<'t> Parser<'t> {
     fn new(text: &'t str) -> Result<Parser<'t>> {
-        Ok(Parser { text, tokens: lexer::tokens(text)?, at: 0, depth: 0, facts: Facts::default() })
+        Ok(Parser {
+            text,
+            tokens: lexer::tokens(text)?,
+            at: 0,
+            depth: 0,
+            facts: Facts::default(),
+            uses: steps::Uses::default(),
+            widened: None,
+        })
     }
 
     fn statement(&mut self) -> Result<Ast> {
@@ -129,6 +171,7 @@ impl<'t> Parser<'t> {
         match self.next_word() {
             "explain" => self.explain(),
             "create" | "alter" | "drop" => self.ddl(),
+            "grant" | "revoke" => self.grant(),
             _ => self.command(),
         }
     }
@@ -258,10 +301,16 @@ impl<'t> Parser<'t> {
 
     /// Also returns the text of what was parsed.
     fn with_text<T>(&mut self, parse: impl FnOnce(&mut Self) -> Result<T>) -> Result<(T, String)> {
-        let start = self.token().bytes.start;
+        let Token { bytes, hints, .. } = self.token();
+        let mut start = hints.as_ref().map_or(bytes.start, |hints| hints.start - "/*@".len());
         let parsed = parse(self)?;
         let end = self.tokens[self.at.clamp(1, self.tokens.len()) - 1].bytes.end;
-        Ok((parsed, self.text[start..end.max(start)].to_owned()))
+        let (end, mut text) = (end.max(start), String::new());
+        for (word, after) in self.widened.iter().flat_map(move |words| words.range(start..end)) {
+            text.extend([&self.text[start..*word], "bigint"]);
+            start = *after;
+        }
+        Ok((parsed, text + &self.text[start..end]))
     }
 
     fn is_name(&self) -> bool {

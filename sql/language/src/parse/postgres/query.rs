@@ -1,6 +1,7 @@
 //! Queries.
 
 use super::expr::Power;
+use super::steps::CHANGES;
 use super::{Kind, Parser, recursion};
 use sqlparser::ast::helpers::attached_token::AttachedToken;
 use sqlparser::ast::{
@@ -63,11 +64,25 @@ pub(super) fn select_of(projection: Vec<SelectItem>, from: Vec<TableWithJoins>) 
     }
 }
 
+pub(super) fn with_of(cte_tables: Vec<Cte>, recursive: bool) -> With {
+    With { with_token: AttachedToken::empty(), recursive, cte_tables }
+}
+
+pub(super) fn cte_of(alias: TableAlias, query: Box<Query>) -> Cte {
+    Cte {
+        alias,
+        query,
+        from: None,
+        materialized: None,
+        closing_paren_token: AttachedToken::empty(),
+    }
+}
+
 pub(super) fn alone(relation: TableFactor) -> TableWithJoins {
     TableWithJoins { relation, joins: Vec::new() }
 }
 
-fn table(name: Vec<Ident>, alias: Option<TableAlias>) -> TableFactor {
+pub(super) fn table(name: Vec<Ident>, alias: Option<TableAlias>) -> TableFactor {
     TableFactor::Table {
         name: ObjectName::from(name),
         alias,
@@ -94,6 +109,9 @@ impl Parser<'_> {
     pub(super) fn query(&mut self) -> Result<Box<Query>> {
         self.nested(|parser| {
             let with = parser.clause("with", Self::with)?;
+            if with.is_some() && parser.is_any(CHANGES) {
+                return Err(parser.refusal("a nested WITH before a change of rows"));
+            }
             parser.query_with(with)
         })
     }
@@ -116,24 +134,24 @@ impl Parser<'_> {
     pub(super) fn with(&mut self) -> Result<With> {
         let recursive = self.eat("recursive");
         let cte_tables = self.list(|parser| {
-            let alias = parser.named_columns()?;
-            parser.expect("as")?;
-            let _ = parser.eat("materialized") || parser.eat("not materialized");
-            if super::is_among("insert update delete", parser.word_at(1)) {
-                return Err(parser.refusal("a change of rows in WITH"));
+            let alias = parser.with_name()?;
+            if super::is_among(CHANGES, parser.word_at(1)) {
+                return Err(parser.refusal("a change of rows in a nested or recursive WITH"));
             }
             let query = parser.enclosed(Self::query)?;
             parser.refuse_any("search cycle")?;
-            Ok(Cte {
-                alias,
-                query,
-                from: None,
-                materialized: None,
-                closing_paren_token: AttachedToken::empty(),
-            })
+            Ok(cte_of(alias, query))
         })?;
         let cte_tables = if recursive { recursion::arranged(cte_tables)? } else { cte_tables };
-        Ok(With { with_token: AttachedToken::empty(), recursive, cte_tables })
+        Ok(with_of(cte_tables, recursive))
+    }
+
+    /// Parses a query of `WITH` up to its parentheses.
+    pub(super) fn with_name(&mut self) -> Result<TableAlias> {
+        let alias = self.named_columns()?;
+        self.expect("as")?;
+        let _ = self.eat("materialized") || self.eat("not materialized");
+        Ok(alias)
     }
 
     /// Parses the set operations and the last clauses.
@@ -242,9 +260,11 @@ impl Parser<'_> {
         }
         if self.eat("table") {
             self.eat("only");
+            let name = self.path()?;
+            self.note_table(&name);
             let select = select_of(
                 vec![SelectItem::Wildcard(Default::default())],
-                vec![alone(table(self.path()?, None))],
+                vec![alone(table(name, None))],
             );
             return Ok(SetExpr::Select(select.into()));
         }
@@ -412,7 +432,8 @@ impl Parser<'_> {
             _ => JoinOperator::Inner,
         };
         let _ = self.eat_any("inner cross") || self.eat_any("left right full") && self.eat("outer");
-        let mut relation = self.expect("join").and_then(|()| self.factor())?;
+        let mut relation =
+            self.expect("join").and_then(|()| self.hint_join()).and_then(|()| self.factor())?;
         // In `a JOIN b JOIN c ON x ON y`, the inner join comes first.
         if !is_natural && !is_cross && !self.is_any("on using")
             || matches!(relation, TableFactor::Derived { alias: None, .. })
@@ -451,7 +472,7 @@ impl Parser<'_> {
         }
         self.eat("only");
         self.refuse("rows from")?;
-        let name = if self.word_at(1) == "(" { vec![self.label()?] } else { self.path()? };
+        let mut name = if self.word_at(1) == "(" { vec![self.label()?] } else { self.path()? };
         if self.is("(") {
             let ast::Function { name, args: FunctionArguments::List(list), .. } =
                 self.call(name)?
@@ -468,8 +489,18 @@ impl Parser<'_> {
             });
         }
         self.eat("*");
+        self.note_table(&name);
+        let hints = self.hints()?;
+        self.facts.hints.locks_exclusively |= hints.locks_exclusively;
+        name.last_mut().into_iter().for_each(|table| hints.mark(&mut table.value));
         let alias = self.alias()?;
         self.refuse("tablesample").map(|()| table(name, alias))
+    }
+
+    fn note_table(&mut self, name: &[Ident]) {
+        if let [name] = name {
+            self.uses.names.push(name.value.clone());
+        }
     }
 
     fn enclosed_factor(&mut self) -> Result<TableFactor> {

@@ -153,7 +153,8 @@ impl Parser<'_> {
         let Some((_, base)) = SERIALS.iter().find(|(names, _)| self.eat_any(names)) else {
             return self.type_name()?.column(name);
         };
-        let column = TypeName { declared: (*base).into(), is_array: false }.column(name)?;
+        let base = if self.widened.is_some() { BaseType::Int8 } else { *base };
+        let column = TypeName { declared: base.into(), is_array: false }.column(name)?;
         let identity = Some(Sequence { start: 1, ..Sequence::default() });
         Ok(ColumnDefinition {
             identity,
@@ -213,7 +214,7 @@ impl Parser<'_> {
         self.expect("as")?;
         if !self.eat("identity") {
             (column.generated, column.is_stored) = (Some(self.enclosed_expression()?), true);
-            return self.expect("stored");
+            return self.refuse("virtual").and_then(|()| self.expect("stored"));
         }
         let (sequence, ascends) = if self.is("(") {
             self.enclosed(Self::sequence_options)?
@@ -302,6 +303,8 @@ impl Parser<'_> {
             TableChange::SetDeletion(Some(self.time_to_live()?))
         } else if self.eat("drop ttl") {
             TableChange::SetDeletion(None)
+        } else if self.eat("set on delete") {
+            TableChange::SetOnDelete(self.action()?)
         } else if self.eat("add") {
             return self.addition();
         } else if self.eat("drop constraint") {
@@ -377,9 +380,7 @@ impl Parser<'_> {
             _ if self.eat("drop default") => Ok(TableChange::SetDefault { name, default: None }),
             _ if self.eat("restart") => {
                 self.eat("with");
-                let start = u64::try_from(self.integer()?).ok().filter(|start| *start > 0);
-                let start = Some(start.ok_or_else(|| self.refusal("a start below 1"))?);
-                Ok(TableChange::AlterIdentity { name, start, skip: None })
+                Ok(TableChange::AlterIdentity { name, start: Some(self.start()?), skip: None })
             }
             _ if self.eat("set not null") => Ok(TableChange::SetNotNull { name, not_null: true }),
             _ if self.eat("drop not null") => Ok(TableChange::SetNotNull { name, not_null: false }),

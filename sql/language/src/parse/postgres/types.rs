@@ -80,12 +80,17 @@ impl Parser<'_> {
         use BaseType as B;
         self.eat("pg_catalog .");
         let is_keyword = self.token().kind == Kind::Word;
+        let bytes = self.token().bytes.clone();
         let Ident { value: mut name, span, .. } = self.label()?;
         if name == "national" {
             name = self.label()?.value;
         }
         let mut base = match &name[..] {
             _ if !is_keyword => BaseType::named(&name),
+            "int" | "integer" if let Some(widened) = &mut self.widened => {
+                widened.insert(bytes.start, bytes.end);
+                Some(B::Int8)
+            }
             "int" | "integer" => Some(B::Int4),
             "smallint" => Some(B::Int2),
             "bigint" => Some(B::Int8),

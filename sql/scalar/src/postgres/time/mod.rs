@@ -120,6 +120,10 @@ pub(super) static ROWS: &[Row] = &[
     strict("timezone", "T timestamp > timestamptz for text interval", |_, a| {
         timestamp(to_utc(a[1].micros()?, zone_named(&a[0])?))
     }),
+    // Literals have only microseconds.
+    strict("timestamp_with_nanos", "text > timestamptz", |_, a| {
+        Ok(Datum::from(&tables::Value::parse_exact(a[0].text()?, &tables::Type::Timestamp)?))
+    }),
     strict("make_date", "int4 int4 int4 > date", |_, a| date(made_day(a)?)),
     strict("make_time", "int4 int4 float8 > time", |_, a| made_time(a).map(Datum::Time)),
     strict("make_timestamp", "int4 int4 int4 int4 int4 float8 > timestamp", |_, a| {

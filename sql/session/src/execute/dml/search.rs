@@ -218,8 +218,16 @@ impl<'s> Statement<'s> {
         Ok(programs.pop().filter(|_| has_rows).map(|program| program.columns.clone()))
     }
 
-    /// Returns the programs of all parts of a query or a change.
+    /// Returns the programs of all parts of a query or a change. The one for its result is the last.
     pub(crate) fn programs(self) -> Result<Vec<Arc<Program>>> {
+        let mut programs = Vec::new();
+        for (_, step) in self.parsed.steps() {
+            programs.extend(Statement { parsed: &step, ..self }.programs()?);
+        }
+        self.own_programs().map(|own| [programs, own].concat())
+    }
+
+    fn own_programs(self) -> Result<Vec<Arc<Program>>> {
         if let Ast::Query(_) | Ast::Explain { .. } = self.parsed.statement() {
             return Ok(vec![self.parsed.query_program(self.catalog, self.params, true)?]);
         }

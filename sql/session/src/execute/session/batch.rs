@@ -45,6 +45,7 @@ impl Session {
             return Err(state_error("CREATE TABLE … AS cannot be part of a batch").with_hint(END));
         }
         if let (Some(batch), Some(ddl)) = (&mut self.batch, parsed.postgres_ddl()) {
+            self.database.check_postgres(ddl)?;
             let changes = ddl::add_to(
                 &mut batch.plan,
                 ddl,

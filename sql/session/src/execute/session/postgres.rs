@@ -60,6 +60,7 @@ impl Session {
 
     async fn define(&mut self, ddl: &Ddl, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
         let (catalog, path) = (self.database.catalog().await, parsed.search_path());
+        self.database.check_postgres(ddl)?;
         match ddl {
             Ddl::CreateTableAs { name, if_not_exists, columns, query, has_data } => {
                 let name = ddl::new_name(&catalog, &name.text, path)?;

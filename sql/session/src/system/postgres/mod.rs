@@ -11,6 +11,7 @@ mod server;
 
 pub(crate) use constraints::key_name;
 
+use super::activity::Activity;
 use crate::execute::dml::columns::is_listed;
 use crate::parser::postgres::type_name;
 use crate::postgres::State;
@@ -35,7 +36,7 @@ type Declaration = (&'static str, &'static str, fn(&Source<'_>) -> Rows);
 struct Source<'s> {
     catalog: &'s Catalog,
     connection: Option<&'s State>,
-    /// The names of all databases, if the table needs them.
+    /// The names of the databases. Outside the port, a statement sees only its own.
     databases: Vec<String>,
 }
 
@@ -111,12 +112,13 @@ pub(super) fn columns(name: &str) -> Result<&'static [Column]> {
 pub(super) async fn load(
     name: &str,
     catalog: &Catalog,
+    activity: &Activity,
     connection: Option<&Arc<State>>,
 ) -> Result<Rows> {
     let table = find(name)?;
     let databases = match connection {
         Some(connection) if name == "pg_database" => connection.databases().await?,
-        _ => Vec::new(),
+        _ => Vec::from_iter(activity.name(catalog.prefix)),
     };
     let complete = |given: Vec<Datum>| {
         debug_assert_eq!(

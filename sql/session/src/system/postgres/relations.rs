@@ -11,8 +11,8 @@ use language::postgres::{CATALOG, catalog_views, sequence_name};
 use scalar::postgres::oid_of;
 use scalar::postgres::strings::quote_literal;
 use scalar::{Datum, Type, Zone};
-use tables::catalog::{Column, Dialect, Numbering, Object, Table};
-use tables::postgres::{BaseType, Declared, quote_path};
+use tables::catalog::{Column, Dialect, Numbering, Object, OnDelete, Table};
+use tables::postgres::{BaseType, Declared, quote_ident, quote_path};
 
 pub(super) const TABLES: &[Declaration] = &[
     ("pg_class", "oid oid, relname name, relnamespace oid, reltype oid=0, reloftype oid=0, relowner oid=10, relam oid,
@@ -20,12 +20,13 @@ pub(super) const TABLES: &[Declaration] = &[
         relhasindex bool, relisshared bool=f, relpersistence char=p, relkind char, relnatts int2, relchecks int2,
         relhasrules bool=f, relhastriggers bool, relhassubclass bool=f, relrowsecurity bool=f, relforcerowsecurity bool=f,
         relispopulated bool=t, relreplident char=d, relispartition bool=f, relrewrite oid=0, relfrozenxid oid=0, relminmxid oid=0,
-        relacl text[]=, reloptions text[]=, relpartbound text=, *qualified text, *definition text", classes),
+        relacl text[]=, reloptions text[]=, relpartbound text=, *qualified text, *definition text,
+        *spanner_parent name, *spanner_on_delete varchar, *spanner_interleave varchar, *spanner_ttl varchar", classes),
     ("pg_attribute", "attrelid oid, attname name, atttypid oid, attstattarget int4=-1, attlen int2, attnum int2, attndims int4,
         attcacheoff int4=-1, atttypmod int4, attbyval bool=f, attalign char=i, attstorage char, attcompression char='',
         attnotnull bool, atthasdef bool, atthasmissing bool=f, attidentity char, attgenerated char, attisdropped bool=f,
         attislocal bool=t, attinhcount int4=0, attcollation oid, attacl text[]=, attoptions text[]=, attfdwoptions text[]=,
-        attmissingval text[]=", attributes),
+        attmissingval text[]=, *spanner_is_stamp bool", attributes),
     ("pg_attrdef", "oid oid, adrelid oid, adnum int2, adbin text, *pretty text", defaults),
     ("pg_sequence", "seqrelid oid, seqtypid oid, seqstart int8, seqincrement int8=1, seqmax int8, seqmin int8=1, seqcache int8=1,
         seqcycle bool=f", sequences),
@@ -159,11 +160,13 @@ struct Class<'c> {
     has_index: bool,
     has_triggers: bool,
     definition: Option<&'c str>,
+    table: Option<&'c Table>,
 }
 
 impl Class<'_> {
     fn row(self, source: &Source<'_>) -> Vec<Datum> {
-        let Class { oid, name, kind, columns, checks, has_index, has_triggers, definition } = self;
+        let Class { oid, name, kind, columns, checks, has_index, has_triggers, definition, table } =
+            self;
         let system = server::SCHEMAS
             .iter()
             .find(|(_, schema)| name.split_once('.').is_some_and(|(own, _)| own == *schema));
@@ -173,7 +176,7 @@ impl Class<'_> {
             .find(|(_, _, used_by)| *used_by == kind)
             .map_or(0, |(oid, ..)| *oid);
         let definition = definition.map(|query| format!(" {query};"));
-        row![
+        let own = row![
             oid,
             short(name),
             namespace,
@@ -185,8 +188,23 @@ impl Class<'_> {
             has_triggers,
             qualified(name),
             definition
-        ]
+        ];
+        [own, table.map_or_else(|| vec![Datum::Null; 4], |table| clauses(source, table))].concat()
     }
+}
+
+/// What Cloud Spanner's clauses say about a table.
+fn clauses(source: &Source<'_>, table: &Table) -> Vec<Datum> {
+    let (definition, parent) = (table.definition(), source.catalog.parent(table));
+    let link = table.interleave().filter(|_| !definition.is_loose);
+    let action =
+        link.map(|link| if link.on_delete == OnDelete::Cascade { "CASCADE" } else { "NO ACTION" });
+    let kind = parent.map(|_| if definition.is_loose { "IN" } else { "IN PARENT" });
+    let ttl = definition.deletion.and_then(|ttl| {
+        let column = quote_ident(&definition.column(ttl.column)?.name);
+        Some(format!("INTERVAL '{} days' ON {column}", ttl.days))
+    });
+    row![parent.map(|parent| short(parent.name())), action, kind, ttl]
 }
 
 fn classes(source: &Source<'_>) -> Rows {
@@ -208,6 +226,7 @@ fn classes(source: &Source<'_>) -> Rows {
                 has_index,
                 has_triggers,
                 definition: None,
+                table: Some(table),
             }
             .row(source),
         );
@@ -283,7 +302,8 @@ fn attribute(relation: i64, number: i64, column: &Column, has_default: bool) -> 
         has_default,
         identity,
         generated,
-        collation
+        collation,
+        column.commit_timestamp
     ]
 }
 

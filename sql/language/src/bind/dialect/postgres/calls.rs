@@ -15,7 +15,7 @@ use scalar::postgres::signature::{Implementation, Signature, Slot, signatures};
 use scalar::postgres::{name_of, oid_of};
 use scalar::{Datum, Field, Type};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
-use tables::postgres::{BaseType, SqlState};
+use tables::postgres::{BaseType, STREAM_FUNCTION, SqlState};
 use tables::{Error, Result};
 
 /// The names of the parameters of the functions that take named arguments, with their defaults.
@@ -87,7 +87,12 @@ pub(super) fn function_name(name: &ast::ObjectName) -> Result<&str> {
     let parts = Vec::from_iter(name.0.iter().filter_map(|part| Some(&part.as_ident()?.value[..])));
     match parts[..] {
         [name] | [CATALOG | "information_schema" | postgres::PUBLIC, name] => Ok(name),
-        ["spanner", name @ "pending_commit_timestamp"] => Ok(name),
+        ["spanner", name @ ("pending_commit_timestamp" | "timestamp_with_nanos")] => Ok(name),
+        ["spanner", name] if name.starts_with(STREAM_FUNCTION) => {
+            let error = Error::unsupported("a change stream cannot be read by this statement");
+            Err(error
+                .with_hint("Use meridian watch, or ExecuteStreamingSql of the Cloud Spanner API."))
+        }
         _ => Err(SqlState::UndefinedFunction
             .error(format!("function {} does not exist", parts.join(".")))),
     }
@@ -100,22 +105,63 @@ impl Binder<'_> {
             let [left, right] = self.comparable(comparison, operands.remove(0), right)?;
             return Ok(Expr::compare(comparison, left, right));
         }
+        let is_integer = |operand: &Operand| {
+            given(operand)
+                .is_some_and(|of| matches!(of.base(), Some(BaseType::Int2 | BaseType::Int4)))
+        };
+        if self.environment.postgres.is_some_and(|options| options.has_wide_integers)
+            && operands.iter().all(is_integer)
+        {
+            let wide =
+                operands.into_iter().map(|operand| Ok(self.convert(operand, &Type::Int64)?.into()));
+            operands = wide.collect::<Result<_>>()?;
+        }
         let resolved = self.resolved(symbol, operands, None)?;
         self.applied(resolved)
+    }
+
+    /// Outside the port all integers arrive as `bigint`, but many functions take only `integer`.
+    /// Returns the operands, of which as few as possible at the end are narrowed (G35).
+    fn narrowed(
+        &mut self,
+        name: &str,
+        candidates: &[Option<Vec<&Slot>>],
+        mut operands: Vec<Operand>,
+    ) -> Result<Vec<Operand>> {
+        let (narrow, mut types) = (Type::from(BaseType::Int4), all_given(&operands));
+        let first = (0..operands.len()).rev().find(|position| {
+            if types[*position] == Some(&Type::Int64) {
+                types[*position] = Some(&narrow);
+            }
+            choose(candidates, &types, is_symbol(name)).is_ok()
+        });
+        for operand in operands.iter_mut().skip(first.unwrap_or(usize::MAX)) {
+            if given(operand) == Some(&Type::Int64) {
+                *operand = self.cast_to(operand.clone(), &narrow)?.into();
+            }
+        }
+        Ok(operands)
     }
 
     /// `row` is the type that a list of columns gives to a function that returns rows of any type.
     pub(super) fn resolved(
         &mut self,
         name: &str,
-        operands: Vec<Operand>,
+        mut operands: Vec<Operand>,
         row: Option<Type>,
     ) -> Result<Resolved> {
-        let (all, types) = (signatures(name), all_given(&operands));
+        let all = signatures(name);
         let candidates =
             Vec::from_iter(all.iter().map(|signature| signature.slots(operands.len())));
-        let index = choose(&candidates, &types, is_symbol(name))
-            .map_err(|failure| unresolved(&failure, name, &operands))?;
+        let mut chosen = choose(&candidates, &all_given(&operands), is_symbol(name));
+        let is_of_port = self.view.is_none()
+            && self.environment.postgres.is_some_and(|options| options.has_all_types);
+        if matches!(chosen, Err(Failure::NoneFits)) && !is_of_port {
+            operands = self.narrowed(name, &candidates, operands)?;
+            chosen = choose(&candidates, &all_given(&operands), is_symbol(name));
+        }
+        let types = all_given(&operands);
+        let index = chosen.map_err(|failure| unresolved(&failure, name, &operands))?;
         let (signature, slots) = (&all[index], candidates[index].as_deref().unwrap_or_default());
         let binding = Binding::of(slots, &types)
             .ok_or_else(|| unresolved(&Failure::NoneFits, name, &operands))?;
@@ -301,6 +347,13 @@ impl Binder<'_> {
                 i64::from(given(value).map_or(UNKNOWN_OID, oid_of)),
                 BaseType::RegType.into(),
             )),
+            ("current_database" | "current_catalog", [], _)
+                if !self.environment.postgres.is_some_and(|options| options.has_all_types) =>
+            {
+                Ok(self
+                    .expanded_text("(SELECT datname FROM pg_catalog.pg_database)", Vec::new())?
+                    .expr)
+            }
             ("pending_commit_timestamp", [], _) => {
                 Ok(Expr::literal(Datum::PENDING_COMMIT_TIMESTAMP, Type::Timestamp))
             }

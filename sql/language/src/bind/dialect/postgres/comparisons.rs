@@ -181,10 +181,7 @@ impl Binder<'_> {
 
     pub(super) fn null_if(&mut self, value: Operand, other: Operand) -> Result<Expr> {
         self.shared(value, |binder, value| {
-            let is_whole = |operand: &Operand| {
-                given(operand).is_some_and(|data_type| data_type.represented() == Type::Int64)
-            };
-            let kept = if is_whole(&value) && is_whole(&other) {
+            let kept = if given(&value).zip(given(&other)).is_some_and(keeps_left_type) {
                 value.expr.clone()
             } else {
                 binder.same_typed("=", [value.clone(), other.clone()])?[0].clone()
@@ -324,4 +321,13 @@ impl Binder<'_> {
             })
         })
     }
+}
+
+/// Whether PostgreSQL has an operator `=` that takes the left one of these types as it is.
+fn keeps_left_type((left, right): (&Type, &Type)) -> bool {
+    use BaseType::{Date, Float4, Timestamp, Timestamptz};
+    let is_moment = |of: &Type| matches!(of.base(), Some(Date | Timestamp | Timestamptz));
+    [left, right].iter().all(|of| of.represented() == Type::Int64)
+        || left.base() == Some(Float4)
+        || is_moment(left) && is_moment(right)
 }

@@ -1,6 +1,7 @@
 //! Functions in `FROM`.
 
 use super::calls::{Resolved, function_name};
+use crate::bind::construct;
 use crate::bind::from::{Source, element_type, name_of};
 use crate::bind::items::fields_of;
 use crate::bind::scope::{Level, Named};
@@ -111,6 +112,11 @@ impl Binder<'_> {
             return self.series_in_pieces(resolved);
         }
         let value = self.applied(resolved)?;
+        if !is_set && value.is_volatile() && value.data_type.base().is_some() {
+            // A call such as `pg_sleep(1)` must run although nothing reads its value.
+            let list = value.data_type.clone().array();
+            return self.rows_of_array(column, construct(vec![value], list));
+        }
         if !is_set {
             return Ok(single(column, value));
         }

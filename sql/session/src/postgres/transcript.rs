@@ -1,0 +1,83 @@
+//! A client in the same process, for the simulator and the checkers.
+
+use super::{Client, Connection, Formats, Reply, Report, Request, Target};
+use futures::future::{BoxFuture, ready};
+use tables::Result;
+
+/// What a connection has answered to one batch.
+#[derive(Debug, Default)]
+pub struct Transcript {
+    /// The OIDs of the types of the last result.
+    pub types: Vec<u32>,
+    /// The rows of all statements, as texts.
+    pub rows: Vec<Vec<Option<String>>>,
+    /// The tag of each statement that has succeeded.
+    pub tags: Vec<String>,
+    /// The error that has ended the batch.
+    pub error: Option<Report>,
+    /// The data for a `COPY`.
+    input: Option<Vec<u8>>,
+}
+
+impl Connection {
+    /// Sends a simple query. A `COPY` in it gets `input`.
+    pub async fn ask(&mut self, script: &str, input: &str) -> Transcript {
+        let mut client = Transcript { input: Some(input.into()), ..Transcript::default() };
+        self.handle(Request::Query(script.as_bytes()), &mut client).await;
+        client
+    }
+
+    /// Sends statements without parameters through the extended protocol, and then one `Sync`.
+    pub async fn ask_extended(&mut self, statements: &[&str]) -> Transcript {
+        let mut client = Transcript::default();
+        for (index, text) in statements.iter().enumerate() {
+            let [formats, results] = [Formats::default(), Formats::default()];
+            for request in [
+                Request::Parse { name: "", text: text.as_bytes(), types: Vec::new() },
+                Request::Bind { portal: "", statement: "", formats, values: Vec::new(), results },
+                Request::Describe(Target::Portal("")),
+                Request::Execute {
+                    portal: "",
+                    limit: None,
+                    is_last: index + 1 == statements.len(),
+                },
+            ] {
+                self.handle(request, &mut client).await;
+            }
+        }
+        self.handle(Request::Sync, &mut client).await;
+        client
+    }
+}
+
+fn values(row: &[u8]) -> Vec<Option<String>> {
+    let (mut values, mut rest) = (Vec::new(), &row[size_of::<i16>()..]);
+    while let Some((length, after)) = rest.split_first_chunk() {
+        let length = usize::try_from(i32::from_be_bytes(*length)).ok();
+        values.push(length.map(|length| String::from_utf8_lossy(&after[..length]).into_owned()));
+        rest = &after[length.unwrap_or(0)..];
+    }
+    values
+}
+
+impl Client for Transcript {
+    fn send(&mut self, reply: Reply<'_>) {
+        match reply {
+            Reply::Columns(columns, _) => {
+                self.types = columns.iter().map(|column| column.type_oid).collect()
+            }
+            Reply::Row(row) => self.rows.push(values(row)),
+            Reply::Done(tag) => self.tags.push(tag.to_owned()),
+            Reply::Error(report) => self.error = Some(report.clone()),
+            _ => {}
+        }
+    }
+
+    fn pace(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(ready(Ok(())))
+    }
+
+    fn copied(&mut self) -> BoxFuture<'_, Result<Option<Vec<u8>>>> {
+        Box::pin(ready(Ok(self.input.take())))
+    }
+}
