@@ -18,8 +18,10 @@ use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 
-/// The time for each of the two steps before a connection is ready: TLS, and the sign-in.
+/// The time for TLS and the first packet.
 const START_WITHIN: Duration = Duration::from_secs(10);
+/// The time for the sign-in, as in PostgreSQL. A pool may derive the keys of all its connections on one thread.
+const SIGN_IN_WITHIN: Duration = Duration::from_secs(60);
 /// The time for the last error to leave.
 const FAREWELL_WITHIN: Duration = Duration::from_secs(1);
 /// How often the statements of a connection that must end are interrupted.
@@ -38,7 +40,7 @@ pub(crate) async fn connection(port: Arc<PostgresPort>, socket: Socket) {
     };
     let (mut output, id) = (BytesMut::new(), Registered::new(&port));
     let opened =
-        timeout(START_WITHIN, Box::pin(open(&port, &mut socket, packet, id.process_id))).await;
+        timeout(SIGN_IN_WITHIN, Box::pin(open(&port, &mut socket, packet, id.process_id))).await;
     let error = match opened.unwrap_or_else(|_| Err(violation("the sign-in has taken too long"))) {
         Ok(None) => return,
         Ok(Some((mut connection, visitor))) => {
