@@ -27,6 +27,8 @@ const RETRY_AFTER: Duration = Duration::from_millis(100);
 pub struct Cast<'p> {
     pub plan: &'p Plan,
     pub universe: SimulatedUniverse,
+    /// The database of the plan, in the process that has created it.
+    pub database: Arc<Database>,
     pub is_traced: bool,
     /// When the tables had their first rows.
     pub start_us: u64,
@@ -52,9 +54,15 @@ pub fn unexplained(subject: impl std::fmt::Display, stop: &Stop) -> Violation {
 }
 
 impl<'p> Cast<'p> {
-    pub fn new(plan: &'p Plan, universe: SimulatedUniverse, is_traced: bool) -> Cast<'p> {
+    pub fn new(
+        plan: &'p Plan,
+        universe: SimulatedUniverse,
+        database: Arc<Database>,
+        is_traced: bool,
+    ) -> Cast<'p> {
         Cast {
             plan,
+            database,
             is_traced,
             start_us: universe.with_world(|world| world.absolute_ns() / 1_000),
             universe,
@@ -147,9 +155,12 @@ impl<'p> Cast<'p> {
         if let Some(process) = self.processes.borrow().get(&owner) {
             return Ok(process.clone());
         }
-        let (database, port) = self
-            .persist("a connection", async || Ok(self.universe.connect_mortal().await?))
-            .await?;
+        let connect = async || {
+            let (main, port) = self.universe.connect_mortal().await?;
+            let name = self.database.name();
+            Ok((if main.name() == name { main } else { main.databases().open(name).await? }, port))
+        };
+        let (database, port) = self.persist("a connection", connect).await?;
         let process =
             Process { gateway: Gateway::over(database.databases().clone()), database, port };
         Ok(self.processes.borrow_mut().entry(owner).or_insert(process).clone())

@@ -1,7 +1,7 @@
 //! Changes the schema, and records when each change has taken effect.
 
 use super::cast::{Cast, unexplained};
-use super::fronts::{Stop, api, session};
+use super::fronts::{Stop, api, port, session};
 use super::judge::model::{Part, Refusal};
 use super::judge::records::SchemaChange;
 use super::plan::{Front, Task};
@@ -21,11 +21,16 @@ impl Cast<'_> {
             Some(last) if *last.window.end() == OPEN => return Ok(()),
             Some(last) => last.adds != last.at.is_some(),
         };
-        let (sql, process) = (part.sql(adds), self.process(task.actor).await?);
+        let (sql, process) = (part.sql(adds, self.plan.dialect), self.process(task.actor).await?);
         let began_us = self.now_us();
         let work = async {
             match front {
-                Front::Api(_) => api::change_schema(&process.gateway, &sql).await,
+                Front::Api(_) => {
+                    api::change_schema(&process.gateway, &process.database, &sql).await
+                }
+                Front::Port(manners) => {
+                    Box::pin(port::change_schema(&process.database, &sql, manners)).await
+                }
                 _ => session::change_schema(&process.database, &sql).await,
             }
         };
@@ -84,7 +89,7 @@ impl Cast<'_> {
     }
 
     async fn catalog(&self, bound: TimestampBound) -> Result<Arc<Catalog>, Violation> {
-        let database = self.universe.database().live().clone();
+        let database = &self.database;
         self.persist("the catalog", async || {
             Ok(database.read_only(bound).await?.current_catalog().await?)
         })

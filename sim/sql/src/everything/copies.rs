@@ -11,8 +11,9 @@ use backup::{BackupError, Chain, Wanted};
 use client::TimestampBound;
 use meridian_command::backups::catalog;
 use sim::history::Violation;
+use sql::SavedDatabase;
+use sql::catalog::{Dialect, store};
 use sql::{Database, Mutation, MutationKind};
-use sql::{MAIN, Prefix, SavedDatabase};
 use std::cell::{Cell, RefCell};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -73,7 +74,7 @@ impl Cast<'_> {
                 database.client(),
                 &catalog,
                 &wanted,
-                Some(MAIN),
+                Some(database.name()),
                 &folder,
                 &|_| {},
             )
@@ -82,8 +83,9 @@ impl Cast<'_> {
         let at = self.persist("a backup", take).await?.about.timestamp;
         let restore = async || {
             let chain = Chain::open_in(store.clone(), &folder)?;
-            let catalog = chain.rows_in(&catalog.range).collect::<Result<_, _>>()?;
-            let saved = SavedDatabase { prefix: Prefix::MAIN, catalog, at };
+            let catalog =
+                chain.rows_in(&store::rows_range(database.prefix())).collect::<Result<_, _>>()?;
+            let saved = SavedDatabase { prefix: database.prefix(), catalog, at };
             let rows: Vec<_> = chain.rows_in(&saved.range()).collect::<Result<_, _>>()?;
             let name = self.archive.new_name();
             database.databases().restore(&saved, rows.into_iter().map(Ok), &name, &|_| {}).await?;
@@ -127,15 +129,18 @@ impl Cast<'_> {
 
     /// Audits the database and all its copies. The faults must have ended.
     pub async fn audit_all(&self) -> Result<(), Violation> {
-        let databases = self.universe.database().live().databases().clone();
-        let mut all = vec![("model", MAIN.to_owned(), None)];
+        let databases = self.database.databases();
+        let mut all = vec![("model", self.database.name().to_owned(), None)];
         all.extend(
             self.archive.restored.take().into_iter().map(|(name, at)| ("backup", name, Some(at))),
         );
         for dump in self.archive.dumps.take() {
             let name = self.archive.new_name();
             let load = async {
-                let copy = databases.create(&name, &[]).await?;
+                let copy = match self.plan.dialect {
+                    Dialect::GoogleSql => databases.create(&name, &[]).await?,
+                    Dialect::Postgres => databases.create_postgres(&name).await?,
+                };
                 let mut session = copy.session();
                 for statement in &dump.before_rows {
                     session.execute(statement).await?;
@@ -170,9 +175,10 @@ async fn audit(database: &Database, checker: &'static str, at: Option<u64>) -> R
     statements.extend(Part::NAMED.map(Statement::Through));
     statements
         .extend((0..IDS).flat_map(|a| [Statement::Search(a), Statement::Find(Table::Notes, a)]));
+    statements.retain(|statement| statement.is_known_to(catalog.dialect));
     let mut answers = Vec::new();
     for statement in statements {
-        let answer = answer_of(library::query(&snapshot, &statement).await)?;
+        let answer = answer_of(library::query(&snapshot, &statement, catalog.dialect).await)?;
         answers.push((statement, answer));
     }
     let verified = database.verify_indexes(&|_, _| {}).await?;

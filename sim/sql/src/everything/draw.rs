@@ -12,21 +12,28 @@ use sim::crash_points::Point;
 use sim::internal::{Death, Mishap};
 use sim::options::{Lasting, Options};
 use sim::world::stream;
+use sql::catalog::Dialect;
 use std::time::Duration;
 
 /// The transactions of all writers begin together, so many times.
 const ROUNDS: u32 = 10;
+/// One in so many seeds has a database with PostgreSQL's dialect.
+const SEEDS_PER_POSTGRES: u64 = 4;
 
 impl Plan {
     /// Draws the plan of a seed.
     pub fn draw(seed: u64) -> Plan {
         let rng = &mut stream(seed, SETUP_STREAM);
         let round_trip = Duration::from_millis(pick(rng, &[0, 0, 2, 2, 20, 80, 200, 400]));
+        let dialect =
+            if seed % SEEDS_PER_POSTGRES == 2 { Dialect::Postgres } else { Dialect::GoogleSql };
+        let parts = Vec::from_iter(Part::ALL.into_iter().filter(|part| part.is_known_to(dialect)));
         let mut plan = Plan {
             seed,
+            dialect,
             servers: servers(rng, round_trip),
             has_near_clients: rng.random_bool(0.6),
-            parts: subset(rng, &Part::ALL, 0.4).into_iter().collect(),
+            parts: subset(rng, &parts, 0.4).into_iter().collect(),
             stream: pick(rng, &[None, None, Some("OLD_AND_NEW_VALUES"), Some("NEW_ROW")]),
             noise: Vec::new(),
             tasks: Vec::new(),
@@ -34,10 +41,11 @@ impl Plan {
             lasting: pick(rng, &[Lasting::Crashed, Lasting::CutOff, Lasting::Chain]),
         };
         let modes = [Mode::Single, Mode::Serializable, Mode::RepeatableRead, Mode::Import];
-        let changing = some(rng, &Part::ALL, 0.3);
+        let changing = some(rng, &parts, 0.3);
         let mut tables = subset(rng, &Table::ALL, 0.4);
         tables.extend(changing.iter().flat_map(|part| tables_of(*part)));
         let scripts = Scripts {
+            dialect,
             tables,
             modes: some(rng, &modes, 0.6),
             changing,
@@ -49,7 +57,7 @@ impl Plan {
         let writers = if is_calm { 1 } else { rng.random_range(2..=4) };
         plan.add_scripts(rng, &scripts, writers, round_trip);
         if !is_calm {
-            plan.add_administration(rng, &scripts.changing);
+            plan.add_administration(rng, &scripts);
             plan.add_faults(rng);
         }
         plan.tasks.sort_by_key(|task| task.at);
@@ -76,10 +84,10 @@ impl Plan {
         }
     }
 
-    fn add_administration(&mut self, rng: &mut SmallRng, changing: &[Part]) {
+    fn add_administration(&mut self, rng: &mut SmallRng, scripts: &Scripts) {
         self.scatter(rng, 0.8, 6, |rng| {
-            let part = pick(rng, changing);
-            (Actor::Designer(part as u8 % 2), Work::Toggle(part, Scripts::front(rng)))
+            let part = pick(rng, &scripts.changing);
+            (Actor::Designer(part as u8 % 2), Work::Toggle(part, scripts.front(rng)))
         });
         self.scatter(rng, 0.5, 6, |rng| {
             let (first, count) = (rng.random_range(0..100), rng.random_range(1..4));

@@ -1,7 +1,7 @@
 //! The scenario `everything`: all features that write, all faults, and any distance.
 //!
 //! ```text
-//!   seed ─ draw ─► plan ─ cast ─► fronts ─► sessions, library, API, importer ─► simulated servers
+//!   seed ─ draw ─► plan ─ cast ─► fronts ─► sessions, library, API, port, importer ─► simulated servers
 //!                           └───► records ─► judge
 //! ```
 //! - `plan` is a run as data. `draw` and `scripts` make one from a seed.
@@ -93,12 +93,11 @@ async fn play(
     plan: &Plan,
     trace: bool,
 ) -> Result<(Records, Done), Violation> {
-    let database = universe.database().live().clone();
     universe.with_world(|world| world.has_near_clients = plan.has_near_clients);
-    Box::pin(setup::create(&database, plan))
+    let database = Box::pin(setup::create(universe.database().live(), plan))
         .await
         .map_err(|stop| unexplained("the setup", &stop))?;
-    let cast = Cast::new(plan, universe, trace);
+    let cast = Cast::new(plan, universe, database.clone(), trace);
     try_join(faults(&cast), cast.perform()).await?;
     cast.await_jobs().await?;
     lose_a_minority(&cast).await?;

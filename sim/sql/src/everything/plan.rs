@@ -5,6 +5,7 @@ use super::judge::records::Mode;
 use sim::crash_points::Point;
 use sim::internal::{Case, Death, Mishap, edited, shorter};
 use sim::options::{Lasting, Options};
+use sql::catalog::Dialect;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
@@ -19,6 +20,7 @@ pub struct Plan {
     /// The servers and their distances, without faults.
     pub(super) servers: Options,
     pub(super) has_near_clients: bool,
+    pub(super) dialect: Dialect,
     /// The parts that the schema has at first.
     pub(super) parts: Parts,
     /// The `value_capture_type` of the change stream, if there is one.
@@ -97,6 +99,7 @@ pub enum Work {
 #[derive(Clone, Debug)]
 pub struct Script {
     pub front: Front,
+    pub dialect: Dialect,
     pub mode: Mode,
     pub statements: Vec<Statement>,
     /// The pause after each statement.
@@ -113,6 +116,16 @@ pub enum Front {
     /// The closures of a Rust program.
     Library,
     Api(Habits),
+    /// A connection of the PostgreSQL port.
+    Port(Manners),
+}
+
+/// How a client of PostgreSQL makes its requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Manners {
+    pub is_extended: bool,
+    /// Plain inserts use `COPY`.
+    pub copies: bool,
 }
 
 /// How a client of the Cloud Spanner API makes its calls.
@@ -125,6 +138,17 @@ pub struct Habits {
     pub marks_last: bool,
     /// Changes and commits are sent twice, as if an answer was lost.
     pub repeats: bool,
+}
+
+impl Script {
+    /// The statement that opens its transaction, if it needs one.
+    pub fn begin(&self) -> Option<&'static str> {
+        match self.mode {
+            Mode::Serializable => Some("BEGIN"),
+            Mode::RepeatableRead => Some("BEGIN ISOLATION LEVEL REPEATABLE READ"),
+            _ => (self.statements.len() > 1).then_some("BEGIN READ ONLY"),
+        }
+    }
 }
 
 impl Plan {
@@ -149,8 +173,9 @@ impl Plan {
         let clients = if self.has_near_clients { "near one server" } else { "far from all" };
         format!(
             "{nodes} nodes, {groups} groups, ε {epsilon_us} µs, round trip {} ms, clients {clients}, \
-             parts {:?}, stream {}, noise {:?}, lasting: {:?}, {} tasks",
+             dialect {:?}, parts {:?}, stream {}, noise {:?}, lasting: {:?}, {} tasks",
             latency_us.1 / 500,
+            self.dialect,
             self.parts,
             self.stream.unwrap_or("none"),
             self.noise,
@@ -230,9 +255,11 @@ impl fmt::Display for Task {
             write!(f, ", with death {death:?} after {messages} messages")?;
         }
         match &self.work {
-            Work::Script(Script { front, mode, statements, .. }) => {
+            Work::Script(Script { front, dialect, mode, statements, .. }) => {
                 write!(f, ": {mode:?} through {front}")?;
-                statements.iter().try_for_each(|statement| write!(f, "\n    {}", statement.sql()))
+                statements
+                    .iter()
+                    .try_for_each(|statement| write!(f, "\n    {}", statement.sql(*dialect)))
             }
             Work::Toggle(part, front) => write!(f, ": adds or drops {part:?} through {front}"),
             Work::Fault(mishap, _) => write!(f, ": {mishap:?}"),
@@ -246,6 +273,7 @@ impl fmt::Display for Front {
         let habits = match self {
             Front::Session => return f.write_str("a session"),
             Front::Library => return f.write_str("the library"),
+            Front::Port(manners) => return write!(f, "the port, with {manners:?}"),
             Front::Api(habits) => habits,
         };
         let habits = [

@@ -2,10 +2,11 @@
 
 use super::judge::model::{Key, N_LIMIT, Part, Row, Statement, Table, Tables, Verb, Write};
 use super::judge::records::Mode;
-use super::plan::{Front, Habits, Script};
+use super::plan::{Front, Habits, Manners, Script};
 use crate::pick;
 use rand::Rng;
 use rand::rngs::SmallRng;
+use sql::catalog::Dialect;
 use std::time::Duration;
 
 /// The values of `a`, and all ids but those of notes, are below this number.
@@ -22,6 +23,7 @@ pub fn first_rows() -> Tables {
 
 /// What the scripts of one seed are about.
 pub struct Scripts {
+    pub dialect: Dialect,
     pub tables: Vec<Table>,
     pub modes: Vec<Mode>,
     pub changing: Vec<Part>,
@@ -34,7 +36,10 @@ pub struct Scripts {
 }
 
 impl Scripts {
-    pub fn front(rng: &mut SmallRng) -> Front {
+    pub fn front(&self, rng: &mut SmallRng) -> Front {
+        if self.dialect == Dialect::Postgres && rng.random_bool(0.7) {
+            return Front::Port(Manners { is_extended: rng.random(), copies: rng.random() });
+        }
         let [begins_inline, streams, batches, marks_last, repeats] = rng.random();
         let api = Front::Api(Habits { begins_inline, streams, batches, marks_last, repeats });
         pick(rng, &[Front::Session, Front::Library, api, api])
@@ -45,14 +50,21 @@ impl Scripts {
         let key = self.key(rng);
         let statements = (0..rng.random_range(1..=3)).map(|_| self.query(rng, key)).collect();
         let age = Duration::from_millis(rng.random_range(0..2_000));
-        Script { front: Scripts::front(rng), mode, statements, pause: self.pause, age }
+        Script {
+            front: self.front(rng),
+            dialect: self.dialect,
+            mode,
+            statements,
+            pause: self.pause,
+            age,
+        }
     }
 
     pub fn transaction(&self, rng: &mut SmallRng) -> Script {
         let mode = pick(rng, &self.modes);
-        let front = if mode == Mode::Import { Front::Library } else { Scripts::front(rng) };
+        let front = if mode == Mode::Import { Front::Library } else { self.front(rng) };
         let key = self.key(rng);
-        let has_mutations = front != Front::Session && rng.random_bool(0.5);
+        let has_mutations = matches!(front, Front::Library | Front::Api(_)) && rng.random_bool(0.5);
         let mut statements = Vec::new();
         match mode {
             Mode::Import => statements.push(Statement::Upsert(self.rows(rng, key, 5))),
@@ -72,7 +84,7 @@ impl Scripts {
             }
         }
         let pause = rng.random_range(Duration::ZERO..=self.pause);
-        Script { front, mode, statements, pause, age: Duration::ZERO }
+        Script { front, dialect: self.dialect, mode, statements, pause, age: Duration::ZERO }
     }
 
     /// Adds what only some front ends have: savepoints, and mutations around a key.
@@ -87,7 +99,7 @@ impl Scripts {
         match (front, mutated) {
             (Front::Api(_), Some(key)) => statements.push(self.mutations(rng, key)),
             (_, Some(key)) => statements.insert(place + 1, self.mutations(rng, key)),
-            (Front::Session, None) if rng.random_bool(0.5) => {
+            (Front::Session | Front::Port(_), None) if rng.random_bool(0.5) => {
                 statements.insert(
                     rng.random_range(place..statements.len()) + 1,
                     Statement::RollBackToSavepoint,
@@ -100,7 +112,7 @@ impl Scripts {
 
     fn query(&self, rng: &mut SmallRng, key: Key) -> Statement {
         let changing = pick(rng, &self.changing);
-        match rng.random_range(0..12) {
+        let statement = match rng.random_range(0..12) {
             0..=2 if Part::NAMED.contains(&changing) => Statement::Through(changing),
             3 => Statement::Through(pick(rng, &Part::NAMED)),
             4 => Statement::Scan(key.0),
@@ -109,7 +121,8 @@ impl Scripts {
             7 => Statement::Join,
             8 | 9 => Statement::Read(key),
             _ => Statement::Get(key),
-        }
+        };
+        if statement.is_known_to(self.dialect) { statement } else { Statement::Get(key) }
     }
 
     fn change(&self, rng: &mut SmallRng, key: Key) -> Statement {

@@ -4,30 +4,34 @@ use super::fronts::{Stop, api, library};
 use super::judge::model::{Verb, Write};
 use super::plan::Plan;
 use super::scripts::first_rows;
-use super::text::TABLES;
+use super::text::{stream, tables};
 use gateway::Gateway;
 use proto::{GroupId, KeyRange};
+use sql::catalog::Dialect;
 use sql::{Database, Value};
 use std::sync::Arc;
 
-pub async fn create(database: &Arc<Database>, plan: &Plan) -> Result<(), Stop> {
-    let stream = |capture| {
-        format!("CREATE CHANGE STREAM changes FOR ALL OPTIONS (value_capture_type = '{capture}')")
+/// Returns the database with the plan's tables.
+pub async fn create(main: &Arc<Database>, plan: &Plan) -> Result<Arc<Database>, Stop> {
+    let database = &match plan.dialect {
+        Dialect::GoogleSql => main.clone(),
+        Dialect::Postgres => main.databases().create_postgres("postgres").await?,
     };
-    let parts = plan.parts.iter().map(|part| part.sql(true));
+    let stream = plan.stream.map(|capture| stream(plan.dialect, capture));
+    let parts = plan.parts.iter().map(|part| part.sql(true, plan.dialect));
     let mut session = database.session();
     session.execute("START BATCH DDL").await?;
-    for sql in TABLES.map(String::from).into_iter().chain(parts).chain(plan.stream.map(stream)) {
+    for sql in tables(plan.dialect).map(String::from).into_iter().chain(parts).chain(stream) {
         session.execute(&sql).await?;
     }
     session.execute("RUN BATCH").await?;
-    session.execute("ALTER DATABASE main SET OPTIONS (snapshot_isolation = true)").await?;
+    session.execute("ALTER DATABASE SET OPTIONS (snapshot_isolation = true)").await?;
     let rows = first_rows().into_iter().map(|(key, row)| Write(Verb::Insert, key, row));
     database.apply(library::mutations(&Vec::from_iter(rows))).await?;
     // The first call creates the registry of the API.
-    api::create_session(&Gateway::over(database.databases().clone())).await?;
+    api::create_session(&Gateway::over(database.databases().clone()), database).await?;
     move_keys(database, 1, 3, 2).await?;
-    move_keys(database, 5, 3, 3).await
+    move_keys(database, 5, 3, 3).await.map(|()| database.clone())
 }
 
 /// Moves a range to a group. `first` and `count` count the places at which ranges may end.

@@ -2,10 +2,29 @@
 
 use super::judge::model::{Key, N_LIMIT, Part, Row, Statement, Table, Verb, Write};
 use super::judge::replay::shown;
-use sql::catalog::Catalog;
+use sql::catalog::{Catalog, Dialect};
 
 /// The schema without any part.
-pub const TABLES: [&str; 6] = [
+pub fn tables(dialect: Dialect) -> [&'static str; 6] {
+    if dialect == Dialect::Postgres { POSTGRES_TABLES } else { TABLES }
+}
+
+pub fn stream(dialect: Dialect, capture: &str) -> String {
+    let word = if dialect == Dialect::Postgres { "WITH" } else { "OPTIONS" };
+    format!("CREATE CHANGE STREAM changes FOR ALL {word} (value_capture_type = '{capture}')")
+}
+
+const POSTGRES_TABLES: [&str; 6] = [
+    "CREATE TABLE owners (id int PRIMARY KEY, a int, n int)",
+    "CREATE TABLE items (id int, item smallint, a int, n bigint, PRIMARY KEY (id, item))
+        INTERLEAVE IN PARENT owners ON DELETE CASCADE",
+    "CREATE TABLE orders (id int PRIMARY KEY, a int, n int)",
+    "CREATE TABLE notes (id bigint PRIMARY KEY, a int, n int)",
+    "CREATE INDEX notes_by_a ON notes (a)",
+    "CREATE VIEW shown AS SELECT t.id, t.a, t.n FROM owners AS t",
+];
+
+const TABLES: [&str; 6] = [
     "CREATE TABLE owners (id INT64 NOT NULL, a INT64, n INT64) PRIMARY KEY (id)",
     "CREATE TABLE items (id INT64 NOT NULL, item INT64 NOT NULL, a INT64, n INT64)
         PRIMARY KEY (id, item), INTERLEAVE IN PARENT owners ON DELETE CASCADE",
@@ -55,8 +74,31 @@ impl Write {
 }
 
 impl Part {
+    pub fn is_known_to(self, dialect: Dialect) -> bool {
+        dialect == Dialect::GoogleSql || !matches!(self, Part::Search | Part::Synonym)
+    }
+
     /// The statement that adds or drops the part.
-    pub fn sql(self, adds: bool) -> String {
+    pub fn sql(self, adds: bool, dialect: Dialect) -> String {
+        let own = if dialect == Dialect::Postgres { self.postgres_sql(adds) } else { None };
+        own.map_or_else(|| self.google_sql(adds), String::from)
+    }
+
+    /// `None` if the statement is the same in both dialects.
+    fn postgres_sql(self, adds: bool) -> Option<&'static str> {
+        Some(match (self, adds) {
+            (Part::Index, true) => "CREATE INDEX items_by_n ON items (n) INCLUDE (a)",
+            (Part::Unique, true) => "CREATE UNIQUE INDEX owners_by_a ON owners (a)",
+            (Part::NotNull, true) => "ALTER TABLE orders ALTER COLUMN n SET NOT NULL",
+            (Part::NotNull, false) => "ALTER TABLE orders ALTER COLUMN n DROP NOT NULL",
+            (Part::Generated, true) => {
+                "ALTER TABLE owners ADD COLUMN twice int GENERATED ALWAYS AS (2 * n) STORED"
+            }
+            _ => return None,
+        })
+    }
+
+    fn google_sql(self, adds: bool) -> String {
         let view = |table| {
             format!(
                 "CREATE OR REPLACE VIEW shown SQL SECURITY INVOKER AS SELECT t.id, t.a, t.n FROM {table} AS t"
@@ -118,27 +160,42 @@ impl Part {
         }
     }
 
-    fn query(self) -> &'static str {
+    fn query(self, dialect: Dialect) -> String {
+        let forced = |index| match dialect {
+            Dialect::GoogleSql => format!("@{{FORCE_INDEX={index}}}"),
+            Dialect::Postgres => format!(" /*@ FORCE_INDEX = {index} */"),
+        };
         match self {
-            Part::Index => "SELECT id, item, a, n FROM items@{FORCE_INDEX=items_by_n}",
+            Part::Index => format!("SELECT id, item, a, n FROM items{}", forced("items_by_n")),
             Part::Unique => {
-                "SELECT id, a, n FROM owners@{FORCE_INDEX=owners_by_a} WHERE a IS NOT NULL"
+                format!("SELECT id, a, n FROM owners{} WHERE a IS NOT NULL", forced("owners_by_a"))
             }
-            Part::Generated => "SELECT id, twice FROM owners",
-            Part::Synonym => "SELECT id, a, n FROM people",
-            _ => "SELECT id, a, n FROM shown",
+            Part::Generated => "SELECT id, twice FROM owners".into(),
+            Part::Synonym => "SELECT id, a, n FROM people".into(),
+            _ => "SELECT id, a, n FROM shown".into(),
         }
     }
 }
 
 impl Statement {
+    pub fn is_known_to(&self, dialect: Dialect) -> bool {
+        match self {
+            Statement::Search(_) => Part::Search.is_known_to(dialect),
+            Statement::Through(part) => part.is_known_to(dialect),
+            _ => true,
+        }
+    }
+
     /// The statement's text. That of mutations is only for people.
-    pub fn sql(&self) -> String {
+    pub fn sql(&self, dialect: Dialect) -> String {
+        let is_postgres = dialect == Dialect::Postgres;
         match self {
             Statement::Get(key) | Statement::Read(key) => {
                 format!("{} {}", key.0.select(), key.condition())
             }
-            Statement::GetForUpdate(key) => format!("{} FOR UPDATE", Statement::Get(*key).sql()),
+            Statement::GetForUpdate(key) => {
+                format!("{} FOR UPDATE", Statement::Get(*key).sql(dialect))
+            }
             Statement::Scan(table) => table.select(),
             Statement::Find(table, a) => format!("{} WHERE a = {a}", table.select()),
             Statement::Search(a) => {
@@ -147,15 +204,20 @@ impl Statement {
             Statement::Join => {
                 "SELECT id, COUNT(item) FROM owners LEFT JOIN items USING (id) GROUP BY id".into()
             }
-            Statement::Through(part) => part.query().into(),
+            Statement::Through(part) => part.query(dialect),
             Statement::Insert(rows) => insert("INSERT", rows),
+            Statement::Upsert(rows) if is_postgres => {
+                on_conflict(rows, "UPDATE SET a = excluded.a, n = excluded.n")
+            }
+            Statement::InsertOrIgnore(rows) if is_postgres => on_conflict(rows, "NOTHING"),
             Statement::Upsert(rows) => insert("INSERT OR UPDATE", rows),
             Statement::InsertOrIgnore(rows) => insert("INSERT OR IGNORE", rows),
             Statement::Add(table, ids, amount) => format!(
-                "UPDATE {} SET n = n + {amount} WHERE id BETWEEN {} AND {} THEN RETURN {}",
+                "UPDATE {} SET n = n + {amount} WHERE id BETWEEN {} AND {} {} {}",
                 table.name(),
                 ids.start(),
                 ids.end(),
+                if is_postgres { "RETURNING" } else { "THEN RETURN" },
                 table.columns().join(", ")
             ),
             Statement::Set(key, a) => format!(
@@ -187,4 +249,10 @@ fn insert(verb: &str, rows: &[(Key, Row)]) -> String {
         table.columns().join(", "),
         shown(&values)
     )
+}
+
+fn on_conflict(rows: &[(Key, Row)], action: &str) -> String {
+    let (key, _) = rows[0];
+    let columns = key.0.columns()[..key.values().len()].join(", ");
+    format!("{} ON CONFLICT ({columns}) DO {action}", insert("INSERT", rows))
 }

@@ -1,7 +1,7 @@
 //! Runs scripts, and records each attempt.
 
 use super::cast::{Cast, Process, unexplained};
-use super::fronts::{Call, Stop, api, library, session};
+use super::fronts::{Call, Stop, api, library, port, session};
 use super::judge::records::{Attempt, Ending, Mode};
 use super::plan::{Front, Script, Task};
 use client::{Timestamp, TimestampBound};
@@ -64,6 +64,7 @@ impl Cast<'_> {
             match front {
                 Front::Session => Box::pin(session::run(call)).await,
                 Front::Library => Box::pin(library::run(call)).await,
+                Front::Port(manners) => Box::pin(port::run(call, manners)).await,
                 Front::Api(habits) => Box::pin(api::run(call, &process.gateway, habits)).await,
             }
         };

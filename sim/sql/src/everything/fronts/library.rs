@@ -3,6 +3,7 @@
 use super::{Call, Stop, number, rows_of, values};
 use crate::everything::judge::model::{Key, Row, Rows, Statement, Table, Verb, Write};
 use crate::everything::judge::records::{Ending, Mode};
+use sql::catalog::Dialect;
 use sql::{Mutation, MutationKind, Params, ReadOnlyTransaction, Transaction};
 
 pub async fn run(call: &Call<'_>) -> Result<Ending, Stop> {
@@ -15,7 +16,7 @@ pub async fn run(call: &Call<'_>) -> Result<Ending, Stop> {
         (Mode::StrongSnapshot | Mode::PastSnapshot, _) => {
             let snapshot = database.begin_read_only(call.bound).await?;
             for statement in statements {
-                call.note(query(&snapshot, statement).await).await?;
+                call.note(query(&snapshot, statement, call.script.dialect).await).await?;
             }
             return Ok(Ending::At(snapshot.settle().await?.micros()));
         }
@@ -26,23 +27,29 @@ pub async fn run(call: &Call<'_>) -> Result<Ending, Stop> {
         call.runs.update(|runs| runs + 1);
         call.answers.take();
         for statement in statements {
-            call.note(execute(&txn, statement).await).await?;
+            call.note(execute(&txn, statement, call.script.dialect).await).await?;
         }
         Ok::<(), Stop>(())
     };
     Ok(Ending::At(Box::pin(transaction.run(closure)).await?.1.timestamp.micros()))
 }
 
-pub async fn query(snapshot: &ReadOnlyTransaction, statement: &Statement) -> Result<Rows, Stop> {
+pub async fn query(
+    snapshot: &ReadOnlyTransaction,
+    statement: &Statement,
+    dialect: Dialect,
+) -> Result<Rows, Stop> {
     match statement {
         Statement::Read(key) => {
             Ok(found(key, snapshot.read(key.0.name(), &values(key.values())).await?))
         }
-        _ => rows_of(statement, snapshot.query(&statement.sql(), &Params::new()).await).await,
+        _ => {
+            rows_of(statement, snapshot.query(&statement.sql(dialect), &Params::new()).await).await
+        }
     }
 }
 
-async fn execute(txn: &Transaction, statement: &Statement) -> Result<Rows, Stop> {
+async fn execute(txn: &Transaction, statement: &Statement, dialect: Dialect) -> Result<Rows, Stop> {
     match statement {
         Statement::Read(key) => {
             Ok(found(key, txn.read(key.0.name(), &values(key.values())).await?))
@@ -50,7 +57,10 @@ async fn execute(txn: &Transaction, statement: &Statement) -> Result<Rows, Stop>
         Statement::Mutations(writes) => {
             Ok(txn.buffer_all(&mutations(writes)).await.map(|()| Rows::new())?)
         }
-        _ => rows_of(statement, txn.run_statement(&statement.sql(), &Params::new()).await).await,
+        _ => {
+            rows_of(statement, txn.run_statement(&statement.sql(dialect), &Params::new()).await)
+                .await
+        }
     }
 }
 

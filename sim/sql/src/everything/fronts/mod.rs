@@ -2,6 +2,7 @@
 
 pub mod api;
 pub mod library;
+pub mod port;
 pub mod session;
 
 use super::judge::model::{Refusal, Rows, Statement};

@@ -1,7 +1,7 @@
 //! Runs scripts as the shell does.
 
 use super::{Call, Stop, rows_of};
-use crate::everything::judge::records::{Ending, Mode};
+use crate::everything::judge::records::Ending;
 use client::TimestampBound;
 use sql::{Database, Session, timestamp_text};
 use std::sync::Arc;
@@ -14,16 +14,15 @@ pub async fn run(call: &Call<'_>) -> Result<Ending, Stop> {
             .execute(&format!("SET READ_ONLY_STALENESS = 'READ_TIMESTAMP {}'", timestamp_text(at)))
             .await?;
     }
-    let begin = match mode {
-        Mode::Serializable => Some("BEGIN"),
-        Mode::RepeatableRead => Some("BEGIN ISOLATION LEVEL REPEATABLE READ"),
-        _ => (statements.len() > 1).then_some("BEGIN READ ONLY"),
-    };
+    let begin = call.script.begin();
     if let Some(begin) = begin {
         session.execute(begin).await?;
     }
     for statement in statements {
-        call.note(rows_of(statement, session.execute(&statement.sql()).await).await).await?;
+        call.note(
+            rows_of(statement, session.execute(&statement.sql(call.script.dialect)).await).await,
+        )
+        .await?;
     }
     if begin.is_some() {
         session.execute("COMMIT").await?;

@@ -16,10 +16,10 @@ use googleapis_tonic_google_longrunning::google::longrunning::{WaitOperationRequ
 use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::database::v1 as admin;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1 as api;
 use prost::Message;
+use sql::Database;
 use std::time::Duration;
 use tonic::{Code, Request, Status};
 
-const DATABASE: &str = "projects/p/instances/default/databases/main";
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 
 /// The calls of one attempt.
@@ -32,14 +32,18 @@ struct Attempt<'c> {
     transaction: Option<api::Transaction>,
 }
 
-pub async fn create_session(gateway: &Gateway) -> Result<String, Stop> {
-    let request = api::CreateSessionRequest { database: DATABASE.into(), session: None };
+fn path_of(database: &Database) -> String {
+    format!("projects/p/instances/default/databases/{}", database.name())
+}
+
+pub async fn create_session(gateway: &Gateway, database: &Database) -> Result<String, Stop> {
+    let request = api::CreateSessionRequest { database: path_of(database), session: None };
     Ok(gateway.create_session(Request::new(request)).await?.into_inner().name)
 }
 
 pub async fn run(call: &Call<'_>, gateway: &Gateway, habits: Habits) -> Result<Ending, Stop> {
     let options = wire::options(call.script.mode, call.bound);
-    let session = create_session(gateway).await?;
+    let session = create_session(gateway, &call.database).await?;
     let mut attempt = Attempt { gateway, call, habits, session, options, transaction: None };
     let ending = attempt.run().await;
     // This rolls back a transaction that is still open. After an error, its time-out does.
@@ -150,7 +154,7 @@ impl Attempt<'_> {
             let request = Request::new(api::ExecuteSqlRequest {
                 session,
                 transaction,
-                sql: statement.sql(),
+                sql: statement.sql(self.call.script.dialect),
                 seqno: self.answered() as i64 + 1,
                 last_statement: statement.is_counted() && self.are_last(1),
                 ..Default::default()
@@ -166,7 +170,7 @@ impl Attempt<'_> {
     /// Runs changes up to the first that fails.
     async fn batch(&mut self, statements: &[Statement]) -> Result<(), Stop> {
         let text = |statement: &Statement| api::execute_batch_dml_request::Statement {
-            sql: statement.sql(),
+            sql: statement.sql(self.call.script.dialect),
             ..Default::default()
         };
         let request = api::ExecuteBatchDmlRequest {
@@ -229,9 +233,9 @@ impl Attempt<'_> {
 }
 
 /// Runs a schema statement, and returns its timestamp.
-pub async fn change_schema(gateway: &Gateway, sql: &str) -> Result<u64, Stop> {
+pub async fn change_schema(gateway: &Gateway, database: &Database, sql: &str) -> Result<u64, Stop> {
     let request = admin::UpdateDatabaseDdlRequest {
-        database: DATABASE.into(),
+        database: path_of(database),
         statements: vec![sql.into()],
         ..Default::default()
     };
