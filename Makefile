@@ -53,7 +53,7 @@ ci: ## what a change must pass: `test`, the linters and the documentation
 	@scripts/steps.sh setup fmt-check clippy lint-scripts features doc test
 
 full: ## `ci`, DataFusion, installs, the book, the site, the package, images, outside suites and long searches
-	@scripts/steps.sh ci book test-site searches suites go-clients java-clients postgres-clients alone datafusion installs package images
+	@scripts/steps.sh ci book test-site searches suites go-clients java-clients postgres-clients postgres-queries alone datafusion installs package images
 
 # BASE is the commit to compare with.
 test-changed:
@@ -99,6 +99,9 @@ java-clients: build ## Google's client for Java, JDBC, Hibernate, Flyway and Bea
 
 postgres-clients: build ## six drivers of PostgreSQL, pandas and pgbench at the PostgreSQL port
 	@scripts/postgres-clients.sh "$(PROGRAM)"
+
+postgres-queries: build ## random statements beside a real PostgreSQL
+	@scripts/postgres-queries.sh "$(PROGRAM)"
 
 alone: ## each released library by itself, because other packages can hide a missing feature
 	@$(ENV) && for package in $(filter-out cli sql tests,$(subst /Cargo.toml,,$(wildcard */Cargo.toml))); do \

@@ -20,6 +20,7 @@ pub mod certificates;
 pub mod database;
 pub mod history;
 pub mod indexes;
+pub mod postgres;
 pub mod queries;
 pub mod replicas;
 pub mod schemas;

@@ -8,7 +8,8 @@ mod help;
 use super::sim::parse_seeds;
 use clap::Args;
 use meridian_check::{
-    certificates, database, history, indexes, queries, replicas, schemas, statements, values,
+    certificates, database, history, indexes, postgres, queries, replicas, schemas, statements,
+    values,
 };
 use meridian_command::exit::Exit;
 use meridian_command::target::{DatabaseChoice, Target};
@@ -38,7 +39,7 @@ pub enum Command {
     Database(DatabaseArguments),
     /// Compare the results of random statements with those of a naive evaluator.
     #[command(after_help = help::QUERIES)]
-    Queries(SeedsArguments),
+    Queries(QueriesArguments),
     /// Compare random batches of schema statements with the same statements sent one by one.
     #[command(after_help = help::SCHEMAS)]
     Schemas(SeedsArguments),
@@ -111,6 +112,16 @@ pub struct SeedsArguments {
     seeds: Range<u64>,
 }
 
+/// Arguments for `meridian check queries`.
+#[derive(Debug, Args)]
+pub struct QueriesArguments {
+    #[command(flatten)]
+    range: SeedsArguments,
+    /// Instead, compare PostgreSQL's dialect with the PostgreSQL server at this URL.
+    #[arg(long, value_name = "URL")]
+    postgres: Option<String>,
+}
+
 /// Runs the command.
 ///
 /// # Errors
@@ -127,7 +138,10 @@ pub fn run(command: Command) -> Result<(), Exit> {
         Command::Backup(arguments) => backup::run(&arguments),
         Command::Indexes(arguments) => indexes::run(&arguments.target, &arguments.choice),
         Command::Database(arguments) => database::run(&arguments.target, &arguments.choice),
-        Command::Queries(arguments) => queries::run(arguments.seeds),
+        Command::Queries(QueriesArguments { range, postgres: Some(url) }) => {
+            postgres::run(range.seeds, &url)
+        }
+        Command::Queries(arguments) => queries::run(arguments.range.seeds),
         Command::Schemas(arguments) => schemas::run(arguments.seeds),
         Command::Statements(arguments) => statements::run(arguments.seeds),
         Command::Values(arguments) => values::run(arguments.seeds),

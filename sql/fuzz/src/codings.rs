@@ -102,17 +102,7 @@ impl Coding {
 
     /// Returns the query for the coded tables.
     pub fn query(&self, query: &Query) -> Query {
-        let other = |(operation, other): &(_, Box<Query>)| (*operation, self.query(other).into());
-        Query {
-            columns: self.exprs(&query.columns),
-            distinct: query.distinct,
-            from: self.source(&query.from),
-            filter: query.filter.as_ref().map(|filter| self.expr(filter)),
-            groups: self.exprs(&query.groups),
-            having: query.having.as_ref().map(|having| self.expr(having)),
-            page: query.page,
-            set: query.set.as_ref().map(other),
-        }
+        query.mapped(&|expr| self.expr(expr), &|source| self.source(source))
     }
 
     /// Returns the `FROM` clause for the coded tables.

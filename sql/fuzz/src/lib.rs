@@ -26,6 +26,7 @@
 //! mutated statements, and [`routes`] sends random values through the database.
 //!
 //! [`schemas`] compares batches of schema statements with the same statements sent one by one.
+//! `postgres` compares the other dialect with a real PostgreSQL.
 
 mod calls;
 pub mod codings;
@@ -39,6 +40,8 @@ pub mod generate;
 mod leaked_internals;
 pub mod mutate;
 pub mod orders;
+#[doc(hidden)]
+pub mod postgres;
 pub mod random;
 pub mod relations;
 pub mod routes;

@@ -178,6 +178,26 @@ impl Query {
         }
     }
 
+    /// Returns the query with other expressions and sources, also in the other part of a set.
+    pub(super) fn mapped(
+        &self,
+        expr: &dyn Fn(&Expr) -> Expr,
+        source: &dyn Fn(&Source) -> Source,
+    ) -> Query {
+        let other =
+            |(operation, other): &(_, Box<Query>)| (*operation, other.mapped(expr, source).into());
+        Query {
+            columns: self.columns.iter().map(expr).collect(),
+            distinct: self.distinct,
+            from: source(&self.from),
+            filter: self.filter.as_ref().map(expr),
+            groups: self.groups.iter().map(expr).collect(),
+            having: self.having.as_ref().map(expr),
+            page: self.page,
+            set: self.set.as_ref().map(other),
+        }
+    }
+
     /// Whether the query aggregates all rows into one result row, even if it has no input rows.
     pub fn is_aggregate(&self) -> bool {
         self.groups.is_empty()

@@ -123,6 +123,10 @@ same answer, and read about as many rows:
 One more query and one change use recursion, grouping sets, pipes, upserts or spellings of other
 databases. Each must equal its plain form, also when rows spill to disk.
 
+With --postgres, each seed instead runs about thirty statements in PostgreSQL's dialect, here and on
+that server. The types and the rows of the answers must be equal. The server gets only temporary
+tables.
+
 A failure prints its seed, the statement, the smallest statement that fails in the same way, and
 both results.
 
@@ -130,6 +134,7 @@ Examples:
   meridian check queries                       run the first 200 seeds
   meridian check queries --seeds 0..100000     run many seeds
   meridian check queries --seeds 42..43        repeat one seed
+  meridian check queries --postgres postgresql://postgres@localhost/postgres
 
 The exit code is 1 when an answer is wrong, or when a form reads too many rows.";
 

@@ -4,7 +4,9 @@ use crate::access_paths;
 use crate::ddl_batches::first_difference;
 use crate::fake_groups::{database, result_text, run_script, session_for_fuzzers};
 use crate::random_queries::first_disagreement;
+use fuzz::postgres::{Answer, Pair, Server};
 use proto::plant::{Fault, plant_in_thread};
+use sql::postgres::{Connection, Start};
 
 /// How many seeds may pass before a checker detects a fault.
 const SEEDS_MAX: u64 = 400;
@@ -33,6 +35,37 @@ async fn random_queries_catch_wrong_rules_of_the_planner() {
         println!("{fault:?}: seed {seed}");
         assert_eq!(first_wrong(seed..=seed).await, None, "without {fault:?}");
     }
+}
+
+/// A connection whose statements run with a fault.
+struct Planted(Connection, Option<Fault>);
+
+impl Server for Planted {
+    async fn answer(&mut self, sql: &str) -> Answer {
+        plant_in_thread(self.1);
+        self.0.answer(sql).await
+    }
+}
+
+#[tokio::test]
+async fn the_comparison_of_two_servers_catches_a_wrong_rule() {
+    let connect = async |fault| {
+        let database =
+            database().await.1.databases().create_postgres("postgres").await.expect("creates");
+        let start = Start { process_id: 1, user: "postgres", is_admin: true, settings: &[] };
+        Planted(Connection::new(database, &start).expect("connects"), fault)
+    };
+    let mut pair = Pair::new(connect(Some(Fault::WrongInnerJoin)).await, connect(None).await);
+    for seed in 0..SEEDS_MAX {
+        if let Err(difference) = pair.run(seed).await.expect("fills") {
+            println!("{difference}");
+            let mut sound = Pair::new(connect(None).await, connect(None).await);
+            let without = sound.run(seed).await.expect("fills");
+            assert!(without.is_ok_and(|summary| summary.agreed > 20), "seed {seed}");
+            return;
+        }
+    }
+    panic!("no seed detects the fault");
 }
 
 #[tokio::test]
