@@ -25,8 +25,8 @@ PROJECT, INSTANCE, DATABASE = "suites", "suites", "compliance"
 URL = f"spanner+spanner:///projects/{PROJECT}/instances/{INSTANCE}/databases/{DATABASE}"
 OUTCOMES = ["passed", "failed", "skipped"]
 # The numbers of tests that Meridian must pass. docs/reference/differences.md explains the others.
-PASSED_MIN = {"system": 188, "system-without-intervals": 187, "sqlalchemy": 271,
-              "go": 27, "go-sql": 16, "java": 297, "jdbc": 57}
+PASSED_MIN = {"system": 188, "system-without-intervals": 187, "system-postgres": 117,
+              "sqlalchemy": 271, "go": 27, "go-sql": 18, "java": 544, "jdbc": 96}
 
 
 def say(text):
@@ -59,6 +59,13 @@ def system_without_intervals(sources, folder):
     return arguments
 
 
+def system_postgres(sources: pathlib.Path, folder: pathlib.Path) -> list[str]:
+    """The system tests in PostgreSQL's dialect."""
+    arguments: list[str] = system(sources, folder)
+    edit(folder / "tests/system/_helpers.py", r"os.getenv\(DATABASE_DIALECT_ENVVAR\)", '"POSTGRESQL"')
+    return arguments
+
+
 def alchemy(sources, folder):
     (folder / "tests").mkdir()
     (folder / "tests/__init__.py").touch()
@@ -70,7 +77,7 @@ def alchemy(sources, folder):
 
 
 SUITES = {"system": system, "system-without-intervals": system_without_intervals,
-          "sqlalchemy": alchemy}
+          "system-postgres": system_postgres, "sqlalchemy": alchemy}
 
 
 def start(servers, name, command, flags):
