@@ -61,6 +61,11 @@ STATEMENTS = {"select": "`SELECT` by key", "join": "key join of three tables", "
 SQLITE_CLIENTS = (1, 16)
 SQLITE_ROWS = [(f"embedded {text}, {clients} client{'s' * (clients > 1)}", (work, clients), ("SQLite", work, clients))
                for work, text in STATEMENTS.items() for clients in SQLITE_CLIENTS]
+PGBENCH_ROWS = [
+    ("`pgbench -S`, 16 clients, one server", ("select-only", 16), ("PostgreSQL", "select-only", 16)),
+    ("`pgbench`, TPC-B, 16 clients, three servers", ("tpcb-like", 16), ("PostgreSQL", "tpcb-like", 16)),
+]
+PGBENCH_SCALE = 10
 TPCC_CLIENTS = (1, 8)
 TPCC_REPLICATED = ["--warehouses", 4, "--clients", 16]
 
@@ -461,6 +466,55 @@ def compare_sqlite(speeds: Speeds) -> None:
         speeds.bench("SQLite", *workload, "--sqlite", speeds.folder / "sqlite")
 
 
+# ------------------------------------------------------------------------------------------- pgbench
+
+
+def pgbench(speeds: Speeds, work: str, urls: dict[str, str], cluster: str) -> None:
+    """Loads the tables of each program, and runs all rounds of one of pgbench's own scripts."""
+    options, logs = speeds.options, speeds.folder / "pgbench"
+    program = pathlib.Path(options.postgres) / "pgbench"
+    environment = os.environ | {"PGOPTIONS": "-c default_transaction_isolation=serializable"}
+    # The load is one commit of a million rows, which can outlast the default lease.
+    if cluster:
+        run([options.meridian, "admin", "lease", "10s", "--connect", cluster])
+    for url in urls.values():
+        run([program, "-i", "-I", "dtpg", "-s", PGBENCH_SCALE, url])
+    if cluster:
+        run([options.meridian, "admin", "lease", "500ms", "--connect", cluster])
+    for name, url in options.rounds * list(urls.items()):
+        logs.mkdir()
+        run([program, "-n", "-b", work, "-s", PGBENCH_SCALE, "-M", "prepared", "-c", 16, "-j", os.cpu_count(),
+             "-T", options.seconds, "--max-tries", 1000, "-l", url], cwd=logs, env=environment)
+        # A transaction that has used up its tries has a word in place of its latency.
+        fields = [line.split()[2] for log in logs.iterdir() for line in log.read_text().splitlines()]
+        took = [int(field) for field in fields if field.isdigit()]
+        speeds.add(name, work, 16, len(took) / options.seconds, statistics.median(took) / 1000)
+        shutil.rmtree(logs)
+
+
+def compare_pgbench(servers: Servers, speeds: Speeds) -> list[str]:
+    """Runs pgbench on one server and on three. Returns a table in Markdown."""
+    options = speeds.options
+    for work, command, ready in [
+        ("select-only", ["emulator", "--host-port=127.0.0.1:0", "--rest-port=0"], "emulator running"),
+        ("tpcb-like", ["demo"], "Press Ctrl-C"),
+    ]:
+        say(f"pgbench, {work}")
+        postgres = Postgres(servers, options, f"postgres-{work}")
+        if work == "tpcb-like":
+            postgres.add_standbys(servers)
+        address = f"127.0.0.1:{free_ports(1)[0]}"
+        log = servers.start(work, [options.meridian, *command, "--data", servers.folder / work, "--pg-listen", address])
+        servers.wait(work, lambda log=log, ready=ready: ready in log.read_text())
+        urls = {"Meridian": f"postgres://bench@{address}/postgres", "PostgreSQL": postgres.flags()[1]}
+        pgbench(speeds, work, urls, ",".join(re.findall(r"^n\d+ +(\S+)", log.read_text(), re.M)))
+        servers.stop()
+    lines: list[str] = table(PGBENCH_ROWS, speeds)
+    if options.document == DOCUMENT:
+        peers_summary.replace(DOCUMENT, lines, "pgbench")
+    return lines
+
+
 # ------------------------------------------------------------------------------------------ emulator
 
 
@@ -645,6 +699,7 @@ def main():
     parser.add_argument("--document", type=pathlib.Path, default=DOCUMENT)
     parser.add_argument("--only-queries", action="store_true", help="print them, and keep the document")
     parser.add_argument("--only-writes", action="store_true", help="print them, and keep the document")
+    parser.add_argument("--only-pgbench", action="store_true", help="write only its table")
     options = parser.parse_args()
     if options.document.read_text().count(BEGIN) != 1:
         sys.exit(f"peers: {options.document} has no line {BEGIN}")
@@ -655,6 +710,10 @@ def main():
         os.chmod(folder, 0o711)  # PostgreSQL may run as another user
         servers = Servers(pathlib.Path(folder))
         try:
+            if not (options.only_queries or options.only_writes):
+                print("\n".join(compare_pgbench(servers, Speeds(options, servers.folder))), flush=True)
+            if options.only_pgbench:
+                return
             lines = (measure_queries if options.only_queries else measure)(servers, options)
         finally:
             servers.stop()

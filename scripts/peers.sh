@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Measures Meridian beside etcd, PostgreSQL and SQLite on this machine. Writes the tables of
 # docs/internals/performance.md, their chart, and the README's figures.
-# `make peers` calls it; usage: peers.sh PATH/TO/meridian [--only-queries | --only-writes]
+# `make peers` calls it; usage: peers.sh PATH/TO/meridian [--only-queries | --only-writes | --only-pgbench]
 #
 #   PEERS_SECONDS    seconds for each measurement (10)
 #   PEERS_ROUNDS     number of times that each measurement is made; the median counts (3)

@@ -5,7 +5,7 @@ import math
 import pathlib
 import textwrap
 
-BEGIN, END = "<!-- peers: begin -->", "<!-- peers: end -->"
+BEGIN = "<!-- peers: begin -->"
 # Pixels: a row's height, the place of the ratio 1, and the length of a factor of two.
 ROW, MIDDLE, DOUBLING = 22, 620, 45
 WIDTH = 860
@@ -51,8 +51,9 @@ def headline(inserts: float, beside_postgres: float, reads: float, beside_etcd: 
     return textwrap.wrap(text, 120)
 
 
-def replace(document: pathlib.Path, lines: list[str]) -> None:
+def replace(document: pathlib.Path, lines: list[str], marker: str = "peers") -> None:
     """Replaces the lines between the markers of a document."""
-    before, rest = document.read_text().split(BEGIN)
-    after = rest.split(END)[1]
-    document.write_text("\n".join([before + BEGIN, "", *lines, "", END + after]))
+    begin, end = f"<!-- {marker}: begin -->", f"<!-- {marker}: end -->"
+    before, rest = document.read_text().split(begin)
+    after = rest.split(end)[1]
+    document.write_text("\n".join([before + begin, "", *lines, "", end + after]))
