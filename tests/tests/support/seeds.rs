@@ -24,7 +24,7 @@ const KNOWN: &[(&str, u64)] = &[
     ("unproven-cascade", 335),
     ("early-synonym", 441),
     ("short-schema-lease", 63),
-    ("split-vote", 42),
+    ("split-vote", 191),
     ("prefetch-unlocked", 20),
 ];
 
