@@ -2,7 +2,8 @@
 
 use crate::error::StartError;
 use proto::control::{ControlReply, ControlRequest, JoinRequest, Joined};
-use proto::{Error, NodeId};
+use proto::universe::Descriptor;
+use proto::{Error, GroupId};
 use rpc::{CallError, Connections, Target};
 use std::time::{Duration, Instant};
 
@@ -70,41 +71,47 @@ pub(crate) async fn universe_exists(connections: &Connections, addresses: &[Stri
     false
 }
 
-/// Sends the join request to the node at one address. If that node names the root group leader,
-/// sends the request on to the leader.
+/// Sends the join request to the node at one address. If that node does not lead the root group,
+/// sends it to the leader that the node names, and then to the members in the node's map. A node
+/// without a replica of that group knows no leader.
 pub(crate) async fn join_at(
     connections: &Connections,
     address: &str,
     request: &JoinRequest,
 ) -> Result<Result<(Joined, u32), String>, CallError> {
-    let mut target = Target::address(address);
-    for _ in 0..3 {
-        let join = ControlRequest::Join(request.clone());
-        match connections.control(&target, &join, REPLY_TIMEOUT).await.map(joined) {
-            Ok(Ok(joined)) => return Ok(Ok(joined)),
-            Ok(Err(ControlReply::Refused { reason, .. })) => return Ok(Err(reason)),
-            Ok(Err(_)) => {
-                return Err(Error::InvalidArgument("an answer to something else".into()).into());
-            }
-            Err(CallError::Refused(Error::NotLeader { hint: Some(leader) })) => {
-                target = locate(connections, &target, leader).await?;
-            }
-            Err(error) => return Err(error),
+    let first = Target::address(address);
+    let hint = match ask(connections, &first, request).await {
+        Err(CallError::Refused(Error::NotLeader { hint })) => hint,
+        answer => return answer,
+    };
+    let reply = connections.control(&first, &ControlRequest::Map, REPLY_TIMEOUT).await?;
+    let ControlReply::Map(map) = reply else { return Err(unexpected_reply()) };
+    let mut nodes = map.groups.get(&GroupId::ROOT).map(Descriptor::nodes).unwrap_or_default();
+    nodes.retain(|node| Some(*node) != hint);
+    let mut failure: CallError = Error::NotLeader { hint }.into();
+    for info in hint.iter().chain(&nodes).filter_map(|node| map.nodes.get(node)) {
+        match ask(connections, &Target::node(info.node, info.address.clone()), request).await {
+            Err(CallError::Refused(Error::NotLeader { .. })) => {}
+            Err(error) => failure = error,
+            answer => return answer,
         }
     }
-    Err(Error::NotLeader { hint: None }.into())
+    Err(failure)
 }
 
-/// Asks the server at `ask` for the location of `node`.
-async fn locate(
+async fn ask(
     connections: &Connections,
-    ask: &Target,
-    node: NodeId,
-) -> Result<Target, CallError> {
-    let answer = connections.control(ask, &ControlRequest::Map, REPLY_TIMEOUT).await?;
-    let ControlReply::Map(map) = answer else {
-        return Err(Error::InvalidArgument("unexpected kind of reply".into()).into());
-    };
-    let info = map.nodes.get(&node).ok_or(Error::NotLeader { hint: None })?;
-    Ok(Target::node(node, info.address.clone()))
+    target: &Target,
+    request: &JoinRequest,
+) -> Result<Result<(Joined, u32), String>, CallError> {
+    let join = ControlRequest::Join(request.clone());
+    match joined(connections.control(target, &join, REPLY_TIMEOUT).await?) {
+        Ok(joined) => Ok(Ok(joined)),
+        Err(ControlReply::Refused { reason, .. }) => Ok(Err(reason)),
+        Err(_) => Err(unexpected_reply()),
+    }
+}
+
+fn unexpected_reply() -> CallError {
+    Error::InvalidArgument("unexpected kind of reply".into()).into()
 }

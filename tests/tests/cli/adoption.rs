@@ -1,7 +1,7 @@
 //! A folder becomes a cluster, and the cluster grows.
 
 use crate::levels::unpack;
-use crate::support::node::{Node, http, until};
+use crate::support::node::{Node, http, ready, until};
 use crate::support::{Process, meridian, run};
 use client::{Cluster, ConnectOptions};
 use std::fs;
@@ -83,4 +83,16 @@ fn servers_stay_ready_when_their_replicas_move_to_new_servers() {
     let moved = std::time::Instant::now();
     let is_ready = |node: &Node| http(node.http, "GET /readyz", &["Host: x"]).contains(" 200 ");
     until("all are ready", || nodes.iter().all(is_ready) && moved.elapsed().as_secs() >= 4);
+}
+
+#[test]
+fn a_server_joins_through_one_without_a_replica_of_the_root_group() {
+    let [first, second, mut third] = Node::all();
+    let _old = [ready(first.command().arg("--replicas=1")), second.start()];
+    let voters = || Vec::from_iter(first.groups().iter().map(|group| group["voters"].to_string()));
+    let is_settled = |voters: Vec<String>| voters == ["[1]", "[2]"] || voters == ["[2]", "[1]"];
+    until("each server has one group", || is_settled(voters()));
+    third.first = if voters()[0] == "[1]" { second.port } else { first.port };
+    let _new = Process::start(&mut third.command());
+    until("it has joined", || first.ask(&["admin", "status"]).stdout.contains(&third.address()));
 }
