@@ -26,7 +26,7 @@ URL = f"spanner+spanner:///projects/{PROJECT}/instances/{INSTANCE}/databases/{DA
 OUTCOMES = ["passed", "failed", "skipped"]
 # The numbers of tests that Meridian must pass. docs/reference/differences.md explains the others.
 PASSED_MIN = {"system": 188, "system-without-intervals": 187, "system-postgres": 117,
-              "sqlalchemy": 271, "go": 27, "go-sql": 18, "java": 544, "jdbc": 96}
+              "sqlalchemy": 271, "go": 27, "go-sql": 18, "java": 573, "jdbc": 96}
 
 
 def say(text):
