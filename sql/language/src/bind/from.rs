@@ -210,7 +210,7 @@ impl Binder<'_> {
         Ok(Source { rel: Rel::Scan(scan), names })
     }
 
-    /// The position of a table among those whose rows a run gets.
+    /// Registers a system table with the statement, and returns its position in that list.
     pub(super) fn system_index(&mut self, key: [String; 2]) -> usize {
         self.system.iter().position(|known| *known == key).unwrap_or_else(|| {
             self.system.push(key);

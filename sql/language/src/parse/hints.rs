@@ -67,7 +67,7 @@ pub struct StatementHints {
 }
 
 impl StatementHints {
-    /// Adds the hints of the join whose right side begins at `start`.
+    /// Adds the hints of a join. `start` is the position of its right side.
     pub(super) fn add_join(&mut self, start: Option<Position>, hints: &Hints) {
         let own = Some(hints.join).filter(|own| *own != JoinHints::default());
         self.joins.extend(start.zip(own));

@@ -99,7 +99,7 @@ pub fn sequence_name(table: &str, column: &str) -> String {
     full_name(schema, &default_name(table, column, "seq"))
 }
 
-/// The `serial` or identity column whose sequence a name means.
+/// Finds a `serial` or identity column by the name of its sequence.
 fn numbered_by<'c>(
     catalog: &'c Catalog,
     written: &str,

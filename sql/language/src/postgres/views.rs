@@ -78,7 +78,7 @@ const VIEWS: &[(&str, &str)] = &[
         format_type(seqtypid, NULL)::varchar AS data_type, seqstart::varchar AS start_value, seqmin::varchar AS minimum_value, seqmax::varchar AS maximum_value,
         seqincrement::varchar AS increment, 'NO'::varchar AS cycle_option
         FROM pg_catalog.pg_sequence JOIN pg_catalog.pg_class c ON c.oid = seqrelid JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace"),
-    // Cloud Spanner's own views (G36) read those of GoogleSQL, whose names are in upper case.
+    // Cloud Spanner's views (G36). They read GoogleSQL's system tables, named in upper case.
     ("information_schema.indexes", r#"SELECT current_database() AS table_catalog, coalesce(nullif(table_schema, ''), 'public') AS table_schema, table_name,
         index_name, index_type, parent_table_name, CASE WHEN is_unique THEN 'YES' ELSE 'NO' END AS is_unique,
         CASE WHEN is_null_filtered THEN 'YES' ELSE 'NO' END AS is_null_filtered, index_state,

@@ -110,7 +110,7 @@ impl Parsed {
         self.postgres.as_ref().is_some_and(|postgres| !postgres.facts.steps.is_empty())
     }
 
-    /// What must run before the statement, each with the name of its rows (G7).
+    /// Returns the parts of `WITH` that run before the statement, with their names (G7).
     pub(crate) fn steps(&self) -> Vec<(&str, Parsed)> {
         let steps = self.postgres.iter().flat_map(|postgres| &postgres.facts.steps[..]);
         let parsed = |statement: &Ast| {

@@ -37,7 +37,7 @@ async fn random_queries_catch_wrong_rules_of_the_planner() {
     }
 }
 
-/// A connection whose statements run with a fault.
+/// A connection that plants a fault before each statement.
 struct Planted(Connection, Option<Fault>);
 
 impl Server for Planted {

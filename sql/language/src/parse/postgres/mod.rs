@@ -70,7 +70,7 @@ pub struct Facts {
     pub needs_locks: bool,
     /// The hints that its tree has no place for.
     pub hints: StatementHints,
-    /// What must run before it.
+    /// The parts of its `WITH` clause that run first (G7).
     pub steps: Arc<[Step]>,
 }
 
@@ -99,7 +99,7 @@ pub fn parse(text: &str) -> Result<(Ast, Facts)> {
 /// As for [`parse`].
 pub fn parse_wide(text: &str) -> Result<(Ast, Facts)> {
     let (ast, facts) = whole(Parser { widened: Some(BTreeMap::new()), ..Parser::new(text)? })?;
-    // Google's clients repeat a query whose answer was lost.
+    // Google's clients repeat a query after a lost answer, so it would change rows twice.
     if !facts.steps.is_empty() && matches!(ast, Ast::Query(_)) {
         return Err(Error::unsupported(
             "through the Cloud Spanner API, a query cannot change rows",
