@@ -70,9 +70,11 @@ test-run:
 test-docs:
 	@$(CARGO) test $(EVERYTHING) --doc --no-fail-fast
 
-# Checks the program and the frozen API as users build them: without the features that tests add.
 test-api:
-	@$(ENV) && cargo check $(CARGO_FLAGS) -p cli -p meridian-released --lib --bins
+	@scripts/frozen-api.sh --check
+
+freeze: ## add the API of this commit to the frozen programs, for a release
+	@scripts/frozen-api.sh "$$(git rev-parse --short=8 HEAD)" --features datafusion
 
 sql: ## the SQL cases in tests/sql; FILES=text selects the files with this text in their path
 	@SQL_FILES=$(FILES) $(CARGO) test $(SQL_CASES) -- --nocapture cases_have
@@ -103,8 +105,8 @@ postgres-clients: build ## six drivers of PostgreSQL, pandas and pgbench at the 
 postgres-queries: build ## random statements beside a real PostgreSQL
 	@scripts/postgres-queries.sh "$(PROGRAM)"
 
-alone: ## each released library by itself, because other packages can hide a missing feature
-	@$(ENV) && for package in $(filter-out cli sql tests,$(subst /Cargo.toml,,$(wildcard */Cargo.toml))); do \
+alone: ## each released library and the program by itself, because other packages can hide a missing feature
+	@$(ENV) && for package in $(filter-out sql tests,$(subst /Cargo.toml,,$(wildcard */Cargo.toml))); do \
 		cargo check $(CARGO_FLAGS) -p $$package || failed=1; done; [ -z "$$failed" ]
 
 SCAN = $(CARGO_FLAGS) -p sql -p meridian-released --features datafusion
@@ -112,6 +114,7 @@ datafusion: ## `sql::scan`: its tests, frozen API, example, lints and documentat
 	@$(ENV) && cargo test $(SCAN) && "$(TARGET)/$(PROFILE)/examples/datafusion"
 	@$(ENV) && cargo clippy $(SCAN) --all-targets -- -D warnings
 	@$(ENV) && RUSTDOCFLAGS="-D warnings" cargo doc $(SCAN) --no-deps
+	@scripts/frozen-api.sh --check --features datafusion
 
 installs: build ## `cargo install`, packing, and projects with a Git or a path dependency
 	@$(CARGO) test --test installs

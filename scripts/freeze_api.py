@@ -1,30 +1,24 @@
 #!/usr/bin/env python3
 """Writes a program that compiles only while the public Rust API of a commit is intact.
 
-Each folder of tests/released/src/frozen/ has the program of one release. To add one, run this with Rust 1.95
-in a checkout of that commit:
+    freeze_api.py COMMIT JSON_FOLDER FROZEN_FOLDER    writes FROZEN_FOLDER/COMMIT
+    freeze_api.py --check JSON_FOLDER FROZEN_FOLDER   refuses additions outside the supported API
 
-    cat > rustdoc-json <<'END'
-    #!/bin/sh
-    export RUSTC_BOOTSTRAP=1
-    exec rustdoc "$@" -Zunstable-options --output-format json
-    END
-    chmod +x rustdoc-json && . scripts/env.sh
-    RUSTDOC=$PWD/rustdoc-json cargo doc --profile quick --no-deps --workspace --lib
+The program is a list of blocks. Each folder of tests/released/src/frozen/ has the blocks of one release
+that no other folder has. To add a release, run this with Rust 1.95 at its commit, and name the new
+folder in tests/released/src/lib.rs:
 
-Then run this in the current checkout:
-
-    scripts/freeze_api.py COMMIT CHECKOUT/target/doc tests/released/src/frozen/COMMIT
+    make freeze
 
 The items that need DataFusion go into scan.rs. The program leaves out:
 
 - the modules `internal`, and the packages meridian-* except for what `sql` exports;
-- hidden items. Those of 03f5a21d are API, so its program was made with `--document-hidden-items`;
+- hidden items. Only those of 03f5a21d are API, and its program has them;
 - items behind the feature `plants`, which the workspace does not enable;
 - traits that stable Rust cannot name (UNSTABLE_TRAITS);
 - blanket implementations of other crates, which follow from the implementations that it checks.
 
-The script prints anything else that it cannot express.
+A comment stands for any other item that it cannot express.
 """
 
 import json
@@ -46,9 +40,15 @@ NEEDS_DATAFUSION = re.compile(r"\b(datafusion|sql::(query::)?scan)\b")
 LIBRARIES = {
     manifest.parent.name for manifest in Path(__file__).resolve().parents[1].glob("*/Cargo.toml")
 } - {"cli", "tests"}
+# Only these modules, and the types that they export, may grow.
+SUPPORTED = ("client::api::", "client::blocking::")
 # Public signatures use this alias, which programs cannot name.
 INTERNAL_RESULT = "tables::error::Result"
 UNSTABLE_TRAITS = {"Freeze", "StructuralPartialEq", "TrivialClone", "UnsafeUnpin"}
+CHECKED_NAME = re.compile(r"(?:fn shape.*?\(value: &|impl<Own> )([\w:]+)")
+HIDDEN = {"other": "#[doc(hidden)]"}
+# A type can gain these through a change of its private fields.
+AUTO_TRAITS = re.compile(r"std::marker::(Send|Sync|Unpin)|std::panic::(Ref)?UnwindSafe")
 
 # rustdoc does not say whether a future or an `impl Trait` is `Send`. The program demands it of all
 # functions except these, for which the compiler refuses it at the frozen commit.
@@ -121,6 +121,8 @@ EXPORTED_BY = {
 
 # rustdoc does not describe the input of a macro, so each has a use that is written out here.
 MACRO_USES = {
+    "include_migrations": """\
+async fn migrate(db: &client::api::Db) { use client::api::*; let _ = db.migrate_embedded(PATH!("../../client/examples/migrations")).await; }""",
     "params": """\
 fn without() -> client::Params { PATH! {} }
 fn with() -> client::Params { PATH! { "id" => 5_i64, String::from("name") => "text", } }""",
@@ -200,6 +202,30 @@ class Crate:
         self.offers_api = self.name in LIBRARIES
         if self.json["format_version"] != FORMAT_VERSION:
             sys.exit(f"{file}: expected format {FORMAT_VERSION}; use the rustdoc of Rust 1.95")
+        self.strip_hidden()
+
+    def strip_hidden(self) -> None:
+        """Removes the hidden items. The contents of a hidden module stay, because exports lead there."""
+        index = self.json["index"]
+        hidden = {item["id"] for item in index.values() if HIDDEN in item["attrs"]}
+
+        def strip(parent: Json, name: str, mark: str) -> None:
+            parent[mark] = parent.get(mark, False) or not hidden.isdisjoint(parent[name])
+            parent[name] = [number for number in parent[name] if number not in hidden]
+
+        for item in index.values():
+            kind, value = kind_of(item["inner"])
+            if kind in ("module", "impl", "trait"):
+                strip(value, "items", "has_stripped_items")
+            elif kind == "enum":
+                strip(value, "variants", "has_stripped_variants")
+            elif kind in ("struct", "variant") and isinstance(value["kind"], dict):
+                form, fields = kind_of(value["kind"])
+                if form == "tuple":
+                    fields[:] = [None if number in hidden else number for number in fields]
+                else:
+                    strip(fields, "fields", "has_stripped_fields")
+        self.hidden = hidden
 
     def item(self, number: int) -> Json:
         item: Json = self.json["index"][str(number)]
@@ -213,17 +239,23 @@ class Crate:
         item = self.json["index"].get(str(number))
         if item and "proc_macro" in item["inner"]:
             return ("proc_derive", f"{self.name}::{item['name']}")
+        # Nor does it list that of a private module whose items are exported with `*`.
+        if item and "module" in item["inner"]:
+            return ("module", f"{self.name}::{number}")
         return None
 
     def own_items(self) -> list[Json]:
         items = [item for item in self.json["index"].values() if item["crate_id"] == 0]
+        items = [item for item in items if item["id"] not in self.hidden or "module" in item["inner"]]
         return sorted(items, key=lambda item: int(item["id"]))
 
 
 class Api:
     """The public paths of all crates, and the items that they lead to."""
 
-    def __init__(self, crates: list[Crate]) -> None:
+    def __init__(self, crates: list[Crate], frozen: set[str]) -> None:
+        # The paths under which earlier releases check the shapes of types and traits.
+        self.names = {name for text in frozen for name in CHECKED_NAME.findall(text)}
         self.crates = {crate.name: crate for crate in crates}
         self.items: dict[Key, tuple[Crate, Json]] = {}
         self.paths: dict[Key, list[str]] = defaultdict(list)
@@ -252,10 +284,14 @@ class Api:
                 self.add_module(*self.items[key], inner)
 
     def name(self, key: Key) -> str:
-        """The shortest path of an item, preferably in the crate that defines it."""
+        """The shortest path of an item, preferably in the crate that defines it.
+
+        An item keeps the name that an earlier release gave it, so a move or an export changes no block.
+        """
         *modules, name = key[1].split("::")
         if paths := self.paths.get(key):
-            return min(paths, key=lambda p: (p.split("::")[0] != modules[0], p.count("::"), p))
+            older = [path for path in paths if path in self.names] or paths
+            return min(older, key=lambda p: (p.split("::")[0] != modules[0], p.count("::"), p))
         if modules[0] in self.crates:
             raise Unnameable(key[1])
         for length in range(len(modules), 0, -1):
@@ -263,6 +299,21 @@ class Api:
                 return f"{module}::{name}"
         root = "std" if modules[0] in ("alloc", "core") else modules[0]
         return "::".join([root, *modules[1:], name])
+
+    def is_supported(self, key: Key | None) -> bool:
+        """Whether one of the supported modules exports an item of this workspace."""
+        paths = self.paths.get(key, []) if key in self.items and key else []
+        return any(path.startswith(SUPPORTED) for path in paths)
+
+
+@dataclass(frozen=True)
+class Block:
+    """One top-level item of the program."""
+
+    text: str
+    # The path or the type that it checks.
+    subject: str
+    is_supported: bool
 
 
 @dataclass(frozen=True)
@@ -567,6 +618,20 @@ def definition(printer: Printer, member: Json) -> str:
     )
 
 
+def is_for_all(printer: Printer, value: Json, supertraits: str) -> bool:
+    """Whether every type with the supertraits has the trait, so that programs cannot implement it."""
+    for number in value["implementations"]:
+        implementation = printer.crate.json["index"].get(str(number), {}).get("inner", {}).get("impl")
+        if implementation and (name := implementation["for"].get("generic")):
+            try:
+                generics = printer.generics(implementation["generics"])
+            except Unnameable:
+                continue
+            if f"{name}: {supertraits}" in generics.types + generics.predicates:
+                return True
+    return False
+
+
 def trait(printer: Printer, path: str, value: Json) -> Iterator[str]:
     """Implementations with the required members and with all members, and uses of the trait."""
     assert not value["generics"]["params"], f"{path} is generic"
@@ -577,6 +642,9 @@ def trait(printer: Printer, path: str, value: Json) -> Iterator[str]:
     try:
         supertraits = printer.bounds(value["bounds"])
     except Unnameable:  # the trait is sealed, so programs can only call it
+        yield from uses_of_members(printer, path, value, members)
+        return
+    if is_for_all(printer, value, supertraits):
         yield from uses_of_members(printer, path, value, members)
         return
     associated = {
@@ -613,6 +681,8 @@ def use_of(printer: Printer, outer: Generics, path: str, item: Json) -> Iterator
     if kind == "function":
         yield from calls(printer, outer, path, value)
     elif kind in ("macro", "proc_macro"):
+        if item["name"] not in MACRO_USES:
+            sys.exit(f"freeze_api: the macro {path} needs an entry in MACRO_USES")
         yield MACRO_USES[item["name"]].replace("PATH", path)
     else:
         check = f"let _: *const {printer.type(value['type'])} = &{path};"
@@ -663,21 +733,25 @@ def nameable(path: str, checks: Iterator[str]) -> Iterator[str]:
         if lines := list(checks):
             yield block(lines)
     except Unnameable as error:
-        print(f"{path}: left out, because it names {error}")
+        yield f"// {path} is left out, because it names {str(error).split('::')[-1]}."
 
 
-def checks_of_impls(api: Api, crate: Crate) -> Iterator[str]:
+def checks_of_impls(api: Api, crate: Crate) -> Iterator[Block]:
     """A use of each inherent member, and a bound for each implemented trait."""
     traits: dict[tuple[str, str, str, str], list[str]] = defaultdict(list)
+    supported = set()
     for item in crate.own_items():
         value = item["inner"].get("impl")
         if not value or value["blanket_impl"] or value["is_negative"]:
             continue
         if value["trait"] and value["trait"]["path"].split("::")[-1] in UNSTABLE_TRAITS:
             continue
+        owner = value["for"].get("borrowed_ref", {}).get("type", value["for"]).get("resolved_path")
         try:
             printer = Printer(api, crate, elided="'any")
             this = printer.type(value["for"])
+            if owner and api.is_supported(crate.key(owner["id"])):
+                supported.add(this)
             printer = replace(printer, this=this)
             bound = implemented(printer, value) if value["trait"] else ""
             if this == "std::vec::Vec<T>" and bound in VECTORS:
@@ -693,48 +767,116 @@ def checks_of_impls(api: Api, crate: Crate) -> Iterator[str]:
                 continue
             for member in map(crate.item, value["items"]):
                 path = f"<{this}>::{member['name']}"
-                yield from nameable(path, use_of(replace(printer, elided="'_"), generics, path, member))
-        except Unnameable as error:
-            if crate.offers_api:
-                print(f"{crate.name}: left out an implementation that names {error}")
+                uses = use_of(replace(printer, elided="'_"), generics, path, member)
+                yield from (Block(text, path, this in supported) for text in nameable(path, uses))
+        except Unnameable:  # programs cannot name the type or the trait
+            continue
     # A trait can only be implemented for a type that has its supertraits.
     for (this, declared, passed, where), bounds in sorted(traits.items()):
         has = f"trait Has{declared}: {' + '.join(sorted(bounds))}{where} {{}}"
-        yield block([f"{has} impl{declared} Has{passed} for {this}{where} {{}}"])
+        text = block([f"{has} impl{declared} Has{passed} for {this}{where} {{}}"])
+        yield Block(text, this, this in supported)
 
 
-def program(api: Api, crate: Crate) -> Iterator[str]:
+def program(api: Api, crate: Crate) -> Iterator[Block]:
     paths = [(path, key) for key, paths in api.paths.items() for path in paths]
     for path, key in sorted(paths):
         if path.split("::")[0] != crate.name:
             continue
-        yield f"use {path} as _;"
-        yield from nameable(path, checks_of_path(api, key, path))
+        yield Block(f"use {path} as _;", path, path.startswith(SUPPORTED))
+        for text in nameable(path, checks_of_path(api, key, path)):
+            yield Block(text, path, path.startswith(SUPPORTED) or api.is_supported(key))
     for source in api.crates.values():
         if source is crate or (crate.name == "sql" and not source.offers_api):
             yield from checks_of_impls(api, source)
 
 
+def frozen_blocks(folders: Iterable[Path]) -> set[str]:
+    """The blocks in the folders of releases."""
+    files = [file for folder in folders for file in folder.glob("*.rs") if file.name != "mod.rs"]
+    one_block = re.compile(r"^const _: \(\) = \{\n.*?^\};|^(?!// @generated)[^\n]+", re.MULTILINE | re.DOTALL)
+    return {text for file in files for text in one_block.findall(file.read_text())}
+
+
+def write_release(folder: Path, modules: dict[str, list[str]]) -> None:
+    header = (
+        f"// @generated by scripts/freeze_api.py from commit {folder.name}. Never edit this file.\n\n"
+    )
+    folder.mkdir(parents=True, exist_ok=True)
+    listed = "".join(f"mod {name};\n" for name in modules if name != "scan")
+    listed += '#[cfg(feature = "datafusion")]\nmod scan;\n' * ("scan" in modules)
+    (folder / "mod.rs").write_text(header + listed)
+    for name, texts in modules.items():
+        (folder / f"{name}.rs").write_text(header + "\n".join(texts) + "\n")
+
+
+def freeze(api: Api, known: set[str], folder: Path) -> None:
+    """Writes the blocks that no other release has."""
+    modules: dict[str, list[str]] = defaultdict(list)
+    for crate in (crate for crate in api.crates.values() if crate.offers_api):
+        for text in (each.text for each in program(api, crate) if each.text not in known):
+            modules["scan" if NEEDS_DATAFUSION.search(text) else crate.name].append(text)
+    write_release(folder, modules)
+
+
+def promises(text: str) -> set[str]:
+    """The parts of a block that can be new by themselves: each trait of a type, or else each line."""
+    traits = re.fullmatch(r"const .*? trait Has(?:<.*?>)?: (.*?)(?: where .*?)? \{\} impl.* for (.*) \{\} \};", text)
+    if not traits:
+        return {line.strip() for line in text.split("\n")} - {"const _: () = {", "};"}
+    bounds = [bound for bound in traits[1].split(" + ") if not AUTO_TRAITS.fullmatch(bound)]
+    return {f"impl {bound} for {traits[2].split(' where ')[0]}" for bound in bounds}
+
+
+def objection(api: Api, keys: dict[str, Key], block: Block, promise: str, is_new: bool) -> str:
+    """Why a promise that no release has made is refused, or nothing. `is_new` describes its subject."""
+    named = [keys[path] for path in re.findall(r"\w+(?:::\w+)+", promise) if path in keys]
+    is_of_supported_trait = promise.startswith("impl ") and api.is_supported(
+        keys.get(re.split(r"[ <]", promise)[1])
+    )
+    if not block.is_supported and not is_of_supported_trait:
+        return "it is outside client::api and client::blocking; hide it, or make it private"
+    if promise.startswith("// closed ") and is_new:
+        return "it cannot grow; give it private fields, or #[non_exhaustive]"
+    if promise.startswith(f"{block.subject} {{") and "f0" in promise:
+        return "it has a new public field; make the field private"
+    if promise.startswith("// ") and not promise.startswith("// closed "):
+        return "it names a type that programs cannot name"
+    for key in named:
+        if key[0] in ("struct", "enum", "trait", "type_alias") and not api.is_supported(key):
+            return f"it names {api.name(key)}, which client::api and client::blocking do not export"
+    return ""
+
+
+def check(api: Api, blocks: set[str]) -> list[str]:
+    """Finds the additions that the rules of docs/reference/stability.md refuse."""
+    known = {promise for text in blocks for promise in promises(text)}
+    keys = {path: key for key, paths in api.paths.items() for path in paths if key in api.items}
+    findings: dict[str, str] = {}
+    for crate in (crate for crate in api.crates.values() if crate.offers_api):
+        for each in (each for each in program(api, crate) if each.text not in blocks):
+            is_new = f"use {each.subject} as _;" not in blocks
+            added = {p for p in promises(each.text) if p not in known or p.startswith("// closed ")}
+            for promise in sorted(added if is_new else added - known):
+                if reason := objection(api, keys, each, promise, is_new):
+                    subject = promise if promise.startswith("impl ") else each.subject
+                    findings.setdefault(subject, reason)
+    return [f"{subject} is new or has grown, and {why}" for subject, why in findings.items()]
+
+
 def main() -> None:
     if len(sys.argv) != 4:
-        sys.exit("usage: freeze_api.py COMMIT JSON_FOLDER OUTPUT_FOLDER")
-    commit, source, target = sys.argv[1:]
-    files = sorted(Path(source).glob("*.json"))
-    crates = [Crate(file) for file in files if file.stem != "tests"]
-    api = Api(crates)
-    header = (
-        f"// @generated by scripts/freeze_api.py from commit {commit}. Never edit this file.\n\n"
-    )
-    folder = Path(target)
-    folder.mkdir(parents=True, exist_ok=True)
-    modules: dict[str, list[str]] = defaultdict(list)
-    for crate in (crate for crate in crates if crate.offers_api):
-        for item in program(api, crate):
-            modules["scan" if NEEDS_DATAFUSION.search(item) else crate.name].append(item)
-    listed = "".join(f"mod {name};\n" for name in modules if name != "scan")
-    (folder / "mod.rs").write_text(f'{header}{listed}#[cfg(feature = "datafusion")]\nmod scan;\n')
-    for name, items in modules.items():
-        (folder / f"{name}.rs").write_text(header + "\n".join(items) + "\n")
+        sys.exit("usage: freeze_api.py COMMIT|--check JSON_FOLDER FROZEN_FOLDER")
+    commit, source, frozen = sys.argv[1], Path(sys.argv[2]), Path(sys.argv[3])
+    blocks = frozen_blocks(folder for folder in frozen.glob("*") if folder.name != commit)
+    api = Api([Crate(file) for file in sorted(source.glob("*.json"))], blocks)
+    if commit != "--check":
+        return freeze(api, blocks, frozen / commit)
+    released = {file.stem for file in frozen.glob("*/*.rs")} & LIBRARIES
+    if missing := sorted(released - api.crates.keys()) if released else ["any release"]:
+        sys.exit(f"freeze_api: found no description of {', '.join(missing)}")
+    if findings := check(api, blocks):
+        sys.exit("\n".join(f"freeze_api: {finding}" for finding in findings))
 
 
 if __name__ == "__main__":

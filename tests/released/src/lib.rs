@@ -1,7 +1,8 @@
 //! The released Rust API, as a program that must keep compiling.
 //!
-//! `scripts/freeze_api.py` wrote each folder of `frozen/` from a release. If one does not compile, a
-//! change has broken the programs of users: repair the library, and never edit `frozen/`.
+//! `scripts/freeze_api.py` wrote each folder of `frozen/` from a release, without the blocks of earlier
+//! ones. If one does not compile, a change has broken the programs of users: repair the library, and
+//! never edit `frozen/`.
 //!
 //! This target is a library whose functions are private and never called. The compiler checks their
 //! types, but generates no code for them and links nothing.
@@ -14,5 +15,9 @@ mod release_03f5a21d;
 #[allow(warnings, unused, clippy::all, rust_2018_idioms)]
 #[path = "frozen/19162ed1/mod.rs"]
 mod release_19162ed1;
+#[rustfmt::skip]
+#[allow(warnings, unused, clippy::all, rust_2018_idioms)]
+#[path = "frozen/4346acb1/mod.rs"]
+mod release_4346acb1;
 #[allow(clippy::type_complexity)]
 mod restored;

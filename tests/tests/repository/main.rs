@@ -5,6 +5,7 @@ mod support;
 
 mod documents;
 mod examples;
+mod frozen;
 mod gate;
 mod package;
 mod rocksdb;

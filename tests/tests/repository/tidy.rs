@@ -15,7 +15,6 @@
 //! | [`parser::the_parser_stands_alone`] | syntax must not depend on planning or execution |
 //! | [`modes::new_files_are_private`] | other users of a machine must not read rows |
 //! | [`printing::commands_print_safely`] | stored text must not control the terminal |
-//! | [`open_types::new_public_types_are_open`] | a new variant or field must not break programs |
 //! | [`released::live_code_uses_no_released_shape`] | a released type cannot grow |
 //! | [`layers::modules_of_tables_import_one_way`] | a reader can take one module after another |
 //! | [`rules::cited_rules_are_defined`] | a reader must be able to look a rule up |
@@ -32,7 +31,6 @@
 mod layers;
 mod messages;
 mod modes;
-mod open_types;
 mod parser;
 mod printing;
 mod released;
