@@ -12,6 +12,10 @@ EVERYTHING = --workspace --exclude sql --exclude meridian-released
 # Cargo builds the program for `timemaster`, the integration test of its package.
 SQL_CASES = --test sql_cases --test timemaster
 CARGO = scripts/cargo.sh
+# Runs a command in the copy of the sources that all checkouts share. With PROGRAM_TOO, this checkout
+# then gets the program.
+SHARED = scripts/shared-build.sh
+PROGRAM_TOO = MERIDIAN_WANTS_PROGRAM=1
 ENV = scripts/setup.sh && . scripts/env.sh
 # Property tests draw the same examples each time; with another seed they look elsewhere.
 export PROPTEST_RNG_SEED ?= 1
@@ -41,16 +45,16 @@ test-site: lab-site
 	@MERIDIAN="$(PROGRAM)" scripts/check-reports.sh "file://$(abspath $(SITE))/index.html"
 
 build: ## the program, as the demo and the tests use it
-	@$(CARGO) build --bin meridian
+	@$(PROGRAM_TOO) $(CARGO) build --bin meridian
 
 check: ## before a commit: format, lints, the SQL cases, and the tests of changed packages
-	@scripts/steps.sh fmt-check clippy test-changed
+	@$(SHARED) env BASE=$$(git rev-parse $(or $(BASE),HEAD)) scripts/steps.sh fmt-check clippy test-changed
 
 test: ## every test that needs only this repository, with the frozen API and the planted faults
-	@scripts/steps.sh test-build test-run test-docs test-api
+	@$(PROGRAM_TOO) $(SHARED) scripts/steps.sh test-build test-run test-docs test-api
 
 ci: ## what a change must pass: `test`, the linters and the documentation
-	@scripts/steps.sh setup fmt-check clippy lint-scripts features doc test
+	@$(SHARED) scripts/steps.sh setup fmt-check clippy lint-scripts features doc test
 
 full: ## `ci`, DataFusion, installs, the book, the site, the package, images, outside suites and long searches
 	@scripts/steps.sh ci book test-site searches suites go-clients java-clients postgres-clients postgres-queries alone datafusion installs package images
@@ -65,13 +69,13 @@ test-build:
 	@$(CARGO) build $(EVERYTHING) --lib --bins --examples --tests --keep-going
 
 test-run:
-	@scripts/test.sh $(EVERYTHING) --tests
+	@$(SHARED) scripts/test.sh $(EVERYTHING) --tests
 
 test-docs:
 	@$(CARGO) test $(EVERYTHING) --doc --no-fail-fast
 
 test-api:
-	@scripts/frozen-api.sh --check
+	@$(SHARED) scripts/frozen-api.sh --check
 
 freeze: ## add the API of this commit to the frozen programs, for a release
 	@scripts/frozen-api.sh "$$(git rev-parse --short=8 HEAD)" --features datafusion
@@ -80,12 +84,12 @@ sql: ## the SQL cases in tests/sql; FILES=text selects the files with this text 
 	@SQL_FILES=$(FILES) $(CARGO) test $(SQL_CASES) -- --nocapture cases_have
 
 controls: ## only the planted faults, which checkers must catch
-	@scripts/test.sh $(EVERYTHING) --test 'plant*'
-	@scripts/test.sh $(EVERYTHING) --test all --test rules --test access plants::
+	@$(SHARED) scripts/test.sh $(EVERYTHING) --test 'plant*'
+	@$(SHARED) scripts/test.sh $(EVERYTHING) --test all --test rules --test access plants::
 
 features:
 	@scripts/check-features.sh
-	@$(ENV) && cargo clippy $(CARGO_FLAGS) -p client --no-default-features -- -D warnings
+	@$(ENV) && $(SHARED) cargo clippy $(CARGO_FLAGS) -p client --no-default-features -- -D warnings
 
 searches: build ## the random checkers, with new seeds
 	@scripts/searches.sh "$(PROGRAM)"
@@ -107,7 +111,7 @@ postgres-queries: build ## random statements beside a real PostgreSQL
 
 alone: ## each released library and the program by itself, because other packages can hide a missing feature
 	@$(ENV) && for package in $(filter-out sql tests,$(subst /Cargo.toml,,$(wildcard */Cargo.toml))); do \
-		cargo check $(CARGO_FLAGS) -p $$package || failed=1; done; [ -z "$$failed" ]
+		$(SHARED) cargo check $(CARGO_FLAGS) -p $$package || failed=1; done; [ -z "$$failed" ]
 
 SCAN = $(CARGO_FLAGS) -p sql -p meridian-released --features datafusion
 datafusion: ## `sql::scan`: its tests, frozen API, example, lints and documentation
@@ -153,7 +157,7 @@ doc: ## the API documentation, warnings are errors
 	@RUSTDOCFLAGS="-D warnings" $(CARGO) doc $(EVERYTHING) --no-deps
 
 book: doc ## the manual and the API documentation as a site with search, in target/book
-	@scripts/book.sh "$(TARGET)/doc" "$(TARGET)/book"
+	@$(SHARED) bash -c 'scripts/book.sh "$${CARGO_TARGET_DIR:-target}/doc" "$$0"' "$(abspath $(TARGET))/book"
 
 bench: PROFILE := release
 bench: export ROCKSDB_LEVEL := release

@@ -11,4 +11,4 @@ scripts/setup.sh
 read -ra command <<<"${1:?usage: cargo.sh COMMAND [ARGUMENT…]}"
 profile=--profile
 [ "${command[0]}" != nextest ] || profile=--cargo-profile
-exec cargo "${command[@]}" "$profile" "${PROFILE:-quick}" --locked -p cli -p tests --features cli/plants "${@:2}"
+exec scripts/shared-build.sh cargo "${command[@]}" "$profile" quick --locked -p cli -p tests --features cli/plants "${@:2}"

@@ -12,6 +12,13 @@ fn write(folder: &Path, name: &str, text: &str) {
     fs::write(path, text).expect("a file");
 }
 
+fn copy_scripts(folder: &Path, names: &[&str]) {
+    for name in names {
+        write(folder, name, "");
+        fs::copy(repository().join(name), folder.join(name)).expect("a copy");
+    }
+}
+
 /// Runs `.ci/run` on a project whose only step runs this test again, in a mode in which it skips.
 #[test]
 fn skipped_and_ignored_tests_are_counted() {
@@ -20,8 +27,7 @@ fn skipped_and_ignored_tests_are_counted() {
         return skip("the tool is missing");
     }
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let gate = fs::read_to_string(repository().join(".ci/run")).expect("the gate");
-    write(folder.path(), ".ci/run", &gate);
+    copy_scripts(folder.path(), &[".ci/run", "scripts/shared-build.sh", "scripts/prune.sh"]);
     let name = "gate::skipped_and_ignored_tests_are_counted";
     let program = std::env::current_exe().expect("the test program");
     let steps = [
@@ -50,6 +56,42 @@ fn skipped_and_ignored_tests_are_counted() {
         assert_eq!([slow, step], ["ci: slow test 9.0 s", "ci: step doc: 2 s"]);
         assert!(last.starts_with(result) && last.ends_with("; tests skipped: 3"), "{last}");
     }
+}
+
+#[test]
+fn checkouts_share_a_copy_whose_unchanged_files_keep_their_times() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let [first, second, cache] = ["first", "second", "cache"].map(|name| folder.path().join(name));
+    let git =
+        |words: &str| run(Command::new("git").args(words.split(' ')).current_dir(&first)).ok();
+    let shared = |checkout: &Path, script: &str| {
+        let mut command = Command::new(checkout.join("scripts/shared-build.sh"));
+        command.env("MERIDIAN_CACHE", &cache).env_remove("MERIDIAN_BUILD_HERE");
+        run(command.env_remove("MERIDIAN_WANTS_PROGRAM").args(["bash", "-ec", script]))
+    };
+    copy_scripts(&first, &["scripts/shared-build.sh"]);
+    ["src/same", "src/edited", "src/removed"].iter().for_each(|name| write(&first, name, "old\n"));
+    git("init --quiet");
+    git("add .");
+    git("-c user.name=test -c user.email=test@localhost commit --quiet --message=start");
+    git("clone --quiet . ../second");
+    shared(&first, "touch -d @1000 src/*").ok();
+
+    write(&second, "src/edited", "new\n");
+    write(&second, "src/added", "new\n");
+    write(&second, "universe/key", "secret\n");
+    fs::remove_file(second.join("src/removed")).expect("it exists");
+    let changed = "find src -type f -newermt @1000 | sort; cat src/*; test ! -e universe";
+    assert_eq!(shared(&second, changed).ok(), "src/added\nsrc/edited\nnew\nnew\nold\n");
+    assert_eq!(shared(&first, changed).ok(), "src/edited\nsrc/removed\nold\nold\nold\n");
+
+    assert_eq!(shared(&first, "echo written >src/same; exit 3").code, Some(3));
+    let same = || fs::read_to_string(first.join("src/same")).expect("a file");
+    assert_eq!(same(), "written\n");
+    let both = format!("echo theirs >src/same; echo mine >'{}/src/same'", first.display());
+    assert!(shared(&first, &both).stderr.contains("changed in both places"));
+    assert_eq!(same(), "mine\n");
+    assert_eq!(shared(&first, "cat src/same").ok(), "mine\n");
 }
 
 #[test]
