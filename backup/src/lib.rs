@@ -47,6 +47,8 @@ mod folder;
 mod level;
 mod manifest;
 mod part;
+#[doc(hidden)]
+pub mod plants;
 mod restore;
 mod salvaged;
 mod schedule;

@@ -12,12 +12,13 @@ use crate::difference;
 use crate::error::{BackupError, Result};
 use crate::folder::{self, Folder};
 use crate::manifest::{About, Base, Stored};
+use crate::plants;
 use crate::series::{check_owner, expire, folder_of, is_broken, remove_chain};
 use crate::store::Store;
 use crate::take::{Output, history_is_gone};
 use crate::writer::Writer;
 use crate::{level, source};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::schedule::{self, Schedule, Taken};
 use proto::{KeyRange, NodeId};
 use std::path::Path;
@@ -130,7 +131,7 @@ impl Scheduler {
         if schedule.last.is_none() {
             check_owner(&**store, &target, &self.universe)?;
         }
-        if schedule.last.is_none() || has_fault(Fault::PinBeforeManifest) {
+        if schedule.last.is_none() || has_fault(plants::PIN_BEFORE_MANIFEST) {
             self.pin(schedule, at).await?;
         }
         let mut has_gap = false;

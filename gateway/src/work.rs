@@ -119,7 +119,7 @@ mod tests {
         assert!(short_answers_beside_long(Duration::from_secs(600)));
         #[cfg(feature = "plants")]
         {
-            proto::plant::plant_fault(Some(proto::plant::Fault::LongStatementStays));
+            proto::plant::plant_fault(Some(sql::plants::LONG_STATEMENT_STAYS));
             let has_answered = short_answers_beside_long(Duration::from_millis(10));
             proto::plant::plant_fault(None);
             assert!(!has_answered, "the planted fault is not caught");

@@ -5,7 +5,8 @@ use crate::ballot::Position;
 use crate::lease::TimedVote;
 use crate::log::Log;
 use crate::message::{Entry, Output, Payload, Write};
-use proto::plant::{Fault, has_fault};
+use crate::plants;
+use proto::plant::has_fault;
 use proto::{Ballot, Slot};
 use serde::{Deserialize, Serialize};
 use truetime::{Interval, Timestamp};
@@ -119,7 +120,7 @@ impl Acceptor {
         }
         let until = now.latest().plus_micros(self.lease_us);
         self.vote.granted = self.vote.granted.max(until);
-        if has_fault(Fault::LeaseVoteUnsynced) {
+        if has_fault(plants::LEASE_VOTE_UNSYNCED) {
             return;
         }
         let covered =

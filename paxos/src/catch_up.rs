@@ -17,10 +17,11 @@ use crate::message::{
     Accepted, Base, Chunk, ChunkContent, ChunkId, ChunkWanted, Gap, Message, Output, SnapshotId,
     Write,
 };
+use crate::plants;
 use crate::progress::{Mode, Sending};
 use crate::refill::ANY_SNAPSHOT;
 use crate::replica::{Replica, Role};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::round_trip::window_factor;
 use proto::{Ballot, NodeId};
 use std::time::Duration;
@@ -230,7 +231,7 @@ impl Replica {
         }
         let Chunk { id, index, base, data, checksum, last } = chunk;
         // P6: an older snapshot never replaces newer state.
-        let old = base.position.slot <= self.applied && !has_fault(Fault::OldSnapshotWins);
+        let old = base.position.slot <= self.applied && !has_fault(plants::OLD_SNAPSHOT_WINS);
         if old {
             return self.report_log(from, ballot, out);
         }

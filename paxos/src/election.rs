@@ -13,9 +13,10 @@ use crate::ballot::Position;
 use crate::lease::Lease;
 use crate::message::{Message, Output, Payload, Prepare, ReplicaId};
 use crate::own_disk::OwnDisk;
+use crate::plants;
 use crate::proposer::Leading;
 use crate::replica::{Replica, Role};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::{Ballot, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 use truetime::{Interval, Timestamp};
@@ -194,7 +195,7 @@ impl Replica {
         self.acceptor.grant(now, out);
         self.reset_election_timer(now);
         let promise = Message::Promise { ballot, sent };
-        if has_fault(Fault::VoteUnsynced) {
+        if has_fault(plants::VOTE_UNSYNCED) {
             return out.send.push((from, promise));
         }
         out.send_after.push((from, promise));

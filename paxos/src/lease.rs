@@ -18,9 +18,10 @@
 use crate::config::Config;
 use crate::configuration::Configuration;
 use crate::message::Output;
+use crate::plants;
 use crate::replica::{Replica, Role};
 use crate::rivals::Rivalry;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::{Ballot, NodeId};
 use std::collections::BTreeMap;
 use truetime::{Interval, Timestamp};
@@ -105,7 +106,8 @@ impl Replica {
 
     /// Returns a time before which a vote does not expire, if its request left after `sent`.
     pub(crate) fn end_of_vote(&self, sent: Timestamp, vote_ms: u64) -> Timestamp {
-        let ms = if has_fault(Fault::LeaseLongerThanVote) { self.config.lease_ms } else { vote_ms };
+        let ms =
+            if has_fault(plants::LEASE_LONGER_THAN_VOTE) { self.config.lease_ms } else { vote_ms };
         if sent == Timestamp::MIN { sent } else { sent.plus_micros(ms * 1_000) }
     }
 

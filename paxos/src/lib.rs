@@ -116,6 +116,8 @@ mod log;
 mod membership;
 mod message;
 mod own_disk;
+#[doc(hidden)]
+pub mod plants;
 mod progress;
 mod proposer;
 pub mod quorum;

@@ -17,9 +17,10 @@ use crate::ballot::Position;
 use crate::configuration::{Configuration, Member, Wanted};
 use crate::log::Configured;
 use crate::message::{Invitation, Message, Output, Payload, ReplicaId, Write};
+use crate::plants;
 use crate::progress::Progress;
 use crate::replica::{Replica, Role};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::{NodeId, Seat, Slot};
 use std::collections::{BTreeMap, BTreeSet};
 use truetime::{Interval, Timestamp};
@@ -70,7 +71,7 @@ impl Replica {
         out: &mut Output,
     ) -> Result<(), String> {
         let Configured { at, configuration } = self.acceptor.log.in_force().clone();
-        let opened = self.opened() || has_fault(Fault::ConfigWithoutOwnBallot);
+        let opened = self.opened() || has_fault(plants::CONFIG_WITHOUT_OWN_BALLOT);
         let give_up_after = self.give_up_after(now);
         let chosen = self.chosen;
         let Role::Leader(leading) = &mut self.role else {
@@ -132,7 +133,7 @@ impl Replica {
             return; // usually there is nothing to do
         }
         let Configured { at, configuration } = self.acceptor.log.in_force().clone();
-        let opened = self.opened() || has_fault(Fault::ConfigWithoutOwnBallot);
+        let opened = self.opened() || has_fault(plants::CONFIG_WITHOUT_OWN_BALLOT);
         let Role::Leader(leading) = &mut self.role else { return };
         if at.slot > self.chosen || !opened {
             return; // the previous step must be chosen, and the opening no-op applied
@@ -252,7 +253,7 @@ impl Replica {
         let desired = change.wanted.clone();
         let mut new = old.clone();
         new.voters = desired.voters.clone();
-        if !old.differs_by_one(&desired.voters) && !has_fault(Fault::SingleStepMembership) {
+        if !old.differs_by_one(&desired.voters) && !has_fault(plants::SINGLE_STEP_MEMBERSHIP) {
             new.outgoing = old.voters;
             // Learners that are not in the requested membership leave now. Old voters leave in the
             // next step.

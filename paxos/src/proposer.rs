@@ -6,11 +6,12 @@ use crate::log::Configured;
 use crate::membership::Change;
 use crate::message::{Accept, Accepted, Entry, Gap, Message, Output, Payload, Write};
 use crate::own_disk::OwnDisk;
+use crate::plants;
 use crate::progress::{Mode, Progress};
 use crate::replica::{Replica, Role};
 use crate::transfer::Transfer;
 use bytes::Bytes;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::round_trip::window_factor;
 use proto::{Ballot, NodeId, Slot};
 use std::collections::BTreeMap;
@@ -153,7 +154,7 @@ impl Replica {
         let accepted = Accepted { ballot, upto, applied, asleep: false, sent };
         let accepted = Message::Accepted(accepted);
         let node = self.config.node;
-        if has_fault(Fault::OwnCopyUnsynced) {
+        if has_fault(plants::OWN_COPY_UNSYNCED) {
             out.send.push((node, accepted));
             out.send.push((node, self.durable_message()));
             return;
@@ -418,7 +419,7 @@ impl Replica {
         let reached = configuration.reached(holds);
         // P3: an entry from an older ballot is not chosen just because a quorum has it, since a
         // later leader may still replace it. The quorum must also have this leader's opening no-op.
-        if reached >= leading.opening || has_fault(Fault::OwnBallotOff) {
+        if reached >= leading.opening || has_fault(plants::OWN_BALLOT_OFF) {
             let advanced = reached > self.chosen;
             self.chosen = self.chosen.max(reached);
             leading.own_disk.note(now, self.chosen, advanced, leading.own_accepted);

@@ -6,8 +6,9 @@
 //! It stays the leader, because no other can be elected. Its lease counts as ever (L1, L6).
 
 use crate::message::Output;
+use crate::plants;
 use crate::replica::{Replica, Role};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use truetime::Interval;
 
 /// A sole member rests after this many heartbeats without work. The vote on its disk covers them.
@@ -39,7 +40,7 @@ impl Replica {
         leading.heartbeat_at = now.latest().plus_micros(self.config.heartbeat_ms * 1_000);
         leading.renews_until = now.latest().plus_micros(2 * lease_us);
         self.patient_until = self.patient_until.max(leading.renews_until);
-        if has_fault(Fault::LapsedLeaseServes) {
+        if has_fault(plants::LAPSED_LEASE_SERVES) {
             leading.lease.count(self.config.node, now.earliest().plus_micros(lease_us));
         }
         self.own_accepted(now, out);

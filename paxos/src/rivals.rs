@@ -11,8 +11,9 @@
 
 use crate::ballot::Position;
 use crate::message::{Message, Output, Prepare};
+use crate::plants;
 use crate::replica::{Replica, Role};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::{Ballot, NodeId};
 use truetime::{Interval, Timestamp};
 
@@ -36,7 +37,7 @@ impl Replica {
             Role::Candidate(_) | Role::Leader(_) => false,
         };
         let may_lead = self.configuration().1.is_voter(ballot.node);
-        if !is_behind || !may_lead || has_fault(Fault::SplitVote) {
+        if !is_behind || !may_lead || has_fault(plants::SPLIT_VOTE) {
             return;
         }
         let wait_us = 2 * self.round_trip_us + 3 * self.config.election_jitter_ms * 1_000;
@@ -61,7 +62,7 @@ impl Replica {
 
     /// After a refusal, a candidate waits only for the replies that are on their way.
     pub(crate) fn expect_defeat(&mut self, now: Interval) {
-        if !has_fault(Fault::SplitVote) {
+        if !has_fault(plants::SPLIT_VOTE) {
             let planned = self.election_at;
             let wait_us = self.round_trip_us + self.config.election_jitter_ms * 1_000;
             self.campaign_after(now.latest().plus_micros(wait_us));
@@ -76,7 +77,7 @@ impl Replica {
     /// renewing its vote for a leader with a lower ballot.
     pub(crate) fn abandon(&mut self, now: Interval, out: &mut Output) {
         let Role::Candidate(candidacy) = &self.role else { return };
-        if has_fault(Fault::SplitVote) {
+        if has_fault(plants::SPLIT_VOTE) {
             return;
         }
         let ballot = candidacy.ballot;

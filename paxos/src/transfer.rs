@@ -17,8 +17,9 @@
 
 use crate::log::Configured;
 use crate::message::{Message, Output};
+use crate::plants;
 use crate::replica::{Replica, Role};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::{Ballot, NodeId};
 use truetime::{Interval, Timestamp};
 
@@ -75,7 +76,7 @@ impl Replica {
     /// down would leave its voters bound (P14).
     pub(crate) fn outbid(&mut self, now: Interval, out: &mut Output) {
         let end = self.lease_end().unwrap_or_default();
-        if !now.before(end) || !self.may_campaign() || has_fault(Fault::SplitVote) {
+        if !now.before(end) || !self.may_campaign() || has_fault(plants::SPLIT_VOTE) {
             return self.follow(now, None, out);
         }
         if let Role::Leader(leading) = &mut self.role
@@ -97,7 +98,7 @@ impl Replica {
         match &mut self.role {
             Role::Leader(leading) => leading.transfer = None,
             Role::PreVoting(..) => self.follow(now, None, out),
-            Role::Follower if has_fault(Fault::RetireDropsVotes) => {
+            Role::Follower if has_fault(plants::RETIRE_DROPS_VOTES) => {
                 self.acceptor.release(now, self.acceptor.hard.vote, out);
             }
             // Let a candidate finish its campaign. The voters that promised its ballot are bound by

@@ -9,7 +9,7 @@ mod cluster;
 
 use cluster::disk::{Disk, Op};
 use paxos::{Accepted, Config, Configuration, Gap, Limits, Message, Output, Replica};
-use proto::plant::{Fault, plant_fault};
+use proto::plant::plant_fault;
 use proto::{Ballot, NodeId, Seat};
 use stateright::{Checker, HasDiscoveries, Model, Property};
 use std::collections::{BTreeMap, VecDeque};
@@ -256,9 +256,9 @@ fn leases_overlap_only_with_a_planted_fault() {
     let with_time = Budget { steps: 2, timers: [1, 1], crashes: 0 };
     let with_crash = Budget { steps: 0, timers: [1, 1], crashes: 1 };
     assert_eq!([with_time, with_crash].map(overlap), [None, None]);
-    plant_fault(Some(Fault::LeaseLongerThanVote));
+    plant_fault(Some(paxos::plants::LEASE_LONGER_THAN_VOTE));
     assert!(overlap(with_time).is_some());
     plant_fault(None);
-    plant_fault(Some(Fault::LeaseVoteUnsynced));
+    plant_fault(Some(paxos::plants::LEASE_VOTE_UNSYNCED));
     assert!(overlap(with_crash).is_some());
 }

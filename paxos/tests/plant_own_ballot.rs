@@ -7,7 +7,7 @@
 mod cluster;
 
 use cluster::model::{World, search};
-use proto::plant::{Fault, plant_fault};
+use proto::plant::plant_fault;
 use stateright::Checker;
 
 fn world() -> World {
@@ -25,7 +25,7 @@ fn world() -> World {
 #[test]
 fn counting_copies_of_an_older_ballot_is_caught() {
     search(world()).assert_no_discovery("agreement");
-    plant_fault(Some(Fault::OwnBallotOff));
+    plant_fault(Some(paxos::plants::OWN_BALLOT_OFF));
     let checker = search(world());
     let path = checker.discovery("agreement").expect("figure 8 was not found");
     for action in path.into_actions() {

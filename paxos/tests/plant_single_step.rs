@@ -5,10 +5,10 @@
 #[path = "all/cluster/mod.rs"]
 mod cluster;
 
-use proto::plant::{Fault, plant_fault};
+use proto::plant::plant_fault;
 
 #[test]
 fn members_changed_before_the_own_ballot_is_open() {
-    plant_fault(Some(Fault::ConfigWithoutOwnBallot));
+    plant_fault(Some(paxos::plants::CONFIG_WITHOUT_OWN_BALLOT));
     cluster::script::run("single_step_bug");
 }

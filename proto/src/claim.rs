@@ -11,7 +11,8 @@
 //! | [`Claim::EXCLUSIVE`] | all | all | all | yes |
 //! | [`Claim::APPEND`] | all | | all | |
 
-use crate::plant::{Fault, has_fault};
+use crate::plant::has_fault;
+use crate::plants;
 use crate::request::LockMode;
 use serde::{Deserialize, Serialize};
 use std::ops::BitOr;
@@ -119,7 +120,7 @@ impl Claim {
     pub fn conflicts(&self, other: &Claim) -> bool {
         let paths_match = self.path.zip(other.path).is_none_or(|(one, other)| one == other);
         if self.is_writer && other.is_writer {
-            return paths_match && !has_fault(Fault::WritersShareRow);
+            return paths_match && !has_fault(plants::WRITERS_SHARE_ROW);
         }
         paths_match && (self.writes.meets(other.reads) || other.writes.meets(self.reads))
     }

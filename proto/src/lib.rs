@@ -58,6 +58,8 @@ pub mod page;
 pub mod peer;
 pub mod plant;
 #[doc(hidden)]
+pub mod plants;
+#[doc(hidden)]
 pub mod ranges;
 #[doc(hidden)]
 pub mod reduction;

@@ -2,22 +2,89 @@
 //! detect them.
 //!
 //! Without the `plants` feature, no fault can be planted, and the faults are compiled out. With it,
-//! a process or a thread has one fault at a time. `plant/faults.rs` lists them.
-
-mod faults;
+//! a process or a thread has one fault at a time. Each crate declares its own faults in its module
+//! `plants`, so that a new one rebuilds only that crate and its users.
 
 #[cfg(feature = "plants")]
 pub use crate::released::plant::plant;
 pub use crate::released::plant::{Plant, planted};
-#[doc(hidden)]
-pub use faults::Fault;
 
 /// Whether this build can plant faults.
 pub const AVAILABLE: bool = cfg!(feature = "plants");
 
+/// Declares the faults of a crate, by suite: a constant for each, and the list `ALL`.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! faults {
+    ($($suite:ident { $($(#[$doc:meta])* $fault:ident $name:literal $rule:literal,)* })*) => {
+        $($(
+            $(#[$doc])*
+            #[doc(hidden)]
+            pub const $fault: $crate::plant::Fault =
+                $crate::plant::Fault::new($name, $rule, $crate::plant::Suite::$suite);
+        )*)*
+
+        /// All faults of this crate.
+        #[doc(hidden)]
+        pub const ALL: &[$crate::plant::Fault] = &[$($($fault,)*)*];
+    };
+}
+
+/// A fault that can be planted.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct Fault {
+    id: u64,
+    name: &'static str,
+    rule: &'static str,
+    suite: Suite,
+}
+
+impl Fault {
+    /// Describes a fault. No other fault of any crate may have this name.
+    pub const fn new(name: &'static str, rule: &'static str, suite: Suite) -> Fault {
+        Fault { id: id_of(name), name, rule, suite }
+    }
+
+    /// The number by which a process knows its planted fault.
+    pub const fn id(self) -> u64 {
+        self.id
+    }
+
+    /// The name on the command line.
+    pub const fn name(self) -> &'static str {
+        self.name
+    }
+
+    /// The rule that the fault breaks. It is empty if the fault has no numbered rule.
+    pub const fn rule(self) -> &'static str {
+        self.rule
+    }
+
+    /// The tests that must detect the fault.
+    pub const fn suite(self) -> Suite {
+        self.suite
+    }
+}
+
+impl std::fmt::Debug for Fault {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.name)
+    }
+}
+
+/// The FNV-1a hash of a name. Crates that do not know each other cannot number their faults.
+const fn id_of(name: &str) -> u64 {
+    let (mut id, mut rest) = (0xcbf2_9ce4_8422_2325_u64, name.as_bytes());
+    while let [first, others @ ..] = rest {
+        (id, rest) = ((id ^ *first as u64).wrapping_mul(0x0100_0000_01b3), others);
+    }
+    id
+}
+
 /// The tests that must detect a fault.
 #[doc(hidden)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Suite {
     /// The simulator's named scenarios without SQL.
     Kernel,
@@ -47,47 +114,41 @@ pub enum Suite {
     Recovery,
 }
 
-impl Suite {
-    /// The faults that the suite must detect.
-    pub fn faults(self) -> impl Iterator<Item = Fault> {
-        Fault::ALL.iter().copied().filter(move |fault| fault.suite() == self)
-    }
-}
-
 #[cfg(feature = "plants")]
 mod chosen {
     use super::{Fault, Suite};
     use std::cell::Cell;
-    use std::sync::atomic::{AtomicUsize, Ordering};
+    use std::sync::atomic::{AtomicU64, Ordering};
 
-    const NONE: usize = usize::MAX;
+    const NONE: u64 = 0;
 
-    static OF_PROCESS: AtomicUsize = AtomicUsize::new(NONE);
+    static OF_PROCESS: AtomicU64 = AtomicU64::new(NONE);
 
     thread_local! {
-        static OF_THREAD: Cell<Option<Fault>> = const { Cell::new(None) };
+        static OF_THREAD: Cell<u64> = const { Cell::new(NONE) };
     }
 
     /// Plants a fault in this process, or removes the current one.
     pub fn plant_fault(fault: Option<Fault>) {
-        OF_PROCESS.store(fault.map_or(NONE, |fault| fault as usize), Ordering::Relaxed);
+        OF_PROCESS.store(fault.map_or(NONE, Fault::id), Ordering::Relaxed);
     }
 
     /// Plants a fault of queries, batches or backups in this thread, so that other tests can run beside it.
     pub fn plant_in_thread(fault: Option<Fault>) {
         assert!(fault.is_none_or(may_be_in_thread), "{fault:?} needs the whole process");
-        OF_THREAD.set(fault);
+        OF_THREAD.set(fault.map_or(NONE, Fault::id));
     }
 
+    #[inline]
     const fn may_be_in_thread(fault: Fault) -> bool {
-        matches!(fault.suite(), Suite::Queries | Suite::Batches | Suite::Recovery)
+        matches!(fault.suite, Suite::Queries | Suite::Batches | Suite::Recovery)
     }
 
     /// Whether this fault is planted.
     #[inline]
     pub fn has_fault(fault: Fault) -> bool {
-        OF_PROCESS.load(Ordering::Relaxed) == fault as usize
-            || may_be_in_thread(fault) && OF_THREAD.get() == Some(fault)
+        OF_PROCESS.load(Ordering::Relaxed) == fault.id
+            || may_be_in_thread(fault) && OF_THREAD.get() == fault.id
     }
 }
 

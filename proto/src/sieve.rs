@@ -17,7 +17,8 @@ mod totals;
 use crate::filter::Verdict;
 use crate::keys::{Key, Row};
 use crate::page::{Page, RowRef, Rows};
-use crate::plant::{Fault, has_fault};
+use crate::plant::has_fault;
+use crate::plants;
 use crate::ranges::RangeRead;
 use crate::reduction::{EXAMINED_BYTES_MAX, Fold};
 use fields::Fields;
@@ -105,7 +106,7 @@ impl<'r> Sieve<'r> {
                 && row.key.len() + row.value.len() <= FOLDED_ROW_BYTES_MAX
                 && fields.split(row.key)
                 && held.take(row, fields)
-                && !has_fault(Fault::RowFoldedAndSent)
+                && !has_fault(plants::ROW_FOLDED_AND_SENT)
             {
                 return;
             }

@@ -29,7 +29,7 @@ use crate::server::{Beat, BeatTaken, Message};
 use crate::settings::Settings;
 use crate::storage::WriteOp;
 use paxos::Asleep;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::{Ballot, GroupId, NodeId, Slot};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use truetime::{Interval, Timestamp};
@@ -332,7 +332,9 @@ impl Beats {
         let between = self.between.entry(to).or_default();
         between.granted = between.granted.max(until);
         between.patience = between.patience.max(until);
-        if between.granted > between.granted_on_disk && !has_fault(Fault::LeaseVoteUnsynced) {
+        if between.granted > between.granted_on_disk
+            && !has_fault(paxos::plants::LEASE_VOTE_UNSYNCED)
+        {
             // Record a later time than necessary, so that most beats need no sync.
             between.granted_on_disk =
                 between.granted.plus_micros(self.lease_us.min(AHEAD_BEATS * self.heartbeat_us));
@@ -401,7 +403,7 @@ impl Beats {
         between.agreed = agrees.then_some(digest);
         if agrees && self.sent.contains(&sent) {
             if sent > between.counted {
-                let is_own = has_fault(Fault::LeaseLongerThanVote);
+                let is_own = has_fault(paxos::plants::LEASE_LONGER_THAN_VOTE);
                 between.counted = sent;
                 between.counted_until =
                     sent.plus_micros(if is_own { self.lease_us } else { vote_ms * 1_000 });

@@ -9,10 +9,11 @@ mod unreadable;
 #[cfg(test)]
 mod unreadable_tests;
 
-#[doc(hidden)]
 use crate::levels::Levels;
 use crate::meta;
 use crate::pacer::Pacer;
+#[doc(hidden)]
+use crate::plants;
 use crate::server::{Answer, LONG_BYTES, Message, Output};
 use crate::settings::Settings;
 use crate::snapshot::IncomingSnapshot;
@@ -24,7 +25,7 @@ use paxos::{
 };
 use proto::codec::{self, CodecError};
 use proto::operation::{Call, Operation};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::{Found, GroupStatus, Members, Reply, ReplyBody};
 use proto::universe::Descriptor;
 use proto::{Ballot, Command, Error, GroupId, NodeId, Slot};
@@ -461,8 +462,8 @@ impl Group {
             let Some((slot, head)) = self.heads.pop_front() else { break };
             let early = head.wait_for().is_some_and(|at| !now.after(at));
             let follows = self.manager.serving().is_none();
-            let rash = has_fault(Fault::CommitWaitOff)
-                || (has_fault(Fault::FollowerAppliesEarly) && follows);
+            let rash = has_fault(plants::COMMIT_WAIT_OFF)
+                || (has_fault(plants::FOLLOWER_APPLIES_EARLY) && follows);
             if early && !rash && !self.replica.is_witness() {
                 self.heads.push_front((slot, head)); // wait until its timestamp has passed (X8)
                 break;
@@ -577,7 +578,7 @@ impl Group {
             let mut px = paxos::Output::default();
             let level = self.levels.of(&command);
             let universe = self.levels.universe;
-            let allowed = level <= universe || has_fault(Fault::LevelIgnored);
+            let allowed = level <= universe || has_fault(plants::LEVEL_IGNORED);
             assert!(allowed, "E2: a command of level {level}, not {universe}");
             let bytes = Bytes::from(codec::encode(&command));
             let is_long = bytes.len() >= LONG_BYTES;

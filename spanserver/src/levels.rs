@@ -9,10 +9,11 @@
 //! that need a level above the folder's are refused. Other requests may have to be retried until
 //! the server learns the universe level.
 
+use crate::plants;
 use proto::codec::{self, CodecError};
 use proto::level::{Encoded, NEWEST, may_write};
 use proto::operation::Operation;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::{Command, Error};
 
 /// The levels of one server.
@@ -51,7 +52,7 @@ impl Levels {
     pub(crate) fn check(&self, operation: &Operation) -> Result<(), Error> {
         let retains = matches!(operation, Operation::Retain(_) | Operation::Collect);
         let needs = if retains { self.retain } else { operation.data_level() };
-        if has_fault(Fault::LevelIgnored) && needs <= self.program {
+        if has_fault(plants::LEVEL_IGNORED) && needs <= self.program {
             return Ok(());
         }
         match may_write(needs, self.universe) {

@@ -46,6 +46,8 @@ pub mod meta;
 mod pacer;
 #[doc(hidden)]
 pub mod peers;
+#[doc(hidden)]
+pub mod plants;
 mod released;
 // Only `runtime` and `storage` may use threads, clocks and files.
 #[allow(clippy::disallowed_types, clippy::disallowed_methods)]

@@ -12,9 +12,10 @@
 //! A node of an earlier release sends no probes, and contradicts nobody.
 
 use crate::meta;
+use crate::plants;
 use crate::storage::{Engine, StorageError, WriteOp};
 use proto::NodeId;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -48,7 +49,7 @@ impl Run {
     /// Whether the run began with less than another run had synced.
     fn lacks(self, seen: Option<Seen>) -> bool {
         let lacks = seen.is_some_and(|seen| seen.run != self.id && self.began < seen.synced);
-        lacks && !has_fault(Fault::RollbackIgnored)
+        lacks && !has_fault(plants::ROLLBACK_IGNORED)
     }
 }
 
@@ -93,7 +94,7 @@ struct Comparison {
 
 impl Comparison {
     fn refuses(self) -> bool {
-        self.binds && self.ahead_us != 0 && !has_fault(Fault::ClocksUncompared)
+        self.binds && self.ahead_us != 0 && !has_fault(plants::CLOCKS_UNCOMPARED)
     }
 }
 
@@ -197,7 +198,7 @@ impl Peers {
         let Some(peer) = self.hear(from, answer) else { return };
         peer.unanswered = 0;
         peer.says_closed = answer.is_closed;
-        let before = if has_fault(Fault::RoundTripIgnored) { after } else { before };
+        let before = if has_fault(plants::ROUND_TRIP_IGNORED) { after } else { before };
         if let (Some(first), Some(theirs), Some(last)) =
             (before.clock, answer.vitals.clock, after.clock)
         {
@@ -305,7 +306,7 @@ impl Peers {
     pub fn is_closed(&self) -> bool {
         let answering = self.present().filter(|(_, peer)| peer.is_answering == Some(true));
         let (closed, open): (Vec<_>, Vec<_>) = answering.partition(|(_, peer)| peer.says_closed);
-        closed.len() > open.len() && !has_fault(Fault::ClosedPortIgnored)
+        closed.len() > open.len() && !has_fault(plants::CLOSED_PORT_IGNORED)
     }
 
     /// The nodes whose disks are below their reserve.

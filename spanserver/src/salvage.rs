@@ -9,10 +9,11 @@
 //! give it copies.
 
 use crate::meta::{self, Applied};
+use crate::plants;
 use crate::storage::{Durability, Engine, StorageError};
 use paxos::{Entry, Payload, Position};
 use proto::keys::prefix_end;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::Outcome;
 use proto::{Command, GroupId, Key, KeyRange, NodeId, Page, Slot, TxnId, codec};
 use std::collections::{BTreeMap, BTreeSet};
@@ -208,7 +209,7 @@ fn newest_tablets<'e>(
     }
     let best = logs.iter().max_by_key(|log| log.last());
     for (tablet, own) in &mut tablets {
-        if let Some(best) = best.filter(|_| !has_fault(Fault::SalvageSkipsTail))
+        if let Some(best) = best.filter(|_| !has_fault(plants::SALVAGE_SKIPS_TAIL))
             && !tablet.continue_with(best)?
         {
             tablet.continue_with(&logs[*own])?;

@@ -17,6 +17,7 @@ use crate::group::{Group, GroupOutput};
 use crate::levels::Levels;
 use crate::meta;
 use crate::pacer::Pacer;
+use crate::plants;
 use crate::settings::Settings;
 use crate::snapshot::Chunk;
 use crate::storage::{Engine, StorageError, WriteOp};
@@ -25,7 +26,7 @@ use paxos::{ChunkWanted, ReplicaId, SnapshotId};
 use proto::level::Encoded;
 use proto::operation::Call;
 use proto::peer::PeerMessage;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::{Certificate, Found, Provenance, Reply, ReplyBody};
 use proto::{Ballot, Error, GroupId, NodeId, Seat, Slot};
 use relay::Unrelayed;
@@ -530,7 +531,7 @@ impl Server {
             out.forget.extend(mine.forget.into_iter().map(|snapshot| (id, snapshot)));
             after.extend(mine.send_after.into_iter().map(|(to, message)| (to, paxos(message))));
             let on_its_way = !persisted.is_empty() || !self.held.is_empty();
-            if touched.is_empty() && (!on_its_way || has_fault(Fault::LogUnsynced)) {
+            if touched.is_empty() && (!on_its_way || has_fault(plants::LOG_UNSYNCED)) {
                 let free = std::mem::take(&mut after);
                 self.release(now, free, &mut out, &mut touched);
             }

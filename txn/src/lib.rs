@@ -44,5 +44,7 @@ pub mod client;
 pub mod histogram;
 pub mod minutes;
 #[doc(hidden)]
+pub mod plants;
+#[doc(hidden)]
 pub mod released;
 pub mod server;

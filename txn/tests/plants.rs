@@ -2,7 +2,7 @@
 //! fault applies to the whole process, so this test runs in its own process: `cargo test -p txn
 //! --features plants --test plants`.
 
-use proto::plant::{Fault, plant_fault};
+use proto::plant::plant_fault;
 use txn::client; // the included modules use the path `crate::client`
 
 #[allow(dead_code)] // the test uses only part of each module
@@ -17,7 +17,7 @@ mod world;
 
 #[test]
 fn a_commit_under_another_id_is_noticed() {
-    plant_fault(Some(Fault::RetryNewId));
+    plant_fault(Some(txn::plants::RETRY_NEW_ID));
     let noticed = (0..200).find_map(|seed| ledger::judge(seed, false).err());
     plant_fault(None);
     println!("{}", noticed.expect("no seed of 200 revealed the fault"));

@@ -142,7 +142,7 @@ fn every_time_is_restored_although_servers_and_the_store_fail() {
 #[cfg(feature = "plants")]
 #[test]
 fn a_pin_that_advances_before_the_manifest_loses_history() {
-    proto::plant::plant_in_thread(Some(proto::plant::Fault::PinBeforeManifest));
+    proto::plant::plant_in_thread(Some(crate::plants::PIN_BEFORE_MANIFEST));
     let gap = (0..20).find_map(|seed| run(seed).err()).expect("no seed finds the planted fault");
     assert!(gap.contains("does not have the state"), "{gap}");
 }

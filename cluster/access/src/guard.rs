@@ -10,6 +10,7 @@
 use crate::Error;
 use crate::account::{Account, Users};
 use crate::log::AccessLog;
+use crate::plants;
 use crate::rows;
 use crate::scram::Exchange;
 use crate::secret::{Digest, Secret, Verifier};
@@ -17,7 +18,7 @@ use crate::throttle::Throttle;
 use parking_lot::{Mutex, RwLock};
 use proto::NodeId;
 use proto::identity::{Identity, Peer};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -184,7 +185,7 @@ impl Guard {
             State::Read(users, began) if began.elapsed() < AGE_MAX => {
                 Ok(Some(users).filter(|users| !users.by_name.is_empty()).cloned())
             }
-            _ if has_fault(Fault::UsersUnread) => Ok(None),
+            _ if has_fault(plants::USERS_UNREAD) => Ok(None),
             State::Read(..) | State::Unread => Err(Error::Unread),
         }
     }
@@ -210,7 +211,7 @@ impl Guard {
         loop {
             sleep(READ_EVERY / 4).await;
             match check(self) {
-                _ if has_fault(Fault::RevocationIgnored) => {}
+                _ if has_fault(plants::REVOCATION_IGNORED) => {}
                 Ok(now) if now.is_admin() || now.covers(account) => {}
                 Ok(_) => return Error::Denied("the user has lost a right during this call".into()),
                 Err(error) => return error,

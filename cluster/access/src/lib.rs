@@ -26,6 +26,8 @@ mod error;
 mod guard;
 mod log;
 pub mod native;
+#[doc(hidden)]
+pub mod plants;
 mod question;
 mod request;
 mod rows;

@@ -5,6 +5,7 @@
 //! requires a decision for each new kind of request.
 
 use crate::account::{Account, DatabaseId, Level, Rank};
+use crate::plants;
 use crate::{Error, LEVEL};
 use proto::KeyRange;
 use proto::command::Handover;
@@ -12,7 +13,7 @@ use proto::control::ControlRequest;
 use proto::keys::{Write, prefix_end};
 use proto::layout::ROOT_PREFIX;
 use proto::operation::{Call, Commit, Operation, Prepare, Selection};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::ReadSet;
 use proto::root_rows::{
     self, BATCH, DATABASE, JOB, KEPT, LEVEL as LEVEL_ROW, MAP, NEXT_TABLE, TABLE,
@@ -192,7 +193,7 @@ fn check_writes(
 fn check_range(account: &Account, level: Level, range: &KeyRange) -> Result<(), Error> {
     let (keys, last) = keys_at(&range.start);
     let whole = KeyRange { start: range.start.clone(), end: prefix_end(last) };
-    let is_inside = whole.covers(range) || has_fault(Fault::RangeEndUnchecked);
+    let is_inside = whole.covers(range) || has_fault(plants::RANGE_END_UNCHECKED);
     check(account, level, if is_inside { keys } else { Keys::Closed })
 }
 

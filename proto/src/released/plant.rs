@@ -1,6 +1,6 @@
 //! The planted faults that released programs can name.
 
-use crate::plant::{Fault, has_fault};
+use crate::plant::{Fault, Suite, has_fault};
 
 /// The faults that can be planted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -160,16 +160,72 @@ impl Plant {
         self.fault().name()
     }
 
-    /// Both lists begin with the same faults.
+    /// The released name of a fault.
+    ///
+    /// # Panics
+    /// If the fault has none.
     #[doc(hidden)]
-    pub const fn fault(self) -> Fault {
+    pub const fn of(fault: Fault) -> Plant {
         let mut index = 0;
-        while Plant::ALL[index] as u8 != self as u8 {
+        while Plant::ALL[index].fault().id() != fault.id() {
             index += 1;
         }
-        Fault::ALL[index]
+        Plant::ALL[index]
+    }
+
+    /// Planting needs only the name. The crate that has the fault knows its rule.
+    const fn fault(self) -> Fault {
+        Fault::new(NAMES[self as usize - 1], "", Suite::Kernel)
     }
 }
+
+/// The names, in the order of the variants.
+const NAMES: [&str; Plant::ALL.len()] = [
+    "commit-wait-off",
+    "log-unsynced",
+    "own-ballot-off",
+    "vote-unsynced",
+    "lease-vote-unsynced",
+    "lease-at-start-only",
+    "abdicate-early",
+    "own-copy-unsynced",
+    "old-snapshot-wins",
+    "config-without-own-ballot",
+    "single-step-membership",
+    "epsilon-zero",
+    "s-from-earliest",
+    "one-group-sread",
+    "follower-applies-early",
+    "tm-ignored",
+    "minnextts-forgotten",
+    "read-locks-survive",
+    "prepared-wounded",
+    "retry-new-id",
+    "prepare-unlogged",
+    "outcome-forgotten",
+    "early-release-without-wait",
+    "movedir-skips-tail",
+    "split-drops-locks",
+    "stale-generation-accepted",
+    "gc-ignores-pins",
+    "retire-early",
+    "retire-drops-votes",
+    "old-entry-stays",
+    "unique-unread",
+    "foreign-entry-deleted",
+    "fill-unlocked",
+    "prefix-unread",
+    "schema-lease-too-long",
+    "schema-bound-ignored",
+    "public-too-early",
+    "level-ignored",
+    "reference-unlocked",
+    "stamp-of-prepare",
+    "clear-in-use",
+    "append-unlocked",
+    "absent-unread",
+    "cleared-too-early",
+];
 
 /// Plants a fault in this process, or removes the current one if `fault` is `None`.
 #[cfg(feature = "plants")]
@@ -196,7 +252,8 @@ mod tests {
     #[test]
     fn each_plant_is_the_fault_of_its_name() {
         for plant in Plant::ALL {
-            assert_eq!(format!("{plant:?}"), format!("{:?}", plant.fault()));
+            assert_eq!(format!("{plant:?}").to_lowercase(), plant.name().replace('-', ""));
+            assert_eq!(Plant::of(plant.fault()), plant);
         }
     }
 }

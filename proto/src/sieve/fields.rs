@@ -4,7 +4,8 @@ use crate::directory::{self, part_length};
 use crate::filter::{ROW_VERSION, Stored, take_value, take_varint};
 use crate::keys::{Key, Row, Value};
 use crate::page::RowRef;
-use crate::plant::{Fault, has_fault};
+use crate::plant::has_fault;
+use crate::plants;
 use crate::reduction::{Field, Reduction};
 use std::ops::Range;
 
@@ -79,7 +80,7 @@ impl<'r> Fields<'r> {
                 at += length;
             }
         }
-        at == key.len() || has_fault(Fault::ChildCounted)
+        at == key.len() || has_fault(plants::CHILD_COUNTED)
     }
 
     /// The value with only the reduction's columns.

@@ -6,7 +6,8 @@
 use super::fields::{Bytes, Fields};
 use crate::keys::Row;
 use crate::page::RowRef;
-use crate::plant::{Fault, has_fault};
+use crate::plant::has_fault;
+use crate::plants;
 use crate::reduction::{Field, Folded, Subtotal, Total};
 use std::collections::BTreeMap;
 
@@ -109,7 +110,7 @@ impl<'r> Totals<'r> {
         for (term, (total, field)) in self.terms.iter_mut().zip(self.totals) {
             let bytes = fields.get(key, *field);
             term.read(*total, bytes);
-            if term.is_understood || has_fault(Fault::MissingCellFolded) {
+            if term.is_understood || has_fault(plants::MISSING_CELL_FOLDED) {
                 self.identity.push(UNDERSTOOD);
             } else {
                 bytes.write_identity(&mut self.identity);

@@ -26,7 +26,7 @@ fn catch_in_everything((fault, checker): (Fault, &str)) {
     plant_fault(Some(fault));
     let shows = |seed| run(&Plan::draw(seed)).is_err_and(|found| found.checker == checker);
     let plan = Plan::draw(seeds::search(fault.name(), everything::SEEDS, shows));
-    if fault == Fault::PrefetchHidesOwnWrite {
+    if fault == txn::plants::PREFETCH_HIDES_OWN_WRITE {
         let (small, _) = shrink(plan.clone(), run).expect("the seed fails");
         let lines = |plan: &Plan| plan.to_string().lines().count();
         assert!(lines(&plan) > 30 && lines(&small) < 10, "{small}");
@@ -37,17 +37,18 @@ fn catch_in_everything((fault, checker): (Fault, &str)) {
 
 #[test]
 fn the_checkers_catch_every_planted_fault() {
-    plant_fault(Some(Fault::SpanUnlocked));
+    plant_fault(Some(engine::plants::SPAN_UNLOCKED));
     catch("span-unlocked", Scenario::Sql, 20, MODEL);
-    plant_fault(Some(Fault::UpsertUnfiltered));
+    plant_fault(Some(sql::plants::UPSERT_UNFILTERED));
     catch("upsert-unfiltered", Scenario::Upserts, 20, MODEL);
-    for fault in Suite::Columns.faults() {
+    for fault in sim::plants::of(Suite::Columns) {
         plant_fault(Some(fault));
         // Clients notice this one only if a leader changes at just the right moment.
-        let checkers = if fault == Fault::MaskedReadUnrestored { &["servers"] } else { MODEL };
+        let checkers =
+            if fault == txn::plants::MASKED_READ_UNRESTORED { &["servers"] } else { MODEL };
         catch(fault.name(), Scenario::Columns, 200, checkers);
     }
-    for fault in Suite::Streams.faults() {
+    for fault in sim::plants::of(Suite::Streams) {
         plant_fault(Some(fault));
         catch(fault.name(), Scenario::Streams, 200, &["replay", "once"]);
     }

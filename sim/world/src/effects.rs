@@ -5,11 +5,12 @@ use crate::checkers::durability::ReplicaId;
 use crate::checkers::{lease_disjoint, receipt, visibility};
 use crate::history::Violation;
 use crate::node::{Action, PendingFault, SimNode};
+use crate::plants;
 use crate::sickness::OWN_REQUEST;
 use crate::surroundings::Party;
 use crate::world::World;
 use paxos::{Accepted, ChunkWanted, Message as Paxos, Position, SnapshotId};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::{Found, Reply, ReplyBody};
 use proto::{Error, GroupId, NodeId, Seat};
 use rand::Rng;
@@ -113,7 +114,7 @@ impl World {
                 this.writing.push_back((batch, ops));
                 this.held.extend(this.server.as_mut().map(|of| (batch, of.take_held(batch))));
                 self.schedule(done - now_ns, Action::DiskDone { node, life, batch });
-                if has_fault(Fault::SentBeforeSync) {
+                if has_fault(plants::SENT_BEFORE_SYNC) {
                     self.send_held(node, batch)?;
                 }
                 Ok(())

@@ -2,9 +2,34 @@
 //! scenario. A checker that has never detected a fault proves nothing.
 
 use crate::scenario::Scenario;
-use proto::plant::{Fault, has_fault};
+use proto::plant::{Fault, Suite, has_fault};
 
 pub use crate::released::{CONTROLS, Control};
+
+proto::faults! {
+    Kernel {
+        /// Clocks report an error bound of 0.
+        EPSILON_ZERO "epsilon-zero" "T1",
+    }
+    Terms {
+        /// The log writer sends the messages of a batch before its sync.
+        SENT_BEFORE_SYNC "sent-before-sync" "P11",
+    }
+}
+
+/// The faults of this crate, and of the crates that it simulates.
+#[doc(hidden)]
+pub fn simulated() -> impl Iterator<Item = Fault> {
+    let kernel =
+        [proto::plants::ALL, paxos::plants::ALL, txn::plants::ALL, spanserver::plants::ALL];
+    kernel.into_iter().chain([tables::plants::ALL, ALL]).flatten().copied()
+}
+
+/// The simulated faults that a suite must detect.
+#[doc(hidden)]
+pub fn of(suite: Suite) -> impl Iterator<Item = Fault> {
+    simulated().filter(move |fault| fault.suite() == suite)
+}
 
 /// The number of seeds, starting at 0, within which a checker must detect its fault.
 pub const SEEDS: u64 = 200;
@@ -40,53 +65,53 @@ const fn alone(detector: Detector) -> Detector {
     Detector { alone: true, ..detector }
 }
 
-/// The detectors of the faults of [`Suite::Kernel`](proto::plant::Suite::Kernel).
+/// The detectors of the faults of [`Suite::Kernel`].
 #[doc(hidden)]
 pub const DETECTORS: &[Detector] = &[
-    alone(detector(Fault::AppendUnlocked, Scenario::Events, "events")),
-    detector(Fault::AbsentUnread, Scenario::Schema, "index_equals_table"),
-    detector(Fault::CommitWaitOff, Scenario::Bank, "visibility"),
-    detector(Fault::LogUnsynced, Scenario::Bank, "durability"),
-    detector(Fault::OwnBallotOff, Scenario::Paxos, "durability"),
-    detector(Fault::VoteUnsynced, Scenario::Paxos, "durability"),
-    detector(Fault::LeaseVoteUnsynced, Scenario::Paxos, "lease_disjoint"),
-    detector(Fault::LeaseAtStartOnly, Scenario::Paxos, "lease_disjoint"),
-    detector(Fault::AbdicateEarly, Scenario::Paxos, "lease_disjoint"),
-    detector(Fault::OwnCopyUnsynced, Scenario::Paxos, "durability"),
-    detector(Fault::OldSnapshotWins, Scenario::Paxos, "durability"),
-    detector(Fault::ConfigWithoutOwnBallot, Scenario::Membership, "durability"),
-    detector(Fault::SingleStepMembership, Scenario::Membership, "durability"),
-    alone(detector(Fault::EpsilonZero, Scenario::CausalReverse, "history")),
-    detector(Fault::SFromEarliest, Scenario::Bank, "receipt"),
-    detector(Fault::OneGroupSread, Scenario::CausalReverse, "external_consistency"),
-    detector(Fault::FollowerAppliesEarly, Scenario::FollowerReads, "visibility"),
-    detector(Fault::TmIgnored, Scenario::FollowerReads, "snapshot"),
-    detector(Fault::MinNextTsForgotten, Scenario::FollowerReads, "snapshot"),
-    detector(Fault::ReadLocksSurvive, Scenario::WriteSkew, "snapshot"),
-    detector(Fault::PreparedWounded, Scenario::HotRow, "locks"),
-    detector(Fault::RetryNewId, Scenario::ListAppend, "atomicity"),
-    detector(Fault::PrepareUnlogged, Scenario::ParticipantCrash, "atomicity"),
-    detector(Fault::OutcomeForgotten, Scenario::CoordinatorCrash, "atomicity"),
-    alone(detector(Fault::EarlyReleaseWithoutWait, Scenario::HotRow, "history")),
-    detector(Fault::MovedirSkipsTail, Scenario::Movedir, "snapshot"),
-    detector(Fault::SplitDropsLocks, Scenario::SplitMerge, "snapshot"),
-    detector(Fault::StaleGenerationAccepted, Scenario::SplitMerge, "snapshot"),
-    detector(Fault::GcIgnoresPins, Scenario::Gc, "pins"),
-    detector(Fault::RetireEarly, Scenario::Bank, "lease_disjoint"),
-    detector(Fault::RetireDropsVotes, Scenario::Bank, "lease_disjoint"),
-    detector(Fault::OldEntryStays, Scenario::Schema, "index_equals_table"),
-    detector(Fault::UniqueUnread, Scenario::Schema, "index_equals_table"),
-    detector(Fault::ForeignEntryDeleted, Scenario::Schema, "index_equals_table"),
-    detector(Fault::FillUnlocked, Scenario::Schema, "index_equals_table"),
-    detector(Fault::PrefixUnread, Scenario::Databases, "foreign_rows"),
-    detector(Fault::SchemaLeaseTooLong, Scenario::Schema, "one_schema"),
-    detector(Fault::SchemaBoundIgnored, Scenario::Schema, "one_schema"),
-    detector(Fault::PublicTooEarly, Scenario::Schema, "index_equals_table"),
-    detector(Fault::LevelIgnored, Scenario::Upgrade, "applies"),
-    detector(Fault::ReferenceUnlocked, Scenario::References, "references"),
-    detector(Fault::StampOfPrepare, Scenario::ListAppend, "stamps"),
-    detector(Fault::ClearInUse, Scenario::Databases, "foreign_rows"),
-    detector(Fault::ClearedTooEarly, Scenario::Schema, "nothing_left"),
+    alone(detector(txn::plants::APPEND_UNLOCKED, Scenario::Events, "events")),
+    detector(txn::plants::ABSENT_UNREAD, Scenario::Schema, "index_equals_table"),
+    detector(spanserver::plants::COMMIT_WAIT_OFF, Scenario::Bank, "visibility"),
+    detector(spanserver::plants::LOG_UNSYNCED, Scenario::Bank, "durability"),
+    detector(paxos::plants::OWN_BALLOT_OFF, Scenario::Paxos, "durability"),
+    detector(paxos::plants::VOTE_UNSYNCED, Scenario::Paxos, "durability"),
+    detector(paxos::plants::LEASE_VOTE_UNSYNCED, Scenario::Paxos, "lease_disjoint"),
+    detector(txn::plants::LEASE_AT_START_ONLY, Scenario::Paxos, "lease_disjoint"),
+    detector(spanserver::plants::ABDICATE_EARLY, Scenario::Paxos, "lease_disjoint"),
+    detector(paxos::plants::OWN_COPY_UNSYNCED, Scenario::Paxos, "durability"),
+    detector(paxos::plants::OLD_SNAPSHOT_WINS, Scenario::Paxos, "durability"),
+    detector(paxos::plants::CONFIG_WITHOUT_OWN_BALLOT, Scenario::Membership, "durability"),
+    detector(paxos::plants::SINGLE_STEP_MEMBERSHIP, Scenario::Membership, "durability"),
+    alone(detector(EPSILON_ZERO, Scenario::CausalReverse, "history")),
+    detector(txn::plants::S_FROM_EARLIEST, Scenario::Bank, "receipt"),
+    detector(txn::plants::ONE_GROUP_SREAD, Scenario::CausalReverse, "external_consistency"),
+    detector(spanserver::plants::FOLLOWER_APPLIES_EARLY, Scenario::FollowerReads, "visibility"),
+    detector(txn::plants::TM_IGNORED, Scenario::FollowerReads, "snapshot"),
+    detector(txn::plants::MIN_NEXT_TS_FORGOTTEN, Scenario::FollowerReads, "snapshot"),
+    detector(txn::plants::READ_LOCKS_SURVIVE, Scenario::WriteSkew, "snapshot"),
+    detector(txn::plants::PREPARED_WOUNDED, Scenario::HotRow, "locks"),
+    detector(txn::plants::RETRY_NEW_ID, Scenario::ListAppend, "atomicity"),
+    detector(txn::plants::PREPARE_UNLOGGED, Scenario::ParticipantCrash, "atomicity"),
+    detector(txn::plants::OUTCOME_FORGOTTEN, Scenario::CoordinatorCrash, "atomicity"),
+    alone(detector(txn::plants::EARLY_RELEASE_WITHOUT_WAIT, Scenario::HotRow, "history")),
+    detector(txn::plants::MOVEDIR_SKIPS_TAIL, Scenario::Movedir, "snapshot"),
+    detector(txn::plants::SPLIT_DROPS_LOCKS, Scenario::SplitMerge, "snapshot"),
+    detector(txn::plants::STALE_GENERATION_ACCEPTED, Scenario::SplitMerge, "snapshot"),
+    detector(txn::plants::GC_IGNORES_PINS, Scenario::Gc, "pins"),
+    detector(spanserver::plants::RETIRE_EARLY, Scenario::Bank, "lease_disjoint"),
+    detector(paxos::plants::RETIRE_DROPS_VOTES, Scenario::Bank, "lease_disjoint"),
+    detector(tables::plants::OLD_ENTRY_STAYS, Scenario::Schema, "index_equals_table"),
+    detector(tables::plants::UNIQUE_UNREAD, Scenario::Schema, "index_equals_table"),
+    detector(tables::plants::FOREIGN_ENTRY_DELETED, Scenario::Schema, "index_equals_table"),
+    detector(tables::plants::FILL_UNLOCKED, Scenario::Schema, "index_equals_table"),
+    detector(tables::plants::PREFIX_UNREAD, Scenario::Databases, "foreign_rows"),
+    detector(tables::plants::SCHEMA_LEASE_TOO_LONG, Scenario::Schema, "one_schema"),
+    detector(tables::plants::SCHEMA_BOUND_IGNORED, Scenario::Schema, "one_schema"),
+    detector(tables::plants::PUBLIC_TOO_EARLY, Scenario::Schema, "index_equals_table"),
+    detector(spanserver::plants::LEVEL_IGNORED, Scenario::Upgrade, "applies"),
+    detector(tables::plants::REFERENCE_UNLOCKED, Scenario::References, "references"),
+    detector(txn::plants::STAMP_OF_PREPARE, Scenario::ListAppend, "stamps"),
+    detector(tables::plants::CLEAR_IN_USE, Scenario::Databases, "foreign_rows"),
+    detector(tables::plants::CLEARED_TOO_EARLY, Scenario::Schema, "nothing_left"),
 ];
 
 #[cfg(test)]
@@ -95,7 +120,7 @@ mod tests {
 
     #[test]
     fn every_plant_has_a_control() {
-        for fault in proto::plant::Suite::Kernel.faults() {
+        for fault in of(Suite::Kernel) {
             let detectors = DETECTORS.iter().filter(|detector| detector.fault == fault);
             assert_eq!(detectors.count(), 1, "{}", fault.name());
         }

@@ -97,7 +97,7 @@ pub const CONTROLS: [Control; Plant::ALL.len()] = {
 
 const fn control(detector: Detector) -> Control {
     let Detector { fault, scenario, checker, alone } = detector;
-    Control { plant: Plant::ALL[fault as usize], rule: fault.rule(), scenario, checker, alone }
+    Control { plant: Plant::of(fault), rule: fault.rule(), scenario, checker, alone }
 }
 
 /// A database's name and catalog.

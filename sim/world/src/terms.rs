@@ -2,6 +2,7 @@
 //! from [`scenario::Scenario`] and its list, which is frozen.
 
 use crate::history::Violation;
+use crate::plants;
 use crate::run::guarded;
 use crate::scenario::{self, Report};
 use crate::workloads::Workload;
@@ -41,17 +42,17 @@ impl Scenario {
 
 /// Each planted fault, the scenario that exposes it, and the checker that must detect it alone.
 pub const CONTROLS: &[(Fault, Scenario, &str)] = &[
-    (Fault::TermSentToOlder, Scenario::Mixed, "levels"),
-    (Fault::RequiredTermDropped, Scenario::Mixed, "snapshot"),
-    (Fault::BackwardResumeInclusive, Scenario::Moving, "snapshot"),
-    (Fault::LaterRangeUnchecked, Scenario::Moving, "snapshot"),
-    (Fault::ProbeReturned, Scenario::Moving, "history"),
-    (Fault::IdleKeepsLocks, Scenario::Yielding, "progress"),
-    (Fault::CancelAssumed, Scenario::Yielding, "snapshot"),
-    (Fault::NewerRowAccepted, Scenario::Yielding, "history"),
-    (Fault::RefusedRunLost, Scenario::Loading, "agreement"),
-    (Fault::AppliedBeforeLoad, Scenario::Loading, "agreement"),
-    (Fault::SentBeforeSync, Scenario::Hashed, "durability"),
+    (txn::plants::TERM_SENT_TO_OLDER, Scenario::Mixed, "levels"),
+    (txn::plants::REQUIRED_TERM_DROPPED, Scenario::Mixed, "snapshot"),
+    (spanserver::plants::BACKWARD_RESUME_INCLUSIVE, Scenario::Moving, "snapshot"),
+    (txn::plants::LATER_RANGE_UNCHECKED, Scenario::Moving, "snapshot"),
+    (txn::plants::PROBE_RETURNED, Scenario::Moving, "history"),
+    (txn::plants::IDLE_KEEPS_LOCKS, Scenario::Yielding, "progress"),
+    (txn::plants::CANCEL_ASSUMED, Scenario::Yielding, "snapshot"),
+    (txn::plants::NEWER_ROW_ACCEPTED, Scenario::Yielding, "history"),
+    (spanserver::plants::REFUSED_RUN_LOST, Scenario::Loading, "agreement"),
+    (spanserver::plants::APPLIED_BEFORE_LOAD, Scenario::Loading, "agreement"),
+    (plants::SENT_BEFORE_SYNC, Scenario::Hashed, "durability"),
 ];
 
 /// Runs one seed. A failed protocol assertion counts as a violation.
@@ -89,7 +90,10 @@ mod tests {
 
     #[test]
     fn every_fault_has_a_control() {
-        let faults: Vec<Fault> = CONTROLS.iter().map(|(fault, ..)| *fault).collect();
-        assert_eq!(faults, Vec::from_iter(proto::plant::Suite::Terms.faults()));
+        let mut controlled = Vec::from_iter(CONTROLS.iter().map(|(fault, ..)| fault.name()));
+        let mut declared = Vec::from_iter(plants::of(proto::plant::Suite::Terms).map(Fault::name));
+        controlled.sort_unstable();
+        declared.sort_unstable();
+        assert_eq!(controlled, declared);
     }
 }

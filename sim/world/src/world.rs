@@ -9,6 +9,7 @@ use crate::history::Violation;
 use crate::network::Network;
 use crate::node::{Action, SimNode};
 use crate::options::Options;
+use crate::plants;
 use crate::recording::{Hop, Recording, answer_label, is_progress, request_label};
 use crate::sickness::Sickness;
 use crate::step_checks::Watch;
@@ -21,7 +22,7 @@ use crate::workloads::settling::Asked;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use proto::operation::{Call, Operation, TERMS_LEVEL};
-use proto::plant::{self, has_fault};
+use proto::plant::has_fault;
 use proto::request::{Reply, ReplyBody};
 use proto::{Error, GroupId, NodeId, TxnId};
 use rand::{Rng, SeedableRng};
@@ -138,7 +139,7 @@ pub struct Handled {
 
 /// The error bound that a clock claims.
 fn claimed_ns(epsilon_ns: u64) -> u64 {
-    if has_fault(plant::Fault::EpsilonZero) { 0 } else { epsilon_ns }
+    if has_fault(plants::EPSILON_ZERO) { 0 } else { epsilon_ns }
 }
 
 /// Returns the random stream for one part of the world, such as the network or the faults.

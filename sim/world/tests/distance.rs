@@ -8,7 +8,7 @@ use meridian_world::history::Violation;
 use meridian_world::options::Options;
 use meridian_world::stage::{Stage, in_turn, key_in};
 use parking_lot::Mutex;
-use proto::plant::{Fault, plant_fault};
+use proto::plant::plant_fault;
 use proto::{Error, GroupId, NodeId};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -145,12 +145,12 @@ fn distant_servers_commit_and_replace_their_leaders() -> Result<(), Violation> {
         nothing_aborts_and_no_commit_waits_for_another(round_trip_ms)?;
     }
     assert!(are_short);
-    plant_fault(Some(Fault::SplitVote));
+    plant_fault(Some(paxos::plants::SPLIT_VOTE));
     assert!(!outages_are_short(3, 200)?);
     for is_busy in [false, true] {
         plant_fault(None);
         a_longer_lease_at_the_leader(is_busy)?;
-        plant_fault(Some(Fault::LeaseLongerThanVote));
+        plant_fault(Some(paxos::plants::LEASE_LONGER_THAN_VOTE));
         let found = a_longer_lease_at_the_leader(is_busy).map_err(|found| found.checker);
         assert_eq!(found, Err("lease_disjoint"));
     }

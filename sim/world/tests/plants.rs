@@ -10,7 +10,7 @@ use meridian_world::options::Options;
 use meridian_world::plants::{DETECTORS, SEEDS};
 use meridian_world::scenario::{Report, Scenario};
 use meridian_world::{run, scenario, terms};
-use proto::plant::{Fault, Suite, plant_fault};
+use proto::plant::{Suite, plant_fault};
 
 /// Finds a seed with which the checker notices the planted fault. Then removes the fault, and
 /// requires that the same seed passes.
@@ -45,12 +45,12 @@ fn every_planted_fault_is_caught() {
         plant_fault(Some(*fault));
         catch(fault.name(), checker, |seed| terms::run(*scenario, seed, false));
     }
-    for fault in Suite::Schema.faults() {
+    for fault in meridian_world::plants::of(Suite::Schema) {
         plant_fault(Some(fault));
         catch(fault.name(), "index_equals_table", |seed| run::one(Scenario::Schema, seed, false));
     }
-    plant_fault(Some(Fault::FarCommitUnlocked));
-    catch(Fault::FarCommitUnlocked.name(), "one_schema", far_apart);
+    plant_fault(Some(tables::plants::FAR_COMMIT_UNLOCKED));
+    catch(tables::plants::FAR_COMMIT_UNLOCKED.name(), "one_schema", far_apart);
     for control in DETECTORS {
         plant_fault(Some(control.fault));
         catch(control.fault.name(), control.checker, |seed| {

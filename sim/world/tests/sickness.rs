@@ -13,12 +13,14 @@ use proto::plant::{Fault, Suite, plant_fault};
 fn expose(fault: Fault, seed: u64) -> Result<(), Violation> {
     let run = |ailment| sickness::run(ailment, seed, false).map(drop);
     match fault {
-        Fault::RollbackIgnored => run(Ailment::OldDisk),
-        Fault::DamageIgnored | Fault::RoundTripIgnored => run(Ailment::Damage),
-        Fault::ClocksUncompared => run(Ailment::WrongClock),
-        Fault::SalvageSkipsTail => run(Ailment::Salvage),
-        Fault::ClosedPortIgnored => episodes::closed_port(seed),
-        Fault::ReserveIgnored => episodes::full_disks(seed),
+        spanserver::plants::ROLLBACK_IGNORED => run(Ailment::OldDisk),
+        spanserver::plants::DAMAGE_IGNORED | spanserver::plants::ROUND_TRIP_IGNORED => {
+            run(Ailment::Damage)
+        }
+        spanserver::plants::CLOCKS_UNCOMPARED => run(Ailment::WrongClock),
+        spanserver::plants::SALVAGE_SKIPS_TAIL => run(Ailment::Salvage),
+        spanserver::plants::CLOSED_PORT_IGNORED => episodes::closed_port(seed),
+        spanserver::plants::RESERVE_IGNORED => episodes::full_disks(seed),
         other => panic!("nothing exposes {}", other.name()),
     }
 }
@@ -38,7 +40,7 @@ fn sick_servers_do_no_harm_unless_a_fault_is_planted() {
         assert_eq!(episodes::closed_port(seed), Ok(()), "seed {seed}");
         assert_eq!(episodes::full_disks(seed), Ok(()), "seed {seed}");
     }
-    for fault in Suite::Sickness.faults() {
+    for fault in meridian_world::plants::of(Suite::Sickness) {
         plant_fault(Some(fault));
         let seed = seeds::search(fault.name(), 100, |seed| expose(fault, seed).is_err());
         plant_fault(None);

@@ -11,11 +11,12 @@
 //! ```
 
 use super::{Group, GroupOutput};
+use crate::plants;
 use crate::server::{Answer, Output};
 use paxos::Wanted;
 use proto::Error;
 use proto::operation::Operation;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::{Members, Reply, ReplyBody};
 use truetime::Interval;
 use txn::server::RequestId;
@@ -67,8 +68,8 @@ impl Group {
         }
         let passed = self.manager.bound_until().is_none_or(|bound| now.after(bound));
         let rash = match self.replica.transferring() {
-            Some(_) => has_fault(Fault::AbdicateEarly),
-            None => has_fault(Fault::RetireEarly),
+            Some(_) => has_fault(plants::ABDICATE_EARLY),
+            None => has_fault(plants::RETIRE_EARLY),
         };
         if !passed && !rash {
             return;

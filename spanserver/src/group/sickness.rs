@@ -5,11 +5,12 @@
 //! for. It goes on, and only the reads that meet the damage fail.
 
 use super::{Group, GroupOutput};
+use crate::plants;
 use crate::server::Output;
 use crate::storage::WriteOp;
 use proto::directory::{is_of_streams, is_of_system};
 use proto::operation::Operation;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::{Error, NodeId, Slot};
 use std::collections::BTreeSet;
 use truetime::Interval;
@@ -18,7 +19,7 @@ use txn::server::{Effects, ReadTag};
 impl Group {
     /// Takes the report that the tablet is damaged. It is repeated until the tablet is replaced.
     pub(crate) fn damaged(&mut self, now: Interval, mine: &mut GroupOutput) {
-        if !self.replica.is_settled() || self.is_only_copy() || has_fault(Fault::DamageIgnored) {
+        if !self.replica.is_settled() || self.is_only_copy() || has_fault(plants::DAMAGE_IGNORED) {
             return;
         }
         if self.replica.is_removed() || self.replica.slots().applied == Slot::ZERO {
@@ -64,7 +65,7 @@ impl Group {
     ) -> Result<(), Error> {
         let (_, configuration) = self.replica.configuration();
         let has_room = full.is_empty() || configuration.is_quorum(|node| !full.contains(&node));
-        if has_room || !adds_data(operation) || has_fault(Fault::ReserveIgnored) {
+        if has_room || !adds_data(operation) || has_fault(plants::RESERVE_IGNORED) {
             return Ok(());
         }
         let nodes = Vec::from_iter(full.iter().map(ToString::to_string)).join(", ");

@@ -4,13 +4,14 @@ use super::in_process::unavailable;
 use super::mailbox::Mailbox;
 use super::node::Shared;
 use super::{GROUPS_MAX, Responder, log_writer, reader, version_writer};
+use crate::plants;
 use crate::server::{Actions, Answer, Horizons, Input, LONG_BYTES, Output};
 use crate::storage::reads::{execute_at_once, execute_scan_at_once};
 use crate::storage::{Durability, Engine, StorageError, WriteOp};
 use crate::{Envelope, Message, Pins, Server, Settings};
 use crossbeam::channel::Sender;
 use proto::operation::Call;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::{Found, ReadSet, Reply};
 use proto::{Error, GroupId, NodeId};
 use std::collections::{BTreeMap, VecDeque};
@@ -319,7 +320,8 @@ impl Shard {
             Stepper::Thread => self.late.is_empty() && !self.is_long(apply),
             Stepper::Caller => {
                 let uses_disk = !apply.is_empty() || !chunks.is_empty() || !forget.is_empty();
-                !uses_disk && (self.late.is_empty() || has_fault(Fault::InlineReadOvertakesWrite))
+                !uses_disk
+                    && (self.late.is_empty() || has_fault(plants::INLINE_READ_OVERTAKES_WRITE))
             }
         };
         if is_next {

@@ -1,7 +1,7 @@
 //! Replies to clients, and the leases that they depend on (L6).
 
 use proto::Error;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::Reply;
 use truetime::{Interval, Timestamp};
 use txn::server::RequestId;
@@ -23,7 +23,7 @@ impl Answer {
     /// process may have been paused since the step (L6).
     pub fn leave(self, now: Interval) -> (RequestId, Result<Reply, Error>) {
         let over = self.lease_end.is_some_and(|end| !now.before(end));
-        if over && !has_fault(Fault::LeaseAtStartOnly) {
+        if over && !has_fault(txn::plants::LEASE_AT_START_ONLY) {
             return (self.id, Err(Error::NotLeader { hint: None }));
         }
         (self.id, self.result)

@@ -12,7 +12,8 @@
 //! Each replica decides this alone, so the log has no new command.
 
 use super::{Durability, Engine, StorageError, WriteOp};
-use proto::plant::{Fault, has_fault};
+use crate::plants;
+use proto::plant::has_fault;
 use proto::{GroupId, Key};
 
 /// Where stored keys are dense, a search for a run skips this share of a run's least size.
@@ -55,7 +56,7 @@ impl Step {
         }
         steps.push(Step::Load(versions));
         steps.reverse();
-        if has_fault(Fault::AppliedBeforeLoad) {
+        if has_fault(plants::APPLIED_BEFORE_LOAD) {
             steps.rotate_right(1);
         }
         steps
@@ -119,7 +120,7 @@ pub(super) fn load(
             write(&versions[written..start])?;
             written = start;
             start += run.len();
-            if engine.ingest(run)? || has_fault(Fault::RefusedRunLost) {
+            if engine.ingest(run)? || has_fault(plants::REFUSED_RUN_LOST) {
                 written = start;
             }
         }

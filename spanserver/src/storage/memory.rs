@@ -23,8 +23,9 @@ use super::{
     Durability, Engine, EngineStats, LogRecord, MetaRecord, Pinned, StorageError, VersionPage,
     WriteOp,
 };
+use crate::plants;
 use parking_lot::Mutex;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::Versioned;
 use proto::{GroupId, Key, KeyRange, Page, Slot, Value};
 use std::collections::BTreeMap;
@@ -200,7 +201,7 @@ impl Engine for Memory {
         disk.check_horizon(at)?;
         let rows = disk.live.get(&group).into_iter().flat_map(|tablet| rows(tablet, range).rev());
         let mut page = fill(rows, at, max_rows, max_bytes);
-        if page.resume.is_some() && !has_fault(Fault::BackwardResumeInclusive) {
+        if page.resume.is_some() && !has_fault(plants::BACKWARD_RESUME_INCLUSIVE) {
             page.resume = page.rows.last().map(|last| Key::copy_from_slice(last.key));
         }
         Ok(page)

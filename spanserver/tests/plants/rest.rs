@@ -2,7 +2,6 @@
 
 use crate::catches;
 use proto::operation::{Call, Operation};
-use proto::plant::Fault;
 use proto::request::{ReadAt, ReadSet};
 use proto::{GroupId, NodeId};
 use spanserver::storage::{Durability, Engine, Memory};
@@ -70,7 +69,7 @@ impl Alone {
 
 #[test]
 fn a_request_after_a_rest_waits_for_one_sync() {
-    catches(Fault::LapsedLeaseServes, || {
+    catches(paxos::plants::LAPSED_LEASE_SERVES, || {
         let mut alone = Alone::idle();
         let before = alone.syncs;
         alone.pass(20_000, true);

@@ -1,7 +1,6 @@
 //! Callers step a free shard themselves, and overtake nothing (P16).
 
 use crate::catches;
-use proto::plant::Fault;
 use proto::ranges::RangeRead;
 use proto::{Error, GroupId, Key, KeyRange, NodeId, Value};
 use spanserver::Settings;
@@ -77,7 +76,7 @@ fn short_reads_and_lone_commits_wait_for_no_other_thread_than_the_log_writer() {
 /// The reply to a large commit leaves before its versions are written.
 #[test]
 fn a_read_sees_the_large_commit_before_it() {
-    catches(Fault::InlineReadOvertakesWrite, || {
+    catches(spanserver::plants::INLINE_READ_OVERTAKES_WRITE, || {
         with_server(async |_, client| {
             for round in 0..12 {
                 let small = Value::from(vec![round]);

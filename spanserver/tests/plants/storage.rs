@@ -1,7 +1,6 @@
 //! Compares RocksDB with the engine in memory, which has no gaps, no seeks and no cache.
 
 use crate::catches;
-use proto::plant::Fault;
 use proto::ranges::RangeRead;
 use proto::{GroupId, Key, KeyRange, Value};
 use rand::rngs::SmallRng;
@@ -79,7 +78,7 @@ fn compare_scans(rocks: &Rocks) -> Result<(), String> {
 
 #[test]
 fn scans_find_every_row_beside_a_writer() {
-    catches(Fault::BackwardGapKept, || {
+    catches(spanserver::plants::BACKWARD_GAP_KEPT, || {
         let folder = tempfile::tempdir().unwrap();
         let rocks = Rocks::open(folder.path()).unwrap();
         let is_done = AtomicBool::new(false);
@@ -103,7 +102,7 @@ fn scans_find_every_row_beside_a_writer() {
 
 #[test]
 fn history_has_the_versions_before_one_that_was_written_many_times() {
-    catches(Fault::HistoryReseeks, || {
+    catches(spanserver::plants::HISTORY_RESEEKS, || {
         let folder = tempfile::tempdir().unwrap();
         let (rocks, memory) = (Rocks::open(folder.path()).unwrap(), Memory::new());
         for at in [1, 2].into_iter().chain([3; 30]) {
@@ -117,7 +116,7 @@ fn history_has_the_versions_before_one_that_was_written_many_times() {
 
 #[test]
 fn a_read_at_once_does_not_miss_a_row_that_is_only_on_disk() {
-    catches(Fault::IncompleteIsAbsent, || {
+    catches(spanserver::plants::INCOMPLETE_IS_ABSENT, || {
         let folder = tempfile::tempdir().unwrap();
         let rows: Vec<_> = (0..20_000).map(|number| put(number, 1, true)).collect();
         Rocks::open(folder.path()).unwrap().write(&rows, Durability::Synced).unwrap();

@@ -32,6 +32,8 @@
 mod explain;
 mod host;
 pub mod plan;
+#[doc(hidden)]
+pub mod plants;
 mod run;
 mod sample;
 pub mod sorter;

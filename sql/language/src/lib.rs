@@ -26,5 +26,7 @@
 pub mod bind;
 pub mod googlesql;
 pub mod parse;
+#[doc(hidden)]
+pub mod plants;
 pub mod postgres;
 pub mod strict;

@@ -53,6 +53,8 @@
 
 pub mod execute;
 pub mod functions;
+#[doc(hidden)]
+pub mod plants;
 pub mod postgres;
 pub mod query;
 pub mod sorter;

@@ -7,6 +7,7 @@
 //! Each module uses only those above it in this list. A test checks that.
 //!
 //! ```text
+//! plants        the faults that tests can plant
 //! error         the one error type
 //! farm          the fingerprint of FarmHash
 //! value         types and values
@@ -58,6 +59,8 @@ mod kernel_error;
 pub mod lease;
 #[cfg(test)]
 mod level_tests;
+#[doc(hidden)]
+pub mod plants;
 pub mod read;
 mod salvaged;
 mod search;

@@ -298,5 +298,5 @@ pub fn keys(path: &Path, known: &Constraints) -> KeySet {
 /// Plants or removes the `null-filter-ignored` fault in this thread.
 #[cfg(feature = "plants")]
 pub fn plant_null_filter_ignored(is_planted: bool) {
-    proto::plant::plant_in_thread(is_planted.then_some(proto::plant::Fault::NullFilterIgnored));
+    proto::plant::plant_in_thread(is_planted.then_some(live::plants::NULL_FILTER_IGNORED));
 }

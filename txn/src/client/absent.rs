@@ -13,9 +13,10 @@
 
 use super::ReadWrite;
 use super::buffer::Buffered;
+use crate::plants;
 use proto::absent::LEVEL;
 use proto::keys::Value;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::LockMode;
 use proto::{Error, GroupId, Key};
 use std::collections::BTreeSet;
@@ -26,7 +27,7 @@ impl ReadWrite {
     /// attempt that has already written or read, with or without locks.
     pub fn assume_new_keys(&self) {
         let has_snapshot =
-            self.snapshot_timestamp().is_some() && !has_fault(Fault::RetryWithoutSnapshot);
+            self.snapshot_timestamp().is_some() && !has_fault(plants::RETRY_WITHOUT_SNAPSHOT);
         let mut state = self.shared.state.lock();
         let has_read = has_snapshot || !state.asked.is_empty();
         state.assumes = self.shared.is_first && !has_read && state.writes.is_empty();

@@ -2,9 +2,10 @@
 
 use super::commit::{COMMIT_BYTES_MAX, size};
 use super::read_write::{ReadWrite, State};
+use crate::plants;
 use proto::claim::Columns;
 use proto::keys::{Span, Value};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::{Error, Key, KeyRange, stamp};
 use std::collections::btree_map::Entry;
 use truetime::Timestamp;
@@ -190,7 +191,7 @@ impl ReadWrite {
         state.notes.roll_back(savepoint.0);
         while state.undo.len() > savepoint.0 {
             let Some((key, mut before)) = state.undo.pop() else { break };
-            if has_fault(Fault::UndoLosesColumns)
+            if has_fault(plants::UNDO_LOSES_COLUMNS)
                 && let Some(Buffered { changed: Some((_, columns)), .. }) = &mut before
             {
                 *columns = Columns::NONE;

@@ -5,8 +5,9 @@
 //! its commit fails (X3).
 
 use super::ReadWrite;
+use crate::plants;
 use proto::claim::{Claim, Columns, Need};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::{Error, Key, Value};
 use std::collections::BTreeMap;
 
@@ -30,7 +31,7 @@ impl Cache {
         let enough = match value {
             // `FOR UPDATE` asks for the lock itself.
             _ if !only_reads && !need.is_change => need.claim,
-            Some(_) if !has_fault(Fault::CacheIgnoresClaim) => {
+            Some(_) if !has_fault(plants::CACHE_IGNORES_CLAIM) => {
                 need.claim.reading(need.claim.reads())
             }
             _ => need.claim.reading(Columns::NONE),
@@ -65,7 +66,7 @@ impl ReadWrite {
     /// The read fails.
     #[doc(hidden)]
     pub async fn read_ahead(&self, keys: Vec<Key>, need: Need) -> Result<(), Error> {
-        if has_fault(Fault::PrefetchUnlocked) {
+        if has_fault(plants::PREFETCH_UNLOCKED) {
             let rows = Box::pin(self.strong_snapshot()?.get_many(&keys)).await?;
             let cache = &mut self.shared.state.lock().cache;
             keys.into_iter().zip(rows).for_each(|(key, row)| cache.put(key, need.claim, row));

@@ -18,13 +18,14 @@ use super::options::micros;
 use super::read_only::unexpected;
 use super::read_write::ReadWrite;
 use super::{Inner, Limits};
+use crate::plants;
 use futures::future::{self, Either, join_all};
 use proto::absent;
 use proto::claim::{Change, Columns};
 use proto::command::Handover;
 use proto::keys::{Key, Write};
 use proto::operation::{Commit, Operation, Prepare, Writes, unsupported};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::{Age, Outcome, Receipt, ReplyBody};
 use proto::stamp::{self, Stamps};
 use proto::{Ballot, Error, GroupId, TxnId};
@@ -245,7 +246,7 @@ impl ReadWrite {
     async fn commit_wait(&self, timestamp: Timestamp) -> Result<(), Error> {
         let coordinator = self.shared.state.lock().coordinator;
         if coordinator.is_none_or(|coordinator| coordinator.answers_early)
-            && !has_fault(Fault::EarlyReleaseWithoutWait)
+            && !has_fault(plants::EARLY_RELEASE_WITHOUT_WAIT)
         {
             self.shared.inner.passed(timestamp).await?;
         }
@@ -293,7 +294,7 @@ impl ReadWrite {
         let lost = AtomicBool::new(false);
         let refusal = OnceLock::new();
         let request = Attempt { txn, age, coordinator, participants, before, parts, lost, refusal };
-        if has_fault(Fault::RetryNewId) {
+        if has_fault(plants::RETRY_NEW_ID) {
             return Box::pin(retry_under_new_ids(inner, request, self.shared.limits)).await;
         }
         let mut undecided = Undecided { inner, request: &request, known: false };

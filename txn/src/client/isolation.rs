@@ -9,10 +9,11 @@
 
 use super::read_only::{Snapshot, TimestampBound};
 use super::read_write::ReadWrite;
+use crate::plants;
 use futures::future::try_join_all;
 use proto::claim::{Claim, Need};
 use proto::keys::Value;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::LockMode;
 use proto::{Error, Key, KeyRange, stamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -88,7 +89,7 @@ impl ReadWrite {
         let absent = keys.iter().zip(newest).filter(|(_, found)| found.is_none());
         let absent: Vec<Key> = absent.map(|(key, _)| key.clone()).collect();
         let is_newer = newest.iter().flatten().any(|(at, _)| *at > snapshot.timestamp());
-        if is_newer && !has_fault(Fault::NewerRowAccepted)
+        if is_newer && !has_fault(plants::NEWER_ROW_ACCEPTED)
             || snapshot.get_many(&absent).await?.iter().any(Option::is_some)
         {
             return Err(self.outdated());

@@ -6,11 +6,12 @@ use super::isolation::View;
 use super::options::Limits;
 use super::read_only::unexpected;
 use super::read_write::{ReadWrite, Shared};
+use crate::plants;
 use futures::future::try_join_all;
 use proto::claim::Claim;
 use proto::keys::Value;
 use proto::operation::{Operation, Read, Selection, unsupported};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::{Found, LockMode, ReadSet, ReplyBody};
 use proto::{Error, GroupId, Key};
 use std::collections::BTreeMap;
@@ -74,8 +75,8 @@ impl ReadWrite {
             for (index, key) in keys.iter().enumerate() {
                 let own = state.writes.get(key).and_then(|own| state.as_of(own, self.visible));
                 let cached = || cache?.get(key, &need);
-                let own =
-                    own.filter(|_| !has_fault(Fault::PrefetchHidesOwnWrite) || cached().is_none());
+                let own = own
+                    .filter(|_| !has_fault(plants::PREFETCH_HIDES_OWN_WRITE) || cached().is_none());
                 match own.map(|own| &own.value).or_else(cached) {
                     Some(value) => found[index] = value.clone(),
                     None => missing.push((index, key)),

@@ -17,11 +17,12 @@
 use super::options::Limits;
 use super::pins::Pinned;
 use super::{Client, Inner, ReadWrite, Retryable, TimestampBound, TransactionOptions};
+use crate::plants;
 use futures::future::{self, Either};
 use proto::command::{CopyPart, Handover, Progress};
 use proto::keys::{Row, Versions};
 use proto::operation::Operation;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::{Found, LockMode, ReadAt, ReadSet, ReplyBody};
 use proto::{Error, Fragment, GroupId, Key, KeyRange, Layout, Version, codec};
 use std::pin::pin;
@@ -289,7 +290,7 @@ impl Piece<'_> {
         self.client.tell_retention(self.to, &retention).await?;
         let began = self.client.now()?.latest();
         self.note(|done| done.step = MoveStep::Locked);
-        if !has_fault(Fault::SplitDropsLocks) {
+        if !has_fault(plants::SPLIT_DROPS_LOCKS) {
             // Lock the whole range, even if this client's layout assigns parts of it to other
             // groups.
             // The transactions that have locks in the range need round trips to end.
@@ -326,7 +327,7 @@ impl Piece<'_> {
         // writes are not among the stored versions, and the copy would miss them (X8).
         let seen = txn.newest_seen();
         self.client.passed(seen).await?;
-        if has_fault(Fault::MovedirSkipsTail) {
+        if has_fault(plants::MOVEDIR_SKIPS_TAIL) {
             return Ok(self.copied().await?);
         }
         match self.copy_until(self.client.now()?.latest(), true).await {

@@ -5,7 +5,8 @@
 
 use super::commit::{LONG_BYTES, size};
 use super::read_write::ReadWrite;
-use proto::plant::{Fault, has_fault};
+use crate::plants;
+use proto::plant::has_fault;
 use proto::{Error, GroupId, stamp};
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -30,7 +31,7 @@ impl Notes {
     /// Discards the notes after the first `writes` writes.
     pub fn roll_back(&mut self, writes: usize) {
         let is_undone = |note: &mut Note| note.position >= writes;
-        while !has_fault(Fault::NotesSurviveRollback)
+        while !has_fault(plants::NOTES_SURVIVE_ROLLBACK)
             && let Some(note) = self.all.pop_if(is_undone)
         {
             self.bytes -= note.bytes;

@@ -22,11 +22,12 @@ use super::batch::{Batches, KEYS_MAX, Values};
 use super::options::{Limits, TransactionOptions};
 use super::ranges::{Plan, Source};
 use super::{Inner, SessionToken};
+use crate::plants;
 use futures::future::try_join_all;
 use proto::keys::Versions;
 use proto::keys::{Row, Value};
 use proto::operation::{Operation, Selection, unsupported};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::ranges::RangeRead;
 use proto::request::{Found, ReadAt, ReadSet, ReplyBody};
 use proto::{Error, GroupId, Key, KeyRange, Page};
@@ -404,7 +405,7 @@ impl Snapshot {
         if let Some(at) = self.fixed() {
             return Ok(at);
         }
-        let at = if has_fault(Fault::OneGroupSread) {
+        let at = if has_fault(plants::ONE_GROUP_SREAD) {
             shared.last_commit(&reads).await?
         } else {
             shared.safe_everywhere(reads).await?
@@ -508,7 +509,7 @@ impl TimestampBound {
     /// The oldest timestamp that the bound allows, and whether newer ones are allowed.
     fn oldest(self, now: Interval, retention: Duration) -> Result<(Timestamp, bool), Error> {
         let (at, is_open) = match self {
-            TimestampBound::Strong if has_fault(Fault::OneGroupSread) => (Timestamp::MIN, true),
+            TimestampBound::Strong if has_fault(plants::ONE_GROUP_SREAD) => (Timestamp::MIN, true),
             TimestampBound::Strong => (now.latest(), false),
             TimestampBound::ReadTimestamp(at) => (at, false),
             TimestampBound::ExactStaleness(age) => (now.latest().minus(age), false),

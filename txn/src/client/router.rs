@@ -13,13 +13,14 @@ mod routes;
 use super::network::Network;
 use super::options::{Limits, micros, too_late};
 use super::{ClientClock, ClientConfig, Placement};
+use crate::plants;
 use distance::Distances;
 use futures::FutureExt;
 use futures::future::{self, Either};
 use lookout::{Lookout, Sightings};
 use parking_lot::Mutex;
 use proto::operation::{Call, Operation, TERMS_LEVEL, unsupported};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::Reply;
 use proto::universe::Descriptor;
 use proto::{Ballot, Error, Fragment, GroupId, NodeId};
@@ -357,12 +358,14 @@ impl Router {
 
     /// Sends a call with its terms, or without them if the node is too old for them (X15).
     async fn deliver(&self, node: NodeId, mut call: Call) -> Option<Served> {
-        let accepts = || self.transport.accepts_terms(node) || has_fault(Fault::TermSentToOlder);
+        let accepts =
+            || self.transport.accepts_terms(node) || has_fault(plants::TERM_SENT_TO_OLDER);
         if call.operation.level() > self.transport.level(node) {
             call.operation.drop_newer_terms();
         }
         let sends_terms = call.operation.has_terms() && accepts();
-        if !sends_terms && !call.operation.drop_terms() && !has_fault(Fault::RequiredTermDropped) {
+        if !sends_terms && !call.operation.drop_terms() && !has_fault(plants::REQUIRED_TERM_DROPPED)
+        {
             return Some(Ok(None));
         }
         let level = call.operation.level();

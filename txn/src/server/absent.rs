@@ -8,7 +8,8 @@ use super::locks::Ticket;
 use super::reads::Purpose;
 use super::tally::Cause;
 use super::{Effects, Leader, ReadJob, ReadTag, Then};
-use proto::plant::{Fault, has_fault};
+use crate::plants;
+use proto::plant::has_fault;
 use proto::request::{Found, ReadSet};
 use proto::{Error, Key, Span, TxnId};
 use truetime::{Interval, Timestamp};
@@ -29,7 +30,7 @@ impl Leader<'_> {
         out: &mut Effects,
     ) -> Option<Then> {
         let keys = self.absent_keys(txn, &then);
-        if keys.is_empty() || has_fault(Fault::AbsentUnread) {
+        if keys.is_empty() || has_fault(plants::ABSENT_UNREAD) {
             return Some(then);
         }
         let unapplied = self.unapplied_in(|| keys.iter().cloned().map(Span::Key).collect());

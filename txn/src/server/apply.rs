@@ -2,10 +2,11 @@
 
 use super::participant::writes_at;
 use super::{Effects, Holdings, Manager};
+use crate::plants;
 use proto::command::{CommitRecord, PrepareRecord, Retention};
 use proto::keys::Write;
 use proto::peer::{PeerBody, PeerMessage};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::Outcome;
 use proto::stamp::Stamps;
 use proto::{Command, GroupId, KeyRange, TxnId};
@@ -145,7 +146,7 @@ impl Manager {
             participants,
         };
         let mut changes = Vec::new();
-        if !has_fault(Fault::OutcomeForgotten) {
+        if !has_fault(plants::OUTCOME_FORGOTTEN) {
             changes.push(self.record(record.txn, outcome));
         }
         self.as_leader(|leader| {

@@ -4,9 +4,10 @@ use super::reads::LockedRead;
 use super::scans::Wanted;
 use super::tally::Cause;
 use super::{Effects, Leader, Manager, RequestId, coordinator, participant};
+use crate::plants;
 use proto::claim::Claim;
 use proto::operation::{Commit, Operation, Prepare, Read, Writes};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::ReplyBody;
 use proto::{Ballot, Error, KeyRange, TxnId};
 use truetime::{Interval, Timestamp};
@@ -115,7 +116,7 @@ impl Leader<'_> {
 
     /// Fails if an attempt took its locks under another leader (X3).
     fn check_locks_kept(&mut self, arrival: Arrival, txn: TxnId) -> Result<(), Error> {
-        if arrival.is_current() || has_fault(Fault::ReadLocksSurvive) {
+        if arrival.is_current() || has_fault(plants::READ_LOCKS_SURVIVE) {
             return Ok(());
         }
         self.count_abort(txn, Cause::LeaderChange);
@@ -128,7 +129,7 @@ impl Leader<'_> {
         if holds_locks {
             self.check_locks_kept(arrival, txn)?;
         }
-        if named.is_some() && !arrival.is_current() && !has_fault(Fault::ReadLocksSurvive) {
+        if named.is_some() && !arrival.is_current() && !has_fault(plants::READ_LOCKS_SURVIVE) {
             return Err(arrival.stale());
         }
         self.usage.note_read(&what);

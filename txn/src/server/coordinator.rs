@@ -4,12 +4,13 @@ use super::early_release::Asked;
 use super::locks::Mode;
 use super::tally::Cause;
 use super::{Effects, Leader, RequestId, Then, claimed, tickets_of, written};
+use crate::plants;
 use bytes::Bytes;
 use proto::claim::Change;
 use proto::command::CommitRecord;
 use proto::keys::Write;
 use proto::peer::PeerBody;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::{Age, Certificate, Outcome, Provenance, Receipt, ReplyBody, Timing};
 use proto::stamp::{self, Stamps};
 use proto::{Command, Error, GroupId, Key, TxnId};
@@ -201,7 +202,7 @@ impl Leader<'_> {
             out.reply.push((id, Err(Error::StaleBallot { ballot: self.leading.ballot })));
             return;
         }
-        let lost = holds_locks && !current && !has_fault(Fault::ReadLocksSurvive);
+        let lost = holds_locks && !current && !has_fault(plants::READ_LOCKS_SURVIVE);
         let alive = if lost {
             Err(Error::aborted("the group changed its leader; read locks are gone"))
         } else {
@@ -327,7 +328,7 @@ impl Leader<'_> {
             return;
         }
         let deciding = self.leading.deciding.entry(txn).or_insert_with(|| Deciding::new(now));
-        if cancels && deciding.proposed && has_fault(Fault::CancelAssumed) {
+        if cancels && deciding.proposed && has_fault(plants::CANCEL_ASSUMED) {
             return out.reply.push((id, Ok(ReplyBody::Outcome(Outcome::Aborted))));
         }
         deciding.resolvers.push(id);
@@ -372,7 +373,7 @@ impl Leader<'_> {
         let until = ready().filter_map(|ready| ready.until).min();
         // X7: the timestamp is above now().latest as of the request's arrival, and not below any
         // prepare timestamp. `assign` keeps it above `s_max` and inside the lease.
-        let arrived = if has_fault(Fault::SFromEarliest) {
+        let arrived = if has_fault(plants::S_FROM_EARLIEST) {
             commit.arrived.earliest()
         } else {
             commit.arrived.latest()

@@ -28,10 +28,11 @@ use super::participant::writes_at;
 use super::reads::Unapplied;
 use super::tally::Cause;
 use super::{Effects, Leader, Leading, Manager, RequestId};
+use crate::plants;
 use proto::command::CommitRecord;
 use proto::keys::{Span, Write};
 use proto::peer::{PeerBody, PeerMessage};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::{Outcome, Receipt, ReplyBody};
 use proto::{Command, Error, GroupId, Key, TxnId};
 use std::collections::BTreeSet;
@@ -249,7 +250,7 @@ impl Leader<'_> {
     /// Replies to read-only commits once the timestamps of the rows they read have passed.
     pub(super) fn answer_reading(&mut self, now: Interval, out: &mut Effects) {
         let group = self.group;
-        let planted = has_fault(Fault::EarlyReleaseWithoutWait);
+        let planted = has_fault(plants::EARLY_RELEASE_WITHOUT_WAIT);
         self.leading.reading.retain(|commit| {
             let passed = now.after(commit.seen) || planted;
             if passed {

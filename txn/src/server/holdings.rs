@@ -19,9 +19,10 @@
 use super::participant::Preparing;
 use super::scans::Wanted;
 use super::{Effects, Leader, Manager, RequestId, StateChange};
+use crate::plants;
 use proto::command::{CopyPart, Handover, PrepareRecord, Progress};
 use proto::keys::{Span, Write};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::{ReadSet, ReplyBody};
 use proto::stamp::{self, Stamps};
 use proto::{Command, Error, Fragment, GroupId, Key, KeyRange, Layout};
@@ -188,7 +189,7 @@ impl Holdings {
         keys: impl Iterator<Item = &'a Key>,
         range: Option<&KeyRange>,
     ) -> Result<(), Error> {
-        if has_fault(Fault::StaleGenerationAccepted) {
+        if has_fault(plants::STALE_GENERATION_ACCEPTED) {
             return Ok(());
         }
         let mut keys = keys;

@@ -9,11 +9,12 @@ use super::tally::{Cause, Tally};
 use super::{
     Config, Effects, Holdings, MinNext, Replicated, RequestId, Unapplied, Usage, participant,
 };
+use crate::plants;
 use proto::claim::{Change, Claim, Columns};
 use proto::command::Progress;
 use proto::keys::{Span, Write};
 use proto::peer::{PeerBody, PeerMessage};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::{Age, Outcome};
 use proto::stamp::{self, Stamps};
 use proto::{Ballot, Error, GroupId, Key, KeyRange, TxnId};
@@ -162,7 +163,7 @@ impl Leader<'_> {
                 active.last_seen = now.latest();
                 Ok(())
             }
-            None if held && !has_fault(Fault::ReadLocksSurvive) => {
+            None if held && !has_fault(plants::READ_LOCKS_SURVIVE) => {
                 Err(Error::aborted("the locks of the transaction are gone"))
             }
             None => {
@@ -383,7 +384,7 @@ pub(super) fn written(
 ) -> Vec<(Span, Mode)> {
     let lock = |span| match span {
         Span::Key(_) => (span, Mode::Exclusive),
-        Span::Range(_) if has_fault(Fault::AppendUnlocked) => (span, Mode::Shared),
+        Span::Range(_) if has_fault(plants::APPEND_UNLOCKED) => (span, Mode::Shared),
         Span::Range(_) => (span, unknown),
     };
     stamp::spans(writes, stamps, from).map(lock).collect()

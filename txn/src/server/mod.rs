@@ -47,13 +47,14 @@ pub use safe_time::MinNext;
 pub use scans::Scan;
 pub use usage::Usage;
 
+use crate::plants;
 use early_release::ReadingCommit;
 use leader::{Leader, Leading, Then, claimed, tickets_of, written};
 use locks::{Held, LockReport, LockTable, Mode};
 use proto::command::{PrepareRecord, Retention};
 use proto::keys::Span;
 use proto::peer::PeerMessage;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::ReplyBody;
 use proto::stamp::Stamps;
 use proto::{Ballot, Command, Error, GroupId, TxnId};
@@ -199,7 +200,7 @@ impl Manager {
             let writes = written(&record.writes, stamps, record.timestamp, Mode::Exclusive);
             let reads = record.reads.iter().map(|span| (span.clone(), Mode::Shared));
             // A prepared move keeps its range locked under the next leader too.
-            let moves = record.handover.iter().filter(|_| !has_fault(Fault::SplitDropsLocks));
+            let moves = record.handover.iter().filter(|_| !has_fault(plants::SPLIT_DROPS_LOCKS));
             let moves = moves.map(|h| (Span::Range(h.range().clone()), Mode::Exclusive));
             let spans = moves.chain(reads).chain(writes);
             locks.restore(*txn, record.age, spans, lease_start);

@@ -3,11 +3,12 @@
 use super::locks::Mode;
 use super::tally::Cause;
 use super::{Effects, Leader, RequestId, Then, claimed, tickets_of, written};
+use crate::plants;
 use proto::claim::{Change, Claim};
 use proto::command::{Handover, PrepareRecord};
 use proto::keys::{Span, Write};
 use proto::peer::PeerBody;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::{Age, Outcome, ReplyBody};
 use proto::stamp::{self, Stamps};
 use proto::{Command, Error, GroupId, Key, TxnId};
@@ -62,7 +63,7 @@ pub(super) fn writes_at(
 ) -> Vec<Write> {
     let mut writes = prepared.writes.clone();
     if let Some(stamps) = stamps {
-        let at = if has_fault(Fault::StampOfPrepare) { prepared.timestamp } else { at };
+        let at = if has_fault(plants::STAMP_OF_PREPARE) { prepared.timestamp } else { at };
         stamp::fill(&mut writes, stamps, at);
     }
     writes
@@ -114,7 +115,7 @@ impl Leader<'_> {
             out.reply.push((id, Ok(ReplyBody::Done)));
             return;
         }
-        let lost = holds_locks && !current && !has_fault(Fault::ReadLocksSurvive);
+        let lost = holds_locks && !current && !has_fault(plants::READ_LOCKS_SURVIVE);
         let alive = if lost {
             self.count_abort(txn, Cause::LeaderChange);
             Err(Error::aborted("the group changed its leader; read locks are gone"))
@@ -128,7 +129,7 @@ impl Leader<'_> {
         // exclusively.
         let spans = written(&preparing.writes, &preparing.stamps, from, Mode::Exclusive);
         let mut spans = claimed(&self.leading.locks, txn, spans, &preparing.changes);
-        let moves = preparing.handover.iter().filter(|_| !has_fault(Fault::SplitDropsLocks));
+        let moves = preparing.handover.iter().filter(|_| !has_fault(plants::SPLIT_DROPS_LOCKS));
         spans.extend(moves.map(|h| (Span::Range(h.range().clone()), Claim::EXCLUSIVE)));
         let only_read = preparing.writes.is_empty() && preparing.handover.is_none();
         let locked = alive.and_then(|()| {
@@ -277,21 +278,21 @@ impl Leader<'_> {
             out.reply.push((id, Err(error)));
             return true;
         };
-        if !has_fault(Fault::PreparedWounded) {
+        if !has_fault(plants::PREPARED_WOUNDED) {
             self.leading.locks.make_immune(txn);
         }
         self.leading.preparing.insert(txn, vec![id]);
         self.leading.active.remove(&txn);
         let written = writes.iter().map(|write| &write.key).collect();
         let mut reads = self.leading.locks.spans_besides(txn, &written);
-        if has_fault(Fault::MaskedReadUnrestored) {
+        if has_fault(plants::MASKED_READ_UNRESTORED) {
             reads.retain(|span| self.leading.locks.reads_rows(txn, span));
         }
         if let Some(handover) = &handover {
             reads.retain(|span| *span != Span::Range(handover.range().clone()));
         }
         let record = PrepareRecord { txn, age, timestamp, coordinator, writes, reads, handover };
-        if has_fault(Fault::PrepareUnlogged) {
+        if has_fault(plants::PREPARE_UNLOGGED) {
             out.send.push(self.to(coordinator, txn, PeerBody::Prepared(timestamp)));
         }
         out.propose.push(if stamps.is_empty() {

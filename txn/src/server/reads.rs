@@ -4,9 +4,10 @@ use super::locks::Ticket;
 use super::safe_time::{MinNext, Words};
 use super::scans::{Scan, Wanted};
 use super::{Effects, Leader, Manager, Replicated, RequestId, Then, tickets_of};
+use crate::plants;
 use proto::claim::Claim;
 use proto::keys::Write;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::{Age, Found, ReadAt, ReadSet, ReplyBody};
 use proto::{Ballot, Error, NodeId, TxnId};
 use truetime::{Interval, Timestamp};
@@ -307,7 +308,7 @@ impl Manager {
 
     fn still_locked(&self, now: Interval, txn: TxnId, ballot: Ballot) -> Result<(), Error> {
         let Some(leading) = &self.leading else { return Err(Error::NotLeader { hint: None }) };
-        if !now.before(leading.lease_end) && !has_fault(Fault::LeaseAtStartOnly) {
+        if !now.before(leading.lease_end) && !has_fault(plants::LEASE_AT_START_ONLY) {
             Err(Error::NotLeader { hint: None })
         } else if ballot != leading.ballot {
             Err(Error::aborted("the group changed its leader while reading"))

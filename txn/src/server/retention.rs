@@ -20,9 +20,10 @@
 //! is too old for the disk returns `Found::Collected`.
 
 use super::{Effects, Leader, Manager, RequestId, StateChange};
+use crate::plants;
 use proto::Command;
 use proto::command::Retention;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::ReplyBody;
 use std::collections::BTreeMap;
 use truetime::{Interval, Timestamp};
@@ -64,7 +65,7 @@ impl Manager {
         let retention = self.replicated.retention.as_ref();
         let pins = retention.map_or(&none, |kept| &kept.pins).values();
         let pinned = pins.filter(|pin| at <= pin.until).map(|pin| pin.at).min();
-        let pinned = pinned.filter(|_| !has_fault(Fault::GcIgnoresPins));
+        let pinned = pinned.filter(|_| !has_fault(plants::GC_IGNORES_PINS));
         at.minus_micros(self.period_us()).min(pinned.unwrap_or(Timestamp::MAX))
     }
 

@@ -45,8 +45,9 @@
 
 use super::scans::Wanted;
 use super::{Effects, Manager};
+use crate::plants;
 use proto::keys::Span;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::stamp;
 use proto::{Command, Slot};
 use serde::{Deserialize, Serialize};
@@ -207,7 +208,7 @@ impl Manager {
     /// for the next one, whose lease begins after `at` (L3, L5).
     pub fn vow(&mut self, at: Timestamp) {
         if let Some(leading) = self.leading.as_mut()
-            && !has_fault(Fault::MinNextTsForgotten)
+            && !has_fault(plants::MIN_NEXT_TS_FORGOTTEN)
         {
             leading.s_max = leading.s_max.max(at);
         }
@@ -230,7 +231,7 @@ impl Manager {
     /// The lowest prepare timestamp among the transactions that write any of this read's keys. Each
     /// may commit at that timestamp or above, so `t_tm` is just below it (R1).
     pub(super) fn prepared_in(&self, what: &Wanted) -> Option<Timestamp> {
-        if has_fault(Fault::TmIgnored) || self.replicated.prepared.is_empty() {
+        if has_fault(plants::TM_IGNORED) || self.replicated.prepared.is_empty() {
             return None;
         }
         let spans = what.spans();

@@ -8,9 +8,10 @@
 use super::locks::Ticket;
 use super::reads::{LockedRead, Reads};
 use super::{Effects, Leader, Manager, Purpose, ReadJob, ReadTag, Then, Unapplied};
+use crate::plants;
 use proto::keys::Span;
 use proto::operation::Selection;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::ranges::RangeRead;
 use proto::request::{Found, ReadSet};
 use proto::{Key, KeyRange, Page, TxnId};
@@ -69,7 +70,7 @@ impl Wanted {
             ) => vec![range.clone()],
             Wanted::Page { read, until } => {
                 let mut ranges = read.covered(until.as_ref());
-                if has_fault(Fault::LaterRangeUnchecked) {
+                if has_fault(plants::LATER_RANGE_UNCHECKED) {
                     ranges.truncate(1);
                 }
                 ranges
@@ -137,7 +138,7 @@ impl Leader<'_> {
             let resume = last.map(|last| read.past(last.key)).or(page.resume);
             let page = read.finish(Page { rows: page.rows, resume });
             until.clone_from(&page.resume);
-            locked.stale = has_fault(Fault::ProbeReturned).then_some(Found::Page(page));
+            locked.stale = has_fault(plants::PROBE_RETURNED).then_some(Found::Page(page));
         }
         self.lock_read(now, txn, locked, out);
     }

@@ -5,9 +5,25 @@ use meridian_sim_sql::everything;
 use proto::plant::{Fault, Suite};
 use sim::plants::{DETECTORS, SEEDS};
 
+/// The faults of the crates that the simulator does not know.
+const ABOVE_THE_KERNEL: [&[Fault]; 5] = [
+    access::plants::ALL,
+    engine::plants::ALL,
+    language::plants::ALL,
+    sql::plants::ALL,
+    backup::plants::ALL,
+];
+
+/// The faults of all crates, by suite.
+fn all() -> Vec<Fault> {
+    let mut all = Vec::from_iter(sim::plants::simulated().chain(ABOVE_THE_KERNEL.concat()));
+    all.sort_by_key(|fault| fault.suite());
+    all
+}
+
 pub fn parse(text: &str) -> Result<Fault, String> {
-    let found = Fault::ALL.iter().find(|fault| fault.name() == text);
-    found.copied().ok_or_else(|| "choose one of those that `meridian sim plants` lists".into())
+    let found = all().into_iter().find(|fault| fault.name() == text);
+    found.ok_or_else(|| "choose one of those that `meridian sim plants` lists".into())
 }
 
 #[cfg(feature = "plants")]
@@ -33,8 +49,8 @@ pub fn list() {
         );
     };
     line("plant", "rule", "scenario", "checker", "within");
-    for fault in Fault::ALL {
-        let (scenario, checker, seeds) = detector(*fault);
+    for fault in all() {
+        let (scenario, checker, seeds) = detector(fault);
         let within = seeds.map(|seeds| format!("{seeds} seeds")).unwrap_or_default();
         line(fault.name(), fault.rule(), scenario, checker, &within);
     }
@@ -71,9 +87,31 @@ mod tests {
 
     #[test]
     fn every_plant_can_be_named() {
-        for fault in Fault::ALL {
-            assert_eq!(parse(fault.name()), Ok(*fault));
+        for fault in all() {
+            assert_eq!(parse(fault.name()), Ok(fault));
         }
         assert!(parse("gremlin").is_err());
+    }
+
+    #[test]
+    fn no_two_faults_share_a_number() {
+        let numbers = std::collections::BTreeSet::from_iter(all().into_iter().map(Fault::id));
+        assert_eq!(numbers.len(), all().len());
+    }
+
+    #[test]
+    fn every_released_plant_is_declared() {
+        for plant in proto::plant::Plant::ALL {
+            assert_eq!(parse(plant.name()).map(proto::plant::Plant::of), Ok(plant));
+        }
+    }
+
+    /// The tests of the other suites take their faults from `sim::plants::of`, and would miss these.
+    #[test]
+    fn faults_above_the_kernel_belong_to_suites_that_see_them() {
+        for fault in ABOVE_THE_KERNEL.concat() {
+            use Suite::{Access, Queries, Recovery, Threads};
+            assert!(matches!(fault.suite(), Access | Queries | Recovery | Threads), "{fault:?}");
+        }
     }
 }

@@ -3,7 +3,7 @@
 
 use crate::universe::Universe;
 use crate::{keys, lifetimes, matrix};
-use proto::plant::{Fault, Suite, plant_fault};
+use proto::plant::{Suite, plant_fault};
 use std::env;
 use std::process::Command;
 use std::time::Duration;
@@ -23,17 +23,18 @@ async fn the_tests_catch_every_planted_fault() {
     }
     let universe = Universe::with_shop().await;
     let has = |wrong: Vec<String>, words| wrong.iter().any(|line| line == words);
-    for fault in Suite::Access.faults() {
+    let faults = access::plants::ALL.iter().chain(sql::plants::ALL).copied();
+    for fault in faults.filter(|fault| fault.suite() == Suite::Access) {
         plant_fault(Some(fault));
         let is_caught = match fault {
-            Fault::UsersUnread => lifetimes::a_lone_server_admits_strangers().await,
-            Fault::RevocationIgnored => {
+            access::plants::USERS_UNREAD => lifetimes::a_lone_server_admits_strangers().await,
+            access::plants::REVOCATION_IGNORED => {
                 !lifetimes::a_revoked_stream_ends(&universe, Duration::from_secs(3)).await
             }
-            Fault::RangeEndUnchecked => {
+            access::plants::RANGE_END_UNCHECKED => {
                 has(keys::findings(&universe).await.wrong, "reader, scan past its end: Allowed")
             }
-            Fault::RoleFromSessionName => has(
+            sql::plants::ROLE_FROM_SESSION_NAME => has(
                 matrix::borrowed_roles(&universe).await.wrong,
                 r#"clerk, as boss, {"sql":"SELECT * FROM wages"}: Allowed"#,
             ),

@@ -43,13 +43,13 @@ use std::time::Duration;
 
 /// The planted faults that the scenario must find within [`SEEDS`], with their checkers.
 pub const CONTROLS: [(Fault, &str); 7] = [
-    (Fault::RetryWithoutSnapshot, "model"),
-    (Fault::UnprovenCascade, "model"),
-    (Fault::EarlySynonym, "model"),
-    (Fault::ShortSchemaLease, "progress"),
-    (Fault::SplitVote, "progress"),
-    (Fault::PrefetchUnlocked, "model"),
-    (Fault::PrefetchHidesOwnWrite, "model"),
+    (txn::plants::RETRY_WITHOUT_SNAPSHOT, "model"),
+    (tables::plants::UNPROVEN_CASCADE, "model"),
+    (tables::plants::EARLY_SYNONYM, "model"),
+    (tables::plants::SHORT_SCHEMA_LEASE, "progress"),
+    (paxos::plants::SPLIT_VOTE, "progress"),
+    (txn::plants::PREFETCH_UNLOCKED, "model"),
+    (txn::plants::PREFETCH_HIDES_OWN_WRITE, "model"),
 ];
 /// See [`CONTROLS`].
 pub const SEEDS: u64 = 500;

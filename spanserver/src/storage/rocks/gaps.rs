@@ -15,9 +15,10 @@ use super::parts::Part;
 use super::reach::{Reach, Stop};
 use super::walk::{Found, Walk};
 use super::{Order, Rocks};
+use crate::plants;
 use crate::storage::WriteOp;
 use proto::keys::key_after;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::{GroupId, Key, KeyRange};
 use std::collections::BTreeMap;
 use truetime::Timestamp;
@@ -69,7 +70,7 @@ impl Gaps {
                 !is_cut || before(range, key, *order).map(|rest| *range = rest).is_some()
             });
             let is_kept = |gap: &Gap| {
-                matches!(gap.order, Order::Descending) && has_fault(Fault::BackwardGapKept)
+                matches!(gap.order, Order::Descending) && has_fault(plants::BACKWARD_GAP_KEPT)
             };
             if self.at(*group, key).is_some_and(|gap| !is_kept(gap)) {
                 self.remove(*group, &KeyRange { start: key.clone(), end: key_after(key) });

@@ -5,7 +5,8 @@
 //! at most 256 open files. Disk overhead: 64 MiB of write-ahead log and two small info logs.
 
 use super::{META, TABLETS, VERSIONS};
-use proto::plant::{Fault, has_fault};
+use crate::plants;
+use proto::plant::has_fault;
 use rocksdb::statistics::StatsLevel;
 use rocksdb::{
     BlockBasedOptions, Cache, ColumnFamilyDescriptor, DBCompressionType, DBRecoveryMode,
@@ -118,7 +119,7 @@ pub fn versions(cache: &Cache) -> Result<Options, Error> {
     // versions written after its snapshot. At the limit it seeks past that key, and may miss
     // versions that it should return. So the limit is set higher than RocksDB's default, and
     // scans seek by themselves (`super::walk`).
-    let skipped_max = if has_fault(Fault::HistoryReseeks) { 8 } else { SKIPPED_MAX };
+    let skipped_max = if has_fault(plants::HISTORY_RESEEKS) { 8 } else { SKIPPED_MAX };
     options.set_max_sequential_skip_in_iterations(skipped_max);
     Ok(options)
 }

@@ -2,10 +2,11 @@
 //! disk (P16).
 
 use super::{Cursor, finish};
+use crate::plants;
 use crate::storage::StorageError;
 use parking_lot::{RwLock, RwLockReadGuard};
 use proto::GroupId;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use rocksdb::{ErrorKind, ReadOptions, ReadTier};
 
 /// The most versions that a read from memory examines.
@@ -59,7 +60,7 @@ impl Stop {
     /// Returns the error of a cursor that has stopped before the end of the data.
     pub fn check(cursor: &Cursor<'_>, group: GroupId) -> Result<(), Stop> {
         if cursor.status().is_err_and(|error| error.kind() == ErrorKind::Incomplete) {
-            return if has_fault(Fault::IncompleteIsAbsent) {
+            return if has_fault(plants::INCOMPLETE_IS_ABSENT) {
                 Ok(())
             } else {
                 Err(Stop::OutOfReach)

@@ -10,8 +10,9 @@
 
 use super::condition::Condition;
 use super::{Planner, Rule};
+use crate::plants;
 use crate::tree::{Col, Expr, ExprKind, Rel, Subquery, SubqueryKind};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use scalar::functions::operators::STRUCT;
 use scalar::order::Comparison;
 use scalar::{Field, Type};
@@ -29,7 +30,7 @@ impl Planner {
         for expr in written {
             all.push(Condition::new(expr.clone()));
             match &expr.kind {
-                ExprKind::Not(inner) if has_fault(Fault::WrongExistsAsKeys) => {
+                ExprKind::Not(inner) if has_fault(plants::WRONG_EXISTS_AS_KEYS) => {
                     all.extend(self.derived(std::slice::from_ref(inner))?.drain(1..));
                 }
                 ExprKind::Or(branches) if self.has(Rule::Equivalence) => {
@@ -149,7 +150,7 @@ fn common_equalities(branches: &[Expr]) -> Vec<Condition> {
         matches!(expr.kind, ExprKind::Compare(Comparison::Equal, _))
             && !expr.is_volatile()
             && branches.iter().all(|branch| {
-                conjuncts(branch).contains(expr) || has_fault(Fault::WrongEquivalence)
+                conjuncts(branch).contains(expr) || has_fault(plants::WRONG_EQUIVALENCE)
             })
     };
     let common = first.unwrap_or_default().iter().filter(is_common);

@@ -12,8 +12,9 @@ use super::derive::{equivalences, implied, shorten_chains};
 use super::estimate::Goal;
 use super::node::Node;
 use super::{Planner, Rule};
+use crate::plants;
 use crate::tree::{Col, Join, JoinHints, JoinKind, Rel};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -161,7 +162,7 @@ impl Planner {
         let padded = join.right.columns();
         let rejects = |condition: &Condition| {
             condition.rejects_null(&|column| padded.contains(&column))
-                || has_fault(Fault::WrongInnerJoin) && condition.uses_any(&padded)
+                || has_fault(plants::WRONG_INNER_JOIN) && condition.uses_any(&padded)
         };
         if conditions.iter().any(rejects) { JoinKind::Inner } else { JoinKind::Left }
     }
@@ -180,7 +181,7 @@ impl Planner {
                     if inner.hints == JoinHints::default()
                         && !needs_its_left_side(inner)
                         && (self.effective_kind(inner, conditions) == JoinKind::Inner
-                            || has_fault(Fault::WrongJoinOrder)) =>
+                            || has_fault(plants::WRONG_JOIN_ORDER)) =>
                 {
                     self.flatten(inner, inputs, conditions)?;
                 }

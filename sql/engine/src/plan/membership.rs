@@ -14,8 +14,9 @@ use super::condition::Condition;
 use super::derive::{Uncorrelated, uncorrelated};
 use super::estimate::{Estimate, RUN};
 use super::{Planner, Rule};
+use crate::plants;
 use crate::tree::{Col, Expr, ExprKind, Subquery, SubqueryKind};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use scalar::Type;
 use scalar::order::Comparison;
 use std::sync::Arc;
@@ -115,7 +116,7 @@ impl Planner {
         if !is_negated {
             return Some(Condition::new(found));
         }
-        if has_fault(Fault::WrongStatistics) {
+        if has_fault(plants::WRONG_STATISTICS) {
             return Some(Condition::new(found.negated()));
         }
         let kind = ExprKind::Coalesce(vec![found, Expr::literal(false, Type::Bool)]);
@@ -170,7 +171,7 @@ impl Planner {
         if !is_negated {
             return Ok(Some(found));
         }
-        if has_fault(Fault::WrongInAsLookup) {
+        if has_fault(plants::WRONG_IN_AS_LOOKUP) {
             return Ok(Some(found.negated()));
         }
         let is_decided = Expr::or([value.clone().is_null().negated(), exists(vec![]).negated()]);

@@ -9,8 +9,9 @@ use super::estimate::{Estimate, Goal, RUN};
 use super::join::{Input, cheapest};
 use super::node::{Dependent, Hashed, Node, Operator, Sorted};
 use super::{Planner, Rule};
+use crate::plants;
 use crate::tree::{Col, Expr, JoinKind, JoinMethod};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::Result;
@@ -218,7 +219,7 @@ impl Planner {
                     keys.build.push(build_key);
                     keys.probe.push(probe_key);
                 }
-                None if has_fault(Fault::WrongHash) && !keys.build.is_empty() => {}
+                None if has_fault(plants::WRONG_HASH) && !keys.build.is_empty() => {}
                 None => keys.residual.push(condition.clone()),
             }
         }

@@ -2,11 +2,12 @@
 
 use super::estimate::Estimate;
 use super::restriction::Restriction;
+use crate::plants;
 use crate::tree::{Col, JoinKind, Recursion, ScanColumn, SortKey, Window};
 use proto::KeyRange;
 use proto::claim::{Claim, Columns, Need};
 use proto::filter::Test;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::LockMode;
 use scalar::aggregates::Aggregate;
 use scalar::order::Comparison;
@@ -286,7 +287,7 @@ impl Sorted {
                 (actual.column, actual.is_descending) == (key.column, key.is_descending)
                     && (*actual == key
                         || self.never_null.contains(&key.column)
-                        || has_fault(Fault::WrongOrder))
+                        || has_fault(plants::WRONG_ORDER))
             };
             if !self.fixed.contains(&key.column) && keys.next_if(is_same).is_none() {
                 return index;

@@ -4,8 +4,9 @@ use super::condition::{Condition, split};
 use super::estimate::{Estimate, Goal};
 use super::node::{Accumulation, Grouping, Node, Operator, Sort, Sorted};
 use super::{Planner, Rule};
+use crate::plants;
 use crate::tree::{AggregateCall, Col, Expr, ExprKind, Rel, SortKey};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use scalar::aggregates::{MAX, MIN};
 use scalar::{Datum, Type};
 use std::sync::Arc;
@@ -30,7 +31,7 @@ impl Planner {
             return self.sort(input, keys);
         }
         // No condition passes a limit (O3).
-        let below = if has_fault(Fault::WrongPushdown) { conditions.clone() } else { Vec::new() };
+        let below = if has_fault(plants::WRONG_PUSHDOWN) { conditions.clone() } else { Vec::new() };
         let limited = self.first_rows(input, below, keys, offset, limit)?;
         self.filter(limited, &conditions)
     }
@@ -197,7 +198,7 @@ impl Planner {
     ) -> Result<Option<Arc<Node>>> {
         let extreme = |(_, call): &'_ &(Col, AggregateCall)| {
             let [argument] = &call.arguments[..] else { return None };
-            let is_float = argument.data_type.is_float() && !has_fault(Fault::WrongExtremes);
+            let is_float = argument.data_type.is_float() && !has_fault(plants::WRONG_EXTREMES);
             let is_extreme = [&MIN, &MAX].contains(&call.function) && !is_float;
             let key = SortKey::new(argument.as_column()?, *call.function == MAX);
             (is_extreme && call.clause_columns().next().is_none()).then(|| (key, argument.clone()))

@@ -5,8 +5,9 @@
 //! each row of the other tables. The window then numbers the rows that are left.
 
 use super::condition::Condition;
+use crate::plants;
 use crate::tree::{Col, Expr, ExprKind, JoinHints, JoinKind, Rel, Window, WindowFunction};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use scalar::order::Comparison::{Equal, Greater, Less, LessOrEqual};
 use scalar::{Datum, Type};
 
@@ -69,7 +70,7 @@ fn limited(rel: &Rel, window: &Window, limit: Expr) -> Option<Rel> {
     };
     let is_fixed =
         |key: &Col| known.contains(key) || inside.iter().any(|condition| fixes(condition, *key));
-    if !window.partition.iter().all(is_fixed) && !has_fault(Fault::WrongRanks) {
+    if !window.partition.iter().all(is_fixed) && !has_fault(plants::WRONG_RANKS) {
         return None;
     }
     let exprs =

@@ -4,8 +4,9 @@ use super::condition::{Condition, split};
 use super::estimate::{Estimate, Goal};
 use super::node::{Hashed, Node, Operator, Sorted};
 use super::{Planner, Rule};
+use crate::plants;
 use crate::tree::{Col, Expr, Rel};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use std::sync::Arc;
 use tables::Result;
 
@@ -74,7 +75,7 @@ impl Planner {
         let table = Hashed { input, keys, probes: self.compile_keys(probes, &[])? };
         let operator = Operator::Spool { cell: self.new_cell(), table };
         let spool = self.node(operator, columns, Sorted::default(), estimate);
-        let residual: &[Condition] = if has_fault(Fault::WrongSpool) { &[] } else { &correlated };
+        let residual: &[Condition] = if has_fault(plants::WRONG_SPOOL) { &[] } else { &correlated };
         // With statistics, the estimate has counted the equalities already.
         if self.is_informed() {
             self.filter_estimated(spool, residual, estimate)

@@ -2,8 +2,9 @@
 
 use super::Run;
 use crate::plan::node::{Check, ColumnTest, Scan};
+use crate::plants;
 use proto::filter::{Filter, TESTS_MAX, Test};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use scalar::Datum;
 use scalar::order::Comparison;
 use tables::Result;
@@ -50,7 +51,7 @@ fn test(comparison: Comparison, value: &Datum) -> Option<Made> {
         Comparison::LessOrEqual => Test::Between(i128::MIN, bound),
         Comparison::Greater => Test::Between(bound + 1, i128::MAX),
         Comparison::GreaterOrEqual => {
-            Test::Between(bound + i128::from(has_fault(Fault::WrongFilter)), i128::MAX)
+            Test::Between(bound + i128::from(has_fault(plants::WRONG_FILTER)), i128::MAX)
         }
         Comparison::Equal | Comparison::NotEqual => return None,
     };

@@ -10,12 +10,13 @@ use super::spans::{merged, range_of};
 use super::{Batches, Outer, Run, Start};
 use crate::plan::Rule;
 use crate::plan::node::{Dependent, Grouping, Node, Operator, Scan, Sort};
+use crate::plants;
 use crate::tree::{Col, JoinKind};
 use async_stream::try_stream;
 use futures::TryStreamExt;
 use proto::Key;
 use proto::keys::Span;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use scalar::Datum;
 use tables::Result;
 
@@ -51,7 +52,7 @@ impl Run {
                     let mut rights = self.open(&right.node, row_outer, start);
                     let mut is_alone = kind == JoinKind::Left;
                     while let Some(partners) = rights.try_next().await? {
-                        is_alone |= has_fault(Fault::WrongLookup) && kind == JoinKind::Left;
+                        is_alone |= has_fault(plants::WRONG_LOOKUP) && kind == JoinKind::Left;
                         is_alone &= partners.len() == 0;
                         partners.rows().for_each(|partner| joined.push_pair(row, partner));
                         self.pause(partners.len()).await?;
@@ -152,7 +153,7 @@ fn shares(
     let before = |bound: &Key| keys.partition_point(|key| key < bound);
     let mut total = 0;
     let share = |spans: &Vec<Span>| {
-        let ranges = spans.iter().map(range_of).take(if has_fault(Fault::WrongPrefetch) {
+        let ranges = spans.iter().map(range_of).take(if has_fault(plants::WRONG_PREFETCH) {
             1
         } else {
             usize::MAX

@@ -17,6 +17,7 @@ use super::spans::range_of;
 use super::{Outer, Run, Start};
 use crate::plan::Rule;
 use crate::plan::node::{Node, Operator, Scan};
+use crate::plants;
 use crate::tree::JoinKind;
 use async_stream::try_stream;
 use futures::channel::mpsc;
@@ -24,7 +25,7 @@ use futures::future::{RemoteHandle, poll_fn};
 use futures::stream::BoxStream;
 use futures::{FutureExt, SinkExt, StreamExt, TryStreamExt};
 use proto::keys::Span;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::{Key, KeyRange};
 use std::collections::VecDeque;
 use std::iter::{once, repeat_with};
@@ -290,7 +291,7 @@ fn cut(spans: Vec<Span>, keys: &[Key]) -> Vec<Vec<Span>> {
                 && range.contains(key)
             {
                 let end = std::mem::replace(&mut range.end, key.clone());
-                if !has_fault(Fault::WrongParts) {
+                if !has_fault(plants::WRONG_PARTS) {
                     rest.push_front(Span::Range(KeyRange { start: key.clone(), end }));
                 }
             }

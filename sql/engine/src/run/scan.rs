@@ -9,6 +9,7 @@ use super::parts::Share;
 use super::spans::{range_of, spans};
 use super::{Batches, Outer, Run, Start};
 use crate::plan::node::{Access, AccessPath, Node, Scan};
+use crate::plants;
 use async_stream::try_stream;
 use futures::future::{BoxFuture, MaybeDone, maybe_done};
 use futures::{StreamExt, stream};
@@ -16,7 +17,7 @@ use proto::claim::Claim;
 use proto::filter::Filter;
 use proto::keys::Span;
 use proto::page::RowRef;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::reduction::{Folded, Reduction};
 use proto::{Key, KeyRange, Page};
 use std::collections::{BTreeSet, VecDeque};
@@ -107,7 +108,7 @@ impl Run {
             return rows.chain(rest).boxed();
         }
         Box::pin(try_stream! {
-            let mut seen = (scan.repeats_rows() && !has_fault(Fault::WrongIndexUnion)).then(BTreeSet::new);
+            let mut seen = (scan.repeats_rows() && !has_fault(plants::WRONG_INDEX_UNION)).then(BTreeSet::new);
             for access in &scan.accesses {
                 let spans = self.narrowed(source(access), access, outer).await?;
                 let mut cursor = Cursor { seen, ..Cursor::new(source(access), spans, start.demand) };
@@ -131,7 +132,7 @@ impl Run {
             return Ok(Vec::new());
         }
         let mut spans = spans(scan, access, &self.constants(&access.values, outer).await?);
-        if has_fault(Fault::SpanUnlocked) && self.host.is_locking() && spans.len() > 1 {
+        if has_fault(plants::SPAN_UNLOCKED) && self.host.is_locking() && spans.len() > 1 {
             spans.pop();
         }
         Ok(spans)
@@ -397,7 +398,7 @@ impl<'r> Source<'r> {
 
     async fn get(&self, path: &Path, keys: &[Key]) -> Result<Vec<Option<proto::Value>>> {
         let need = self.scan.need_of_keys(path);
-        let need = if has_fault(Fault::KeysShared) { Claim::SHARED.into() } else { need };
+        let need = if has_fault(plants::KEYS_SHARED) { Claim::SHARED.into() } else { need };
         self.request(keys.len(), self.run.host.get(keys, need)).await
     }
 

@@ -13,8 +13,9 @@
 use super::evaluate::has_failed;
 use crate::plan::node::{Access, Scan};
 use crate::plan::restriction::Restriction;
+use crate::plants;
 use proto::keys::{Span, key_after, prefix_end};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::{Key, KeyRange};
 use scalar::functions::operators::like_prefix;
 
@@ -261,7 +262,7 @@ impl Parts<'_> {
         let is_included = !matches!(comparison, Comparison::Less | Comparison::Greater);
         let (low, high) = match enclosing(value, self.column(part)) {
             Some([low, high]) => (
-                low.map(|bound| (bound, !has_fault(Fault::WrongSpans))),
+                low.map(|bound| (bound, !has_fault(plants::WRONG_SPANS))),
                 high.map(|bound| (bound, true)),
             ),
             None => (Some((value.clone(), is_included)), Some((value.clone(), is_included))),

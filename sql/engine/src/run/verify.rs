@@ -7,9 +7,10 @@ use super::batch::Batch;
 use super::memory::address;
 use super::{Batches, Run};
 use crate::plan::node::Node;
+use crate::plants;
 use crate::tree::{Col, SortKey};
 use futures::StreamExt;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use scalar::Datum;
 use scalar::order::compare;
 use std::cmp::Ordering;
@@ -51,7 +52,7 @@ impl Claims {
             sorted.keys.iter().map_while(|key| Some((slot(&key.column)?, *key))).collect();
         let is_unique = sorted.is_unique && keys.len() == sorted.keys.len();
         let has_claim = is_unique || !fixed.is_empty() || !keys.is_empty();
-        (has_claim && !has_fault(Fault::HintFixesUnverified)).then_some(Claims {
+        (has_claim && !has_fault(plants::HINT_FIXES_UNVERIFIED)).then_some(Claims {
             fixed,
             keys,
             is_unique,

@@ -14,8 +14,9 @@ use super::query::{Key, positions};
 use super::scope::{Level, Locals, Named};
 use super::window::Windows;
 use super::{Binder, Output, Relation, is_same, refusal, refuse_if};
+use crate::plants;
 use engine::tree::{Col, Expr, Rel, SortKey, Window, WindowCall, WindowFunction};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use scalar::Type;
 use scalar::order::Comparison;
 use sqlparser::ast::{self, SelectItem, ValueTableMode};
@@ -157,7 +158,7 @@ impl Binder<'_> {
         {
             source = self.with_own_columns(source);
         }
-        let is_faulty = has_fault(Fault::WithIsOuter);
+        let is_faulty = has_fault(plants::WITH_IS_OUTER);
         let locals = if is_faulty { Locals::since(first) } else { self.locals(&source.rel) };
         self.select_from(source, &locals, &shape, order)
     }

@@ -8,25 +8,25 @@ use std::cell::LazyCell;
 
 fn fault_of(rule: Rule) -> Fault {
     match rule {
-        Rule::Pushdown => Fault::WrongPushdown,
-        Rule::InnerJoin => Fault::WrongInnerJoin,
-        Rule::Equivalence => Fault::WrongEquivalence,
-        Rule::Spans => Fault::WrongSpans,
-        Rule::IndexUnion => Fault::WrongIndexUnion,
-        Rule::Lookup => Fault::WrongLookup,
-        Rule::Hash => Fault::WrongHash,
-        Rule::Prefetch => Fault::WrongPrefetch,
-        Rule::JoinOrder => Fault::WrongJoinOrder,
-        Rule::ExistsAsKeys => Fault::WrongExistsAsKeys,
-        Rule::InAsLookup => Fault::WrongInAsLookup,
-        Rule::Spool => Fault::WrongSpool,
-        Rule::Order => Fault::WrongOrder,
-        Rule::Extremes => Fault::WrongExtremes,
-        Rule::Ranks => Fault::WrongRanks,
-        Rule::Statistics => Fault::WrongStatistics,
-        Rule::Filter => Fault::WrongFilter,
-        Rule::Fold => Fault::RowFoldedAndSent,
-        Rule::Parts => Fault::WrongParts,
+        Rule::Pushdown => engine::plants::WRONG_PUSHDOWN,
+        Rule::InnerJoin => engine::plants::WRONG_INNER_JOIN,
+        Rule::Equivalence => engine::plants::WRONG_EQUIVALENCE,
+        Rule::Spans => engine::plants::WRONG_SPANS,
+        Rule::IndexUnion => engine::plants::WRONG_INDEX_UNION,
+        Rule::Lookup => engine::plants::WRONG_LOOKUP,
+        Rule::Hash => engine::plants::WRONG_HASH,
+        Rule::Prefetch => engine::plants::WRONG_PREFETCH,
+        Rule::JoinOrder => engine::plants::WRONG_JOIN_ORDER,
+        Rule::ExistsAsKeys => engine::plants::WRONG_EXISTS_AS_KEYS,
+        Rule::InAsLookup => engine::plants::WRONG_IN_AS_LOOKUP,
+        Rule::Spool => engine::plants::WRONG_SPOOL,
+        Rule::Order => engine::plants::WRONG_ORDER,
+        Rule::Extremes => engine::plants::WRONG_EXTREMES,
+        Rule::Ranks => engine::plants::WRONG_RANKS,
+        Rule::Statistics => engine::plants::WRONG_STATISTICS,
+        Rule::Filter => engine::plants::WRONG_FILTER,
+        Rule::Fold => proto::plants::ROW_FOLDED_AND_SENT,
+        Rule::Parts => engine::plants::WRONG_PARTS,
     }
 }
 
@@ -69,7 +69,8 @@ fn the_fault_of_each_rule_is_caught() {
 fn a_span_without_a_lock_is_caught() {
     let is_caught = |seed: &u64| {
         let mut case = Case::new(*seed);
-        with(Fault::SpanUnlocked, || case.check_locks()).is_err_and(|why| why.contains(UNLOCKED))
+        with(engine::plants::SPAN_UNLOCKED, || case.check_locks())
+            .is_err_and(|why| why.contains(UNLOCKED))
     };
     let seed = { SEEDS }.find(is_caught).expect("a seed detects the fault");
     assert_eq!(Case::new(seed).check_locks(), Ok(()), "without the fault");
@@ -78,7 +79,8 @@ fn a_span_without_a_lock_is_caught() {
 
 #[test]
 fn a_row_that_stays_in_its_frame_is_caught() {
-    let is_caught = |seed: &u64| with(Fault::FrameKeepsRow, || windows::check(*seed)).is_err();
+    let is_caught =
+        |seed: &u64| with(engine::plants::FRAME_KEEPS_ROW, || windows::check(*seed)).is_err();
     let seed = { SEEDS }.find(is_caught).expect("a seed detects the fault");
     assert_eq!(windows::check(seed), Ok(()), "without the fault");
     println!("seed {seed}");
@@ -86,7 +88,11 @@ fn a_row_that_stays_in_its_frame_is_caught() {
 
 #[test]
 fn wrong_folds_are_caught() {
-    for fault in [Fault::RowFoldedAndSent, Fault::MissingCellFolded, Fault::ChildCounted] {
+    for fault in [
+        proto::plants::ROW_FOLDED_AND_SENT,
+        proto::plants::MISSING_CELL_FOLDED,
+        proto::plants::CHILD_COUNTED,
+    ] {
         let is_caught = |seed: &u64| with(fault, || folds::check(*seed)).is_err();
         let seed = { SEEDS }.find(is_caught).unwrap_or_else(|| panic!("no seed detects {fault:?}"));
         assert!(folds::check(seed).is_ok(), "without {fault:?}");
@@ -97,6 +103,6 @@ fn wrong_folds_are_caught() {
 #[test]
 fn a_weak_lock_is_caught() {
     let failures = || costs::failures(|case| case.contains("FOR UPDATE"));
-    assert!(!with(Fault::KeysShared, failures).is_empty());
+    assert!(!with(engine::plants::KEYS_SHARED, failures).is_empty());
     assert_eq!(failures(), [""; 0], "without the fault");
 }

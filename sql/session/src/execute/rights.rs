@@ -9,10 +9,11 @@
 use super::database::Database;
 use crate::parser::postgres::Command;
 use crate::parser::{Ast, DatabaseCommand, PlacementCommand, SchemaCommand, SetOptions};
+use crate::plants;
 use crate::query::parsed::Parsed;
 use access::{Account, DatabaseId, Level, Rank, Role};
 use futures::future::BoxFuture;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use std::sync::Arc;
 use tables::Result;
 use tables::catalog::PUBLIC;
@@ -80,7 +81,7 @@ impl Database {
         {
             let has_it = !own.is_empty()
                 && (role == PUBLIC || self.schema.rights(&own).await?.includes(role));
-            if !has_it && !has_fault(Fault::RoleFromSessionName) {
+            if !has_it && !has_fault(plants::ROLE_FROM_SESSION_NAME) {
                 return Err(denied(&user.lacks(&format!("the role `{role}`"))));
             }
         }

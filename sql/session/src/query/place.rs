@@ -3,7 +3,8 @@
 //! The server polls a statement [`on_connection`]. Before work that may be long, the statement
 //! awaits [`leave_connection`]. It then pauses, and the server moves it to another thread.
 
-use proto::plant::{Fault, has_fault};
+use crate::plants;
+use proto::plant::has_fault;
 use std::cell::Cell;
 use std::future::poll_fn;
 use std::task::Poll;
@@ -30,7 +31,7 @@ pub fn on_connection<T>(poll: impl FnOnce() -> T) -> (T, bool) {
 /// Continues on another thread, if this one serves connections.
 pub async fn leave_connection() {
     poll_fn(|context| {
-        if PLACE.get() == Place::Elsewhere || has_fault(Fault::LongStatementStays) {
+        if PLACE.get() == Place::Elsewhere || has_fault(plants::LONG_STATEMENT_STAYS) {
             return Poll::Ready(());
         }
         PLACE.set(Place::Leaving);

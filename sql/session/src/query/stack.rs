@@ -4,7 +4,8 @@
 //! A new stack costs system calls and page faults. A short text cannot nest deeply, so it runs on
 //! its thread's own (Q12).
 
-use proto::plant::{Fault, has_fault};
+use crate::plants;
+use proto::plant::has_fault;
 use tables::catalog::Catalog;
 
 /// The stack size that any statement may need. In an unoptimised build, 3,000 conditions need 33 MB.
@@ -26,7 +27,7 @@ pub(crate) fn for_text<T>(bytes: usize, work: impl FnOnce() -> T) -> T {
 
 /// Like [`parsing`], for a statement that may use all texts of a schema.
 pub(crate) fn for_statement<T>(text: &str, catalog: &Catalog, work: impl FnOnce() -> T) -> T {
-    let stored = if has_fault(Fault::StackIgnoresViews) { 0 } else { stored_bytes(catalog) };
+    let stored = if has_fault(plants::STACK_IGNORES_VIEWS) { 0 } else { stored_bytes(catalog) };
     for_text(text.len().saturating_add(stored), work)
 }
 

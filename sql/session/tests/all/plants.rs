@@ -27,7 +27,7 @@ async fn first_wrong(seeds: impl Iterator<Item = u64>) -> Option<u64> {
 
 #[tokio::test]
 async fn random_queries_catch_wrong_rules_of_the_planner() {
-    for fault in [Fault::WrongInnerJoin, Fault::WrongHash] {
+    for fault in [engine::plants::WRONG_INNER_JOIN, engine::plants::WRONG_HASH] {
         plant_in_thread(Some(fault));
         let seed = first_wrong(0..SEEDS_MAX).await;
         plant_in_thread(None);
@@ -55,7 +55,8 @@ async fn the_comparison_of_two_servers_catches_a_wrong_rule() {
         let start = Start { process_id: 1, user: "postgres", is_admin: true, settings: &[] };
         Planted(Connection::new(database, &start).expect("connects"), fault)
     };
-    let mut pair = Pair::new(connect(Some(Fault::WrongInnerJoin)).await, connect(None).await);
+    let mut pair =
+        Pair::new(connect(Some(engine::plants::WRONG_INNER_JOIN)).await, connect(None).await);
     for seed in 0..SEEDS_MAX {
         if let Err(difference) = pair.run(seed).await.expect("fills") {
             println!("{difference}");
@@ -72,12 +73,16 @@ async fn the_comparison_of_two_servers_catches_a_wrong_rule() {
 async fn the_forms_of_a_query_catch_faults_of_its_clauses() {
     use fuzz::forms::{Failure, Symptom};
     for (fault, symptom, text) in [
-        (Fault::HintFixes, Symptom::Error, "a plan wrongly claims that a column has one value"),
-        (Fault::HintFixesUnverified, Symptom::Answer, "PARTITION BY"),
-        (Fault::WithIsOuter, Symptom::Answer, "a WITH query"),
-        (Fault::WithIsOuter, Symptom::RowsRead, "a WITH query"),
-        (Fault::SpillDropsTies, Symptom::Answer, "/* spilling */"),
-        (Fault::UpsertUnfiltered, Symptom::Answer, "ON CONFLICT"),
+        (
+            engine::plants::HINT_FIXES,
+            Symptom::Error,
+            "a plan wrongly claims that a column has one value",
+        ),
+        (engine::plants::HINT_FIXES_UNVERIFIED, Symptom::Answer, "PARTITION BY"),
+        (language::plants::WITH_IS_OUTER, Symptom::Answer, "a WITH query"),
+        (language::plants::WITH_IS_OUTER, Symptom::RowsRead, "a WITH query"),
+        (engine::plants::SPILL_DROPS_TIES, Symptom::Answer, "/* spilling */"),
+        (meridian_session::plants::UPSERT_UNFILTERED, Symptom::Answer, "ON CONFLICT"),
     ] {
         let is_wanted =
             |found: &Failure| found.symptom == symptom && found.to_string().contains(text);
@@ -97,7 +102,7 @@ async fn a_run_catches_a_false_order() {
     let mut session = database().await.1.session();
     let script = "CREATE TABLE t (id INT64) PRIMARY KEY (id); INSERT INTO t VALUES (NULL), (1)";
     run_script(&mut session, script).await;
-    plant_in_thread(Some(Fault::ScanRunsForward));
+    plant_in_thread(Some(engine::plants::SCAN_RUNS_FORWARD));
     let answer = result_text(
         &mut session,
         "SELECT COUNT(id) FROM (SELECT id FROM t ORDER BY id DESC LIMIT 9)",
@@ -112,7 +117,7 @@ async fn a_run_catches_a_false_order() {
 async fn an_ignored_null_filter_is_caught() {
     let mut compared = access_paths::Compared::default();
     for seed in 0..access_paths::SEEDS {
-        plant_in_thread(Some(Fault::NullFilterIgnored));
+        plant_in_thread(Some(tables::plants::NULL_FILTER_IGNORED));
         let difference = access_paths::first_difference(seed, &mut compared).await;
         plant_in_thread(None);
         if difference.is_some() {
@@ -128,14 +133,14 @@ async fn an_ignored_null_filter_is_caught() {
 async fn the_checker_of_batches_catches_each_planted_fault() {
     // Each fault with a text that shows its symptom, and the seed at which the search begins.
     let symptoms = [
-        (Fault::PrerequisitesShared, "would damage the catalog", 116),
-        (Fault::JobsShared, "still lacks an index", 224),
-        (Fault::LastDefaultWins, "found: rows of", 108),
-        (Fault::RestUnchecked, "expected: 0 statements", 15),
-        (Fault::FailureIgnored, "sent one by one", 4),
-        (Fault::RestUnstored, "after a kill", 8),
-        (Fault::UnprovenDumped, "the dump does not load", 4),
-        (Fault::DependentsIgnored, "is invalid", 10),
+        (tables::plants::PREREQUISITES_SHARED, "would damage the catalog", 116),
+        (tables::plants::JOBS_SHARED, "still lacks an index", 224),
+        (tables::plants::LAST_DEFAULT_WINS, "found: rows of", 108),
+        (tables::plants::REST_UNCHECKED, "expected: 0 statements", 15),
+        (tables::plants::FAILURE_IGNORED, "sent one by one", 4),
+        (tables::plants::REST_UNSTORED, "after a kill", 8),
+        (tables::plants::UNPROVEN_DUMPED, "the dump does not load", 4),
+        (tables::plants::DEPENDENTS_IGNORED, "is invalid", 10),
     ];
     let mut missed = Vec::new();
     for (fault, symptom, seed) in symptoms {

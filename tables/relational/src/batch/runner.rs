@@ -9,9 +9,10 @@ use crate::change::{Change, Draft, named};
 use crate::error::{Error, ErrorKind, Result};
 use crate::jobs::{self, Current, Job, Kind, is_violation, persist};
 use crate::lease::{Made, Schema, dropped, start_of};
+use crate::plants;
 use parking_lot::Mutex;
 use proto::Key;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use std::sync::Arc;
 use truetime::Timestamp;
 use txn::client::TimestampBound;
@@ -186,7 +187,7 @@ impl Runner {
             }
             let has_rest = record.statements.len() > 1 && !record.is_finished();
             let is_stored =
-                found.is_some() || self.is_named || (has_rest && !has_fault(Fault::RestUnstored));
+                found.is_some() || self.is_named || (has_rest && !has_fault(plants::REST_UNSTORED));
             if is_stored && found.as_ref() != Some(&record) {
                 draft.note(record.write(&self.key));
             }

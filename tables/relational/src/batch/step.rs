@@ -6,7 +6,8 @@ use crate::catalog::formula::Formulas;
 use crate::change::{Change, Draft, Plan, named};
 use crate::error::{Error, Result};
 use crate::jobs::Kind;
-use proto::plant::{Fault, has_fault};
+use crate::plants;
+use proto::plant::has_fault;
 use std::sync::Arc;
 use truetime::Timestamp;
 
@@ -41,7 +42,7 @@ impl Step<'_> {
         if !has_failed {
             record.prove(self.proven_at);
         }
-        if has_failed && !has_fault(Fault::FailureIgnored) {
+        if has_failed && !has_fault(plants::FAILURE_IGNORED) {
             self.stop_after_jobs(record, draft);
         } else if let Some(refusal) = self.refusal.filter(|_| !record.is_exhausted()) {
             stop(record, record.applied, refusal.clone());
@@ -69,7 +70,7 @@ impl Step<'_> {
         let count = draft.apply_neighbours(&statements[next..], self.formulas);
         let count = count.map_err(|error| named(error, statements, next))?;
         let is_first = next == 0 && record.jobs.is_empty();
-        if is_first && count < statements.len() && !has_fault(Fault::RestUnchecked) {
+        if is_first && count < statements.len() && !has_fault(plants::REST_UNCHECKED) {
             self.check_all(statements)?;
         }
         record.is_preparing = draft.only_prerequisites();

@@ -3,9 +3,10 @@
 //! Locks leave out the primary key. Its values change only with the existence of the row.
 
 use super::Table;
+use crate::plants;
 use crate::value::Value;
 use proto::claim::Columns;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 
 #[doc(hidden)]
 impl Table {
@@ -18,7 +19,7 @@ impl Table {
     /// The columns that a reader of these positions claims. A reader of every column claims the
     /// whole row, so that it can change the row without reading it again (X28).
     pub fn columns_to_read(&self, positions: &[usize]) -> Columns {
-        let forgotten = usize::from(has_fault(Fault::UnclaimedColumnUsed)).min(positions.len());
+        let forgotten = usize::from(has_fault(plants::UNCLAIMED_COLUMN_USED)).min(positions.len());
         let columns = self.columns_at(positions[..positions.len() - forgotten].iter().copied());
         let is_whole = columns == self.columns_at(0..self.columns().len());
         if is_whole { Columns::ALL } else { columns }
@@ -27,7 +28,7 @@ impl Table {
     /// The columns that differ between two versions of a row (X19).
     pub fn columns_changed(&self, old: &[Value], new: &[Value]) -> Columns {
         let is_forgotten = |at: usize| {
-            has_fault(Fault::GeneratedUnclaimed) && self.columns()[at].generated.is_some()
+            has_fault(plants::GENERATED_UNCLAIMED) && self.columns()[at].generated.is_some()
         };
         self.columns_at((0..old.len()).filter(|at| old[*at] != new[*at] && !is_forgotten(*at)))
     }

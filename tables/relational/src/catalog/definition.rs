@@ -9,8 +9,9 @@ use super::record::{LEVEL_3, LEVEL_4, LEVEL_5, LEVEL_6};
 use super::spelling::Spellings;
 use super::stream::Watch;
 use crate::catalog::SameName;
+use crate::plants;
 use crate::value::{Declared, Element, Precision, Type, Value, type_text};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -535,7 +536,7 @@ impl ForeignKey {
     /// Whether deleting a referenced row deletes the rows that refer to it (J12).
     #[doc(hidden)]
     pub fn cascades(&self) -> bool {
-        let is_proven = self.phase == Phase::Public || has_fault(Fault::UnprovenCascade);
+        let is_proven = self.phase == Phase::Public || has_fault(plants::UNPROVEN_CASCADE);
         self.is_enforced() && self.on_delete == OnDelete::Cascade && is_proven
     }
 }
@@ -774,7 +775,7 @@ impl Definition {
         let columns = plain.columns.iter_mut().filter(|column| column.is_only_tightened());
         columns.for_each(|column| column.unchecked = None);
         plain.parent_rule = None;
-        if has_fault(Fault::EarlySynonym) {
+        if has_fault(plants::EARLY_SYNONYM) {
             plain.synonyms.clear();
         }
         plain

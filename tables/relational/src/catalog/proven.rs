@@ -5,8 +5,9 @@
 
 use super::{Catalog, Column, Defaults, Definition, Phase, Record, Rule};
 use crate::error::Result;
+use crate::plants;
 use crate::value::{Element, Type, Value, unbounded};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use truetime::Timestamp;
 
 impl Catalog {
@@ -20,7 +21,7 @@ impl Catalog {
             self.tables().map(|table| table.definition().clone().proven()).collect();
         // An older program may have added indexes or constraints that use an unfilled column.
         super::repair::mend(tables.iter_mut().collect());
-        if has_fault(Fault::UnprovenDumped) {
+        if has_fault(plants::UNPROVEN_DUMPED) {
             return Ok(self.clone());
         }
         self.with_tables(tables)

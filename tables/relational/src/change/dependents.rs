@@ -12,8 +12,9 @@ use crate::catalog::work::pending;
 use crate::catalog::{Catalog, Definition, Object, quoted_name};
 use crate::catalog::{Function, ObjectKind};
 use crate::error::{Code, Error, ErrorKind, Result};
+use crate::plants;
 use crate::value::Field;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -26,7 +27,7 @@ impl Draft<'_> {
         self.is_strict = self.catalog.is_strict() || binder.is_always_strict();
         let refusal = self.refusal(change).filter(|_| self.all_objects().any(Object::has_text));
         let before = refusal
-            .filter(|_| !has_fault(Fault::DependentsIgnored))
+            .filter(|_| !has_fault(plants::DEPENDENTS_IGNORED))
             .map(|refusal| (refusal, self.clone()));
         let former = change.declared_text().and_then(|name| self.object(name).cloned());
         self.apply_change(change)?;

@@ -6,7 +6,8 @@ use crate::catalog::Catalog;
 use crate::catalog::formula::{Formulas, NoFormulas};
 use crate::catalog::work::{Kind, pending};
 use crate::error::{Error, Result};
-use proto::plant::{Fault, has_fault};
+use crate::plants;
+use proto::plant::has_fault;
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -77,10 +78,10 @@ impl Draft<'_> {
         let mut count = 0;
         while let Some(statement) = statements.get(count) {
             let applied = self.apply_checked(statement, formulas);
-            if applied.is_ok() && (!self.needs_jobs() || has_fault(Fault::JobsShared)) {
+            if applied.is_ok() && (!self.needs_jobs() || has_fault(plants::JOBS_SHARED)) {
                 count += 1;
             } else if count == 0
-                || (!self.first.is_empty() && has_fault(Fault::PrerequisitesShared))
+                || (!self.first.is_empty() && has_fault(plants::PREREQUISITES_SHARED))
             {
                 return applied.map(|()| 1);
             } else {
@@ -90,7 +91,7 @@ impl Draft<'_> {
                 return self.apply_neighbours(&statements[..count], formulas);
             }
         }
-        if has_fault(Fault::LastDefaultWins) {
+        if has_fault(plants::LAST_DEFAULT_WINS) {
             self.check_formulas(formulas)?;
         }
         Ok(count)

@@ -9,11 +9,12 @@
 use super::names::{Named, leaving_key};
 use crate::catalog::store::{Head, head_key};
 use crate::encoding::Prefix;
+use crate::plants;
 use crate::read::pages;
 use crate::{Error, Result};
 use futures::future::BoxFuture;
 use proto::keys::key_after;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::LockMode;
 use proto::{Key, KeyRange, root_rows};
 use std::slice;
@@ -75,7 +76,7 @@ fn delete<'a>(
             let dropped = there.and_then(|head| head.dropped);
             let now = client.now()?;
             let is_unused = dropped.is_some_and(|from| now.after(from))
-                || (there_is_one && has_fault(Fault::ClearInUse));
+                || (there_is_one && has_fault(plants::CLEAR_IN_USE));
             if is_unused {
                 keys.iter().for_each(|key| txn.delete(key.clone()));
             }
@@ -93,7 +94,7 @@ fn free<'a>(client: &'a Client, named: &'a Named) -> BoxFuture<'a, Result<()>> {
             let note = leaving_key(named.prefix);
             let there = txn.get_many(slice::from_ref(&note), LockMode::Exclusive).await?.remove(0);
             let there = there.map(|row| Named::decode(&row)).transpose()?;
-            if there.as_ref() == Some(named) || has_fault(Fault::ClearInUse) {
+            if there.as_ref() == Some(named) || has_fault(plants::CLEAR_IN_USE) {
                 txn.delete(head_key(named.prefix));
                 txn.delete(note);
             }

@@ -5,8 +5,9 @@ use crate::catalog::Unknown;
 use crate::catalog::store::{self, Head, head_key};
 use crate::change::Changes;
 use crate::encoding::Prefix;
+use crate::plants;
 use crate::{Error, ErrorKind, Result};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::LockMode;
 use proto::{Key, KeyRange, root_rows};
 use serde::{Deserialize, Serialize};
@@ -112,7 +113,7 @@ pub(super) async fn create(
         let prefix = draw(client, prefixes);
         let write = |txn: ReadWrite| async move {
             let keys = [name_key(name), head_key(prefix)];
-            let is_unread = has_fault(Fault::PrefixUnread);
+            let is_unread = has_fault(plants::PREFIX_UNREAD);
             let found = if is_unread {
                 txn.get_many(&keys[..1], LockMode::Exclusive).await?
             } else {

@@ -9,6 +9,7 @@ use super::pace::Pace;
 use crate::catalog::{Catalog, Phase, Table, TableIndex};
 use crate::error::{Error, ErrorKind, Result};
 use crate::lease::Schema;
+use crate::plants;
 use crate::read::pages::{self, Page};
 use crate::value::Row;
 use crate::write::Writer;
@@ -16,7 +17,7 @@ use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesOrdered;
 use proto::keys::key_after;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::LockMode;
 use proto::{Key, KeyRange};
 use std::sync::Arc;
@@ -27,7 +28,7 @@ pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> R
     let id = job.element;
     let index = table.indexes().iter().position(|index| Some(index.definition().id) == id);
     let index = index.ok_or_else(|| Error::internal("the index to fill does not exist"))?;
-    if has_fault(Fault::PublicTooEarly) {
+    if has_fault(plants::PUBLIC_TOO_EARLY) {
         return Ok(());
     }
     let sorted = sorted::Fill { schema, table, index };
@@ -71,7 +72,7 @@ fn fill<'a>(
             let pin = schema.enter().await?;
             let (table, index) = current(pin.catalog(), table, index)?;
             table.check_writable()?;
-            let found = if has_fault(Fault::FillUnlocked) {
+            let found = if has_fault(plants::FILL_UNLOCKED) {
                 page.rows.iter().cloned().map(stored).collect()
             } else {
                 read_again(&txn, page).await?

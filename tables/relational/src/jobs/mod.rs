@@ -44,10 +44,11 @@ use crate::catalog::{Catalog, Phase, Table};
 use crate::change::Draft;
 use crate::error::{Error, ErrorKind, Result};
 use crate::lease::Schema;
+use crate::plants;
 use claim::Claim;
 use futures::future::BoxFuture;
 use proto::keys::Write;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -222,7 +223,7 @@ impl Schema {
     async fn do_job(self: &Arc<Self>, job: &Job, mut claim: Claim) -> Result<()> {
         // Wait until the new schema is in effect. Before that, clients may write rows that do not
         // conform to it (J2).
-        if !(job.kind == Kind::Clear && has_fault(Fault::ClearedTooEarly)) {
+        if !(job.kind == Kind::Clear && has_fault(plants::CLEARED_TOO_EARLY)) {
             self.client().passed(self.last().since).await?;
         }
         let result = match job.kind {

@@ -20,11 +20,12 @@ use crate::catalog::store::{self, Locked};
 use crate::catalog::timeline::Timeline;
 use crate::change::{Changes, Draft};
 use crate::error::{Error, Result};
+use crate::plants;
 use futures::FutureExt;
 use futures::future::{BoxFuture, Either, select};
 use parking_lot::Mutex;
 use proto::keys::key_after;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::{LockMode, Receipt};
 use proto::{GroupId, Key, KeyRange};
 use std::collections::BTreeMap;
@@ -272,7 +273,7 @@ impl Schema {
                     self.level.fetch_max(level, Ordering::Relaxed);
                 }
                 Step::Made(from) => {
-                    if !has_fault(Fault::ClearedTooEarly) {
+                    if !has_fault(plants::CLEARED_TOO_EARLY) {
                         self.client.passed(from).await?;
                     }
                     return Ok(Made { from: Some(from), receipt });
@@ -355,7 +356,7 @@ impl Schema {
 
 /// Returns the timestamp at which a draft takes effect. `from` is the callback of [`Work`].
 pub(crate) fn start_of(draft: &Draft<'_>, from: &dyn Fn(bool) -> Timestamp) -> Timestamp {
-    let is_early = has_fault(Fault::StreamEarly) && draft.changes_streams();
+    let is_early = has_fault(plants::STREAM_EARLY) && draft.changes_streams();
     from(draft.counts_at_once() || is_early)
 }
 

@@ -47,6 +47,7 @@ use crate::catalog::formula::Formulas;
 use crate::catalog::timeline::Timeline;
 use crate::catalog::{Catalog, Rights, store};
 use crate::encoding::Prefix;
+use crate::plants;
 use crate::{Error, ErrorKind, Result};
 use arc_swap::ArcSwap;
 use blocks::Blocks;
@@ -55,7 +56,7 @@ use futures::future::BoxFuture;
 use gate::Gate;
 use parking_lot::Mutex;
 use proto::Key;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use renewal::Renewal;
 use running::Running;
 use std::collections::BTreeMap;
@@ -325,7 +326,7 @@ impl Schema {
 
     /// Returns the timestamp at which a catalog read at `read_at` expires.
     fn before(&self, read_at: Timestamp) -> Timestamp {
-        let factor = if has_fault(Fault::SchemaLeaseTooLong) { 8 } else { 1 };
+        let factor = if has_fault(plants::SCHEMA_LEASE_TOO_LONG) { 8 } else { 1 };
         self.settings.lease.map_or(Timestamp::MAX, |lease| plus(read_at, lease * factor))
     }
 

@@ -4,7 +4,8 @@ use super::{Era, READS_MAX, Schema, changed, plus, too_slow};
 use crate::capture::{self, Author};
 use crate::catalog::{Catalog, Rights, store};
 use crate::error::{Code, Error, ErrorKind, Result};
-use proto::plant::{Fault, has_fault};
+use crate::plants;
+use proto::plant::has_fault;
 use std::sync::Arc;
 use std::time::Duration;
 use truetime::Timestamp;
@@ -111,7 +112,7 @@ impl SchemaPin {
             Some(_) if is_long => Box::pin(self.lock(txn)).await?,
             Some(lease) => self.bound(txn, lease).await?,
         };
-        if !has_fault(Fault::SchemaBoundIgnored) {
+        if !has_fault(plants::SCHEMA_BOUND_IGNORED) {
             txn.commit_before(before);
         }
         Ok(())
@@ -125,7 +126,7 @@ impl SchemaPin {
             Box::pin(txn.verify_writes()).await?;
         }
         let likely = txn.time_to_decide(lease / COMMIT_NEEDS);
-        let Some(likely) = likely.filter(|_| !has_fault(Fault::ShortSchemaLease)) else {
+        let Some(likely) = likely.filter(|_| !has_fault(plants::SHORT_SCHEMA_LEASE)) else {
             self.hold(lease / COMMIT_NEEDS).await?;
             return Ok(self.era.before.get());
         };
@@ -133,7 +134,7 @@ impl SchemaPin {
         if plus(self.schema.client.now()?.latest(), likely) < before {
             return Ok(before);
         }
-        if has_fault(Fault::FarCommitUnlocked) {
+        if has_fault(plants::FAR_COMMIT_UNLOCKED) {
             return Ok(Timestamp::MAX);
         }
         Box::pin(self.lock(txn)).await

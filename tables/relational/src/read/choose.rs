@@ -14,8 +14,9 @@
 use super::constraint::{Constraint, Constraints};
 use crate::catalog::SameName;
 use crate::catalog::{Path, Table, TableIndex};
+use crate::plants;
 use crate::{Error, Result, nearest};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 
 /// The name of the primary key in `FORCE_INDEX`.
 pub const BASE_TABLE: &str = "_BASE_TABLE";
@@ -119,7 +120,7 @@ fn score(path: &Path, known: &Constraints) -> Score {
 
 /// Whether an index has an entry for every row that can satisfy the constraints (A2).
 fn has_all_rows(table: &Table, index: &TableIndex, known: &Constraints) -> bool {
-    if has_fault(Fault::NullFilterIgnored) {
+    if has_fault(plants::NULL_FILTER_IGNORED) {
         return true;
     }
     let excludes = |column: &usize| {

@@ -13,12 +13,13 @@ use crate::capture::lanes::{Keys, State, stamp_of};
 use crate::catalog::stream::Stream;
 use crate::error::{Error, ErrorKind, Result};
 use crate::lease::Schema;
+use crate::plants;
 use crate::read::pages;
 use crate::value::timestamp_text;
 use futures::future::try_join_all;
 use proto::KeyRange;
 use proto::keys::Row;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
@@ -121,10 +122,10 @@ impl Reader {
             self.has_caught_up = true;
             return Ok(());
         }
-        let lanes = if has_fault(Fault::LanesCached) { self.first_lanes } else { state.lanes };
+        let lanes = if has_fault(plants::LANES_CACHED) { self.first_lanes } else { state.lanes };
         let pages = try_join_all((0..lanes).map(|lane| self.page(&snapshot, lane, limit))).await?;
         let mut complete = pages.iter().map(|(_, complete)| *complete).min().unwrap_or(limit);
-        if has_fault(Fault::PageOvertaken) {
+        if has_fault(plants::PAGE_OVERTAKEN) {
             complete = limit;
         }
         let mut chunks: Vec<(Timestamp, Row)> =
@@ -133,7 +134,7 @@ impl Reader {
         chunks.sort_by_key(|(stamp, _)| *stamp); // stable, so each transaction stays in order
         let mut batches = Vec::new();
         for same in
-            chunks.chunk_by(|one, other| one.0 == other.0 && !has_fault(Fault::TimestampSplit))
+            chunks.chunk_by(|one, other| one.0 == other.0 && !has_fault(plants::TIMESTAMP_SPLIT))
         {
             let mut batch = ChangeBatch::empty(same[0].0);
             for (stamp, row) in same {
@@ -198,7 +199,7 @@ impl Reader {
     fn check_start(&self, stream: &Stream, now: Timestamp) -> Result<()> {
         let since = stream.since.unwrap_or(Timestamp::MIN);
         self.check_not_before(since.max(now.minus(stream.retention())))?;
-        let mut gaps = stream.gaps.iter().filter(|_| !has_fault(Fault::GapIgnored));
+        let mut gaps = stream.gaps.iter().filter(|_| !has_fault(plants::GAP_IGNORED));
         let Some((saved, restored)) =
             gaps.find(|(saved, restored)| *saved < self.position && self.position < *restored)
         else {

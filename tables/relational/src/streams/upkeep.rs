@@ -5,8 +5,9 @@ use crate::catalog::ObjectKind;
 use crate::catalog::{Catalog, Object};
 use crate::error::{Error, Result};
 use crate::lease::Schema;
+use crate::plants;
 use crate::read::pages;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::LockMode;
 use proto::{GroupId, KeyRange};
 use std::collections::BTreeSet;
@@ -63,7 +64,7 @@ impl Schema {
             if stream.since.is_none_or(|since| oldest <= since) {
                 continue;
             }
-            let trimmed = if has_fault(Fault::TrimUnannounced) { Timestamp::MIN } else { oldest };
+            let trimmed = if has_fault(plants::TRIM_UNANNOUNCED) { Timestamp::MIN } else { oldest };
             let state = self.raise_state(keys, State { lanes: 0, trimmed }).await?;
             for lane in 0..state.lanes {
                 self.delete_chunks(KeyRange {

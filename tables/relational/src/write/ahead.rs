@@ -12,11 +12,12 @@ use super::stamped;
 use super::writer::{InsertKind, needs_old_rows};
 use crate::catalog::{Access, Catalog, Path, Table};
 use crate::error::Result;
+use crate::plants;
 use crate::value::{Row, Value};
 use futures::future::try_join_all;
 use proto::Key;
 use proto::claim::{Claim, Columns, Need};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use std::collections::BTreeMap;
 use txn::client::ReadWrite;
 
@@ -126,7 +127,7 @@ impl<'t> Ahead<'t> {
         for constraint in table.definition().foreign_keys.iter().filter(|key| key.is_enforced()) {
             let values = values_of(table, &constraint.columns, row);
             if !values.iter().any(Value::is_null)
-                && !has_fault(Fault::ReferenceUnlocked)
+                && !has_fault(plants::REFERENCE_UNLOCKED)
                 && let Some(to) = self.catalog.by_id(constraint.table)
                 && let Ok((path, key)) = referenced_key(to, constraint, &values)
             {

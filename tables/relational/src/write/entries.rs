@@ -13,11 +13,12 @@
 use super::stamped;
 use crate::catalog::{Phase, Table, TableIndex};
 use crate::error::{Code, Error, Result};
+use crate::plants;
 use crate::value::Value;
 use futures::future::try_join;
 use proto::Key;
 use proto::claim::Columns;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::LockMode;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -82,7 +83,7 @@ impl Entries {
             old.sort_unstable();
             new.sort_unstable();
             for (key, _) in old.iter().filter(|entry| new.binary_search(entry).is_err()) {
-                if has_fault(Fault::OldEntryStays) {
+                if has_fault(plants::OLD_ENTRY_STAYS) {
                     break;
                 }
                 let entry = self.entry(table, place, key.clone());
@@ -126,7 +127,7 @@ impl Entries {
     /// # Errors
     /// `AlreadyExists` if two rows have the same values in a UNIQUE index.
     pub async fn write(self, txn: &ReadWrite) -> Result<()> {
-        let must_read = |entry: &Entry| entry.must_be_read() && !has_fault(Fault::UniqueUnread);
+        let must_read = |entry: &Entry| entry.must_be_read() && !has_fault(plants::UNIQUE_UNREAD);
         let (mut new, mut old, mut stored) = (Vec::new(), Vec::new(), BTreeMap::new());
         for (key, entry) in self.0.iter().filter(|(_, entry)| must_read(entry)) {
             if stamped::is_pending(&entry.table, entry.index().path(), key) {
@@ -153,7 +154,7 @@ impl Entries {
             let released = entry
                 .released_by
                 .iter()
-                .any(|row| !is_other(row) || has_fault(Fault::ForeignEntryDeleted));
+                .any(|row| !is_other(row) || has_fault(plants::FOREIGN_ENTRY_DELETED));
             let holder = entry.holders.pop();
             if let Some(Holder { row, .. }) = &holder {
                 let kept = owner.as_ref().filter(|_| !released && is_other(row));

@@ -11,10 +11,11 @@
 use crate::catalog::{Catalog, ForeignKey, OnDelete, Path, Table};
 use crate::error::{Error, ErrorKind, Result, Subject};
 use crate::lease::Schema;
+use crate::plants;
 use crate::value::{Row, Value};
 use futures::future::try_join_all;
 use proto::claim::{Claim, Columns};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::LockMode;
 use proto::{Key, KeyRange};
 use std::collections::BTreeMap;
@@ -241,7 +242,7 @@ async fn read_needed(
     let keys: Vec<Key> = needed.iter().map(|needed| needed.key.clone()).collect();
     let reader = txn.claiming(Claim::reader(needed[0].path, Columns::NONE));
     Ok(match schema {
-        Some(schema) if has_fault(Fault::ReferenceUnlocked) => {
+        Some(schema) if has_fault(plants::REFERENCE_UNLOCKED) => {
             Box::pin(schema.read_unlocked(&keys)).await?
         }
         _ => Box::pin(reader.get_many(&keys, LockMode::Shared)).await?,

@@ -17,13 +17,14 @@ use crate::catalog::formula::NoFormulas;
 use crate::catalog::{Access, Catalog, Rules, Table};
 use crate::error::{Code, Error, ErrorKind, Result, Subject};
 use crate::lease::Schema;
+use crate::plants;
 use crate::value::{Row, Value};
 use checks::Suspects;
 use futures::future::try_join_all;
 use keys::{check_kept, decides_key};
 use proto::Key;
 use proto::claim::{Claim, Columns, Need};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::LockMode;
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -642,7 +643,7 @@ impl<'t> Writer<'t> {
                 let searches = some.iter().map(|key| below(self.txn, self.catalog, table, key));
                 for Below { keys, related } in try_join_all(searches).await? {
                     for (child, key, row) in related {
-                        if !has_fault(Fault::CascadeUnrecorded) {
+                        if !has_fault(plants::CASCADE_UNRECORDED) {
                             capture::note(self.txn, &child, &key, Some(&row), None, &[]);
                         }
                         self.entries.change(&child, &key, Some(&row), None)?;

@@ -1,10 +1,11 @@
 //! Grant order: decides which requests get a lock, wait, or are retried.
 
 use super::{Changes, LockTable, Rank, Seniority, Ticket, Waiting};
+use crate::plants;
 use proto::TxnId;
 use proto::claim::Claim;
 use proto::keys::Span;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use truetime::Timestamp;
@@ -89,7 +90,7 @@ impl LockTable {
         for other in conflicting {
             let Some(owner) = self.owners.get(&other) else { continue }; // it was just wounded
             let senior = rank.who < owner.who;
-            let yields = owner.is_idle && !has_fault(Fault::IdleKeepsLocks);
+            let yields = owner.is_idle && !has_fault(plants::IDLE_KEEPS_LOCKS);
             if (senior || yields) && !owner.immune {
                 self.wound(other, turn);
                 continue;

@@ -7,9 +7,10 @@ use crate::plan::condition::{Condition, split};
 use crate::plan::estimate::Estimate;
 use crate::plan::node::{self, Access, Node, Operator, Sorted};
 use crate::plan::restriction::Restrictor;
+use crate::plants;
 use crate::tree::{Col, Scan, ScanColumn};
 use proto::claim::Columns;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::LockMode;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -88,7 +89,7 @@ fn residual_conditions(
         !is_implied || !is_exact && condition.is_original()
     });
     let restrictor = Restrictor::new(scan, read.access_path.path(&scan.table));
-    let is_faulty = has_fault(Fault::HintFixes) || has_fault(Fault::HintFixesUnverified);
+    let is_faulty = has_fault(plants::HINT_FIXES) || has_fault(plants::HINT_FIXES_UNVERIFIED);
     for condition in conditions.iter_mut().filter(|condition| !condition.is_original()) {
         if fixed_column(&restrictor, &condition.expr).is_some() {
             *condition = if is_faulty { condition.hint() } else { condition.copy() };

@@ -4,8 +4,9 @@ use crate::plan::estimate::Goal;
 use crate::plan::node::Sorted;
 use crate::plan::restriction::Restrictor;
 use crate::plan::{Planner, Rule};
+use crate::plants;
 use crate::tree::{Col, Expr, ExprKind, Scan, ScanColumn, SortKey};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use scalar::order::Comparison;
 use tables::catalog::Path;
 
@@ -32,7 +33,7 @@ impl Planner {
         let keys = forward.keys.iter().map(reverse).collect();
         let backward = Sorted { keys, ..forward.clone() };
         if backward.prefix_of(goal.order) > forward.prefix_of(goal.order) {
-            (backward, !has_fault(Fault::ScanRunsForward))
+            (backward, !has_fault(plants::SCAN_RUNS_FORWARD))
         } else {
             (forward, false)
         }

@@ -6,6 +6,7 @@
 
 use super::{ENTRY_BYTES, Table};
 use crate::plan::node::{Code, Hashed};
+use crate::plants;
 use crate::run::batch::{Batch, size};
 use crate::run::evaluate::has_failed;
 use crate::run::members::equality_key;
@@ -14,7 +15,7 @@ use crate::run::spill::{Spill, Spilled};
 use crate::run::{Batches, Outer, Run};
 use crate::tree::JoinKind;
 use futures::{StreamExt, TryStreamExt, stream};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use scalar::Datum;
 use tables::Result;
 
@@ -70,7 +71,7 @@ impl<'r> Join<'r> {
                     let number = side.read_numbered(&mut row)?;
                     self.pair(&mut chunk, &key, (number, &row), &mut out).await?;
                     let goes_on = rights.key() == Some(&key[..]);
-                    if key == [FAILED] || goes_on && !has_fault(Fault::SpillDropsTies) {
+                    if key == [FAILED] || goes_on && !has_fault(plants::SPILL_DROPS_TIES) {
                         carried.push(&key, row.iter().chain([&Datum::Int64(number)]))?;
                     }
                 }

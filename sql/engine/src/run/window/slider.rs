@@ -6,9 +6,10 @@
 //! Each row is added twice, however wide the frame is.
 
 use super::calls::Operands;
+use crate::plants;
 use crate::run::Run;
 use crate::run::memory::Reservation;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use scalar::Datum;
 use scalar::aggregates::{Accumulator, Aggregate};
 use scalar::order::write_key;
@@ -62,8 +63,9 @@ impl<'p> Slider<'p> {
         if !(first..=self.rows.start).contains(&frame.start) || frame.end < self.rows.end {
             self.restart(new, operands, frame.clone()).await?;
         }
-        self.front
-            .truncate(self.rows.start - frame.start + usize::from(has_fault(Fault::FrameKeepsRow)));
+        self.front.truncate(
+            self.rows.start - frame.start + usize::from(has_fault(plants::FRAME_KEEPS_ROW)),
+        );
         let mut back = self.back.take().unwrap_or_else(new);
         for position in self.rows.end..frame.end {
             self.add(&mut *back, operands, position).await?;

@@ -10,10 +10,11 @@ use crate::parser::Name;
 use crate::parser::conflict::OnConflict;
 use crate::parser::dml::is_default;
 use crate::parser::messages;
+use crate::plants;
 use crate::query::cache::Part;
 use crate::query::program::Program;
 use language::bind::{self, Given};
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use sqlparser::ast::Expr;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -98,7 +99,7 @@ impl Resolution {
         let filter = clause
             .filter
             .as_ref()
-            .filter(|_| !has_fault(Fault::UpsertUnfiltered))
+            .filter(|_| !has_fault(plants::UPSERT_UNFILTERED))
             .map(|of| {
                 compile(change, table, Part::ConflictFilter, of, &bind::Receiver::of(&Type::Bool))
             })

@@ -16,13 +16,14 @@ use crate::error::Result;
 use crate::jobs::claim::Claim;
 use crate::jobs::pace::Pace;
 use crate::lease::Schema;
+use crate::plants;
 use crate::read::pages;
 use crate::write::put_filled;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesOrdered;
 use proto::keys::key_after;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::LockMode;
 use proto::{Key, KeyRange, Value};
 use std::collections::BTreeSet;
@@ -181,12 +182,12 @@ impl Fill<'_> {
             return Ok(Vec::new());
         };
         let range = KeyRange { start: first.clone(), end: key_after(last) };
-        if !has_fault(Fault::FillUnlocked) {
+        if !has_fault(plants::FILL_UNLOCKED) {
             txn.freeze(&range).await?;
         }
         let snapshot = self.schema.client().snapshot(TimestampBound::Strong)?;
         let mut changed = snapshot.changed_keys(&range, read_at).await?;
-        if has_fault(Fault::FillUnlocked) || has_fault(Fault::FillIgnoresHistory) {
+        if has_fault(plants::FILL_UNLOCKED) || has_fault(plants::FILL_IGNORES_HISTORY) {
             changed = Some(BTreeSet::new());
         }
         let is_unique = self.index().definition().unique;

@@ -4,11 +4,12 @@
 use super::{InsertKind, Writer, check_distinct, keys_of};
 use crate::catalog::{Access, Table};
 use crate::error::Result;
+use crate::plants;
 use crate::value::Row;
 use crate::write::stamped;
 use proto::claim::{Claim, Columns};
 use proto::keys::key_after;
-use proto::plant::{Fault, has_fault};
+use proto::plant::has_fault;
 use proto::request::LockMode;
 use proto::{Key, KeyRange};
 use std::sync::Arc;
@@ -66,7 +67,7 @@ impl Writer<'_> {
         if keys.iter().any(|key| stamped::is_pending(table, table.path(), key)) {
             return Ok(false);
         }
-        if let Some(schema) = self.schema.filter(|_| has_fault(Fault::RangeUnlocked)) {
+        if let Some(schema) = self.schema.filter(|_| has_fault(plants::RANGE_UNLOCKED)) {
             return Ok(schema.read_unlocked(keys).await?.iter().all(Option::is_none));
         }
         let writer = self.txn.claiming(Claim::writer(table.path().id(), Columns::ALL));

@@ -1,0 +1,81 @@
+//! The faults that tests can plant in this crate.
+
+proto::faults! {
+    Kernel {
+        /// The lease is not checked again before an answer is sent.
+        LEASE_AT_START_ONLY "lease-at-start-only" "L6",
+        /// The commit timestamp is chosen from `earliest`.
+        S_FROM_EARLIEST "s-from-earliest" "X7",
+        /// A read that spans several groups uses the newest safe timestamp of just one of them.
+        ONE_GROUP_SREAD "one-group-sread" "R3",
+        /// Reads do not wait for prepared transactions.
+        TM_IGNORED "tm-ignored" "R1",
+        /// A leader forgets its `MinNextTS` promises, so later entries can get timestamps that
+        /// violate them.
+        MIN_NEXT_TS_FORGOTTEN "minnextts-forgotten" "R2",
+        /// Read locks are still considered held after a leader change.
+        READ_LOCKS_SURVIVE "read-locks-survive" "X3",
+        /// A prepared transaction can be wounded.
+        PREPARED_WOUNDED "prepared-wounded" "X2",
+        /// A commit is retried under another id.
+        RETRY_NEW_ID "retry-new-id" "X9",
+        /// A participant answers before its prepare is logged.
+        PREPARE_UNLOGGED "prepare-unlogged" "X6",
+        /// A coordinator does not record that a transaction has committed.
+        OUTCOME_FORGOTTEN "outcome-forgotten" "X9",
+        /// A transaction reads a write that is still in commit wait, and then does not wait for
+        /// that write's commit timestamp to pass.
+        EARLY_RELEASE_WITHOUT_WAIT "early-release-without-wait" "X8",
+        /// The writes made just before a range moves are not copied.
+        MOVEDIR_SKIPS_TAIL "movedir-skips-tail" "S3",
+        /// A range is not locked while it moves.
+        SPLIT_DROPS_LOCKS "split-drops-locks" "S3",
+        /// A group serves keys that it no longer holds.
+        STALE_GENERATION_ACCEPTED "stale-generation-accepted" "X12",
+        /// Versions that a pinned snapshot needs are garbage-collected.
+        GC_IGNORES_PINS "gc-ignores-pins" "R5",
+        /// A participant puts its prepare timestamp into values instead of the commit timestamp.
+        STAMP_OF_PREPARE "stamp-of-prepare" "C3",
+        /// A key that contains the commit timestamp is locked against writers, but not against
+        /// readers.
+        APPEND_UNLOCKED "append-unlocked" "X1",
+        /// A transaction that inserts keys commits without checking whether they already have rows.
+        ABSENT_UNREAD "absent-unread" "X1",
+    }
+    Terms {
+        /// The router sends terms to a node that cannot read them.
+        TERM_SENT_TO_OLDER "term-sent-to-older" "X14",
+        /// The router removes required terms for an older node.
+        REQUIRED_TERM_DROPPED "required-term-dropped" "X15",
+        /// Locks, ownership and safe time cover only the first range of a read.
+        LATER_RANGE_UNCHECKED "later-range-unchecked" "R8",
+        /// A read returns the rows that it found before it had its locks.
+        PROBE_RETURNED "probe-returned" "X21",
+        /// An idle transaction keeps its locks from younger ones.
+        IDLE_KEEPS_LOCKS "idle-keeps-locks" "X25",
+        /// A cancelled commit counts as aborted, even if it is already proposed.
+        CANCEL_ASSUMED "cancel-assumed" "X24",
+        /// With snapshot isolation, a write replaces a row that is newer than the snapshot.
+        NEWER_ROW_ACCEPTED "newer-row-accepted" "X29",
+    }
+    Columns {
+        /// A prepare record omits the locks on single columns.
+        MASKED_READ_UNRESTORED "masked-read-unrestored" "X20",
+        /// A write that a savepoint restores has lost its changed columns.
+        UNDO_LOSES_COLUMNS "undo-loses-columns" "X27",
+        /// A cached row serves a read of any column.
+        CACHE_IGNORES_CLAIM "cache-ignores-claim" "X28",
+    }
+    Streams {
+        /// The notes of undone writes become records.
+        NOTES_SURVIVE_ROLLBACK "notes-survive-rollback" "F2",
+    }
+    Everything {
+        /// A commit is repeated without the snapshot that its transaction has read.
+        RETRY_WITHOUT_SNAPSHOT "retry-without-snapshot" "X29",
+        /// Keys are read ahead without their locks.
+        PREFETCH_UNLOCKED "prefetch-unlocked" "W10",
+        /// A row that was read ahead hides the transaction's own write.
+        PREFETCH_HIDES_OWN_WRITE "prefetch-hides-own-write" "W10",
+    }
+}
