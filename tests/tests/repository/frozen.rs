@@ -76,7 +76,10 @@ fn only_the_supported_api_may_grow() {
             ("OLD", "pub fn live(&self, _: a::Live) {} } mod a { pub struct Live; } impl Old {"),
             ["<client::Old>::live", outside],
         ),
-        (("ROOT", "#[doc(hidden)] pub mod a { pub struct Seen(u8); } pub use a::Seen;"), ["client::Seen", outside]),
+        (
+            ("ROOT", "#[doc(hidden)] pub mod a { pub struct Seen(u8); } pub use a::Seen;"),
+            ["client::Seen", outside],
+        ),
         (("KIND", "Two"), ["client::Kind", outside]),
         (("DB", "pub fn old(&self) -> Old { Old(0) }"), ["<client::Db>::old", "names client::Old"]),
         (("API", "pub enum Closed { A }"), ["client::api::Closed", "cannot grow"]),

@@ -13,6 +13,7 @@
 //! | [`every_dependency_has_a_reason`] | a crate is easier to add than to remove |
 //! | [`messages::no_code_reads_a_message`] | messages contain values of users, and their wording changes |
 //! | [`parser::the_parser_stands_alone`] | syntax must not depend on planning or execution |
+//! | [`walks::trees_are_walked_through_the_adapter`] | each other walk compiles a megabyte of code |
 //! | [`modes::new_files_are_private`] | other users of a machine must not read rows |
 //! | [`printing::commands_print_safely`] | stored text must not control the terminal |
 //! | [`released::live_code_uses_no_released_shape`] | a released type cannot grow |
@@ -35,6 +36,7 @@ mod parser;
 mod printing;
 mod released;
 mod rules;
+mod walks;
 mod wording;
 mod writer;
 

@@ -252,7 +252,7 @@ impl Binder<'_> {
         if let Some(with) = with {
             let mut uses = uses_in(with);
             let exprs = values.iter().map(|(value, _)| *value).chain([target.filter]);
-            for (name, count) in exprs.flat_map(uses_in).chain(uses_in(from)) {
+            for (name, count) in exprs.flat_map(|expr| uses_in(expr)).chain(uses_in(from)) {
                 *uses.entry(name).or_default() += count;
             }
             self.define(with, &uses)?;

@@ -4,6 +4,7 @@
 
 use super::window::Windows;
 use super::{Binder, Case, Operand, construct};
+use crate::parse::walk;
 use crate::parse::{is_system_schema, position};
 use engine::tree::{AggregateCall, Col, Expr, ExprKind, Rel};
 use scalar::{Datum, Field, Type};
@@ -165,7 +166,7 @@ impl Level {
             let aliases = self.aliases.iter().filter(|named| named.is_alias);
             aliases.chain(&self.copies).any(|named| named.has_name(&name.value))
         };
-        let found = ast::visit_expressions(expr, |part| match part {
+        let found = walk::expressions(expr, |part| match part {
             ast::Expr::Identifier(name) if is_alias(name) => ControlFlow::Break(()),
             ast::Expr::CompoundIdentifier(path) if is_alias(&path[0]) => ControlFlow::Break(()),
             _ => ControlFlow::Continue(()),

@@ -2,10 +2,11 @@
 
 use super::Binder;
 use crate::parse::sequence::{NEXT_VALUE, SEQUENCE_STATE, argument_of};
+use crate::parse::walk::{self, Node};
 use engine::tree::Expr;
 use scalar::Type;
 use scalar::functions::sequences;
-use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments, visit_expressions};
+use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
 use std::ops::ControlFlow;
 use tables::Error;
 use tables::Result;
@@ -28,9 +29,9 @@ pub(super) fn function_of(expr: &ast::Expr) -> Option<&'static str> {
 ///
 /// # Errors
 /// `Unsupported`.
-pub fn refuse_sequences(part: &impl ast::Visit) -> Result<()> {
+pub fn refuse_sequences(part: &dyn Node) -> Result<()> {
     let find = |expr: &_| function_of(expr).map_or(ControlFlow::Continue(()), ControlFlow::Break);
-    visit_expressions(part, find).break_value().map_or(Ok(()), |name| Err(misplaced(name)))
+    walk::expressions(part, find).break_value().map_or(Ok(()), |name| Err(misplaced(name)))
 }
 
 fn misplaced(name: &str) -> Error {

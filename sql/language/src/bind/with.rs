@@ -7,9 +7,10 @@
 mod recursive;
 
 use super::{Binder, Output, Relation, refuse_if};
+use crate::parse::walk::{self, Node};
 use crate::postgres::STEPS;
 use engine::tree::{Expr, Rel, SubqueryKind};
-use sqlparser::ast::{self, Visit, visit_relations};
+use sqlparser::ast;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::rc::Rc;
@@ -235,9 +236,9 @@ impl Binder<'_> {
 }
 
 /// How often a query names each table, by its name in lower case.
-pub(super) fn uses_in(query: &impl Visit) -> BTreeMap<String, usize> {
+pub(super) fn uses_in(query: &dyn Node) -> BTreeMap<String, usize> {
     let mut uses = BTreeMap::new();
-    let _ = visit_relations(query, |name| {
+    let _ = walk::relations(query, |name| {
         *uses.entry(super::from::marked_name(name).to_lowercase()).or_default() += 1;
         ControlFlow::<()>::Continue(())
     });

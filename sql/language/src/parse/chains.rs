@@ -5,7 +5,8 @@
 //! thousands of conditions, so this module turns such chains into balanced trees. Chains of other
 //! operators, and of joins, are limited in length.
 
-use sqlparser::ast::{BinaryOperator, Expr, Select, VisitMut, VisitorMut};
+use super::walk::{self, Node};
+use sqlparser::ast::{BinaryOperator, Expr, Select, VisitorMut};
 use std::ops::ControlFlow;
 use tables::Result;
 use tables::{Error, ErrorKind};
@@ -30,8 +31,8 @@ const SHORT: usize = 16;
 ///
 /// # Errors
 /// `Limit` if a chain of joins, or of arithmetic or similar operators, is too long.
-pub(super) fn shorten(part: &mut impl VisitMut) -> Result<()> {
-    part.visit(&mut Chains { depth: 0 }).break_value().map_or(Ok(()), Err)
+pub(super) fn shorten(part: &mut dyn Node) -> Result<()> {
+    walk::visit_mut(part, &mut Chains { depth: 0 }).break_value().map_or(Ok(()), Err)
 }
 
 /// Checks the number of expressions around an expression.

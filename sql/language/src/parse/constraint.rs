@@ -8,8 +8,9 @@ use super::options;
 use super::placement::{Setting, settings};
 use super::sequence::{NEXT_VALUE, sequence_of};
 use super::spelling::is;
+use super::walk;
 use super::{expected, from_parser, position};
-use sqlparser::ast::{Expr, Ident, visit_expressions_mut};
+use sqlparser::ast::{Expr, Ident};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::{Token, Word};
@@ -296,7 +297,7 @@ pub(super) fn default(
 /// Returns the names.
 pub(super) fn name_sequences(expr: &mut Expr) -> Vec<String> {
     let mut sequences = Vec::new();
-    let _: ControlFlow<()> = visit_expressions_mut(expr, |part| {
+    let _: ControlFlow<()> = walk::expressions_mut(expr, |part| {
         if let Some(name) = sequence_of(part) {
             let call = format!("{NEXT_VALUE}(SEQUENCE {})", quoted_name(&name));
             *part = Expr::Identifier(Ident::new(call));

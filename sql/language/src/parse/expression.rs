@@ -5,11 +5,12 @@ use super::aggregates::is_aggregate;
 use super::dialect::GoogleSql;
 use super::forms::quoted_unit;
 use super::variables::Visible;
+use super::walk::{self, Node};
 use super::{expected, from_parser, paths, position};
 use sqlparser::ast::{
     AccessExpr, BinaryOperator, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident,
-    ObjectName, Query, TableFactor, UnaryOperator, Value as Literal, ValueWithSpan, Visit,
-    VisitMut, Visitor, VisitorMut, visit_expressions, visit_expressions_mut,
+    ObjectName, Query, TableFactor, UnaryOperator, Value as Literal, ValueWithSpan, Visitor,
+    VisitorMut,
 };
 use sqlparser::dialect::{Dialect, Precedence};
 use sqlparser::parser::Parser;
@@ -49,7 +50,7 @@ pub(super) fn declared(expr: Expr) -> Expression {
 pub(super) fn deterministic(parser: &mut Parser<'_>, owner: &str) -> Result<Expression> {
     let location = position(parser.peek_token().span);
     let expr = of_one_row(parser)?;
-    let found = visit_expressions(&expr, |part| {
+    let found = walk::expressions(&expr, |part| {
         let Expr::Function(function) = part else { return ControlFlow::Continue(()) };
         let name = function.name.to_string().to_uppercase();
         if VOLATILE.contains(&name.trim_start_matches("SAFE.")) {
@@ -98,7 +99,7 @@ fn above(parser: &mut Parser<'_>, precedence: u8) -> Result<Expr> {
 /// Refuses subqueries, aggregate and window functions, and parameters, because the expression must
 /// depend on one row only.
 fn check(expr: &Expr) -> Result<()> {
-    let refused = visit_expressions(expr, |part| match part {
+    let refused = walk::expressions(expr, |part| match part {
         Expr::Subquery(_) | Expr::Exists { .. } | Expr::InSubquery { .. } => {
             ControlFlow::Break("a subquery")
         }
@@ -126,7 +127,7 @@ fn check(expr: &Expr) -> Result<()> {
 /// Returns the names of the columns in an expression. A dotted name keeps its first two parts.
 fn columns_of(expr: &Expr) -> Vec<String> {
     let mut found = Names::default();
-    let _ = expr.visit(&mut found);
+    let _ = walk::visit(expr, &mut found);
     let Names { mut names, words, .. } = found;
     for word in words {
         if let Some(index) = names.iter().position(|name| *name == word) {
@@ -209,8 +210,8 @@ fn text(mut expr: Expr) -> String {
 
 /// Changes a tree so that its printed text parses to the same expression. It changes nothing else,
 /// because `ALTER COLUMN` compares the text with one that an older release may have stored.
-fn escape(part: &mut impl VisitMut) {
-    let _ = part.visit(&mut Escapes);
+fn escape(part: &mut dyn Node) {
+    let _ = walk::visit_mut(part, &mut Escapes);
 }
 
 struct Escapes;
@@ -253,7 +254,7 @@ impl VisitorMut for Escapes {
 /// Reads a stored `~a * b` as `~(a * b)`, like the releases that wrote it, because keys may depend
 /// on it. Newer texts have parentheses there.
 pub fn regroup_stored(stored: &mut Expr) {
-    let _: ControlFlow<()> = visit_expressions_mut(stored, |expr| {
+    let _: ControlFlow<()> = walk::expressions_mut(stored, |expr| {
         if let Expr::BinaryOp { left, op, right } = expr
             && is_product(op)
             && let Some(operand) = last_complemented(left)
@@ -318,9 +319,9 @@ pub(super) struct StoredQuery {
 }
 
 /// Converts a view's query or a function's body to text, and collects the names that it uses.
-pub(super) fn stored(mut query: impl Visit + VisitMut + Display) -> StoredQuery {
+pub(super) fn stored(mut query: impl Node + Display) -> StoredQuery {
     let mut sources = Sources::default();
-    let _ = Visit::visit(&query, &mut sources);
+    let _ = walk::visit(&query, &mut sources);
     escape(&mut query);
     let Sources { tables, names, .. } = sources;
     let tables = tables.into_iter().collect();

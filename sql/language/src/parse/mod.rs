@@ -64,6 +64,7 @@ mod tokens;
 mod types;
 pub mod user;
 pub(crate) mod variables;
+pub mod walk;
 pub mod written;
 
 pub(crate) use ast::with_nanos;
@@ -83,10 +84,11 @@ use tables::{Code, Error, Position};
 
 use assertion::ASSERT_ROWS;
 use dialect::GoogleSql;
-use sqlparser::ast::{Expr, Query, VisitMut};
+use sqlparser::ast::{Expr, Query};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Word};
+use walk::Node;
 
 /// The schemas of the system tables.
 pub const INFORMATION_SCHEMA: &str = "INFORMATION_SCHEMA";
@@ -223,7 +225,7 @@ fn rewrite_below(table: &Name, alias: Option<&str>, part: &mut Expr) -> Result<(
 }
 
 /// Rebalances long operator chains, and fixes names that the parser misreads.
-fn rewrite(part: &mut impl VisitMut) -> Result<()> {
+fn rewrite(part: &mut dyn Node) -> Result<()> {
     chains::shorten(part)?;
     paths::resolve(part);
     Ok(())

@@ -7,9 +7,10 @@
 //! - In `SAFE.SPLIT(s)[OFFSET(0)]`, the parser mistakes `SAFE` for a column, although it is part of
 //!   the function name.
 
+use super::walk::{self, Node};
 use sqlparser::ast::{
     AccessExpr, Expr, Function, Ident, ObjectName, ObjectNamePart, PipeOperator, Query, Select,
-    TableAlias, TableFactor, TableWithJoins, VisitMut, VisitorMut,
+    TableAlias, TableFactor, TableWithJoins, VisitorMut,
 };
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -17,16 +18,16 @@ use std::iter::once;
 use std::ops::ControlFlow;
 
 /// Corrects all misread dotted names in part of a statement.
-pub(super) fn resolve(part: &mut impl VisitMut) {
+pub(super) fn resolve(part: &mut dyn Node) {
     // This visitor never stops early.
-    let _ = part.visit(&mut Paths { scopes: Vec::new() });
+    let _ = walk::visit_mut(part, &mut Paths { scopes: Vec::new() });
 }
 
 /// Also corrects the paths that begin with the table of an `UPDATE` or a `DELETE`.
-pub(super) fn resolve_below(table: &str, alias: Option<&str>, part: &mut impl VisitMut) {
+pub(super) fn resolve_below(table: &str, alias: Option<&str>, part: &mut dyn Node) {
     let name = alias.or_else(|| table.rsplit('.').next());
     let tables = name.map(str::to_lowercase).into_iter().collect();
-    let _ = part.visit(&mut Paths { scopes: vec![Scope { tables, depth: 1 }] });
+    let _ = walk::visit_mut(part, &mut Paths { scopes: vec![Scope { tables, depth: 1 }] });
 }
 
 struct Paths {

@@ -1,6 +1,7 @@
 //! Calls of `PENDING_COMMIT_TIMESTAMP()`, which is valid only as the new value of a column (C3).
 
-use sqlparser::ast::{Expr, Visit, visit_expressions};
+use super::walk::{self, Node};
+use sqlparser::ast::Expr;
 use std::ops::ControlFlow;
 use tables::Result;
 use tables::{Code, Error};
@@ -16,11 +17,11 @@ pub fn is_call(expr: &Expr) -> bool {
 ///
 /// # Errors
 /// `Unsupported`.
-pub fn refuse_in(part: &impl Visit) -> Result<()> {
+pub fn refuse_in(part: &dyn Node) -> Result<()> {
     let of = |expr: &Expr| {
         if is_call(expr) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     };
-    match visit_expressions(part, of) {
+    match walk::expressions(part, of) {
         ControlFlow::Continue(()) => Ok(()),
         ControlFlow::Break(()) => {
             let message = format!("{NAME}() can only be the new value of a column");

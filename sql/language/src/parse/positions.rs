@@ -1,7 +1,8 @@
 //! Locates names in a statement's text, so that errors can point at them.
 
+use super::walk::{self, Node};
 use super::{Ast, Dml, InsertSource, hints, position, tokens};
-use sqlparser::ast::{Expr, Ident, ObjectName, Visit, Visitor};
+use sqlparser::ast::{Expr, Ident, ObjectName, Visitor};
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::Token;
 use std::convert::Infallible;
@@ -55,8 +56,8 @@ struct Finder {
 }
 
 impl Finder {
-    fn search(&mut self, part: &impl Visit) {
-        let ControlFlow::Continue(()) = part.visit(self);
+    fn search(&mut self, part: &dyn Node) {
+        let ControlFlow::Continue(()) = walk::visit(part, self);
     }
 
     fn note<'i>(&mut self, role: Role, parts: impl IntoIterator<Item = &'i Ident>) {

@@ -2,9 +2,10 @@
 
 use super::syntax::flow;
 use crate::parse::aggregates::is_aggregate;
+use crate::parse::walk;
 use sqlparser::ast::{
     BinaryOperator, Expr, FunctionArguments, GroupByExpr, Query, Select, SetExpr, TableFactor,
-    TableWithJoins, UnaryOperator, Value as Literal, Visit, Visitor,
+    TableWithJoins, UnaryOperator, Value as Literal, Visitor,
 };
 use std::ops::ControlFlow;
 use tables::Result;
@@ -143,7 +144,7 @@ pub(super) fn check_stored(expr: &Expr) -> Result<()> {
         }
     }
 
-    expr.visit(&mut Levels(Size::default())).break_value().map_or(Ok(()), Err)
+    walk::visit(expr, &mut Levels(Size::default())).break_value().map_or(Ok(()), Err)
 }
 
 pub(super) fn check_set_inputs(query: &Query) -> Result<()> {

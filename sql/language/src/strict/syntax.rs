@@ -8,12 +8,13 @@ use crate::parse::dml::{Returning, is_default};
 use crate::parse::expression::name_of;
 use crate::parse::messages::constructor;
 use crate::parse::nested::{Action, Nested};
+use crate::parse::walk::{self, Node};
 use crate::parse::{Ast, Clauses, Dml, InsertSource, Name, position};
 use sqlparser::ast::{
     AccessExpr, Distinct, Expr, Function, GroupByExpr, Join, JoinConstraint, JoinOperator,
     LimitClause, OffsetRows, OrderBy, OrderByExpr, OrderByKind, PipeOperator, Query, Select,
     SelectFlavor, SelectItem, SetExpr, SetQuantifier, Spanned, TableAlias, TableFactor,
-    TableSampleKind, TableSampleMethod, Visit, Visitor,
+    TableSampleKind, TableSampleMethod, Visitor,
 };
 use sqlparser::tokenizer::Token;
 use std::collections::BTreeSet;
@@ -61,8 +62,8 @@ impl<'s> Examiner<'s> {
         object.is_some_and(|object| object.function().is_some())
     }
 
-    pub fn part(&mut self, part: &impl Visit) -> Result<()> {
-        part.visit(self).break_value().map_or(Ok(()), Err)
+    pub fn part(&mut self, part: &dyn Node) -> Result<()> {
+        walk::visit(part, self).break_value().map_or(Ok(()), Err)
     }
 
     pub fn outermost(&mut self, mut query: &'s Query) -> Result<()> {
@@ -309,7 +310,7 @@ fn check_select(select: &Select) -> Result<()> {
         let needs_rows = select.selection.is_some()
             || !keys.is_empty()
             || select.distinct == Some(Distinct::Distinct)
-            || select.projection.visit(&mut Aggregates::default()).is_break();
+            || walk::visit(&select.projection, &mut Aggregates::default()).is_break();
         let feature = "WHERE, GROUP BY, DISTINCT or an aggregate without FROM";
         refuse_if(needs_rows, feature, "add FROM UNNEST([1])")?;
     }

@@ -5,8 +5,9 @@ use super::syntax::{Examiner, flow};
 use super::{refusal, refuse_if};
 use crate::bind::ResultColumn;
 use crate::parse::expression::{name_of, unit_of};
+use crate::parse::walk;
 use sqlparser::ast::{
-    AccessExpr, Expr, Query, Select, SelectItem, TableFactor, TableWithJoins, Visit, Visitor,
+    AccessExpr, Expr, Query, Select, SelectItem, TableFactor, TableWithJoins, Visitor,
 };
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -22,7 +23,7 @@ pub(super) fn check(query: &Query, columns: &[ResultColumn], catalog: &Catalog) 
         let is_new = *is_named && seen.insert(field.name.to_lowercase());
         refuse_if(!is_new, "a column of a view without a name of its own", "add AS and a name")?;
     }
-    query.visit(&mut Selects { catalog }).break_value().map_or(Ok(()), Err)
+    walk::visit(query, &mut Selects { catalog }).break_value().map_or(Ok(()), Err)
 }
 
 /// Visits each `SELECT`.
@@ -50,9 +51,9 @@ impl Visitor for Selects<'_> {
         let mut names = Names::default();
         select.from.iter().for_each(|item| names.add(item, self.catalog));
         // The other clauses see the names of the select list first.
-        select.projection.visit(&mut names)?;
-        select.from.visit(&mut names)?;
-        select.selection.visit(&mut names)
+        walk::visit(&select.projection, &mut names)?;
+        walk::visit(&select.from, &mut names)?;
+        walk::visit(&select.selection, &mut names)
     }
 }
 

@@ -17,8 +17,9 @@ use futures::TryStreamExt;
 use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
 use language::bind;
+use language::parse::walk;
 use proto::{Key, KeyRange};
-use sqlparser::ast::{Expr, visit_relations};
+use sqlparser::ast::Expr;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::atomic::AtomicBool;
@@ -230,5 +231,5 @@ impl Partitioned<'_> {
 
 /// Whether an expression has a subquery that reads a table.
 fn reads_tables(expr: &Expr) -> bool {
-    visit_relations(expr, |_| ControlFlow::Break(())).is_break()
+    walk::relations(expr, |_| ControlFlow::Break(())).is_break()
 }

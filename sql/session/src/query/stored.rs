@@ -10,8 +10,8 @@ use crate::query::memory::Memory;
 use crate::query::{NO_PARAMS, Params, stack};
 use engine::{Inputs, Settings};
 use language::bind::{self, Bound, Environment, Given, Parameters};
+use language::parse::walk;
 use scalar::{Datum, Zone};
-use sqlparser::ast::visit_expressions_mut;
 use sqlparser::ast::{Expr, SelectItem, SetExpr};
 use std::ops::ControlFlow;
 use std::sync::{Arc, OnceLock};
@@ -107,7 +107,7 @@ impl Stored {
         let parse = if dialect == Dialect::Postgres { parser::postgres::expression } else { parse };
         let mut exprs = texts.iter().map(|text| parse(text.text)).collect::<Result<Vec<Expr>>>()?;
         if matches!(columns, [only] if only.name == NEXT_NUMBER) {
-            let _: ControlFlow<()> = visit_expressions_mut(&mut exprs, |part| {
+            let _: ControlFlow<()> = walk::expressions_mut(&mut exprs, |part| {
                 if parser::sequence::sequence_of(part).is_some() {
                     *part = Expr::Identifier(NEXT_NUMBER.into());
                 }

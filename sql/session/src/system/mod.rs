@@ -34,9 +34,10 @@ use crate::parser::{INFORMATION_SCHEMA, SPANNER_SYS, is_system_schema};
 use crate::postgres::State;
 use activity::Activity;
 use futures::future::BoxFuture;
+use language::parse::walk;
 use language::postgres::{CATALOG, STEPS};
 use scalar::Datum;
-use sqlparser::ast::{ObjectName, Query, visit_relations};
+use sqlparser::ast::{ObjectName, Query};
 use std::ops::ControlFlow;
 use std::sync::{Arc, LazyLock};
 use tables::Result;
@@ -117,7 +118,7 @@ pub(crate) fn is_read_by(query: &Query) -> bool {
         }
         _ => ControlFlow::Continue(()),
     };
-    visit_relations(query, names_one).is_break()
+    walk::relations(query, names_one).is_break()
 }
 
 /// Returns the columns of a system table.

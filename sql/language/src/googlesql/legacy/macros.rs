@@ -1,7 +1,8 @@
 //! Functions that are other spellings of GoogleSQL.
 
 use crate::parse;
-use sqlparser::ast::{Expr, visit_expressions_mut};
+use crate::parse::walk;
+use sqlparser::ast::Expr;
 use std::convert::Infallible;
 use std::ops::ControlFlow;
 use tables::Result;
@@ -55,7 +56,7 @@ pub(super) fn expand(name: &str, arguments: &[&Expr]) -> Result<Option<Expr>> {
     let Some(meaning) = meaning(name, arguments.len()) else { return Ok(None) };
     let mut expanded = parse::generated(&meaning)?;
     // Operands are visited before their operator, so the visitor does not enter an argument.
-    let ControlFlow::Continue(()) = visit_expressions_mut(&mut expanded, |part| {
+    let ControlFlow::Continue(()) = walk::expressions_mut(&mut expanded, |part| {
         if let Expr::Identifier(name) = part
             && let Some(index) = ["a", "b", "c"].iter().position(|own| *own == name.value)
         {

@@ -7,10 +7,11 @@ use crate::googlesql::conversions::convert;
 use crate::googlesql::signature::misuse;
 use crate::parse::aggregates::is_aggregate;
 use crate::parse::variables::variable;
+use crate::parse::walk;
 use engine::tree::{Col, Expr, ExprKind, Rel, SortKey, SubqueryKind};
 use scalar::functions::operators::VARIABLE;
 use scalar::{Datum, Type};
-use sqlparser::ast::{self, Ident, Visit, Visitor};
+use sqlparser::ast::{self, Ident, Visitor};
 use std::ops::ControlFlow;
 use tables::Result;
 use tables::{Code, Error};
@@ -83,7 +84,7 @@ fn with(
 
 /// Whether an expression calls an aggregate or a window function outside its subqueries.
 fn has_aggregate(expr: &ast::Expr) -> bool {
-    expr.visit(&mut Finder { depth: 0 }).is_break()
+    walk::visit(expr, &mut Finder { depth: 0 }).is_break()
 }
 
 struct Finder {

@@ -3,9 +3,10 @@
 use super::{Delete, Insert, InsertSource, Update};
 use crate::parse::expression::name_of;
 use crate::parse::spelling::{is_blank, keyword_of};
+use crate::parse::walk::{self, Node};
 use crate::parse::{Ast, Clauses, Dml, from_parser, paths, position, rewrite, statement};
 use sqlparser::ast::{
-    self, Expr, Ident, SelectItem, SelectItemQualifiedWildcardKind, TableWithJoins, With,
+    Expr, Ident, SelectItem, SelectItemQualifiedWildcardKind, TableWithJoins, With,
 };
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
@@ -47,7 +48,7 @@ pub(super) fn check_returned(items: &[SelectItem], from: &mut [TableWithJoins]) 
         SelectItem::QualifiedWildcard(SelectItemQualifiedWildcardKind::ObjectName(name), _) => {
             check(name.0.last().and_then(|part| part.as_ident()))
         }
-        _ => ast::visit_expressions(item, |expr| match expr {
+        _ => walk::expressions(item, |expr| match expr {
             Expr::CompoundIdentifier(path) => {
                 path.iter().rev().skip(1).map(Some).try_for_each(check)
             }
@@ -120,8 +121,8 @@ pub fn after_with(parser: &mut Parser<'_>) -> Result<Ast> {
 }
 
 /// These clauses are bound apart, so the name of a `WITH` query would mean a table there.
-fn refuse_uses(with: &With, clause: &impl ast::Visit) -> Result<()> {
-    let found = ast::visit_relations(clause, |name| {
+fn refuse_uses(with: &With, clause: &dyn Node) -> Result<()> {
+    let found = walk::relations(clause, |name| {
         let name = name_of(name).to_lowercase();
         let is_defined =
             with.cte_tables.iter().any(|query| query.alias.name.value.to_lowercase() == name);

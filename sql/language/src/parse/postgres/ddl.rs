@@ -4,8 +4,9 @@
 #![allow(missing_docs, reason = "variants and fields are named after statements and clauses")]
 
 use super::{Command, Kind, Parser, command};
+use crate::parse::walk;
 use crate::parse::{Ast, DatabaseCommand, Name, hints};
-use sqlparser::ast::{Query, visit_relations};
+use sqlparser::ast::Query;
 use std::ops::ControlFlow;
 use tables::Result;
 use tables::catalog::Sequence;
@@ -303,7 +304,7 @@ impl Parser<'_> {
         let (tree, mut query) = self.expect("as").and_then(|()| self.with_text(Self::query))?;
         self.refuse("with")?;
         let mut tables = Vec::new();
-        let _ = visit_relations(&tree, |name| {
+        let _ = walk::relations(&tree, |name| {
             tables.push(
                 Vec::from_iter(
                     name.0.iter().filter_map(|part| Some(hints::split(&part.as_ident()?.value).0)),

@@ -1,9 +1,10 @@
 //! The rules of `WITH RECURSIVE`. Its queries may name later ones, and the binder needs them sorted.
 
 use super::query::query_of;
+use crate::parse::walk::{self, Node};
 use sqlparser::ast::{
     self, Cte, Expr, JoinOperator, Query, SetExpr, SetOperator, SetQuantifier, TableFactor,
-    TableWithJoins, Visit, Visitor,
+    TableWithJoins, Visitor,
 };
 use std::ops::ControlFlow;
 use tables::postgres::SqlState;
@@ -59,13 +60,13 @@ impl Visitor for Uses<'_> {
     }
 }
 
-fn uses<'n>(part: &impl Visit, name: &'n str) -> Uses<'n> {
+fn uses<'n>(part: &dyn Node, name: &'n str) -> Uses<'n> {
     let mut uses = Uses { name, count: 0, in_expressions: 0, expressions: 0, hidden: Vec::new() };
-    let _ = part.visit(&mut uses);
+    let _ = walk::visit(part, &mut uses);
     uses
 }
 
-fn names(part: &impl Visit, name: &str) -> bool {
+fn names(part: &dyn Node, name: &str) -> bool {
     uses(part, name).count > 0
 }
 
@@ -152,7 +153,7 @@ fn has_aggregate(items: &Vec<ast::SelectItem>) -> bool {
                 matches!(signature.implementation, Implementation::Aggregate(_))
             })
     };
-    let found = ast::visit_expressions(items, |expr| match expr {
+    let found = walk::expressions(items, |expr| match expr {
         Expr::Subquery(_) | Expr::Exists { .. } => ControlFlow::Break(false),
         Expr::Function(call) if is_aggregate(call) => ControlFlow::Break(true),
         _ => ControlFlow::Continue(()),

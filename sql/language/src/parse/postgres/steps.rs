@@ -6,10 +6,9 @@
 
 use super::Parser;
 use super::query::{alone, cte_of, query_of, select_of, table, with_of};
+use crate::parse::walk::{self, Node};
 use crate::parse::{Ast, Dml};
-use sqlparser::ast::{
-    Cte, CteAsMaterialized, Ident, Query, SetExpr, TableAlias, VisitMut, VisitorMut, With,
-};
+use sqlparser::ast::{Cte, CteAsMaterialized, Ident, Query, SetExpr, TableAlias, VisitorMut, With};
 use std::ops::ControlFlow;
 use tables::postgres::SqlState;
 use tables::{Error, Result};
@@ -105,10 +104,12 @@ impl Parser<'_> {
     }
 
     /// Gives the clause to each subquery of a part that is planned by itself, such as `RETURNING`.
-    pub(super) fn share_with(&mut self, with: Option<&With>, part: &mut impl VisitMut) {
+    pub(super) fn share_with(&mut self, with: Option<&With>, part: &mut dyn Node) {
         if let Some(with) = with {
-            let _ =
-                part.visit(&mut Sharer { with, depth: 0, has_copies: &mut self.uses.has_copies });
+            let _ = walk::visit_mut(
+                part,
+                &mut Sharer { with, depth: 0, has_copies: &mut self.uses.has_copies },
+            );
         }
     }
 }

@@ -3,9 +3,8 @@
 use super::expr::Power;
 use super::{Alteration, Ddl, Kind, Parser, TypeName};
 use crate::parse::Name;
-use sqlparser::ast::{
-    self, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Value, visit_expressions,
-};
+use crate::parse::walk;
+use sqlparser::ast::{self, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Value};
 use std::ops::ControlFlow;
 use tables::catalog::{Numbering, OnDelete, Sequence};
 use tables::change::{
@@ -393,7 +392,7 @@ impl Parser<'_> {
 
 fn expression(expr: &Expr, text: String) -> Expression {
     let mut columns = Vec::new();
-    let _ = visit_expressions(expr, |part| {
+    let _ = walk::expressions(expr, |part| {
         match part {
             Expr::Identifier(name) => columns.push(name.value.clone()),
             Expr::CompoundIdentifier(path) => {

@@ -6,6 +6,7 @@ use crate::bind::aggregate::Written;
 use crate::bind::dialect::{Dialect, RangeBound};
 use crate::bind::scope::Level;
 use crate::bind::{Binder, Operand, refusal, refuse_if};
+use crate::parse::walk;
 use crate::postgres::resolve::{Failure, common_type};
 use engine::tree::{Expr, ExprKind, WindowFunction};
 use scalar::Type;
@@ -13,7 +14,7 @@ use scalar::aggregates::Aggregate;
 use scalar::postgres::aggregates::{OF_DOCUMENTS, ORDERED_SETS};
 use scalar::postgres::casts::RELABEL;
 use scalar::postgres::signature::Implementation;
-use sqlparser::ast::{self, Visit, Visitor};
+use sqlparser::ast::{self, Visitor};
 use std::ops::ControlFlow;
 use tables::Result;
 use tables::postgres::{BaseType, SqlState};
@@ -56,7 +57,7 @@ impl Binder<'_> {
     pub(super) fn aggregate_of_its_level(&mut self, call: &ast::Function) -> Result<Expr> {
         let mut innermost =
             Innermost { binder: self, depth: None, subqueries: 0, has_subquery: false };
-        let _ = call.visit(&mut innermost);
+        let _ = walk::visit(call, &mut innermost);
         let (depth, has_subquery) =
             (innermost.depth.map_or(self.levels.len(), |depth| depth + 1), innermost.has_subquery);
         refuse_if(
