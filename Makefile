@@ -81,7 +81,7 @@ freeze: ## add the API of this commit to the frozen programs, for a release
 	@scripts/frozen-api.sh "$$(git rev-parse --short=8 HEAD)" --features datafusion
 
 sql: ## the SQL cases in tests/sql; FILES=text selects the files with this text in their path
-	@SQL_FILES=$(FILES) $(CARGO) test $(SQL_CASES) -- --nocapture cases_have
+	@SQL_FILES=$(FILES) $(CARGO) test -p client --test cases $(SQL_CASES) --no-fail-fast -- --nocapture cases_have
 
 controls: ## only the planted faults, which checkers must catch
 	@$(SHARED) scripts/test.sh $(EVERYTHING) --test 'plant*'

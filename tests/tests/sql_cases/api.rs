@@ -1,7 +1,8 @@
 //! The API route: gRPC calls to `meridian emulator`, as a client library of Cloud Spanner makes
 //! them.
 
-use crate::answer::{Answer, Column, Failure, Outcome};
+use crate::runner::answer::{Answer, Column, Failure, Format, Outcome};
+use crate::runner::{self, Database, Lines, Route};
 use crate::support::ports::free_port;
 use crate::support::{Process, meridian};
 use anyhow::ensure;
@@ -18,22 +19,82 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
 };
 use prost_types::value::Kind;
 use sql::{Field, Struct, Type, Value};
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::sync::atomic::{AtomicU32, Ordering};
 use tables::convert::{FromLive, ToLive};
+use tokio::runtime::Runtime;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 
 /// The instance that every project has.
 const INSTANCE: &str = "projects/p/instances/default";
 
+pub struct Api {
+    emulator: Emulator,
+    /// The number of databases that were created.
+    databases: AtomicU32,
+    runtime: Runtime,
+}
+
+impl Api {
+    pub fn start() -> Api {
+        let runtime = Runtime::new().expect("a runtime");
+        let emulator = runtime.block_on(Emulator::start()).expect("an emulator");
+        Api { emulator, databases: AtomicU32::new(0), runtime }
+    }
+
+    fn session(&self, path: &str, role: &str) -> Result<Session, Status> {
+        self.runtime.block_on(Session::create(self.emulator.channel.clone(), path.into(), role))
+    }
+}
+
+impl Route for Api {
+    fn name(&self) -> &'static str {
+        "api"
+    }
+
+    fn is_api(&self) -> bool {
+        true
+    }
+
+    fn create_database(&self) -> runner::Result<Box<dyn Database + '_>> {
+        let name = format!("case{}", self.databases.fetch_add(1, Ordering::Relaxed));
+        let path = self.runtime.block_on(self.emulator.create_database(&name))?;
+        Ok(Box::new(Case { sessions: BTreeMap::new(), path, api: self }))
+    }
+}
+
+struct Case<'a> {
+    sessions: BTreeMap<String, Session>,
+    path: String,
+    api: &'a Api,
+}
+
+impl Database for Case<'_> {
+    fn execute(&mut self, session: &str, sql: &str, format: Format) -> runner::Result<Lines> {
+        let session = match self.sessions.entry(session.to_owned()) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(new) => new.insert(self.api.session(&self.path, "")?),
+        };
+        Ok(self.api.runtime.block_on(session.execute(sql)).map(|answer| answer.lines(format)))
+    }
+
+    fn open_with_role(&mut self, session: &str, role: &str) -> runner::Result<()> {
+        self.sessions.insert(session.to_owned(), self.api.session(&self.path, role)?);
+        Ok(())
+    }
+}
+
 /// A running emulator.
-pub struct Emulator {
+struct Emulator {
     _process: Process,
     _folder: tempfile::TempDir,
     channel: Channel,
 }
 
 impl Emulator {
-    pub async fn start() -> anyhow::Result<Emulator> {
+    async fn start() -> anyhow::Result<Emulator> {
         let folder = tempfile::tempdir()?;
         let address = format!("127.0.0.1:{}", free_port());
         let mut command = meridian();
@@ -45,9 +106,9 @@ impl Emulator {
         Ok(Emulator { _process: process, _folder: folder, channel })
     }
 
-    /// Creates an empty database, and a session of it. The database gets the time zone of an
+    /// Creates an empty database, and returns its path. The database gets the time zone of an
     /// embedded one, because the API's default is `America/Los_Angeles`.
-    pub async fn create_database(&self, name: &str) -> Result<Session, Status> {
+    async fn create_database(&self, name: &str) -> Result<String, Status> {
         let request = CreateDatabaseRequest {
             parent: INSTANCE.into(),
             create_statement: format!("CREATE DATABASE {name}"),
@@ -58,7 +119,7 @@ impl Emulator {
         };
         let mut admin = DatabaseAdminClient::new(self.channel.clone());
         finish(&self.channel, admin.create_database(request).await?.into_inner()).await?;
-        Session::create(self.channel.clone(), format!("{INSTANCE}/databases/{name}"), "").await
+        Ok(format!("{INSTANCE}/databases/{name}"))
     }
 }
 
@@ -76,7 +137,7 @@ async fn finish(channel: &Channel, mut operation: Operation) -> Result<(), Statu
 }
 
 /// A session of one database.
-pub struct Session {
+struct Session {
     channel: Channel,
     database: String,
     name: String,
@@ -100,7 +161,7 @@ impl Session {
     }
 
     /// Runs a statement with the calls that the API has for its kind.
-    pub async fn execute(&mut self, sql: &str) -> Outcome {
+    async fn execute(&mut self, sql: &str) -> Outcome {
         let after_hint = sql.strip_prefix("@{").and_then(|rest| Some(rest.split_once('}')?.1));
         let words: Vec<&str> = after_hint.unwrap_or(sql).split_whitespace().collect();
         let answer = match words[..] {

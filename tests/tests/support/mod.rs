@@ -4,6 +4,7 @@
 //! when the values that own them are dropped.
 #![allow(dead_code, reason = "each test binary uses a part of it")]
 
+pub mod emulator;
 pub mod node;
 pub mod ports;
 pub mod servers;

@@ -7,6 +7,8 @@ use tables::Result;
 /// What a connection has answered to one batch.
 #[derive(Debug, Default)]
 pub struct Transcript {
+    /// The names of the columns of the last result, if there was one.
+    pub names: Option<Vec<String>>,
     /// The OIDs of the types of the last result.
     pub types: Vec<u32>,
     /// The rows of all statements, as texts.
@@ -64,7 +66,8 @@ impl Client for Transcript {
     fn send(&mut self, reply: Reply<'_>) {
         match reply {
             Reply::Columns(columns, _) => {
-                self.types = columns.iter().map(|column| column.type_oid).collect()
+                self.names = Some(columns.iter().map(|column| column.name.clone()).collect());
+                self.types = columns.iter().map(|column| column.type_oid).collect();
             }
             Reply::Row(row) => self.rows.push(values(row)),
             Reply::Done(tag) => self.tags.push(tag.to_owned()),

@@ -1,9 +1,11 @@
 //! The answers that a file expects, and their comparison with the answers of each route.
 
-use crate::answer::Failure;
+use super::answer::Failure;
 
 /// Stands for any text in an expected error.
 const WILDCARD: &str = "[...]";
+/// Begins each line of a plan.
+pub const PLAN: &str = "plan ";
 
 /// The text below a `---` line.
 pub struct Expected {
@@ -40,6 +42,12 @@ impl Expected {
     /// Whether `text` is the expected result, and no error is expected.
     pub fn is_result(&self, text: &str) -> bool {
         self.answer == text && self.api_error.is_empty()
+    }
+
+    /// Like [`is_result`](Self::is_result), without the lines of a plan.
+    pub fn is_api_result(&self, text: &str) -> bool {
+        let rows = self.answer.lines().filter(|line| !line.starts_with(PLAN));
+        rows.eq(text.lines()) && self.api_error.is_empty()
     }
 
     pub fn is_embedded_error(&self, failure: &Failure) -> bool {

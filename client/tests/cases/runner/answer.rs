@@ -1,4 +1,4 @@
-//! The outcome of a statement on either route, and its text in a file.
+//! The outcome of a statement in GoogleSQL, and its text in a file.
 
 use sql::{Row, Value};
 
@@ -37,6 +37,8 @@ pub struct Format {
     pub has_names: bool,
     pub has_types: bool,
     pub is_unordered: bool,
+    /// Whether the lines of the plan follow the rows. The API has none.
+    pub has_plan: bool,
 }
 
 impl Answer {
