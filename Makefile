@@ -47,8 +47,8 @@ test-site: lab-site
 build: ## the program, as the demo and the tests use it
 	@$(PROGRAM_TOO) $(CARGO) build --bin meridian
 
-check: ## before a commit: format, lints, the SQL cases, and the tests of changed packages
-	@$(SHARED) env BASE=$$(git rev-parse $(or $(BASE),HEAD)) scripts/steps.sh fmt-check clippy test-changed
+check: ## before a commit: format, lints of changed packages, and the tests that they can break
+	@$(SHARED) env BASE=$$(git rev-parse $(or $(BASE),HEAD)) scripts/steps.sh fmt-check check-changed
 
 test: ## every test that needs only this repository, with the frozen API and the planted faults
 	@$(PROGRAM_TOO) $(SHARED) scripts/steps.sh test-build test-run test-docs test-api
@@ -60,10 +60,8 @@ full: ## `ci`, DataFusion, installs, the book, the site, the package, images, ou
 	@scripts/steps.sh ci book test-site searches suites go-clients java-clients postgres-clients postgres-queries alone datafusion installs package images
 
 # BASE is the commit to compare with.
-test-changed:
-	@changed=$$(scripts/changed-tests.sh "$(or $(BASE),HEAD)") && \
-		if [[ $$changed == *=repository* ]]; then $(CARGO) build -p client --examples; fi && \
-		scripts/test.sh $(SQL_CASES) $$changed
+check-changed:
+	@scripts/check-changed.sh "$(or $(BASE),HEAD)"
 
 test-build:
 	@$(CARGO) build $(EVERYTHING) --lib --bins --examples --tests --keep-going

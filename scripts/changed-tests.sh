@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Prints cargo's flags for the tests of each package that differs from a commit: changed-tests.sh COMMIT
+# Prints cargo's flags for the tests that the differences from a commit can break: changed-tests.sh COMMIT
 #
-# Run it in the root of a checkout.
+# Each line is for one package. Run it in the root of a checkout.
 set -euo pipefail
 shopt -s nullglob
 
@@ -12,29 +12,39 @@ package_of() {
     echo "$folder"
 }
 
-# Names the integration tests among these files and folders.
+# targets PACKAGE PATH…: names the integration tests among these files and folders.
 targets() {
     local path
-    for path in "$@"; do
-        if [[ $path == *.rs || -f $path/main.rs ]]; then echo "--test=$(basename "$path" .rs)"; fi
+    for path in "${@:2}"; do
+        if [[ $path == *.rs || -f $path/main.rs ]]; then echo "$1 --test=$(basename "$path" .rs)"; fi
     done
 }
 
-flags_of() {
-    sed -n '/^name = /{s/.*"\(.*\)"/--package=\1/p;q;}' "$1/Cargo.toml"
-    if [ -f "$1/src/lib.rs" ]; then echo --lib; else echo --bins; fi
-    targets "$1"/tests/*
+own_tests() {
+    local package
+    package=$(sed -n '/^name = /{s/.*"\(.*\)"/\1/p;q;}' "$1/Cargo.toml")
+    if [ -f "$1/src/lib.rs" ]; then echo "$package --lib"; else echo "$package --bins"; fi
+    targets "$package" "$1"/tests/*
+}
+
+other_tests() {
+    awk -v file="$1" '!/^#/ && index(file, $1) == 1 {
+        for (n = 2; n <= NF; n++) { sub(/:/, " --test=", $n); print $n }
+    }' scripts/tests-of.txt
 }
 
 { git diff --name-only --no-renames "$1" -- && git ls-files --others --exclude-standard; } | while read -r file; do
     IFS=/ read -r _ _ part _ <<<"$file"
     folder=$(package_of "$file")
+    other_tests "$file"
     case $folder:$file in
-        tests:tests/scripts/*/*) flags_of "$part" ;;
-        tests:tests/tests/support/*) targets tests/tests/*/ ;;
-        tests:tests/tests/*/*) targets "tests/tests/$part" ;;
+        tests:tests/tests/support/*) targets tests tests/tests/*/ ;;
+        tests:tests/tests/*/*) targets tests "tests/tests/$part" ;;
         # The tests of `sql` need DataFusion, and the frozen API has none.
         .:* | tests:* | sql:* | tests/released:*) ;;
-        *) flags_of "$folder" ;;
+        *) own_tests "$folder" ;;
     esac
-done | sort -u
+done | sort -u | awk '
+    $1 != package { printf "%s--package=%s", (NR > 1 ? "\n" : ""), $1; package = $1 }
+    { printf " %s", $2 }
+    END { if (NR) print "" }'

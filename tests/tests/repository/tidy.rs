@@ -120,7 +120,7 @@ fn one_folder_names_datafusion() -> Result<()> {
 #[test]
 fn crates_open_with_a_chapter() -> Result<()> {
     let mut findings = Vec::new();
-    for name in members()? {
+    for name in crates()? {
         let (library, binary) = (format!("{name}/src/lib.rs"), format!("{name}/src/main.rs"));
         let path = if root().join(&library).exists() { library } else { binary };
         findings.extend(check_chapter(&path, &read(&path)?));
@@ -353,6 +353,11 @@ fn members() -> Result<Vec<String>> {
     let members = manifest["workspace"].get("members").and_then(toml::Value::as_array);
     let members = members.context("no workspace members")?;
     Ok(members.iter().filter_map(|member| member.as_str().map(str::to_owned)).collect())
+}
+
+/// The members that have a folder `src`.
+fn crates() -> Result<Vec<String>> {
+    Ok(members()?.into_iter().filter(|name| name != "tests").collect())
 }
 
 /// The sorted paths of the files in a folder, relative to the repository root.

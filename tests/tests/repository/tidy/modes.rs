@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use super::{code_of, is_test_module, members, read, report, sources, without_tests};
+use super::{code_of, crates, is_test_module, read, report, sources, without_tests};
 
 /// Calls that create a file or a folder. Without a mode, other users can usually read the result.
 const CREATES: &[&str] = &[
@@ -29,7 +29,7 @@ const DEFAULT_MODE: &[(&str, &str)] = &[
 #[test]
 fn new_files_are_private() -> Result<()> {
     let mut findings = Vec::new();
-    for name in members()? {
+    for name in crates()? {
         for path in sources(&format!("{name}/src"))? {
             let is_exempt = DEFAULT_MODE.iter().any(|(exempt, _)| path.starts_with(exempt));
             if !is_exempt && !is_test_module(&path) {

@@ -5,7 +5,7 @@
 
 use anyhow::Result;
 
-use super::{code_of, is_test_module, members, names, read, report, sources, without_tests};
+use super::{code_of, crates, is_test_module, names, read, report, sources, without_tests};
 
 /// The folders and files that are built on the released API, each with the reason.
 const EDGE: &[(&str, &str)] = &[
@@ -47,7 +47,7 @@ struct Export {
 #[test]
 fn live_code_uses_no_released_shape() -> Result<()> {
     let mut live = Vec::new();
-    for member in members()? {
+    for member in crates()? {
         for path in sources(&format!("{member}/src"))? {
             let is_edge = EDGE.iter().any(|(start, _)| path.starts_with(start));
             if !is_edge && !path.contains("released") && !is_test_module(&path) {

@@ -5,7 +5,7 @@ use std::process::Command;
 use crate::support::skip::skip;
 use anyhow::Result;
 
-use super::{is_test_module, members, names, read, report, root, sources, without_tests};
+use super::{crates, is_test_module, names, read, report, root, sources, without_tests};
 
 /// Words that refer to people. Messages should name the client, the node or the transaction
 /// instead.
@@ -26,7 +26,7 @@ const SUBJECT_LENGTH_MAX: usize = 72;
 #[test]
 fn messages_are_plain() -> Result<()> {
     let mut findings = Vec::new();
-    for name in members()? {
+    for name in crates()? {
         for path in sources(&format!("{name}/src"))? {
             if !is_test_module(&path) {
                 findings.extend(check_messages(&path, &read(&path)?));
