@@ -53,8 +53,8 @@ check: ## before a commit: format, lints of changed packages, and the tests that
 test: ## every test that needs only this repository, with the frozen API and the planted faults
 	@$(PROGRAM_TOO) $(SHARED) scripts/steps.sh test-build test-run test-docs test-api
 
-ci: ## what a change must pass: `test`, the linters and the documentation
-	@$(SHARED) scripts/steps.sh setup fmt-check clippy lint-scripts features doc test
+ci: ## what a change must pass: `test` and the linters
+	@$(SHARED) scripts/steps.sh setup fmt-check clippy lint-scripts features test
 
 full: ## `ci`, DataFusion, installs, the book, the site, the package, images, outside suites and long searches
 	@scripts/steps.sh ci book test-site searches suites go-clients java-clients postgres-clients postgres-queries alone datafusion installs package images
@@ -87,7 +87,6 @@ controls: ## only the planted faults, which checkers must catch
 
 features:
 	@scripts/check-features.sh
-	@$(ENV) && $(SHARED) cargo clippy $(CARGO_FLAGS) -p client --no-default-features -- -D warnings
 
 searches: build ## the random checkers, with new seeds
 	@scripts/searches.sh "$(PROGRAM)"
@@ -110,6 +109,7 @@ postgres-queries: build ## random statements beside a real PostgreSQL
 alone: ## each released library and the program by itself, because other packages can hide a missing feature
 	@$(ENV) && for package in $(filter-out sql tests,$(subst /Cargo.toml,,$(wildcard */Cargo.toml))); do \
 		$(SHARED) cargo check $(CARGO_FLAGS) -p $$package || failed=1; done; [ -z "$$failed" ]
+	@$(ENV) && $(SHARED) cargo clippy $(CARGO_FLAGS) -p client --no-default-features -- -D warnings
 
 SCAN = $(CARGO_FLAGS) -p sql -p meridian-released --features datafusion
 datafusion: ## `sql::scan`: its tests, frozen API, example, lints and documentation
@@ -151,7 +151,7 @@ clippy: ## lints, warnings are errors
 lint-scripts: ## shellcheck, ruff, mypy and deno on the scripts
 	@scripts/lint-scripts.sh
 
-doc: ## the API documentation, warnings are errors
+doc: ## the documentation of all crates, warnings are errors
 	@RUSTDOCFLAGS="-D warnings" $(CARGO) doc $(EVERYTHING) --no-deps
 
 book: doc ## the manual and the API documentation as a site with search, in target/book

@@ -14,6 +14,7 @@
 //! | [`messages::no_code_reads_a_message`] | messages contain values of users, and their wording changes |
 //! | [`parser::the_parser_stands_alone`] | syntax must not depend on planning or execution |
 //! | [`walks::trees_are_walked_through_the_adapter`] | each other walk compiles a megabyte of code |
+//! | [`targets::libraries_switch_off_only_the_tests_that_they_lack`] | an empty test binary costs a second build of its crate |
 //! | [`modes::new_files_are_private`] | other users of a machine must not read rows |
 //! | [`printing::commands_print_safely`] | stored text must not control the terminal |
 //! | [`released::live_code_uses_no_released_shape`] | a released type cannot grow |
@@ -36,6 +37,7 @@ mod parser;
 mod printing;
 mod released;
 mod rules;
+mod targets;
 mod walks;
 mod wording;
 mod writer;
