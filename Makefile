@@ -56,8 +56,10 @@ test: ## every test that needs only this repository, with the frozen API and the
 ci: ## what a change must pass: `test` and the linters
 	@$(SHARED) scripts/steps.sh setup fmt-check clippy lint-scripts features test
 
-full: ## `ci`, DataFusion, installs, the book, the site, the package, images, outside suites and long searches
-	@scripts/steps.sh ci book test-site searches suites go-clients java-clients postgres-clients postgres-queries alone datafusion installs package images
+# With RESUME=1, the steps that have passed since the last start are left out.
+full: ## `ci`, the slow tests, DataFusion, installs, the book, the site, the package, images, outside suites and searches
+	@[ -n "$(RESUME)" ] || rm -f "$(TARGET)/full-steps"
+	@scripts/steps.sh --record "$(TARGET)/full-steps" ci book test-site searches suites go-clients java-clients postgres-clients postgres-queries alone datafusion installs package images
 
 # BASE is the commit to compare with.
 check-changed:

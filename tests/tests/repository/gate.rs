@@ -104,6 +104,13 @@ fn every_step_runs_and_a_failed_one_fails_the_whole() {
     };
     assert_eq!(steps(&["good"]).ok(), "made\n");
     steps(&["bad", "good"]).fails(&["step good: ", "step bad: FAILED"]);
+
+    let recorded = ["--record", "target/steps", "good", "bad"];
+    assert_eq!(steps(&recorded).stdout, "made\n");
+    write(folder.path(), "Makefile", "bad:\n\t@echo repaired\ngood:\n\t@echo made\n");
+    let resumed = steps(&recorded);
+    assert!(resumed.stderr.contains("step good: passed before"), "{resumed:?}");
+    assert_eq!(resumed.ok(), "repaired\n");
 }
 
 #[test]
