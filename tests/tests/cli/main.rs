@@ -34,3 +34,4 @@ mod shell_jobs;
 mod terminal;
 mod tour;
 mod users;
+mod valgrind;

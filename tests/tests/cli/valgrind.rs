@@ -1,0 +1,17 @@
+//! The program runs under valgrind, which counts its instructions.
+
+use crate::support::skip::skip;
+use crate::support::{binary, run};
+use std::process::Command;
+
+#[test]
+fn a_statement_runs_under_valgrind() {
+    if Command::new("valgrind").arg("--version").output().is_err() {
+        return skip("valgrind is missing");
+    }
+    let mut valgrind = Command::new("valgrind");
+    valgrind.args(["--tool=none", "--quiet"]).arg(binary());
+    let sum =
+        run(valgrind.args(["sql", "--temporary", "--format", "csv", "-e", "SELECT 1 + 1 AS sum"]));
+    assert_eq!(sum.ok(), "sum\n2\n");
+}
