@@ -75,6 +75,8 @@ pub mod seal;
 #[doc(hidden)]
 pub mod sieve;
 pub mod stamp;
+#[doc(hidden)]
+pub mod units;
 pub mod universe;
 
 pub use command::Command;

@@ -6,9 +6,11 @@
 //! - `s3`: S3 and compatible services, through `object_store`.
 //! - `cipher`: encrypts every file of a backup, its manifest too.
 
+mod catalog;
 mod cipher;
 mod s3;
 
+pub use catalog::catalog;
 pub use s3::{SCHEME, is_url};
 
 use backup::BackupError;

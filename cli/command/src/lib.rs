@@ -36,7 +36,6 @@ macro_rules! eprintln {
     ($($text:tt)*) => {{ $crate::output::print_message(format_args!($($text)*)); }};
 }
 
-pub mod backups;
 pub mod clock;
 pub mod data;
 pub mod exit;

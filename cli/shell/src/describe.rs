@@ -1,7 +1,7 @@
 //! `\d`, `\df` and similar commands: describe schema objects.
 
 use client::TimestampBound;
-use meridian_command::output::units;
+use proto::units;
 use sql::Row;
 use sql::catalog::Column;
 use sql::functions::Function;

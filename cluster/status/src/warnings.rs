@@ -1,7 +1,7 @@
 //! Warnings about a cluster, with hints.
 
 use crate::cluster_state::{ClusterState, Condition, Group};
-use meridian_command::output::units;
+use proto::units;
 use proto::universe::NodeState;
 use proto::{GroupId, NodeId};
 use std::collections::{BTreeMap, BTreeSet};

@@ -28,7 +28,6 @@ mod parquet;
 pub mod progress;
 mod style;
 mod table;
-pub mod units;
 mod vertical;
 
 use self::parquet::Parquet;

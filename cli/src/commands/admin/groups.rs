@@ -1,10 +1,11 @@
 //! `meridian admin groups` and `meridian admin group N` for a cluster.
 
 use super::replicas::{self, int};
-use meridian_command::output::{Format, Heading, Printer, units};
+use meridian_command::output::{Format, Heading, Printer};
 use meridian_status::cluster_state::{ClusterState, Group, Replica, Role};
 use meridian_status::warnings::names;
 use proto::NodeId;
+use proto::units;
 use serde_json::json;
 use sql::{Row, Type, timestamp_text};
 use std::collections::BTreeMap;

@@ -4,7 +4,7 @@ use super::connection::Connect;
 use access::Question;
 use cluster::internal::PaceReport;
 use meridian_command::exit::Exit;
-use meridian_command::output::units;
+use proto::units;
 use std::io::{self, Write};
 use std::time::Duration;
 

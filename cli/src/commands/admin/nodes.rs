@@ -1,8 +1,9 @@
 //! `meridian admin nodes`: lists all nodes, including removed ones.
 
-use meridian_command::output::{Format, Heading, Printer, units};
+use meridian_command::output::{Format, Heading, Printer};
 use meridian_status::cluster_state::ClusterState;
 use proto::NodeId;
+use proto::units;
 use proto::universe::{NodeInfo, NodeState};
 use serde_json::json;
 use sql::{Row, Type, Value};

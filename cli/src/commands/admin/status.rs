@@ -1,9 +1,9 @@
 //! `meridian admin status`: reports cluster health.
 
 use super::nodes;
-use meridian_command::output::units;
 use meridian_status::cluster_state::{ClusterState, Group};
 use meridian_status::warnings::{self, Severity, Warning};
+use proto::units;
 use proto::{GroupId, NodeId};
 use serde_json::json;
 use std::io::{self, Write};

@@ -4,11 +4,11 @@ use super::reporter;
 use crate::commands::backup::{per_second, refused};
 use backup::{Chain, text};
 use indicatif::HumanCount;
-use meridian_command::backups::catalog;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use meridian_command::output::progress::ProgressDisplay;
 use meridian_command::target::Opened;
+use meridian_stores::catalog;
 use sql::{Error, Prefix, SavedDatabase};
 use std::time::Instant;
 

@@ -9,7 +9,7 @@ use super::store::Memory;
 use backup::internal::{Output, back_up_to};
 use backup::{BackupError, Chain, Wanted};
 use client::TimestampBound;
-use meridian_command::backups::catalog;
+use meridian_stores::catalog;
 use sim::history::Violation;
 use sql::SavedDatabase;
 use sql::catalog::{Dialect, store};

@@ -1,12 +1,12 @@
 //! Connects backups, which know only bytes, with the catalog of tables.
 
 use backup::Catalog;
-use sql::catalog::{store, transfer};
+use tables::catalog::{store, transfer};
 
 /// The catalog functions that backups need.
 pub fn catalog() -> Catalog {
     Catalog {
-        range: store::rows_range(sql::Prefix::MAIN),
+        range: store::rows_range(tables::encoding::Prefix::MAIN),
         tables: |rows| transfer::names(rows).map_err(|error| error.to_string()),
         reserve: |existing, rows| {
             transfer::reserve(existing, rows).map_err(|error| error.to_string())
