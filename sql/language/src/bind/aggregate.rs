@@ -16,7 +16,7 @@ use tables::Result;
 use tables::postgres::SqlState;
 
 /// The parts of a call of an aggregate or a window function.
-pub(super) struct Written<'c> {
+pub(crate) struct Written<'c> {
     /// The name in upper case.
     pub name: String,
     pub span: Span,
@@ -120,7 +120,7 @@ pub(super) fn arguments<'c>(
 
 impl Binder<'_> {
     /// Adds a call to the innermost `SELECT`, and returns its column.
-    pub(super) fn aggregate(&mut self, written: &Written<'_>) -> Result<Expr> {
+    pub(crate) fn aggregate(&mut self, written: &Written<'_>) -> Result<Expr> {
         // The arguments see the rows before they are grouped.
         let level = self.level();
         let is_visible = |item: &&Named| {

@@ -52,13 +52,13 @@ pub struct Given<'g> {
 /// The column that receives a new value.
 #[derive(Clone)]
 pub struct Receiver<'c> {
-    pub(super) data_type: Type,
-    pub(super) column: Option<&'c Column>,
-    pub(super) has_micros: bool,
+    pub(crate) data_type: Type,
+    pub(crate) column: Option<&'c Column>,
+    pub(crate) has_micros: bool,
     /// The name of its protocol buffer type.
-    pub(super) proto: Option<&'c str>,
+    pub(crate) proto: Option<&'c str>,
     /// The descriptors that it keeps for the expressions of its table.
-    pub(super) pinned: Option<&'c str>,
+    pub(crate) pinned: Option<&'c str>,
 }
 
 impl<'c> From<&'c Column> for Receiver<'c> {
@@ -287,7 +287,7 @@ impl Binder<'_> {
     }
 
     /// Creates the column for a new value.
-    pub(super) fn value_column(&mut self, receiver: &Receiver<'_>) -> Col {
+    pub(crate) fn value_column(&mut self, receiver: &Receiver<'_>) -> Col {
         let column = self.new_column("value");
         self.micros.extend(receiver.has_micros.then_some(column));
         column

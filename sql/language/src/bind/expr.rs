@@ -31,13 +31,13 @@ impl Binder<'_> {
     }
 
     /// Applies an implicit conversion.
-    pub(super) fn convert(&mut self, operand: Operand, to: &Type) -> Result<Expr> {
+    pub(crate) fn convert(&mut self, operand: Operand, to: &Type) -> Result<Expr> {
         self.dialect.convert(self, operand, to)
     }
 
     /// Binds a subquery, or reuses an identical one of the same `SELECT`. Subqueries that are bound
     /// separately are never equal, so a select item could not match its key in `GROUP BY`.
-    pub(super) fn once(
+    pub(crate) fn once(
         &mut self,
         expr: &ast::Expr,
         bind: impl FnOnce(&mut Self) -> Result<Operand>,
@@ -64,7 +64,7 @@ impl Binder<'_> {
     }
 
     /// `FOR UPDATE` does not reach a subquery in an expression (O23).
-    pub(super) fn subquery(&mut self, query: &ast::Query) -> Result<Relation> {
+    pub(crate) fn subquery(&mut self, query: &ast::Query) -> Result<Relation> {
         if self.subquery_depth == SUBQUERY_DEPTH_MAX {
             let message =
                 format!("subqueries in expressions are nested more than {SUBQUERY_DEPTH_MAX} deep");
@@ -77,7 +77,7 @@ impl Binder<'_> {
     }
 
     /// Binds a subquery with one column. With `is_row`, several columns become a STRUCT.
-    pub(super) fn one_column(&mut self, query: &ast::Query, is_row: bool) -> Result<Relation> {
+    pub(crate) fn one_column(&mut self, query: &ast::Query, is_row: bool) -> Result<Relation> {
         let relation = self.subquery(query)?;
         match relation.outputs.len() {
             1 => Ok(relation),

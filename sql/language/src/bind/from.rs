@@ -24,13 +24,13 @@ use tables::{Code, Error};
 const VIEW_DEPTH_MAX: usize = 20;
 
 /// Rows, and the names of their columns.
-pub(super) struct Source {
+pub(crate) struct Source {
     pub rel: Rel,
     pub names: Vec<Named>,
 }
 
 /// The binder's state while it binds the query of a view.
-pub(super) struct ViewContext {
+pub(crate) struct ViewContext {
     depth: usize,
     /// Whether this view or an enclosing one has `SQL SECURITY DEFINER`.
     has_all_rights: bool,
@@ -348,7 +348,7 @@ impl Binder<'_> {
 
     /// Names the rows of a subquery. If each row is one value, the alias stands for that value, and
     /// the fields of a STRUCT are columns.
-    pub(super) fn source_of(&mut self, relation: Relation, alias: Option<&str>) -> Source {
+    pub(crate) fn source_of(&mut self, relation: Relation, alias: Option<&str>) -> Source {
         let Relation { rel, outputs, is_value } = relation;
         let table = alias.unwrap_or_default();
         let mut names: Vec<Named> =
@@ -385,7 +385,7 @@ pub(super) fn positions(scan: &Scan) -> Vec<(Col, usize)> {
 }
 
 /// The type of the elements that `UNNEST` gives.
-pub(super) fn element_type(array: &Operand) -> Result<Type> {
+pub(crate) fn element_type(array: &Operand) -> Result<Type> {
     match (array.expr.data_type.element(), &array.form) {
         (Some(element), _) => Ok(element.clone()),
         (None, Form::Null) => Ok(Type::Int64),
@@ -394,12 +394,12 @@ pub(super) fn element_type(array: &Operand) -> Result<Type> {
 }
 
 /// A dotted name, with the mark of `FORCE_INDEX` if it has one.
-pub(super) fn marked_name(name: &ast::ObjectName) -> String {
+pub(crate) fn marked_name(name: &ast::ObjectName) -> String {
     let parts = name.0.iter().filter_map(|part| Some(&part.as_ident()?.value[..]));
     parts.collect::<Vec<&str>>().join(".")
 }
 
-pub(super) fn name_of(alias: &Option<ast::TableAlias>) -> Option<&str> {
+pub(crate) fn name_of(alias: &Option<ast::TableAlias>) -> Option<&str> {
     alias.as_ref().map(|alias| &alias.name.value[..])
 }
 

@@ -15,7 +15,7 @@ use tables::internal::{Function, Parameter};
 
 impl Binder<'_> {
     /// Returns `None` if the schema has no function of this name.
-    pub(super) fn declared_call(&mut self, call: &ast::Function) -> Result<Option<Operand>> {
+    pub(crate) fn declared_call(&mut self, call: &ast::Function) -> Result<Option<Operand>> {
         let name = name_of(&call.name);
         let Some(object) = self.environment.catalog.objects.find(&name) else { return Ok(None) };
         let Some(Function { parameters, returns, body, .. }) = object.function() else {

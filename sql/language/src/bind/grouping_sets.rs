@@ -106,7 +106,7 @@ fn check_count(sets: usize) -> Result<()> {
 
 impl Binder<'_> {
     /// Binds a call of `GROUPING`.
-    pub(super) fn grouping(&mut self, call: &ast::Function) -> Result<Operand> {
+    pub(crate) fn grouping(&mut self, call: &ast::Function) -> Result<Operand> {
         let written = Written::of(call)?;
         if self.level().aggregates.is_none() || call.over.is_some() {
             return Err(written.misplaced());

@@ -35,7 +35,7 @@ impl Binder<'_> {
         Ok(items)
     }
 
-    pub(super) fn item(&mut self, expr: &ast::Expr, name: Option<&Ident>) -> Result<Named> {
+    pub(crate) fn item(&mut self, expr: &ast::Expr, name: Option<&Ident>) -> Result<Named> {
         let value = self.expr(expr)?;
         if value.expr.data_type.has_more_parts_than(TYPE_PARTS_MAX) {
             let message = format!("a STRUCT has more than {TYPE_PARTS_MAX} fields at all depths");
@@ -55,7 +55,7 @@ impl Binder<'_> {
     }
 
     /// The columns of `table.*`, or the fields of `value.*`.
-    pub(super) fn parts_of(
+    pub(crate) fn parts_of(
         &mut self,
         qualifier: &SelectItemQualifiedWildcardKind,
     ) -> Result<Vec<Named>> {
@@ -179,7 +179,7 @@ impl Binder<'_> {
     }
 
     /// Binds `UNNEST(array)` in a select list, which repeats the row for each element.
-    pub(super) fn element(&mut self, array: Operand) -> Result<Expr> {
+    pub(crate) fn element(&mut self, array: Operand) -> Result<Expr> {
         let data_type = super::from::element_type(&array)?;
         let element = self.new_column("unnest");
         let misplaced =
@@ -190,7 +190,7 @@ impl Binder<'_> {
     }
 
     /// Joins rows with the elements of their arrays. Several arrays are read side by side.
-    pub(super) fn zipped(&mut self, mut rows: Rel, mut arrays: Vec<(Col, Expr)>) -> Rel {
+    pub(crate) fn zipped(&mut self, mut rows: Rel, mut arrays: Vec<(Col, Expr)>) -> Rel {
         // In PostgreSQL the elements follow their row. The planner keeps that order if they need it.
         if let Some((_, array)) =
             arrays.first_mut().filter(|_| self.dialect.rules().has_standard_tables)
@@ -222,7 +222,7 @@ impl Binder<'_> {
 }
 
 /// The argument, if the expression is `UNNEST(argument)`.
-pub(super) fn unnested(expr: &ast::Expr) -> Option<&ast::Expr> {
+pub(crate) fn unnested(expr: &ast::Expr) -> Option<&ast::Expr> {
     let ast::Expr::Function(call) = expr else { return None };
     let ast::FunctionArguments::List(list) = &call.args else { return None };
     let [ast::ObjectNamePart::Identifier(name)] = &call.name.0[..] else { return None };
@@ -235,7 +235,7 @@ pub(super) fn unnested(expr: &ast::Expr) -> Option<&ast::Expr> {
 }
 
 /// The fields of a STRUCT, as items.
-pub(super) fn fields_of(value: &Operand) -> Result<Vec<Named>> {
+pub(crate) fn fields_of(value: &Operand) -> Result<Vec<Named>> {
     let Type::Struct(fields) = &value.expr.data_type else {
         return Err(Error::type_error(format!(
             "a value of type {} has no fields",

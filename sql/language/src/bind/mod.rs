@@ -20,16 +20,16 @@
 //! The binder takes every field of a syntax node apart, and refuses what it does not implement
 //! (B8).
 
-mod aggregate;
+pub(crate) mod aggregate;
 mod change;
-mod dialect;
+pub(crate) mod dialect;
 mod encoded;
 mod expr;
 mod frame;
-mod from;
+pub(crate) mod from;
 mod functions;
 mod grouping_sets;
-mod items;
+pub(crate) mod items;
 mod join;
 mod nested;
 mod operand;
@@ -42,14 +42,14 @@ mod privileges;
 mod query;
 mod repeats;
 mod sample;
-mod scope;
+pub(crate) mod scope;
 mod select;
-mod sequences;
-mod series;
+pub(crate) mod sequences;
+pub(crate) mod series;
 mod sets;
 mod strict;
 mod uses;
-mod window;
+pub(crate) mod window;
 mod with;
 
 pub use change::{Given, Receiver, Target, changed_rows, inserted, over_rows, proto_names, values};
@@ -151,19 +151,19 @@ pub fn no_system_tables(schema: &str, name: &str) -> Result<&'static [Column]> {
 
 /// Binds one statement.
 pub(crate) struct Binder<'b> {
-    environment: Environment<'b>,
+    pub(crate) environment: Environment<'b>,
     /// The dialect of the current text.
-    dialect: &'static dyn Dialect,
+    pub(crate) dialect: &'static dyn Dialect,
     /// One for each scan so far.
     dependencies: Vec<Dependency>,
     /// The name of each column so far.
     names: Vec<String>,
     /// The enclosing `SELECT`s, the innermost last.
-    levels: Vec<Level>,
+    pub(crate) levels: Vec<Level>,
     /// The `WITH` queries that are visible.
     with_queries: Vec<with::WithQuery>,
     /// The view that is being bound, if any.
-    view: Option<from::ViewContext>,
+    pub(crate) view: Option<from::ViewContext>,
     /// The ids of the views and functions whose texts enclose the current one, the innermost last.
     expanded: Vec<u32>,
     /// Set while a view or a function is bound by itself.
@@ -191,44 +191,44 @@ pub(crate) struct Binder<'b> {
     /// The columns whose BYTES have more structure.
     encoded: BTreeMap<Col, encoded::Encoded>,
     /// The descriptors that these columns keep for the expressions of a schema, which see no bundle.
-    pinned: Vec<String>,
+    pub(crate) pinned: Vec<String>,
     /// See [`proto_names`].
     proto_names: std::cell::RefCell<Vec<String>>,
 }
 
 /// Rows with the columns that a query returns.
 #[derive(Clone)]
-struct Relation {
-    rel: Rel,
-    outputs: Vec<Output>,
+pub(crate) struct Relation {
+    pub(crate) rel: Rel,
+    pub(crate) outputs: Vec<Output>,
     /// Whether each row is one value, as for `SELECT AS STRUCT` and `SELECT AS VALUE`.
-    is_value: bool,
+    pub(crate) is_value: bool,
 }
 
 /// A column that a query returns. See [`Named`].
 #[derive(Clone)]
-struct Output {
-    table: String,
-    name: String,
-    synonym: Option<String>,
-    is_named: bool,
-    is_alias: bool,
-    column: Col,
-    data_type: Type,
+pub(crate) struct Output {
+    pub(crate) table: String,
+    pub(crate) name: String,
+    pub(crate) synonym: Option<String>,
+    pub(crate) is_named: bool,
+    pub(crate) is_alias: bool,
+    pub(crate) column: Col,
+    pub(crate) data_type: Type,
     /// The protocol buffer type, if the output has one.
-    proto: Option<String>,
+    pub(crate) proto: Option<String>,
     /// Whether the output is a `TOKENLIST` column of a table.
-    has_tokens: bool,
+    pub(crate) has_tokens: bool,
     /// The value, if it is a literal or a parameter that can still change its type.
-    flexible: Option<Operand>,
+    pub(crate) flexible: Option<Operand>,
 }
 
 impl Output {
-    fn unnamed(column: Col, data_type: Type) -> Output {
+    pub(crate) fn unnamed(column: Col, data_type: Type) -> Output {
         Output { is_named: false, ..Output::named("", column, data_type) }
     }
 
-    fn named(name: &str, column: Col, data_type: Type) -> Output {
+    pub(crate) fn named(name: &str, column: Col, data_type: Type) -> Output {
         Output {
             table: String::new(),
             name: name.to_owned(),
@@ -243,11 +243,11 @@ impl Output {
         }
     }
 
-    fn expr(&self) -> Expr {
+    pub(crate) fn expr(&self) -> Expr {
         Expr::column(self.column, self.data_type.clone())
     }
 
-    fn operand(&self) -> Operand {
+    pub(crate) fn operand(&self) -> Operand {
         match &self.flexible {
             Some(Operand { form: form @ (Form::Null | Form::EmptyArray), expr })
                 if !matches!((form, &expr.kind), (Form::Null, ExprKind::Parameter(_))) =>
@@ -277,7 +277,7 @@ impl Output {
 }
 
 impl<'b> Binder<'b> {
-    fn new(environment: Environment<'b>) -> Binder<'b> {
+    pub(crate) fn new(environment: Environment<'b>) -> Binder<'b> {
         let mut binder = Binder {
             environment,
             dialect: if environment.postgres.is_some() {
@@ -319,7 +319,7 @@ impl<'b> Binder<'b> {
         self.dialect.result(self, relation)
     }
 
-    fn finish(self, Relation { mut rel, outputs, .. }: Relation) -> Bound {
+    pub(crate) fn finish(self, Relation { mut rel, outputs, .. }: Relation) -> Bound {
         precision::cut_parameters(&mut rel, &self.micros);
         rel.defer_failures();
         let mut origins = BTreeMap::new();
@@ -350,7 +350,7 @@ impl<'b> Binder<'b> {
     }
 
     /// How the current text compares names. Those of a GoogleSQL database match in any case (G2).
-    fn case(&self) -> Case {
+    pub(crate) fn case(&self) -> Case {
         let is_exact = self.environment.catalog.dialect == DatabaseDialect::Postgres;
         if is_exact { Case::Exact } else { Case::Any }
     }
@@ -403,16 +403,16 @@ impl<'b> Binder<'b> {
 }
 
 /// The error for a feature that Meridian does not support.
-fn refusal(feature: &str) -> Error {
+pub(crate) fn refusal(feature: &str) -> Error {
     Error::unsupported(format!("{feature} is not supported"))
 }
 
-fn refuse_if(is_used: bool, feature: &str) -> Result<()> {
+pub(crate) fn refuse_if(is_used: bool, feature: &str) -> Result<()> {
     if is_used { Err(refusal(feature)) } else { Ok(()) }
 }
 
 /// The error for a construct that GoogleSQL forbids.
-fn not_allowed(message: impl Into<String>) -> Error {
+pub(crate) fn not_allowed(message: impl Into<String>) -> Error {
     Error::new(Code::NotAllowed, message)
 }
 
@@ -421,13 +421,13 @@ type Dependency = (Vec<Col>, Vec<(Col, Type)>);
 
 /// How names are compared.
 #[derive(Clone, Copy, PartialEq)]
-enum Case {
+pub(crate) enum Case {
     Any,
     Exact,
 }
 
 impl Case {
-    fn is_same(self, left: &str, right: &str) -> bool {
+    pub(crate) fn is_same(self, left: &str, right: &str) -> bool {
         left == right || self == Case::Any && is_same(left, right)
     }
 }

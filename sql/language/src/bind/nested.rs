@@ -17,7 +17,7 @@ use tables::Error;
 use tables::Result;
 
 impl Binder<'_> {
-    pub(super) fn nested(&mut self, Nested { array, statements }: &Nested<'_>) -> Result<Expr> {
+    pub(crate) fn nested(&mut self, Nested { array, statements }: &Nested<'_>) -> Result<Expr> {
         let old = self.expr(array)?.expr;
         let Some(element_type) = old.data_type.element() else {
             let message =

@@ -82,7 +82,7 @@ impl Parameters {
             })
     }
 
-    pub(super) fn bind(&self, placeholder: &str, sign: char) -> Result<Operand> {
+    pub(crate) fn bind(&self, placeholder: &str, sign: char) -> Result<Operand> {
         let name =
             parameter_name(placeholder).filter(|_| placeholder.starts_with(sign)).ok_or_else(
                 || Error::unsupported(format!("invalid parameter `{placeholder}`; write @name")),

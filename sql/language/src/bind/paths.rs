@@ -8,7 +8,7 @@ use sqlparser::ast::{self, AccessExpr, Ident};
 use tables::Result;
 
 impl Binder<'_> {
-    pub(super) fn path(&mut self, path: &[Ident]) -> Result<Operand> {
+    pub(crate) fn path(&mut self, path: &[Ident]) -> Result<Operand> {
         let (value, count) = self.find(path)?.ok_or_else(|| self.unknown_column(path))?;
         self.note_value(path, &value);
         path[count..].iter().try_fold(value, |value, name| self.member(value, name))
@@ -16,7 +16,7 @@ impl Binder<'_> {
 
     /// Binds the start of a path, and returns the steps that are left. The parser does not know how
     /// many names belong to the column.
-    pub(super) fn start_of(&mut self, expr: &ast::Expr) -> Result<(Operand, Vec<AccessExpr>)> {
+    pub(crate) fn start_of(&mut self, expr: &ast::Expr) -> Result<(Operand, Vec<AccessExpr>)> {
         let step = |name: &Ident| AccessExpr::Dot(ast::Expr::Identifier(name.clone()));
         let (first, mut steps): (_, Vec<AccessExpr>) = match expr {
             ast::Expr::CompoundIdentifier(path) => (&path[0], path[1..].iter().map(step).collect()),

@@ -134,7 +134,7 @@ impl Binder<'_> {
     }
 
     /// Binds a value that is the same for all rows.
-    pub(super) fn constant(&mut self, clause: &str, value: &ast::Expr) -> Result<Operand> {
+    pub(crate) fn constant(&mut self, clause: &str, value: &ast::Expr) -> Result<Operand> {
         let value = self.apart(0, 0, |binder| binder.expr(value))?;
         if value.expr.is_volatile() || value.expr.has_subquery() {
             return Err(Error::syntax(format!("{clause} needs a constant or a parameter")));

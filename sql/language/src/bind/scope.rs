@@ -18,7 +18,7 @@ use tables::{Code, Error, nearest};
 
 /// A value that a name can refer to.
 #[derive(Clone)]
-pub(super) struct Named {
+pub(crate) struct Named {
     /// The alias of its table. It is empty if there is none.
     pub table: String,
     /// The name in its declared spelling.
@@ -83,7 +83,7 @@ impl Named {
 
 /// The columns of one query, as opposed to those of the queries around it.
 #[derive(Clone, Default)]
-pub(super) struct Locals {
+pub(crate) struct Locals {
     /// The columns of its input. Those of a `WITH` query can be older than outer columns.
     inputs: Rc<BTreeSet<Col>>,
     /// The first column that its clauses create.
@@ -108,7 +108,7 @@ impl Locals {
 
 /// The scope of one `SELECT`: its names, and the aggregates, windows and subqueries bound so far.
 #[derive(Default)]
-pub(super) struct Level {
+pub(crate) struct Level {
     pub columns: Vec<Named>,
     /// The named items of the select list, once it is bound.
     pub items: Vec<Named>,
@@ -268,7 +268,7 @@ pub(super) fn meaning<'n>(
 
 impl Binder<'_> {
     /// Resolves the start of a path. Also returns the number of names that this takes.
-    pub(super) fn find(&self, path: &[Ident]) -> Result<Option<(Operand, usize)>> {
+    pub(crate) fn find(&self, path: &[Ident]) -> Result<Option<(Operand, usize)>> {
         let found = self.levels.iter().rev().find_map(|level| level.find(path, self).transpose());
         Ok(found.transpose()?.map(|meaning| match meaning {
             Meaning::Value(named, count) => (named.value, count),
@@ -277,7 +277,7 @@ impl Binder<'_> {
     }
 
     /// The number of levels around the one that has the start of a path.
-    pub(super) fn depth_of(&self, path: &[Ident]) -> Option<usize> {
+    pub(crate) fn depth_of(&self, path: &[Ident]) -> Option<usize> {
         self.levels.iter().rposition(|level| matches!(level.find(path, self), Ok(Some(_))))
     }
 
@@ -297,7 +297,7 @@ impl Binder<'_> {
             || catalog.objects.view(&name).is_some()
     }
 
-    pub(super) fn unknown_column(&self, path: &[Ident]) -> Error {
+    pub(crate) fn unknown_column(&self, path: &[Ident]) -> Error {
         self.levels
             .iter()
             .rfind(|level| !level.is_variable)
@@ -306,7 +306,7 @@ impl Binder<'_> {
     }
 
     /// Runs `bind` with one more level, and returns that level too.
-    pub(super) fn within<T>(
+    pub(crate) fn within<T>(
         &mut self,
         level: Level,
         bind: impl FnOnce(&mut Self) -> Result<T>,
@@ -318,7 +318,7 @@ impl Binder<'_> {
     }
 
     /// The innermost level. Callers run inside [`within`](Self::within).
-    pub(super) fn level(&mut self) -> &mut Level {
+    pub(crate) fn level(&mut self) -> &mut Level {
         if self.levels.is_empty() {
             self.levels.push(Level::default());
         }
@@ -355,7 +355,7 @@ impl Binder<'_> {
 
     /// Runs `bind` without the variables of the enclosing expressions. An aggregate or a window
     /// function is computed before they have values.
-    pub(super) fn without_variables<T>(&mut self, bind: impl FnOnce(&mut Self) -> T) -> T {
+    pub(crate) fn without_variables<T>(&mut self, bind: impl FnOnce(&mut Self) -> T) -> T {
         let kept = self.levels.iter().rposition(|level| !level.is_variable).map_or(0, |at| at + 1);
         let variables = self.levels.split_off(kept);
         let result = bind(self);
@@ -366,7 +366,7 @@ impl Binder<'_> {
 
     /// Returns a column with the value of an expression. It is added to `computed`, unless it is
     /// there already, or the expression is one of the `locals`.
-    pub(super) fn column_for(
+    pub(crate) fn column_for(
         &mut self,
         expr: Expr,
         name: &str,
@@ -384,7 +384,7 @@ impl Binder<'_> {
     }
 
     /// The columns of a query whose clauses are about to be bound over `input`.
-    pub(super) fn locals(&self, input: &Rel) -> Locals {
+    pub(crate) fn locals(&self, input: &Rel) -> Locals {
         Locals { inputs: Rc::new(input.columns()), first: self.next_column() }
     }
 
@@ -395,7 +395,7 @@ impl Binder<'_> {
 }
 
 /// The name of a table stands for a STRUCT of its columns.
-pub(super) fn row_of(mut columns: Vec<Named>) -> Expr {
+pub(crate) fn row_of(mut columns: Vec<Named>) -> Expr {
     columns.retain(|named| !named.is_hidden);
     let field = |named: &Named| Field {
         name: if named.is_named { named.name.clone() } else { String::new() },

@@ -16,7 +16,7 @@ use tables::catalog::Catalog;
 const IDENTITY_STATE: &str = "GET_TABLE_COLUMN_IDENTITY_STATE";
 
 /// Returns the name of the function, if the expression calls one of these.
-pub(super) fn function_of(expr: &ast::Expr) -> Option<&'static str> {
+pub(crate) fn function_of(expr: &ast::Expr) -> Option<&'static str> {
     let ast::Expr::Function(ast::Function { name, .. }) = expr else { return None };
     let [part] = &name.0[..] else { return None };
     let name = &part.as_ident()?.value;
@@ -44,7 +44,7 @@ fn misplaced(name: &str) -> Error {
 
 impl Binder<'_> {
     /// Binds a call of the function `name`, from [`function_of`].
-    pub(super) fn sequence_call(&mut self, name: &str, call: &ast::Expr) -> Result<Expr> {
+    pub(crate) fn sequence_call(&mut self, name: &str, call: &ast::Expr) -> Result<Expr> {
         let catalog = self.environment.catalog;
         let id = match (argument_of(call, name), column_of(call)) {
             _ if self.view.is_some() => return Err(misplaced(name)),

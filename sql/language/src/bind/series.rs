@@ -13,13 +13,13 @@ use scalar::order::Comparison;
 use sqlparser::ast;
 use tables::Result;
 
-pub(super) const SERIES: &str = "generate_series";
+pub(crate) const SERIES: &str = "generate_series";
 /// An array has a limit, so a series of whole numbers consists of arrays of this length.
 const PIECE: i64 = 10_000;
 
 impl Binder<'_> {
     /// The only column has the name of the table.
-    pub(super) fn series(&mut self, written: &[ast::FunctionArg], name: &str) -> Result<Source> {
+    pub(crate) fn series(&mut self, written: &[ast::FunctionArg], name: &str) -> Result<Source> {
         let list = ast::FunctionArgumentList {
             duplicate_treatment: None,
             args: written.to_vec(),

@@ -174,7 +174,7 @@ impl Binder<'_> {
     }
 
     /// Converts the columns of a relation to the types of `to`.
-    pub(super) fn converted(&mut self, input: Relation, to: &[Output]) -> Result<(Rel, Vec<Col>)> {
+    pub(crate) fn converted(&mut self, input: Relation, to: &[Output]) -> Result<(Rel, Vec<Col>)> {
         let mut computed = Vec::new();
         let mut columns = Vec::with_capacity(to.len());
         for (from, to) in input.outputs.iter().zip(to) {

@@ -13,7 +13,7 @@ impl Binder<'_> {
     }
 
     /// Binds an expression, and checks the types of its operands.
-    pub(super) fn strict_expr(&mut self, expr: &ast::Expr) -> Result<Operand> {
+    pub(crate) fn strict_expr(&mut self, expr: &ast::Expr) -> Result<Operand> {
         let outer = std::mem::take(&mut self.operand_types);
         let bound = self.any_expr(expr);
         let operands = std::mem::replace(&mut self.operand_types, outer);

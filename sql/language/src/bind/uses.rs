@@ -91,7 +91,7 @@ impl Binder<'_> {
     }
 
     /// Notes the value that a name stands for.
-    pub(super) fn note_value(&mut self, path: &[Ident], value: &Operand) {
+    pub(crate) fn note_value(&mut self, path: &[Ident], value: &Operand) {
         let depth = self.recorder.as_ref().and_then(|_| self.depth_of(path));
         if let Some(Recorder { uses, origins }) = self.recording() {
             let at = path[0].span.start;

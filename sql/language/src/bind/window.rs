@@ -13,7 +13,7 @@ use tables::postgres::SqlState;
 
 /// The window functions of one `SELECT`.
 #[derive(Default)]
-pub(super) struct Windows {
+pub(crate) struct Windows {
     /// The expressions of the operands that are not plain columns.
     pub computed: Vec<(Col, Expr)>,
     pub all: Vec<Window>,
@@ -90,7 +90,7 @@ impl Windows {
 
 impl Binder<'_> {
     /// Adds a call to the innermost `SELECT`, and returns its column.
-    pub(super) fn window(&mut self, written: &Written<'_>, over: &WindowType) -> Result<Expr> {
+    pub(crate) fn window(&mut self, written: &Written<'_>, over: &WindowType) -> Result<Expr> {
         let level = self.level();
         let is_visible = |item: &&Named| !level.is_windowed(&item.value.expr);
         let visible = level.items.iter().filter(is_visible).cloned().collect();
@@ -183,7 +183,7 @@ impl Binder<'_> {
 }
 
 /// Whether a name is that of a function that needs `OVER`.
-pub(super) fn needs_over(call: &ast::Function) -> bool {
+pub(crate) fn needs_over(call: &ast::Function) -> bool {
     let [ast::ObjectNamePart::Identifier(name)] = &call.name.0[..] else { return false };
     WindowFunction::NAMED.iter().any(|(known, _)| name.value.eq_ignore_ascii_case(known))
 }

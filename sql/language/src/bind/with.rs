@@ -216,7 +216,7 @@ impl Binder<'_> {
     }
 
     /// Runs `bind` with only the first `WITH` queries, and with the names of only the first levels.
-    pub(super) fn apart<T>(
+    pub(crate) fn apart<T>(
         &mut self,
         visible_queries: usize,
         levels: usize,

@@ -31,7 +31,7 @@ const SHORT: usize = 16;
 ///
 /// # Errors
 /// `Limit` if a chain of joins, or of arithmetic or similar operators, is too long.
-pub(super) fn shorten(part: &mut dyn Node) -> Result<()> {
+pub(crate) fn shorten(part: &mut dyn Node) -> Result<()> {
     walk::visit_mut(part, &mut Chains { depth: 0 }).break_value().map_or(Ok(()), Err)
 }
 
@@ -53,7 +53,7 @@ fn too_long(operator: &BinaryOperator) -> Error {
 
 /// Whether an expression ends a long chain such as `x IS NULL IS NULL …`. The parser builds one in a
 /// loop, so its own limit on nesting does not see it.
-pub(super) fn has_too_many_suffixes(expr: &Expr) -> bool {
+pub(crate) fn has_too_many_suffixes(expr: &Expr) -> bool {
     !matches!(expr, Expr::BinaryOp { .. })
         && std::iter::successors(Some(expr), |of| left_operand(of)).nth(SUFFIXES_MAX).is_some()
 }

@@ -68,7 +68,7 @@ pub struct StatementHints {
 
 impl StatementHints {
     /// Adds the hints of a join. `start` is the position of its right side.
-    pub(super) fn add_join(&mut self, start: Option<Position>, hints: &Hints) {
+    pub(crate) fn add_join(&mut self, start: Option<Position>, hints: &Hints) {
         let own = Some(hints.join).filter(|own| *own != JoinHints::default());
         self.joins.extend(start.zip(own));
     }
@@ -170,7 +170,7 @@ fn first_of(tokens: &[TokenWithSpan]) -> &Token {
 
 /// The hints in one list that have an effect.
 #[derive(Default)]
-pub(super) struct Hints {
+pub(crate) struct Hints {
     /// The index that `FORCE_INDEX` names.
     index: Option<String>,
     /// Whether [`UNCHECKED_HINT`] is true.
@@ -182,7 +182,7 @@ pub(super) struct Hints {
 
 impl Hints {
     /// Reads the content of a comment in PostgreSQL's dialect.
-    pub(super) fn of_text(text: &str) -> Result<Hints> {
+    pub(crate) fn of_text(text: &str) -> Result<Hints> {
         let tokens = Tokenizer::new(&GenericDialect, text).tokenize_with_location();
         let mut tokens = tokens.map_err(|error| Error::syntax(error.message))?;
         tokens.retain(|token| !is_blank(token));
@@ -190,7 +190,7 @@ impl Hints {
     }
 
     /// Appends the forced index, if there is one, to the name of a table.
-    pub(super) fn mark(&self, table: &mut String) {
+    pub(crate) fn mark(&self, table: &mut String) {
         if let Some(index) = &self.index {
             table.push(MARK);
             table.push_str(index);

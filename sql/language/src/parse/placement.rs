@@ -230,7 +230,7 @@ pub(super) fn alter(parser: &mut Parser<'_>) -> Result<Ast> {
     }
 }
 
-pub(super) fn alter_database(database: Option<Name>, settings: Vec<Setting>) -> Result<Ast> {
+pub(crate) fn alter_database(database: Option<Name>, settings: Vec<Setting>) -> Result<Ast> {
     match switch(&settings)? {
         Some((switch, is_on)) => {
             Ok(Ast::Database(DatabaseCommand::SetSwitch { database, switch, is_on }))
@@ -384,7 +384,7 @@ fn zones(text: &str) -> Result<BTreeMap<String, u32>> {
 }
 
 /// An option: `name = 'text'`, `name = 5`, `name = true` or `name = NULL`.
-pub(super) struct Setting {
+pub(crate) struct Setting {
     pub name: Name,
     pub value: Option<String>,
     /// The position of the value.

@@ -324,7 +324,7 @@ impl Scanner {
 
 /// Returns the offset just past the closing quote, or `None` if it is missing. A quote after a
 /// backslash does not close a string, not even a raw one.
-pub(super) fn quoted_end(bytes: &[u8], from: usize, quote: u8, length: usize) -> Option<usize> {
+pub(crate) fn quoted_end(bytes: &[u8], from: usize, quote: u8, length: usize) -> Option<usize> {
     let mut at = from;
     while at < bytes.len() {
         if bytes[at] == b'\\' && quote != b'`' {
@@ -340,12 +340,12 @@ pub(super) fn quoted_end(bytes: &[u8], from: usize, quote: u8, length: usize) ->
     None
 }
 
-pub(super) fn line_end(bytes: &[u8], at: usize) -> usize {
+pub(crate) fn line_end(bytes: &[u8], at: usize) -> usize {
     at + bytes[at..].iter().take_while(|byte| !matches!(byte, b'\n' | b'\r')).count()
 }
 
 /// Returns the offset just past the closing `*/`, or `None` if the comment is unterminated.
-pub(super) fn comment_end(bytes: &[u8], from: usize) -> Option<usize> {
+pub(crate) fn comment_end(bytes: &[u8], from: usize) -> Option<usize> {
     bytes[from..].windows(2).position(|pair| pair == b"*/").map(|length| from + length + 2)
 }
 

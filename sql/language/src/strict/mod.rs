@@ -57,7 +57,7 @@ pub fn refusal(feature: impl Display, hint: impl Into<String>) -> Error {
     Error::new(Code::NotInCloudSpanner, message).with_hint(hint)
 }
 
-fn refuse_if(is_used: bool, feature: &str, hint: &str) -> Result<()> {
+pub(crate) fn refuse_if(is_used: bool, feature: &str, hint: &str) -> Result<()> {
     if is_used { Err(refusal(feature, hint)) } else { Ok(()) }
 }
 

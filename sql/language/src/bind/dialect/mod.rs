@@ -18,7 +18,7 @@ use sqlparser::ast;
 use tables::Result;
 
 /// One end of a frame with `RANGE`.
-pub(super) struct RangeBound {
+pub(crate) struct RangeBound {
     /// The sort key of a row, in the type of `value`.
     pub key: Expr,
     /// The key at which the frame ends. It is NULL if it overflows.
@@ -28,7 +28,7 @@ pub(super) struct RangeBound {
 
 /// Where the clauses of the dialects differ.
 #[derive(Clone, Copy)]
-pub(super) struct Rules {
+pub(crate) struct Rules {
     /// Whether expressions after the select list see its aliases. Otherwise only a whole key of
     /// `ORDER BY` or `GROUP BY` can name an item.
     pub has_visible_aliases: bool,
@@ -40,7 +40,7 @@ pub(super) struct Rules {
     pub has_standard_tables: bool,
 }
 
-pub(super) trait Dialect: Sync {
+pub(crate) trait Dialect: Sync {
     fn rules(&self) -> Rules;
 
     /// The name under which the catalog has a table, a view or a system table.

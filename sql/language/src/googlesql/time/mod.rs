@@ -78,7 +78,7 @@ pub(super) fn node(binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Operand>
 
 /// Returns the function for `EXTRACT`. For a difference of timestamps it returns the total in the
 /// unit instead of one field, because stored expressions rely on that.
-pub(super) fn extractor(value: &Expr) -> &'static Function {
+pub(crate) fn extractor(value: &Expr) -> &'static Function {
     match &value.kind {
         ExprKind::Call(function, of)
             if **function == SUBTRACT
@@ -185,7 +185,7 @@ fn is_move(function: &Function) -> bool {
 }
 
 /// The zone of `value AT TIME ZONE zone`, also after an interval was added to it.
-pub(super) fn explicit_zone(of: &Expr) -> Option<Expr> {
+pub(crate) fn explicit_zone(of: &Expr) -> Option<Expr> {
     match &of.kind {
         ExprKind::Call(function, arguments) if **function == AT_TIME_ZONE => {
             arguments.last().cloned()
@@ -235,6 +235,6 @@ pub(super) fn positional(call: &ast::Function) -> Option<Vec<&ast::Expr>> {
 }
 
 /// Binds arguments.
-pub(super) fn operands(binder: &mut Binder<'_>, arguments: &[&ast::Expr]) -> Result<Vec<Operand>> {
+pub(crate) fn operands(binder: &mut Binder<'_>, arguments: &[&ast::Expr]) -> Result<Vec<Operand>> {
     arguments.iter().map(|argument| binder.expr(argument)).collect()
 }

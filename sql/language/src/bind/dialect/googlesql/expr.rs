@@ -17,7 +17,7 @@ use tables::{Error, Result};
 const BARE_FUNCTIONS: [&str; 3] = ["CURRENT_DATE", "CURRENT_TIME", "CURRENT_TIMESTAMP"];
 
 impl Binder<'_> {
-    pub(in crate::bind) fn any_expr(&mut self, expr: &ast::Expr) -> Result<Operand> {
+    pub(crate) fn any_expr(&mut self, expr: &ast::Expr) -> Result<Operand> {
         use ast::Expr as E;
         if let Some(name) = sequences::function_of(expr) {
             return self.sequence_call(name, expr).map(Operand::from);

@@ -21,7 +21,7 @@ use scalar::order::Comparison;
 use scalar::{Datum, Type};
 use sqlparser::ast;
 
-pub(in crate::bind) struct GoogleSql;
+pub(crate) struct GoogleSql;
 
 impl Dialect for GoogleSql {
     fn rules(&self) -> Rules {

@@ -29,7 +29,7 @@ use scalar::postgres::{name_of, order, session};
 use scalar::{Datum, Type};
 use sqlparser::ast;
 
-pub(in crate::bind) struct Postgres;
+pub(crate) struct Postgres;
 
 fn given(operand: &Operand) -> Given<'_> {
     (!matches!(operand.form, Form::Text | Form::Null | Form::EmptyArray))
