@@ -154,7 +154,7 @@ impl Binder<'_> {
         }
         let name = &self.dialect.table_name(self, short)?[..];
         if let Some(text) = self.environment.postgres.and_then(|_| postgres::catalog_view(name)) {
-            let Ast::Query(query) = crate::parse::postgres::parse(text)?.0 else {
+            let Ast::Query(query) = crate::postgres::parse::parse(text)?.0 else {
                 return Err(Error::internal("a view of the catalog is not a query"));
             };
             let relation =
@@ -321,7 +321,7 @@ impl Binder<'_> {
         let (Ast::Query(query), hints) = (match catalog.dialect {
             Dialect::GoogleSql => parse_with_hints(&view.query, false)?,
             Dialect::Postgres => {
-                crate::parse::postgres::parse(&view.query).map(|(ast, facts)| (ast, facts.hints))?
+                crate::postgres::parse::parse(&view.query).map(|(ast, facts)| (ast, facts.hints))?
             }
         }) else {
             return Err(Error::internal("the query of a view cannot be read"));

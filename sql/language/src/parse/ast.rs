@@ -43,7 +43,7 @@ pub enum Ast {
     /// A statement of a cluster's operator.
     Operator(super::operator::OperatorCommand),
     /// A statement that only PostgreSQL's dialect has.
-    Postgres(Box<super::postgres::Command>),
+    Postgres(Box<crate::postgres::parse::Command>),
 }
 
 /// A change of rows, which a read-write transaction runs.

@@ -16,7 +16,7 @@ pub(super) fn create(parser: &mut Parser<'_>) -> Result<Ast> {
     let name = name(parser)?;
     if !if_not_exists && eat(parser, "DIALECT") {
         let is_postgres = eat(parser, "POSTGRESQL");
-        let command = super::postgres::Command::CreateDatabase(name.text);
+        let command = crate::postgres::parse::Command::CreateDatabase(name.text);
         return is_postgres
             .then(|| Ast::Postgres(command.into()))
             .ok_or_else(|| expected(parser, "POSTGRESQL"));

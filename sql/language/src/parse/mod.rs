@@ -16,7 +16,7 @@
 //! - [`session`]: transactions and staleness
 //! - [`user`]: users, their grants and tokens
 //!
-//! [`postgres`] parses the other dialect into the same trees.
+//! [`crate::postgres::parse`] parses the other dialect into the same trees.
 //!
 //! [`split()`] splits a script into statements without parsing them, and [`Literal`] formats
 //! values.
@@ -51,7 +51,6 @@ pub mod pending;
 pub(crate) mod pipes;
 pub mod placement;
 pub mod positions;
-pub mod postgres;
 mod role;
 pub mod schema;
 pub mod sequence;

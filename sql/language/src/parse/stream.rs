@@ -103,8 +103,11 @@ pub fn call(query: &Query) -> Result<Option<(String, Ast)>> {
         let message = format!("a change stream can only be read by SELECT {items} FROM {name}(…)");
         return Err(Error::unsupported(message));
     }
-    let mut arguments =
-        if is_postgres { super::postgres::parse(POSTGRES_ARGUMENTS)?.0 } else { parse(ARGUMENTS)? };
+    let mut arguments = if is_postgres {
+        crate::postgres::parse::parse(POSTGRES_ARGUMENTS)?.0
+    } else {
+        parse(ARGUMENTS)?
+    };
     if let Ast::Query(query) = &mut arguments
         && let SetExpr::Select(select) = &mut *query.body
     {

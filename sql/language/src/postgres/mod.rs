@@ -1,9 +1,15 @@
-//! The rules of PostgreSQL's dialect that need no scope: which function a call means, which type
+//! PostgreSQL's dialect. [`parse`] builds its trees, `bind` answers the binder's questions, and
+//! `strict` has the rules of strict mode.
+//!
+//! The other modules have the rules that need no scope: which function a call means, which type
 //! several values share, and which table a name means.
 
+pub(crate) mod bind;
 pub mod ddl;
+pub mod parse;
 pub(crate) mod resolve;
 mod steps;
+pub(crate) mod strict;
 mod views;
 
 pub use steps::reverted;

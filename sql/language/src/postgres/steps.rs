@@ -2,7 +2,7 @@
 //! then takes the earlier steps back, so it may have only such steps as allow that.
 
 use crate::parse::Name;
-use crate::parse::postgres::{Alteration, Ddl};
+use crate::postgres::parse::{Alteration, Ddl};
 use tables::catalog::Table;
 use tables::change::{Change, TableChange};
 

@@ -9,7 +9,6 @@
 //! | `types` | the types of operands, which the binder reports |
 //! | `schema`, `views` | the statement of a schema change |
 //! | `names`, `rules`, `alterations` | the schema that it leaves |
-//! | `postgres` | the tables of PostgreSQL's dialect |
 //!
 //! The checks list what Cloud Spanner has, and refuse the rest. So strict mode refuses a new function
 //! or operator of Meridian until it is listed here.
@@ -22,7 +21,6 @@ mod expressions;
 mod functions;
 mod limits;
 mod names;
-mod postgres;
 mod rules;
 mod schema;
 mod syntax;
@@ -30,8 +28,8 @@ mod text;
 pub(crate) mod types;
 mod views;
 
+pub use crate::postgres::strict::check_postgres;
 pub use limits::{check_mutations, check_value};
-pub use postgres::check_postgres;
 pub use schema::check_change;
 pub use text::check_request;
 

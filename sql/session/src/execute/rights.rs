@@ -7,12 +7,12 @@
 //! `SET ROLE` replaces the list by one role that it includes.
 
 use super::database::Database;
-use crate::parser::postgres::Command;
 use crate::parser::{Ast, DatabaseCommand, PlacementCommand, SchemaCommand, SetOptions};
 use crate::plants;
 use crate::query::parsed::Parsed;
 use access::{Account, DatabaseId, Level, Rank, Role};
 use futures::future::BoxFuture;
+use language::postgres::parse::Command;
 use proto::plant::has_fault;
 use std::sync::Arc;
 use tables::Result;

@@ -84,7 +84,7 @@ impl Database {
     }
 
     /// In strict mode, examines a schema change in PostgreSQL's dialect.
-    pub(super) fn check_postgres(&self, ddl: &crate::parser::postgres::Ddl) -> Result<()> {
+    pub(super) fn check_postgres(&self, ddl: &language::postgres::parse::Ddl) -> Result<()> {
         let is_strict = self.engine.has_strict_schema(&self.schema.last());
         if is_strict { strict::check_postgres(ddl) } else { Ok(()) }
     }

@@ -2,9 +2,9 @@
 
 use super::parsed::{Parsed, check_time_zone};
 use super::stack;
-use crate::parser::postgres::{Command, Ddl, Facts, parse, parse_wide};
 use crate::parser::{Ast, Name, SchemaCommand, SessionCommand};
 use crate::postgres::State;
+use language::postgres::parse::{Command, Ddl, Facts, parse, parse_wide};
 use language::postgres::{Options, relation};
 use scalar::Zone;
 use std::borrow::Cow;

@@ -104,7 +104,11 @@ impl Stored {
     ) -> Result<Stored> {
         let dialect =
             Dialect::of(columns.iter().chain(texts.iter().filter_map(|text| text.target)));
-        let parse = if dialect == Dialect::Postgres { parser::postgres::expression } else { parse };
+        let parse = if dialect == Dialect::Postgres {
+            language::postgres::parse::expression
+        } else {
+            parse
+        };
         let mut exprs = texts.iter().map(|text| parse(text.text)).collect::<Result<Vec<Expr>>>()?;
         if matches!(columns, [only] if only.name == NEXT_NUMBER) {
             let _: ControlFlow<()> = walk::expressions_mut(&mut exprs, |part| {

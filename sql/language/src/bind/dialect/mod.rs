@@ -1,11 +1,10 @@
 //! What a dialect decides (G5). Scopes, joins, grouping, windows and privileges are the binder's.
 
 mod googlesql;
-mod postgres;
 
+pub(super) use crate::postgres::bind::Postgres;
+pub use crate::postgres::bind::deparsed;
 pub(super) use googlesql::GoogleSql;
-pub(super) use postgres::Postgres;
-pub use postgres::deparsed;
 
 use super::aggregate::Written;
 use super::from::Source;

@@ -7,13 +7,13 @@
 use super::Session;
 use crate::execute::database::Database;
 use crate::execute::transaction::Transaction;
-use crate::parser::postgres::TypeName;
 use crate::parser::{Ast, CreateTableAs};
 use crate::postgres::declared_of;
 use crate::query::Params;
 use crate::query::parsed::Parsed;
 use crate::query::result::{Command, ResultSet};
 use language::bind::ResultColumn;
+use language::postgres::parse::TypeName;
 use language::strict;
 use std::sync::Arc;
 use tables::Result;

@@ -3,11 +3,11 @@
 use super::Session;
 use super::timeout::Timer;
 use crate::execute::transaction::Transaction;
-use crate::parser::postgres::{Alteration, Command as Statement, Ddl};
 use crate::parser::{Ast, CreateTableAs, Name};
 use crate::query::parsed::Parsed;
 use crate::query::result::{Command, ResultSet};
 use crate::query::{NO_PARAMS, Params};
+use language::postgres::parse::{Alteration, Command as Statement, Ddl};
 use language::postgres::{PUBLIC, ddl, find, reverted};
 use std::sync::Arc;
 use tables::catalog::{Catalog, Table};

@@ -1,7 +1,7 @@
 //! Splits the input of `COPY` into rows and fields. It may arrive cut at any byte.
 
 use super::{SIGNATURE, is_named, malformed};
-use crate::parser::postgres::{CopyFormat, CopyOptions, escaped_byte};
+use language::postgres::parse::{CopyFormat, CopyOptions, escaped_byte};
 use std::ops::Range;
 use tables::Result;
 use tables::postgres::SqlState;
@@ -271,7 +271,7 @@ fn binary_fields(rest: &mut &[u8], fields: &mut Fields) -> Option<Result<bool>> 
 mod tests {
     use super::*;
     use crate::parser::Ast;
-    use crate::parser::postgres::{Command, Copy, parse};
+    use language::postgres::parse::{Command, Copy, parse};
     use rand::rngs::StdRng;
     use rand::{Rng, SeedableRng};
 

@@ -1,6 +1,6 @@
 //! Writes a row in the format `text` or `csv`.
 
-use crate::parser::postgres::{CopyFormat, CopyOptions};
+use language::postgres::parse::{CopyFormat, CopyOptions};
 
 /// Each field comes with whether it must have quotes.
 pub(super) fn line(

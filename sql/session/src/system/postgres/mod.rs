@@ -13,9 +13,9 @@ pub(crate) use constraints::key_name;
 
 use super::activity::Activity;
 use crate::execute::dml::columns::is_listed;
-use crate::parser::postgres::type_name;
 use crate::postgres::State;
 use language::postgres::PUBLIC;
+use language::postgres::parse::type_name;
 use scalar::postgres::strings::quote_ident;
 use scalar::postgres::text;
 use scalar::{Context, Datum, Type};

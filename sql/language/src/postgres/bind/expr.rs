@@ -3,7 +3,7 @@
 use super::{Postgres, comparisons, given};
 use crate::bind::dialect::Dialect;
 use crate::bind::{Binder, Form, Operand, construct, field, refusal};
-use crate::parse::postgres::TypeName;
+use crate::postgres::parse::TypeName;
 use crate::postgres::resolve::element_of;
 use engine::tree::{Expr, ExprKind, SubqueryKind};
 use scalar::functions::operators::IS_NOT_DISTINCT;

@@ -6,7 +6,7 @@ use crate::bind::from::{Source, element_type, name_of};
 use crate::bind::items::fields_of;
 use crate::bind::scope::{Level, Named};
 use crate::bind::{Binder, Operand, refusal};
-use crate::parse::postgres::TypeName;
+use crate::postgres::parse::TypeName;
 use engine::tree::{Expr, Rel};
 use scalar::postgres::numbers::SERIES_PIECES;
 use scalar::postgres::signature::signatures;

@@ -2,7 +2,7 @@
 
 use super::given;
 use crate::bind::{Binder, Form, Operand, construct};
-use crate::parse::postgres::{TypeName, type_name};
+use crate::postgres::parse::{TypeName, type_name};
 use engine::tree::{Expr, ExprKind};
 use scalar::postgres::casts::{CAST, FIT, Place, RELABEL, cast, fit, keeps_values, place};
 use scalar::postgres::time::input::is_relative;

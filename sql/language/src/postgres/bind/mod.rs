@@ -12,8 +12,8 @@ mod tables;
 
 pub use deparse::deparsed;
 
-use super::{Dialect, RangeBound, Rules};
 use crate::bind::aggregate::Written;
+use crate::bind::dialect::{Dialect, RangeBound, Rules};
 use crate::bind::from::Source;
 use crate::bind::scope::{Locals, Named};
 use crate::bind::{Binder, Bound, Form, Operand, Output, Receiver, Relation};

@@ -5,7 +5,7 @@ use crate::bind::aggregate::Written;
 use crate::bind::scope::{Level, Named};
 use crate::bind::window::needs_over;
 use crate::bind::{Binder, Operand};
-use crate::parse::postgres::{expression, sequence_of};
+use crate::postgres::parse::{expression, sequence_of};
 use crate::postgres::resolve::{Binding, Failure, choose};
 use crate::postgres::{self, CATALOG};
 use engine::tree::{Expr, ExprKind};

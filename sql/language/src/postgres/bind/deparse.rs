@@ -4,7 +4,7 @@
 use super::calls::is_symbol;
 use crate::bind::scope::{Level, Named};
 use crate::bind::{Binder, Environment, Receiver};
-use crate::parse::postgres::expression;
+use crate::postgres::parse::expression;
 use engine::tree::{Expr, ExprKind};
 use scalar::postgres::casts::{CAST, RELABEL};
 use scalar::postgres::strings::quote_ident;

@@ -33,8 +33,8 @@ pub use lexer::escaped_byte;
 pub use steps::Step;
 pub use types::TypeName;
 
-use super::hints::StatementHints;
-use super::{Ast, Name, position};
+use crate::parse::hints::StatementHints;
+use crate::parse::{Ast, Name, position};
 use ::tables::postgres::SqlState;
 use ::tables::{Error, Result};
 use lexer::{Kind, Token};
