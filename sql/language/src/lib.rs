@@ -30,3 +30,4 @@ pub mod parse;
 pub mod plants;
 pub mod postgres;
 pub mod strict;
+pub mod syntax;

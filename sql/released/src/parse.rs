@@ -10,9 +10,9 @@ pub use split::{Part, PartKind, Scanner, StatementText, parts, quoted, split};
 
 use language::parse::assertion::ASSERT_ROWS;
 use language::parse::nested::Nested;
-use language::parse::{
-    self as parser, Ast, BatchCommand, DatabaseCommand, Dml, PlacementCommand, SchemaCommand,
-    SessionCommand, Show,
+use language::parse::{self as parser};
+use language::syntax::{
+    Ast, BatchCommand, DatabaseCommand, Dml, PlacementCommand, SchemaCommand, SessionCommand, Show,
 };
 use live::internal::Change;
 use live::internal::check_time_zone;
@@ -263,9 +263,8 @@ pub mod ddl {
 
 /// `INSERT`, `UPDATE` and `DELETE`.
 pub mod dml {
-    pub use language::parse::dml::{
-        Delete, Insert, InsertKind, InsertSource, Name, Returning, Update,
-    };
+    pub use language::parse::dml::InsertKind;
+    pub use language::syntax::dml::{Delete, Insert, InsertSource, Name, Returning, Update};
 }
 
 /// Statements about the placement of keys.
@@ -273,9 +272,8 @@ pub mod placement {
     use std::time::Duration;
     use tables::Result;
 
-    pub use language::parse::placement::{
-        DefinePlacement, Keys, Kind, Move, SetOptions, retention_text,
-    };
+    pub use language::parse::placement::retention_text;
+    pub use language::syntax::placement::{DefinePlacement, Keys, Kind, Move, SetOptions};
 
     /// Parses a retention period: `7d`, `12h`, `30m`, `3600s`. A fraction of a second is dropped, as
     /// it is for a server's `--retention`.
@@ -295,7 +293,8 @@ pub mod session {
     use tables::Result;
     use txn::client::TimestampBound;
 
-    pub use language::parse::session::{TransactionKind, Variable, staleness_text};
+    pub use language::parse::session::staleness_text;
+    pub use language::syntax::session::{TransactionKind, Variable};
 
     /// Parses a staleness bound in the Spanner drivers' syntax: `STRONG`, `EXACT_STALENESS 10s`,
     /// `MAX_STALENESS 15s`, `READ_TIMESTAMP 2014-10-02T15:01:23.045123456Z`, `MIN_READ_TIMESTAMP …`.
@@ -312,7 +311,7 @@ pub mod session {
 
 /// Splits a script into statements, without parsing them.
 pub mod split {
-    pub use language::parse::split::{
+    pub use language::syntax::split::{
         Part, PartKind, Scanner, Semicolon, StatementText, parts, quoted, split,
     };
 }

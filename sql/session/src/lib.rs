@@ -96,8 +96,9 @@ pub use execute::{
 };
 pub use language::parse::placement::retention_text;
 pub use language::parse::{
-    Literal, Part, PartKind, Scanner, StatementText, parts, quoted, split, split_in,
+    Literal, Part, PartKind, Scanner, StatementText, parts, quoted, split_in,
 };
+pub use language::syntax::split;
 pub use query::profile::{Profile, ProfileStep};
 pub use tables::databases::{CopyProgress, MAIN, SavedDatabase};
 pub use tables::encoding::key::{CATALOG_PREFIX, directory_of};

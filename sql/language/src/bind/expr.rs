@@ -1,8 +1,8 @@
 //! Binds expressions through the dialect, and supplies it with subqueries.
 
 use super::{Binder, Operand, Relation, SUBQUERY_DEPTH_MAX};
-use crate::parse::chains::check_depth;
 use crate::strict::refusal;
+use crate::syntax::chains::check_depth;
 use engine::tree::Expr;
 use scalar::Type;
 use sqlparser::ast;

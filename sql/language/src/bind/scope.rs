@@ -4,8 +4,8 @@
 
 use super::window::Windows;
 use super::{Binder, Case, Operand, construct};
-use crate::parse::walk;
 use crate::parse::{is_system_schema, position};
+use crate::syntax::walk;
 use engine::tree::{AggregateCall, Col, Expr, ExprKind, Rel};
 use scalar::{Datum, Field, Type};
 use sqlparser::ast::{self, Ident};

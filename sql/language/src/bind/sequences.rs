@@ -2,7 +2,7 @@
 
 use super::Binder;
 use crate::parse::sequence::{NEXT_VALUE, SEQUENCE_STATE, argument_of};
-use crate::parse::walk::{self, Node};
+use crate::syntax::walk::{self, Node};
 use engine::tree::Expr;
 use scalar::Type;
 use scalar::functions::sequences;

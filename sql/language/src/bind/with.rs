@@ -7,8 +7,8 @@
 mod recursive;
 
 use super::{Binder, Output, Relation, refuse_if};
-use crate::parse::walk::{self, Node};
 use crate::postgres::STEPS;
+use crate::syntax::walk::{self, Node};
 use engine::tree::{Expr, Rel, SubqueryKind};
 use sqlparser::ast;
 use std::collections::BTreeMap;

@@ -1,9 +1,10 @@
 //! `START BATCH DDL`, `RUN BATCH`, `ABORT BATCH`, `CANCEL JOB`.
 
 use super::ddl::eat;
-use super::dml::Name;
-use super::{Ast, expected, position};
-use super::{BatchCommand, SchemaCommand};
+use super::{expected, position};
+use crate::syntax::Ast;
+use crate::syntax::dml::Name;
+use crate::syntax::{BatchCommand, SchemaCommand};
 use sqlparser::parser::Parser;
 use tables::Error;
 use tables::Result;

@@ -7,7 +7,8 @@
 //! Cloud Spanner has no `WITH DESCRIPTORS` clause, because it sends the descriptors in the request.
 
 use super::ddl::eat;
-use super::{Ast, expected};
+use super::expected;
+use crate::syntax::Ast;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::Result;

@@ -1,27 +1,17 @@
 //! The `ON CONFLICT` clause of `INSERT`.
 
+pub use crate::syntax::conflict::OnConflict;
+
 use super::ddl::eat;
-use super::dml::{self, InsertKind, Name};
-use super::{Clauses, expected, from_parser, position, rewrite};
-use sqlparser::ast::Expr;
+use super::dml::{self, InsertKind};
+use super::{expected, from_parser, position, rewrite};
+use crate::syntax::Clauses;
+use crate::syntax::dml::Name;
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::Error;
 use tables::Result;
-
-/// `ON CONFLICT [(columns)] DO …`.
-#[derive(Clone, Debug)]
-pub struct OnConflict {
-    /// The columns of a unique key. An empty list matches all unique keys.
-    pub target: Vec<Name>,
-    /// The index of `ON UNIQUE CONSTRAINT`, which stands for its columns.
-    pub index: Option<Name>,
-    /// The `DO UPDATE SET` columns and their new values. Empty for `DO NOTHING`.
-    pub set: Vec<(Name, Expr)>,
-    /// The `DO UPDATE … WHERE` condition.
-    pub filter: Option<Expr>,
-}
 
 /// Parses the clause, if present.
 pub(super) fn clause(

@@ -1,15 +1,15 @@
 //! Constraints, and the clauses that follow a column's type.
 
 use super::ddl::{eat, eat_all, key_columns, names, on_delete};
-use super::dml::Name;
 use super::expression::{bare, declared, deterministic, in_parentheses, of_one_row};
 use super::object::sequence;
 use super::options;
 use super::placement::{Setting, settings};
 use super::sequence::{NEXT_VALUE, sequence_of};
 use super::spelling::is;
-use super::walk;
 use super::{expected, from_parser, position};
+use crate::syntax::dml::Name;
+use crate::syntax::walk;
 use sqlparser::ast::{Expr, Ident};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;

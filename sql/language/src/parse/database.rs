@@ -1,9 +1,10 @@
 //! `CREATE DATABASE`, `DROP DATABASE`, `USE`.
 
-use super::DatabaseCommand;
 use super::ddl::eat;
-use super::dml::Name;
-use super::{Ast, expected};
+use super::expected;
+use crate::syntax::Ast;
+use crate::syntax::DatabaseCommand;
+use crate::syntax::dml::Name;
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;

@@ -1,15 +1,17 @@
 //! `CREATE TABLE` and `DROP TABLE`.
 
 use super::constraint::{Constraint, clauses, constraint, deletion};
-use super::dml::Name;
+use super::query;
 use super::types::typed_column;
 pub(crate) use super::types::usual_type;
 use super::{
-    Ast, bundle, database, expected, from_parser, object, placement, position, role, schema,
+    bundle, database, expected, from_parser, object, placement, position, role, schema,
     unsupported_kind,
 };
-use super::{CreateTableAs, SchemaCommand, query};
 use super::{options, stream};
+use crate::syntax::Ast;
+use crate::syntax::dml::Name;
+use crate::syntax::{CreateTableAs, SchemaCommand};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;

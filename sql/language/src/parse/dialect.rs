@@ -1,7 +1,8 @@
 //! The dialect that `sqlparser` uses to parse statements. It is the BigQuery dialect plus the `<<`
 //! and `>>` operators, lambdas, `SEQUENCE name` arguments and the expressions of [`forms`].
 
-use super::{chains, forms, grouping, sequence};
+use super::{forms, grouping, sequence};
+use crate::syntax::chains;
 use sqlparser::ast::Expr;
 use sqlparser::dialect::{BigQueryDialect, Dialect, Precedence};
 use sqlparser::keywords::Keyword;

@@ -1,12 +1,12 @@
 //! Schema expressions, which are stored as text: defaults, generated columns, `CHECK` constraints
 //! and views.
 
-use super::aggregates::is_aggregate;
 use super::dialect::GoogleSql;
 use super::forms::quoted_unit;
 use super::variables::Visible;
-use super::walk::{self, Node};
 use super::{expected, from_parser, paths, position};
+use crate::syntax::aggregates::is_aggregate;
+use crate::syntax::walk::{self, Node};
 use sqlparser::ast::{
     AccessExpr, BinaryOperator, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident,
     ObjectName, Query, TableFactor, UnaryOperator, Value as Literal, ValueWithSpan, Visitor,
@@ -90,7 +90,7 @@ pub(super) fn bare(parser: &mut Parser<'_>) -> Result<Expr> {
 fn above(parser: &mut Parser<'_>, precedence: u8) -> Result<Expr> {
     let location = position(parser.peek_token().span);
     let mut expr = parser.parse_subexpr(precedence).map_err(from_parser)?;
-    super::chains::shorten(&mut expr)?;
+    crate::syntax::chains::shorten(&mut expr)?;
     paths::resolve(&mut expr);
     check(&expr).map_err(|error| error.at(location))?;
     Ok(expr)

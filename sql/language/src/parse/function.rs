@@ -6,7 +6,9 @@
 
 use super::ddl::{eat, eat_all};
 use super::expression::{StoredQuery, stored};
-use super::{Ast, Name, expected, from_parser, pending, rewrite, unsupported};
+use super::{expected, from_parser, rewrite, unsupported};
+use crate::syntax::dml::Name;
+use crate::syntax::{Ast, pending};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;

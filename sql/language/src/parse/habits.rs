@@ -1,6 +1,6 @@
 //! Hints for the spellings of other databases: each names the spelling that works here.
 
-use super::split::{Part, PartKind, parts};
+use crate::syntax::split::{Part, PartKind, parts};
 use tables::{Error, Position, nearest};
 
 /// The hint for a statement that resembles none.

@@ -4,8 +4,8 @@
 //! read `a<@p` with PostgreSQL's `<@`, and end `b'\''` at the second quote.
 
 use super::position;
-use super::split::{comment_end, line_end, quoted_end};
 use super::tokens::{literal, quoted_name};
+use crate::syntax::split::{comment_end, line_end, quoted_end};
 use sqlparser::ast::DollarQuotedString;
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan, Whitespace};
 use std::ops::Range;

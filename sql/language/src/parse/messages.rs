@@ -6,9 +6,11 @@
 //! | `NEW p.T {a: 1 b {c: 2}}` | that of `NEW p.T(1 AS a, STRUCT(2 AS c) AS b)` |
 //! | `SET m.a = 1, m.b = 2` | one value for `m`, with a prefix that no statement can write |
 
-use super::dml::{Name, is_default};
+use super::dml::is_default;
 use super::forms::{Parsed, call, prefixed};
-use super::{Clauses, position};
+use super::position;
+use crate::syntax::Clauses;
+use crate::syntax::dml::Name;
 use sqlparser::ast::{
     Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, ObjectName, Value,
 };

@@ -21,12 +21,9 @@
 //! [`split()`] splits a script into statements without parsing them, and [`Literal`] formats
 //! values.
 
-pub mod aggregates;
 pub mod assertion;
-mod ast;
 mod batch;
 mod bundle;
-pub(crate) mod chains;
 pub mod conflict;
 mod constraint;
 pub mod database;
@@ -47,7 +44,6 @@ mod object;
 pub mod operator;
 mod options;
 mod paths;
-pub mod pending;
 pub(crate) mod pipes;
 pub mod placement;
 pub mod positions;
@@ -56,18 +52,19 @@ pub mod schema;
 pub mod sequence;
 pub mod session;
 mod spelling;
-pub mod split;
 pub mod stream;
 pub mod timeout;
 mod tokens;
 mod types;
 pub mod user;
 pub(crate) mod variables;
-pub mod walk;
 pub mod written;
 
-pub(crate) use ast::with_nanos;
-pub use ast::{
+pub use crate::syntax::pending;
+pub use crate::syntax::split::{
+    self, Part, PartKind, Scanner, StatementText, parts, quoted, split, split_in,
+};
+pub use crate::syntax::{
     Ast, BatchCommand, Clauses, CreateTableAs, DatabaseCommand, Dml, PlacementCommand,
     SchemaCommand, SessionCommand, Show,
 };
@@ -75,19 +72,19 @@ pub use dml::{Delete, Insert, InsertKind, InsertSource, Name, Update};
 pub use literal::Literal;
 pub use placement::{DefinePlacement, Keys, Move, SetOptions};
 pub use session::{Characteristics, TransactionKind, Variable};
-pub use split::{Part, PartKind, Scanner, StatementText, parts, quoted, split, split_in};
 
 use tables::Result;
 pub use tables::change::{ColumnDefinition, CreateTable};
 use tables::{Code, Error, Position};
 
+use crate::syntax::chains;
+use crate::syntax::walk::Node;
 use assertion::ASSERT_ROWS;
 use dialect::GoogleSql;
 use sqlparser::ast::{Expr, Query};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Word};
-use walk::Node;
 
 /// The schemas of the system tables.
 pub const INFORMATION_SCHEMA: &str = "INFORMATION_SCHEMA";

@@ -1,10 +1,11 @@
 //! Nested statements, which change an array in `SET`: `(DELETE tags t WHERE t = 'old')`.
 //!
-//! The released [`Update`](super::Update) has only a value for each column. So all statements on one
+//! The released [`Update`](crate::syntax::dml::Update) has only a value for each column. So all statements on one
 //! array are packed into one expression, in which visitors find their parameters and subqueries.
 
-use super::dml::{self, Name};
+use super::dml;
 use super::{assertion, expected, from_parser, position, query};
+use crate::syntax::dml::Name;
 use sqlparser::ast::{Expr, Ident, Query};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;

@@ -1,12 +1,13 @@
 //! `CREATE` and `DROP` for `VIEW`, `SEQUENCE` and `SCHEMA`, and `ALTER SEQUENCE`.
 
-use super::SchemaCommand;
 use super::ddl::{cascades, eat, eat_all, names};
-use super::dml::Name;
 use super::expression::{StoredQuery, stored};
 use super::placement::{Setting, settings};
 use super::spelling::is;
-use super::{Ast, expected, paths, query};
+use super::{expected, paths, query};
+use crate::syntax::Ast;
+use crate::syntax::SchemaCommand;
+use crate::syntax::dml::Name;
 use tables::change::Change;
 
 use sqlparser::keywords::Keyword;
@@ -67,8 +68,8 @@ fn view(parser: &mut Parser<'_>, extra: &mut Clauses) -> Result<NewObject> {
         return Err(expected(parser, "AS and a query"));
     }
     let mut query = query(parser)?;
-    super::pending::refuse_in(&query)?;
-    super::chains::shorten(&mut *query)?;
+    crate::syntax::pending::refuse_in(&query)?;
+    crate::syntax::chains::shorten(&mut *query)?;
     paths::resolve(&mut *query);
     let StoredQuery { mut text, tables, names } = stored(*query);
     if let Some(columns) = columns {

@@ -1,9 +1,13 @@
 //! Statements for the operator of a cluster: running queries, schedules of backups, and the history
 //! of schemas.
 
+pub use crate::syntax::operator::OperatorCommand;
+
 use super::ddl::eat;
+use super::expected;
 use super::placement::{Setting, no_option, settings};
-use super::{Ast, Name, expected};
+use crate::syntax::Ast;
+use crate::syntax::dml::Name;
 use proto::schedule::Schedule;
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
@@ -14,23 +18,6 @@ use truetime::internal::parse_nanoseconds;
 
 const DAY_S: u64 = 86_400;
 const OPTIONS: &str = "every, full_every, keep, key_file, with_users";
-
-/// A statement of an operator.
-#[derive(Clone)]
-pub enum OperatorCommand {
-    /// `SHOW QUERIES`.
-    ShowQueries,
-    /// `CANCEL QUERY id`.
-    CancelQuery(u64),
-    /// `CREATE BACKUP SCHEDULE name TO 'target' OPTIONS (…)`.
-    CreateSchedule(Box<Schedule>),
-    /// `DROP BACKUP SCHEDULE name`, and whether it has `IF EXISTS`.
-    DropSchedule(Name, bool),
-    /// `SHOW BACKUP SCHEDULES`.
-    ShowSchedules,
-    /// `SHOW SCHEMA HISTORY`.
-    ShowSchemaHistory,
-}
 
 /// Parses such a statement, if one follows.
 pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Option<Ast>> {

@@ -1,7 +1,9 @@
 //! Locality groups, and the options that only tune Google's service. They are stored and shown.
 
+use super::expected;
 use super::placement::{Setting, no_option, settings};
-use super::{Ast, Name, expected};
+use crate::syntax::Ast;
+use crate::syntax::dml::Name;
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use tables::Result;

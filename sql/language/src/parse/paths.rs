@@ -7,7 +7,7 @@
 //! - In `SAFE.SPLIT(s)[OFFSET(0)]`, the parser mistakes `SAFE` for a column, although it is part of
 //!   the function name.
 
-use super::walk::{self, Node};
+use crate::syntax::walk::{self, Node};
 use sqlparser::ast::{
     AccessExpr, Expr, Function, Ident, ObjectName, ObjectNamePart, PipeOperator, Query, Select,
     TableAlias, TableFactor, TableWithJoins, VisitorMut,

@@ -1,16 +1,18 @@
 //! Parses `MOVE`, `ALTER … SET OPTIONS`, and the placement statements.
 
+pub use crate::syntax::placement::{DefinePlacement, Keys, Kind, Move, SetOptions};
+
 use super::ddl::eat;
 use super::ddl::eat_all;
-use super::dml::Name;
 use super::options;
-use super::{Ast, expected, from_parser, object, position, schema, unsupported_kind};
-use super::{DatabaseCommand, PlacementCommand};
+use super::{expected, from_parser, object, position, schema, unsupported_kind};
+use crate::syntax::Ast;
+use crate::syntax::dml::Name;
+use crate::syntax::{DatabaseCommand, PlacementCommand};
 use tables::internal::{Change, Element};
 
 use proto::GroupId;
 use proto::universe::{PlacementOptions, Replicas};
-use sqlparser::ast::Expr;
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
@@ -23,75 +25,6 @@ use truetime::internal::parse_nanoseconds;
 
 /// The valid range for the retention period, in seconds.
 const RETENTION_S: std::ops::RangeInclusive<u64> = 1..=7 * 86_400;
-
-/// The keys that a statement applies to.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Keys {
-    /// `DATABASE`: all keys.
-    Database,
-    /// `TABLE t`: all keys in a root table, its interleaved tables, and their indexes.
-    Table(Name),
-    /// `DIRECTORY t (…)`: the keys that begin with these values. Each value is paired with its
-    /// position in the statement.
-    Directory(Name, Vec<(Expr, Option<Position>)>),
-}
-
-/// `MOVE DIRECTORY t (…) TO GROUP n`, `MOVE TABLE t TO GROUP n`.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Move {
-    /// The keys to move.
-    pub keys: Keys,
-    /// The target group.
-    pub to: GroupId,
-    /// The position of the target in the statement.
-    pub position: Option<Position>,
-}
-
-/// `ALTER DATABASE | TABLE | DIRECTORY … SET OPTIONS (…)`.
-#[derive(Clone, Debug, PartialEq)]
-pub struct SetOptions {
-    /// The keys that the options apply to.
-    pub keys: Keys,
-    /// The database name, for [`Keys::Database`]. `None` means the session's database.
-    pub database: Option<Name>,
-    /// The retention period. `None` leaves it unchanged. With `Some(None)`, the database inherits
-    /// the period from `main`, and `main` reverts to the universe's initial period.
-    pub retention: Option<Option<Duration>>,
-    /// The placement for the keys. `Some(None)` removes the assignment, and `None` leaves it
-    /// unchanged.
-    pub placement: Option<Option<Name>>,
-    /// The default time zone, for [`Keys::Database`]. `Some(None)` means UTC, and `None` leaves it
-    /// unchanged.
-    pub time_zone: Option<Option<Name>>,
-}
-
-/// `CREATE PLACEMENT`, `ALTER PLACEMENT`.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct DefinePlacement {
-    /// The placement name.
-    pub name: String,
-    /// The position of the name.
-    pub position: Option<Position>,
-    /// Whether the statement is `CREATE`.
-    pub create: bool,
-    /// Whether the statement has `IF NOT EXISTS`.
-    pub if_not_exists: bool,
-    /// The number of replicas of each kind (`read_write`, `read_only`, `witness`) in each zone.
-    pub replicas: BTreeMap<Kind, BTreeMap<String, u32>>,
-    /// The zone for leaders. `Some(None)` means any zone, and `None` leaves it unchanged.
-    pub leader_zone: Option<Option<String>>,
-}
-
-/// A kind of replica.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Kind {
-    /// A voter that can become the leader.
-    ReadWrite,
-    /// A replica that serves reads and does not vote.
-    ReadOnly,
-    /// A voter that stores no rows.
-    Witness,
-}
 
 impl DefinePlacement {
     /// Applies this statement to a placement's options. Options that the statement does not mention
@@ -161,7 +94,7 @@ fn keys(parser: &mut Parser<'_>) -> Result<Option<Keys>> {
     loop {
         let location = position(parser.peek_token().span);
         let mut value = parser.parse_expr().map_err(from_parser)?;
-        super::chains::shorten(&mut value)?;
+        crate::syntax::chains::shorten(&mut value)?;
         values.push((value, location));
         if parser.consume_token(&Token::RParen) {
             return Ok(Some(Keys::Directory(table, values)));

@@ -1,7 +1,9 @@
 //! Locates names in a statement's text, so that errors can point at them.
 
-use super::walk::{self, Node};
-use super::{Ast, Dml, InsertSource, hints, position, tokens};
+use super::{hints, position, tokens};
+use crate::syntax::dml::InsertSource;
+use crate::syntax::walk::{self, Node};
+use crate::syntax::{Ast, Dml};
 use sqlparser::ast::{Expr, Ident, ObjectName, Visitor};
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::Token;

@@ -5,12 +5,14 @@
 //! REVOKE ROLE r FROM ROLE s
 //! ```
 
-use super::SchemaCommand;
 use super::ddl::eat;
 use super::ddl::eat_all;
-use super::dml::Name;
-use super::user::{self, Right};
-use super::{Ast, expected, unsupported};
+use super::user;
+use super::{expected, unsupported};
+use crate::syntax::Ast;
+use crate::syntax::SchemaCommand;
+use crate::syntax::dml::Name;
+use crate::syntax::user::Right;
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;

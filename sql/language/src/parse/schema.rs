@@ -1,16 +1,17 @@
 //! `ALTER TABLE`, `CREATE INDEX`, `ALTER INDEX`, `DROP INDEX`.
 
-use super::SchemaCommand;
 use super::constraint::{Constraint, column_options, constraint, default, deletion};
 use super::ddl::{cascades, eat_all, interleave};
 use super::ddl::{column, eat, key_columns, names, on_delete};
-use super::dml::Name;
 use super::expression::in_parentheses;
 use super::object::{Changed, clauses};
 use super::options;
 use super::spelling::is;
 use super::types::typed_column;
-use super::{Ast, ColumnDefinition, expected, unsupported};
+use super::{ColumnDefinition, expected, unsupported};
+use crate::syntax::Ast;
+use crate::syntax::SchemaCommand;
+use crate::syntax::dml::Name;
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;

@@ -1,9 +1,14 @@
 //! Parses statements about transactions, staleness and variables.
 
+pub use crate::syntax::session::{Characteristics, TransactionKind, Variable};
+
 use super::ddl::eat;
-use super::dml::Name;
-use super::{Ast, batch, expected, from_parser, position, timeout, unsupported};
-use super::{BatchCommand, DatabaseCommand, PlacementCommand, SchemaCommand, SessionCommand, Show};
+use super::{batch, expected, from_parser, position, timeout, unsupported};
+use crate::syntax::Ast;
+use crate::syntax::dml::Name;
+use crate::syntax::{
+    BatchCommand, DatabaseCommand, PlacementCommand, SchemaCommand, SessionCommand, Show,
+};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
@@ -13,40 +18,6 @@ use tables::Result;
 use tables::timestamp_from_text;
 use truetime::internal::parse_nanoseconds;
 use txn::client::{SessionToken, TimestampBound};
-
-/// The transaction kind.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TransactionKind {
-    /// Reads at one timestamp, without locks.
-    ReadOnly,
-    /// Reads under locks, and writes.
-    ReadWrite,
-}
-
-/// What `BEGIN` or `SET TRANSACTION` says about a transaction.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
-pub struct Characteristics {
-    /// Whether it may write.
-    pub kind: Option<TransactionKind>,
-    /// Whether the isolation level is `REPEATABLE READ`, and not `SERIALIZABLE`.
-    pub is_repeatable_read: Option<bool>,
-}
-
-/// A variable that `SHOW VARIABLE` can display.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Variable {
-    /// The timestamp of the session's last commit.
-    CommitTimestamp,
-    /// The timestamp of the session's most recent lock-free read.
-    ReadTimestamp,
-    /// The staleness of the session's lock-free reads.
-    ReadOnlyStaleness,
-    /// The newest timestamp that the session has seen, for use in another session.
-    SessionToken,
-    /// How long old versions are retained.
-    VersionRetentionPeriod,
-}
 
 pub(super) fn begin(parser: &mut Parser<'_>) -> Result<Ast> {
     let start = parser.parse_keyword(Keyword::START);

@@ -3,7 +3,9 @@
 use super::ddl::{eat_all, names};
 use super::expression::name_of;
 use super::placement::settings;
-use super::{Ast, Name, expected, options, parse};
+use super::{expected, options, parse};
+use crate::syntax::Ast;
+use crate::syntax::dml::Name;
 use sqlparser::ast::{Expr, FunctionArg, FunctionArgExpr, Query, SelectItem, SetExpr, TableFactor};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;

@@ -4,8 +4,9 @@
 //! change of its own, ahead of the others.
 
 use super::{PUBLIC, find, full_name, numbered_by, path_of_view, relation};
-use crate::parse::{Name, with_nanos};
 use crate::postgres::parse::{Alteration, Ddl, ObjectClass};
+use crate::syntax::dml::Name;
+use crate::syntax::with_nanos;
 use tables::catalog::{Catalog, ElementKind, Object, Table};
 use tables::change::{
     AlterIndex, Change, ColumnDefinition, CreateObject, CreateTable, GrantOrRevoke, Granted,

@@ -1,8 +1,8 @@
 //! An `ALTER TABLE` takes effect in steps, and the stored rows can refuse one of them. The statement
 //! then takes the earlier steps back, so it may have only such steps as allow that.
 
-use crate::parse::Name;
 use crate::postgres::parse::{Alteration, Ddl};
+use crate::syntax::dml::Name;
 use tables::catalog::Table;
 use tables::change::{Change, TableChange};
 

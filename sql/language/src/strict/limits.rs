@@ -1,8 +1,8 @@
 //! The documented limits of Cloud Spanner that are lower than those of Meridian.
 
 use super::syntax::flow;
-use crate::parse::aggregates::is_aggregate;
-use crate::parse::walk;
+use crate::syntax::aggregates::is_aggregate;
+use crate::syntax::walk;
 use sqlparser::ast::{
     BinaryOperator, Expr, FunctionArguments, GroupByExpr, Query, Select, SetExpr, TableFactor,
     TableWithJoins, UnaryOperator, Value as Literal, Visitor,

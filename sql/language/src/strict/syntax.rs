@@ -3,13 +3,16 @@
 use super::limits::{self, Size};
 use super::text::{Text, check_ident};
 use super::{expressions, refusal, refuse_if};
-use crate::parse::aggregates::is_aggregate;
-use crate::parse::dml::{Returning, is_default};
+use crate::parse::dml::is_default;
 use crate::parse::expression::name_of;
 use crate::parse::messages::constructor;
 use crate::parse::nested::{Action, Nested};
-use crate::parse::walk::{self, Node};
-use crate::parse::{Ast, Clauses, Dml, InsertSource, Name, position};
+use crate::parse::position;
+use crate::syntax::aggregates::is_aggregate;
+use crate::syntax::dml::Returning;
+use crate::syntax::dml::{InsertSource, Name};
+use crate::syntax::walk::{self, Node};
+use crate::syntax::{Ast, Clauses, Dml};
 use sqlparser::ast::{
     AccessExpr, Distinct, Expr, Function, GroupByExpr, Join, JoinConstraint, JoinOperator,
     LimitClause, OffsetRows, OrderBy, OrderByExpr, OrderByKind, PipeOperator, Query, Select,

@@ -5,7 +5,7 @@ use super::syntax::{Examiner, flow};
 use super::{refusal, refuse_if};
 use crate::bind::ResultColumn;
 use crate::parse::expression::{name_of, unit_of};
-use crate::parse::walk;
+use crate::syntax::walk;
 use sqlparser::ast::{
     AccessExpr, Expr, Query, Select, SelectItem, TableFactor, TableWithJoins, Visitor,
 };

@@ -17,7 +17,7 @@ use futures::TryStreamExt;
 use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
 use language::bind;
-use language::parse::walk;
+use language::syntax::walk;
 use proto::{Key, KeyRange};
 use sqlparser::ast::Expr;
 use std::collections::BTreeSet;

@@ -39,7 +39,7 @@ use crate::query::result::{Command, ResultSet};
 use batch::Batch;
 use engine::Settings;
 use futures::future::BoxFuture;
-use language::parse::Characteristics;
+use language::syntax::session::Characteristics;
 pub use progress::{JobProgress, JobWatcher};
 use proto::request::Receipt;
 use savepoints::Savepoint;

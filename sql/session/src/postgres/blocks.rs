@@ -13,7 +13,7 @@ use super::{Client, Connection, Reply, Report, Status};
 use crate::execute::session::postgres::ddl_in_block;
 use crate::parser::{Ast, Name, SessionCommand, TransactionKind};
 use crate::query::parsed::Parsed;
-use language::parse::Characteristics;
+use language::syntax::session::Characteristics;
 use tables::catalog::{Dialect, Switch};
 use tables::postgres::SqlState;
 use tables::{Code, Error, Result};

@@ -10,7 +10,7 @@ use crate::query::memory::Memory;
 use crate::query::{NO_PARAMS, Params, stack};
 use engine::{Inputs, Settings};
 use language::bind::{self, Bound, Environment, Given, Parameters};
-use language::parse::walk;
+use language::syntax::walk;
 use scalar::{Datum, Zone};
 use sqlparser::ast::{Expr, SelectItem, SetExpr};
 use std::ops::ControlFlow;

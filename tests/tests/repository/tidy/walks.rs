@@ -4,7 +4,7 @@ use anyhow::Result;
 
 use super::{code_of, names, read, report, sources};
 
-const ADAPTER: &str = "sql/language/src/parse/walk.rs";
+const ADAPTER: &str = "sql/language/src/syntax/walk.rs";
 
 /// The items of `sqlparser::ast` that compile a walk for each caller.
 const WALKS: &[&str] = &[

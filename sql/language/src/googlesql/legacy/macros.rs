@@ -1,7 +1,7 @@
 //! Functions that are other spellings of GoogleSQL.
 
 use crate::parse;
-use crate::parse::walk;
+use crate::syntax::walk;
 use sqlparser::ast::Expr;
 use std::convert::Infallible;
 use std::ops::ControlFlow;

@@ -7,7 +7,7 @@ use super::{bind_all, choices, constructors, operators, variables};
 use crate::bind::{Binder, Form, Operand};
 use crate::googlesql::signature::misuse;
 use crate::googlesql::{arrays, json, legacy, search, standard, strings, time};
-use crate::parse::aggregates::is_aggregate;
+use crate::syntax::aggregates::is_aggregate;
 use engine::tree::{Expr, ExprKind};
 use scalar::declarations::{self, Binding};
 use scalar::{Datum, Function, Type};

@@ -1,10 +1,11 @@
 //! The tables that a change reads besides its own: `WITH`, `UPDATE … FROM` and `DELETE … USING`.
 
-use super::{Delete, Insert, InsertSource, Update};
 use crate::parse::expression::name_of;
 use crate::parse::spelling::{is_blank, keyword_of};
-use crate::parse::walk::{self, Node};
-use crate::parse::{Ast, Clauses, Dml, from_parser, paths, position, rewrite, statement};
+use crate::parse::{from_parser, paths, position, rewrite, statement};
+use crate::syntax::dml::{Delete, Insert, InsertSource, Update};
+use crate::syntax::walk::{self, Node};
+use crate::syntax::{Ast, Clauses, Dml};
 use sqlparser::ast::{
     Expr, Ident, SelectItem, SelectItemQualifiedWildcardKind, TableWithJoins, With,
 };

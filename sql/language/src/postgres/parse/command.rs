@@ -3,7 +3,9 @@
 #![allow(missing_docs, reason = "variants and fields are named after statements and clauses")]
 
 use super::{Ddl, Kind, Parser, TypeName, command};
-use crate::parse::{Ast, Characteristics, Name, SchemaCommand, SessionCommand, TransactionKind};
+use crate::syntax::dml::Name;
+use crate::syntax::session::{Characteristics, TransactionKind};
+use crate::syntax::{Ast, SchemaCommand, SessionCommand};
 use scalar::postgres::text::read_bool;
 use tables::postgres::SqlState;
 use tables::{Error, Result};

@@ -4,8 +4,10 @@
 #![allow(missing_docs, reason = "variants and fields are named after statements and clauses")]
 
 use super::{Command, Kind, Parser, command};
-use crate::parse::walk;
-use crate::parse::{Ast, DatabaseCommand, Name, hints};
+use crate::parse::hints;
+use crate::syntax::dml::Name;
+use crate::syntax::walk;
+use crate::syntax::{Ast, DatabaseCommand};
 use sqlparser::ast::Query;
 use std::ops::ControlFlow;
 use tables::Result;

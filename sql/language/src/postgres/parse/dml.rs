@@ -2,9 +2,11 @@
 
 use super::Parser;
 use super::query::{alone, query_of, select_of};
-use crate::parse::conflict::OnConflict;
-use crate::parse::dml::Returning;
-use crate::parse::{Ast, Clauses, Delete, Dml, Insert, InsertKind, InsertSource, Name, Update};
+use crate::parse::InsertKind;
+use crate::syntax::conflict::OnConflict;
+use crate::syntax::dml::Returning;
+use crate::syntax::dml::{Delete, Insert, InsertSource, Name, Update};
+use crate::syntax::{Ast, Clauses, Dml};
 use sqlparser::ast::{
     self, Expr, Ident, Query, SelectItem, SetExpr, TableAlias, TableAliasColumnDef, TableFactor,
     Value, With,

@@ -1,7 +1,7 @@
 //! `GRANT` and `REVOKE` for roles.
 
 use super::{Command, Ddl, Parser, command};
-use crate::parse::Ast;
+use crate::syntax::Ast;
 use tables::Result;
 use tables::catalog::{ElementKind, Privilege};
 use tables::change::{GrantOrRevoke, Granted};

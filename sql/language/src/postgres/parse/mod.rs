@@ -34,7 +34,9 @@ pub use steps::Step;
 pub use types::TypeName;
 
 use crate::parse::hints::StatementHints;
-use crate::parse::{Ast, Name, position};
+use crate::parse::position;
+use crate::syntax::Ast;
+use crate::syntax::dml::Name;
 use ::tables::postgres::SqlState;
 use ::tables::{Error, Result};
 use lexer::{Kind, Token};

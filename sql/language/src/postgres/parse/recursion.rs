@@ -1,7 +1,7 @@
 //! The rules of `WITH RECURSIVE`. Its queries may name later ones, and the binder needs them sorted.
 
 use super::query::query_of;
-use crate::parse::walk::{self, Node};
+use crate::syntax::walk::{self, Node};
 use sqlparser::ast::{
     self, Cte, Expr, JoinOperator, Query, SetExpr, SetOperator, SetQuantifier, TableFactor,
     TableWithJoins, Visitor,

@@ -3,7 +3,9 @@
 use super::{Ddl, Kind, Parser};
 use crate::parse::hints::Hints;
 use crate::parse::placement::{Setting, alter_database};
-use crate::parse::{Ast, Name, position};
+use crate::parse::position;
+use crate::syntax::Ast;
+use crate::syntax::dml::Name;
 use tables::internal::{NewOptions, Watched};
 use tables::{Error, Result};
 

@@ -6,8 +6,8 @@
 
 use super::Parser;
 use super::query::{alone, cte_of, query_of, select_of, table, with_of};
-use crate::parse::walk::{self, Node};
-use crate::parse::{Ast, Dml};
+use crate::syntax::walk::{self, Node};
+use crate::syntax::{Ast, Dml};
 use sqlparser::ast::{Cte, CteAsMaterialized, Ident, Query, SetExpr, TableAlias, VisitorMut, With};
 use std::ops::ControlFlow;
 use tables::postgres::SqlState;

@@ -2,8 +2,8 @@
 
 use super::expr::Power;
 use super::{Alteration, Ddl, Kind, Parser, TypeName};
-use crate::parse::Name;
-use crate::parse::walk;
+use crate::syntax::dml::Name;
+use crate::syntax::walk;
 use sqlparser::ast::{self, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Value};
 use std::ops::ControlFlow;
 use tables::catalog::{Numbering, OnDelete, Sequence};

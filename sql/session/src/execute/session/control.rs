@@ -5,7 +5,7 @@ use crate::parser::TransactionKind;
 use crate::query::Params;
 use crate::query::parsed::Parsed;
 use crate::query::result::{Command, ResultSet};
-use language::parse::Characteristics;
+use language::syntax::session::Characteristics;
 use tables::Error;
 use tables::Result;
 use txn::client::Retryable;

@@ -1,0 +1,21 @@
+//! What the parsers of both dialects share: the trees of statements, the walks over them, and the
+//! splitting of scripts. Expressions and queries are the trees of `sqlparser`.
+
+pub mod aggregates;
+mod ast;
+pub(crate) mod chains;
+pub mod conflict;
+pub mod dml;
+pub mod operator;
+pub mod pending;
+pub mod placement;
+pub mod session;
+pub mod split;
+pub mod user;
+pub mod walk;
+
+pub(crate) use ast::with_nanos;
+pub use ast::{
+    Ast, BatchCommand, Clauses, CreateTableAs, DatabaseCommand, Dml, PlacementCommand,
+    SchemaCommand, SessionCommand, Show,
+};
