@@ -8,9 +8,9 @@ pub use placement::{DefinePlacement, Keys, Move, SetOptions};
 pub use session::{TransactionKind, Variable};
 pub use split::{Part, PartKind, Scanner, StatementText, parts, quoted, split};
 
-use language::parse::assertion::ASSERT_ROWS;
-use language::parse::nested::Nested;
-use language::parse::{self as parser};
+use language::googlesql::parse as parser;
+use language::googlesql::parse::assertion::ASSERT_ROWS;
+use language::googlesql::parse::nested::Nested;
 use language::syntax::{
     Ast, BatchCommand, DatabaseCommand, Dml, PlacementCommand, SchemaCommand, SessionCommand, Show,
 };
@@ -263,7 +263,7 @@ pub mod ddl {
 
 /// `INSERT`, `UPDATE` and `DELETE`.
 pub mod dml {
-    pub use language::parse::dml::InsertKind;
+    pub use language::googlesql::parse::dml::InsertKind;
     pub use language::syntax::dml::{Delete, Insert, InsertSource, Name, Returning, Update};
 }
 
@@ -272,7 +272,7 @@ pub mod placement {
     use std::time::Duration;
     use tables::Result;
 
-    pub use language::parse::placement::retention_text;
+    pub use language::googlesql::parse::placement::retention_text;
     pub use language::syntax::placement::{DefinePlacement, Keys, Kind, Move, SetOptions};
 
     /// Parses a retention period: `7d`, `12h`, `30m`, `3600s`. A fraction of a second is dropped, as
@@ -281,7 +281,7 @@ pub mod placement {
     /// # Errors
     /// `Syntax`, or `Limit` if the period is too short or too long.
     pub fn retention(text: &str) -> Result<Duration> {
-        Ok(language::parse::placement::retention(text)?)
+        Ok(language::googlesql::parse::placement::retention(text)?)
     }
 }
 
@@ -293,7 +293,7 @@ pub mod session {
     use tables::Result;
     use txn::client::TimestampBound;
 
-    pub use language::parse::session::staleness_text;
+    pub use language::googlesql::parse::session::staleness_text;
     pub use language::syntax::session::{TransactionKind, Variable};
 
     /// Parses a staleness bound in the Spanner drivers' syntax: `STRONG`, `EXACT_STALENESS 10s`,
@@ -305,7 +305,7 @@ pub mod session {
     /// # Errors
     /// `Syntax`. If the first word is unknown, the hint lists the valid forms.
     pub fn staleness(text: &str) -> Result<TimestampBound> {
-        Ok(language::parse::session::staleness(text)?)
+        Ok(language::googlesql::parse::session::staleness(text)?)
     }
 }
 

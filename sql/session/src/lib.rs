@@ -60,7 +60,7 @@ pub mod query;
 pub mod sorter;
 pub(crate) mod system;
 
-use language::parse as parser;
+use language::googlesql::parse as parser;
 
 /// Items for the other crates of Meridian. They can change in any release.
 #[doc(hidden)]
@@ -80,8 +80,8 @@ pub mod internal {
     pub use crate::query::place::{leave_connection, on_connection};
     pub use crate::query::stored::refuse_pending;
     pub use crate::system::statements::{Recent, Totals};
-    pub use language::parse::user::holds_secret;
-    pub use language::strict;
+    pub use language::googlesql::parse::user::holds_secret;
+    pub use language::googlesql::strict;
     pub use tables::change::Change;
     pub use tables::internal::{Broken, Dump};
     pub use tables::write::NewRows;
@@ -94,11 +94,11 @@ pub use execute::{
     SCHEMA_LEASE, Session, StatementKind, Transaction, TransactionBuilder, index_of, kind_of,
     params,
 };
-pub use language::parse::placement::retention_text;
-pub use language::parse::{
+pub use language::googlesql::parse::placement::retention_text;
+pub use language::googlesql::parse::{
     Literal, Part, PartKind, Scanner, StatementText, parts, quoted, split_in,
 };
-pub use language::syntax::split;
+pub use language::syntax::split::split;
 pub use query::profile::{Profile, ProfileStep};
 pub use tables::databases::{CopyProgress, MAIN, SavedDatabase};
 pub use tables::encoding::key::{CATALOG_PREFIX, directory_of};

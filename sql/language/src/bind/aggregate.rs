@@ -2,7 +2,7 @@
 
 use super::scope::{Level, Named};
 use super::{Binder, not_allowed, refusal};
-use crate::parse::position;
+use crate::googlesql::parse::position;
 use engine::tree::{AggregateCall, Col, Expr, ExprKind, SortKey};
 use scalar::functions::strings::COLLATE;
 use scalar::{Datum, Type};

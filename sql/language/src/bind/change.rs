@@ -8,7 +8,7 @@ use super::precision::has_micros;
 use super::scope::{Level, Locals, Named};
 use super::with::uses_in;
 use super::{Binder, Bound, Environment, Output, Relation};
-use crate::parse::dml::is_default;
+use crate::googlesql::parse::dml::is_default;
 use crate::syntax::Clauses;
 use engine::tree::{Col, Expr, Rel, ScanColumn};
 use proto::KeyRange;

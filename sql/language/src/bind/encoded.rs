@@ -4,8 +4,8 @@
 mod messages;
 
 use super::{Binder, Form, Operand};
-use crate::googlesql::search::tokenizer_of;
-use crate::googlesql::syntax;
+use crate::googlesql::bind::search::tokenizer_of;
+use crate::googlesql::bind::syntax;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use engine::tree::{Col, Expr, ExprKind, SubqueryKind};
 use prost::Message;
@@ -377,7 +377,7 @@ fn enum_cast(value: Expr, name: &str, values: &EnumDescriptorProto, is_safe: boo
 }
 
 fn tokenizer(table: &Table, column: &Column, depth: usize) -> Option<Tokenizer> {
-    let expr = crate::parse::stored(&column.generated.as_ref()?.text).ok()?;
+    let expr = crate::googlesql::parse::stored(&column.generated.as_ref()?.text).ok()?;
     tokenizer_of(&expr, &|name| {
         tokenizer(table, table.definition().column_named(name)?, depth.checked_sub(1)?)
     })

@@ -1,7 +1,7 @@
 //! Binds expressions through the dialect, and supplies it with subqueries.
 
 use super::{Binder, Operand, Relation, SUBQUERY_DEPTH_MAX};
-use crate::strict::refusal;
+use crate::googlesql::strict::refusal;
 use crate::syntax::chains::check_depth;
 use engine::tree::Expr;
 use scalar::Type;

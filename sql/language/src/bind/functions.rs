@@ -3,9 +3,9 @@
 
 use super::scope::{Level, Named};
 use super::{Binder, Operand};
-use crate::googlesql::conversions::{convert, cost};
-use crate::parse::expression::name_of;
-use crate::parse::stored;
+use crate::googlesql::bind::conversions::{convert, cost};
+use crate::googlesql::parse::expression::name_of;
+use crate::googlesql::parse::stored;
 use engine::tree::{Expr, ExprKind};
 use scalar::Type;
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};

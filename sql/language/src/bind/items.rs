@@ -3,7 +3,7 @@
 use super::parts::{by_fields, construct, field};
 use super::scope::{Level, Locals, Named};
 use super::{Binder, Form, Operand, Output, Relation, TYPE_PARTS_MAX, is_same, refusal};
-use crate::parse::position;
+use crate::googlesql::parse::position;
 use engine::tree::{Col, Expr, ExprKind, JoinKind, Rel};
 use scalar::order::Comparison;
 use scalar::{Field, Type};

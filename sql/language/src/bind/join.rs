@@ -3,7 +3,7 @@
 use super::from::Source;
 use super::scope::{Level, Named, meaning};
 use super::{Binder, Case, not_allowed, refusal};
-use crate::parse::position;
+use crate::googlesql::parse::position;
 use engine::tree::{Col, Expr, ExprKind, Join, JoinHints, JoinKind, Rel, SubqueryKind};
 use scalar::Type;
 use sqlparser::ast::{self, Ident, JoinConstraint, JoinOperator, Spanned, TableFactor};

@@ -63,7 +63,7 @@ pub use privileges::Privileges;
 pub use sequences::refuse_sequences;
 pub use uses::declared;
 
-use crate::parse::hints::StatementHints;
+use crate::googlesql::parse::hints::StatementHints;
 use dialect::Dialect;
 use engine::tree::{Col, Expr, ExprKind, Rel, Tree};
 use proto::request::LockMode;

@@ -4,11 +4,11 @@
 use super::construct;
 use super::scope::{Level, Named};
 use super::{Binder, Operand};
-use crate::googlesql::conversions::{convert, cost};
-use crate::parse::dml::is_default;
-use crate::parse::nested::{Action, Elements, Nested};
-use crate::parse::position;
-use crate::strict::refusal;
+use crate::googlesql::bind::conversions::{convert, cost};
+use crate::googlesql::parse::dml::is_default;
+use crate::googlesql::parse::nested::{Action, Elements, Nested};
+use crate::googlesql::parse::position;
+use crate::googlesql::strict::refusal;
 use engine::tree::{Col, Expr, ExprKind, Rel, SortKey, SubqueryKind};
 use scalar::functions::arrays::CHANGE_ARRAY;
 use scalar::{Datum, Field, Type};

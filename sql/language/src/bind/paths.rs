@@ -2,7 +2,7 @@
 
 use super::scope::Locals;
 use super::{Binder, Operand};
-use crate::googlesql::syntax;
+use crate::googlesql::bind::syntax;
 use engine::tree::{Expr, Rel, SubqueryKind};
 use sqlparser::ast::{self, AccessExpr, Ident};
 use tables::Result;

@@ -6,7 +6,7 @@ use super::from::Source;
 use super::scope::{Level, Locals, Named};
 use super::select::{GroupBy, Shape};
 use super::{Binder, Relation, refusal};
-use crate::parse::pipes::Call;
+use crate::googlesql::parse::pipes::Call;
 use engine::tree::Rel;
 use sqlparser::ast::{self, PipeOperator, SelectItem, SetOperator, SetQuantifier, ValueTableMode};
 use tables::Result;

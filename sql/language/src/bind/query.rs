@@ -4,7 +4,7 @@ use super::items::aliases;
 use super::scope::{Level, Locals, Named};
 use super::with::uses_in;
 use super::{Binder, Operand, Output, Relation, refusal, refuse_if};
-use crate::parse::position;
+use crate::googlesql::parse::position;
 use engine::tree::{Col, Expr, Rel, SortKey};
 use proto::request::LockMode;
 use sqlparser::ast::{self, SetExpr};

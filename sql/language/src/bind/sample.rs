@@ -2,8 +2,8 @@
 //! and `RESERVOIR` those with the least numbers.
 
 use super::Binder;
-use crate::googlesql::conversions::{convert, cost};
-use crate::googlesql::{signature, syntax};
+use crate::googlesql::bind::conversions::{convert, cost};
+use crate::googlesql::bind::{signature, syntax};
 use engine::tree::{Expr, ExprKind, Rel, SortKey};
 use scalar::order::Comparison::{GreaterOrEqual, Less, LessOrEqual};
 use scalar::{Datum, Type};

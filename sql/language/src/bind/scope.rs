@@ -4,7 +4,7 @@
 
 use super::window::Windows;
 use super::{Binder, Case, Operand, construct};
-use crate::parse::{is_system_schema, position};
+use crate::googlesql::parse::{is_system_schema, position};
 use crate::syntax::walk;
 use engine::tree::{AggregateCall, Col, Expr, ExprKind, Rel};
 use scalar::{Datum, Field, Type};

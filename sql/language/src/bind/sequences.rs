@@ -1,7 +1,7 @@
 //! Binds the functions that advance a sequence or read its counter.
 
 use super::Binder;
-use crate::parse::sequence::{NEXT_VALUE, SEQUENCE_STATE, argument_of};
+use crate::googlesql::parse::sequence::{NEXT_VALUE, SEQUENCE_STATE, argument_of};
 use crate::syntax::walk::{self, Node};
 use engine::tree::Expr;
 use scalar::Type;

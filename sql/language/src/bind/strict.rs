@@ -1,8 +1,8 @@
-//! Reports the types of operands to [strict mode](crate::strict).
+//! Reports the types of operands to [strict mode](crate::googlesql::strict).
 
 use super::{Binder, Operand};
-use crate::parse::position;
-use crate::strict::types;
+use crate::googlesql::parse::position;
+use crate::googlesql::strict::types;
 use sqlparser::ast::{self, Spanned};
 use tables::Result;
 

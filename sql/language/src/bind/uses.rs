@@ -1,7 +1,7 @@
 //! Binds a view or a function of the schema by itself, and reports what its names mean (J14).
 
 use super::{Binder, Bound, Environment, Operand, Output, Relation};
-use crate::parse::stored;
+use crate::googlesql::parse::stored;
 use engine::tree::{Col, Rel, Scan};
 use sqlparser::ast::Ident;
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! Checks the tables of PostgreSQL's dialect: their keys, and the types of their columns (G36).
 
+use crate::googlesql::strict::{refusal, refuse_if};
 use crate::postgres::parse::{Alteration, Ddl};
-use crate::strict::{refusal, refuse_if};
 use tables::Result;
 use tables::change::{ColumnDefinition, TableChange};
 use tables::postgres::BaseType;

@@ -152,7 +152,7 @@ impl<B> Visitor for Relations<'_, B> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::parse::generated;
+    use crate::googlesql::parse::generated;
 
     #[test]
     fn a_walk_ends_with_the_value_of_its_first_break() {

@@ -169,7 +169,7 @@ impl<'c> Change<'c> {
             return Ok(());
         }
         if self.engine.is_strict(self.catalog) {
-            rows.iter().flatten().try_for_each(language::strict::check_value)?;
+            rows.iter().flatten().try_for_each(language::googlesql::strict::check_value)?;
         }
         let Some(zone) = Zone::of(self.catalog)? else { return Ok(()) };
         for (value, position) in rows.iter_mut().flat_map(|row| row.iter_mut().zip(columns)) {

@@ -101,7 +101,10 @@ impl Database {
             if has_more_tables || has_subquery || reads_tables(filter) {
                 if self.is_strict() {
                     let hint = "read the keys first, or use a read-write transaction";
-                    return Err(language::strict::refusal("a subquery in partitioned DML", hint));
+                    return Err(language::googlesql::strict::refusal(
+                        "a subquery in partitioned DML",
+                        hint,
+                    ));
                 }
                 let run = self.run(|txn| async move {
                     if is_excluded {

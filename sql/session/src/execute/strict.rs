@@ -1,4 +1,4 @@
-//! Where strict mode (B11) applies to schema changes and transactions. [`language::strict`] has
+//! Where strict mode (B11) applies to schema changes and transactions. [`language::googlesql::strict`] has
 //! the rules. The verdict on a query or a change of rows is part of its plan.
 
 use super::database::Database;
@@ -11,7 +11,7 @@ use crate::parser::{Ast, DatabaseCommand, Dml, InsertSource, Update, pending};
 use crate::query::parsed::Parsed;
 use crate::query::stack;
 use crate::system;
-use language::strict;
+use language::googlesql::strict;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::Result;

@@ -18,7 +18,7 @@ use crate::parser::{
 use crate::system;
 use engine::Settings;
 use language::bind::{self, Bound, Declared, Environment, Parameters, parameter_name};
-use language::parse::written;
+use language::googlesql::parse::written;
 use proto::KeyRange;
 use scalar::Zone;
 use sqlparser::ast::{self, Expr, SelectItem, SetExpr};
@@ -526,7 +526,7 @@ impl Parsed {
                 postgres: scope.map(|scope| &scope.options),
             })?;
             if catalog.is_strict() && scope.is_none() {
-                language::strict::check(&self.text, catalog)?;
+                language::googlesql::strict::check(&self.text, catalog)?;
             }
             Program::new(bound, used, self.settings)
         });

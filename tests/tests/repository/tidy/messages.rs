@@ -15,7 +15,10 @@ const READERS: &[(&str, &str)] = &[
         "tables/src/released/error.rs",
         "the released `SqlError` has no fields for a table or a column",
     ),
-    ("sql/language/src/parse/mod.rs", "translates the errors of sqlparser, which are text"),
+    (
+        "sql/language/src/googlesql/parse/mod.rs",
+        "translates the errors of sqlparser, which are text",
+    ),
     ("spanserver/src/storage/rocks.rs", "translates the errors of RocksDB, which are text"),
     ("spanserver/src/storage/rocks/damage.rs", "RocksDB names a damaged file only in its text"),
     ("sql/fuzz/src/trial.rs", "checks that messages report no panic"),

@@ -2,9 +2,9 @@
 
 use super::{Descriptors, with_proto};
 use crate::bind::{Binder, implicit_name};
-use crate::googlesql::conversions::{convert, cost};
-use crate::googlesql::syntax;
-use crate::parse::expression::name_of;
+use crate::googlesql::bind::conversions::{convert, cost};
+use crate::googlesql::bind::syntax;
+use crate::googlesql::parse::expression::name_of;
 use engine::tree::Expr;
 use prost_types::FieldDescriptorProto;
 use prost_types::field_descriptor_proto::{Label, Type as Kind};

@@ -7,7 +7,7 @@ use crate::bind::from::Source;
 use crate::bind::scope::{Level, Named, meaning};
 use crate::bind::select::Shape;
 use crate::bind::{Binder, is_same};
-use crate::parse::position;
+use crate::googlesql::parse::position;
 use sqlparser::ast::{self, AssignmentTarget, Ident, SelectItem};
 use std::collections::BTreeMap;
 use tables::{Error, Result};

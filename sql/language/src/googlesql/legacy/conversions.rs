@@ -2,7 +2,7 @@
 //! no conversion uses the default time zone.
 
 use crate::bind::{Form, Operand};
-use crate::googlesql::syntax::cast;
+use crate::googlesql::bind::syntax::cast;
 use engine::tree::Expr;
 use scalar::Type;
 use scalar::declarations::{self, Pattern};

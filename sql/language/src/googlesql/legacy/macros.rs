@@ -1,6 +1,6 @@
 //! Functions that are other spellings of GoogleSQL.
 
-use crate::parse;
+use crate::googlesql::parse;
 use crate::syntax::walk;
 use sqlparser::ast::Expr;
 use std::convert::Infallible;

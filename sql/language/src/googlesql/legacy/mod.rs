@@ -14,11 +14,11 @@ mod time;
 pub(crate) use names::without_names;
 pub(super) use time::{dated, part_named, zoned};
 
-use super::signature::{self, misuse};
-use super::standard;
-use super::time::operands;
 use crate::bind::construct;
 use crate::bind::{Binder, Form, Operand};
+use crate::googlesql::bind::signature::{self, misuse};
+use crate::googlesql::bind::standard;
+use crate::googlesql::bind::time::operands;
 use conversions::{converted, union};
 use engine::tree::{Expr, ExprKind};
 use scalar::declarations::{self, Binding};

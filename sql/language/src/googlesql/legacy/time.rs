@@ -4,7 +4,7 @@
 use super::conversions::converted;
 use super::{Call, text};
 use crate::bind::Operand;
-use crate::googlesql::time::{explicit_zone, extractor};
+use crate::googlesql::bind::time::{explicit_zone, extractor};
 use engine::tree::{Expr, ExprKind};
 use scalar::Type;
 use scalar::functions::legacy::time::{

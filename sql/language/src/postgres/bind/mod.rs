@@ -17,7 +17,7 @@ use crate::bind::dialect::{Dialect, RangeBound, Rules};
 use crate::bind::from::Source;
 use crate::bind::scope::{Locals, Named};
 use crate::bind::{Binder, Bound, Form, Operand, Output, Receiver, Relation};
-use crate::parse::{is_system_schema, position};
+use crate::googlesql::parse::{is_system_schema, position};
 use crate::postgres::resolve::{Given, common_type, is_implicit};
 use crate::postgres::{self, CATALOG};
 use ::tables::postgres::{BaseType, SqlState};

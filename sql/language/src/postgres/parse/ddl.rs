@@ -4,7 +4,7 @@
 #![allow(missing_docs, reason = "variants and fields are named after statements and clauses")]
 
 use super::{Command, Kind, Parser, command};
-use crate::parse::hints;
+use crate::googlesql::parse::hints;
 use crate::syntax::dml::Name;
 use crate::syntax::walk;
 use crate::syntax::{Ast, DatabaseCommand};

@@ -2,7 +2,7 @@
 
 use super::Parser;
 use super::query::{alone, query_of, select_of};
-use crate::parse::InsertKind;
+use crate::googlesql::parse::InsertKind;
 use crate::syntax::conflict::OnConflict;
 use crate::syntax::dml::Returning;
 use crate::syntax::dml::{Delete, Insert, InsertSource, Name, Update};

@@ -58,7 +58,7 @@ pub(super) fn tokens(text: &str) -> Result<Vec<Token>> {
         let span = Span::new(location, location);
         let (kind, text) = skipped
             .and_then(|()| lexer.token())
-            .map_err(|error| error.at(crate::parse::position(span)))?;
+            .map_err(|error| error.at(crate::googlesql::parse::position(span)))?;
         let is_last = kind == Kind::End;
         tokens.push(Token { kind, text, bytes: start..lexer.at, span, hints });
         if is_last {

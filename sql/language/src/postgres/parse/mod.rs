@@ -33,8 +33,8 @@ pub use lexer::escaped_byte;
 pub use steps::Step;
 pub use types::TypeName;
 
-use crate::parse::hints::StatementHints;
-use crate::parse::position;
+use crate::googlesql::parse::hints::StatementHints;
+use crate::googlesql::parse::position;
 use crate::syntax::Ast;
 use crate::syntax::dml::Name;
 use ::tables::postgres::SqlState;

@@ -1,9 +1,9 @@
 //! What Cloud Spanner adds to this dialect: change streams, options of a database, and hints (G36).
 
 use super::{Ddl, Kind, Parser};
-use crate::parse::hints::Hints;
-use crate::parse::placement::{Setting, alter_database};
-use crate::parse::position;
+use crate::googlesql::parse::hints::Hints;
+use crate::googlesql::parse::placement::{Setting, alter_database};
+use crate::googlesql::parse::position;
 use crate::syntax::Ast;
 use crate::syntax::dml::Name;
 use tables::internal::{NewOptions, Watched};

@@ -104,7 +104,7 @@ impl Parser<'_> {
             }
             _ => BaseType::named(&name),
         }
-        .ok_or_else(|| unknown_type(&name).at(crate::parse::position(span)))?;
+        .ok_or_else(|| unknown_type(&name).at(crate::googlesql::parse::position(span)))?;
         let mut numbers = self
             .is("(")
             .then(|| self.enclosed(|parser| parser.list(Self::integer)))

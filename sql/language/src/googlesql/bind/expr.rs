@@ -1,0 +1,128 @@
+//! GoogleSQL's expressions that need a scope: names, parameters and subqueries.
+
+use crate::bind::aggregate::Written;
+use crate::bind::items::unnested;
+use crate::bind::window::needs_over;
+use crate::bind::{Binder, Form, Operand, Output, Relation, not_allowed, sequences};
+use crate::googlesql::bind::syntax;
+use crate::googlesql::legacy;
+use crate::googlesql::parse::forms;
+use crate::syntax::aggregates::is_aggregate;
+use engine::tree::{Col, Expr, SubqueryKind};
+use scalar::Type;
+use scalar::order::Comparison;
+use sqlparser::ast::{self, FunctionArguments};
+use tables::{Error, Result};
+
+/// The functions that may be called without parentheses.
+const BARE_FUNCTIONS: [&str; 3] = ["CURRENT_DATE", "CURRENT_TIME", "CURRENT_TIMESTAMP"];
+
+impl Binder<'_> {
+    pub(crate) fn any_expr(&mut self, expr: &ast::Expr) -> Result<Operand> {
+        use ast::Expr as E;
+        if let Some(name) = sequences::function_of(expr) {
+            return self.sequence_call(name, expr).map(Operand::from);
+        }
+        if let E::Function(call) = expr
+            && let Some(bound) = self.declared_call(call)?
+        {
+            return Ok(bound);
+        }
+        if let Some(call) = legacy::without_names(expr).filter(|_| !self.is_strict()) {
+            return self.expr(&call);
+        }
+        match expr {
+            E::Function(call) if call.name.to_string().eq_ignore_ascii_case("GROUPING") => {
+                self.grouping(call)
+            }
+            E::Identifier(name)
+                if name.value.eq_ignore_ascii_case("LOCALTIMESTAMP")
+                    && self.find(std::slice::from_ref(name))?.is_none() =>
+            {
+                self.refuse_if_strict("LOCALTIMESTAMP", "write CURRENT_TIMESTAMP()")?;
+                syntax::bind(self, &forms::call("CURRENT_TIMESTAMP", Vec::new()))
+            }
+            E::Identifier(name) => {
+                let is_function =
+                    BARE_FUNCTIONS.iter().any(|bare| name.value.eq_ignore_ascii_case(bare));
+                if is_function && self.find(std::slice::from_ref(name))?.is_none() {
+                    return syntax::bind(self, expr);
+                }
+                self.path(std::slice::from_ref(name))
+            }
+            E::CompoundIdentifier(path) => self.path(path),
+            E::CompoundFieldAccess { .. } => {
+                let (value, steps) = self.start_of(expr)?;
+                syntax::access(self, value, &steps)
+            }
+            E::Value(ast::ValueWithSpan { value: ast::Value::Placeholder(name), .. }) => {
+                self.environment.parameters.bind(name, '@')
+            }
+            E::Subquery(query) => {
+                self.once(expr, |binder| binder.value_of(query, SubqueryKind::Scalar))
+            }
+            E::Exists { subquery, negated } => self.once(expr, |binder| {
+                let rel = binder.subquery(subquery)?.rel;
+                Ok(negated_if(*negated, Expr::subquery(SubqueryKind::Exists, rel, Type::Bool)))
+            }),
+            E::InSubquery { expr: value, subquery, negated } => {
+                self.once(expr, |binder| Ok(negated_if(*negated, binder.is_in(value, subquery)?)))
+            }
+            E::Function(ast::Function {
+                name, args: FunctionArguments::Subquery(query), ..
+            }) if name.to_string().eq_ignore_ascii_case("ARRAY") => {
+                self.once(expr, |binder| binder.value_of(query, SubqueryKind::Array))
+            }
+            E::Function(call) if is_aggregate(expr) && call.name.0.len() == 1 => {
+                let written = Written::of(call)?;
+                let result = self.without_variables(|binder| match &call.over {
+                    Some(window) => binder.window(&written, window),
+                    None => binder.aggregate(&written),
+                });
+                let form = if written.is_extreme_of_null() { Form::Null } else { Form::Fixed };
+                Ok(Operand { expr: result?, form })
+            }
+            E::Function(call) if needs_over(call) => {
+                Err(Error::syntax(format!("window function {} needs OVER", call.name)))
+            }
+            _ => match unnested(expr) {
+                Some(array) => {
+                    let array = self.expr(array)?;
+                    self.element(array).map(Operand::from)
+                }
+                None => syntax::bind(self, expr),
+            },
+        }
+    }
+
+    fn value_of(&mut self, query: &ast::Query, kind: fn(Col) -> SubqueryKind) -> Result<Operand> {
+        let Relation { rel, mut outputs, .. } = self.one_column(query, false)?;
+        let mut form = outputs[0].operand().form;
+        let Output { column, mut data_type, .. } = outputs.remove(0);
+        if let SubqueryKind::Array(_) = kind(column) {
+            if data_type.element().is_some() {
+                return Err(not_allowed("arrays of arrays are not supported"));
+            }
+            data_type = data_type.array();
+        }
+        if !matches!(form, Form::Null) || data_type.element().is_some() {
+            form = Form::Fixed;
+        }
+        Ok(Operand { expr: Expr::subquery(kind(column), rel, data_type), form })
+    }
+
+    fn is_in(&mut self, value: &ast::Expr, query: &ast::Query) -> Result<Expr> {
+        let value = self.expr(value)?;
+        let relation = self.one_column(query, matches!(value.expr.data_type, Type::Struct(_)))?;
+        let element = relation.outputs[0].operand();
+        let value = syntax::compare(self, Comparison::Equal, value, element)?.operands()[0].clone();
+        let data_type = value.data_type.clone();
+        let to = Output { data_type: data_type.clone(), ..relation.outputs[0].clone() };
+        let (rel, columns) = self.converted(relation, &[to])?;
+        Ok(value.is_in(Expr::subquery(SubqueryKind::Array(columns[0]), rel, data_type.array())))
+    }
+}
+
+fn negated_if(is_negated: bool, condition: Expr) -> Operand {
+    if is_negated { condition.negated() } else { condition }.into()
+}

@@ -1,0 +1,212 @@
+//! `CAST`, `SAFE_CAST` and `::`.
+
+use super::literals;
+use super::types::Target;
+use crate::bind::construct;
+use crate::bind::{Binder, Form, Operand};
+use crate::googlesql::bind::conversions::number;
+use crate::googlesql::bind::{signature, standard, time};
+use crate::googlesql::strict::types::check_implicit;
+use engine::tree::{Expr, ExprKind};
+use scalar::functions::casts::standard::FROM_TEXT;
+use scalar::functions::casts::{self, CAST, is_possible};
+use scalar::functions::json::queries::TEXT_ARROW;
+use scalar::{Datum, Function, Type};
+use sqlparser::ast::{self, CastKind, DataType};
+use tables::{Error, Result};
+
+/// Binds a cast. With one of GoogleSQL's names of types, `::` returns NULL where `CAST` fails,
+/// because stored expressions rely on that.
+pub(super) fn bind(
+    binder: &mut Binder<'_>,
+    kind: &CastKind,
+    of: &ast::Expr,
+    to: &DataType,
+) -> Result<Operand> {
+    let is_safe = *kind != CastKind::Cast;
+    if let Some((name, to)) = binder.proto_named(to) {
+        let of = binder.expr(of)?;
+        return binder.to_proto(of, &name, &to, is_safe).map(Operand::from);
+    }
+    let target = Target::named(to)?;
+    if target.is_foreign {
+        binder.refuse_if_strict(&format!("the type {to}"), &format!("write {}", target.of))?;
+    }
+    let is_checked = target.is_foreign || target.of == Type::Json;
+    let is_safe = is_safe && !(*kind == CastKind::DoubleColon && is_checked);
+    let Operand { expr, form } = if target.of.element().is_some() {
+        bind_as(binder, of, &target.of, is_safe)?
+    } else {
+        let of = binder.expr(of)?;
+        let of = binder.without_proto(of, &target.of, is_safe)?;
+        let read = standard_step(binder, kind, &of.expr, &target, is_safe)?;
+        cast(read.map_or(of, Operand::from), &target.of, is_safe)?
+    };
+    if let Some((function, arguments)) = target.fitting(&expr) {
+        return Ok(attempt(function, arguments, &target.of, is_safe).into());
+    }
+    // A default time zone takes precedence over `AT TIME ZONE`.
+    let expr = if binder.zone().is_some() { expr } else { time::in_explicit_zone(expr) };
+    Ok(Operand { expr, form: if target.is_foreign { Form::Fixed } else { form } })
+}
+
+/// The first step of a cast that GoogleSQL lacks: from or to JSON, or from a text in another
+/// notation. The texts of a column keep GoogleSQL's notation for BOOL and DATE.
+fn standard_step(
+    binder: &Binder<'_>,
+    kind: &CastKind,
+    value: &Expr,
+    target: &Target,
+    is_safe: bool,
+) -> Result<Option<Expr>> {
+    let to = &target.of;
+    let read = || attempt(&FROM_TEXT, vec![value.clone()], to, is_safe);
+    let has_notations = matches!(
+        (kind, to),
+        (CastKind::DoubleColon, Type::Bool | Type::Date | Type::Interval)
+            | (CastKind::Cast, Type::Interval)
+    );
+    Ok(match (&value.data_type, &value.kind) {
+        (Type::String, _) if *to == Type::Json => {
+            binder.refuse_if_strict("a cast to JSON", "write PARSE_JSON(x)")?;
+            Some(read())
+        }
+        (Type::Json, _) if target.is_foreign && *to != Type::Json => {
+            Some(signature::call("TO_JSON_STRING", vec![value.clone().into()], None)?)
+        }
+        _ if !has_notations => None,
+        (_, ExprKind::Literal(own @ Datum::String(text))) => {
+            let is_other = casts::cast(own, to, None).is_err();
+            let literal = standard::literal(text, to).ok().filter(|_| is_other);
+            if literal.is_some() {
+                let hint = format!("write a literal of type {to}");
+                binder.refuse_if_strict(&format!("'{text}' as {to}"), &hint)?;
+            }
+            literal
+        }
+        (_, ExprKind::Literal(_)) => None,
+        (_, ExprKind::Call(function, _)) if **function == TEXT_ARROW => Some(read()),
+        (Type::String, _) if *to == Type::Interval && !binder.is_strict() => Some(read()),
+        _ => None,
+    })
+}
+
+fn attempt(function: &'static Function, arguments: Vec<Expr>, to: &Type, is_safe: bool) -> Expr {
+    let kind = if is_safe { ExprKind::SafeCall } else { ExprKind::Call };
+    Expr { kind: kind(function, arguments), data_type: to.clone() }
+}
+
+/// Binds an expression and casts it. The elements of an array literal need no common type.
+fn bind_as(binder: &mut Binder<'_>, of: &ast::Expr, to: &Type, is_safe: bool) -> Result<Operand> {
+    match (of, to) {
+        (ast::Expr::Nested(inner), _) => bind_as(binder, inner, to, is_safe),
+        (ast::Expr::Array(array), Type::Array(element)) if is_by_parts(element, is_safe) => {
+            let parts = array.elem.iter().map(|part| bind_part(binder, part, element, is_safe));
+            Ok(of_parts(parts.collect::<Result<_>>()?, to))
+        }
+        _ => {
+            let of = binder.expr(of)?;
+            cast(binder.without_proto(of, to, is_safe)?, to, is_safe)
+        }
+    }
+}
+
+/// Like [`bind_as`], for an element of `ARRAY<…>[…]` or a field of `STRUCT<…>(…)`. Cloud Spanner
+/// converts these only implicitly.
+pub(super) fn bind_part(
+    binder: &mut Binder<'_>,
+    part: &ast::Expr,
+    to: &Type,
+    is_safe: bool,
+) -> Result<Operand> {
+    match part {
+        ast::Expr::Nested(inner) => bind_part(binder, inner, to, is_safe),
+        ast::Expr::Array(_) => bind_as(binder, part, to, is_safe),
+        _ => {
+            let operand = binder.expr(part)?;
+            let verdict = if binder.is_strict() { check_implicit(&operand, to) } else { Ok(()) };
+            let converted = cast(binder.without_proto(operand, to, is_safe)?, to, is_safe)?;
+            verdict.map(|()| converted)
+        }
+    }
+}
+
+/// Whether each element of an array literal is cast by itself. `SAFE_CAST` makes a whole array
+/// NULL, but only single fields of a STRUCT.
+fn is_by_parts(element: &Type, is_safe: bool) -> bool {
+    !is_safe || matches!(element, Type::Struct(_))
+}
+
+/// Converts an operand as `CAST` does, or as `SAFE_CAST`.
+pub(crate) fn cast(operand: Operand, to: &Type, is_safe: bool) -> Result<Operand> {
+    if literals::is_too_large(&operand) && *to != Type::Int64 {
+        return call(operand.expr.operands()[0].clone(), to, is_safe).map(Operand::from);
+    }
+    let Operand { expr, form } = operand;
+    match (form, to) {
+        // The gateway writes a NULL parameter in this way, and a string parameter can be a date.
+        (Form::Null, Type::String) => {
+            return Ok(Operand {
+                expr: Expr { data_type: Type::String, ..expr },
+                form: Form::Text,
+            });
+        }
+        (Form::Null, _) | (Form::EmptyArray, Type::Array(_)) => {
+            return Ok(Expr { data_type: to.clone(), ..expr }.into());
+        }
+        (form @ (Form::Text | Form::Number(_)), Type::String | Type::Int64)
+            if expr.data_type == *to =>
+        {
+            return Ok(Operand { expr, form });
+        }
+        (Form::Number(text), Type::Numeric | Type::Float64) => {
+            if let Some(value) = number(&text, to) {
+                return Ok(Expr::literal(value, to.clone()).into());
+            }
+        }
+        (Form::Parts(parts), Type::Array(element))
+            if expr.data_type.element().is_some() && is_by_parts(element, is_safe) =>
+        {
+            let parts = parts.into_iter().map(|part| cast(part, element, is_safe));
+            return Ok(of_parts(parts.collect::<Result<_>>()?, to));
+        }
+        (Form::Parts(parts), Type::Struct(fields)) if expr.data_type.element().is_none() => {
+            if parts.len() != fields.len() {
+                let count = parts.len();
+                let other = fields.len();
+                let error =
+                    format!("a STRUCT with {count} fields cannot be cast to one with {other}");
+                return Err(Error::type_error(error));
+            }
+            let pairs = parts.into_iter().zip(fields.iter());
+            let parts = pairs.map(|(part, field)| cast(part, &field.of, is_safe));
+            return Ok(of_parts(parts.collect::<Result<_>>()?, to));
+        }
+        _ => {}
+    }
+    call(expr, to, is_safe).map(Operand::from)
+}
+
+fn of_parts(parts: Vec<Operand>, of: &Type) -> Operand {
+    construct(parts.into_iter().map(|part| part.expr).collect(), of.clone()).into()
+}
+
+/// Builds the call. It fails when it runs, even for a literal, because `CASE` may protect it.
+fn call(of: Expr, to: &Type, is_safe: bool) -> Result<Expr> {
+    if !is_possible(&of.data_type, to) {
+        let error = Error::type_error(format!("{} cannot be cast to {to}", of.data_type));
+        return Err(match (&of.data_type, to) {
+            (Type::Json, Type::String) => error.with_hint("use TO_JSON_STRING(x) or STRING(x)"),
+            (Type::Json, _) => error.with_hint(format!("use {to}(x)")),
+            (Type::String, Type::Json) => error.with_hint("use PARSE_JSON(x)"),
+            _ => error,
+        });
+    }
+    let kind = match of.kind {
+        _ if of.data_type == *to => of.kind,
+        ExprKind::Literal(Datum::Null) => of.kind,
+        _ if is_safe => ExprKind::SafeCall(&CAST, vec![of]),
+        _ => ExprKind::Call(&CAST, vec![of]),
+    };
+    Ok(Expr { kind, data_type: to.clone() })
+}

@@ -1,0 +1,198 @@
+//! Literals.
+
+use super::{constructors, types};
+use crate::bind::{Binder, Form, Operand};
+use crate::googlesql::bind::conversions::{self, convert};
+use crate::googlesql::bind::{standard, time};
+use crate::googlesql::parse::position;
+use engine::tree::{Expr, ExprKind};
+use scalar::functions::casts::{CAST, TRUTH, cast, is_possible};
+use scalar::functions::legacy::arrow::CAST_TO_TYPE;
+use scalar::{Datum, Type, Zone};
+use sqlparser::ast::{self, Spanned, TypedString, UnaryOperator, Value as Literal};
+use tables::Result;
+use tables::{Error, Value};
+
+/// Binds a literal without a type name.
+pub(super) fn plain(literal: &Literal) -> Result<Operand> {
+    Ok(match literal {
+        Literal::Null => Operand::null(),
+        Literal::Boolean(value) => Expr::literal(*value, Type::Bool).into(),
+        Literal::Number(digits, _) => number(digits.clone())?,
+        Literal::SingleQuotedString(text)
+        | Literal::DollarQuotedString(ast::DollarQuotedString { value: text, tag: _ }) => {
+            Operand { expr: Expr::literal(&text[..], Type::String), form: Form::Text }
+        }
+        Literal::HexStringLiteral(digits) => {
+            let padding = if digits.len() % 2 == 1 { "0" } else { "" };
+            let bytes = hex::decode([padding, digits].concat());
+            let invalid = |_| Error::type_error(format!("cannot read x'{digits}' as BYTES"));
+            Expr::literal(bytes.map_err(invalid)?, Type::Bytes).into()
+        }
+        _ => {
+            return Err(Error::syntax("a literal has a prefix that GoogleSQL does not have")
+                .with_hint("the prefixes are b for BYTES, and r for raw strings"));
+        }
+    })
+}
+
+/// Binds a number with its sign. An integer beyond 64 bits is a FLOAT64.
+pub(super) fn number(text: String) -> Result<Operand> {
+    let expr = if let Ok(int) = text.parse::<i64>() {
+        Expr::literal(int, Type::Int64)
+    } else if let Ok(unsigned) = text.parse::<u64>() {
+        // It fails unless its context gives it another type.
+        let exact = Datum::Numeric(i128::from(unsigned) * tables::numeric::ONE);
+        Expr::call(&CAST, vec![Expr::literal(exact, Type::Numeric)], Type::Int64)
+    } else {
+        let invalid = |_| Error::syntax(format!("cannot read `{text}` as a number"));
+        Expr::literal(text.parse::<f64>().map_err(invalid)?, Type::Float64)
+    };
+    Ok(Operand { expr, form: Form::Number(text) })
+}
+
+/// Whether an operand is an integer literal that is too large for INT64.
+pub(super) fn is_too_large(operand: &Operand) -> bool {
+    matches!((&operand.form, &operand.expr.kind), (Form::Number(_), ExprKind::Call(..)))
+}
+
+/// Binds a literal such as `DATE '2024-01-31'`.
+pub(super) fn typed(typed: &TypedString, zone: Option<&Zone>) -> Result<Operand> {
+    let TypedString { data_type, value, uses_odbc_syntax: _ } = typed;
+    let of = types::named(data_type)?;
+    let text = value.value.clone().into_string();
+    // `ARRAY<INT64> '1'` has one element.
+    if let (Type::Array(_), Some(text)) = (&of, &text) {
+        return Ok(
+            Expr::call(&CAST_TO_TYPE, vec![Expr::literal(&text[..], Type::String)], of).into()
+        );
+    }
+    let Some(text) = text.filter(|_| of == Type::Json || is_possible(&Type::String, &of)) else {
+        return Err(Error::type_error(format!("{value} is not a literal of type {of}")));
+    };
+    let read = match of {
+        Type::Bool => {
+            let text = Expr::literal(text, Type::String);
+            return Ok(Expr::call(&TRUTH, vec![text], of).into());
+        }
+        // A cast would round the number, and does not parse JSON.
+        Type::Numeric | Type::Float32 | Type::Json => strictly(&text, &of),
+        _ => cast(&text.into(), &of, zone),
+    };
+    Ok(Expr::literal(read.map_err(|error| error.at(position(value.span)))?, of).into())
+}
+
+fn strictly(text: &str, of: &Type) -> Result<Datum> {
+    Ok(Datum::from(&Value::parse(text, &of.stored())?))
+}
+
+/// Binds the new value of a column. A number literal takes the column's type if that is NUMERIC or
+/// FLOAT32, also inside an array. So do NULL and `[]`. The row writer converts and checks the values
+/// that [`standard::assign`] leaves.
+pub(crate) fn for_column(
+    binder: &mut Binder<'_>,
+    expr: &ast::Expr,
+    column: &Type,
+    proto: Option<&str>,
+) -> Result<Expr> {
+    let mut operand = adapted(binder, expr, column)?;
+    proto.map_or(Ok(()), |name| binder.read_enum(&mut operand, name))?;
+    standard::assign(binder, &mut operand, column)?;
+    match (&operand.form, column) {
+        (Form::Null, _) | (Form::EmptyArray, Type::Array(_)) => {
+            convert(operand, column, binder.zone())
+        }
+        _ => Ok(time::storable(operand.expr)),
+    }
+}
+
+/// Binds a value. If `column` is NUMERIC or FLOAT32, number literals get that type.
+pub(crate) fn adapted(binder: &mut Binder<'_>, expr: &ast::Expr, column: &Type) -> Result<Operand> {
+    if let (ast::Expr::Array(array), Type::Array(element)) = (expr, column) {
+        let elements = array.elem.iter().map(|of| adapted(binder, of, element));
+        let elements = elements.collect::<Result<_>>()?;
+        return constructors::array_of(elements, binder.zone());
+    }
+    let is_exact = matches!(column, Type::Numeric | Type::Float32);
+    let Some(text) = number_text(expr).filter(|_| is_exact) else { return binder.expr(expr) };
+    let value = match conversions::number(&text, column) {
+        Some(value) => value,
+        // The error says that the number is out of range, and not that it is a FLOAT64.
+        None if *column == Type::Numeric => {
+            strictly(&text, column).map_err(|error| error.at(position(expr.span())))?
+        }
+        None => return binder.expr(expr),
+    };
+    Ok(Expr::literal(value, column.clone()).into())
+}
+
+/// The text of a number literal, with its sign.
+fn number_text(expr: &ast::Expr) -> Option<String> {
+    match expr {
+        ast::Expr::Nested(inner) => number_text(inner),
+        ast::Expr::UnaryOp { op: UnaryOperator::Minus, expr } => {
+            number_text(expr).filter(|text| !text.starts_with('-')).map(|text| format!("-{text}"))
+        }
+        ast::Expr::Value(ast::ValueWithSpan { value: Literal::Number(digits, _), span: _ }) => {
+            Some(digits.clone())
+        }
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::bind::{self, Environment, Parameters};
+    use crate::googlesql::parse::hints::StatementHints;
+    use crate::googlesql::parse::{Literal, generated};
+    use engine::{Inputs, Plan, Settings};
+    use proptest::prelude::*;
+    use scalar::Type;
+    use std::sync::Arc;
+    use tables::Value;
+    use tables::catalog::Catalog;
+
+    /// Computes a literal as `INSERT` does for a column of the type `of`.
+    fn read(literal: &str, of: Type) -> Value {
+        let environment = Environment {
+            postgres: None,
+            catalog: &Catalog::default(),
+            zone: None,
+            parameters: &Parameters::default(),
+            hints: &StatementHints::default(),
+            system: bind::no_system_tables,
+        };
+        let rows = [vec![generated(literal).expect(literal)]];
+        let bound = bind::values(environment, &rows, &[bind::Receiver::of(of)]).expect(literal);
+        let plan = Arc::new(Plan::new(bound.tree, Settings::default()).expect(literal));
+        plan.evaluate(Inputs::default()).expect(literal)[0][0].clone()
+    }
+
+    fn values() -> impl Strategy<Value = Value> {
+        let float = prop_oneof![any::<f64>(), any::<i64>().prop_map(|int| int as f64)];
+        let edges = [f64::NAN, f64::INFINITY, f64::NEG_INFINITY, -0.0, f64::MAX, 5e-324, 1e16];
+        let marks = r#"[a'"`\\:{}%;#\-/*\r\n\t\x00\x7f\u{85}é\u{feff}\u{2028}😀 ]{0,12}"#;
+        prop_oneof![
+            Just(Value::Null),
+            any::<bool>().prop_map(Value::Bool),
+            prop_oneof![any::<i64>(), Just(i64::MIN), Just(i64::MAX)].prop_map(Value::Int64),
+            prop_oneof![float, proptest::sample::select(edges.to_vec())].prop_map(Value::Float64),
+            prop_oneof![any::<String>(), marks].prop_map(Value::String),
+            any::<Vec<u8>>().prop_map(Value::Bytes),
+            marks.prop_map(|text| Value::Bytes(text.into())),
+            (-719_162..2_932_896).prop_map(Value::Date),
+            (-62_135_596_800_000_000_i64..253_402_300_800_000_000).prop_map(Value::from_micros),
+        ]
+    }
+
+    proptest! {
+        #[test]
+        fn literals_read_back(value in values()) {
+            let literal = Literal(&value).to_string();
+            prop_assert!(!literal.contains(char::is_control), "{literal:?}");
+            prop_assert!(!literal.contains(":{"), "{literal}");
+            let of = value.type_of().as_ref().map_or(Type::String, Type::from);
+            prop_assert_eq!(read(&literal, of), value);
+        }
+    }
+}

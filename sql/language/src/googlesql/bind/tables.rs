@@ -1,0 +1,121 @@
+//! GoogleSQL's functions in `FROM`: `UNNEST` and `generate_series`.
+
+use crate::bind::from::{Source, element_type, marked_name, name_of};
+use crate::bind::scope::{Level, Named};
+use crate::bind::series::SERIES;
+use crate::bind::{Binder, Operand, Output, Relation, refusal};
+use crate::googlesql::bind::signature;
+use crate::googlesql::parse::habits::FROM_FILE;
+use engine::tree::{Expr, Rel};
+use scalar::Type;
+use sqlparser::ast::{self, TableFactor};
+use tables::{Error, Result};
+
+impl Binder<'_> {
+    pub(super) fn array_table(
+        &mut self,
+        factor: &TableFactor,
+        left: [&[Named]; 2],
+    ) -> Result<Source> {
+        match factor {
+            TableFactor::Table {
+                name,
+                alias,
+                args: Some(ast::TableFunctionArgs { args, settings: None }),
+                with_ordinality: false,
+                sample: None,
+                ..
+            }
+            | TableFactor::Function { name, alias, args, with_ordinality: false, .. }
+                if marked_name(name).eq_ignore_ascii_case(SERIES) =>
+            {
+                let bind =
+                    |binder: &mut Self| binder.series(args, name_of(alias).unwrap_or(SERIES));
+                let (mut source, _) = self.within(Level::of(left.concat()), bind)?;
+                alias
+                    .iter()
+                    .try_for_each(|alias| source.rename_columns(alias, self.dialect.rules()))?;
+                Ok(source)
+            }
+            TableFactor::UNNEST {
+                alias,
+                array_exprs,
+                with_offset,
+                with_offset_alias,
+                with_ordinality,
+            } => {
+                let [array] = &array_exprs[..] else {
+                    return Err(refusal("UNNEST of several arrays"));
+                };
+                let (array, _) =
+                    self.within(Level::of(left.concat()), |binder| binder.flattened(array))?;
+                let offset = with_offset_alias.as_ref().map_or("offset", |name| &name.value);
+                let offset = with_offset.then_some(offset);
+                self.unnest(array, alias, offset, *with_ordinality)
+            }
+            factor => Err(refused_table(factor)),
+        }
+    }
+
+    fn unnest(
+        &mut self,
+        array: Operand,
+        alias: &Option<ast::TableAlias>,
+        offset_name: Option<&str>,
+        has_ordinal: bool,
+    ) -> Result<Source> {
+        let data_type = element_type(&array)?;
+        let name = name_of(alias).unwrap_or("unnest");
+        let element = self.new_column(name);
+        let offset = self.new_column(offset_name.unwrap_or("offset"));
+        self.pass_proto(&array.expr, element);
+        let rel = Rel::Unnest { array: array.expr, element, offset };
+        let output = Output { name: name.to_owned(), ..Output::unnamed(element, data_type) };
+        let elements = Relation { rel, outputs: vec![output], is_value: true };
+        let mut source = self.source_of(elements, name_of(alias));
+        let offset = Expr::column(offset, Type::Int64);
+        // `WITH ORDINALITY` adds its column only if the alias names it.
+        if has_ordinal && alias.as_ref().is_some_and(|alias| alias.columns.len() > 1) {
+            let one = Expr::literal(1, Type::Int64);
+            let ordinal =
+                signature::call("SAFE_ADD", vec![offset.clone().into(), one.into()], None)?;
+            source.names.push(Named::new(name, "ordinality", ordinal));
+        }
+        alias.iter().try_for_each(|alias| source.rename_columns(alias, self.dialect.rules()))?;
+        let offset = |name| Named::new("", name, offset);
+        source.names.extend(offset_name.map(offset));
+        Ok(source)
+    }
+}
+
+fn refused_table(factor: &TableFactor) -> Error {
+    match factor {
+        TableFactor::Table { version: Some(_), .. } => refusal("FOR SYSTEM_TIME")
+            .with_hint("to read old versions, use SET READ_ONLY_STALENESS = 'READ_TIMESTAMP …'"),
+        TableFactor::Table { with_ordinality: true, .. } => {
+            refusal("WITH ORDINALITY after a table function")
+                .with_hint("write UNNEST(GENERATE_ARRAY(1, 3)) WITH OFFSET")
+        }
+        TableFactor::Table { name, args: Some(_), .. } | TableFactor::Function { name, .. } => {
+            let error = refusal(&format!("the table function {name}"));
+            match name.to_string().to_lowercase() {
+                name if ["read_csv", "read_json", "read_parquet", "read_xlsx"]
+                    .iter()
+                    .any(|prefix| name.starts_with(prefix)) =>
+                {
+                    error.with_hint(FROM_FILE)
+                }
+                name if name.starts_with("read_") => error.with_hint(
+                    "read a change stream with `meridian watch`, or through the Cloud Spanner API",
+                ),
+                name if name == "generate_series" || name == "range" => {
+                    error.with_hint("write UNNEST(GENERATE_ARRAY(1, 3)) AS n")
+                }
+                _ => error,
+            }
+        }
+        TableFactor::Pivot { .. } => refusal("PIVOT"),
+        TableFactor::Unpivot { .. } => refusal("UNPIVOT"),
+        _ => refusal("this kind of table"),
+    }
+}
