@@ -19,6 +19,7 @@ use super::read_only::unexpected;
 use super::read_write::ReadWrite;
 use super::{Inner, Limits};
 use crate::plants;
+use futures::future::BoxFuture;
 use futures::future::{self, Either, join_all};
 use proto::absent;
 use proto::claim::{Change, Columns};
@@ -253,89 +254,94 @@ impl ReadWrite {
         Ok(())
     }
 
-    async fn settle(&self) -> Result<Receipt, Error> {
-        if let Some(at) = self.snapshot_timestamp().filter(|_| !self.has_ended()) {
-            Box::pin(self.leave_snapshot(at)).await.inspect_err(|_| self.release())?;
-        }
-        let inner = &self.shared.inner;
-        let now = inner.clock.now()?;
-        self.shared.limits.give_up_at(now).inspect_err(|_| self.release())?;
-        let before = self.shared.state.lock().before;
-        let parts = self.take_parts(now.latest())?;
-        // Only a participant can give or take a range, so a group with a handover cannot
-        // coordinate.
-        let able = parts.iter().filter(|(_, part)| part.handover.is_none());
-        let coordinator = if parts.values().map(Part::bytes).sum::<usize>() > LONG_BYTES {
-            // Choose the group with the smallest part, because its commit request arrives early. A
-            // coordinator aborts if participants are prepared and the commit request is late.
-            able.min_by_key(|(_, part)| part.bytes())
-        } else {
-            // Prefer a group whose written keys contain the commit timestamp. Such a group must
-            // lock the whole range of possible keys. A coordinator shares this lock among its
-            // commits, but a participant holds it exclusively. Otherwise choose the group with the
-            // most writes, because participants store their writes twice: at the prepare and at the
-            // commit.
-            able.max_by_key(|(_, part)| (part.has_stamped_keys(), part.writes.len()))
-        };
-        let Some(group) = coordinator.map(|(group, _)| *group) else {
-            return if before.is_some_and(|before| now.latest() >= before) {
-                Err(Error::aborted("the schema may have changed since the transaction began"))
+    fn settle(&self) -> BoxFuture<'_, Result<Receipt, Error>> {
+        Box::pin(async move {
+            if let Some(at) = self.snapshot_timestamp().filter(|_| !self.has_ended()) {
+                Box::pin(self.leave_snapshot(at)).await.inspect_err(|_| self.release())?;
+            }
+            let inner = &self.shared.inner;
+            let now = inner.clock.now()?;
+            self.shared.limits.give_up_at(now).inspect_err(|_| self.release())?;
+            let before = self.shared.state.lock().before;
+            let parts = self.take_parts(now.latest())?;
+            // Only a participant can give or take a range, so a group with a handover cannot
+            // coordinate.
+            let able = parts.iter().filter(|(_, part)| part.handover.is_none());
+            let coordinator = if parts.values().map(Part::bytes).sum::<usize>() > LONG_BYTES {
+                // Choose the group with the smallest part, because its commit request arrives early. A
+                // coordinator aborts if participants are prepared and the commit request is late.
+                able.min_by_key(|(_, part)| part.bytes())
             } else {
-                Ok(Receipt::plain(now.latest(), GroupId::ROOT))
+                // Prefer a group whose written keys contain the commit timestamp. Such a group must
+                // lock the whole range of possible keys. A coordinator shares this lock among its
+                // commits, but a participant holds it exclusively. Otherwise choose the group with the
+                // most writes, because participants store their writes twice: at the prepare and at the
+                // commit.
+                able.max_by_key(|(_, part)| (part.has_stamped_keys(), part.writes.len()))
             };
-        };
-        let known_until = now.earliest().plus_micros(micros(KNOWN_FOR));
-        let answers_early = parts.len() == 1 && parts[&group].writes.is_empty();
-        let coordinator = Coordinator { group, known_until, answers_early };
-        self.shared.state.lock().coordinator = Some(coordinator);
-        let participants = parts.keys().copied().filter(|other| *other != group).collect();
-        let txn = self.shared.txn;
-        let age = self.shared.age;
-        let lost = AtomicBool::new(false);
-        let refusal = OnceLock::new();
-        let request = Attempt { txn, age, coordinator, participants, before, parts, lost, refusal };
-        if has_fault(plants::RETRY_NEW_ID) {
-            return Box::pin(retry_under_new_ids(inner, request, self.shared.limits)).await;
-        }
-        let mut undecided = Undecided { inner, request: &request, known: false };
-        let answer = match request.send(inner, self.shared.limits).await {
-            Ok(receipt) => Ok(receipt),
-            // `Aborted` is final. If the transaction had committed, even a resent request would
-            // have returned the receipt.
-            Err(error @ Error::Aborted { .. }) => {
-                Err(request.refusal.get().cloned().unwrap_or(error))
+            let Some(group) = coordinator.map(|(group, _)| *group) else {
+                return if before.is_some_and(|before| now.latest() >= before) {
+                    Err(Error::aborted("the schema may have changed since the transaction began"))
+                } else {
+                    Ok(Receipt::plain(now.latest(), GroupId::ROOT))
+                };
+            };
+            let known_until = now.earliest().plus_micros(micros(KNOWN_FOR));
+            let answers_early = parts.len() == 1 && parts[&group].writes.is_empty();
+            let coordinator = Coordinator { group, known_until, answers_early };
+            self.shared.state.lock().coordinator = Some(coordinator);
+            let participants = parts.keys().copied().filter(|other| *other != group).collect();
+            let txn = self.shared.txn;
+            let age = self.shared.age;
+            let lost = AtomicBool::new(false);
+            let refusal = OnceLock::new();
+            let request =
+                Attempt { txn, age, coordinator, participants, before, parts, lost, refusal };
+            if has_fault(plants::RETRY_NEW_ID) {
+                return Box::pin(retry_under_new_ids(inner, request, self.shared.limits)).await;
             }
-            Err(Error::Moved { fragment }) => {
-                request.lost.fetch_or(fragment.is_none(), Ordering::Relaxed);
-                Err(Error::aborted("keys that it writes have moved"))
-            }
-            // This error may be the reply to a retry. The original request may have committed even
-            // though its reply was lost, so ask for the outcome.
-            Err(error @ (Error::InvalidArgument(_) | Error::FailedPrecondition(_))) => {
-                let limits = self.shared.limits;
-                match resolve(inner, limits, txn, coordinator, false, error.clone()).await {
-                    Err(Error::Aborted { .. }) => Err(error),
-                    settled => settled,
+            let mut undecided = Undecided { inner, request: &request, known: false };
+            let answer = match request.send(inner, self.shared.limits).await {
+                Ok(receipt) => Ok(receipt),
+                // `Aborted` is final. If the transaction had committed, even a resent request would
+                // have returned the receipt.
+                Err(error @ Error::Aborted { .. }) => {
+                    Err(request.refusal.get().cloned().unwrap_or(error))
                 }
+                Err(Error::Moved { fragment }) => {
+                    request.lost.fetch_or(fragment.is_none(), Ordering::Relaxed);
+                    Err(Error::aborted("keys that it writes have moved"))
+                }
+                // This error may be the reply to a retry. The original request may have committed even
+                // though its reply was lost, so ask for the outcome.
+                Err(error @ (Error::InvalidArgument(_) | Error::FailedPrecondition(_))) => {
+                    let limits = self.shared.limits;
+                    match resolve(inner, limits, txn, coordinator, false, error.clone()).await {
+                        Err(Error::Aborted { .. }) => Err(error),
+                        settled => settled,
+                    }
+                }
+                Err(error) => {
+                    resolve(inner, self.shared.limits, txn, coordinator, false, error).await
+                }
+            };
+            if let (Err(Error::Aborted { .. }), Some(before)) = (&answer, before)
+                && let Some(ended) = inner.clock.now().ok().filter(|ended| !ended.before(before))
+            {
+                inner.router.measure_late(group, now.latest(), ended.latest());
             }
-            Err(error) => resolve(inner, self.shared.limits, txn, coordinator, false, error).await,
-        };
-        if let (Err(Error::Aborted { .. }), Some(before)) = (&answer, before)
-            && let Some(ended) = inner.clock.now().ok().filter(|ended| !ended.before(before))
-        {
-            inner.router.measure_late(group, now.latest(), ended.latest());
-        }
-        undecided.known = !matches!(answer, Err(Error::OutcomeUnknown { .. }));
-        if undecided.known && answer.is_err() {
-            request.roll_back_unprepared(inner);
-        }
-        if request.lost.load(Ordering::Relaxed) {
-            // The keys have moved to an unknown group. Refresh the layout, or the next attempt
-            // would go to the same groups. An error can be ignored here because the next attempt
-            // reports it.
-            let _ = Box::pin(inner.look_up_layout(self.shared.limits)).await;
-        }
-        answer
+            undecided.known = !matches!(answer, Err(Error::OutcomeUnknown { .. }));
+            if undecided.known && answer.is_err() {
+                request.roll_back_unprepared(inner);
+            }
+            if request.lost.load(Ordering::Relaxed) {
+                // The keys have moved to an unknown group. Refresh the layout, or the next attempt
+                // would go to the same groups. An error can be ignored here because the next attempt
+                // reports it.
+                let _ = Box::pin(inner.look_up_layout(self.shared.limits)).await;
+            }
+            answer
+        })
     }
 
     /// Returns a commit's outcome after the commit failed with `OutcomeUnknown` or its future was

@@ -5,6 +5,7 @@
 //! group. An error that follows from the rows needs the same proof.
 
 use super::ReadWrite;
+use futures::future::BoxFuture;
 use proto::Error;
 
 impl ReadWrite {
@@ -27,12 +28,15 @@ impl ReadWrite {
         Err(self.shared.state.lock().note_abort(abort))
     }
 
-    /// Like [`confirm_reads`](Self::confirm_reads), after a failure of an unknown kind.
-    pub(super) async fn confirm_failure(&self) -> Result<(), Error> {
-        // A read without an answer explains the failure, and asking again would double the wait.
-        if self.shared.state.lock().is_unanswered {
-            return Ok(());
-        }
-        self.confirm_reads().await
+    /// Rolls back after a failure of an unknown kind. Fails as [`confirm_reads`](Self::confirm_reads)
+    /// does, if lost locks can explain the failure.
+    pub(super) fn end_after_failure(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            // A read without an answer explains the failure, and asking again would double the wait.
+            let is_unanswered = self.shared.state.lock().is_unanswered;
+            let confirmed = if is_unanswered { Ok(()) } else { self.confirm_reads().await };
+            self.rollback().await;
+            confirmed
+        })
     }
 }

@@ -9,7 +9,7 @@
 use super::cache::Cache;
 use super::options::{Limits, too_late};
 use super::read_write::ReadWrite;
-use futures::future::{self, Either, try_join_all};
+use futures::future::{self, BoxFuture, Either, try_join_all};
 use proto::Error;
 use proto::operation::Operation;
 use std::future::Future;
@@ -97,33 +97,32 @@ impl ReadWrite {
     /// Awaits `work` while keeping the transaction alive. `work` runs to completion even if the
     /// transaction loses its locks, in which case the next read or the commit fails.
     pub async fn alive_while<T>(&self, work: impl Future<Output = T>) -> T {
-        let period = Duration::from_millis(self.shared.inner.config.keep_alive_ms);
-        match future::select(pin!(work), pin!(self.keep_alive_every(period))).await {
+        match future::select(pin!(work), self.keep_alive_while_open()).await {
             Either::Left((done, _)) => done,
             Either::Right((_, work)) => work.await,
         }
     }
 
-    /// Like [`alive_while`](Self::alive_while), but drops the future at the transaction's deadline.
-    ///
-    /// # Errors
-    /// Returns `DeadlineExceeded` if the deadline passes first.
-    pub(super) async fn alive_until_late<T>(
-        &self,
-        work: impl Future<Output = T>,
-    ) -> Result<T, Error> {
-        let Some(deadline) = self.deadline() else { return Ok(self.alive_while(work).await) };
+    /// Keeps the transaction alive, and returns only at its deadline.
+    pub(super) fn alive_until_late(&self) -> BoxFuture<'_, Error> {
+        let alive = self.alive_while(future::pending());
+        let Some(deadline) = self.deadline() else { return Box::pin(alive) };
         let clock = &self.shared.inner.clock;
-        let late = async {
+        let late = async move {
             while !self.is_late() {
                 let rest = clock.now().map_or(CLOCK_PAUSE, |now| deadline.since(now.latest()));
                 clock.sleep(rest.max(Duration::from_micros(1))).await;
             }
+            too_late(deadline)
         };
-        match future::select(pin!(self.alive_while(work)), pin!(late)).await {
-            Either::Left((done, _)) => Ok(done),
-            Either::Right(_) => Err(too_late(deadline)),
-        }
+        Box::pin(async move { future::select(pin!(alive), pin!(late)).await.factor_first().0 })
+    }
+
+    /// [`keep_alive_every`](Self::keep_alive_every) with the usual period. It is not generic, so it
+    /// compiles once.
+    fn keep_alive_while_open(&self) -> BoxFuture<'_, Error> {
+        let period = Duration::from_millis(self.shared.inner.config.keep_alive_ms);
+        Box::pin(self.keep_alive_every(period))
     }
 
     /// Whether the transaction's own deadline has passed.

@@ -7,6 +7,7 @@ use super::options::Limits;
 use super::read_only::unexpected;
 use super::read_write::{ReadWrite, Shared};
 use crate::plants;
+use futures::future::BoxFuture;
 use futures::future::try_join_all;
 use proto::claim::Claim;
 use proto::keys::Value;
@@ -57,46 +58,49 @@ impl ReadWrite {
         shared.inner.follow(shared.limits, || self.get_where_known(keys, mode)).await
     }
 
-    async fn get_where_known(
-        &self,
-        keys: &[Key],
+    fn get_where_known<'a>(
+        &'a self,
+        keys: &'a [Key],
         mode: LockMode,
-    ) -> Result<Vec<Option<Value>>, Error> {
-        let mut found: Vec<Option<Value>> = vec![None; keys.len()];
-        let mut missing = Vec::new();
-        let need = self.need(mode);
-        let view = &self.view(mode)?;
-        // After the deadline, a read must fail.
-        let may_repeat =
-            matches!(view, View::Newest) && (self.deadline().is_none() || !self.is_late());
-        {
-            let state = self.open_state()?;
-            let cache = may_repeat.then_some(&state.cache);
-            for (index, key) in keys.iter().enumerate() {
-                let own = state.writes.get(key).and_then(|own| state.as_of(own, self.visible));
-                let cached = || cache?.get(key, &need);
-                let own = own
-                    .filter(|_| !has_fault(plants::PREFETCH_HIDES_OWN_WRITE) || cached().is_none());
-                match own.map(|own| &own.value).or_else(cached) {
-                    Some(value) => found[index] = value.clone(),
-                    None => missing.push((index, key)),
+    ) -> BoxFuture<'a, Result<Vec<Option<Value>>, Error>> {
+        Box::pin(async move {
+            let mut found: Vec<Option<Value>> = vec![None; keys.len()];
+            let mut missing = Vec::new();
+            let need = self.need(mode);
+            let view = &self.view(mode)?;
+            // After the deadline, a read must fail.
+            let may_repeat =
+                matches!(view, View::Newest) && (self.deadline().is_none() || !self.is_late());
+            {
+                let state = self.open_state()?;
+                let cache = may_repeat.then_some(&state.cache);
+                for (index, key) in keys.iter().enumerate() {
+                    let own = state.writes.get(key).and_then(|own| state.as_of(own, self.visible));
+                    let cached = || cache?.get(key, &need);
+                    let own = own.filter(|_| {
+                        !has_fault(plants::PREFETCH_HIDES_OWN_WRITE) || cached().is_none()
+                    });
+                    match own.map(|own| &own.value).or_else(cached) {
+                        Some(value) => found[index] = value.clone(),
+                        None => missing.push((index, key)),
+                    }
                 }
             }
-        }
-        let by_group = self.shared.inner.split_keys(missing.into_iter());
-        let messages = by_group.iter().flat_map(|(group, (places, keys))| {
-            let parts = places.chunks(KEYS_MAX).zip(keys.chunks(KEYS_MAX));
-            parts.map(|(places, keys)| (*group, places, keys.to_vec()))
-        });
-        let calls = messages.map(|(group, places, keys)| async move {
-            Ok::<_, Error>((places, self.stored_values(group, keys, mode, view).await?))
-        });
-        for (places, values) in try_join_all(calls).await? {
-            for (index, value) in places.iter().zip(values) {
-                found[*index] = value;
+            let by_group = self.shared.inner.split_keys(missing.into_iter());
+            let messages = by_group.iter().flat_map(|(group, (places, keys))| {
+                let parts = places.chunks(KEYS_MAX).zip(keys.chunks(KEYS_MAX));
+                parts.map(|(places, keys)| (*group, places, keys.to_vec()))
+            });
+            let calls = messages.map(|(group, places, keys)| async move {
+                Ok::<_, Error>((places, self.stored_values(group, keys, mode, view).await?))
+            });
+            for (places, values) in try_join_all(calls).await? {
+                for (index, value) in places.iter().zip(values) {
+                    found[*index] = value;
+                }
             }
-        }
-        Ok(found)
+            Ok(found)
+        })
     }
 
     /// Reads keys of one group, without the transaction's own writes.

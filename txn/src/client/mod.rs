@@ -59,7 +59,7 @@ pub use read_only::{Snapshot, TimestampBound};
 pub use read_write::ReadWrite;
 pub use token::SessionToken;
 
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, Either, select};
 use network::Network;
 use options::{Limits, too_late};
 use parking_lot::Mutex;
@@ -375,6 +375,8 @@ impl Client {
     }
 
     /// Runs attempts until one commits. `txn` is the first attempt.
+    ///
+    /// Each closure compiles this function again, so its long steps are functions that are not generic.
     async fn run_from<T, E, F, Fut>(
         &self,
         mut txn: ReadWrite,
@@ -391,15 +393,11 @@ impl Client {
             let mut is_unknown = false;
             // Box the future to save stack space, because unoptimized builds keep several copies of
             // a future on the stack.
-            let working = Box::pin(txn.alive_until_late(work(txn.clone())));
-            let worked = match working.await {
-                Ok(worked) => worked,
-                Err(late) => {
-                    txn.release();
-                    return Err(E::from(late));
-                }
+            let worked = match select(Box::pin(work(txn.clone())), txn.alive_until_late()).await {
+                Either::Left((worked, _)) => Ok(worked),
+                Either::Right((late, _)) => Err(late),
             };
-            let failed = match worked {
+            let failed = match worked.inspect_err(|_| txn.release())? {
                 Ok(value) => match txn.commit().await {
                     Ok(receipt) => return Ok((value, receipt)),
                     Err(error) => {
@@ -414,11 +412,7 @@ impl Client {
                     txn.release();
                     error
                 }
-                Err(error) => {
-                    let confirmed = txn.confirm_failure().await;
-                    txn.rollback().await;
-                    confirmed.map_or_else(E::from, |()| error)
-                }
+                Err(error) => txn.end_after_failure().await.map_or_else(E::from, |()| error),
             };
             if txn.has_assumed() && !is_unknown {
                 txn = txn.again(); // the next attempt reads and finds the cause
@@ -428,12 +422,23 @@ impl Client {
                 return Err(failed);
             }
             attempt += 1;
-            self.inner.back_off(attempt).await;
-            if let Some(deadline) = txn.deadline().filter(|_| txn.is_late()) {
-                return Err(E::from(too_late(deadline)));
-            }
-            txn = txn.again();
+            txn = self.after_back_off(txn, attempt).await?;
         }
+    }
+
+    /// Waits after an abort, and begins the next attempt unless the deadline has passed.
+    fn after_back_off(
+        &self,
+        txn: ReadWrite,
+        attempt: u32,
+    ) -> BoxFuture<'_, Result<ReadWrite, Error>> {
+        Box::pin(async move {
+            self.inner.back_off(attempt).await;
+            match txn.deadline().filter(|_| txn.is_late()) {
+                Some(deadline) => Err(too_late(deadline)),
+                None => Ok(txn.again()),
+            }
+        })
     }
 }
 

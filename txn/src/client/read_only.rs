@@ -23,6 +23,7 @@ use super::options::{Limits, TransactionOptions};
 use super::ranges::{Plan, Source};
 use super::{Inner, SessionToken};
 use crate::plants;
+use futures::future::BoxFuture;
 use futures::future::try_join_all;
 use proto::keys::Versions;
 use proto::keys::{Row, Value};
@@ -156,19 +157,24 @@ impl Snapshot {
         shared.inner.follow(shared.limits, || self.get_where_known(keys)).await
     }
 
-    async fn get_where_known(&self, keys: &[Key]) -> Result<Vec<Option<Value>>, Error> {
-        let by_group = self.shared.inner.split_keys(keys.iter().enumerate());
-        let mut found = vec![None; keys.len()];
-        let parts = match self.fixed() {
-            Some(at) => self.read_keys(at, &by_group).await?,
-            None => self.read_first(&by_group).await?,
-        };
-        for (places, values) in parts {
-            for (index, value) in places.iter().zip(values) {
-                found[*index] = value.map(|(_, value)| value);
+    fn get_where_known<'a>(
+        &'a self,
+        keys: &'a [Key],
+    ) -> BoxFuture<'a, Result<Vec<Option<Value>>, Error>> {
+        Box::pin(async move {
+            let by_group = self.shared.inner.split_keys(keys.iter().enumerate());
+            let mut found = vec![None; keys.len()];
+            let parts = match self.fixed() {
+                Some(at) => self.read_keys(at, &by_group).await?,
+                None => self.read_first(&by_group).await?,
+            };
+            for (places, values) in parts {
+                for (index, value) in places.iter().zip(values) {
+                    found[*index] = value.map(|(_, value)| value);
+                }
             }
-        }
-        Ok(found)
+            Ok(found)
+        })
     }
 
     /// Splits a range by group.

@@ -16,6 +16,7 @@ use super::{ClientClock, ClientConfig, Placement};
 use crate::plants;
 use distance::Distances;
 use futures::FutureExt;
+use futures::future::BoxFuture;
 use futures::future::{self, Either};
 use lookout::{Lookout, Sightings};
 use parking_lot::Mutex;
@@ -134,104 +135,110 @@ impl Router {
 
     /// Like [`call`](Self::call), with time limits. If `pinned` is set, the operation is valid only
     /// under that ballot, and a later leader refuses it (X3).
-    pub(crate) async fn call_within(
+    /// The box keeps each caller from compiling this loop again.
+    pub(crate) fn call_within(
         &self,
         group: GroupId,
         operation: Operation,
         pinned: Option<Ballot>,
         limits: Limits,
-    ) -> Served {
-        let mut now = self.clock.now()?;
-        let give_up = limits.give_up_at(now)?;
-        let mut target = self.leader(group);
-        let mut search = Search { turn: target.node, ..Search::default() };
-        let mut lookout = Lookout::new(self, group);
-        loop {
-            let call = Call {
-                group,
-                generation: self.generation(group),
-                ballot: pinned.or(target.ballot),
-                deadline: give_up.min(now.latest().plus_micros(REQUEST_US_MAX)),
-                operation: operation.clone(),
-            };
-            let patience = self.patience(search.silent) + limits.transfer;
-            let patience = patience.min(give_up.since(now.latest()));
-            // The box keeps the futures of all callers within the compiler's limit on nesting.
-            let attempt = self.attempt(target.node, call, patience).boxed();
-            let successor = pin!(lookout.successor(target.node, now.latest()));
-            let answer = match future::select(attempt, successor).await {
-                Either::Left((answer, _)) => answer,
-                Either::Right((leader, _)) => {
-                    search.hinted = false;
-                    Some(Err(Error::NotLeader { hint: Some(leader) }))
-                }
-            };
-            search.timeless.remove(&target.node);
-            let full = matches!(answer, Some(Err(Error::ResourceExhausted(_))));
-            search.full = if full { search.full + 1 } else { 0 };
-            match answer {
-                Some(Ok(Some(reply))) => {
-                    self.measure(target.node, now.latest(), &reply);
-                    self.remember(group, Leader { node: target.node, ballot: Some(reply.ballot) });
-                    return Ok(Some(reply));
-                }
-                Some(Ok(None)) => return Ok(None),
-                Some(Err(Error::StaleBallot { ballot })) if pinned.is_none() => {
-                    target.ballot = Some(ballot);
-                    self.remember(group, target);
-                    now = self.clock.now()?;
-                    if now.latest() < give_up {
-                        continue; // rejected immediately, so no pause is needed
+    ) -> BoxFuture<'_, Served> {
+        Box::pin(async move {
+            let mut now = self.clock.now()?;
+            let give_up = limits.give_up_at(now)?;
+            let mut target = self.leader(group);
+            let mut search = Search { turn: target.node, ..Search::default() };
+            let mut lookout = Lookout::new(self, group);
+            loop {
+                let call = Call {
+                    group,
+                    generation: self.generation(group),
+                    ballot: pinned.or(target.ballot),
+                    deadline: give_up.min(now.latest().plus_micros(REQUEST_US_MAX)),
+                    operation: operation.clone(),
+                };
+                let patience = self.patience(search.silent) + limits.transfer;
+                let patience = patience.min(give_up.since(now.latest()));
+                // The box keeps the futures of all callers within the compiler's limit on nesting.
+                let attempt = self.attempt(target.node, call, patience).boxed();
+                let successor = pin!(lookout.successor(target.node, now.latest()));
+                let answer = match future::select(attempt, successor).await {
+                    Either::Left((answer, _)) => answer,
+                    Either::Right((leader, _)) => {
+                        search.hinted = false;
+                        Some(Err(Error::NotLeader { hint: Some(leader) }))
                     }
-                }
-                Some(Err(Error::StaleRoute { descriptor: Some(descriptor) }))
-                    if self.reroute((*descriptor).clone()) =>
-                {
-                    if !self.replicas(group).contains(&target.node) {
+                };
+                search.timeless.remove(&target.node);
+                let full = matches!(answer, Some(Err(Error::ResourceExhausted(_))));
+                search.full = if full { search.full + 1 } else { 0 };
+                match answer {
+                    Some(Ok(Some(reply))) => {
+                        self.measure(target.node, now.latest(), &reply);
+                        self.remember(
+                            group,
+                            Leader { node: target.node, ballot: Some(reply.ballot) },
+                        );
+                        return Ok(Some(reply));
+                    }
+                    Some(Ok(None)) => return Ok(None),
+                    Some(Err(Error::StaleBallot { ballot })) if pinned.is_none() => {
+                        target.ballot = Some(ballot);
+                        self.remember(group, target);
+                        now = self.clock.now()?;
+                        if now.latest() < give_up {
+                            continue; // rejected immediately, so no pause is needed
+                        }
+                    }
+                    Some(Err(Error::StaleRoute { descriptor: Some(descriptor) }))
+                        if self.reroute((*descriptor).clone()) =>
+                    {
+                        if !self.replicas(group).contains(&target.node) {
+                            target = self.next_target(group, &mut search, None);
+                        }
+                        now = self.clock.now()?;
+                        if now.latest() < give_up {
+                            continue; // rejected immediately, so no pause is needed
+                        }
+                    }
+                    Some(Err(Error::StaleRoute { .. })) => {
+                        self.transport.lost();
                         target = self.next_target(group, &mut search, None);
                     }
-                    now = self.clock.now()?;
-                    if now.latest() < give_up {
-                        continue; // rejected immediately, so no pause is needed
+                    Some(Err(Error::NotLeader { hint })) => {
+                        target = self.next_target(group, &mut search, hint);
+                        if search.hinted {
+                            // Remember this leader now. If the caller drops this future, `post` must
+                            // send the rollback to this node, which has the locks.
+                            self.remember(group, target);
+                        }
                     }
-                }
-                Some(Err(Error::StaleRoute { .. })) => {
-                    self.transport.lost();
-                    target = self.next_target(group, &mut search, None);
-                }
-                Some(Err(Error::NotLeader { hint })) => {
-                    target = self.next_target(group, &mut search, hint);
-                    if search.hinted {
-                        // Remember this leader now. If the caller drops this future, `post` must
-                        // send the rollback to this node, which has the locks.
-                        self.remember(group, target);
+                    Some(Err(Error::ClockUnavailable { reason })) => {
+                        search.timeless.insert(target.node, reason);
+                        target = self.next_target(group, &mut search, None);
                     }
+                    None => {
+                        search.silent += 1;
+                        target = self.next_target(group, &mut search, None);
+                    }
+                    Some(Err(Error::ResourceExhausted(_))) => {}
+                    Some(Err(Error::Moved { fragment })) => {
+                        // Only a leader returns this error for a transactional request. Remember this
+                        // node as the leader, so that a later rollback reaches it.
+                        self.remember(group, Leader { node: target.node, ballot: None });
+                        return Err(self.moved(fragment));
+                    }
+                    Some(Err(error)) => return Err(error),
                 }
-                Some(Err(Error::ClockUnavailable { reason })) => {
-                    search.timeless.insert(target.node, reason);
-                    target = self.next_target(group, &mut search, None);
+                now = self.clock.now()?;
+                if now.latest() >= give_up {
+                    return Err(self.given_up(group, &search, limits, give_up));
                 }
-                None => {
-                    search.silent += 1;
-                    target = self.next_target(group, &mut search, None);
-                }
-                Some(Err(Error::ResourceExhausted(_))) => {}
-                Some(Err(Error::Moved { fragment })) => {
-                    // Only a leader returns this error for a transactional request. Remember this
-                    // node as the leader, so that a later rollback reaches it.
-                    self.remember(group, Leader { node: target.node, ballot: None });
-                    return Err(self.moved(fragment));
-                }
-                Some(Err(error)) => return Err(error),
+                let pause = self.pause(search.full).min(give_up.since(now.latest()));
+                self.clock.sleep(pause).await;
+                now = self.clock.now()?;
             }
-            now = self.clock.now()?;
-            if now.latest() >= give_up {
-                return Err(self.given_up(group, &search, limits, give_up));
-            }
-            let pause = self.pause(search.full).min(give_up.since(now.latest()));
-            self.clock.sleep(pause).await;
-            now = self.clock.now()?;
-        }
+        })
     }
 
     fn given_up(
