@@ -3,6 +3,7 @@
 
 use heck::ToSnakeCase;
 use prost::Message;
+use std::path::PathBuf;
 use tonic_build::manual::{Builder, Method, Service};
 
 const CODEC: &str = "::tonic_prost::ProstCodec";
@@ -78,19 +79,21 @@ const IAM: &[Row] = &[
     ("TestIamPermissions", "TestIamPermissionsRequest", "TestIamPermissionsResponse", false),
 ];
 
+/// A service: its package, its name, its methods, and whether it has those of IAM.
+const SERVICES: [(&str, &str, &[Row], bool); 4] = [
+    ("google.spanner.v1", "Spanner", SPANNER, false),
+    ("google.spanner.admin.database.v1", "DatabaseAdmin", DATABASE_ADMIN, true),
+    ("google.spanner.admin.instance.v1", "InstanceAdmin", INSTANCE_ADMIN, true),
+    ("google.longrunning", "Operations", OPERATIONS, false),
+];
+
 fn main() {
     describe_messages();
     let messages = |package: &str| {
         let krate = package.replace('.', "_");
         format!("::googleapis_tonic_{krate}::{}", package.replace('.', "::"))
     };
-    let services = [
-        ("google.spanner.v1", "Spanner", SPANNER, false),
-        ("google.spanner.admin.database.v1", "DatabaseAdmin", DATABASE_ADMIN, true),
-        ("google.spanner.admin.instance.v1", "InstanceAdmin", INSTANCE_ADMIN, true),
-        ("google.longrunning", "Operations", OPERATIONS, false),
-    ];
-    let services: Vec<Service> = services
+    let services: Vec<Service> = SERVICES
         .into_iter()
         .map(|(package, name, methods, has_iam)| {
             let mut service = Service::builder().package(package).name(name);
@@ -104,6 +107,31 @@ fn main() {
         })
         .collect();
     Builder::new().build_client(false).compile(&services);
+    for (package, name, ..) in SERVICES {
+        let path = out_dir().join(format!("{package}.{name}.rs"));
+        let code = std::fs::read_to_string(&path).expect("tonic has written it");
+        std::fs::write(path, without_async_trait(&code)).expect("the build folder can be written");
+    }
+}
+
+/// Lets the methods of a generated trait return `impl Future`.
+///
+/// `async_trait` gives each method bounds on lifetimes. Under such bounds the compiler caches no proof
+/// of `Send`, and proves it again for every future of the SQL layer, several times for each method.
+fn without_async_trait(code: &str) -> String {
+    let (before, rest) = code.split_once("#[async_trait]").expect("a trait");
+    let mut methods = rest.split("async fn ");
+    let mut plain = [before, methods.next().expect("its head")].concat();
+    for method in methods {
+        let (head, rest) = method.split_once(" -> ").expect("a result");
+        let (result, rest) = rest.split_once(';').expect("no body");
+        plain += &format!("fn {head} -> impl Future<Output = {result}> + Send;{rest}");
+    }
+    plain
+}
+
+fn out_dir() -> PathBuf {
+    std::env::var_os("OUT_DIR").expect("cargo sets it").into()
 }
 
 /// Compiles the files in `proto/` to `messages.bin`, which holds descriptors for the messages that
@@ -112,8 +140,7 @@ fn describe_messages() {
     let files = ["spanner", "database", "instance", "operations", "status", "iam"];
     let files = files.map(|file| format!("{file}.proto"));
     let described = protox::compile(files, ["proto"]).expect("the files in proto/ are valid");
-    let folder = std::env::var("OUT_DIR").expect("cargo sets it");
-    let written = std::fs::write(format!("{folder}/messages.bin"), described.encode_to_vec());
+    let written = std::fs::write(out_dir().join("messages.bin"), described.encode_to_vec());
     written.expect("the build folder can be written");
     println!("cargo:rerun-if-changed=proto");
     println!("cargo:rerun-if-changed=build.rs");

@@ -127,6 +127,24 @@ impl Gateway {
     where
         C: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static,
     {
+        let routes = Routes::from(with_refusals::<C::ConnectInfo>(self.router(), refusal));
+        let served = tonic::transport::Server::builder()
+            .accept_http1(true)
+            .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+            .http2_keepalive_interval(Some(PING_EVERY))
+            .http2_keepalive_timeout(Some(PING_ANSWER))
+            .http2_max_pending_accept_reset_streams(Some(CANCELLED_MAX))
+            .layer(InterceptorLayer::new(deadline::note))
+            .add_routes(routes)
+            .serve_with_incoming_shutdown(connections, stop);
+        tokio::select! {
+            served = served => served,
+            never = self.clean_up() => match never {},
+        }
+    }
+
+    /// All services with their layers. It is not generic, so that only this crate compiles them.
+    fn router(&self) -> Router {
         let spanner = FaultService(self.clone());
         let routes = Routes::from(refused::routes(rest::routes(self.clone())))
             .add_service(service!(SpannerServer, spanner))
@@ -144,21 +162,7 @@ impl Gateway {
             from_fn_with_state(self.bodies.clone(), bodies::reserve),
             from_fn_with_state(self.statements.clone(), run_statements_apart),
         ));
-        let router = if self.logs_requests { router.layer(from_fn(log_request)) } else { router };
-        let routes = Routes::from(with_refusals::<C::ConnectInfo>(router, refusal));
-        let served = tonic::transport::Server::builder()
-            .accept_http1(true)
-            .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-            .http2_keepalive_interval(Some(PING_EVERY))
-            .http2_keepalive_timeout(Some(PING_ANSWER))
-            .http2_max_pending_accept_reset_streams(Some(CANCELLED_MAX))
-            .layer(InterceptorLayer::new(deadline::note))
-            .add_routes(routes)
-            .serve_with_incoming_shutdown(connections, stop);
-        tokio::select! {
-            served = served => served,
-            never = self.clean_up() => match never {},
-        }
+        if self.logs_requests { router.layer(from_fn(log_request)) } else { router }
     }
 }
 

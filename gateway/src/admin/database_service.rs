@@ -25,7 +25,6 @@ use sql::{Error, MutationKind};
 use tonic::{Code, Request, Response, Status};
 use txn::client::TimestampBound;
 
-#[tonic::async_trait]
 impl DatabaseAdmin for Gateway {
     async fn list_databases(
         &self,

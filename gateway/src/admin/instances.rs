@@ -80,7 +80,6 @@ fn sized(mut instance: Instance) -> Instance {
     instance
 }
 
-#[tonic::async_trait]
 impl InstanceAdmin for Gateway {
     async fn list_instance_configs(
         &self,

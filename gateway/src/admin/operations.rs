@@ -167,7 +167,6 @@ pub(super) async fn is_under_way(gateway: &Gateway, resource: &str) -> Result<bo
     Ok(all.iter().any(|operation| !operation.done))
 }
 
-#[tonic::async_trait]
 impl Operations for Gateway {
     async fn list_operations(
         &self,

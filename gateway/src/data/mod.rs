@@ -75,7 +75,6 @@ impl Gateway {
     }
 }
 
-#[tonic::async_trait]
 impl Spanner for Gateway {
     type ExecuteStreamingSqlStream = Receiver;
     type StreamingReadStream = Receiver;

@@ -127,7 +127,6 @@ fn ready(messages: impl IntoIterator<Item = Result<PartialResultSet, Status>>) -
     Receiver::new(receiver)
 }
 
-#[tonic::async_trait]
 impl Spanner for FaultService {
     type ExecuteStreamingSqlStream = Receiver;
     type StreamingReadStream = Receiver;

@@ -175,7 +175,7 @@ macro_rules! answer {
                 let message = format!("{}.{name}", $package);
                 let body: Option<&str> = None$(.or(Some($body)))?;
                 let request = $call.read(&format!("{message}Request"), $field, body)?;
-                let reply = $service::$method(&$call.gateway, $call.request(request)).await?;
+                let reply = Box::pin($service::$method(&$call.gateway, $call.request(request))).await?;
                 let kind: Option<&str> = None$(.or(Some(stringify!($reply))))?;
                 let kind = match kind {
                     None => format!("{message}Response"),
