@@ -1,7 +1,7 @@
 //! Two clients of the same database, as if in two processes. Each must see the other's schema
 //! changes (S1, R6). The simulated clock barely advances while a task runs.
 
-use crate::delayed_groups::Groups;
+use crate::fake_groups::Groups;
 use crate::fake_groups::drop_table;
 use sql::catalog::store;
 use sql::{Database, Error, Options, Prefix, Session, Value, params, timestamp_text};
@@ -23,7 +23,7 @@ async fn open(groups: &Arc<Groups>, id: u64) -> Arc<Database> {
 async fn with<F: Future<Output = ()>>(
     test: impl FnOnce(Arc<Groups>, Arc<Database>, Arc<Database>) -> F,
 ) {
-    let groups = Groups::new(1, 500, true);
+    let groups = Groups::delayed(1, 500, true);
     let time = groups.time.clone();
     let work = async {
         let (a, b) = (open(&groups, 1).await, open(&groups, 2).await);

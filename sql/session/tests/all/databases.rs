@@ -128,7 +128,7 @@ async fn a_copy_is_as_the_database_was() {
         () = begun => {}
     }
     groups.hold_scans(false);
-    groups.advance_clock(Duration::from_secs(600));
+    groups.time.advance(Duration::from_secs(600));
     let cleared = async {
         while groups.rows() > before {
             tokio::task::yield_now().await;
@@ -163,7 +163,7 @@ async fn an_interrupted_restore_leaves_no_database() {
     assert!(groups.rows() > before + rows.len());
     assert_eq!(databases.list().await.expect("readable"), ["main"]);
 
-    groups.advance_clock(Duration::from_secs(600));
+    groups.time.advance(Duration::from_secs(600));
     let cleared = async {
         while groups.rows() > before {
             tokio::task::yield_now().await;

@@ -85,12 +85,7 @@ pub async fn first_difference(seeds: Range<u64>, symptom: &str) -> Option<String
         let (clock, placement) = groups.clock_and_placement();
         let client = clients.fetch_add(1, Ordering::Relaxed);
         let config = ClientConfig { client, ..ClientConfig::default() };
-        Client::over(
-            wrap(txn::released::transport::network(groups.transport())),
-            clock,
-            Arc::new(placement),
-            config,
-        )
+        Client::over(wrap(groups.network()), clock, Arc::new(placement), config)
     };
     for seed in seeds {
         let report = match schemas::run(database.databases(), &connect, seed).await {
@@ -170,7 +165,7 @@ async fn a_batch_with_a_name_runs_once_and_is_forgotten_after_a_day() {
     assert_eq!(second.expect_err("it failed").message(), first.expect_err("duplicates").message());
 
     let rows = groups.rows();
-    groups.advance_clock(tables::internal::RESULT_KEPT + Duration::from_secs(1));
+    groups.time.advance(tables::internal::RESULT_KEPT + Duration::from_secs(1));
     // The worker deletes the records of the failed job and of the batch.
     let deleted = async {
         while groups.rows() > rows - 2 {

@@ -1,8 +1,13 @@
 //! Databases and sessions on simulated groups.
 
+mod delays;
 mod groups;
+mod time;
 
+pub use delays::Rng;
 pub use groups::*;
+pub use time::{ALARM, Clock};
+
 use sql::{Database, ResultSet, Session};
 use std::collections::BTreeSet;
 use std::sync::Arc;

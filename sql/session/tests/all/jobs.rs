@@ -23,7 +23,7 @@ fn keep_clock_advancing(groups: &Arc<Groups>) -> JoinHandle<()> {
     let groups = groups.clone();
     tokio::spawn(async move {
         loop {
-            groups.advance_clock(Duration::from_millis(300));
+            groups.time.advance(Duration::from_millis(300));
             tokio::task::yield_now().await;
         }
     })

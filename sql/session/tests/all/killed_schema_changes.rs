@@ -4,7 +4,8 @@
 
 use crate::fake_groups::{Clock, Groups, groups, result_text, run_script};
 use futures::future::{BoxFuture, pending};
-use proto::request::{Body, ReadSet, Reply, ReplyBody, Request};
+use proto::operation::{Call, Operation, Selection};
+use proto::request::{ReadSet, Reply, ReplyBody};
 use proto::{Error, GroupId, NodeId};
 use sql::catalog::{Catalog, Statements};
 use sql::{Database, Session};
@@ -15,7 +16,8 @@ use tables::jobs;
 use tables::verify::verify;
 use tokio::sync::Notify;
 use truetime::Interval;
-use txn::client::{Client, ClientClock, ClientConfig, TimestampBound, Transport};
+use txn::client::network::{Network, Sent};
+use txn::client::{Client, ClientClock, ClientConfig, TimestampBound};
 
 /// Enough rows to make a job process more than one page.
 const ROWS: u32 = 30;
@@ -37,31 +39,35 @@ struct Process {
 
 /// A simulated process's connection. The last commit before the process is killed takes effect, but
 /// its reply never arrives.
-struct FakeTransport(Arc<Groups>, Arc<Process>);
+struct FakeNetwork(Arc<Groups>, Arc<Process>);
 
-impl Transport for FakeTransport {
-    fn call(&self, _: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
+impl Network for FakeNetwork {
+    fn send(&self, _: NodeId, call: Call) -> Sent {
         let (groups, process) = (self.0.clone(), self.1.clone());
         Box::pin(async move {
             if process.commits_left.load(Ordering::SeqCst) == 0 {
                 return pending().await;
             }
-            let is_scan =
-                matches!(request.body, Body::Snapshot { what: ReadSet::Range { .. }, .. });
-            process
-                .has_scanned
-                .fetch_or(is_scan && request.group != GroupId::ROOT, Ordering::SeqCst);
-            let reply = groups.answer(request.group, request.body).await;
+            let is_scan = matches!(
+                call.operation,
+                Operation::Snapshot { what: Selection::Plain(ReadSet::Range { .. }), .. }
+            );
+            process.has_scanned.fetch_or(is_scan && call.group != GroupId::ROOT, Ordering::SeqCst);
+            let reply = groups.answer(call).await;
             let is_commit = matches!(reply, Ok(Reply { body: ReplyBody::Committed(_), .. }));
             if is_commit && process.commits_left.fetch_sub(1, Ordering::SeqCst) == 1 {
                 process.ended.notify_one();
                 return pending().await;
             }
-            reply
+            Some(reply)
         })
     }
 
-    fn cast(&self, _: NodeId, _: Request) {}
+    fn post(&self, _: NodeId, _: Call) {}
+
+    fn accepts_terms(&self, _: NodeId) -> bool {
+        false
+    }
 
     fn nodes(&self) -> Vec<NodeId> {
         vec![NodeId(1)]
@@ -90,8 +96,8 @@ async fn start(groups: &Arc<Groups>, id: u64) -> (Arc<Database>, Arc<Process>) {
         has_scanned: AtomicBool::new(false),
     });
     let (clock, placement) = groups.clock_and_placement();
-    let client = Client::new(
-        Arc::new(FakeTransport(groups.clone(), process.clone())),
+    let client = Client::over(
+        Arc::new(FakeNetwork(groups.clone(), process.clone())),
         Arc::new(HurriedClock(clock)),
         Arc::new(placement),
         ClientConfig { client: id, ..ClientConfig::default() },

@@ -1,7 +1,6 @@
 //! Tests the database on simulated groups. All tests are in one binary, because linking is slow.
 //!
-//! - [`fake_groups`] provides in-memory groups that respond immediately, and [`delayed_groups`] provides groups
-//!   with delays.
+//! - [`fake_groups`] provides in-memory groups, which respond at once or with delays.
 //! - The other files contain the tests that need Rust. Cases that are only statements and answers
 //!   are in `tests/sql/` at the root of the repository.
 
@@ -18,7 +17,6 @@ mod concurrent_clients;
 mod data_levels;
 mod databases;
 mod ddl_batches;
-mod delayed_groups;
 mod explain;
 mod exponential_growth;
 mod fake_groups;

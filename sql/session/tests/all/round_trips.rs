@@ -1,16 +1,16 @@
 //! Changes read all keys that follow from their values in one round trip, with the same results (W10).
 
 use crate::fake_groups::{self, result_text, run_script};
-use futures::future::BoxFuture;
-use proto::request::{Reply, Request};
-use proto::{Error, NodeId};
+use proto::NodeId;
+use proto::operation::Call;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use sql::{Database, Mutation, MutationKind, Params, Transaction, Value};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering::SeqCst;
-use txn::client::{Client, ClientConfig, Transport};
+use txn::client::network::{Network, Sent};
+use txn::client::{Client, ClientConfig};
 
 const SCHEMA: &str = "
     CREATE TABLE teams (id INT64, n INT64) PRIMARY KEY (id);
@@ -22,13 +22,13 @@ const SCHEMA: &str = "
 
 /// Counts the longest chain of requests in which each has waited for the one before.
 struct Chained {
-    groups: Arc<dyn Transport>,
+    groups: Arc<dyn Network>,
     length: Arc<AtomicU32>,
 }
 
-impl Transport for Chained {
-    fn call(&self, node: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
-        let (answer, length) = (self.groups.call(node, request), self.length.clone());
+impl Network for Chained {
+    fn send(&self, node: NodeId, call: Call) -> Sent {
+        let (answer, length) = (self.groups.send(node, call), self.length.clone());
         let before = length.load(SeqCst);
         Box::pin(async move {
             for _ in 0..20 {
@@ -39,8 +39,10 @@ impl Transport for Chained {
         })
     }
 
-    fn cast(&self, node: NodeId, request: Request) {
-        self.groups.cast(node, request);
+    fn post(&self, _: NodeId, _: Call) {}
+
+    fn accepts_terms(&self, _: NodeId) -> bool {
+        false
     }
 
     fn nodes(&self) -> Vec<NodeId> {
@@ -52,8 +54,8 @@ async fn database() -> (Arc<Database>, Arc<AtomicU32>) {
     let (groups, _) = fake_groups::groups();
     let (clock, placement) = groups.clock_and_placement();
     let length = Arc::<AtomicU32>::default();
-    let transport = Arc::new(Chained { groups: groups.transport(), length: length.clone() });
-    let client = Client::new(transport, clock, Arc::new(placement), ClientConfig::default());
+    let network = Arc::new(Chained { groups: groups.network(), length: length.clone() });
+    let client = Client::over(network, clock, Arc::new(placement), ClientConfig::default());
     let database = Database::open(client).await.expect("opens");
     run_script(&mut database.session(), SCHEMA).await;
     (database, length)

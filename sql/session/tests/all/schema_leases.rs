@@ -1,7 +1,7 @@
 //! Several clients of the same database, each with its own cached schema and lease (S1). They must
 //! never write a row of a table that is not in use, or leave a child row without its parent.
 
-use crate::delayed_groups::{Groups, History, Rng, written};
+use crate::fake_groups::{Groups, History, Rng, written};
 use proto::KeyRange;
 use sql::catalog::timeline::Timeline;
 use sql::catalog::{Catalog, Record, Table};
@@ -49,7 +49,7 @@ struct Run {
 
 impl Run {
     fn new(seed: u64, fault: Fault) -> Run {
-        let groups = Groups::new(seed, DELAY_US, fault != Fault::BoundsIgnored);
+        let groups = Groups::delayed(seed, DELAY_US, fault != Fault::BoundsIgnored);
         let (rows, changes, one) = (AtomicU64::new(0), AtomicU64::new(0), OnceCell::new());
         Run { seed, fault, groups, rows, changes, one }
     }
@@ -134,7 +134,7 @@ impl Run {
 
     /// Runs the clients and checks the history.
     async fn check_history(&self) -> Result<(), String> {
-        self.groups.set_delay_per_kib(KIB_US);
+        self.groups.delays.as_ref().expect("it has delays").set_per_kib(KIB_US);
         let work = async {
             let database = self.open(1, LEASE).await;
             let mut session = database.session();
@@ -237,7 +237,7 @@ async fn one_process_needs_no_lease() {
 #[tokio::test]
 async fn a_commit_may_be_on_its_way_for_longer_than_the_lease() {
     let run = Run::new(1, Fault::None);
-    run.groups.set_delay_per_kib(KIB_US);
+    run.groups.delays.as_ref().expect("it has delays").set_per_kib(KIB_US);
     let work = async {
         let database = run.open(1, LEASE).await;
         let create = "CREATE TABLE b (k INT64, v BYTES(MAX)) PRIMARY KEY (k)";

@@ -1,7 +1,7 @@
 //! A schema change that fails leaves no trace (J12), and one that succeeds has one timestamp (J13).
 //! One process changes the schema, while another one with its own lease reads and writes.
 
-use crate::delayed_groups::Groups;
+use crate::fake_groups::Groups;
 use crate::fake_groups::{result_text, run_script, text};
 use sql::{Database, Error, ErrorKind, Options, Params};
 use std::cell::Cell;
@@ -24,7 +24,7 @@ struct Processes {
 async fn with_processes(setup: &str, test: impl AsyncFn(&Processes)) {
     for seed in 0..SEEDS {
         println!("seed {seed}");
-        let groups = Groups::new(seed, DELAY_US, true);
+        let groups = Groups::delayed(seed, DELAY_US, true);
         let open = async |id| {
             let options = Options { schema_lease: Some(LEASE), ..Options::default() };
             Database::open_with(groups.client(id), options).await.expect("it opens")

@@ -101,7 +101,7 @@ async fn the_worker_deletes_old_rows_at_its_start_and_once_an_hour() {
     let now_us = || client.now().expect("a clock").latest().micros();
     let began_us = now_us();
     let minutes = || (now_us() - began_us) / 60_000_000;
-    groups.skip_pauses_of(Duration::from_secs(5)); // the worker's polling interval
+    groups.time.skip_pauses_of(Duration::from_secs(5)); // the worker's polling interval
     let mut work = std::pin::pin!(database.databases().work());
     for (minute, kept) in [(0, "2\n3"), (60, "3")] {
         let before = groups.rows();

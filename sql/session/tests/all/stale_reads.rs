@@ -19,7 +19,7 @@ async fn filled() -> (Arc<Groups>, Arc<Database>, Session) {
     let (groups, database) = database().await;
     let mut session = database.session();
     run_script(&mut session, ROWS).await;
-    groups.advance_clock(2 * STALENESS);
+    groups.time.advance(2 * STALENESS);
     run_script(&mut session, "SET READ_ONLY_STALENESS = 'MAX_STALENESS 10s'").await;
     groups.snapshot_requests();
     (groups, database, session)
@@ -109,7 +109,7 @@ async fn a_schema_change_within_the_bound_makes_the_read_settle_first() {
         assert_eq!(result_text(&mut session, whole).await, found);
         assert_eq!(groups.snapshot_requests()[..=GROUPS as usize], ["safe"; GROUPS as usize + 1]);
     }
-    groups.advance_clock(2 * STALENESS);
+    groups.time.advance(2 * STALENESS);
     assert_eq!(result_text(&mut session, whole).await, "1|7");
     assert_eq!(groups.snapshot_requests(), ["newest"], "only the new schema counts");
 }

@@ -60,7 +60,7 @@ async fn a_query_describes_the_schema_of_its_timestamp() {
     let mut s = database.session();
     run_script(&mut s, "CREATE TABLE old (id INT64) PRIMARY KEY (id)").await;
     let before = result_text(&mut s, "SHOW VARIABLE COMMIT_TIMESTAMP").await;
-    groups.advance_clock(std::time::Duration::from_secs(1));
+    groups.time.advance(std::time::Duration::from_secs(1));
     run_script(&mut s, "DROP TABLE old; CREATE TABLE new (id INT64) PRIMARY KEY (id)").await;
     let names = "SELECT table_name FROM information_schema.tables WHERE table_schema = ''";
     assert_eq!(result_text(&mut s, names).await, "new");

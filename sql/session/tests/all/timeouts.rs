@@ -1,4 +1,4 @@
-//! `STATEMENT_TIMEOUT`. A statement times out when the test calls [`Groups::fire_alarm`].
+//! `STATEMENT_TIMEOUT`. A statement times out when the test calls `fire_alarm`.
 
 use crate::fake_groups::{ALARM, Groups, assert_answers, database, result_text, run_script};
 use futures::FutureExt;
@@ -35,7 +35,7 @@ async fn late_insert(groups: &Groups, session: &mut Session, steps: u32) -> Resu
         }
         yield_now().await;
     }
-    groups.fire_alarm();
+    groups.time.fire_alarm();
     running.await
 }
 
@@ -66,7 +66,7 @@ async fn a_query_ends_while_its_rows_are_read() {
     // A short result would be complete when the statement returns.
     let long = "SELECT n FROM UNNEST(GENERATE_ARRAY(1, 10000)) AS n";
     let result = s.execute(long).await.expect("it begins in time");
-    groups.fire_alarm();
+    groups.time.fire_alarm();
     yield_now().await;
     let error = result.collect().await.expect_err("it is late");
     assert_eq!(error.kind(), ErrorKind::DeadlineExceeded);
@@ -83,7 +83,7 @@ async fn a_query_ends_while_it_waits_for_a_scan() {
         assert_eq!((&mut running).now_or_never(), None);
         yield_now().await;
     }
-    groups.fire_alarm();
+    groups.time.fire_alarm();
     let actual = running.await;
     assert!(actual.starts_with("DeadlineExceeded: "), "{actual}");
 }
@@ -113,7 +113,7 @@ async fn joins_groups_and_sorts_stop_after_a_timeout_and_when_they_are_dropped()
             yield_now().await;
         }
         if is_late {
-            groups.fire_alarm();
+            groups.time.fire_alarm();
             let error = result.collect().await.expect_err("it is late");
             assert_eq!(error.kind(), ErrorKind::DeadlineExceeded, "{sql}");
         } else {
@@ -191,7 +191,7 @@ async fn a_commit_under_way_reports_its_outcome() {
         assert!((&mut running).now_or_never().is_none());
         yield_now().await;
     }
-    groups.fire_alarm();
+    groups.time.fire_alarm();
     assert!((&mut running).now_or_never().is_none(), "the commit has taken effect");
     groups.hold_receipts(false);
     assert_eq!(running.await.expect("it commits").affected, Some(1));

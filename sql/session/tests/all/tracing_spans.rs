@@ -115,7 +115,7 @@ async fn background_work_that_keeps_failing_is_reported_once() {
 
     let (log, databases) = (Log::default(), database.databases());
     let _logged = log.record();
-    groups.skip_pauses_of(Duration::from_secs(5));
+    groups.time.skip_pauses_of(Duration::from_secs(5));
     let end = snapshot.timestamp().plus_micros(60_000_000);
     let minute = async {
         while client.now().expect("the clock runs").latest() < end {

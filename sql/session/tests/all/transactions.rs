@@ -214,7 +214,7 @@ async fn a_transaction_fails_after_its_timeout() {
     let groups = &groups;
     let run = database.run_with(options, |txn| async move {
         // The time runs out between two attempts. During a commit, its outcome would be unknown.
-        groups.advance_clock(Duration::from_secs(60));
+        groups.time.advance(Duration::from_secs(60));
         txn.execute("UPDATE accounts SET balance = 0 WHERE id = 1", &params(&[])).await
     });
     assert_eq!(run.await.expect_err("no time").kind(), ErrorKind::DeadlineExceeded);

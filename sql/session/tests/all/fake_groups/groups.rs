@@ -1,73 +1,46 @@
 //! In-memory groups for this crate's tests. They share one versioned map, take no locks, and fail
 //! only when a test tells them to. The crates that depend on `sql` test with real groups.
+//!
+//! Groups with [`Delays`] run in simulated time, for tests with concurrent clients. Their transactions
+//! are serializable: a commit aborts if a row that it read has changed.
 
+use super::delays::Delays;
+use super::time::{Clock, Time};
 use bytes::Bytes;
-use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use proto::keys::Write;
 use proto::locks::Locks;
-use proto::request::{Body, Found, ReadAt, ReadSet, Receipt, Reply, ReplyBody, Request};
-use proto::stamp::{self, Stamps};
-use proto::{Ballot, Error, GroupId, Key, KeyRange, NodeId, Page, TxnId};
-use std::collections::BTreeMap;
+use proto::operation::{Call, Commit, Operation, Selection, Writes};
+use proto::request::{Found, ReadAt, ReadSet, Receipt, Reply, ReplyBody};
+use proto::{Ballot, Error, GroupId, Key, KeyRange, NodeId, Page, TxnId, stamp};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::sync::watch;
-use truetime::{Interval, Timestamp};
-use txn::client::{Client, ClientClock, ClientConfig, HashPlacement, Placement, Transport};
+use truetime::Timestamp;
+use txn::client::network::{Network, Sent};
+use txn::client::{Client, ClientConfig, HashPlacement, Placement};
 
 /// Number of data groups.
 pub const GROUPS: u32 = 4;
 /// How far back reads can go. Requests to change the retention have no effect.
 const RETENTION: Duration = Duration::from_secs(3_600);
 
-/// A sleep of exactly this duration ends only when the test calls [`Groups::fire_alarm`].
-pub const ALARM: Duration = Duration::from_secs(7_777);
-
-/// A clock that advances by ten microseconds each time it is read.
-pub struct Clock {
-    micros: AtomicU64,
-    /// Sleeps of this length advance the clock and take no real time.
-    skipped: Mutex<Option<Duration>>,
-    /// Wakes the tasks that are sleeping for [`ALARM`].
-    alarm: watch::Sender<()>,
-}
-
-impl Clock {
-    fn tick(&self) -> Timestamp {
-        Timestamp::from_micros(self.micros.fetch_add(10, Ordering::SeqCst))
-    }
-}
-
-impl ClientClock for Clock {
-    fn now(&self) -> Result<Interval, Error> {
-        let now = self.tick();
-        Ok(Interval::new(now, now))
-    }
-
-    fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
-        if *self.skipped.lock() == Some(duration) {
-            self.micros.fetch_add(duration.as_micros() as u64, Ordering::SeqCst);
-            return Box::pin(tokio::task::yield_now());
-        }
-        if duration != ALARM {
-            return Box::pin(tokio::time::sleep(duration));
-        }
-        let mut alarm = self.alarm.subscribe();
-        Box::pin(async move { alarm.changed().await.expect("the client keeps its clock") })
-    }
-}
-
 type Versions = BTreeMap<Timestamp, Option<Bytes>>;
 
-/// A transaction's writes in one group, their stamps, and the keys that must not exist yet.
-type Written = (Vec<Write>, Vec<Stamps>, Vec<Key>);
+/// All versions of all rows.
+pub type History = BTreeMap<Key, Versions>;
 
 #[derive(Default)]
 struct State {
-    rows: BTreeMap<Key, Versions>,
-    prepared: BTreeMap<(TxnId, GroupId), Written>,
+    rows: History,
+    prepared: BTreeMap<(TxnId, GroupId), Writes>,
+    /// With delays: what each transaction has read, and found.
+    read: BTreeMap<TxnId, Vec<(GroupId, ReadSet, Found)>>,
+    /// The number of commits whose timestamp violated its upper bound.
+    late: u64,
+    /// Whether such commits are aborted.
+    keeps_bounds: bool,
+    /// The number of snapshot reads in the root group.
+    root_reads: u64,
     /// Number of upcoming commits that will be aborted.
     aborts: u32,
     /// The number of locking range reads that succeed before one is aborted.
@@ -94,12 +67,53 @@ struct State {
 
 /// An in-memory implementation of a universe's groups.
 pub struct Groups {
+    /// The clock of the groups and their clients.
+    pub time: Arc<Time>,
+    /// Without delays, the groups answer at once.
+    pub delays: Option<Delays>,
     state: Mutex<State>,
-    clock: Arc<Clock>,
     placement: HashPlacement,
 }
 
 impl Groups {
+    fn new(count: u32, delays: Option<Delays>, keeps_bounds: bool) -> Arc<Groups> {
+        let placement = HashPlacement {
+            groups: count,
+            root_prefix: Bytes::from_static(&sql::CATALOG_PREFIX),
+            directory: sql::directory_of,
+        };
+        let state = Mutex::new(State { keeps_bounds, ..State::default() });
+        Arc::new(Groups { time: Time::new(delays.is_some()), delays, state, placement })
+    }
+
+    /// Creates groups whose messages take up to `delay_us`. With `keeps_bounds`, a commit respects
+    /// the upper bound on its timestamp.
+    pub fn delayed(seed: u64, delay_us: u64, keeps_bounds: bool) -> Arc<Groups> {
+        Groups::new(2, Some(Delays::new(seed, delay_us)), keeps_bounds)
+    }
+
+    /// Creates a client, as if in its own process.
+    pub fn client(self: &Arc<Self>, id: u64) -> Client {
+        let (clock, placement) = self.clock_and_placement();
+        let config = ClientConfig { client: id, seed: id, ..ClientConfig::default() };
+        Client::over(self.network(), clock, Arc::new(placement), config)
+    }
+
+    /// Returns all versions of all rows.
+    pub fn history(&self) -> History {
+        self.state.lock().rows.clone()
+    }
+
+    /// Returns the number of commits whose timestamp violated its upper bound.
+    pub fn late(&self) -> u64 {
+        self.state.lock().late
+    }
+
+    /// Returns the number of snapshot reads in the root group.
+    pub fn root_reads(&self) -> u64 {
+        self.state.lock().root_reads
+    }
+
     /// Aborts the next `commits` commits.
     pub fn abort_next(&self, commits: u32) {
         self.state.lock().aborts = commits;
@@ -120,11 +134,6 @@ impl Groups {
         self.state.lock().are_receipts_held = are_held;
     }
 
-    /// Wakes the tasks that are currently sleeping for [`ALARM`].
-    pub fn fire_alarm(&self) {
-        self.clock.alarm.send_replace(());
-    }
-
     /// Makes the groups split even small ranges into parts that are read in parallel.
     pub fn cut_ranges(&self) {
         self.state.lock().are_ranges_cut = true;
@@ -142,22 +151,12 @@ impl Groups {
 
     /// Returns the clock and the placement, for creating more clients of these groups.
     pub fn clock_and_placement(&self) -> (Arc<Clock>, HashPlacement) {
-        (self.clock.clone(), self.placement.clone())
+        (Arc::new(Clock(self.time.clone())), self.placement.clone())
     }
 
-    /// Returns a transport to these groups.
-    pub fn transport(self: &Arc<Self>) -> Arc<dyn Transport> {
-        Arc::new(FakeTransport(self.clone()))
-    }
-
-    /// Advances the clock.
-    pub fn advance_clock(&self, duration: Duration) {
-        self.clock.micros.fetch_add(duration.as_micros() as u64, Ordering::SeqCst);
-    }
-
-    /// Makes sleeps of exactly `duration` advance the clock instead of taking real time.
-    pub fn skip_pauses_of(&self, duration: Duration) {
-        *self.clock.skipped.lock() = Some(duration);
+    /// Returns a network with these groups.
+    pub fn network(self: &Arc<Self>) -> Arc<dyn Network> {
+        Arc::new(FakeNetwork(self.clone()))
     }
 
     /// Returns the kind of each snapshot request since the last call: `newest` for a read that
@@ -181,7 +180,7 @@ impl Groups {
     /// The safe time. Reads at or before it do not wait.
     fn safe(&self) -> Timestamp {
         let held = self.state.lock().safe;
-        held.unwrap_or_else(|| self.clock.tick())
+        held.unwrap_or_else(|| self.time.tick())
     }
 
     fn check_scan(&self, what: &ReadSet) -> Result<(), Error> {
@@ -219,21 +218,25 @@ impl Groups {
         state.rows.range(prefix.clone()..).next().is_some_and(|(key, _)| key.starts_with(prefix))
     }
 
-    fn read(&self, group: GroupId, at: Timestamp, what: ReadSet) -> Found {
+    fn read(&self, group: GroupId, at: Timestamp, what: &ReadSet) -> Found {
         let mut state = self.state.lock();
+        state.reads += u64::from(matches!(what, ReadSet::Keys(_)));
+        state.scans += u64::from(matches!(what, ReadSet::Range { .. }));
+        self.find(&state, group, at, what)
+    }
+
+    fn find(&self, state: &State, group: GroupId, at: Timestamp, what: &ReadSet) -> Found {
         let newest = |versions: &Versions| {
             let (written, value) = versions.range(..=at).next_back()?;
             Some((*written, value.clone()?))
         };
         match what {
             ReadSet::Keys(keys) => {
-                state.reads += 1;
                 let rows = &state.rows;
                 Found::Values(keys.iter().map(|key| newest(rows.get(key)?)).collect())
             }
             ReadSet::Range { range, max_rows } => {
-                state.scans += 1;
-                Found::Page(self.page(&state.rows, group, &range, max_rows, newest))
+                Found::Page(self.page(&state.rows, group, range, *max_rows, newest))
             }
             ReadSet::Size(range) => {
                 let rows = state.rows.iter().filter(|(key, _)| {
@@ -252,16 +255,16 @@ impl Groups {
                     |key: &&Key| range.contains(key) && self.placement.group_of(key) == group;
                 let keys: Vec<&Key> = state.rows.keys().filter(is_inside).collect();
                 let cut = |part: usize| -> Option<Key> {
-                    keys.get(keys.len() * part / parts as usize).map(|key| Key::clone(key))
+                    keys.get(keys.len() * part / *parts as usize).map(|key| Key::clone(key))
                 };
-                Found::Cuts((1..parts as usize).filter_map(cut).collect())
+                Found::Cuts((1..*parts as usize).filter_map(cut).collect())
             }
         }
     }
 
     fn page(
         &self,
-        rows: &BTreeMap<Key, Versions>,
+        rows: &History,
         group: GroupId,
         range: &KeyRange,
         max_rows: u32,
@@ -276,8 +279,9 @@ impl Groups {
                 continue;
             }
             let Some((written, value)) = newest(versions) else { continue };
-            // Keep pages small, so that the tests exercise multi-page scans.
-            if page.rows.len() >= max_rows.min(7) as usize {
+            // Keep pages small, so that the tests exercise multi-page scans. With delays, each
+            // page would take simulated time.
+            if self.delays.is_none() && page.rows.len() >= max_rows.min(7) as usize {
                 page.resume = Some(key.clone());
                 break;
             }
@@ -286,21 +290,45 @@ impl Groups {
         page
     }
 
-    async fn commit(
-        &self,
-        group: GroupId,
-        txn: TxnId,
-        written: Written,
-        participants: Vec<GroupId>,
-    ) -> Result<ReplyBody, Error> {
+    /// Lets other tasks run.
+    async fn pause(&self) {
+        match self.delays {
+            Some(_) => self.time.sleep(1_000).await,
+            None => tokio::task::yield_now().await,
+        }
+    }
+
+    async fn commit(&self, group: GroupId, commit: Commit) -> Result<ReplyBody, Error> {
+        let Commit { txn, writes, participants, before, .. } = commit;
         let missing =
             |state: &State| participants.iter().any(|p| !state.prepared.contains_key(&(txn, *p)));
         while missing(&self.state.lock()) {
-            tokio::task::yield_now().await;
+            self.pause().await;
         }
         let mut state = self.state.lock();
         let prepared = participants.iter().filter_map(|p| state.prepared.remove(&(txn, *p)));
-        let all: Vec<Written> = prepared.chain([written]).collect();
+        let all: Vec<Writes> = prepared.chain([writes]).collect();
+        self.validate(&mut state, txn, &all)?;
+        let timestamp = self.time.tick();
+        if before.is_some_and(|before| timestamp >= before) {
+            state.late += 1;
+            if state.keeps_bounds {
+                return Err(Error::aborted("it passed its latest timestamp"));
+            }
+        }
+        state.commits += 1;
+        state.writes.push(all.iter().map(|writes| writes.rows.len()).collect());
+        for Writes { mut rows, stamps, .. } in all {
+            stamp::fill(&mut rows, &stamps, timestamp);
+            for write in rows {
+                state.rows.entry(write.key).or_default().insert(timestamp, write.value);
+            }
+        }
+        Ok(ReplyBody::Committed(Receipt::plain(timestamp, group)))
+    }
+
+    fn validate(&self, state: &mut State, txn: TxnId, all: &[Writes]) -> Result<(), Error> {
+        let read = state.read.remove(&txn).unwrap_or_default();
         if state.aborts > 0 {
             state.aborts -= 1;
             return Err(Error::aborted("the test asked for it"));
@@ -309,85 +337,119 @@ impl Groups {
             let versions = state.rows.get(key).and_then(|versions| versions.values().next_back());
             versions.is_some_and(Option::is_some)
         };
-        if all.iter().any(|(.., absent)| absent.iter().any(has_row)) {
-            return Err(Error::aborted("a key has a row"));
-        }
-        state.commits += 1;
-        state.writes.push(all.iter().map(|(writes, ..)| writes.len()).collect());
-        let timestamp = self.clock.tick();
-        for (mut writes, stamps, _) in all {
-            stamp::fill(&mut writes, &stamps, timestamp);
-            for write in writes {
-                state.rows.entry(write.key).or_default().insert(timestamp, write.value);
+        for writes in all {
+            if writes.check()?.iter().any(has_row) {
+                return Err(Error::aborted("a key has a row"));
             }
         }
-        Ok(ReplyBody::Committed(Receipt::plain(timestamp, group)))
+        if read
+            .iter()
+            .any(|(group, what, found)| self.find(state, *group, Timestamp::MAX, what) != *found)
+        {
+            return Err(Error::aborted("a row that it read has changed"));
+        }
+        Ok(())
     }
 
-    /// Answers a request to a group.
-    pub async fn answer(&self, group: GroupId, body: Body) -> Result<Reply, Error> {
-        let (body, absent) = body.split_absent()?;
-        let (body, stamps) = body.split_stamps()?;
-        let body = match body {
-            Body::Read { what, .. } => {
+    async fn snapshot(
+        &self,
+        group: GroupId,
+        at: ReadAt,
+        what: &ReadSet,
+    ) -> Result<ReplyBody, Error> {
+        let waits = group != GroupId::ROOT && matches!(what, ReadSet::Range { .. });
+        while waits && self.state.lock().are_scans_held {
+            self.pause().await;
+        }
+        let (at, kind) = match at {
+            ReadAt::Exactly(at) => (at, "at"),
+            ReadAt::Newest { at_least } => (at_least.max(self.safe()), "newest"),
+        };
+        self.state.lock().snapshot_requests.push(kind);
+        self.state.lock().root_reads += u64::from(group == GroupId::ROOT);
+        let horizon = self.time.tick().minus(RETENTION);
+        if at < horizon {
+            return Err(Error::SnapshotTooOld { at, horizon });
+        }
+        // Later writes get later timestamps.
+        while self.delays.is_some() && self.time.tick() <= at {}
+        Ok(ReplyBody::Snapshot { at, found: self.read(group, at, what) })
+    }
+
+    /// Answers a call to a group at once.
+    pub async fn answer(&self, Call { group, operation, .. }: Call) -> Result<Reply, Error> {
+        let body = match operation {
+            Operation::Read(read) => {
+                let Selection::Plain(what) = read.what else { unreachable!("a term") };
                 self.check_scan(&what)?;
-                let found = self.read(group, Timestamp::MAX, what);
+                let found = self.read(group, Timestamp::MAX, &what);
+                if self.delays.is_some() {
+                    let mut state = self.state.lock();
+                    state.read.entry(read.txn).or_default().push((group, what, found.clone()));
+                }
                 ReplyBody::Read { found, ahead: Timestamp::MIN }
             }
-            Body::Snapshot { at, what } => {
-                let waits = group != GroupId::ROOT && matches!(what, ReadSet::Range { .. });
-                while waits && self.state.lock().are_scans_held {
-                    tokio::task::yield_now().await;
-                }
-                let (at, snapshot_requests) = match at {
-                    ReadAt::Exactly(at) => (at, "at"),
-                    ReadAt::Newest { at_least } => (at_least.max(self.safe()), "newest"),
-                };
-                self.state.lock().snapshot_requests.push(snapshot_requests);
-                let horizon = self.clock.tick().minus(RETENTION);
-                if at < horizon {
-                    return Err(Error::SnapshotTooOld { at, horizon });
-                }
-                ReplyBody::Snapshot { at, found: self.read(group, at, what) }
+            Operation::Snapshot { at, what: Selection::Plain(what) } => {
+                self.snapshot(group, at, &what).await?
             }
-            Body::SafeTime { .. } => {
+            Operation::SafeTime { .. } => {
                 self.state.lock().snapshot_requests.push("safe");
                 ReplyBody::SafeTime(self.safe())
             }
-            Body::Prepare { txn, writes, .. } => {
-                self.state.lock().prepared.insert((txn, group), (writes, stamps, absent));
+            Operation::Prepare(prepare) => {
+                self.state.lock().prepared.insert((prepare.txn, group), prepare.writes);
                 ReplyBody::Done
             }
-            Body::Commit { txn, writes, participants, .. } => {
-                let reply = self.commit(group, txn, (writes, stamps, absent), participants).await?;
+            Operation::Commit(commit) => {
+                let reply = self.commit(group, commit).await?;
                 while self.state.lock().are_receipts_held {
-                    tokio::task::yield_now().await;
+                    self.pause().await;
                 }
                 reply
             }
-            Body::Rollback { .. } | Body::KeepAlive { .. } | Body::Retain(_) => ReplyBody::Done,
-            Body::Locks(_) if group.0 == 1 => ReplyBody::Locks(self.state.lock().locks.clone()),
-            Body::Locks(_) => ReplyBody::Locks(Locks::default()),
-            Body::Status if group.0 <= self.placement.groups => ReplyBody::Done, // the group exists
-            Body::Status => return Err(Error::StaleRoute { descriptor: None }),
+            Operation::Rollback { .. } | Operation::KeepAlive { .. } | Operation::Retain(_) => {
+                ReplyBody::Done
+            }
+            Operation::Locks { .. } if group.0 == 1 => {
+                ReplyBody::Locks(self.state.lock().locks.clone())
+            }
+            Operation::Locks { .. } => ReplyBody::Locks(Locks::default()),
+            Operation::Status if group.0 <= self.placement.groups => ReplyBody::Done, // the group exists
+            Operation::Status => return Err(Error::StaleRoute { descriptor: None }),
             other => unreachable!("not asked by these tests: {other:?}"),
         };
         Ok(Reply { ballot: Ballot::default(), body })
     }
 }
 
-struct FakeTransport(Arc<Groups>);
+struct FakeNetwork(Arc<Groups>);
 
-impl Transport for FakeTransport {
-    fn call(&self, _: NodeId, request: Request) -> BoxFuture<'static, Result<Reply, Error>> {
+impl Network for FakeNetwork {
+    fn send(&self, _: NodeId, call: Call) -> Sent {
         let groups = self.0.clone();
-        Box::pin(async move { groups.answer(request.group, request.body).await })
+        Box::pin(async move {
+            let Some(delays) = &groups.delays else { return Some(groups.answer(call).await) };
+            groups.time.sleep(delays.of_message_us()).await;
+            groups.time.sleep(delays.of_writes_us(&call.operation)).await;
+            let reply = groups.answer(call).await;
+            groups.time.sleep(delays.of_message_us()).await;
+            Some(reply)
+        })
     }
 
-    fn cast(&self, _: NodeId, _: Request) {}
+    fn post(&self, _: NodeId, _: Call) {}
+
+    fn accepts_terms(&self, _: NodeId) -> bool {
+        false
+    }
 
     fn nodes(&self) -> Vec<NodeId> {
         vec![NodeId(1)]
+    }
+
+    /// With delays, an old level, at which an insert reads its key before committing.
+    fn level(&self, _: NodeId) -> u32 {
+        if self.0.delays.is_some() { 3 } else { proto::level::NEWEST }
     }
 }
 
@@ -398,21 +460,13 @@ pub fn groups() -> (Arc<Groups>, Client) {
 
 /// Creates the root group, `count` data groups, and a client.
 pub fn data_groups(count: u32) -> (Arc<Groups>, Client) {
-    let micros = AtomicU64::new(1_700_000_000_000_000);
-    let clock =
-        Arc::new(Clock { micros, skipped: Mutex::new(None), alarm: watch::Sender::new(()) });
-    let placement = HashPlacement {
-        groups: count,
-        root_prefix: Bytes::from_static(&sql::CATALOG_PREFIX),
-        directory: sql::directory_of,
-    };
-    let groups = Arc::new(Groups {
-        state: Mutex::new(State::default()),
-        clock: clock.clone(),
-        placement: placement.clone(),
-    });
-    let config = ClientConfig { client: 1, ..ClientConfig::default() };
-    let client =
-        Client::new(Arc::new(FakeTransport(groups.clone())), clock, Arc::new(placement), config);
+    let groups = Groups::new(count, None, false);
+    let client = groups.client(1);
     (groups, client)
+}
+
+/// Returns the timestamps of all writes in a range.
+pub fn written(history: &History, range: &KeyRange) -> BTreeSet<Timestamp> {
+    let rows = history.iter().filter(|(key, _)| range.contains(key));
+    rows.flat_map(|(_, versions)| versions.keys().copied()).collect()
 }
