@@ -316,9 +316,18 @@ mod tests {
 
     #[test]
     fn answers_equal_the_model_under_faults() {
+        equal_the_model(3);
+    }
+
+    #[test]
+    fn answers_equal_the_model_under_faults_with_many_seeds() {
+        equal_the_model(6);
+    }
+
+    fn equal_the_model(seeds: u64) {
         for scenario in Scenario::ALL {
             let mut all = Summary::default();
-            for seed in 0..6 {
+            for seed in 0..seeds {
                 let report = run(scenario, seed, false);
                 all.add(
                     &report.unwrap_or_else(|found| panic!("{scenario:?}, seed {seed}: {found}")),

@@ -1,15 +1,25 @@
-//! Tests that the scenarios with SQL detect planted faults. There is a single test, because a fault
-//! of locks applies to the whole process.
+//! Tests that the scenarios with SQL detect planted faults.
+//!
+//! For `everything`, each fault has a shrunk plan in `plans/`. With `UPDATE_GOLDENFILES=1`,
+//! `many_seeds` writes those that no longer show their faults.
 
 #[path = "../../../tests/tests/support/seeds.rs"]
 mod seeds;
 
 use meridian_sim_sql::everything::{self, Plan};
 use meridian_sim_sql::{Scenario, run};
+use parking_lot::Mutex;
 use proto::plant::{Fault, Suite, plant_fault};
 use sim::internal::shrink;
+use std::path::{Path, PathBuf};
+use std::{env, fs};
 
 const MODEL: &[&str] = &["model", "conservation"];
+/// How many timings of a stored plan are tried. A change of the protocol can spoil the stored one.
+const TIMINGS: usize = 100;
+
+/// A planted fault applies to the whole process, so the tests take turns.
+static TURN: Mutex<()> = Mutex::new(());
 
 /// Finds one of `count` seeds with which a checker notices the planted fault. Then removes the
 /// fault, and requires that the same seed passes.
@@ -21,22 +31,67 @@ fn catch(fault: &str, scenario: Scenario, count: u64, checkers: &[&str]) {
     assert_eq!(run(scenario, seed, false).map(drop), Ok(()), "seed {seed} without {fault}");
 }
 
-fn catch_in_everything((fault, checker): (Fault, &str)) {
-    let run = |plan: &Plan| everything::run(plan, false).map(drop);
-    plant_fault(Some(fault));
-    let shows = |seed| run(&Plan::draw(seed)).is_err_and(|found| found.checker == checker);
-    let plan = Plan::draw(seeds::search(fault.name(), everything::SEEDS, shows));
-    if fault == txn::plants::PREFETCH_HIDES_OWN_WRITE {
-        let (small, _) = shrink(plan.clone(), run).expect("the seed fails");
-        let lines = |plan: &Plan| plan.to_string().lines().count();
-        assert!(lines(&plan) > 30 && lines(&small) < 10, "{small}");
-    }
-    plant_fault(None);
-    assert_eq!(run(&plan), Ok(()), "without {}", fault.name());
+fn run_plan(plan: &Plan) -> Result<(), sim::history::Violation> {
+    everything::run(plan, false).map(drop)
+}
+
+fn shows(plan: &Plan, checker: &str) -> bool {
+    run_plan(plan).is_err_and(|found| found.checker == checker)
+}
+
+fn path_of(fault: Fault) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/plans/{}.json", fault.name()))
+}
+
+/// The stored plan, with a timing in which the checker notices the planted fault.
+fn stored_plan(fault: Fault, checker: &str) -> Option<Plan> {
+    let text = fs::read_to_string(path_of(fault)).expect("a file, which may be empty");
+    let stored = serde_json::from_str::<Plan>(&text).inspect_err(|error| println!("{error}")).ok();
+    let timings = std::iter::successors(stored, |plan| Some(plan.with_next_seed()));
+    timings.take(TIMINGS).find(|plan| shows(plan, checker))
 }
 
 #[test]
-fn the_checkers_catch_every_planted_fault() {
+fn stored_plans_show_the_faults_of_everything() {
+    let _turn = TURN.lock();
+    for (fault, checker) in everything::CONTROLS {
+        plant_fault(Some(fault));
+        let plan = stored_plan(fault, checker);
+        plant_fault(None);
+        let advice = "run `many_seeds` with UPDATE_GOLDENFILES=1";
+        let plan = plan.unwrap_or_else(|| panic!("no stored plan shows {fault:?}; {advice}"));
+        assert_eq!(run_plan(&plan), Ok(()), "without {fault:?}: {plan}");
+    }
+}
+
+/// Drawn plans show the faults too, and shrink to a few lines.
+#[test]
+fn many_seeds() {
+    let _turn = TURN.lock();
+    for (fault, checker) in everything::CONTROLS {
+        plant_fault(Some(fault));
+        let seed = seeds::search(fault.name(), everything::SEEDS, |seed| {
+            shows(&Plan::draw(seed), checker)
+        });
+        let plan = Plan::draw(seed);
+        let shrunk = || shrink(plan.clone(), run_plan).expect("the seed fails").0;
+        if fault == txn::plants::PREFETCH_HIDES_OWN_WRITE {
+            let (lines, small) = (|plan: &Plan| plan.to_string().lines().count(), shrunk());
+            assert!(lines(&plan) > 30 && lines(&small) < 10, "{small}");
+        }
+        if env::var_os("UPDATE_GOLDENFILES").is_some() && stored_plan(fault, checker).is_none() {
+            let json = serde_json::to_string(&shrunk()).expect("JSON");
+            fs::write(path_of(fault), json.replace(r#"{"actor""#, "\n{\"actor\"") + "\n")
+                .expect("a file");
+        }
+        plant_fault(None);
+        assert_eq!(run_plan(&plan), Ok(()), "without {fault:?}");
+    }
+}
+
+#[test]
+fn the_checkers_catch_the_faults_of_the_other_scenarios() {
+    let _turn = TURN.lock();
     plant_fault(Some(engine::plants::SPAN_UNLOCKED));
     catch("span-unlocked", Scenario::Sql, 20, MODEL);
     plant_fault(Some(sql::plants::UPSERT_UNFILTERED));
@@ -52,5 +107,4 @@ fn the_checkers_catch_every_planted_fault() {
         plant_fault(Some(fault));
         catch(fault.name(), Scenario::Streams, 200, &["replay", "once"]);
     }
-    everything::CONTROLS.into_iter().for_each(catch_in_everything);
 }

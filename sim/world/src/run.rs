@@ -173,6 +173,14 @@ mod tests {
     #[test]
     fn equal_seeds_have_equal_traces() {
         for scenario in Scenario::ALL {
+            let run = || one(scenario, 3, false).map(|run| (run.trace_hash, run.tally.events));
+            assert_eq!(run().unwrap(), run().unwrap(), "{scenario}");
+        }
+    }
+
+    #[test]
+    fn traces_repeat_and_differ_with_many_seeds() {
+        for scenario in Scenario::ALL {
             let run = |seed| one(scenario, seed, false).unwrap();
             let [first, second] = [3, 4].map(|seed| {
                 let (a, b) = (run(seed), run(seed));

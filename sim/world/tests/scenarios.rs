@@ -1,6 +1,7 @@
-//! Tests that the first few seeds of every scenario run without a violation. These runs include
-//! every kind of fault that the scenario allows, and leaders are disturbed at every point in a
-//! commit.
+//! Tests that every scenario runs without a violation. The runs of a scenario include every kind of
+//! fault that it allows, and leaders are disturbed at every point in a commit.
+//!
+//! `chosen_seeds` stops as soon as its runs have reached all that. `many_seeds` is a slow test.
 
 use meridian_world::crash_points::Point;
 use meridian_world::operator::Done;
@@ -37,76 +38,149 @@ fn never(scenario: Scenario) -> &'static [Fault] {
     }
 }
 
-fn holds(scenario: Scenario) -> Summary {
-    let threads = std::thread::available_parallelism().map_or(2, |cores| cores.get());
-    let seeds = match scenario {
+/// The number of seeds, from 0, that must reach everything.
+fn seeds_of(scenario: Scenario) -> u64 {
+    match scenario {
         Scenario::Schema | Scenario::Databases | Scenario::References | Scenario::Events => {
             TABLE_SEEDS
         }
         Scenario::CoordinatorCrash | Scenario::ParticipantCrash => CRASH_SEEDS,
         _ => SEEDS,
+    }
+}
+
+/// What the runs of a scenario should have reached, and have not.
+fn missing(scenario: Scenario, summary: &Summary, runs: u64) -> Vec<String> {
+    let mut wanted =
+        vec![("work".to_owned(), summary.committed > runs && summary.snapshots > runs)];
+    let faults = Fault::ALL.into_iter().filter(|(fault, _)| !never(scenario).contains(fault));
+    wanted.extend(faults.map(|(fault, name)| (name.to_owned(), summary.faults().of(fault) > 0)));
+    let points = match scenario {
+        Scenario::CoordinatorCrash => &Point::COORDINATOR[..],
+        Scenario::ParticipantCrash => &Point::PARTICIPANT[..],
+        _ => &[],
     };
-    let summary = run::many(scenario, 0..seeds, threads, 1, &|_, _| true);
-    if let Some((seed, violation)) = summary.violations.first_key_value() {
-        panic!("meridian sim {scenario} --seed {seed} --trace\n{violation}");
+    wanted.extend(
+        points.iter().map(|point| (point.to_string(), summary.tally.points.of(*point) > 0)),
+    );
+    let Done { programs, too_new, moves, .. } = summary.operator;
+    if has_moves(scenario) {
+        wanted.push(("moves".into(), moves > 0));
     }
-    assert!(summary.committed > seeds && summary.snapshots > seeds, "{scenario}: idle");
-    for (fault, name) in Fault::ALL {
-        let injected = summary.faults().of(fault) > 0;
-        assert_eq!(injected, !never(scenario).contains(&fault), "{scenario}: {name}");
+    if scenario == Scenario::Upgrade {
+        wanted.push(("upgrades and refusals".into(), programs > 3 * runs && too_new > runs));
     }
-    summary
+    if scenario == Scenario::FollowerReads {
+        wanted.push(("reads at followers".into(), summary.tally.follower_reads > 0));
+    }
+    wanted.into_iter().filter(|(_, is_reached)| !is_reached).map(|(name, _)| name).collect()
 }
 
-#[test]
-fn every_scenario_holds_all_promises() {
-    for scenario in Scenario::ALL {
-        let summary = holds(scenario);
-        let points = match scenario {
-            Scenario::CoordinatorCrash => &Point::COORDINATOR[..],
-            Scenario::ParticipantCrash => &Point::PARTICIPANT[..],
-            _ => &[],
-        };
-        for point in points {
-            assert!(summary.tally.points.of(*point) > 0, "{scenario}: no disturbance {point}");
+fn has_moves(scenario: Scenario) -> bool {
+    use Scenario::{Databases, Events, Gc, Movedir, Placement, References, Schema, SplitMerge};
+    matches!(
+        scenario,
+        Movedir | SplitMerge | Gc | Placement | Schema | Databases | References | Events
+    )
+}
+
+/// Runs the `chosen` seeds, and then others until nothing is missing. A change of the protocol can
+/// make others necessary; the test prints those that have reached something new.
+fn holds(scenario: Scenario, chosen: &[u64]) {
+    let others = (0..seeds_of(scenario)).filter(|seed| !chosen.contains(seed));
+    let (mut summary, mut runs, mut useful) = (Summary::default(), 0, Vec::new());
+    let mut lacks = missing(scenario, &summary, runs);
+    for seed in chosen.iter().copied().chain(others) {
+        if runs >= chosen.len() as u64 && lacks.is_empty() {
+            break;
         }
-        let moves = matches!(
-            scenario,
-            Scenario::Movedir
-                | Scenario::SplitMerge
-                | Scenario::Gc
-                | Scenario::Placement
-                | Scenario::Schema
-                | Scenario::Databases
-                | Scenario::References
-                | Scenario::Events
-        );
-        assert_eq!(summary.operator.moves > 0, moves, "{scenario}: moves");
-        if scenario == Scenario::Upgrade {
-            let Done { programs, too_new, .. } = summary.operator;
-            assert!(
-                programs > 3 * SEEDS && too_new > SEEDS,
-                "{programs} programs, {too_new} refusals"
-            );
+        match run::one(scenario, seed, false) {
+            Ok(report) => summary.add(&report),
+            Err(violation) => panic!("meridian sim {scenario} --seed {seed} --trace\n{violation}"),
         }
-        if scenario == Scenario::FollowerReads {
-            assert!(summary.tally.follower_reads > 0, "only leaders were asked");
+        runs += 1;
+        let before = std::mem::replace(&mut lacks, missing(scenario, &summary, runs));
+        useful.extend((lacks.len() < before.len()).then_some(seed));
+    }
+    println!("{scenario}: {runs} seeds; {useful:?} have reached something new");
+    assert!(lacks.is_empty(), "{scenario} has not reached {lacks:?}");
+    for (fault, name) in Fault::ALL.into_iter().filter(|(fault, _)| never(scenario).contains(fault))
+    {
+        assert_eq!(summary.faults().of(fault), 0, "{scenario}: {name}");
+    }
+    assert_eq!(summary.operator.moves > 0, has_moves(scenario), "{scenario}: moves");
+}
+
+macro_rules! scenarios {
+    ($($module:ident $scenario:ident $chosen:expr,)*) => {
+        $(mod $module {
+            use super::*;
+
+            #[test]
+            fn chosen_seeds() {
+                holds(Scenario::$scenario, &$chosen);
+            }
+
+            #[test]
+            fn many_seeds() {
+                holds(Scenario::$scenario, &Vec::from_iter(0..seeds_of(Scenario::$scenario)));
+            }
+        })*
+
+        #[test]
+        fn every_scenario_has_its_tests() {
+            assert_eq!([$(Scenario::$scenario),*], Scenario::ALL);
         }
+    };
+}
+
+scenarios! {
+    bank Bank [0, 1, 3, 4],
+    paxos Paxos [0, 1, 3, 6],
+    membership Membership [0, 1, 3, 16],
+    list_append ListAppend [0, 1, 3, 6],
+    long_fork LongFork [0, 1, 3, 6],
+    causal_reverse CausalReverse [0, 1, 3],
+    write_skew WriteSkew [0, 1, 3],
+    follower_reads FollowerReads [0, 1, 3, 6],
+    hot_row HotRow [0, 1, 3],
+    coordinator_crash CoordinatorCrash [0, 1, 3, 4, 5, 6, 7, 8, 17, 21, 22, 65],
+    participant_crash ParticipantCrash [0, 1, 2, 3, 5, 6, 7, 8, 21],
+    client_crash ClientCrash [0, 1, 3, 5],
+    movedir Movedir [0, 1, 3, 4],
+    split_merge SplitMerge [0, 1, 3, 4],
+    gc Gc [0, 1, 3, 4, 9],
+    placement Placement [0, 1, 3, 6, 9],
+    schema Schema [0, 1, 3, 6],
+    databases Databases [0, 1, 3, 4, 6],
+    references References [0, 1, 2, 3, 6],
+    events Events [0, 1, 3],
+    upgrade Upgrade [0, 1, 3],
+}
+
+mod reads_with_terms {
+    #[test]
+    fn chosen_seeds() {
+        super::terms_hold(3);
+    }
+
+    #[test]
+    fn many_seeds() {
+        super::terms_hold(super::TERM_SEEDS);
     }
 }
 
-#[test]
-fn reads_with_terms_hold_all_promises() {
+fn terms_hold(seeds: u64) {
     for scenario in terms::Scenario::ALL {
         let mut summary = Summary::default();
-        for seed in 0..TERM_SEEDS {
+        for seed in 0..seeds {
             match terms::run(*scenario, seed, false) {
                 Ok(report) => summary.add(&report),
                 Err(violation) => panic!("terms::run({scenario:?}, {seed}, true)\n{violation}"),
             }
         }
         let Summary { committed, snapshots, operator, .. } = summary;
-        assert!(committed > 5 * TERM_SEEDS && snapshots > 5 * TERM_SEEDS, "{scenario:?}: idle");
+        assert!(committed > 5 * seeds && snapshots > 5 * seeds, "{scenario:?}: idle");
         assert_eq!(operator.moves > 0, *scenario != terms::Scenario::Hashed, "{scenario:?}: moves");
     }
 }

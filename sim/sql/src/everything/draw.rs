@@ -3,14 +3,14 @@
 
 use super::judge::model::{Part, Table};
 use super::judge::records::Mode;
-use super::plan::{Actor, Noise, Plan, Task, Work};
+use super::plan::{Actor, Noise, Plan, Servers, Task, Work};
 use super::scripts::{CHANGES, Scripts};
 use crate::{GROUPS, SETUP_STREAM, pick};
 use rand::Rng;
 use rand::rngs::SmallRng;
 use sim::crash_points::Point;
 use sim::internal::{Death, Mishap};
-use sim::options::{Lasting, Options};
+use sim::options::Lasting;
 use sim::world::stream;
 use sql::catalog::Dialect;
 use std::time::Duration;
@@ -34,7 +34,8 @@ impl Plan {
             servers: servers(rng, round_trip),
             has_near_clients: rng.random_bool(0.6),
             parts: subset(rng, &parts, 0.4).into_iter().collect(),
-            stream: pick(rng, &[None, None, Some("OLD_AND_NEW_VALUES"), Some("NEW_ROW")]),
+            stream: pick(rng, &[None, None, Some("OLD_AND_NEW_VALUES"), Some("NEW_ROW")])
+                .map(Into::into),
             noise: Vec::new(),
             tasks: Vec::new(),
             span: ROUNDS * (Duration::from_millis(400) + 6 * round_trip),
@@ -121,8 +122,9 @@ impl Plan {
         self.noise.extend(subset(rng, &[Noise::Plots], chance / 4.0));
         if rng.random_bool(chance / 4.0) {
             // It interrupts a task.
-            let delay =
-                Duration::from_micros(rng.random_range(0..3_000 + 10 * self.servers.latency_us.1));
+            let delay = Duration::from_micros(
+                rng.random_range(0..3_000 + 10 * self.servers.options().latency_us.1),
+            );
             let at = (self.tasks[rng.random_range(0..self.tasks.len())].at + delay).min(self.span);
             self.tasks.push(Task { actor: Actor::Chance, at, work: Work::Blackout, death: None });
         }
@@ -187,21 +189,16 @@ fn tables_of(part: Part) -> &'static [Table] {
     }
 }
 
-fn servers(rng: &mut SmallRng, round_trip: Duration) -> Options {
+fn servers(rng: &mut SmallRng, round_trip: Duration) -> Servers {
     let one_way_us = round_trip.as_micros() as u64 / 2;
-    let latency_us = ((one_way_us * 9 / 10).max(10), one_way_us.max(100));
-    let mut options = Options {
+    Servers {
+        one_way_us,
         epsilon_us: pick(rng, &[50, 1_000, 7_000]),
-        latency_us,
-        client_latency_us: latency_us,
-        straggler: 0.0,
         outage_us: pick(rng, &[300_000, 1_500_000]) + 8 * one_way_us,
         early_release: rng.random_bool(0.8),
-        ..Options::program(pick(rng, &[3, 3, 3, 5]), GROUPS)
-    };
-    // With a short log, a replica that was away needs a snapshot.
-    options.limits.log_slots = pick(rng, &[4, options.limits.log_slots]);
-    options
+        nodes: pick(rng, &[3, 3, 3, 5]),
+        has_short_log: pick(rng, &[true, false]),
+    }
 }
 
 fn subset<T: Copy>(rng: &mut SmallRng, all: &[T], probability: f64) -> Vec<T> {

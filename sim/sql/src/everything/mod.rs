@@ -4,7 +4,7 @@
 //!   seed ─ draw ─► plan ─ cast ─► fronts ─► sessions, library, API, port, importer ─► simulated servers
 //!                           └───► records ─► judge
 //! ```
-//! - `plan` is a run as data. `draw` and `scripts` make one from a seed.
+//! - `plan` is a run as data. `draw` and `scripts` make one from a seed, and `stored` helps to write it as JSON.
 //! - `cast` does its tasks, with `transactions`, `changes`, `stream` and `copies`.
 //! - `judge` has the model, and `text` says the same in SQL.
 //!
@@ -20,6 +20,7 @@ mod plan;
 mod scripts;
 mod setup;
 mod store;
+mod stored;
 mod stream;
 mod text;
 mod transactions;
@@ -70,7 +71,7 @@ pub fn run(plan: &Plan, trace: bool) -> Result<Report, Violation> {
     if trace {
         println!("seed {}: {}", plan.seed, plan.summary());
     }
-    let (options, epsilon_us) = (plan.servers.clone(), plan.servers.epsilon_us);
+    let (options, epsilon_us) = (plan.servers.options(), plan.servers.epsilon_us);
     let universe = Universe::builder().clock(ClockSpec::Local { epsilon_us });
     let simulation = universe.simulated(plan.seed).with_options(options.clone()).traced(trace);
     let run = simulate(simulation, |universe| Box::pin(play(universe, plan, trace)))?;
@@ -124,7 +125,10 @@ async fn faults(cast: &Cast<'_>) -> Result<(), Violation> {
     cast.pause(*span + BLACKOUT * u32::from(has_blackout)).await;
     cast.universe.end_faults();
     let probe = cast.universe.with_world(|world| {
-        world.nodes().into_iter().for_each(|node| world.set_lease(node, servers.lease_ms));
+        world
+            .nodes()
+            .into_iter()
+            .for_each(|node| world.set_lease(node, servers.options().lease_ms));
         world.probe()
     });
     probe.commits(After::ManyFaults).await?;
@@ -159,8 +163,17 @@ mod tests {
 
     #[test]
     fn seeds_pass_and_repeat_their_traces() {
+        pass_twice(3);
+    }
+
+    #[test]
+    fn seeds_pass_and_repeat_their_traces_with_many_seeds() {
+        pass_twice(8);
+    }
+
+    fn pass_twice(seeds: u64) {
         let mut all = sim::run::Summary::default();
-        for seed in 0..8 {
+        for seed in 0..seeds {
             let run = || {
                 run(&Plan::draw(seed), false).unwrap_or_else(|found| panic!("seed {seed}: {found}"))
             };
@@ -176,7 +189,7 @@ mod tests {
     #[test]
     fn nothing_aborts_between_continents_without_a_fault_or_a_conflict() {
         let count = std::env::var("SEEDS").map_or(2, |count| count.parse().expect("a number"));
-        let is_distant = |plan: &Plan| plan.servers.latency_us.1 >= 100_000;
+        let is_distant = |plan: &Plan| plan.servers.one_way_us >= 100_000;
         let plans = (0..).map(Plan::draw).filter(|plan| plan.is_calm() && is_distant(plan));
         let failed =
             plans.take(count).filter_map(|plan| Some((plan.seed, run(&plan, false).err()?)));

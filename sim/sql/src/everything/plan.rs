@@ -2,6 +2,9 @@
 
 use super::judge::model::{Part, Parts, Statement};
 use super::judge::records::Mode;
+use super::stored;
+use crate::GROUPS;
+use serde::{Deserialize, Serialize};
 use sim::crash_points::Point;
 use sim::internal::{Case, Death, Mishap, edited, shorter};
 use sim::options::{Lasting, Options};
@@ -14,27 +17,61 @@ use std::time::Duration;
 pub const BLACKOUT: Duration = Duration::from_secs(75);
 
 /// The servers, the schema and the tasks of a run.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Plan {
     pub(super) seed: u64,
-    /// The servers and their distances, without faults.
-    pub(super) servers: Options,
+    pub(super) servers: Servers,
     pub(super) has_near_clients: bool,
     pub(super) dialect: Dialect,
     /// The parts that the schema has at first.
     pub(super) parts: Parts,
     /// The `value_capture_type` of the change stream, if there is one.
-    pub(super) stream: Option<&'static str>,
+    pub(super) stream: Option<String>,
     pub(super) noise: Vec<Noise>,
     pub(super) tasks: Vec<Task>,
     /// When the faults end.
     pub(super) span: Duration,
     /// The fault that follows when the cluster is quiet again.
+    #[serde(with = "stored::LastingName")]
     pub(super) lasting: Lasting,
 }
 
+/// The servers and their distances.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Servers {
+    pub nodes: u32,
+    pub epsilon_us: u64,
+    pub one_way_us: u64,
+    pub outage_us: u64,
+    pub early_release: bool,
+    /// With a short log, a replica that was away needs a snapshot.
+    pub has_short_log: bool,
+}
+
+impl Servers {
+    /// The options of the world, without faults.
+    pub fn options(self) -> Options {
+        let Servers { nodes, epsilon_us, one_way_us, outage_us, early_release, has_short_log } =
+            self;
+        let latency_us = ((one_way_us * 9 / 10).max(10), one_way_us.max(100));
+        let mut options = Options {
+            epsilon_us,
+            latency_us,
+            client_latency_us: latency_us,
+            straggler: 0.0,
+            outage_us,
+            early_release,
+            ..Options::program(nodes, GROUPS)
+        };
+        if has_short_log {
+            options.limits.log_slots = 4;
+        }
+        options
+    }
+}
+
 /// A fault that strikes by chance until the faults end.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub enum Noise {
     Loss,
     Duplicates,
@@ -44,11 +81,11 @@ pub enum Noise {
     Ambushes,
     /// Ambushes that always cut the leader off.
     Plots,
-    CrashesAt(Point),
+    CrashesAt(#[serde(with = "stored::point")] Point),
 }
 
 /// The client or the force behind a task. Each actor does its tasks in order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Actor {
     Writer(u8),
     /// Shares the process of the writer with its number.
@@ -62,17 +99,18 @@ pub enum Actor {
     Chance,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Task {
     pub actor: Actor,
     /// The earliest start.
     pub at: Duration,
     pub work: Work,
     /// The number of messages after which the actor dies.
+    #[serde(with = "stored::death")]
     pub death: Option<(u32, Death)>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Work {
     Script(Script),
     /// Drops a part if the schema has it, and adds it otherwise.
@@ -90,13 +128,13 @@ pub enum Work {
     Dump,
     /// Resumes the change stream, and reads it up to a later time.
     Follow(Duration),
-    Fault(Mishap, u64),
+    Fault(#[serde(with = "stored::MishapName")] Mishap, u64),
     /// All servers are down for [`BLACKOUT`].
     Blackout,
 }
 
 /// A transaction or a snapshot.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Script {
     pub front: Front,
     pub dialect: Dialect,
@@ -109,7 +147,7 @@ pub struct Script {
 }
 
 /// The way into the database.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Front {
     /// SQL statements, as from the shell.
     Session,
@@ -121,7 +159,7 @@ pub enum Front {
 }
 
 /// How a client of PostgreSQL makes its requests.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manners {
     pub is_extended: bool,
     /// Plain inserts use `COPY`.
@@ -129,7 +167,7 @@ pub struct Manners {
 }
 
 /// How a client of the Cloud Spanner API makes its calls.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Habits {
     /// The first statement begins the transaction.
     pub begins_inline: bool,
@@ -167,9 +205,15 @@ impl Plan {
         !self.noise.is_empty() || self.tasks.iter().any(is_fault)
     }
 
+    /// The same plan, with the timing of the next seed.
+    #[must_use]
+    pub fn with_next_seed(&self) -> Plan {
+        Plan { seed: self.seed + 1, ..self.clone() }
+    }
+
     /// Describes the plan in one line.
     pub fn summary(&self) -> String {
-        let Options { nodes, groups, epsilon_us, latency_us, .. } = self.servers;
+        let Options { nodes, groups, epsilon_us, latency_us, .. } = self.servers.options();
         let clients = if self.has_near_clients { "near one server" } else { "far from all" };
         format!(
             "{nodes} nodes, {groups} groups, ε {epsilon_us} µs, round trip {} ms, clients {clients}, \
@@ -177,7 +221,7 @@ impl Plan {
             latency_us.1 / 500,
             self.dialect,
             self.parts,
-            self.stream.unwrap_or("none"),
+            self.stream.as_deref().unwrap_or("none"),
             self.noise,
             self.lasting,
             self.tasks.len()

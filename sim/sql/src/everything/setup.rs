@@ -17,7 +17,7 @@ pub async fn create(main: &Arc<Database>, plan: &Plan) -> Result<Arc<Database>, 
         Dialect::GoogleSql => main.clone(),
         Dialect::Postgres => main.databases().create_postgres("postgres").await?,
     };
-    let stream = plan.stream.map(|capture| stream(plan.dialect, capture));
+    let stream = plan.stream.as_deref().map(|capture| stream(plan.dialect, capture));
     let parts = plan.parts.iter().map(|part| part.sql(true, plan.dialect));
     let mut session = database.session();
     session.execute("START BATCH DDL").await?;

@@ -16,7 +16,7 @@ impl Cast<'_> {
     /// Resumes after the last recorded batch, and reads on until `time` from now.
     pub async fn follow(&self, database: &Arc<Database>, time: Duration) -> Result<(), Violation> {
         let until = self.now_us() + time.as_micros() as u64;
-        let has_new_rows = self.plan.stream == Some("NEW_ROW");
+        let has_new_rows = self.plan.stream.as_deref() == Some("NEW_ROW");
         let position =
             || self.records.borrow().batches.last().map_or(self.start_us, |last| last.at);
         let read = async || {

@@ -1,5 +1,6 @@
 //! The model: rows in a map, the rules of the schema, and the meaning of each statement.
 
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
@@ -7,7 +8,7 @@ use std::ops::RangeInclusive;
 pub const N_LIMIT: i64 = 100;
 
 /// Each table has the key `id`, and the columns `a` and `n`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Table {
     Owners,
     /// Interleaved in `Owners`, with the second key column `item`.
@@ -18,10 +19,10 @@ pub enum Table {
 }
 
 /// A table, `id`, and `item` or 0.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Key(pub Table, pub i64, pub i64);
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Row {
     pub a: Option<i64>,
     pub n: Option<i64>,
@@ -33,7 +34,7 @@ pub type Tables = BTreeMap<Key, Row>;
 pub type Rows = Vec<Vec<Option<i64>>>;
 
 /// A part of the schema that comes and goes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Part {
     /// An index on `items.n`.
     Index,
@@ -78,7 +79,7 @@ pub enum Refusal {
     UnknownName,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Verb {
     Insert,
     Update,
@@ -86,10 +87,10 @@ pub enum Verb {
     Delete,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Write(pub Verb, pub Key, pub Row);
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Statement {
     Get(Key),
     GetForUpdate(Key),

@@ -1,6 +1,7 @@
 //! What the clients of a run have seen. All times are microseconds since 1970.
 
 use super::model::{Key, Part, Parts, Refusal, Rows, Statement, Verb};
+use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 
 /// The times from the start of a call to its end.
@@ -14,7 +15,7 @@ pub struct Records {
     pub audits: Vec<Audit>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Mode {
     /// One change that commits by itself.
     Single,

@@ -1,0 +1,72 @@
+//! How a stored plan writes the simulator's types. Some of them are released, and so get no new traits.
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use sim::internal::{Death, Mishap};
+use sim::options::Lasting;
+
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "Lasting")]
+pub enum LastingName {
+    Nothing,
+    Crashed,
+    CutOff,
+    Chain,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "Mishap")]
+pub enum MishapName {
+    Crash,
+    Cut,
+    Pause,
+    SlowDisk,
+    ClockStep,
+    ClockLoss,
+    Closing,
+    Lease,
+    Transfer,
+    Members,
+    LostDisk,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "Death")]
+enum DeathName {
+    OfTheProcess,
+    OfTheTask,
+}
+
+pub mod death {
+    use super::*;
+
+    #[derive(Serialize, Deserialize)]
+    struct After(u32, #[serde(with = "DeathName")] Death);
+
+    pub fn serialize<S: Serializer>(
+        death: &Option<(u32, Death)>,
+        to: S,
+    ) -> Result<S::Ok, S::Error> {
+        death.map(|(messages, death)| After(messages, death)).serialize(to)
+    }
+
+    pub fn deserialize<'d, D: Deserializer<'d>>(from: D) -> Result<Option<(u32, Death)>, D::Error> {
+        Ok(Option::deserialize(from)?.map(|After(messages, death)| (messages, death)))
+    }
+}
+
+pub mod point {
+    use super::*;
+    use serde::de::Error;
+    use sim::crash_points::Point;
+
+    pub fn serialize<S: Serializer>(point: &Point, to: S) -> Result<S::Ok, S::Error> {
+        to.collect_str(&format_args!("{point:?}"))
+    }
+
+    pub fn deserialize<'d, D: Deserializer<'d>>(from: D) -> Result<Point, D::Error> {
+        let name = String::deserialize(from)?;
+        let mut all = Point::COORDINATOR.into_iter().chain(Point::PARTICIPANT);
+        all.find(|point| format!("{point:?}") == name)
+            .ok_or_else(|| Error::custom(format!("unknown point {name}")))
+    }
+}
