@@ -143,21 +143,7 @@ impl Type {
 
     /// Returns the level that a program must support to read rows and records with this type.
     pub fn level(&self) -> u32 {
-        match self {
-            Type::Bool
-            | Type::Int64
-            | Type::Float64
-            | Type::String(_)
-            | Type::Bytes(_)
-            | Type::Date
-            | Type::Timestamp => 1,
-            Type::Float32
-            | Type::Numeric
-            | Type::Json
-            | Type::Uuid
-            | Type::Array(_)
-            | Type::Struct => 3,
-        }
+        self.to_live().level()
     }
 }
 
@@ -166,32 +152,10 @@ impl FromStr for Type {
 
     /// Parses the format that `Display` writes.
     fn from_str(text: &str) -> Result<Type> {
-        let unknown = || SqlError::unsupported(format!("type {text} does not exist"));
-        let length = |text: &str| match text {
-            "MAX" => Ok(None),
-            digits => digits.parse().map(Some).map_err(|_| unknown()),
-        };
-        if let Some(element) = text.strip_prefix("ARRAY<").and_then(|rest| rest.strip_suffix('>')) {
-            let element: Type = element.parse()?;
-            return element.as_element().map(Type::Array).ok_or_else(unknown);
-        }
-        Ok(match text.strip_suffix(')').and_then(|text| text.split_once('(')) {
-            Some(("STRING", text)) => Type::String(length(text)?),
-            Some(("BYTES", text)) => Type::Bytes(length(text)?),
-            Some(_) => return Err(unknown()),
-            None => match text {
-                "BOOL" => Type::Bool,
-                "INT64" => Type::Int64,
-                "FLOAT64" => Type::Float64,
-                "DATE" => Type::Date,
-                "TIMESTAMP" => Type::Timestamp,
-                "FLOAT32" => Type::Float32,
-                "NUMERIC" => Type::Numeric,
-                "JSON" => Type::Json,
-                "UUID" => Type::Uuid,
-                _ => return Err(unknown()),
-            },
-        })
+        let live: live::Type = text.parse()?;
+        // A newer type must not turn into the released one that stands in for it.
+        let released = Some(Type::from_live(live)).filter(|released| released.to_live() == live);
+        released.ok_or_else(|| SqlError::unsupported(format!("type {text} does not exist")))
     }
 }
 
@@ -217,34 +181,13 @@ pub(crate) mod type_text {
 
 impl fmt::Display for Type {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Type::Bool => f.write_str("BOOL"),
-            Type::Int64 => f.write_str("INT64"),
-            Type::Float64 => f.write_str("FLOAT64"),
-            Type::String(None) => f.write_str("STRING(MAX)"),
-            Type::String(Some(max)) => write!(f, "STRING({max})"),
-            Type::Bytes(None) => f.write_str("BYTES(MAX)"),
-            Type::Bytes(Some(max)) => write!(f, "BYTES({max})"),
-            Type::Date => f.write_str("DATE"),
-            Type::Timestamp => f.write_str("TIMESTAMP"),
-            Type::Float32 => f.write_str("FLOAT32"),
-            Type::Numeric => f.write_str("NUMERIC"),
-            Type::Json => f.write_str("JSON"),
-            Type::Uuid => f.write_str("UUID"),
-            Type::Array(element) => write!(f, "ARRAY<{}>", Type::from(*element)),
-            Type::Struct => f.write_str("STRUCT"),
-        }
+        self.to_live().fmt(f)
     }
 }
 
 /// The name of a type without its length.
 pub fn kind_name(expected: &Type) -> String {
-    match expected {
-        Type::String(_) => "STRING".into(),
-        Type::Bytes(_) => "BYTES".into(),
-        Type::Array(element) => format!("ARRAY<{}>", kind_name(&Type::from(*element))),
-        other => other.to_string(),
-    }
+    live::kind_name(&expected.to_live())
 }
 
 /// The type without a maximum length.
