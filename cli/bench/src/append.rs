@@ -11,6 +11,7 @@ use super::recording::{Draft, ReadResult, Recording};
 use super::tally::{Tally, Totals};
 use super::{Random, create, failed, quarters, spread_table};
 use crate::handle::Handle;
+use crate::load;
 use ::history::file::Header;
 use ::history::{Cell, Kind};
 use bytes::Bytes;
@@ -31,7 +32,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
-use tokio::task::JoinSet;
 use truetime::providers::real_ns;
 
 /// Arguments for `meridian bench append`.
@@ -73,7 +73,6 @@ const AGO_MS_MAX: usize = 500;
 /// Number of list ids reserved for each run. The first id is the run's start time in seconds,
 /// multiplied by this number.
 const LISTS_OF_RUN: u64 = 1 << 24;
-const BAR_EVERY: Duration = Duration::from_millis(100);
 
 /// Runs the command.
 ///
@@ -125,28 +124,12 @@ async fn work(
     seed: u64,
     bar: &ProgressBar,
 ) -> Result<(), Exit> {
-    let began = Instant::now();
-    let until = began + Duration::from_secs(u64::from(arguments.seconds));
-    let mut clients = JoinSet::new();
-    for number in 1..=u32::from(arguments.clients) {
+    let until = Instant::now() + Duration::from_secs(u64::from(arguments.seconds));
+    let clients = (1..=u32::from(arguments.clients)).map(|number| {
         let random = Random(seed.wrapping_add(u64::from(number) << 32));
-        clients.spawn(Client { number, lists: lists.clone(), random }.work(until));
-    }
-    let mut tick = tokio::time::interval(BAR_EVERY);
-    let all = async {
-        loop {
-            tokio::select! {
-                _ = tick.tick() => bar.set_position(began.elapsed().as_secs()),
-                ended = clients.join_next() => match ended {
-                    Some(ended) => ended.map_err(Exit::failed)?.map_err(failed)?,
-                    None => return Ok(()),
-                },
-            }
-        }
-    };
-    let ended = or_stopped(all).await;
-    clients.shutdown().await;
-    ended
+        Client { number, lists: lists.clone(), random }.work(until)
+    });
+    load::with_bar(bar, load::until_stopped(load::spawn(clients))).await
 }
 
 fn print(totals: &Totals, arguments: &Arguments, seed: u64, unsettled: usize) {

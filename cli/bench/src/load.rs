@@ -2,12 +2,17 @@
 
 use super::results::Measurement;
 use super::{failed, millis, percentile};
+use indicatif::ProgressBar;
 use meridian_command::exit::Exit;
+use meridian_command::interrupt::or_stopped;
 use sql::Error;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
+
+const BAR_EVERY: Duration = Duration::from_millis(100);
 
 /// The operations completed by all clients.
 #[derive(Debug, Default)]
@@ -51,7 +56,7 @@ where
 {
     let began = Instant::now();
     let tasks = start(clients, Arc::new(AtomicU64::new(count)), operation);
-    let latencies = finish(tasks).await?;
+    let latencies = latencies(tasks).await?;
     Ok(Load { latencies, took: began.elapsed() })
 }
 
@@ -74,26 +79,68 @@ where
     let tasks = start(clients, count.clone(), operation);
     let value = end.await.map_err(failed)?;
     count.store(0, Ordering::Relaxed);
-    let latencies = finish(tasks).await?;
+    let latencies = latencies(tasks).await?;
     Ok((Load { latencies, took: began.elapsed() }, value))
 }
 
-type Clients = JoinSet<Result<Vec<Duration>, Error>>;
+/// Clients that run side by side. Dropping them stops them.
+pub type Clients<T> = JoinSet<Result<T, Error>>;
+
+/// Starts a task for each client. The box lets all clients with one result share the code of a task.
+pub fn spawn<T: Send + 'static>(
+    clients: impl IntoIterator<Item: Future<Output = Result<T, Error>> + Send + 'static>,
+) -> Clients<T> {
+    type Boxed<T> = Pin<Box<dyn Future<Output = Result<T, Error>> + Send>>;
+    clients.into_iter().map(|client| Box::pin(client) as Boxed<T>).collect()
+}
+
+/// Waits for all clients, and returns their results.
+///
+/// # Errors
+/// The first error of a client.
+pub async fn results<T: 'static>(clients: &mut Clients<T>) -> Result<Vec<T>, Exit> {
+    let mut all = Vec::new();
+    while let Some(ended) = clients.join_next().await {
+        all.push(ended.map_err(Exit::failed)?.map_err(failed)?);
+    }
+    Ok(all)
+}
+
+/// Waits for all clients, or for Ctrl-C. No client runs after this call.
+///
+/// # Errors
+/// The first error of a client, or the interruption.
+pub async fn until_stopped(mut clients: Clients<()>) -> Result<(), Exit> {
+    let ended = or_stopped(async { results(&mut clients).await.map(drop) }).await;
+    clients.shutdown().await;
+    ended
+}
+
+/// Advances a bar by one for each second that `work` takes.
+pub async fn with_bar<T>(bar: &ProgressBar, work: impl Future<Output = T>) -> T {
+    let (done, began, mut work) = (bar.position(), Instant::now(), pin!(work));
+    let mut tick = tokio::time::interval(BAR_EVERY);
+    loop {
+        tokio::select! {
+            _ = tick.tick() => bar.set_position(done + began.elapsed().as_secs()),
+            result = &mut work => return result,
+        }
+    }
+}
 
 /// Starts the clients. Each client runs the operation with the next unused number, until the
 /// numbers reach `count`.
-fn start<F, Fut>(clients: u16, count: Arc<AtomicU64>, operation: F) -> Clients
+fn start<F, Fut>(clients: u16, count: Arc<AtomicU64>, operation: F) -> Clients<Vec<Duration>>
 where
     F: Fn(u64) -> Fut + Clone + Send + 'static,
     Fut: Future<Output = Result<(), Error>> + Send,
 {
     let next = Arc::new(AtomicU64::new(0));
-    let mut tasks = JoinSet::new();
-    for _ in 0..clients {
+    spawn((0..clients).map(|_| {
         let next = next.clone();
         let count = count.clone();
         let operation = operation.clone();
-        tasks.spawn(async move {
+        async move {
             let mut latencies = Vec::new();
             loop {
                 let number = next.fetch_add(1, Ordering::Relaxed);
@@ -104,17 +151,16 @@ where
                 operation(number).await?;
                 latencies.push(began.elapsed());
             }
-        });
-    }
-    tasks
+        }
+    }))
 }
 
 /// Waits for all clients, and returns their sorted latencies. Dropping the future stops them.
-async fn finish(mut tasks: Clients) -> Result<Vec<Duration>, Exit> {
-    let mut all = Vec::new();
-    while let Some(ended) = tasks.join_next().await {
-        all.extend(ended.map_err(Exit::failed)?.map_err(failed)?);
-    }
+///
+/// # Errors
+/// The first error of a client.
+pub async fn latencies(mut clients: Clients<Vec<Duration>>) -> Result<Vec<Duration>, Exit> {
+    let mut all = results(&mut clients).await?.concat();
     all.sort_unstable();
     Ok(all)
 }

@@ -4,6 +4,7 @@ use super::results::{Files, Measurement, Results};
 use super::tally::retry;
 use super::{Random, create, failed, quarters, spread_table};
 use crate::handle::Handle;
+use crate::load;
 use clap::{Args, value_parser};
 use client::{Database, Error, Mutation, MutationKind, TimestampBound, Value, params};
 use meridian_command::exit::Exit;
@@ -12,7 +13,6 @@ use meridian_command::target::{Opened, Target};
 use sql::{ErrorKind, Row};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::task::JoinSet;
 use truetime::Timestamp;
 
 /// Arguments for `meridian bench read`.
@@ -156,12 +156,10 @@ async fn read_for(
     arguments: &Arguments,
 ) -> Result<Vec<Duration>, Exit> {
     let until = Instant::now() + Duration::from_secs(u64::from(arguments.seconds));
-    // If this future is dropped, the tasks are aborted.
-    let mut tasks = JoinSet::new();
-    for number in 0..readers {
+    let clients = load::spawn((0..readers).map(|number| {
         let database = database.clone();
         let rows = arguments.rows as usize;
-        tasks.spawn(async move {
+        async move {
             let mut random = Random(u64::from(number) + 1);
             let mut latencies = Vec::new();
             while Instant::now() < until {
@@ -171,15 +169,10 @@ async fn read_for(
                 latencies.push(began.elapsed());
                 check(id, row.as_deref())?;
             }
-            Ok::<_, Error>(latencies)
-        });
-    }
-    let mut all = Vec::new();
-    while let Some(ended) = tasks.join_next().await {
-        all.extend(ended.map_err(Exit::failed)?.map_err(failed)?);
-    }
-    all.sort_unstable();
-    Ok(all)
+            Ok(latencies)
+        }
+    }));
+    load::latencies(clients).await
 }
 
 /// Checks a row's value.

@@ -1,8 +1,8 @@
 //! Records transactions as their clients see them, for `meridian check history`.
 
 use super::failed;
-use crate::history_recorder::Recorder;
-use ::history::file::Header;
+use crate::recorder::Recorder;
+use ::history::file::{Header, write_header, write_operation};
 use ::history::{Cell, Ending, Kind, Operation};
 use bytes::Bytes;
 use client::{CommitReceipt, Database, Error, Transaction};
@@ -83,8 +83,9 @@ impl Recording {
     /// # Errors
     /// The file cannot be written.
     pub fn begin(database: Arc<Database>, file: &Path, header: Header) -> Result<Recording, Exit> {
-        let recorder = Recorder::create(file, header)
-            .map_err(|error| Exit::failed(format!("{}: {error}", file.display())))?;
+        let recorder = Recorder::create(file, |out, zero_us| {
+            write_header(out, &Header { zero_us, ..header })
+        })?;
         let unknown = Arc::default();
         let next_reader = Arc::default();
         Ok(Recording { database, recorder: Arc::new(recorder), unknown, next_reader })
@@ -227,7 +228,7 @@ impl Recording {
         let failed = |error: io::Error| {
             Error::new(ErrorKind::Internal, format!("the history cannot be written: {error}"))
         };
-        self.recorder.record(op).map_err(failed)
+        self.recorder.record(|line| write_operation(line, op)).map_err(failed)
     }
 }
 

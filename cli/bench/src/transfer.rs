@@ -4,14 +4,16 @@
 use super::recorded_accounts::Recorded;
 use super::tally::{Tally, Totals, retry, wait_after_failure};
 use super::{Random, create, failed, quarters, spread_table};
-use crate::certificate_recorder::{AcknowledgedCommit, Recorder};
 use crate::clock_fault::{self, Fault};
 use crate::handle::Handle;
+use crate::load;
+use crate::recorder::Recorder;
+use ::history::certificates::{Entry, Header};
 use clap::Args;
 use client::{
     CommitReceipt, Database, Mutation, MutationKind, TimestampBound, Transaction, Universe, params,
 };
-use history::certificates::Header;
+use history::certificates::file::{write_entry, write_header};
 use meridian_command::clock::Faults;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt::{self, or_stopped};
@@ -180,9 +182,7 @@ async fn work(
     tally: &Arc<Tally>,
 ) -> Result<(), Exit> {
     let until = Instant::now() + Duration::from_secs(u64::from(arguments.seconds));
-    // All clients are aborted when the set is dropped.
-    let mut clients = tokio::task::JoinSet::new();
-    for number in 0..arguments.clients {
+    let clients = (0..arguments.clients).map(|number| {
         let client = Client {
             number: u32::from(number) + 1,
             accounts: preparation.accounts.clone(),
@@ -191,17 +191,9 @@ async fn work(
             random: Random(u64::from(number) + 1),
             with_sql: arguments.sql,
         };
-        clients.spawn(client.work(until));
-    }
-    let all = async {
-        while let Some(ended) = clients.join_next().await {
-            ended.map_err(Exit::failed)?.map_err(failed)?;
-        }
-        Ok(())
-    };
-    let ended = or_stopped(all).await;
-    clients.shutdown().await;
-    ended
+        client.work(until)
+    });
+    load::until_stopped(load::spawn(clients)).await
 }
 
 /// The results of a run.
@@ -275,8 +267,8 @@ fn certificates(opened: &Opened, arguments: &Arguments) -> Result<Option<Arc<Rec
     let universe = opened.id();
     let key = opened.key_fingerprint();
     let header = Header { universe, key, ..Header::default() };
-    let recorder = Recorder::create(file, header)
-        .map_err(|error| Exit::failed(format!("{}: {error}", file.display())))?;
+    let recorder =
+        Recorder::create(file, |out, zero_us| write_header(out, &Header { zero_us, ..header }))?;
     Ok(Some(Arc::new(recorder)))
 }
 
@@ -421,11 +413,12 @@ impl Client {
     ) -> Result<(), Error> {
         let Some(recorder) = &self.certificates else { return Ok(()) };
         let acknowledged_ns = recorder.now_ns();
-        let commit =
-            AcknowledgedCommit { client: self.number, txn, began_ns, acknowledged_ns, receipt };
+        let (timestamp, certificate) = (receipt.timestamp, receipt.certificate.map(|it| *it));
+        let entry =
+            Entry { client: self.number, txn, timestamp, began_ns, acknowledged_ns, certificate };
         let message = "the certificates cannot be written";
         let failed = |error| Error::new(ErrorKind::Internal, format!("{message}: {error}"));
-        recorder.record(commit).map_err(failed)
+        recorder.record(|line| write_entry(line, &entry)).map_err(failed)
     }
 }
 

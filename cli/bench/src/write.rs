@@ -4,6 +4,7 @@ use super::disk::Syncs;
 use super::results::{Files, Measurement, Results};
 use super::{Random, create, failed};
 use crate::handle::Handle;
+use crate::load;
 use clap::{Args, value_parser};
 use client::{Database, Error, Mutation, MutationKind, TimestampBound, Universe, Value, params};
 use indicatif::{ProgressBar, ProgressStyle};
@@ -19,7 +20,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
-use tokio::task::JoinSet;
 use truetime::providers::real_ns;
 
 /// Arguments for `meridian bench write`.
@@ -69,7 +69,6 @@ const ROWS_OF_RUN: u64 = 1 << 28;
 /// Number of rows written before the measurement starts, so that it does not include a leader
 /// election.
 const WARMING_UP: u64 = 64;
-const BAR_EVERY: Duration = Duration::from_millis(100);
 
 /// Runs the command.
 ///
@@ -231,25 +230,12 @@ async fn write_for(
     bar: &ProgressBar,
 ) -> Result<Work, Exit> {
     let until = Instant::now() + Duration::from_secs(u64::from(seconds));
-    // All writers are aborted when the set is dropped.
-    let mut tasks = JoinSet::new();
-    for number in 0..writers {
-        tasks.spawn(write_until(rows.clone(), u64::from(number) + 1, until));
-    }
-    let mut all = Work::default();
-    let mut tick = tokio::time::interval(BAR_EVERY);
-    let done = bar.position();
-    let began = Instant::now();
-    loop {
-        tokio::select! {
-            _ = tick.tick() => bar.set_position(done + began.elapsed().as_secs()),
-            ended = tasks.join_next() => {
-                let Some(ended) = ended else { break };
-                let work = ended.map_err(Exit::failed)?.map_err(failed)?;
-                all.latencies.extend(work.latencies);
-                all.unknown += work.unknown;
-            }
-        }
+    let work = |number| write_until(rows.clone(), u64::from(number) + 1, until);
+    let (mut all, done) = (Work::default(), bar.position());
+    for work in load::with_bar(bar, load::results(&mut load::spawn((0..writers).map(work)))).await?
+    {
+        all.latencies.extend(work.latencies);
+        all.unknown += work.unknown;
     }
     bar.set_position(done + u64::from(seconds));
     all.latencies.sort_unstable();

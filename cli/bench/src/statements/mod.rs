@@ -7,6 +7,7 @@ mod sqlite;
 use super::backend::{Backend, Connection, Dataset, Flags, Store, integer};
 use super::results::{Files, Measurement, Results};
 use super::{Random, failed};
+use crate::load;
 use clap::{Args, value_parser};
 use client::{Error, Params};
 use forum::{Forum, Statement};
@@ -16,7 +17,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
 use std::time::{Duration, Instant};
-use tokio::task::JoinSet;
 
 /// Arguments for `meridian bench statements`.
 #[derive(Debug, Args)]
@@ -150,7 +150,7 @@ async fn warm_up(
 }
 
 /// The clients of a measurement. Each returns its latencies.
-type Tasks = JoinSet<Result<Vec<Duration>, Error>>;
+type Tasks = load::Clients<Vec<Duration>>;
 
 /// Starts clients that repeat the statement until the time is up, and waits for them.
 async fn time(
@@ -161,16 +161,11 @@ async fn time(
     let before = arguments.backend.processor_time()?;
     let began = Instant::now();
     let until = began + Duration::from_secs(u64::from(arguments.seconds));
-    // If this future is dropped, the tasks are aborted.
-    let mut tasks = start(until);
+    let tasks = start(until);
     let count = tasks.len() as u16;
-    let mut latencies = Vec::new();
-    while let Some(ended) = tasks.join_next().await {
-        latencies.extend(ended.map_err(Exit::failed)?.map_err(failed)?);
-    }
+    let latencies = load::latencies(tasks).await?;
     let took = began.elapsed();
     let used = arguments.backend.processor_time()?.since(before);
-    latencies.sort_unstable();
     let measured = Measurement::of(statement.name(), count, &latencies, took);
     Ok(measured.with_processor_time(used, latencies.len()))
 }

@@ -6,6 +6,7 @@ mod chart;
 use super::backend::{Batch, Connection, Dataset, Flags, Store};
 use super::processor::ProcessorTime;
 use super::{Random, failed, millis, percentile};
+use crate::load;
 use clap::{Args, value_parser};
 use client::{Error, params};
 use meridian_command::exit::Exit;
@@ -14,7 +15,6 @@ use sql::Value;
 use std::fmt::Write;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
-use tokio::task::JoinSet;
 
 /// Arguments for `meridian bench sustain`.
 #[derive(Debug, Args)]
@@ -151,10 +151,9 @@ async fn measure(store: &Store, arguments: &Arguments) -> Result<(), Exit> {
 
 async fn interval(clients: &mut Vec<Client>, length: Duration) -> Result<[Rate; 2], Exit> {
     let began = Instant::now();
-    let mut tasks: JoinSet<_> = clients.drain(..).map(|it| it.repeat(began + length)).collect();
+    let mut tasks = load::spawn(clients.drain(..).map(|it| it.repeat(began + length)));
     let mut all = [Vec::new(), Vec::new()];
-    while let Some(ended) = tasks.join_next().await {
-        let (client, latencies) = ended.map_err(Exit::failed)?.map_err(failed)?;
+    for (client, latencies) in load::results(&mut tasks).await? {
         clients.push(client);
         all.iter_mut().zip(latencies).for_each(|(all, more)| all.extend(more));
     }

@@ -14,6 +14,7 @@ use super::backend::{Backend, Connection, Dataset, Flags, Store, integer};
 use super::processor::ProcessorTime;
 use super::results::{Files, Measurement, Results};
 use super::{Random, failed};
+use crate::load;
 use clap::{Args, value_parser};
 use client::{Error, Params};
 use meridian_command::exit::Exit;
@@ -21,7 +22,6 @@ use meridian_command::interrupt::{self, or_stopped};
 use population::Scale;
 use std::time::{Duration, Instant};
 use terminal::{Finished, Terminal};
-use tokio::task::JoinSet;
 use transactions::{KINDS, Kind, Outcome};
 
 /// Arguments for `meridian bench tpcc`.
@@ -165,15 +165,8 @@ impl Phase {
         let before = arguments.backend.processor_time()?;
         let began = Instant::now();
         let until = began + Duration::from_secs(u64::from(arguments.seconds));
-        // If this future is dropped, the tasks are aborted.
-        let mut tasks = JoinSet::new();
-        for terminal in terminals {
-            tasks.spawn(terminal.work(until));
-        }
-        let mut finished = Vec::new();
-        while let Some(ended) = tasks.join_next().await {
-            finished.extend(ended.map_err(Exit::failed)?.map_err(failed)?);
-        }
+        let mut tasks = load::spawn(terminals.into_iter().map(|terminal| terminal.work(until)));
+        let finished = load::results(&mut tasks).await?.into_iter().flatten().collect();
         let took = began.elapsed();
         let used = arguments.backend.processor_time()?.since(before);
         Ok(Phase { clients, finished, took, used })

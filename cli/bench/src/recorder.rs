@@ -1,15 +1,13 @@
-//! Records histories in the format defined by [`history::file`]. A history contains client
-//! transactions with their reads and writes.
+//! Writes a file of histories or of certificates while clients run.
 
-use ::history::Operation;
-use ::history::file::{self, Header};
+use meridian_command::exit::Exit;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
 use std::sync::Mutex;
 use truetime::providers::HostTime;
 
-/// Writes a history to a file while clients run.
+/// A file to which all clients add lines, and the clock for their times.
 pub struct Recorder {
     host: HostTime,
     zero_ns: u64,
@@ -17,16 +15,19 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    /// Creates the file, and writes `header` with the current time as the start time.
+    /// Creates the file. `header` gets the current time in microseconds, which is the start time.
     ///
     /// # Errors
     /// The file cannot be written.
-    pub fn create(path: &Path, header: Header) -> io::Result<Recorder> {
+    pub fn create(
+        path: &Path,
+        header: impl FnOnce(&mut BufWriter<File>, u64) -> io::Result<()>,
+    ) -> Result<Recorder, Exit> {
+        let failed = |error| Exit::failed(format!("{}: {error}", path.display()));
         let host = HostTime::new();
         let zero_ns = host.now_ns();
-        let header = Header { zero_us: zero_ns / 1_000, ..header };
-        let mut out = BufWriter::new(File::create(path)?);
-        file::write_header(&mut out, &header)?;
+        let mut out = BufWriter::new(File::create(path).map_err(failed)?);
+        header(&mut out, zero_ns / 1_000).map_err(failed)?;
         Ok(Recorder { host, zero_ns, out: Mutex::new(out) })
     }
 
@@ -35,15 +36,14 @@ impl Recorder {
         self.host.now_ns() - self.zero_ns
     }
 
-    /// Adds a transaction to the file.
+    /// Adds the line that `format` writes.
     ///
     /// # Errors
     /// The file cannot be written.
-    pub fn record(&self, op: &Operation) -> io::Result<()> {
+    pub fn record(&self, format: impl FnOnce(&mut Vec<u8>) -> io::Result<()>) -> io::Result<()> {
         let mut line = Vec::new(); // format before taking the lock
-        file::write_operation(&mut line, op)?;
-        let mut out = self.out.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
-        out.write_all(&line)
+        format(&mut line)?;
+        self.out.lock().unwrap_or_else(|poisoned| poisoned.into_inner()).write_all(&line)
     }
 
     /// Flushes the file.
@@ -58,8 +58,8 @@ impl Recorder {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ::history::file::Lines;
-    use ::history::{Cell, Ending, Kind};
+    use ::history::file::{self, Header, Lines};
+    use ::history::{Cell, Ending, Kind, Operation};
     use proto::TxnId;
     use std::collections::BTreeMap;
     use std::io::BufReader;
@@ -69,7 +69,9 @@ mod tests {
     fn recorded_histories_can_be_read() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("history");
-        let recorder = Recorder::create(&path, Header { total: 10, ..Header::default() }).unwrap();
+        let header = |zero_us| Header { total: 10, zero_us, ..Header::default() };
+        let recorder =
+            Recorder::create(&path, |out, now| file::write_header(out, &header(now))).unwrap();
         let txn = TxnId { client: 0x1f, seq: 1 };
         let op = Operation {
             client: 3,
@@ -81,7 +83,7 @@ mod tests {
             writes: [("k".into(), Cell::number(txn, -3))].into(),
             reads: BTreeMap::new(),
         };
-        recorder.record(&op).unwrap();
+        recorder.record(|line| file::write_operation(line, &op)).unwrap();
         recorder.finish().unwrap();
         assert!(recorder.now_ns() < 60_000_000_000);
         let mut lines = Lines::open(BufReader::new(File::open(&path).unwrap())).unwrap();
