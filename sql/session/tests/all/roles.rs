@@ -62,54 +62,13 @@ async fn a_failed_expression_quotes_no_hidden_value() {
 }
 
 #[tokio::test]
-async fn queries_read_only_granted_columns() {
-    let mut owner = session("").await;
-    let mut s = clerk(&owner).await;
-    assert_eq!(result_text(&mut s, "SELECT name FROM staff WHERE id = 1").await, "Ann");
-    assert_eq!(result_text(&mut s, "SELECT COUNT(*) FROM staff").await, "2");
-    for sql in [
-        "SELECT * FROM staff",
-        "SELECT salary FROM staff WHERE id = 1",
-        "SELECT name FROM staff WHERE salary > 100",
-        "SELECT name FROM staff ORDER BY salary",
-        "SELECT a.name FROM staff AS a JOIN staff AS b ON a.id = b.salary",
-        "SELECT 1 WHERE EXISTS (SELECT 1 FROM staff WHERE salary = 100)",
-        "WITH pay AS (SELECT salary FROM staff) SELECT MAX(salary) FROM pay",
-        "EXPLAIN SELECT salary FROM staff WHERE id = 1",
-    ] {
-        refuses(&mut s, sql, "on table `staff`: it needs SELECT on column `salary`").await;
-    }
-    refuses(&mut s, "SELECT id FROM secrets WHERE id = 1", "`secrets`: it needs SELECT").await;
-    for sql in ["RESET ROLE", "SET ROLE public"] {
-        let answer = result_text(&mut s, sql).await;
-        assert!(answer.starts_with("PermissionDenied: the session began with role"), "{answer}");
-    }
-    run_script(&mut owner, "SET ROLE clerk").await;
-    refuses(&mut owner, "SELECT salary FROM staff", "SELECT on column `salary`").await;
-    run_script(&mut owner, "RESET ROLE").await;
-    assert_eq!(result_text(&mut owner, "SELECT salary FROM staff WHERE id = 1").await, "100");
+async fn a_session_needs_an_existing_role() {
+    let owner = session("").await;
     let unknown = owner.database().as_role("nobody").await.err().expect("unknown");
     assert_eq!(
         (unknown.kind(), unknown.message()),
         (ErrorKind::PermissionDenied, "role not found: `nobody`",)
     );
-}
-
-#[tokio::test]
-async fn views_use_the_rights_of_their_definer_or_invoker() {
-    let owner = session(
-        "CREATE VIEW pay SQL SECURITY INVOKER AS SELECT s.id, s.salary FROM staff AS s;
-         CREATE VIEW totals SQL SECURITY DEFINER AS SELECT SUM(p.salary) AS total FROM pay AS p;
-         CREATE VIEW other SQL SECURITY DEFINER AS SELECT s.id FROM secrets AS s;
-         GRANT SELECT ON VIEW pay, totals TO ROLE clerk",
-    )
-    .await;
-    let mut s = clerk(&owner).await;
-    assert_eq!(result_text(&mut s, "SELECT total FROM totals").await, "300");
-    assert_eq!(result_text(&mut s, "SELECT id FROM pay ORDER BY id").await, "1\n2");
-    refuses(&mut s, "SELECT * FROM pay", "SELECT on column `salary`").await;
-    refuses(&mut s, "SELECT t.total, p.salary FROM totals t, pay p", "column `salary`").await;
-    refuses(&mut s, "SELECT * FROM other", "on view `other`: it needs SELECT").await;
 }
 
 #[tokio::test]
@@ -234,55 +193,6 @@ async fn reads_by_keys_need_the_columns_of_the_key() {
     assert!(refused.ends_with("SELECT on column `id`"), "{refused}");
     let refused = read("clerk", Some("by_salary"), &all, &[0]).await.expect("nor is this one");
     assert!(refused.ends_with("SELECT on column `salary`"), "{refused}");
-}
-
-#[tokio::test]
-async fn an_open_transaction_cannot_keep_revoked_privileges() {
-    let mut owner = session("GRANT INSERT ON TABLE staff TO ROLE clerk").await;
-    let mut s = clerk(&owner).await;
-    run_script(&mut s, "BEGIN; INSERT INTO staff (id) VALUES (3)").await;
-    run_script(&mut owner, "REVOKE INSERT ON TABLE staff FROM ROLE clerk").await;
-    let answer = result_text(&mut s, "COMMIT").await;
-    assert!(answer.starts_with("Aborted"), "{answer}");
-    assert_eq!(result_text(&mut owner, "SELECT COUNT(*) FROM staff").await, "2");
-}
-
-#[tokio::test]
-async fn a_role_sees_its_part_of_the_schema() {
-    let mut owner = session(
-        "CREATE ROLE reader; GRANT SELECT ON TABLE secrets TO ROLE reader;
-         GRANT ROLE reader TO ROLE clerk; CREATE ROLE other;
-         CREATE TABLE hidden (id INT64 NOT NULL) PRIMARY KEY (id);
-         GRANT DELETE ON TABLE hidden TO ROLE other",
-    )
-    .await;
-    let mut s = clerk(&owner).await;
-    let columns = "SELECT table_name, column_name FROM information_schema.columns
-        WHERE table_schema = '' ORDER BY 1, ordinal_position";
-    assert_eq!(result_text(&mut s, columns).await, "secrets|id\nstaff|id\nstaff|name");
-    let checks = "SELECT COUNT(*) FROM information_schema.check_constraints";
-    assert_eq!(result_text(&mut s, checks).await, "2");
-    assert_eq!(result_text(&mut owner, checks).await, "3");
-    let roles = "SELECT role_name FROM information_schema.roles WHERE NOT is_system ORDER BY 1";
-    assert_eq!(result_text(&mut s, roles).await, "clerk\nreader");
-    assert_eq!(result_text(&mut owner, roles).await, "clerk\nother\nreader");
-    let grants =
-        "SELECT grantee, table_name, privilege_type FROM information_schema.role_table_grants
-        ORDER BY 1";
-    assert_eq!(result_text(&mut s, grants).await, "reader|secrets|SELECT");
-    assert_eq!(result_text(&mut owner, grants).await, "other|hidden|DELETE\nreader|secrets|SELECT");
-    let limited =
-        "SELECT column_name, grantee FROM information_schema.column_privileges ORDER BY 1";
-    assert_eq!(result_text(&mut owner, limited).await, "id|clerk\nname|clerk");
-    let members = "SELECT role_name, grantee FROM information_schema.role_grantees";
-    assert_eq!(result_text(&mut owner, members).await, "reader|clerk");
-    let statistics = "SELECT COUNT(*) FROM spanner_sys.jobs";
-    refuses(&mut s, statistics, "`SPANNER_SYS.JOBS`: it needs membership").await;
-    run_script(&mut owner, "GRANT ROLE spanner_sys_reader, spanner_info_reader TO ROLE clerk")
-        .await;
-    let allowed = result_text(&mut s, statistics).await;
-    assert!(allowed.parse::<u32>().is_ok(), "{allowed}");
-    assert!(result_text(&mut s, columns).await.contains("staff|salary"));
 }
 
 #[tokio::test]

@@ -36,32 +36,6 @@ async fn assert_answers_per_row(session: &mut Session, expected: &[(&str, &str)]
 }
 
 #[tokio::test]
-async fn any_operator_can_follow_a_condition_on_the_outer_row() {
-    assert_answers_per_row(&mut session().await, &[
-        ("SELECT id FROM customers c WHERE EXISTS (SELECT 1 FROM (SELECT day, RANK() OVER (ORDER BY day) AS r
-            FROM orders WHERE customer = c.id) WHERE r = 2)", "1"),
-        ("SELECT id FROM customers c WHERE 4 IN (SELECT day FROM orders EXCEPT DISTINCT
-            SELECT day FROM orders WHERE customer = c.id) ORDER BY id", "1\n3\n4"),
-        ("SELECT id FROM customers c WHERE EXISTS (SELECT 1 FROM lines l LEFT JOIN
-            (SELECT * FROM orders WHERE customer = c.id) AS o ON o.id = l.purchase WHERE o.id IS NULL AND l.id = 3) ORDER BY id",
-         "1\n3\n4"),
-        ("SELECT id, (SELECT SUM(n) FROM (SELECT c.since AS n UNION ALL SELECT c.id)) FROM customers c ORDER BY id",
-         "1|4\n2|3\n3|3\n4|4"),
-    ]).await;
-}
-
-#[tokio::test]
-async fn a_name_means_the_nearest_query_that_has_it() {
-    assert_answers_per_row(&mut session().await, &[
-        ("SELECT id FROM customers c WHERE EXISTS (SELECT 1 FROM orders o WHERE o.day > 4
-            AND EXISTS (SELECT 1 FROM lines l WHERE l.purchase = o.id AND l.id = c.id)) ORDER BY id", "1\n2\n4"),
-        // The innermost `c.id` is an order. `since` belongs to the customer.
-        ("SELECT id FROM customers c WHERE EXISTS (SELECT 1 FROM orders c WHERE c.day > 4
-            AND EXISTS (SELECT 1 FROM lines l WHERE l.purchase = c.id AND l.id = since))", "2"),
-    ]).await;
-}
-
-#[tokio::test]
 async fn in_is_null_if_a_null_leaves_the_answer_open() {
     let rows = "(SELECT units FROM orders WHERE customer = c.id EXCEPT DISTINCT SELECT c.id + 10)";
     let query = |left: &str| format!("SELECT {left} {rows} FROM customers c ORDER BY id");

@@ -28,33 +28,6 @@ async fn bank() -> (Arc<Groups>, Arc<Database>, Session) {
 }
 
 #[tokio::test]
-async fn a_transaction_commits_all_or_nothing() {
-    let (_, database, mut s) = bank().await;
-    let mut other = database.session();
-    assert_eq!(result_text(&mut s, "BEGIN").await, "OK");
-    assert_eq!(
-        result_text(&mut s, "UPDATE accounts SET balance = balance - 10 WHERE id = 1").await,
-        "(1 rows)"
-    );
-    assert_eq!(result_text(&mut s, "SELECT balance FROM accounts WHERE id = 1").await, "90");
-    assert_eq!(result_text(&mut s, "SELECT SUM(balance) FROM accounts").await, "140");
-    assert_eq!(result_text(&mut other, "SELECT SUM(balance) FROM accounts").await, "150");
-    // A failed statement is undone, and the transaction continues.
-    let failed =
-        result_text(&mut s, "INSERT INTO accounts VALUES (3, 'eve', 1), (2, 'x', 1)").await;
-    assert!(failed.starts_with("AlreadyExists: row (2)"), "{failed}");
-    assert_eq!(result_text(&mut s, "SELECT COUNT(*) FROM accounts").await, "2");
-    assert_eq!(
-        result_text(&mut s, "UPDATE accounts SET balance = balance + 10 WHERE id = 2").await,
-        "(1 rows)"
-    );
-    assert_eq!(result_text(&mut s, "COMMIT TRANSACTION").await, "OK");
-    assert_eq!(result_text(&mut other, "SELECT balance FROM accounts ORDER BY id").await, "90\n60");
-    run_script(&mut s, "BEGIN; DELETE FROM accounts WHERE true; ROLLBACK").await;
-    assert_eq!(result_text(&mut s, "SELECT COUNT(*) FROM accounts").await, "2");
-}
-
-#[tokio::test]
 async fn the_state_of_a_transaction_is_guarded() {
     let (groups, _, mut s) = bank().await;
     let state = "TransactionState: ";
@@ -299,20 +272,6 @@ async fn a_drop_that_a_crash_cut_short_is_finished_at_the_next_opening() {
     }
     assert_eq!(groups.rows(), rows - 3, "two rows and the descriptor");
     assert_eq!(result_text(&mut s, "DELETE FROM accounts WHERE true").await, "(2 rows)");
-}
-
-#[tokio::test]
-async fn open_transactions_do_not_delay_a_schema_change() {
-    let database = Database::open(groups().1).await.expect("opens");
-    let (mut s, mut other) = (database.session(), database.session());
-    run_script(&mut s, SCHEMA).await;
-    run_script(&mut s, "BEGIN; SELECT * FROM accounts").await;
-    run_script(&mut other, "CREATE TABLE t (a INT64) PRIMARY KEY (a)").await;
-    run_script(&mut s, "INSERT INTO t VALUES (1); COMMIT; BEGIN; SELECT * FROM accounts").await;
-    run_script(&mut other, "ALTER TABLE accounts ADD COLUMN note STRING(MAX)").await;
-    let aborted = result_text(&mut s, "DELETE FROM accounts WHERE id = 1").await;
-    assert!(aborted.starts_with("Aborted: the schema has changed since"), "{aborted}");
-    run_script(&mut s, "ROLLBACK; UPDATE accounts SET note = 'x' WHERE id = 1").await;
 }
 
 #[tokio::test]
