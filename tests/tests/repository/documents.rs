@@ -13,6 +13,7 @@ mod laboratory;
 mod pages;
 mod passages;
 mod tables;
+mod unstable;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
