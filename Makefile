@@ -9,8 +9,6 @@ PROFILE = quick
 CARGO_FLAGS = --profile $(PROFILE) --locked
 # The package `sql` would bring DataFusion. `test-api` checks these two without it.
 EVERYTHING = --workspace --exclude sql --exclude meridian-released
-# Cargo builds the program for `timemaster`, the integration test of its package.
-SQL_CASES = --test sql_cases --test timemaster
 CARGO = scripts/cargo.sh
 # Runs a command in the copy of the sources that all checkouts share. With PROGRAM_TOO, this checkout
 # then gets the program.
@@ -48,7 +46,8 @@ build: ## the program, as the demo and the tests use it
 	@$(PROGRAM_TOO) $(CARGO) build --bin meridian
 
 check: ## before a commit: format, lints of changed packages, and the tests that they can break
-	@$(SHARED) env BASE=$$(git rev-parse $(or $(BASE),HEAD)) scripts/steps.sh fmt-check check-changed
+	@base=$$(git merge-base $(or $(BASE),HEAD) HEAD) && \
+		$(SHARED) env MAKEFLAGS= BASE=$$base scripts/steps.sh fmt-check check-changed
 
 test: ## every test that needs only this repository, with the frozen API and the planted faults
 	@$(PROGRAM_TOO) $(SHARED) scripts/steps.sh test-build test-run test-docs test-api
@@ -81,7 +80,7 @@ freeze: ## add the API of this commit to the frozen programs, for a release
 	@scripts/frozen-api.sh "$$(git rev-parse --short=8 HEAD)" --features datafusion
 
 sql: ## the SQL cases in tests/sql; FILES=text selects the files with this text in their path
-	@SQL_FILES=$(FILES) $(CARGO) test -p client --test cases $(SQL_CASES) --no-fail-fast -- --nocapture cases_have
+	@SQL_FILES=$(FILES) $(CARGO) test -p client --test cases --test sql_cases --no-fail-fast -- --nocapture cases_have
 
 controls: ## only the planted faults, which checkers must catch
 	@$(SHARED) scripts/test.sh $(EVERYTHING) --test 'plant*'

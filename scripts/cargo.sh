@@ -11,4 +11,8 @@ scripts/setup.sh
 read -ra command <<<"${1:?usage: cargo.sh COMMAND [ARGUMENT…]}"
 profile=--profile
 [ "${command[0]}" != nextest ] || profile=--cargo-profile
-exec scripts/shared-build.sh cargo "${command[@]}" "$profile" quick --locked -p cli -p tests --features cli/plants "${@:2}"
+# The end-to-end tests run the program. Cargo builds it for `timemaster`, the test of its own package.
+program=()
+[[ ! " $* " =~ \ --test[\ =](cli|cluster|installs|postgres|repository|spanner|sql_cases)\  ]] || program=(--test timemaster)
+exec scripts/shared-build.sh cargo "${command[@]}" "$profile" quick --locked -p cli -p tests --features cli/plants \
+    "${program[@]}" "${@:2}"

@@ -3,7 +3,7 @@
 #
 # Cargo compares the times of files, so it would compile all crates again in each new clone. The copy
 # lies in the cache. Git writes only its files that differ, and cargo compiles only what they change.
-# Afterwards the checkout gets the program, and each tracked file that the command has rewritten.
+# Afterwards the checkout gets the program, and each file that the command has written.
 #
 # Without Git, or with MERIDIAN_BUILD_HERE=1, the command runs in the checkout.
 set -euo pipefail
@@ -24,12 +24,16 @@ if ! flock --nonblock "$lock"; then
     flock "$lock"
 fi
 
-# The tracked files, and the new ones in tracked folders. A universe in the root stays out.
+# The tracked files, and the new ones that can belong to the project. A universe in the root stays out.
 sources() {
-    local folders
-    mapfile -t folders < <(git ls-files | sed -n 's,/.*,,p' | sort -u)
-    git ls-files -z --cached
-    [ ${#folders[@]} -eq 0 ] || git ls-files -z --others --exclude-standard -- "${folders[@]}"
+    local folders file
+    mapfile -t folders < <({ git ls-files && git ls-files --others ':(glob)*/Cargo.toml'; } | sed -n 's,/.*,,p' | sort -u)
+    {
+        git ls-files -z --cached
+        git ls-files -z --others --exclude-standard -- ':(glob)*.toml' ':(glob)*.md' .cargo "${folders[@]}"
+    } | while IFS= read -rd '' file; do
+        [[ -d $file && ! -L $file ]] || printf '%s\0' "$file"
+    done
 }
 
 # A hook of Git sets variables that name the checkout's repository.
@@ -42,7 +46,9 @@ update_copy() {
     # The lock shows that these are left from a killed command.
     rm -f "$index" "$index.lock" "$copy/.git/index.lock"
     if [ "$(in_copy git rev-parse -q --verify HEAD)" != "$head" ]; then
-        in_copy git fetch --quiet --update-shallow "$checkout" HEAD
+        local depth=--update-shallow
+        [ ! -e "$copy/.git/shallow" ] || depth=--unshallow
+        in_copy git fetch --quiet "$depth" "$checkout" HEAD
         in_copy git update-ref HEAD "$head"
     fi
     local snapshot=(in_copy env "GIT_INDEX_FILE=$index" git -C "$checkout" "--git-dir=$copy/.git" --work-tree=.)
@@ -53,9 +59,10 @@ update_copy() {
     in_copy git clean --quiet -fd -e /target
 }
 
-# Returns a rewritten file, unless it was edited in the checkout meanwhile.
+# Returns a written file, unless the checkout has another version than the command began with.
 give_back() {
-    if [ "$(git hash-object -- "$1" 2>/dev/null)" = "$(in_copy git rev-parse ":$1")" ]; then
+    if [ "$(git hash-object -- "$1" 2>/dev/null)" = "$(in_copy git rev-parse -q --verify ":$1")" ]; then
+        mkdir -p -- "$(dirname -- "$1")"
         cp -- "$copy/$1" "$1"
     else
         echo "shared-build: $1 has changed in both places; the command's version is in $copy" >&2
@@ -70,7 +77,7 @@ in_copy env -u CARGO_TARGET_DIR "$@" {lock}>&- || status=$?
 
 while IFS= read -rd '' file; do
     give_back "$file"
-done < <(in_copy git diff -z --name-only --diff-filter=M)
+done < <(in_copy git diff -z --name-only --diff-filter=M && in_copy git ls-files -z --others --exclude-standard -x /target)
 
 # Other commands leave the program of an earlier build there, perhaps of another checkout.
 if [[ -n ${MERIDIAN_WANTS_PROGRAM:-} && $status -eq 0 ]]; then

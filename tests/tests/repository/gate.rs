@@ -91,7 +91,13 @@ fn checkouts_share_a_copy_whose_unchanged_files_keep_their_times() {
     let both = format!("echo theirs >src/same; echo mine >'{}/src/same'", first.display());
     assert!(shared(&first, &both).stderr.contains("changed in both places"));
     assert_eq!(same(), "mine\n");
-    assert_eq!(shared(&first, "cat src/same").ok(), "mine\n");
+    assert_eq!(shared(&first, "cat src/same; mkdir out; echo new >out/table").ok(), "mine\n");
+    assert!(first.join("out/table").is_file());
+
+    write(&first, "crate/Cargo.toml", "new crate\n");
+    fs::remove_file(first.join("src/same")).expect("it exists");
+    write(&first, "src/same/inner", "folder\n");
+    assert_eq!(shared(&first, "cat crate/* src/same/*").ok(), "new crate\nfolder\n");
 }
 
 #[test]
