@@ -7,12 +7,15 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 selections=$(scripts/changed-tests.sh "$1")
 status=0
+[ -n "$selections" ] || echo "check: no change selects a test; the gate runs all"
+if ! git diff --quiet "$1" -- Cargo.toml Cargo.lock clippy.toml tests/Cargo.toml tests/tests/installs.rs; then
+    make --no-print-directory clippy || status=1
+fi
 while read -ra flags; do
     [ ${#flags[@]} -gt 0 ] || continue
     echo "check: ${flags[*]}"
-    # The end-to-end tests run the program and the examples.
-    [ "${flags[0]}" != --package=tests ] || scripts/cargo.sh build -p client --bin meridian --examples
-    # A package that has not changed is here only for its tests.
+    [[ ${flags[*]} != *=repository* ]] || scripts/cargo.sh build -p client --examples
+    # A package without its unit tests has not changed, and needs no lints.
     if [[ ${flags[*]} =~ --lib|--bins|--package=tests ]]; then
         scripts/cargo.sh clippy "${flags[@]}" -- -D warnings || status=1
     fi

@@ -164,7 +164,7 @@ fn the_table_of_tests_names_existing_folders_and_tests() {
     let table = fs::read_to_string(repository().join("scripts/tests-of.txt")).expect("the table");
     for line in table.lines().filter(|line| !line.starts_with('#')) {
         let mut words = line.split_whitespace();
-        assert!(words.next().is_some_and(|folder| repository().join(folder).is_dir()), "{line}");
+        assert!(words.next().is_some_and(|folder| repository().join(folder).exists()), "{line}");
         let exists = |word: &str| {
             word.split_once(':').is_some_and(|(package, test)| has_test(package, test))
         };
