@@ -46,6 +46,7 @@ SUPPORTED = ("client::api::", "client::blocking::")
 INTERNAL_RESULT = "tables::error::Result"
 UNSTABLE_TRAITS = {"Freeze", "StructuralPartialEq", "TrivialClone", "UnsafeUnpin"}
 CHECKED_NAME = re.compile(r"(?:fn shape.*?\(value: &|impl<Own> )([\w:]+)")
+CALLED_NAME = re.compile(r"\{ (<.+>::\w+|[\w:]+\w)(?:::<.*>)?\((?:a\d+(?:, )?)*\) \}")
 HIDDEN = {"other": "#[doc(hidden)]"}
 # A type can gain these through a change of its private fields.
 AUTO_TRAITS = re.compile(r"std::marker::(Send|Sync|Unpin)|std::panic::(Ref)?UnwindSafe")
@@ -280,7 +281,7 @@ class Api:
             if is_hidden or inner.endswith("::internal"):
                 continue
             self.paths[key].append(inner)
-            if key[0] == "module":
+            if key[0] == "module" and key in self.items:
                 self.add_module(*self.items[key], inner)
 
     def name(self, key: Key) -> str:
@@ -852,9 +853,13 @@ def check(api: Api, blocks: set[str]) -> list[str]:
     """Finds the additions that the rules of docs/reference/stability.md refuse."""
     known = {promise for text in blocks for promise in promises(text)}
     keys = {path: key for key, paths in api.paths.items() for path in paths if key in api.items}
+    # The compiler checks the signatures of these.
+    functions = {name for text in blocks for name in CALLED_NAME.findall(text)}
     findings: dict[str, str] = {}
     for crate in (crate for crate in api.crates.values() if crate.offers_api):
-        for each in (each for each in program(api, crate) if each.text not in blocks):
+        for each in program(api, crate):
+            if each.text in blocks or each.subject in functions:
+                continue
             is_new = f"use {each.subject} as _;" not in blocks
             added = {p for p in promises(each.text) if p not in known or p.startswith("// closed ")}
             for promise in sorted(added if is_new else added - known):

@@ -17,5 +17,8 @@ read -rd '' -a packages <<<"$packages" || true
 selection+=("${packages[@]}" --profile quick --lib)
 
 cargo check "${selection[@]}"
-RUSTDOC=$PWD/scripts/rustdoc-json.sh cargo doc "${selection[@]}" --no-deps
-scripts/freeze_api.py "$1" "${CARGO_TARGET_DIR:-target}/doc" tests/released/src/frozen
+# The empty pages of rustdoc-json.sh must not replace those of `make doc`.
+target=${CARGO_TARGET_DIR:-$PWD/target}
+CARGO_BUILD_BUILD_DIR=$target RUSTDOC=$PWD/scripts/rustdoc-json.sh \
+    cargo doc "${selection[@]}" --no-deps --target-dir "$target/frozen-api"
+scripts/freeze_api.py "$1" "$target/frozen-api/doc" tests/released/src/frozen

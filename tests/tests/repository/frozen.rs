@@ -20,9 +20,11 @@ const CLIENT: &str = "
     pub mod internal { /*INTERNAL*/ }
     /*ROOT*/";
 
-/// Describes `client` with an addition, and runs the script in a mode.
-fn script(folder: &Path, mode: &str, (place, addition): (&str, &str)) -> Ended {
-    let source = CLIENT.replace(&format!("/*{place}*/"), addition);
+/// Describes `client` with additions, and runs the script in a mode.
+fn script(folder: &Path, mode: &str, additions: &[(&str, &str)]) -> Ended {
+    let source = additions.iter().fold(CLIENT.to_owned(), |source, (place, addition)| {
+        source.replace(&format!("/*{place}*/"), &format!("{addition} /*{place}*/"))
+    });
     fs::write(folder.join("lib.rs"), source).expect("a file");
     let mut rustdoc = Command::new("rustdoc");
     rustdoc.args(["lib.rs", "--edition=2024", "--crate-name=client", "-o", "json"]);
@@ -36,20 +38,20 @@ fn script(folder: &Path, mode: &str, (place, addition): (&str, &str)) -> Ended {
 #[test]
 fn a_release_has_only_its_own_blocks() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    script(folder.path(), "first", ("ROOT", "")).ok();
-    script(folder.path(), "second", ("ROOT", "pub fn later() {}")).ok();
+    script(folder.path(), "first", &[]).ok();
+    script(folder.path(), "second", &[("ROOT", "pub fn later() {}")]).ok();
     let second = fs::read_to_string(folder.path().join("frozen/second/client.rs")).expect("a file");
     let blocks = Vec::from_iter(second.lines().skip(2));
     assert!(blocks.len() == 2 && blocks.iter().all(|it| it.contains("client::later")), "{second}");
-    script(folder.path(), "--check", ("ROOT", "pub fn later() {}")).ok();
+    script(folder.path(), "--check", &[("ROOT", "pub fn later<'a>() {}")]).ok();
 }
 
 #[test]
 fn only_the_supported_api_may_grow() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    script(folder.path(), "--check", ("ROOT", "")).fails(&["any release"]);
-    script(folder.path(), "first", ("ROOT", "")).ok();
-    for allowed in [
+    script(folder.path(), "--check", &[]).fails(&["any release"]);
+    script(folder.path(), "first", &[]).ok();
+    let allowed = [
         (
             "ROOT",
             "#[doc(hidden)] pub fn hidden() {} impl Clone for Db { fn clone(&self) -> Db { Db(0) } }",
@@ -62,12 +64,11 @@ fn only_the_supported_api_may_grow() {
             "API",
             "pub struct New(u8); #[non_exhaustive] pub enum Open { A } pub fn new() -> New { New(0) }",
         ),
-        ("API", "pub use crate::Old;"),
-    ] {
-        script(folder.path(), "--check", allowed).ok();
-    }
+        ("API", "pub use crate::Old; pub use std::time;"),
+    ];
+    script(folder.path(), "--check", &allowed).ok();
     let outside = "outside client::api";
-    for (addition, words) in [
+    let refused = [
         (("ROOT", "pub fn planted() {}"), ["client::planted", outside]),
         (("ROOT", "pub use api::Code;"), ["client::Code", outside]),
         (("ROOT", "impl Clone for Old { fn clone(&self) -> Old { Old(0) } }"), ["Clone", outside]),
@@ -77,14 +78,18 @@ fn only_the_supported_api_may_grow() {
             ["<client::Old>::live", outside],
         ),
         (
-            ("ROOT", "#[doc(hidden)] pub mod a { pub struct Seen(u8); } pub use a::Seen;"),
+            ("ROOT", "#[doc(hidden)] pub mod b { pub struct Seen(u8); } pub use b::Seen;"),
             ["client::Seen", outside],
         ),
         (("KIND", "Two"), ["client::Kind", outside]),
         (("DB", "pub fn old(&self) -> Old { Old(0) }"), ["<client::Db>::old", "names client::Old"]),
         (("API", "pub enum Closed { A }"), ["client::api::Closed", "cannot grow"]),
         (("API", "#[non_exhaustive] pub struct Open { pub a: u8 }"), ["Open", "public field"]),
-    ] {
-        script(folder.path(), "--check", addition).fails(&words);
+    ];
+    let findings =
+        script(folder.path(), "--check", &refused.map(|(addition, _)| addition)).fails(&[]);
+    for (_, words) in refused {
+        let is_found = findings.lines().any(|line| words.iter().all(|word| line.contains(word)));
+        assert!(is_found, "no {words:?} in:\n{findings}");
     }
 }
