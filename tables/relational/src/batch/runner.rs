@@ -30,6 +30,8 @@ pub(crate) struct Runner {
     violation: Option<Error>,
     refusal: Option<Error>,
     preparations: u32,
+    /// The fills of indexes for the next statement that this process has seen succeed.
+    prepared: Vec<AwaitedJob>,
     /// The jobs that this process has last seen succeed, and when they did.
     proof: Option<(Vec<AwaitedJob>, Timestamp)>,
     /// The jobs that were needed before the batch began. It does not wait for them.
@@ -64,6 +66,7 @@ impl Runner {
             violation: None,
             refusal: None,
             preparations: 0,
+            prepared: Vec::new(),
             proof: None,
             foreign: Vec::new(),
             current: None,
@@ -179,7 +182,16 @@ impl Runner {
             let refusal = self.refusal.as_ref();
             let proven_at = self.proven_at(&record, catalog);
             let (formulas, preparations) = (self.schema.formulas(), self.preparations);
-            let step = Step { catalog, formulas, violation, refusal, proven_at, preparations };
+            let is_prepared = record.is_preparing && self.prepared == record.jobs;
+            let step = Step {
+                catalog,
+                formulas,
+                violation,
+                refusal,
+                proven_at,
+                preparations,
+                is_prepared,
+            };
             step.take(&mut record, &mut draft)?;
             let start = start_of(&draft, from);
             if start != Timestamp::MIN {
@@ -218,6 +230,12 @@ impl Runner {
         }
         let schema = &self.schema;
         let jobs = self.jobs();
+        let before = schema.last();
+        let has_all = self
+            .record
+            .jobs
+            .iter()
+            .all(|job| job.is_undecided(&before) || job.has_succeeded(&before));
         self.report(&jobs);
         let placed = jobs::place_new_indexes(schema, &jobs).await;
         let completed = if self.is_stored || self.current.is_some() {
@@ -242,6 +260,9 @@ impl Runner {
             Some(error) => self.violation = Some(error),
             None if self.record.failure.is_none() => self.violation = None,
             None => {}
+        }
+        if self.violation.is_none() && self.record.is_preparing && has_all {
+            self.prepared.clone_from(&self.record.jobs);
         }
         if self.violation.is_none() && self.record.awaits_proof() {
             let at = persist(schema, &|| Box::pin(self.find_proof())).await?;

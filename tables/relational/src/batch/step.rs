@@ -26,6 +26,9 @@ pub(super) struct Step<'a> {
     pub proven_at: Timestamp,
     /// How often this process has filled indexes for the next statement.
     pub preparations: u32,
+    /// Whether this process has seen the last of these fills succeed. If one of the indexes is gone
+    /// now, another statement has dropped it, and it is made again.
+    pub is_prepared: bool,
 }
 
 impl Step<'_> {
@@ -38,7 +41,8 @@ impl Step<'_> {
         if record.jobs.iter().any(|job| job.is_undecided(self.catalog)) {
             return Ok(());
         }
-        let has_failed = !record.jobs.iter().all(|job| job.has_succeeded(self.catalog));
+        let has_failed =
+            !self.is_prepared && !record.jobs.iter().all(|job| job.has_succeeded(self.catalog));
         if !has_failed {
             record.prove(self.proven_at);
         }
