@@ -30,7 +30,10 @@ pub async fn a_revoked_stream_ends(universe: &Universe, limit: Duration) -> bool
     let line = format!("GET {SHOP}");
     until_refused(async || caller.rest(Proof::Token, &line, Value::Null).await.answer()).await;
     let end = async {
-        while stream.message().await?.is_some() {}
+        // If the server is faster than this loop, the stream is always ready, and no time-out can end it.
+        while stream.message().await?.is_some() {
+            tokio::task::yield_now().await;
+        }
         Ok(())
     };
     timeout(limit, end).await.is_ok_and(|end| Answer::from(end) == Answer::Refused)
