@@ -49,7 +49,7 @@ check: ## before a commit: format, lints of changed packages, and the tests that
 	@base=$$(git merge-base $(or $(BASE),HEAD) HEAD) && \
 		$(SHARED) env MAKEFLAGS= BASE=$$base scripts/steps.sh fmt-check check-changed
 
-test: ## every test that needs only this repository, with the frozen API and the planted faults
+test: ## all tests but the slow ones, with the frozen API and the planted faults
 	@$(PROGRAM_TOO) $(SHARED) scripts/steps.sh test-build test-run test-docs test-api
 
 ci: ## what a change must pass: `test` and the linters
@@ -58,7 +58,7 @@ ci: ## what a change must pass: `test` and the linters
 # With RESUME=1, the steps that have passed since the last start are left out.
 full: ## `ci`, the slow tests, DataFusion, installs, the book, the site, the package, images, outside suites and searches
 	@[ -n "$(RESUME)" ] || rm -f "$(TARGET)/full-steps"
-	@scripts/steps.sh --record "$(TARGET)/full-steps" ci book test-site searches suites go-clients java-clients postgres-clients postgres-queries alone datafusion installs package images
+	@scripts/steps.sh --record "$(TARGET)/full-steps" ci test-slow book test-site searches suites go-clients java-clients postgres-clients postgres-queries alone datafusion installs package images
 
 # BASE is the commit to compare with.
 check-changed:
@@ -69,6 +69,9 @@ test-build:
 
 test-run:
 	@$(SHARED) scripts/test.sh $(EVERYTHING) --tests
+
+test-slow: test-build ## browsers, outside clients, S3, all experiments and long ranges of seeds
+	@$(SHARED) scripts/test.sh $(EVERYTHING) --tests --slow
 
 test-docs:
 	@$(CARGO) test $(EVERYTHING) --doc --no-fail-fast

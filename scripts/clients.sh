@@ -33,7 +33,7 @@ fi
 if [ ! -e "$folder/.done" ]; then
     mkdir -p "$cache"
     draft=$(mktemp -d "$cache/.clients.XXXXXX")
-    python3 -m pip install --quiet --disable-pip-version-check --target "$draft/python" "${PYTHON[@]}" >&2
+    python3 -m pip install --quiet --no-compile --disable-pip-version-check --target "$draft/python" "${PYTHON[@]}" >&2
     npm install --silent --no-audit --no-fund --prefix "$draft/node" "${NODE[@]}" >&2
     touch "$draft/.done"
     rm -rf "$folder"

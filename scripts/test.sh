@@ -1,7 +1,9 @@
 #!/usr/bin/env bash
 # Runs tests side by side, and lists the slowest ones. The arguments select them, as for `cargo test`.
+# With a last argument `--slow`, it runs the tests that .config/nextest.toml leaves out otherwise.
 #
-# Without cargo-nextest, which comes from conda-forge, cargo runs one test binary after another.
+# Without cargo-nextest, which comes from conda-forge, cargo runs one test binary after another, and
+# both kinds of tests.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -9,6 +11,11 @@ if ! command -v cargo-nextest >/dev/null && folder=$(scripts/conda.sh cargo-next
     PATH=$PATH:$folder/bin
 fi
 status=0
+tier=()
+if [ "${*: -1}" = --slow ]; then
+    set -- "${@:1:$#-1}"
+    tier=(--ignore-default-filter --filterset 'not default()')
+fi
 
 if ! command -v cargo-nextest >/dev/null; then
     echo "test: cargo-nextest is missing, so the tests take longer, and have no times" >&2
@@ -19,7 +26,7 @@ fi
 export NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-$(($(nproc) + 2))}
 report=target/nextest/default/junit.xml
 rm -f "$report"
-scripts/cargo.sh 'nextest run' "$@" || status=$?
+scripts/cargo.sh 'nextest run' "$@" "${tier[@]}" || status=$?
 
 if [ -e "$report" ]; then
     grep -o 'skipped test [^<]*' "$report" || true
