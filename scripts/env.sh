@@ -18,6 +18,11 @@ case ":$PATH:" in
     *) [ -d "${CARGO_HOME:-$HOME/.cargo}/bin" ] && export PATH="${CARGO_HOME:-$HOME/.cargo}/bin:$PATH" ;;
 esac
 
+# With huge pages, the allocator of rustc causes a fifth of the page faults.
+if [ -d /sys/kernel/mm/transparent_hugepage ]; then
+    export MALLOC_CONF=${MALLOC_CONF-thp:always,metadata_thp:always}
+fi
+
 # ROCKSDB_LEVEL asks for the static library of build-rocksdb.sh, as packages need it.
 if [ -z "${ROCKSDB_LEVEL:-}" ] && _meridian_lib=$("$_meridian_root/scripts/find-rocksdb.sh" --path); then
     export ROCKSDB_LIB_DIR=$_meridian_lib
