@@ -157,7 +157,7 @@ enum Command {
     Timemaster(commands::timemaster::Arguments),
     /// Measure a universe while its invariants are checked.
     #[command(subcommand)]
-    Bench(commands::bench::Command),
+    Bench(meridian_bench::Command),
     /// Write the man pages and shell completions.
     #[command(hide = true)]
     Pages(commands::pages::Arguments),
@@ -193,7 +193,7 @@ fn main() -> ExitCode {
         Command::Lab(command) => commands::lab::run(command),
         Command::Server(arguments) => block_on(commands::server::run(arguments)),
         Command::Timemaster(arguments) => block_on(commands::timemaster::run(arguments)),
-        Command::Bench(command) => block_on(commands::bench::run(command)),
+        Command::Bench(command) => block_on(meridian_bench::run(command)),
         Command::Pages(arguments) => commands::pages::run(&arguments, Arguments::command()),
     };
     match result {

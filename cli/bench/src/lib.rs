@@ -1,50 +1,54 @@
 //! # The benchmarks
 //!
-//! Each public module is one workload of `meridian bench`, with its options and a function `run`.
+//! Each of these modules is one workload of `meridian bench`, with its options and a function `run`.
 //! A workload measures a universe while it checks that the results are correct.
 //!
 //! | modules | workload |
 //! |---|---|
-//! | [`transfer`], [`append`], [`endure`] | concurrent transactions; they can record a history for `meridian check` |
-//! | [`read`], [`write`](mod@write), [`overhead`] | reads and commits of single rows |
-//! | [`statements`], [`tpcc`] | prepared statements, and transactions derived from TPC-C; both also run on PostgreSQL |
-//! | [`sustain`] | reads and updates of a large table over a long time |
-//! | [`indexes`], [`databases`] | index builds, and the creation of databases |
-//! | [`streams`], [`search`] | change streams, and search indexes |
-//! | [`queries`] | analytical queries over flights and the tables of TPC-H |
-//! | [`peers`] | etcd, and any server of the Cloud Spanner API, for comparison |
+//! | `transfer`, `append`, `endure` | concurrent transactions; they can record a history for `meridian check` |
+//! | `read`, `write`, `overhead` | reads and commits of single rows |
+//! | `statements`, `tpcc` | prepared statements, and transactions derived from TPC-C; both also run on PostgreSQL |
+//! | `sustain` | reads and updates of a large table over a long time |
+//! | `indexes`, `databases` | index builds, and the creation of databases |
+//! | `streams`, `search` | change streams, and search indexes |
+//! | `queries` | analytical queries over flights and the tables of TPC-H |
+//! | `peers` | etcd, and any server of the Cloud Spanner API, for comparison |
 //!
 //! This crate is a part of the `meridian` command, and offers no API to programs.
 
 #[macro_use]
 extern crate meridian_command;
 
-pub mod append;
+mod append;
 mod backend;
 mod clock_fault;
-pub mod databases;
+mod command;
+mod databases;
 mod disk;
-pub mod endure;
+mod endure;
 mod handle;
-pub mod indexes;
+mod help;
+mod indexes;
 mod load;
-pub mod overhead;
-pub mod peers;
+mod overhead;
+mod peers;
 mod processor;
-pub mod queries;
-pub mod read;
+mod queries;
+mod read;
 mod recorded_accounts;
 mod recorder;
 mod recording;
 mod results;
-pub mod search;
-pub mod statements;
-pub mod streams;
-pub mod sustain;
+mod search;
+mod statements;
+mod streams;
+mod sustain;
 mod tally;
-pub mod tpcc;
-pub mod transfer;
-pub mod write;
+mod tpcc;
+mod transfer;
+mod write;
+
+pub use command::{Command, run};
 
 use client::{Database, Error, Transaction};
 use meridian_command::exit::Exit;

@@ -2,7 +2,6 @@
 
 pub mod admin;
 pub mod backup;
-pub mod bench;
 pub mod check;
 pub mod demo;
 pub mod dump;

@@ -1,9 +1,7 @@
 //! `meridian bench`: measures a universe's performance while checking that its results are correct.
 
-mod help;
-
-use meridian_bench::{
-    append, databases, endure, indexes, overhead, peers, queries, read, search, statements,
+use crate::{
+    append, databases, endure, help, indexes, overhead, peers, queries, read, search, statements,
     streams, sustain, tpcc, transfer, write,
 };
 use meridian_command::exit::Exit;
