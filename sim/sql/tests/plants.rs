@@ -6,8 +6,8 @@
 #[path = "../../../tests/tests/support/seeds.rs"]
 mod seeds;
 
-use meridian_sim_sql::everything::{self, Plan};
-use meridian_sim_sql::{Scenario, run};
+use meridian_sim_sql::drills::{Scenario, run};
+use meridian_sim_sql::{self as everything, Plan};
 use parking_lot::Mutex;
 use proto::plant::{Fault, Suite, plant_fault};
 use sim::internal::shrink;

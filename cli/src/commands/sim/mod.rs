@@ -7,7 +7,7 @@ mod scenario;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use meridian_command::exit::Exit;
-use meridian_sim_sql::Scenario as WithSql;
+use meridian_sim_sql::drills::Scenario as WithSql;
 use print::ScenarioResult;
 use proto::TxnId;
 use proto::plant::Fault;

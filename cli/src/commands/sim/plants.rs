@@ -1,7 +1,7 @@
 //! The faults that `meridian sim --plant` can plant.
 
 use meridian_command::exit::Exit;
-use meridian_sim_sql::everything;
+use meridian_sim_sql as everything;
 use proto::plant::{Fault, Suite};
 use sim::plants::{DETECTORS, SEEDS};
 

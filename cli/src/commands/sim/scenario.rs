@@ -1,7 +1,7 @@
 //! The scenarios that `meridian sim` can run.
 
-use meridian_sim_sql::everything::{self, Plan};
-use meridian_sim_sql::{self as simulation, Setup};
+use meridian_sim_sql::drills::{self as simulation, Setup};
+use meridian_sim_sql::{self as everything, Plan};
 use sim::history::Violation;
 use sim::internal::{Case, shrink};
 use sim::scenario::{Report, Scenario};

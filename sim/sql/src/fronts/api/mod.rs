@@ -3,9 +3,9 @@
 mod wire;
 
 use super::{Call, Stop};
-use crate::everything::judge::model::{Refusal, Statement};
-use crate::everything::judge::records::{Ending, Mode};
-use crate::everything::plan::Habits;
+use crate::judge::model::{Refusal, Statement};
+use crate::judge::records::{Ending, Mode};
+use crate::plan::Habits;
 use api::commit_request::Transaction as Committed;
 use api::transaction_selector::Selector;
 use bytes::Bytes;

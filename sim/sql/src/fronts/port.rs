@@ -1,9 +1,9 @@
 //! Runs scripts as a client of PostgreSQL does. The requests go straight to the port's connection.
 
 use super::{Call, Stop};
-use crate::everything::judge::model::{Key, Refusal, Row, Rows, Statement};
-use crate::everything::judge::records::Ending;
-use crate::everything::plan::Manners;
+use crate::judge::model::{Key, Refusal, Row, Rows, Statement};
+use crate::judge::records::Ending;
+use crate::plan::Manners;
 use client::TimestampBound;
 use sql::postgres::{Connection, Start, Transcript};
 use sql::{Database, Type, Value, timestamp_text};

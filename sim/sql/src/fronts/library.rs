@@ -1,8 +1,8 @@
 //! Runs scripts as a Rust program does, and batches as the importer does.
 
 use super::{Call, Stop, number, rows_of, values};
-use crate::everything::judge::model::{Key, Row, Rows, Statement, Table, Verb, Write};
-use crate::everything::judge::records::{Ending, Mode};
+use crate::judge::model::{Key, Row, Rows, Statement, Table, Verb, Write};
+use crate::judge::records::{Ending, Mode};
 use sql::catalog::Dialect;
 use sql::{Mutation, MutationKind, Params, ReadOnlyTransaction, Transaction};
 

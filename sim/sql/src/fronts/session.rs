@@ -1,7 +1,7 @@
 //! Runs scripts as the shell does.
 
 use super::{Call, Stop, rows_of};
-use crate::everything::judge::records::Ending;
+use crate::judge::records::Ending;
 use client::TimestampBound;
 use sql::{Database, Session, timestamp_text};
 use std::sync::Arc;

@@ -1,8 +1,8 @@
 //! Converts between the model and the messages of the Cloud Spanner API.
 
-use crate::everything::fronts::Stop;
-use crate::everything::judge::model::{Key, Refusal, Rows, Statement, Table, Verb, Write};
-use crate::everything::judge::records::Mode;
+use crate::fronts::Stop;
+use crate::judge::model::{Key, Refusal, Rows, Statement, Table, Verb, Write};
+use crate::judge::records::Mode;
 use api::mutation::{self, Operation};
 use api::result_set_stats::RowCount;
 use api::transaction_options::{self as options, IsolationLevel, read_only};
