@@ -322,12 +322,6 @@ impl SimulatedUniverse {
         elapsed(&self.processes.world.lock())
     }
 
-    /// Counts the transfers of leadership that the faults have asked for.
-    #[doc(hidden)]
-    pub fn operator_counts(&self) -> sim::operator::Done {
-        self.processes.world.lock().operator_counts()
-    }
-
     /// Gives access to the servers and their faults.
     #[doc(hidden)]
     pub fn with_world<T>(&self, work: impl FnOnce(&mut World) -> T) -> T {

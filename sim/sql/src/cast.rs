@@ -1,6 +1,7 @@
 //! The actors of a run, their processes, and what they have recorded.
 
 use super::copies::Archive;
+use super::drills::Journal;
 use super::fronts::Stop;
 use super::judge::records::Records;
 use super::plan::{Actor, BLACKOUT, Plan, Task, Work};
@@ -33,6 +34,8 @@ pub struct Cast<'p> {
     /// When the tables had their first rows.
     pub start_us: u64,
     pub records: RefCell<Records>,
+    /// The records of a drill.
+    pub journal: RefCell<Journal>,
     /// For each recorded attempt, the ids that its process gave to transactions meanwhile.
     pub ids: RefCell<Vec<Range<TxnId>>>,
     pub archive: Archive,
@@ -67,6 +70,7 @@ impl<'p> Cast<'p> {
             start_us: universe.with_world(|world| world.absolute_ns() / 1_000),
             universe,
             records: RefCell::default(),
+            journal: RefCell::default(),
             ids: RefCell::default(),
             archive: Archive::default(),
             done: Arc::default(),
@@ -111,6 +115,17 @@ impl<'p> Cast<'p> {
         let database = async || Ok::<_, Violation>(self.process(task.actor).await?.database);
         match task.work {
             Work::Script(ref script) => Box::pin(self.run_script(task, script)).await,
+            Work::Exercise(ref exercise) => {
+                Box::pin(self.exercise(&database().await?, exercise)).await
+            }
+            Work::Replicate { batches } => {
+                Box::pin(self.replicate(&database().await?, batches)).await
+            }
+            Work::AddLanes => {
+                // A fault may end it. The next one goes on.
+                let _ = Box::pin(database().await?.leased_schema().tend_streams()).await;
+                Ok(())
+            }
             Work::Toggle(part, front) => Box::pin(self.toggle(task, part, front)).await,
             Work::Backup { failing_write } => {
                 Box::pin(self.back_up(&database().await?, failing_write)).await
@@ -119,8 +134,8 @@ impl<'p> Cast<'p> {
             Work::Follow(time) => Box::pin(self.follow(&database().await?, time)).await,
             Work::Move { first, count, group } => {
                 let database = database().await?;
-                match Box::pin(move_keys(&database, first, count, group)).await {
-                    Ok(()) => self.done.lock().moves += 1,
+                match Box::pin(move_keys(&database, self.plan, first, count, group)).await {
+                    Ok(has_moved) => self.done.lock().moves += u64::from(has_moved),
                     Err(stop @ (Stop::Refused(..) | Stop::Wrong(_))) => {
                         return Err(unexplained(task, &stop));
                     }
@@ -191,6 +206,10 @@ impl<'p> Cast<'p> {
             match Box::pin(call()).await {
                 Ok(done) => return Ok(done),
                 Err(stop @ (Stop::Refused(..) | Stop::Wrong(_))) => {
+                    return Err(unexplained(subject, &stop));
+                }
+                // A drill asks for the outcome of each commit, and no other call may leave one open.
+                Err(stop @ Stop::Unknown(_)) if self.plan.drill.is_some() => {
                     return Err(unexplained(subject, &stop));
                 }
                 Err(stop) => self.trace(format_args!("task: {subject} is repeated: {stop:?}")),

@@ -21,7 +21,7 @@ const ROUNDS: u32 = 10;
 const SEEDS_PER_POSTGRES: u64 = 4;
 
 impl Plan {
-    /// Draws the plan of a seed.
+    /// Draws the plan of a seed for `everything`.
     pub fn draw(seed: u64) -> Plan {
         let rng = &mut stream(seed, SETUP_STREAM);
         let round_trip = Duration::from_millis(pick(rng, &[0, 0, 2, 2, 20, 80, 200, 400]));
@@ -30,6 +30,7 @@ impl Plan {
         let parts = Vec::from_iter(Part::ALL.into_iter().filter(|part| part.is_known_to(dialect)));
         let mut plan = Plan {
             seed,
+            drill: None,
             dialect,
             servers: servers(rng, round_trip),
             has_near_clients: rng.random_bool(0.6),
@@ -189,7 +190,7 @@ fn tables_of(part: Part) -> &'static [Table] {
     }
 }
 
-fn servers(rng: &mut SmallRng, round_trip: Duration) -> Servers {
+pub fn servers(rng: &mut SmallRng, round_trip: Duration) -> Servers {
     let one_way_us = round_trip.as_micros() as u64 / 2;
     Servers {
         one_way_us,
@@ -201,7 +202,7 @@ fn servers(rng: &mut SmallRng, round_trip: Duration) -> Servers {
     }
 }
 
-fn subset<T: Copy>(rng: &mut SmallRng, all: &[T], probability: f64) -> Vec<T> {
+pub fn subset<T: Copy>(rng: &mut SmallRng, all: &[T], probability: f64) -> Vec<T> {
     all.iter().copied().filter(|_| rng.random_bool(probability)).collect()
 }
 

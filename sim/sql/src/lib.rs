@@ -1,4 +1,7 @@
-//! The scenario `everything`: all features that write, all faults, and any distance.
+//! The scenarios that run the production SQL layer on simulated servers. They are not in `sim`, so that
+//! the simulator builds without SQL.
+//!
+//! `everything` has all features that write, all faults, and any distance:
 //!
 //! ```text
 //!   seed ─ draw ─► plan ─ cast ─► fronts ─► sessions, library, API, port, importer ─► simulated servers
@@ -7,6 +10,7 @@
 //! - `plan` is a run as data. `draw` and `scripts` make one from a seed, and `stored` helps to write it as JSON.
 //! - `cast` does its tasks, with `transactions`, `changes`, `stream` and `copies`.
 //! - `judge` has the model, and `text` says the same in SQL.
+//! - `drills` has four smaller scenarios, with their own tables and tasks.
 //!
 //! `docs/internals/simulation.md` lists the checkers.
 
@@ -14,7 +18,7 @@ mod cast;
 mod changes;
 mod copies;
 mod draw;
-pub mod drills;
+mod drills;
 mod fronts;
 mod judge;
 mod plan;
@@ -26,10 +30,12 @@ mod stream;
 mod text;
 mod transactions;
 
+pub use drills::Drill;
 pub use plan::Plan;
 
 use cast::{Cast, unexplained};
 use client::{ClockSpec, SimulatedRun, SimulatedUniverse, Simulation, SimulationError, Universe};
+use drills::Journal;
 use futures::future::try_join;
 use judge::Judge;
 use judge::records::{Attempt, Ending, Records};
@@ -45,7 +51,7 @@ use sim::scenario::Report;
 use sim::world::World;
 use std::time::Duration;
 
-/// The planted faults that the scenario must find within [`SEEDS`], with their checkers.
+/// The planted faults that `everything` must find within [`SEEDS`], with their checkers.
 pub const CONTROLS: [(Fault, &str); 7] = [
     (txn::plants::RETRY_WITHOUT_SNAPSHOT, "model"),
     (tables::plants::UNPROVEN_CASCADE, "model"),
@@ -81,54 +87,81 @@ pub fn run(plan: &Plan, trace: bool) -> Result<Report, Violation> {
     let universe = Universe::builder().clock(ClockSpec::Local { epsilon_us });
     let simulation = universe.simulated(plan.seed).with_options(options.clone()).traced(trace);
     let run = simulate(simulation, |universe| Box::pin(play(universe, plan, trace)))?;
-    let (records, operator) = run.value?;
-    Judge::new(&records, scripts::first_rows(), plan.parts.clone(), epsilon_us).check()?;
-    let count = |filter: fn(&&Attempt) -> bool| records.attempts.iter().filter(filter).count();
-    Ok(Report {
-        options,
-        trace_hash: run.trace_hash,
-        tally: run.tally,
-        operator,
-        committed: count(|attempt| !attempt.logged.is_empty()),
-        snapshots: count(|attempt| attempt.mode.is_snapshot() && attempt.ending != Ending::Undone),
-        unknown: count(|attempt| attempt.ending == Ending::Unknown),
-    })
+    let (records, mut journal, operator) = run.value?;
+    let (committed, snapshots, unknown) = if plan.drill.is_some() {
+        let (committed, snapshots) = journal.check()?;
+        // `everything` also has snapshot isolation, which this checker would report.
+        if let Some(story) = run.anomalies.first() {
+            return Err(Violation::new("history", story.anomaly.rule(), story.to_string()));
+        }
+        (committed, snapshots, journal.unknown)
+    } else {
+        Judge::new(&records, scripts::first_rows(), plan.parts.clone(), epsilon_us).check()?;
+        let count = |filter: fn(&&Attempt) -> bool| records.attempts.iter().filter(filter).count();
+        (
+            count(|attempt| !attempt.logged.is_empty()),
+            count(|attempt| attempt.mode.is_snapshot() && attempt.ending != Ending::Undone),
+            count(|attempt| attempt.ending == Ending::Unknown),
+        )
+    };
+    let (trace_hash, tally) = (run.trace_hash, run.tally);
+    Ok(Report { options, trace_hash, tally, operator, committed, snapshots, unknown })
 }
 
 async fn play(
     universe: SimulatedUniverse,
     plan: &Plan,
     trace: bool,
-) -> Result<(Records, Done), Violation> {
+) -> Result<(Records, Journal, Done), Violation> {
     universe.with_world(|world| world.has_near_clients = plan.has_near_clients);
-    let database = Box::pin(setup::create(universe.database().live(), plan))
-        .await
-        .map_err(|stop| unexplained("the setup", &stop))?;
+    let main = &universe.database().live().clone();
+    let database = match plan.drill {
+        Some(drill) => Box::pin(drill.create(main)).await,
+        None => Box::pin(setup::create(main, plan)).await,
+    };
+    let database = database.map_err(|stop| unexplained("the setup", &stop))?;
     let cast = Cast::new(plan, universe, database.clone(), trace);
-    try_join(faults(&cast), cast.perform()).await?;
+    perform_under_faults(&cast).await?;
     cast.await_jobs().await?;
     lose_a_minority(&cast).await?;
     cast.universe.with_world(|world| {
         let options = world.options_mut();
         (options.latency_us, options.client_latency_us) = (AUDIT_LATENCY_US, AUDIT_LATENCY_US);
     });
-    Box::pin(cast.audit_all()).await?;
-    cast.follow(&database, Duration::ZERO).await?;
-    cast.settle_changes().await?;
-    cast.find_commits();
+    if let Some(drill) = plan.drill {
+        Box::pin(cast.audit_drill(drill)).await?;
+    } else {
+        Box::pin(cast.audit_all()).await?;
+        cast.follow(&database, Duration::ZERO).await?;
+        cast.settle_changes().await?;
+        cast.find_commits();
+    }
     cast.universe.with_world(|world| world.check_atomicity())?;
-    Ok((cast.records.take(), *cast.done.lock()))
+    Ok((cast.records.take(), cast.journal.take(), *cast.done.lock()))
 }
 
-/// Allows faults for the span of the plan, and checks that the groups recover in time.
-async fn faults(cast: &Cast<'_>) -> Result<(), Violation> {
-    let Plan { noise, span, servers, .. } = cast.plan;
+/// Does the tasks. Faults last for the span of the plan, or in a drill until its last task is done.
+async fn perform_under_faults(cast: &Cast<'_>) -> Result<(), Violation> {
+    let Plan { noise, span, drill, tasks, .. } = cast.plan;
     cast.universe.with_world(|world| {
         noise.iter().for_each(|noise| noise.add_to(world.options_mut()));
         world.begin_faults();
     });
-    let has_blackout = cast.plan.tasks.iter().any(|task| matches!(task.work, Work::Blackout));
-    cast.pause(*span + BLACKOUT * u32::from(has_blackout)).await;
+    if drill.is_some() {
+        cast.perform().await?;
+        return recover(cast).await;
+    }
+    let has_blackout = tasks.iter().any(|task| matches!(task.work, Work::Blackout));
+    let faults = async {
+        cast.pause(*span + BLACKOUT * u32::from(has_blackout)).await;
+        recover(cast).await
+    };
+    try_join(faults, cast.perform()).await.map(drop)
+}
+
+/// Ends the faults, and checks that the groups recover in time.
+async fn recover(cast: &Cast<'_>) -> Result<(), Violation> {
+    let servers = cast.plan.servers;
     cast.universe.end_faults();
     let probe = cast.universe.with_world(|world| {
         world

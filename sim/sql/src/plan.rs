@@ -1,5 +1,6 @@
 //! Everything that a run does, as data. A plan with some of it left out is still a plan.
 
+use super::drills::{Drill, Exercise};
 use super::judge::model::{Part, Parts, Statement};
 use super::judge::records::Mode;
 use super::stored;
@@ -20,6 +21,8 @@ pub const BLACKOUT: Duration = Duration::from_secs(75);
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Plan {
     pub(super) seed: u64,
+    /// `everything` has none.
+    pub(super) drill: Option<Drill>,
     pub(super) servers: Servers,
     pub(super) has_near_clients: bool,
     pub(super) dialect: Dialect,
@@ -29,7 +32,7 @@ pub struct Plan {
     pub(super) stream: Option<String>,
     pub(super) noise: Vec<Noise>,
     pub(super) tasks: Vec<Task>,
-    /// When the faults end.
+    /// The time in which the tasks begin.
     pub(super) span: Duration,
     /// The fault that follows when the cluster is quiet again.
     #[serde(with = "stored::LastingName")]
@@ -113,6 +116,7 @@ pub struct Task {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Work {
     Script(Script),
+    Exercise(Exercise),
     /// Drops a part if the schema has it, and adds it otherwise.
     Toggle(Part, Front),
     /// Moves the keys between some of the places at which tables can be split.
@@ -128,6 +132,12 @@ pub enum Work {
     Dump,
     /// Resumes the change stream, and reads it up to a later time.
     Follow(Duration),
+    /// Applies the next batches of a drill's change stream to a copy of its tables.
+    Replicate {
+        batches: usize,
+    },
+    /// Gives the change stream its lanes, as a server's worker does.
+    AddLanes,
     Fault(#[serde(with = "stored::MishapName")] Mishap, u64),
     /// All servers are down for [`BLACKOUT`].
     Blackout,
@@ -215,13 +225,15 @@ impl Plan {
     pub fn summary(&self) -> String {
         let Options { nodes, groups, epsilon_us, latency_us, .. } = self.servers.options();
         let clients = if self.has_near_clients { "near one server" } else { "far from all" };
+        let stream = self.stream.as_deref().unwrap_or("none");
+        let schema = match self.drill {
+            Some(drill) => format!("tables of `{}`", drill.name()),
+            None => format!("dialect {:?}, parts {:?}, stream {stream}", self.dialect, self.parts),
+        };
         format!(
             "{nodes} nodes, {groups} groups, ε {epsilon_us} µs, round trip {} ms, clients {clients}, \
-             dialect {:?}, parts {:?}, stream {}, noise {:?}, lasting: {:?}, {} tasks",
+             {schema}, noise {:?}, lasting: {:?}, {} tasks",
             latency_us.1 / 500,
-            self.dialect,
-            self.parts,
-            self.stream.as_deref().unwrap_or("none"),
             self.noise,
             self.lasting,
             self.tasks.len()
@@ -253,14 +265,27 @@ impl Case for Plan {
             shorter(&parts).map(|parts| Plan { parts: Parts::from_iter(parts), ..self.clone() }),
         );
         for (index, task) in self.tasks.iter().enumerate() {
-            let Work::Script(script) = &task.work else { continue };
-            for statements in shorter(&script.statements).filter(|rest| is_whole(rest)) {
+            for work in task.work.simpler() {
                 let mut plan = self.clone();
-                plan.tasks[index].work = Work::Script(Script { statements, ..script.clone() });
+                plan.tasks[index].work = work;
                 plans.push(plan);
             }
         }
         plans
+    }
+}
+
+impl Work {
+    /// The same work without some of its statements.
+    fn simpler(&self) -> Vec<Work> {
+        match self {
+            Work::Script(script) => shorter(&script.statements)
+                .filter(|rest| is_whole(rest))
+                .map(|statements| Work::Script(Script { statements, ..script.clone() }))
+                .collect(),
+            Work::Exercise(exercise) => exercise.simpler().map(Work::Exercise).collect(),
+            _ => Vec::new(),
+        }
     }
 }
 
@@ -305,6 +330,7 @@ impl fmt::Display for Task {
                     .iter()
                     .try_for_each(|statement| write!(f, "\n    {}", statement.sql(*dialect)))
             }
+            Work::Exercise(exercise) => write!(f, ": {exercise}"),
             Work::Toggle(part, front) => write!(f, ": adds or drops {part:?} through {front}"),
             Work::Fault(mishap, _) => write!(f, ": {mishap:?}"),
             other => write!(f, ": {other:?}"),

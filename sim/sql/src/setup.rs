@@ -6,10 +6,11 @@ use super::plan::Plan;
 use super::scripts::first_rows;
 use super::text::{stream, tables};
 use gateway::Gateway;
-use proto::{GroupId, KeyRange};
-use sql::catalog::Dialect;
+use proto::{GroupId, Key, KeyRange};
+use sql::catalog::{Catalog, Dialect};
 use sql::{Database, Value};
 use std::sync::Arc;
+use truetime::Timestamp;
 
 /// Returns the database with the plan's tables.
 pub async fn create(main: &Arc<Database>, plan: &Plan) -> Result<Arc<Database>, Stop> {
@@ -30,29 +31,45 @@ pub async fn create(main: &Arc<Database>, plan: &Plan) -> Result<Arc<Database>, 
     database.apply(library::mutations(&Vec::from_iter(rows))).await?;
     // The first call creates the registry of the API.
     api::create_session(&Gateway::over(database.databases().clone()), database).await?;
-    move_keys(database, 1, 3, 2).await?;
-    move_keys(database, 5, 3, 3).await.map(|()| database.clone())
+    move_keys(database, plan, 1, 3, 2).await?;
+    move_keys(database, plan, 5, 3, 3).await.map(|_| database.clone())
 }
 
-/// Moves a range to a group. `first` and `count` count the places at which ranges may end.
+/// Moves a range to a group, and returns whether it was elsewhere. `first` and `count` count
+/// [`places`].
 pub async fn move_keys(
     database: &Arc<Database>,
+    plan: &Plan,
     first: usize,
     count: usize,
     group: u32,
-) -> Result<(), Stop> {
-    let catalog = database.catalog().await;
+) -> Result<bool, Stop> {
+    let places = places(&*database.catalog().await, plan)?;
+    let first = first % (places.len() - count);
+    let range = KeyRange { start: places[first].clone(), end: places[first + count].clone() };
+    let moved = Box::pin(database.client().move_range(&range, GroupId(group), &|_| {})).await?;
+    Ok(moved.at > Timestamp::MIN)
+}
+
+/// The keys at which ranges may end, in order. A drill also cuts between a parent and its children.
+fn places(catalog: &Catalog, plan: &Plan) -> Result<Vec<Key>, Stop> {
     let mut places = Vec::new();
     for table in catalog.tables() {
         let indexes = table.indexes().iter().map(|index| index.path());
-        for path in indexes.chain(table.interleave().is_none().then(|| table.path())) {
-            let key = |number| path.encode_key(&vec![Value::Int64(number); table.columns().len()]);
-            places.extend([0, 1, 3].into_iter().flat_map(key));
+        let is_cut = plan.drill.is_some() || table.interleave().is_none();
+        for path in indexes.chain(is_cut.then(|| table.path())) {
+            if plan.drill.is_some() {
+                for owner in 0..5 {
+                    places.push(path.encode_key(&[2 * owner, owner, 0].map(Value::Int64))?);
+                }
+            } else {
+                let row = |number| vec![Value::Int64(number); table.columns().len()];
+                places
+                    .extend([0, 1, 3].into_iter().flat_map(|number| path.encode_key(&row(number))));
+            }
         }
     }
     places.sort();
-    let first = first % (places.len() - count);
-    let range = KeyRange { start: places[first].clone(), end: places[first + count].clone() };
-    Box::pin(database.client().move_range(&range, GroupId(group), &|_| {})).await?;
-    Ok(())
+    places.dedup();
+    Ok(places)
 }

@@ -6,8 +6,7 @@
 #[path = "../../../tests/tests/support/seeds.rs"]
 mod seeds;
 
-use meridian_sim_sql::drills::{Scenario, run};
-use meridian_sim_sql::{self as everything, Plan};
+use meridian_sim_sql::{CONTROLS, Drill, Plan, SEEDS, run};
 use parking_lot::Mutex;
 use proto::plant::{Fault, Suite, plant_fault};
 use sim::internal::shrink;
@@ -23,16 +22,17 @@ static TURN: Mutex<()> = Mutex::new(());
 
 /// Finds one of `count` seeds with which a checker notices the planted fault. Then removes the
 /// fault, and requires that the same seed passes.
-fn catch(fault: &str, scenario: Scenario, count: u64, checkers: &[&str]) {
-    let shows =
-        |seed| run(scenario, seed, false).is_err_and(|found| checkers.contains(&found.checker));
+fn catch(fault: &str, drill: Drill, count: u64, checkers: &[&str]) {
+    let shows = |seed| {
+        run_plan(&Plan::of_drill(drill, seed)).is_err_and(|found| checkers.contains(&found.checker))
+    };
     let seed = seeds::search(fault, count, shows);
     plant_fault(None);
-    assert_eq!(run(scenario, seed, false).map(drop), Ok(()), "seed {seed} without {fault}");
+    assert_eq!(run_plan(&Plan::of_drill(drill, seed)), Ok(()), "seed {seed} without {fault}");
 }
 
 fn run_plan(plan: &Plan) -> Result<(), sim::history::Violation> {
-    everything::run(plan, false).map(drop)
+    run(plan, false).map(drop)
 }
 
 fn shows(plan: &Plan, checker: &str) -> bool {
@@ -54,7 +54,7 @@ fn stored_plan(fault: Fault, checker: &str) -> Option<Plan> {
 #[test]
 fn stored_plans_show_the_faults_of_everything() {
     let _turn = TURN.lock();
-    for (fault, checker) in everything::CONTROLS {
+    for (fault, checker) in CONTROLS {
         plant_fault(Some(fault));
         let plan = stored_plan(fault, checker);
         plant_fault(None);
@@ -68,11 +68,9 @@ fn stored_plans_show_the_faults_of_everything() {
 #[test]
 fn many_seeds() {
     let _turn = TURN.lock();
-    for (fault, checker) in everything::CONTROLS {
+    for (fault, checker) in CONTROLS {
         plant_fault(Some(fault));
-        let seed = seeds::search(fault.name(), everything::SEEDS, |seed| {
-            shows(&Plan::draw(seed), checker)
-        });
+        let seed = seeds::search(fault.name(), SEEDS, |seed| shows(&Plan::draw(seed), checker));
         let plan = Plan::draw(seed);
         let shrunk = || shrink(plan.clone(), run_plan).expect("the seed fails").0;
         if fault == txn::plants::PREFETCH_HIDES_OWN_WRITE {
@@ -90,21 +88,21 @@ fn many_seeds() {
 }
 
 #[test]
-fn the_checkers_catch_the_faults_of_the_other_scenarios() {
+fn the_checkers_catch_the_faults_of_the_drills() {
     let _turn = TURN.lock();
     plant_fault(Some(engine::plants::SPAN_UNLOCKED));
-    catch("span-unlocked", Scenario::Sql, 20, MODEL);
+    catch("span-unlocked", Drill::Sql, 20, MODEL);
     plant_fault(Some(sql::plants::UPSERT_UNFILTERED));
-    catch("upsert-unfiltered", Scenario::Upserts, 20, MODEL);
+    catch("upsert-unfiltered", Drill::Upserts, 20, MODEL);
     for fault in sim::plants::of(Suite::Columns) {
         plant_fault(Some(fault));
         // Clients notice this one only if a leader changes at just the right moment.
         let checkers =
             if fault == txn::plants::MASKED_READ_UNRESTORED { &["servers"] } else { MODEL };
-        catch(fault.name(), Scenario::Columns, 200, checkers);
+        catch(fault.name(), Drill::Columns, 200, checkers);
     }
     for fault in sim::plants::of(Suite::Streams) {
         plant_fault(Some(fault));
-        catch(fault.name(), Scenario::Streams, 200, &["replay", "once"]);
+        catch(fault.name(), Drill::Streams, 200, &["replay", "once"]);
     }
 }

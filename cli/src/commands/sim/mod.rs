@@ -7,7 +7,7 @@ mod scenario;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use meridian_command::exit::Exit;
-use meridian_sim_sql::drills::Scenario as WithSql;
+use meridian_sim_sql::Drill;
 use print::ScenarioResult;
 use proto::TxnId;
 use proto::plant::Fault;
@@ -199,10 +199,10 @@ pub fn run(command: Command) -> Result<(), Exit> {
         Command::References(arguments) => (only(Scenario::References), arguments),
         Command::Events(arguments) => (only(Scenario::Events), arguments),
         Command::Upgrade(arguments) => (only(Scenario::Upgrade), arguments),
-        Command::Sql(arguments) => (vec![AnyScenario::Sql(WithSql::Sql)], arguments),
-        Command::Columns(arguments) => (vec![AnyScenario::Sql(WithSql::Columns)], arguments),
-        Command::Streams(arguments) => (vec![AnyScenario::Sql(WithSql::Streams)], arguments),
-        Command::Upserts(arguments) => (vec![AnyScenario::Sql(WithSql::Upserts)], arguments),
+        Command::Sql(arguments) => (vec![AnyScenario::Drill(Drill::Sql)], arguments),
+        Command::Columns(arguments) => (vec![AnyScenario::Drill(Drill::Columns)], arguments),
+        Command::Streams(arguments) => (vec![AnyScenario::Drill(Drill::Streams)], arguments),
+        Command::Upserts(arguments) => (vec![AnyScenario::Drill(Drill::Upserts)], arguments),
         Command::Sickness(arguments) => (vec![AnyScenario::Sickness], arguments),
         Command::Everything(arguments) => (vec![AnyScenario::Everything], arguments),
         Command::ListPlants => {

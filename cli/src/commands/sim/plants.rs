@@ -1,7 +1,6 @@
 //! The faults that `meridian sim --plant` can plant.
 
 use meridian_command::exit::Exit;
-use meridian_sim_sql as everything;
 use proto::plant::{Fault, Suite};
 use sim::plants::{DETECTORS, SEEDS};
 
@@ -62,8 +61,9 @@ fn detector(fault: Fault) -> (&'static str, &'static str, Option<u64>) {
     if let Some(detector) = DETECTORS.iter().find(|detector| detector.fault == fault) {
         return (detector.scenario.name(), detector.checker, Some(SEEDS));
     }
-    if let Some((_, checker)) = everything::CONTROLS.iter().find(|(known, _)| *known == fault) {
-        return ("everything", checker, Some(everything::SEEDS));
+    if let Some((_, checker)) = meridian_sim_sql::CONTROLS.iter().find(|(known, _)| *known == fault)
+    {
+        return ("everything", checker, Some(meridian_sim_sql::SEEDS));
     }
     match fault.suite() {
         Suite::Schema => ("schema", "index_equals_table", Some(SEEDS)),

@@ -1,7 +1,6 @@
 //! The scenarios that `meridian sim` can run.
 
-use meridian_sim_sql::drills::{self as simulation, Setup};
-use meridian_sim_sql::{self as everything, Plan};
+use meridian_sim_sql::{Drill, Plan};
 use sim::history::Violation;
 use sim::internal::{Case, shrink};
 use sim::scenario::{Report, Scenario};
@@ -12,8 +11,8 @@ use sim::sickness;
 pub enum AnyScenario {
     /// A scenario of the crate `sim`, whose clients read and write keys.
     Keys(Scenario),
-    /// A scenario whose clients run SQL.
-    Sql(simulation::Scenario),
+    /// A scenario whose clients run a few statements of SQL.
+    Drill(Drill),
     /// The scenario with all features and all faults.
     Everything,
     /// Servers that are partly wrong.
@@ -22,11 +21,10 @@ pub enum AnyScenario {
 
 impl AnyScenario {
     pub fn all() -> Vec<AnyScenario> {
-        let with_sql = simulation::Scenario::ALL.map(AnyScenario::Sql);
         Scenario::ALL
             .into_iter()
             .map(AnyScenario::Keys)
-            .chain(with_sql)
+            .chain(Drill::ALL.map(AnyScenario::Drill))
             .chain([AnyScenario::Sickness, AnyScenario::Everything])
             .collect()
     }
@@ -34,7 +32,7 @@ impl AnyScenario {
     pub fn name(self) -> &'static str {
         match self {
             AnyScenario::Keys(scenario) => scenario.name(),
-            AnyScenario::Sql(scenario) => scenario.name(),
+            AnyScenario::Drill(drill) => drill.name(),
             AnyScenario::Everything => "everything",
             AnyScenario::Sickness => "sickness",
         }
@@ -44,7 +42,7 @@ impl AnyScenario {
     pub fn options(self, seed: u64) -> String {
         match self {
             AnyScenario::Keys(scenario) => sim::scenario::options(scenario, seed).to_string(),
-            AnyScenario::Sql(scenario) => Setup::draw(scenario, seed).to_string(),
+            AnyScenario::Drill(drill) => Plan::of_drill(drill, seed).summary(),
             AnyScenario::Everything => Plan::draw(seed).summary(),
             AnyScenario::Sickness => format!("ailment {:?}", sickness::Ailment::of(seed)),
         }
@@ -59,12 +57,10 @@ impl AnyScenario {
                     sim::run::guarded(|| sim::scenario::run_with(options.clone(), seed, trace))
                 })
             }
-            AnyScenario::Sql(scenario) => {
-                simplest(Setup::draw(scenario, seed), trace, |setup, trace| {
-                    simulation::run_with(*setup, seed, trace)
-                })
+            AnyScenario::Drill(drill) => {
+                simplest(Plan::of_drill(drill, seed), trace, meridian_sim_sql::run)
             }
-            AnyScenario::Everything => simplest(Plan::draw(seed), trace, everything::run),
+            AnyScenario::Everything => simplest(Plan::draw(seed), trace, meridian_sim_sql::run),
             AnyScenario::Sickness => Some((self.options(seed), self.run(seed, trace).err()?)),
         }
     }
@@ -72,8 +68,8 @@ impl AnyScenario {
     pub fn run(self, seed: u64, trace: bool) -> Result<Report, Violation> {
         match self {
             AnyScenario::Keys(scenario) => sim::run::one(scenario, seed, trace),
-            AnyScenario::Sql(scenario) => simulation::run(scenario, seed, trace),
-            AnyScenario::Everything => everything::run(&Plan::draw(seed), trace),
+            AnyScenario::Drill(drill) => meridian_sim_sql::run(&Plan::of_drill(drill, seed), trace),
+            AnyScenario::Everything => meridian_sim_sql::run(&Plan::draw(seed), trace),
             AnyScenario::Sickness => sickness::one(seed, trace),
         }
     }

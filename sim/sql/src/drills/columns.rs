@@ -1,4 +1,4 @@
-//! The tables and statements of the scenario `columns`, each beside its meaning in the model.
+//! The tables and statements of the drill `columns`, each beside its meaning in the model.
 //!
 //! Posts have a generated column, interleaved comments, and votes that refer to them. Statements
 //! use different columns of the same few rows, so a lock that is too narrow changes an answer.

@@ -2,6 +2,7 @@
 
 use super::columns::Forum;
 use super::statements::{Arguments, REFUSED, Rows, Statement, TOTAL};
+use super::streams::Shelf;
 use super::upserts::Club;
 use sim::history::Violation;
 use std::collections::BTreeMap;
@@ -14,7 +15,7 @@ pub const ACCOUNTS: i64 = 10;
 const OPENED: i64 = 6;
 const UNITS: i64 = 2;
 
-/// The rows of the tables of all scenarios.
+/// The rows of the tables of all drills.
 #[derive(Clone)]
 pub struct Model {
     /// The city of each owner.
@@ -22,6 +23,7 @@ pub struct Model {
     pub accounts: BTreeMap<i64, Account>,
     pub forum: Forum,
     pub club: Club,
+    pub shelf: Shelf,
 }
 
 #[derive(Clone, Copy)]
@@ -55,6 +57,7 @@ impl Model {
             accounts: (0..OPENED).map(account).collect(),
             forum: Forum::opening(),
             club: Club::default(),
+            shelf: Shelf::opening(),
         }
     }
 

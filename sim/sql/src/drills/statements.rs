@@ -1,9 +1,10 @@
-//! The statements of the scenario, each beside its meaning in the model.
+//! The tables and statements of the drill `sql`, each beside its meaning in the model.
 //!
 //! The tables are small, so that transactions conflict. No change alters the sum of all units, and
 //! no query returns NULL.
 
 use super::model::{Account, Model, OWNERS};
+use serde::{Deserialize, Serialize};
 
 pub const SCHEMA: &[&str] = &[
     "CREATE TABLE owners (id INT64 NOT NULL, city INT64 NOT NULL) PRIMARY KEY (id)",
@@ -24,7 +25,7 @@ pub type Rows = Vec<Vec<i64>>;
 pub const REFUSED: Rows = Vec::new();
 
 /// The parameters of a statement: an owner and two different accounts, which need not exist.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Arguments {
     pub owner: i64,
     pub source: i64,

@@ -1,4 +1,4 @@
-//! The tables and statements of the scenario `upserts`, each beside its meaning in the model.
+//! The tables and statements of the drill `upserts`, each beside its meaning in the model.
 //!
 //! Members have a unique badge, or none. Visits have no key, and name a badge. A change finds its
 //! rows through the unique index or through the other table, so it must lock both.

@@ -39,6 +39,11 @@ pub enum Stop {
 }
 
 impl Stop {
+    /// For a call whose errors are not judged.
+    pub fn passing(error: impl ToString) -> Stop {
+        Stop::Unavailable(error.to_string())
+    }
+
     pub fn message(&self) -> &str {
         let (Stop::Refused(_, message)
         | Stop::Aborted(message)

@@ -26,13 +26,12 @@ pub use port::Port;
 pub use rows::DatabaseCatalog;
 
 use crate::history::{Checker, Story, Violation};
-use crate::operator::{Desk, Done, Operator, Orders};
+use crate::operator::{Desk, Operator, Orders};
 use crate::options::Options;
 use crate::run::guarded;
 use crate::world::{World, stream};
 use futures::FutureExt;
 use notebook::Notebook;
-use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
 use truetime::TrueTime;
@@ -88,8 +87,6 @@ pub struct ProgramWorld {
     notebook: Notebook,
     /// The orders for the operator, which transfers leadership.
     desk: Desk,
-    /// What the operators have done.
-    done: Arc<Mutex<Done>>,
     /// Whether the next call to `turn` ends the faults.
     heals: bool,
 }
@@ -120,7 +117,6 @@ impl ProgramWorld {
             clients: 0,
             notebook: Notebook::default(),
             desk: Desk::default(),
-            done: Arc::default(),
             heals: false,
         })
     }
@@ -168,7 +164,7 @@ impl ProgramWorld {
         if !leader_move_every.is_zero() {
             self.desk = Desk::default();
             let desk = self.desk.clone();
-            let done = self.done.clone();
+            let done = Arc::default();
             let operator = Operator::new(&mut self.world, self.seed, Vec::new(), desk, done);
             self.world.spawn(operator.work().boxed());
         }
@@ -195,12 +191,6 @@ impl ProgramWorld {
     #[doc(hidden)]
     pub fn print_trace(&mut self) {
         self.world.print_trace();
-    }
-
-    /// Counts the transfers of leadership that the faults have asked for.
-    #[doc(hidden)]
-    pub fn operator_counts(&self) -> Done {
-        *self.done.lock()
     }
 
     /// The servers' first rule violation. Returns `None` if a server's clock was wrong, because

@@ -1,0 +1,149 @@
+//! Draws the plan of a drill from a seed.
+
+use super::exercise::{Exercise, Reading};
+use super::model::{ACCOUNTS, OWNERS};
+use super::statements::Arguments;
+use super::{Drill, streams};
+use crate::draw::{servers, subset};
+use crate::plan::{Actor, Noise, Plan, Servers, Task, Work};
+use crate::{GROUPS, SETUP_STREAM, pick};
+use rand::Rng;
+use rand::rngs::SmallRng;
+use sim::internal::Mishap;
+use sim::options::Lasting;
+use sim::world::stream;
+use sql::catalog::Dialect;
+use std::time::Duration;
+
+const ROUND_TRIP: Duration = Duration::from_millis(1);
+/// A new change stream waits for the schema leases. The writers go on for so much longer.
+const STREAM_BEGINS_MS: u32 = 1_200;
+
+impl Plan {
+    /// Draws the plan of a seed for a drill.
+    pub fn of_drill(drill: Drill, seed: u64) -> Plan {
+        let rng = &mut stream(seed, SETUP_STREAM);
+        let round_ms = pick(rng, &[100, 300]);
+        let lead_in = if drill == Drill::Streams { STREAM_BEGINS_MS / round_ms } else { 0 };
+        let rounds = lead_in + rng.random_range(8..=16);
+        let mut plan = Plan {
+            seed,
+            drill: Some(drill),
+            dialect: Dialect::GoogleSql,
+            servers: Servers { nodes: 3, ..servers(rng, ROUND_TRIP) },
+            has_near_clients: false,
+            parts: Default::default(),
+            stream: None,
+            noise: subset(rng, &[Noise::Loss, Noise::Stragglers], 0.6),
+            tasks: Vec::new(),
+            span: rounds * Duration::from_millis(round_ms.into()),
+            lasting: Lasting::Nothing,
+        };
+        plan.add_exercises(rng, drill, rounds);
+        plan.add_trouble(rng);
+        if drill == Drill::Streams {
+            plan.add_replication(rng);
+        }
+        plan.tasks.sort_by_key(|task| task.at);
+        plan
+    }
+
+    /// Narrow locks matter only while transactions overlap, so all writers begin a round together.
+    fn add_exercises(&mut self, rng: &mut SmallRng, drill: Drill, rounds: u32) {
+        let (writers, spreads_ms) = match drill {
+            Drill::Sql => (2..=4, [2, 10, 50]),
+            Drill::Streams => (1..=3, [2, 10, 50]),
+            Drill::Columns | Drill::Upserts => (4..=6, [1, 3, 10]),
+        };
+        let spread = Duration::from_millis(pick(rng, &spreads_ms));
+        for writer in 0..rng.random_range(writers) {
+            for round in 0..rounds {
+                let at = self.span / rounds * round + rng.random_range(Duration::ZERO..spread);
+                let work = Work::Exercise(Exercise::draw(rng, drill));
+                self.tasks.push(Task { actor: Actor::Writer(writer), at, work, death: None });
+            }
+        }
+    }
+
+    /// Each fault and each move interrupts a transaction.
+    fn add_trouble(&mut self, rng: &mut SmallRng) {
+        let starts = Vec::from_iter(self.tasks.iter().map(|task| task.at));
+        let mut interrupt = |actor, counts: &[u32], draw: &dyn Fn(&mut SmallRng) -> Work| {
+            for _ in 0..pick(rng, counts) {
+                let at = pick(rng, &starts) + rng.random_range(Duration::ZERO..10 * ROUND_TRIP);
+                self.tasks.push(Task { actor, at, work: draw(rng), death: None });
+            }
+        };
+        interrupt(Actor::Chance, &[1, 3], &|rng| Work::Fault(Mishap::Crash, rng.random()));
+        interrupt(Actor::Chance, &[0, 1], &|rng| Work::Fault(Mishap::Cut, rng.random()));
+        interrupt(Actor::Operator, &[0, 6, 20], &|rng| Work::Fault(Mishap::Transfer, rng.random()));
+        interrupt(Actor::Mover, &[3, 8, 20], &|rng| Work::Move {
+            first: rng.random_range(0..100),
+            count: rng.random_range(1..=5),
+            group: rng.random_range(1..=GROUPS),
+        });
+    }
+
+    /// The stream begins among the first writes, and gets lanes while they go on. Its reader stops and
+    /// resumes a few times.
+    fn add_replication(&mut self, rng: &mut SmallRng) {
+        let at = rng.random_range(Duration::ZERO..self.span / 8);
+        for _ in 0..rng.random_range(2..=4) {
+            let work = Work::Replicate { batches: rng.random_range(1..20) };
+            self.tasks.push(Task { actor: Actor::Follower, at, work, death: None });
+        }
+        for step in 1..10 {
+            let (at, work) = (self.span / 10 * step, Work::AddLanes);
+            self.tasks.push(Task { actor: Actor::Archivist, at, work, death: None });
+        }
+    }
+}
+
+impl Exercise {
+    /// Draws a few statements. Except in `sql`, most are about the same row, and some changes are undone.
+    fn draw(rng: &mut SmallRng, drill: Drill) -> Exercise {
+        let is_focused = drill != Drill::Sql;
+        let reading = (!rng.random_bool(if is_focused { 0.9 } else { 0.6 })).then(|| {
+            let earlier = rng.random_range(0..100);
+            pick(
+                rng,
+                &[Reading::Strong, Reading::Strong, Reading::At(earlier), Reading::From(earlier)],
+            )
+        });
+        let (queries, changes) = (drill.queries().len(), drill.changes().len());
+        let first = draw_arguments(rng);
+        if drill == Drill::Streams && reading.is_none() && rng.random_bool(0.01) {
+            let large = (queries + changes - streams::LARGE..queries + changes)
+                .map(|number| (number, first, false));
+            return Exercise { drill, reading, steps: large.collect() };
+        }
+        let ordinary = if drill == Drill::Streams { changes - streams::LARGE } else { changes };
+        let mut steps = Vec::new();
+        for _ in 0..rng.random_range(1..=3 + usize::from(is_focused)) {
+            let is_change = reading.is_none() && rng.random_bool(0.6);
+            let number =
+                rng.random_range(if is_change { queries..queries + ordinary } else { 0..queries });
+            let mut arguments = draw_arguments(rng);
+            if is_focused && rng.random_bool(0.7) {
+                arguments = match drill {
+                    Drill::Streams => first,
+                    _ => Arguments { owner: first.owner, ..arguments },
+                };
+            }
+            steps.push((number, arguments, is_focused && is_change && rng.random_bool(0.25)));
+        }
+        Exercise { drill, reading, steps }
+    }
+
+    pub(super) fn of_all_queries(drill: Drill, seed: u64) -> Exercise {
+        let rng = &mut stream(seed, SETUP_STREAM + 1);
+        let steps = (0..drill.queries().len()).map(|number| (number, draw_arguments(rng), false));
+        Exercise { drill, reading: Some(Reading::Strong), steps: steps.collect() }
+    }
+}
+
+fn draw_arguments(rng: &mut SmallRng) -> Arguments {
+    let source = rng.random_range(0..ACCOUNTS);
+    let target = (source + rng.random_range(1..ACCOUNTS)) % ACCOUNTS;
+    Arguments { owner: rng.random_range(0..OWNERS), source, target }
+}
