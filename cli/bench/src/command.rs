@@ -4,6 +4,7 @@ use crate::{
     append, databases, endure, help, indexes, overhead, peers, queries, read, search, statements,
     streams, sustain, tpcc, transfer, write,
 };
+use futures::future::LocalBoxFuture;
 use meridian_command::exit::Exit;
 
 /// The subcommands of `meridian bench`.
@@ -67,23 +68,25 @@ pub enum Command {
 ///
 /// # Errors
 /// The universe fails, or a check fails.
-pub async fn run(command: Command) -> Result<(), Exit> {
-    match command {
-        Command::Transfer(arguments) => transfer::run(arguments).await,
-        Command::Append(arguments) => append::run(arguments).await,
-        Command::Write(arguments) => write::run(arguments).await,
-        Command::Read(arguments) => read::run(arguments).await,
-        Command::Overhead(arguments) => overhead::run(arguments).await,
-        Command::Indexes(arguments) => indexes::run(arguments).await,
-        Command::Databases(arguments) => databases::run(arguments).await,
-        Command::Statements(arguments) => statements::run(arguments).await,
-        Command::Streams(arguments) => streams::run(arguments).await,
-        Command::Search(arguments) => search::run(arguments).await,
-        Command::Sustain(arguments) => sustain::run(arguments).await,
-        Command::Tpcc(arguments) => tpcc::run(arguments).await,
-        Command::Queries(arguments) => queries::run(arguments).await,
-        Command::Etcd(arguments) => peers::etcd::run(arguments).await,
-        Command::Spanner(arguments) => peers::spanner::run(arguments).await,
-        Command::Endure(arguments) => endure::run(arguments).await,
-    }
+pub fn run(command: Command) -> LocalBoxFuture<'static, Result<(), Exit>> {
+    Box::pin(async move {
+        match command {
+            Command::Transfer(arguments) => transfer::run(arguments).await,
+            Command::Append(arguments) => append::run(arguments).await,
+            Command::Write(arguments) => write::run(arguments).await,
+            Command::Read(arguments) => read::run(arguments).await,
+            Command::Overhead(arguments) => overhead::run(arguments).await,
+            Command::Indexes(arguments) => indexes::run(arguments).await,
+            Command::Databases(arguments) => databases::run(arguments).await,
+            Command::Statements(arguments) => statements::run(arguments).await,
+            Command::Streams(arguments) => streams::run(arguments).await,
+            Command::Search(arguments) => search::run(arguments).await,
+            Command::Sustain(arguments) => sustain::run(arguments).await,
+            Command::Tpcc(arguments) => tpcc::run(arguments).await,
+            Command::Queries(arguments) => queries::run(arguments).await,
+            Command::Etcd(arguments) => peers::etcd::run(arguments).await,
+            Command::Spanner(arguments) => peers::spanner::run(arguments).await,
+            Command::Endure(arguments) => endure::run(arguments).await,
+        }
+    })
 }

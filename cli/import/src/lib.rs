@@ -39,6 +39,7 @@ use clap::Args;
 use columns::{Columns, Matched, identifier, native_identifier};
 use file::document::Document;
 use file::rows::{Input, ReadError};
+use futures::future::BoxFuture;
 use load::{Feed, load};
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
@@ -169,18 +170,27 @@ impl Options {
 ///
 /// # Errors
 /// The file does not fit the table, or a batch is rejected. Earlier rows stay committed.
-pub async fn import(database: &Arc<Database>, options: &Options, print: Print) -> Result<(), Exit> {
-    if !options.creates() {
-        load(database, options, open(database, options).await?, print).await?;
-    } else if sqlite::is_database(&options.file) {
-        sqlite::import(database, options, print).await?;
-    } else {
-        load(database, options, create(database, options, print).await?, print).await?;
-    }
-    if options.loading.stats {
-        print(format_args!("peak memory {}", peak_memory().unwrap_or_else(|| "unknown".into())));
-    }
-    Ok(())
+pub fn import<'a>(
+    database: &'a Arc<Database>,
+    options: &'a Options,
+    print: Print,
+) -> BoxFuture<'a, Result<(), Exit>> {
+    Box::pin(async move {
+        if !options.creates() {
+            load(database, options, open(database, options).await?, print).await?;
+        } else if sqlite::is_database(&options.file) {
+            sqlite::import(database, options, print).await?;
+        } else {
+            load(database, options, create(database, options, print).await?, print).await?;
+        }
+        if options.loading.stats {
+            print(format_args!(
+                "peak memory {}",
+                peak_memory().unwrap_or_else(|| "unknown".into())
+            ));
+        }
+        Ok(())
+    })
 }
 
 /// Writes one batch of rows that need no conversion, as an import does. Each has values for the

@@ -3,6 +3,7 @@
 use super::editor::{self, EditorHelper};
 use super::script::Splitter;
 use super::{Next, Piece, Shell, ShellError, commands, plural};
+use futures::future::LocalBoxFuture;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use meridian_command::private_files;
@@ -28,22 +29,24 @@ const ABOVE_BYTES_MAX: usize = 20_000;
 ///
 /// # Errors
 /// The terminal cannot be read or written.
-pub async fn run(shell: &mut Shell) -> Result<(), Exit> {
-    interrupt::install_handler();
-    shell.is_prompt = true;
-    shell.settings.at_prompt();
-    let mut editor = editor::open().map_err(Exit::failed)?;
-    // Ignore history file errors. At worst, the history is not saved for the next session.
-    let history = history_file();
-    if let Some(path) = &history {
-        let _ = editor.load_history(path);
-    }
-    println!("{WELCOME}");
-    let ended = read_and_run(shell, &mut editor).await;
-    if let Some(path) = &history {
-        let _ = editor.save_history(path);
-    }
-    ended
+pub fn run(shell: &mut Shell) -> LocalBoxFuture<'_, Result<(), Exit>> {
+    Box::pin(async move {
+        interrupt::install_handler();
+        shell.is_prompt = true;
+        shell.settings.at_prompt();
+        let mut editor = editor::open().map_err(Exit::failed)?;
+        // Ignore history file errors. At worst, the history is not saved for the next session.
+        let history = history_file();
+        if let Some(path) = &history {
+            let _ = editor.load_history(path);
+        }
+        println!("{WELCOME}");
+        let ended = read_and_run(shell, &mut editor).await;
+        if let Some(path) = &history {
+            let _ = editor.save_history(path);
+        }
+        ended
+    })
 }
 
 async fn read_and_run(

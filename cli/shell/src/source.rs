@@ -86,32 +86,34 @@ fn send_lines(reader: Box<dyn BufRead + Send>, sender: &mpsc::Sender<io::Result<
 ///
 /// # Errors
 /// The script cannot be read, or a piece fails.
-pub async fn run_script(shell: &mut Shell, mut script: Script) -> Result<Next, Exit> {
-    let mut splitter = Splitter::default();
-    let mut line_number = 0;
-    loop {
-        let line = tokio::select! {
-            line = script.lines.recv() => line,
-            _ = ctrl_c() => return Err(Exit::Interrupted(String::new())),
-        };
-        let (pieces, is_end) = match line {
-            Some(Ok(line)) => {
-                line_number += 1;
-                splitter.dialect = shell.database.dialect();
-                (splitter.line(&line), false)
+pub fn run_script(shell: &mut Shell, mut script: Script) -> BoxFuture<'_, Result<Next, Exit>> {
+    Box::pin(async move {
+        let mut splitter = Splitter::default();
+        let mut line_number = 0;
+        loop {
+            let line = tokio::select! {
+                line = script.lines.recv() => line,
+                _ = ctrl_c() => return Err(Exit::Interrupted(String::new())),
+            };
+            let (pieces, is_end) = match line {
+                Some(Ok(line)) => {
+                    line_number += 1;
+                    splitter.dialect = shell.database.dialect();
+                    (splitter.line(&line), false)
+                }
+                Some(Err(error)) => return Err(script.failure(line_number + 1, &error.to_string())),
+                None => (splitter.end().into_iter().collect(), true),
+            };
+            for piece in pieces {
+                if run_piece(shell, &script, &piece).await? == Next::Quit {
+                    return Ok(Next::Quit);
+                }
             }
-            Some(Err(error)) => return Err(script.failure(line_number + 1, &error.to_string())),
-            None => (splitter.end().into_iter().collect(), true),
-        };
-        for piece in pieces {
-            if run_piece(shell, &script, &piece).await? == Next::Quit {
-                return Ok(Next::Quit);
+            if is_end {
+                return Ok(Next::Continue);
             }
         }
-        if is_end {
-            return Ok(Next::Continue);
-        }
-    }
+    })
 }
 
 /// Runs the script in a file, for `\i`. The future is boxed because the script can run further

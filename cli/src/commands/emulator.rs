@@ -232,7 +232,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
             listener,
             Security::Plaintext,
             limit.clone(),
-            future::pending(),
+            future::pending().boxed(),
         )
     };
     let json = async {

@@ -112,10 +112,12 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         dropped_lines,
         config: settings.config()?,
     };
-    meridian_node::run(options, stop, print_ready).await.map_err(|error| match error {
-        Error::Start(error) => refused(error),
-        Error::ApiExposed(_) | Error::ConsoleExposed(_) => Exit::Usage(error.to_string()),
-        _ => Exit::failed(error),
+    meridian_node::run(options, Box::pin(stop), Box::new(print_ready)).await.map_err(|error| {
+        match error {
+            Error::Start(error) => refused(error),
+            Error::ApiExposed(_) | Error::ConsoleExposed(_) => Exit::Usage(error.to_string()),
+            _ => Exit::failed(error),
+        }
     })
 }
 

@@ -22,7 +22,6 @@ use serde_json::Value;
 use sql::Databases;
 use std::future::pending;
 use std::path::PathBuf;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -93,12 +92,19 @@ pub struct Stop {
 /// # Errors
 /// The server cannot start, cannot serve the Cloud Spanner API, or has been removed from the
 /// universe.
-pub async fn run(
+pub fn run(
     options: Options,
-    stop: impl Future<Output = Stop>,
+    stop: BoxFuture<'static, Stop>,
+    on_ready: Box<dyn Fn(&str) + Send + Sync>,
+) -> BoxFuture<'static, Result<(), Error>> {
+    Box::pin(live(options, stop, on_ready))
+}
+
+async fn live(
+    options: Options,
+    mut stop: BoxFuture<'static, Stop>,
     on_ready: impl Fn(&str),
 ) -> Result<(), Error> {
-    let mut stop = pin!(stop);
     let extras = Extras {
         unready: Some("the node has not opened all its ports"),
         access_log: options.access_log.clone(),

@@ -40,12 +40,22 @@ impl Postgres {
         if let Err(error) = port.create_default_database().await {
             tracing::warn!(target: LOG, "cannot create the database postgres: {error}");
         }
+        Ok(Postgres::serve(bound, port, statements, limit))
+    }
+
+    /// This is not `async`, so that only this crate compiles the work of a connection.
+    fn serve(
+        bound: Port,
+        port: Arc<PostgresPort>,
+        statements: &Threads,
+        limit: Arc<ConnectionLimit>,
+    ) -> Postgres {
         let (address, served) = (bound.address, port.clone());
         let serving = statements
             .run(bound.serve(async |listener| {
                 Err::<(), Infallible>(served.serve(listener, limit).await)
             }));
-        Ok(Postgres { address, serving, port })
+        Postgres { address, serving, port }
     }
 
     /// Gives open transactions the time `grace` to end, and closes the port.

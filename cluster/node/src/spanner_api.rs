@@ -47,19 +47,20 @@ pub fn spanner_gateway(
 ///
 /// # Errors
 /// The port can no longer be served.
-pub async fn serve_spanner_api(
+pub fn serve_spanner_api(
     gateway: Gateway,
     listener: TcpListener,
     security: Security,
     limit: Arc<ConnectionLimit>,
-    close: impl Future<Output = ()>,
-) -> Result<(), tonic::transport::Error> {
+    close: BoxFuture<'static, ()>,
+) -> BoxFuture<'static, Result<(), tonic::transport::Error>> {
     let clients = gateway.clone();
     // U10: with users, a token can replace the certificate.
     let clients =
         move || if clients.has_users() { Clients::MaybeCertified } else { Clients::Certified };
     let connections = rpc::connections_with(listener, security, Arc::new(clients), limit);
-    gateway.serve_connections(connections, Caller::refusal_reason, close).await
+    async move { gateway.serve_connections(connections, Caller::refusal_reason, close).await }
+        .boxed()
 }
 
 /// The API on an open port.
@@ -86,7 +87,7 @@ impl Api {
         let (close, closed) = oneshot::channel();
         let served = gateway.clone();
         let serving = threads.run(port.serve(|listener| {
-            serve_spanner_api(served, listener, security, limit, closed.map(drop))
+            serve_spanner_api(served, listener, security, limit, closed.map(drop).boxed())
         }));
         Ok(Api { gateway, close, serving, threads })
     }

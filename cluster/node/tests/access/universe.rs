@@ -129,7 +129,11 @@ impl Universe {
         };
         let ((stop, stopped), (line, lines)) = (oneshot::channel(), mpsc::unbounded_channel());
         let stopped = stopped.map(|_| Stop { reason: "the test", drain: None });
-        let run = meridian_node::run(options, stopped, move |text| drop(line.send(text.into())));
+        let run = meridian_node::run(
+            options,
+            stopped.boxed(),
+            Box::new(move |text| drop(line.send(text.into()))),
+        );
         let ended = tokio::spawn(run.map(|ended| ended.expect("the server runs")));
         self.running.insert(node, Running { stop, ended, lines });
     }
