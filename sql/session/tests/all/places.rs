@@ -1,8 +1,8 @@
 //! A statement asks to leave the thread of its connection before work that may be long (Q11).
 
-use crate::fake_groups::{database, run_script};
+use crate::fake_groups::{groups, run_script};
 use sql::internal::on_connection;
-use sql::{Database, Params, Value};
+use sql::{Database, Databases, Params, Value};
 use std::future::poll_fn;
 use std::sync::Arc;
 
@@ -38,7 +38,10 @@ async fn leaves(database: &Arc<Database>, sql: &str, value: Value) -> bool {
 
 #[tokio::test]
 async fn only_a_kept_and_cheap_statement_stays() {
-    let database = database().await.1;
+    // Any statement leaves after some milliseconds, unless the stopwatch of a simulation stands still.
+    let client = groups().1;
+    let databases = Databases::simulated(client.clone()).of_client(client);
+    let database = databases.open("main").await.expect("opens");
     run_script(&mut database.session(), SCHEMA).await;
     const BY_KEY: &str = "SELECT n + 1 FROM plain WHERE id = @p";
     for (sql, is_long) in [
