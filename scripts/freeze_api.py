@@ -45,6 +45,8 @@ SUPPORTED = ("client::api::", "client::blocking::")
 # Public signatures use this alias, which programs cannot name.
 INTERNAL_RESULT = "tables::error::Result"
 UNSTABLE_TRAITS = {"Freeze", "StructuralPartialEq", "TrivialClone", "UnsafeUnpin"}
+# These hand out a value of their argument's type.
+LENDING_TRAITS = {"AsMut", "AsRef", "Borrow", "BorrowMut"}
 CHECKED_NAME = re.compile(r"(?:fn shape.*?\(value: &|impl<Own> )([\w:]+)")
 CALLED_NAME = re.compile(r"\{ (<.+>::\w+|[\w:]+\w)(?:::<.*>)?\((?:a\d+(?:, )?)*\) \}")
 HIDDEN = {"other": "#[doc(hidden)]"}
@@ -272,17 +274,25 @@ class Api:
         for item in map(crate.item, module["inner"]["module"]["items"]):
             export = item["inner"].get("use")
             key = crate.key(export["id"] if export else item["id"])
-            assert key, f"{path} exports an item without a path: {item}"
-            if export and export["is_glob"]:
+            if not key:
+                sys.exit(f"freeze_api: {path} exports {(export or item)['name']}, which cannot be frozen")
+            is_glob = export and export["is_glob"]
+            if key[0] in ("variant", "union", "extern_crate") or (is_glob and not self.is_module(key)):
+                sys.exit(f"freeze_api: {path} exports the {key[0]} {key[1]} in a way that cannot be frozen")
+            if is_glob:
                 self.add_module(*self.items[key], path)
                 continue
             inner = f"{path}::{export['name'] if export else item['name']}"
             is_hidden = key not in self.items and key[1].split("::")[0] in self.crates
-            if is_hidden or inner.endswith("::internal"):
+            if is_hidden or (key[0] == "module" and inner.endswith("::internal")):
                 continue
             self.paths[key].append(inner)
-            if key[0] == "module" and key in self.items:
+            if self.is_module(key):
                 self.add_module(*self.items[key], inner)
+
+    def is_module(self, key: Key) -> bool:
+        """Whether this is a module of the workspace."""
+        return key[0] == "module" and key in self.items
 
     def name(self, key: Key) -> str:
         """The shortest path of an item, preferably in the crate that defines it.
@@ -635,7 +645,8 @@ def is_for_all(printer: Printer, value: Json, supertraits: str) -> bool:
 
 def trait(printer: Printer, path: str, value: Json) -> Iterator[str]:
     """Implementations with the required members and with all members, and uses of the trait."""
-    assert not value["generics"]["params"], f"{path} is generic"
+    if value["generics"]["params"]:
+        sys.exit(f"freeze_api: {path} is a generic trait, which this script cannot freeze")
     members = [printer.crate.item(number) for number in value["items"]]
     required = [
         m for m in members if not any(map(kind_of(m["inner"])[1].get, ("has_body", "value")))
@@ -683,7 +694,7 @@ def use_of(printer: Printer, outer: Generics, path: str, item: Json) -> Iterator
         yield from calls(printer, outer, path, value)
     elif kind in ("macro", "proc_macro"):
         if item["name"] not in MACRO_USES:
-            sys.exit(f"freeze_api: the macro {path} needs an entry in MACRO_USES")
+            sys.exit(f"freeze_api: the macro {path} is new; hide it, or in the supported API add it to MACRO_USES")
         yield MACRO_USES[item["name"]].replace("PATH", path)
     else:
         check = f"let _: *const {printer.type(value['type'])} = &{path};"
@@ -721,6 +732,18 @@ def implemented(printer: Printer, value: Json) -> str:
     return printer.path(value["trait"], [f"{name} = {printer.type(of)}" for name, of in types])
 
 
+def unnameable_member(printer: Printer, value: Json) -> str:
+    """A comment, if an implementation leads programs to an internal type, as `Deref` can."""
+    name = value["trait"]["path"].split("::")[-1]
+    if name not in LENDING_TRAITS:
+        name = printer.path(value["trait"], [])
+    try:
+        implemented(printer, value)
+    except Unnameable as error:
+        return f"// {name} for {printer.this} is left out, because it names {str(error).split('::')[-1]}."
+    return ""
+
+
 def bounds_of_type(printer: Printer, tagged: Json) -> Generics:
     """The bounds in the definition of a type, which rustdoc omits from its auto traits."""
     item = printer.crate.item(tagged["resolved_path"]["id"])
@@ -754,6 +777,9 @@ def checks_of_impls(api: Api, crate: Crate) -> Iterator[Block]:
             if owner and api.is_supported(crate.key(owner["id"])):
                 supported.add(this)
             printer = replace(printer, this=this)
+            if leak := value["trait"] and unnameable_member(printer, value):
+                yield Block(leak, this, this in supported)
+                continue
             bound = implemented(printer, value) if value["trait"] else ""
             if this == "std::vec::Vec<T>" and bound in VECTORS:
                 for element in VECTORS[bound]:
@@ -832,9 +858,9 @@ def promises(text: str) -> set[str]:
 def objection(api: Api, keys: dict[str, Key], block: Block, promise: str, is_new: bool) -> str:
     """Why a promise that no release has made is refused, or nothing. `is_new` describes its subject."""
     named = [keys[path] for path in re.findall(r"\w+(?:::\w+)+", promise) if path in keys]
-    is_of_supported_trait = promise.startswith("impl ") and api.is_supported(
-        keys.get(re.split(r"[ <]", promise)[1])
-    )
+    # A trait also counts through its arguments, as `From<Error>` for a type of another project does.
+    bound = promise.split(" for ")[0] if promise.startswith("impl ") else ""
+    is_of_supported_trait = any(api.is_supported(keys.get(path)) for path in re.findall(r"[\w:]+", bound))
     if not block.is_supported and not is_of_supported_trait:
         return "it is outside client::api and client::blocking; hide it, or make it private"
     if promise.startswith("// closed ") and is_new:

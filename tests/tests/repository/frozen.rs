@@ -64,9 +64,11 @@ fn only_the_supported_api_may_grow() {
             "API",
             "pub struct New(u8); #[non_exhaustive] pub enum Open { A } pub fn new() -> New { New(0) }",
         ),
+        ("API", "impl From<Code> for u8 { fn from(_: Code) -> u8 { 0 } }"),
         ("API", "pub use crate::Old; pub use std::time;"),
     ];
     script(folder.path(), "--check", &allowed).ok();
+    script(folder.path(), "--check", &[("API", "pub use Code::*;")]).fails(&["cannot be frozen"]);
     let outside = "outside client::api";
     let refused = [
         (("ROOT", "pub fn planted() {}"), ["client::planted", outside]),
@@ -81,6 +83,18 @@ fn only_the_supported_api_may_grow() {
             ("ROOT", "#[doc(hidden)] pub mod b { pub struct Seen(u8); } pub use b::Seen;"),
             ["client::Seen", outside],
         ),
+        (
+            (
+                "INTERNAL",
+                "pub struct In; impl std::ops::Deref for crate::Db { type Target = In; fn deref(&self) -> &In { &In } }",
+            ),
+            ["client::Db is new", "cannot name"],
+        ),
+        (
+            ("INTERNAL", "impl AsRef<In> for crate::api::Code { fn as_ref(&self) -> &In { &In } }"),
+            ["client::api::Code is new", "cannot name"],
+        ),
+        (("ROOT", "pub fn internal() {}"), ["client::internal", outside]),
         (("KIND", "Two"), ["client::Kind", outside]),
         (("DB", "pub fn old(&self) -> Old { Old(0) }"), ["<client::Db>::old", "names client::Old"]),
         (("API", "pub enum Closed { A }"), ["client::api::Closed", "cannot grow"]),
