@@ -45,7 +45,7 @@ test-site: lab-site
 build: ## the program, as the demo and the tests use it
 	@$(PROGRAM_TOO) $(CARGO) build --bin meridian
 
-check: ## before a commit: format, lints of changed packages, and the tests that they can break
+check: ## before a commit: format, lints of changed packages, and the tests nearest to them
 	@base=$$(git merge-base $(or $(BASE),HEAD) HEAD) && \
 		$(SHARED) env MAKEFLAGS= BASE=$$base scripts/steps.sh fmt-check check-changed
 

@@ -33,7 +33,7 @@ other_tests() {
     }' scripts/tests-of.txt
 }
 
-{ git diff --name-only --no-renames "$1" -- && git ls-files --others --exclude-standard; } | while read -r file; do
+{ git diff -z --name-only --no-renames "$1" -- && git ls-files -z --others --exclude-standard; } | while read -rd '' file; do
     IFS=/ read -r _ _ part _ <<<"$file"
     folder=$(package_of "$file")
     other_tests "$file"

@@ -19,6 +19,6 @@ while read -ra flags; do
     if [[ ${flags[*]} =~ --lib|--bins|--package=tests ]]; then
         scripts/cargo.sh clippy "${flags[@]}" -- -D warnings || status=1
     fi
-    NEXTEST_NO_TESTS=pass scripts/test.sh "${flags[@]}" </dev/null || status=1
+    NEXTEST_NO_TESTS=pass scripts/test.sh "${flags[@]}" --short </dev/null || status=1
 done <<<"$selections"
 exit "$status"

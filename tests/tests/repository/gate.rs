@@ -141,7 +141,7 @@ fn a_change_selects_the_tests_of_its_innermost_package_and_those_of_the_table() 
     let selected = || run(Command::new(&script).arg(base.trim()).current_dir(folder)).ok();
     write(folder, "README.md", "");
     assert_eq!(selected(), "");
-    write(folder, "a/b/src/new.rs", "");
+    write(folder, "a/b/src/né.rs", "");
     let expected =
         "--package=inner --lib --test=all --test=one\n--package=user --test=all --test=cases\n";
     assert_eq!(selected(), expected);
