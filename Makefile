@@ -14,6 +14,8 @@ CARGO = scripts/cargo.sh
 # then gets the program.
 SHARED = scripts/shared-build.sh
 PROGRAM_TOO = MERIDIAN_WANTS_PROGRAM=1
+# The same for a pass that no edit repeats. Incremental data would only cost time and disk.
+ONCE = CARGO_INCREMENTAL=0 $(SHARED)
 ENV = scripts/setup.sh && . scripts/env.sh
 # Property tests draw the same examples each time; with another seed they look elsewhere.
 export PROPTEST_RNG_SEED ?= 1
@@ -112,15 +114,15 @@ postgres-queries: build ## random statements beside a real PostgreSQL
 
 alone: ## each released library and the program by itself, because other packages can hide a missing feature
 	@$(ENV) && for package in $(filter-out sql tests,$(subst /Cargo.toml,,$(wildcard */Cargo.toml))); do \
-		$(SHARED) cargo check $(CARGO_FLAGS) -p $$package || failed=1; done; [ -z "$$failed" ]
-	@$(ENV) && $(SHARED) cargo clippy $(CARGO_FLAGS) -p client --no-default-features -- -D warnings
+		$(ONCE) cargo check $(CARGO_FLAGS) -p $$package || failed=1; done; [ -z "$$failed" ]
+	@$(ENV) && $(ONCE) cargo clippy $(CARGO_FLAGS) -p client --no-default-features -- -D warnings
 
-SCAN = $(CARGO_FLAGS) -p sql -p meridian-released --features datafusion
+SCAN = -p sql -p meridian-released --features datafusion
 datafusion: ## `sql::scan`: its tests, frozen API, example, lints and documentation
-	@$(ENV) && cargo test $(SCAN) && "$(TARGET)/$(PROFILE)/examples/datafusion"
-	@$(ENV) && cargo clippy $(SCAN) --all-targets -- -D warnings
-	@$(ENV) && RUSTDOCFLAGS="-D warnings" cargo doc $(SCAN) --no-deps
-	@scripts/frozen-api.sh --check --features datafusion
+	@$(ENV) && $(SHARED) sh -c 'cargo test --locked --profile once $(SCAN) && "$${CARGO_TARGET_DIR:-target}/once/examples/datafusion"'
+	@$(ENV) && $(ONCE) cargo clippy $(CARGO_FLAGS) $(SCAN) --all-targets --no-deps -- -D warnings
+	@$(ENV) && RUSTDOCFLAGS="-D warnings" $(ONCE) cargo doc $(CARGO_FLAGS) $(SCAN) --no-deps
+	@$(ONCE) scripts/frozen-api.sh --check --features datafusion
 
 installs: build ## `cargo install`, packing, and projects with a Git or a path dependency
 	@$(CARGO) test --test installs

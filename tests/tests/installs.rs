@@ -28,10 +28,11 @@ fn clone() -> &'static str {
     })
 }
 
-/// A cargo command with its own target folder, because it uses another RocksDB than the tests may.
+/// A cargo command with its own profile, because it uses another RocksDB than the tests may.
 fn cargo(command: &[&str]) -> Command {
     static ROCKSDB: OnceLock<String> = OnceLock::new();
-    let compile = || run(&mut Command::new(repository().join("scripts/build-rocksdb.sh"))).ok();
+    let script = repository().join("scripts/build-rocksdb.sh");
+    let compile = || run(Command::new(script).env("ROCKSDB_LEVEL", "release")).ok();
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     // Remove the variables that `cargo test` sets for this package. Otherwise other crates' build
     // scripts would see a changed environment and rerun, both in this build and in the next.
@@ -44,8 +45,8 @@ fn cargo(command: &[&str]) -> Command {
     cargo.current_dir(repository()).args(command).args(["--quiet", "--locked"]);
     cargo.env("ROCKSDB_LIB_DIR", ROCKSDB.get_or_init(compile).trim()).env("ROCKSDB_STATIC", "1");
     cargo
-        .args(["--profile", "quick", "--target-dir"])
-        .arg(folder_of_builds().with_file_name("installs"));
+        .args(["--profile", "once", "--target-dir"])
+        .arg(folder_of_builds().parent().expect("the target folder"));
     cargo
 }
 
