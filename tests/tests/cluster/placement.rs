@@ -64,7 +64,7 @@ pub fn mark_groups(cluster: &Cluster) {
 #[test]
 fn keys_move_while_their_groups_lose_leaders() {
     let mut cluster = Cluster::start(Plan::default());
-    let load = Load::start(&cluster, fault_lasts() * 2 + AROUND * 2);
+    let load = Load::start(&cluster, fault_lasts() * 4 + AROUND * 4);
     let mut fault = Fault::begins(
         "keys move",
         "splits, merges and single directories, with a leader killed in the middle",
