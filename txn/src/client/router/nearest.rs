@@ -168,7 +168,7 @@ impl<'a> HedgedRead<'a> {
                 Some(Ok(Some(reply))) => {
                     // Ignore a clock error while recording the round trip, because the reply is
                     // valid anyway.
-                    let _ = self.learn(node, &reply);
+                    let _ = self.learn(node, Some(&reply));
                     self.router.heard(self.group, reply.ballot);
                     return Ok(Ok(reply));
                 }
@@ -181,6 +181,9 @@ impl<'a> HedgedRead<'a> {
                 Some(Err(Error::Moved { fragment: Some(fragment) }))
                     if self.router.placement.learn(&fragment) =>
                 {
+                    // The caller asks again for each moved range, and must not wait for the same
+                    // silent node each time.
+                    self.learn(node, None)?;
                     return Err(Error::Moved { fragment: Some(fragment) });
                 }
                 Some(Err(error)) if is_elsewhere(&error) => {
@@ -190,7 +193,12 @@ impl<'a> HedgedRead<'a> {
                 Some(Err(error)) => return Err(error),
                 None => {
                     let now = self.router.clock.now()?.latest();
-                    self.router.distances.lock().silent(node, now);
+                    // Without a time, the node would stay unmeasured, and so come first again.
+                    let asked = self.asked.iter().find(|asked| asked.node == node);
+                    let waited = asked.map(|asked| now.since(asked.since)).unwrap_or_default();
+                    let mut distances = self.router.distances.lock();
+                    distances.slow(node, waited, now);
+                    distances.silent(node, now);
                 }
             }
             self.asked.retain(|asked| asked.node != node);
@@ -226,12 +234,14 @@ impl<'a> HedgedRead<'a> {
 
     /// Records the round trip of the node that answered. For the other nodes that were asked,
     /// records the time waited so far as a lower bound.
-    fn learn(&self, answered: NodeId, reply: &Reply) -> Result<(), Error> {
+    fn learn(&self, answered: NodeId, reply: Option<&Reply>) -> Result<(), Error> {
         let now = self.router.clock.now()?.latest();
         let mut distances = self.router.distances.lock();
         for Asked { node, since } in &self.asked {
             if *node == answered {
-                self.router.measure(*node, *since, reply);
+                if let Some(reply) = reply {
+                    self.router.measure(*node, *since, reply);
+                }
                 distances.answered(self.group, *node, now.since(*since), now);
             } else {
                 distances.slow(*node, now.since(*since), now);

@@ -193,3 +193,28 @@ fn without_time_a_client_commits_nothing() {
     assert!(matches!(refused, Err(Error::ClockUnavailable { .. })), "{refused:?}");
     assert!(client.begin().is_err());
 }
+
+/// n1 is down. Each answer of the others names one more range that has moved.
+#[test]
+fn news_of_moves_shows_which_node_is_silent() {
+    static MOVES: AtomicU64 = AtomicU64::new(1);
+    let script: Script = |_, node, _| {
+        let since = Timestamp::from_micros(MOVES.fetch_add(1, Ordering::Relaxed));
+        let fragment =
+            proto::Fragment { range: proto::KeyRange::prefix(b"k"), group: GROUP, since };
+        (node.0 != 1).then(|| Err(Error::Moved { fragment: Some(Box::new(fragment)) }))
+    };
+    let (_, world) = World::client(script, 0..0);
+    let layout = Arc::new(crate::client::SharedLayout::default());
+    let client =
+        Client::new(world.clone(), Arc::new(world.clone()), layout, ClientConfig::default());
+    let router = client.router();
+    let ask = || {
+        let answer = block_on(router.ask_nearest(GROUP, Body::Status.into(), router.limits()));
+        assert!(matches!(answer, Err(Error::Moved { fragment: Some(_) })), "{answer:?}");
+        world.now_us.load(Ordering::Relaxed)
+    };
+    let first = ask();
+    assert!(first > 1_000_000, "the first request waits for n1");
+    assert_eq!(ask(), first);
+}
