@@ -42,7 +42,7 @@ pub struct Arguments {
     /// Run this many clients at the same time.
     #[arg(long, value_name = "N", default_value = "16", value_parser = value_parser!(u16).range(1..=4096))]
     clients: u16,
-    /// Run for this many seconds.
+    /// Run for this many seconds, or until SIGTERM.
     #[arg(long, value_name = "S", default_value = "10", value_parser = value_parser!(u32).range(1..))]
     seconds: u32,
     /// Use this many lists at the same time.
@@ -124,10 +124,10 @@ async fn work(
     seed: u64,
     bar: &ProgressBar,
 ) -> Result<(), Exit> {
-    let until = Instant::now() + Duration::from_secs(u64::from(arguments.seconds));
+    let end = load::End::after(arguments.seconds)?;
     let clients = (1..=u32::from(arguments.clients)).map(|number| {
         let random = Random(seed.wrapping_add(u64::from(number) << 32));
-        Client { number, lists: lists.clone(), random }.work(until)
+        Client { number, lists: lists.clone(), random }.work(end.clone())
     });
     load::with_bar(bar, load::until_stopped(load::spawn(clients))).await
 }
@@ -236,8 +236,8 @@ struct Client {
 }
 
 impl Client {
-    async fn work(mut self, until: Instant) -> Result<(), Error> {
-        while Instant::now() < until {
+    async fn work(mut self, end: load::End) -> Result<(), Error> {
+        while !end.has_come() {
             let ids = self.choose();
             let done = match self.random.below(10) {
                 0 => self.read_snapshot(&ids, None).await,

@@ -8,8 +8,9 @@ use meridian_command::interrupt::or_stopped;
 use sql::Error;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 
 const BAR_EVERY: Duration = Duration::from_millis(100);
@@ -81,6 +82,35 @@ where
     count.store(0, Ordering::Relaxed);
     let latencies = latencies(tasks).await?;
     Ok((Load { latencies, took: began.elapsed() }, value))
+}
+
+/// The end of a run: after some time, or at SIGTERM. Clients then finish their transactions.
+#[derive(Clone)]
+pub struct End {
+    at: Instant,
+    is_asked: Arc<AtomicBool>,
+}
+
+impl End {
+    /// Begins a run of `seconds`.
+    ///
+    /// # Errors
+    /// The signal cannot be handled.
+    pub fn after(seconds: u32) -> Result<End, Exit> {
+        let mut terminations = signal(SignalKind::terminate()).map_err(Exit::failed)?;
+        let is_asked = Arc::new(AtomicBool::new(false));
+        let flag = is_asked.clone();
+        tokio::spawn(async move {
+            terminations.recv().await;
+            flag.store(true, Ordering::Relaxed);
+        });
+        Ok(End { at: Instant::now() + Duration::from_secs(seconds.into()), is_asked })
+    }
+
+    /// Whether clients must stop.
+    pub fn has_come(&self) -> bool {
+        Instant::now() >= self.at || self.is_asked.load(Ordering::Relaxed)
+    }
 }
 
 /// Clients that run side by side. Dropping them stops them.

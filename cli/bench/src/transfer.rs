@@ -25,7 +25,7 @@ use sql::{Error, ErrorKind, Row, Value};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 /// Arguments for `meridian bench transfer`.
 #[derive(Debug, Args)]
@@ -35,7 +35,7 @@ pub struct Arguments {
     /// Run this many clients at the same time.
     #[arg(long, value_name = "N", default_value = "16", value_parser = clap::value_parser!(u16).range(1..=4096))]
     clients: u16,
-    /// Run for this many seconds.
+    /// Run for this many seconds, or until SIGTERM.
     #[arg(long, value_name = "S", default_value = "10", value_parser = clap::value_parser!(u32).range(1..))]
     seconds: u32,
     /// Use UPDATE statements instead of reads and writes of rows.
@@ -181,7 +181,7 @@ async fn work(
     preparation: &Preparation,
     tally: &Arc<Tally>,
 ) -> Result<(), Exit> {
-    let until = Instant::now() + Duration::from_secs(u64::from(arguments.seconds));
+    let end = load::End::after(arguments.seconds)?;
     let clients = (0..arguments.clients).map(|number| {
         let client = Client {
             number: u32::from(number) + 1,
@@ -191,7 +191,7 @@ async fn work(
             random: Random(u64::from(number) + 1),
             with_sql: arguments.sql,
         };
-        client.work(until)
+        client.work(end.clone())
     });
     load::until_stopped(load::spawn(clients)).await
 }
@@ -361,8 +361,8 @@ struct Client {
 }
 
 impl Client {
-    async fn work(mut self, until: Instant) -> Result<(), Error> {
-        while Instant::now() < until {
+    async fn work(mut self, end: load::End) -> Result<(), Error> {
+        while !end.has_come() {
             let from = self.random.below(CARRIERS.len());
             let to = (from + 1 + self.random.below(CARRIERS.len() - 1)) % CARRIERS.len();
             let from = CARRIERS[from];

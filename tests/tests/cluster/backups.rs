@@ -78,7 +78,7 @@ fn a_schedule_restores_twenty_times_although_its_store_and_its_server_fail() {
     fs::write(folder.join("key"), "k".repeat(32)).expect("a file");
     let options =
         format!("every = '1s', full_every = '10s', key_file = '{}'", folder.join("key").display());
-    let load = Load::start(&cluster, Duration::from_secs(600));
+    let load = Load::start(&cluster);
     insist(
         &cluster,
         &format!(

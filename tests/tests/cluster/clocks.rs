@@ -2,7 +2,6 @@
 //! a larger error that it does not notice. In the last test, `meridian check history` must find a
 //! violation.
 
-use crate::crashes::AROUND;
 use crate::figures::{Moment, fault_lasts};
 use crate::nodes::{Cluster, Plan};
 use crate::support::{meridian, run};
@@ -29,7 +28,7 @@ fn clocks_are_off_within_their_bound() {
     let ahead = "simulated:epsilon=5ms,offset=4900us";
     let behind = "simulated:epsilon=5ms,offset=-4900us";
     let mut cluster = with_clocks([ahead, HONEST, behind]);
-    let load = Load::start(&cluster, fault_lasts() + AROUND);
+    let load = Load::start(&cluster);
     let mut fault = Fault::begins("clocks off inside ε", "±4.9 ms of 5 ms, from the start");
     sleep(fault_lasts());
     fault.is_over();
@@ -39,7 +38,7 @@ fn clocks_are_off_within_their_bound() {
 #[test]
 fn a_clock_runs_away_and_its_server_leads_nothing() {
     let mut cluster = with_clocks([HONEST; 3]);
-    let load = Load::start(&cluster, fault_lasts() + AROUND);
+    let load = Load::start(&cluster);
     let how = "gains 2 ms a second, looks at itself; then started again";
     let mut fault = Fault::begins("clock beyond ε, noticed", how);
     cluster.tell(2, ControlRequest::Clock("drift=2000".into()));
@@ -66,9 +65,10 @@ fn a_clock_that_nobody_looks_at_is_found_by_the_checker() {
         let cluster = with_clocks([HONEST, "simulated:epsilon=5ms,evict=off", HONEST]);
         // Change the clock only after the workloads have started. With a faulty clock, the tables
         // that they create might not be visible on all servers.
-        let load = Load::start(&cluster, fault_lasts() + AROUND);
+        let load = Load::start(&cluster);
         cluster.tell(2, ControlRequest::Clock(format!("offset={offset_ms}ms")));
         let (from, leaders) = (Moment::now(), cluster.leaders());
+        sleep(fault_lasts());
         let (worked, _) = load.end(&cluster);
         let led = leaders.values().filter(|group| group.node == NodeId(2)).count();
         println!("n2 is {offset_ms} ms ahead, and leads {led} of {} groups", leaders.len());

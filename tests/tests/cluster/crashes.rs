@@ -6,12 +6,7 @@ use crate::verdict::{Fault, judge};
 use crate::work::Load;
 use proto::GroupId;
 use std::thread::sleep;
-use std::time::Duration;
 
-/// How much longer than the fault the workloads run. Most of this extra time comes after the fault.
-pub const AROUND: Duration = Duration::from_secs(7);
-/// An upper bound on the time that a server needs to stop and restart.
-const RESTART_WITHIN: Duration = Duration::from_secs(4);
 /// With these flags, servers log the messages in [`FAST_PATHS`].
 const LOG_FAST_PATHS: &[&str] = &["--log-level", "info,rpc::calls=debug,spanserver=debug"];
 /// The messages that a server logs when it starts using frames for requests, frames for a link, and
@@ -22,7 +17,7 @@ const FAST_PATHS: [&str; 3] =
 #[test]
 fn the_leader_is_killed() {
     let mut cluster = Cluster::start(Plan::default());
-    let load = Load::start(&cluster, fault_lasts() + AROUND);
+    let load = Load::start(&cluster);
     let leader = cluster.busiest();
     let fault = Fault::begins("leader killed", "kill -9 of the server that leads most groups");
     cluster.kill(leader);
@@ -36,7 +31,7 @@ fn a_follower_is_killed() {
     let mut cluster = Cluster::start(Plan::default());
     let follower = cluster.others(cluster.leader(GroupId::ROOT))[0];
     cluster.drain(follower, true);
-    let load = Load::start(&cluster, fault_lasts() + AROUND);
+    let load = Load::start(&cluster);
     let fault = Fault::begins("follower killed", "kill -9 of a server that leads no group");
     cluster.kill(follower);
     sleep(fault_lasts());
@@ -48,7 +43,7 @@ fn a_follower_is_killed() {
 fn servers_are_killed_again_and_again() {
     let mut cluster = Cluster::start(Plan::default());
     let rounds = 1 + fault_lasts().as_secs() as u32 / 10;
-    let load = Load::start(&cluster, AROUND + rounds * 3 * RESTART_WITHIN);
+    let load = Load::start(&cluster);
     let how = format!("kill -9 of each in turn, {rounds} times");
     let fault = Fault::begins("restart loop", how);
     for node in (1..=3).cycle().take(3 * rounds as usize) {
@@ -64,7 +59,7 @@ fn servers_are_killed_again_and_again() {
 #[test]
 fn the_leader_stands_still_for_longer_than_its_lease() {
     let mut cluster = Cluster::start(Plan::default());
-    let load = Load::start(&cluster, fault_lasts() + AROUND);
+    let load = Load::start(&cluster);
     let leader = cluster.busiest();
     let fault =
         Fault::begins("leader stopped", "SIGSTOP of the server that leads most, then SIGCONT");
@@ -83,7 +78,7 @@ fn times_logged(cluster: &Cluster, text: &str) -> usize {
 #[test]
 fn all_are_killed_and_come_back() {
     let mut cluster = Cluster::start(Plan { flags: LOG_FAST_PATHS, ..Plan::default() });
-    let load = Load::start(&cluster, fault_lasts() + AROUND);
+    let load = Load::start(&cluster);
     let mut fault = Fault::begins("all killed", "kill -9 of all, then all started");
     cluster.stop();
     let before = FAST_PATHS.map(|text| times_logged(&cluster, text));
@@ -105,7 +100,7 @@ fn all_are_killed_and_come_back() {
 #[test]
 fn a_majority_is_lost_and_comes_back() {
     let mut cluster = Cluster::start(Plan::default());
-    let load = Load::start(&cluster, fault_lasts() + AROUND);
+    let load = Load::start(&cluster);
     let mut fault = Fault::begins("majority lost", "kill -9 of two of three, then started");
     let lost = cluster.others(cluster.busiest());
     for node in &lost {
@@ -124,7 +119,7 @@ fn a_majority_is_lost_and_comes_back() {
 #[test]
 fn all_are_restarted_one_after_the_other() {
     let mut cluster = Cluster::start(Plan::default());
-    let load = Load::start(&cluster, AROUND + 3 * RESTART_WITHIN);
+    let load = Load::start(&cluster);
     let mut fault =
         Fault::begins("rolling restart", "SIGTERM, start, and the next when it is back");
     for node in 1..=3 {

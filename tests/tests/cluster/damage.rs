@@ -1,7 +1,5 @@
 //! Flips bits in the files of two servers, which then repair themselves under load (Y4 to Y6).
 
-use crate::crashes::AROUND;
-use crate::figures::fault_lasts;
 use crate::nodes::{Cluster, Plan};
 use crate::placement::insist;
 use crate::recipes::follow;
@@ -43,7 +41,7 @@ fn bits_flip_on_two_of_three_servers() {
     insist(&cluster, FILL);
     cluster.healthy();
     cluster.command(&["admin", "compact"]).ok();
-    let load = Load::start(&cluster, fault_lasts() + AROUND * 2);
+    let load = Load::start(&cluster);
     let fault = Fault::begins("bits flipped", "three bits in a file of each of two servers");
     let mut rng = SmallRng::seed_from_u64(seed);
     [2, 3]

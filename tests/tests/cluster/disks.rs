@@ -2,7 +2,6 @@
 //! tmpfs serves as the full disk. A server whose disk fails must exit, because its later answers
 //! would be unreliable (P1).
 
-use crate::crashes::AROUND;
 use crate::figures::fault_lasts;
 use crate::nodes::{Cluster, LOOK_EVERY, PATIENCE, Plan, signal_to};
 use crate::placement::{insist, mark_groups};
@@ -93,7 +92,7 @@ fn the_leaders_disk_is_slow() {
         return cannot(name, "strace is missing or not permitted");
     }
     cluster.settled(&[1, 2, 3]);
-    let load = Load::start(&cluster, fault_lasts() + AROUND);
+    let load = Load::start(&cluster);
     let leader = cluster.busiest();
     let mut fault = Fault::begins(name, "each sync of the leader's takes 100 ms more (strace)");
     let calls = "fsync,fdatasync:delay_enter=100000";
@@ -110,7 +109,7 @@ fn the_leaders_disk_is_slow() {
 fn the_leaders_disk_fails() {
     let name = "failing disk";
     let mut cluster = Cluster::start(Plan::default());
-    let load = Load::start(&cluster, fault_lasts() + AROUND);
+    let load = Load::start(&cluster);
     let leader = cluster.busiest();
     let fault =
         Fault::begins(name, "the leader's syncs fail with EIO (strace); started again later");
@@ -169,7 +168,7 @@ fn a_disk_is_full() {
     cluster.member(3).data = cluster.path("small").join("n3");
     cluster.found();
     // The workloads must run until the disk is full.
-    let load = Load::start(&cluster, fault_lasts() + AROUND * 2);
+    let load = Load::start(&cluster);
     let fault = Fault::begins(name, "no room on a server's tmpfs; room again later");
     let ballast = disk.fill();
     // RocksDB has preallocated disk space, so write large rows to use it up. Stop as soon as n3 has

@@ -83,6 +83,15 @@ impl Figures {
     }
 }
 
+/// Counts the writes that began after `from`, and were committed. The last line may be incomplete.
+pub fn commits_after(file: &Path, from: Moment) -> usize {
+    let file = BufReader::new(File::open(file).expect("a history"));
+    let lines = Lines::open(file).expect("a history");
+    let zero_us = lines.header().zero_us;
+    let later = lines.map_while(Result::ok).filter(|op| zero_us + op.began_ns / 1_000 > from.0);
+    later.filter(|op| !op.writes.is_empty() && matches!(op.ending, Ending::At(_))).count()
+}
+
 /// The longest gap between consecutive commits, counting only gaps that end after `from`.
 fn longest(ends: &mut [u64], from: Moment) -> Duration {
     ends.sort_unstable();

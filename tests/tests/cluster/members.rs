@@ -1,7 +1,5 @@
 //! Replaces a server that has lost its disk with a new one, which gets a different number (P9).
 
-use crate::crashes::AROUND;
-use crate::figures::fault_lasts;
 use crate::nodes::{Cluster, Plan};
 use crate::verdict::{Fault, judge};
 use crate::work::Load;
@@ -11,7 +9,7 @@ use proto::control::ControlRequest;
 #[test]
 fn a_wiped_server_is_replaced() {
     let mut cluster = Cluster::start(Plan::default());
-    let load = Load::start(&cluster, fault_lasts() + AROUND * 2);
+    let load = Load::start(&cluster);
     let mut fault =
         Fault::begins("wiped node replaced", "kill -9, disk gone, a new number takes over");
     cluster.kill(3);

@@ -2,7 +2,6 @@
 //! and the test disables the leader's link. Unlike the faults that servers inject themselves, this
 //! fault also cuts clients off from the leader. Connections fail silently, as in a real network.
 
-use crate::crashes::AROUND;
 use crate::figures::fault_lasts;
 use crate::nodes::{Cluster, Plan};
 use crate::support::run;
@@ -89,7 +88,7 @@ fn the_leaders_cable_is_pulled() {
         cluster.member(node).within = within.map(str::to_owned).to_vec();
     }
     cluster.found();
-    let load = Load::start(&cluster, fault_lasts() + AROUND);
+    let load = Load::start(&cluster);
     let leader = cluster.busiest();
     let mut fault = Fault::begins(name, "its network namespace's link down, then up");
     net.ip(&format!("link set {} down", net.cable(leader))).expect("it was set up");

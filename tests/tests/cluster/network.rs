@@ -2,7 +2,6 @@
 //! and lost, duplicated and delayed messages. Clients can still reach every server, including a
 //! leader that does not know it was replaced. `namespaces` tests a kernel-level partition.
 
-use crate::crashes::AROUND;
 use crate::figures::fault_lasts;
 use crate::nodes::{Cluster, Plan};
 use crate::placement::{insist, mark_groups};
@@ -19,7 +18,7 @@ fn network(plan: Plan, name: &'static str, how: &str, make: impl FnOnce(&Cluster
 
 /// Like [`network`], but on a cluster that is already running.
 fn under_load(mut cluster: Cluster, name: &'static str, how: &str, make: impl FnOnce(&Cluster)) {
-    let load = Load::start(&cluster, fault_lasts() + AROUND);
+    let load = Load::start(&cluster);
     let mut fault = Fault::begins(name, format!("{how} (fault hook)"));
     make(&cluster);
     sleep(fault_lasts());

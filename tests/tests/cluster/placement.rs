@@ -1,7 +1,5 @@
 //! Tests in which keys move, nodes join and leave, and tables grow, while workloads run.
 
-use crate::crashes::AROUND;
-use crate::figures::fault_lasts;
 use crate::nodes::{Cluster, LOOK_EVERY, PATIENCE, Plan};
 use crate::support::{feed, meridian, run};
 use crate::verdict::{Fault, judge};
@@ -13,7 +11,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::process::Stdio;
 use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 /// The number of rows appended between checks.
 const APPENDED: u64 = 60_000;
@@ -64,7 +62,7 @@ pub fn mark_groups(cluster: &Cluster) {
 #[test]
 fn keys_move_while_their_groups_lose_leaders() {
     let mut cluster = Cluster::start(Plan::default());
-    let load = Load::start(&cluster, fault_lasts() * 4 + AROUND * 4);
+    let load = Load::start(&cluster);
     let mut fault = Fault::begins(
         "keys move",
         "splits, merges and single directories, with a leader killed in the middle",
@@ -122,7 +120,7 @@ fn is_even(cluster: &Cluster, nodes: &[u32]) -> Result<(), String> {
 fn nodes_come_and_go_under_load() {
     let plan = Plan { flags: &["--grace-seconds", "5"], groups: 9, ..Plan::default() };
     let mut cluster = Cluster::start(plan);
-    let load = Load::start(&cluster, Duration::from_secs(60));
+    let load = Load::start(&cluster);
     let mut fault =
         Fault::begins("nodes come and go", "two join, one is decommissioned, one is lost");
     for node in [4, 5] {

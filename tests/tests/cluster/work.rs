@@ -1,19 +1,23 @@
 //! The two workloads, each in its own process: transfers that preserve a total, and transactions
 //! that append to lists.
 
-use crate::figures::{Figures, Moment};
-use crate::nodes::{Cluster, LOOK_EVERY, PATIENCE};
+use crate::figures::{Figures, Moment, commits_after};
+use crate::nodes::{Cluster, LOOK_EVERY, PATIENCE, signal_to};
 use crate::support::{Ended, meridian};
 use std::fs::File;
 use std::path::PathBuf;
 use std::process::{Child, Stdio};
 use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 /// The number of clients per workload.
 const CLIENTS: &str = "4";
 /// A workload counts as running once its history file has reached this size.
 const SWING_BYTES: u64 = 16 << 10;
+/// So many transfers reach each account, and so each group.
+const LAST_COMMITS: usize = 100;
+/// Ends a workload whose test was killed.
+const SECONDS_MAX: &str = "1800";
 
 /// A running workload.
 struct Work {
@@ -26,8 +30,6 @@ struct Work {
 pub struct Load {
     works: Vec<Work>,
     certificates: PathBuf,
-    begun: Instant,
-    lasts: Duration,
 }
 
 /// A finished workload.
@@ -38,17 +40,18 @@ pub struct FinishedWorkload {
 }
 
 impl Load {
-    /// Starts both workloads, which run for `lasts`, and waits until they are under way.
-    pub fn start(cluster: &Cluster, lasts: Duration) -> Load {
+    /// Starts both workloads, and waits until they are under way.
+    pub fn start(cluster: &Cluster) -> Load {
         let certificates = cluster.path("certificates.jsonl");
-        let seconds = lasts.as_secs().to_string();
         let mut works = Vec::new();
         for name in ["transfer", "append"] {
             let history = cluster.path(&format!("{name}.jsonl"));
             let _ = std::fs::remove_file(&history); // an earlier workload may have left it behind
             let mut command = meridian();
             command.args(["bench", name, "--connect", &cluster.addresses()]);
-            command.args(["--clients", CLIENTS, "--seconds", &seconds, "--history"]).arg(&history);
+            command
+                .args(["--clients", CLIENTS, "--seconds", SECONDS_MAX, "--history"])
+                .arg(&history);
             if name == "transfer" {
                 command.arg("--certificates").arg(&certificates);
             }
@@ -60,7 +63,7 @@ impl Load {
             let child = Some(command.spawn().expect("the binary runs"));
             works.push(Work { name, child, history });
         }
-        let mut load = Load { works, certificates, begun: Instant::now(), lasts };
+        let mut load = Load { works, certificates };
         load.swings(cluster);
         load
     }
@@ -82,14 +85,23 @@ impl Load {
         }
     }
 
-    /// The time remaining until the workloads finish.
-    fn left(&self) -> Duration {
-        self.lasts.saturating_sub(self.begun.elapsed())
-    }
-
-    /// Waits until both workloads have finished.
+    /// Lets each workload make [`LAST_COMMITS`] more commits, and then ends it.
     pub fn end(mut self, cluster: &Cluster) -> (Vec<FinishedWorkload>, PathBuf) {
-        let until = Instant::now() + self.left() + PATIENCE;
+        let from = Moment::now();
+        for work in &self.works {
+            cluster.until("a workload commits after the fault", |cluster| {
+                match commits_after(&work.history, from) {
+                    LAST_COMMITS.. => Ok(()),
+                    count => {
+                        Err(format!("{count} of {}: {:?}", work.name, output(cluster, work.name)))
+                    }
+                }
+            });
+        }
+        for child in self.works.iter().flat_map(|work| &work.child) {
+            signal_to(child.id(), "-TERM");
+        }
+        let until = Instant::now() + PATIENCE;
         let mut worked = Vec::new();
         for mut work in std::mem::take(&mut self.works) {
             let child = work.child.as_mut().expect("it runs");
