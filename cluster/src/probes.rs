@@ -116,7 +116,7 @@ impl Inner {
     pub async fn answer_probe(&self, from: NodeId, probe: Value) -> Result<Value, Error> {
         let probe =
             serde_json::from_value(probe).map_err(|error| Error::Invalid(error.to_string()))?;
-        if self.probes.peers.lock().called(from, &probe) {
+        if self.probes.peers.lock().called(self.node.id(), from, &probe) {
             self.probes.hurry.lock().entry(from).or_default().notify_one();
         }
         self.conclude().await;

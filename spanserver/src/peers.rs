@@ -71,6 +71,9 @@ pub struct Vitals {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Probe {
+    /// The receiver. Another node may have its address by now. Earlier releases name none.
+    #[serde(default)]
+    to: Option<NodeId>,
     run: Run,
     vitals: Vitals,
     /// What the sender knows about the receiver's disk.
@@ -163,6 +166,7 @@ impl Peers {
     pub fn probe(&self, to: NodeId, vitals: Vitals) -> Probe {
         let peer = self.peers.get(&to);
         Probe {
+            to: Some(to),
             run: self.run,
             vitals,
             seen: peer.and_then(|peer| peer.seen),
@@ -171,9 +175,14 @@ impl Peers {
         }
     }
 
-    /// Takes a peer's call. Returns whether this node should call back at once, because it has not
-    /// compared its clock with that run.
-    pub fn called(&mut self, from: NodeId, probe: &Probe) -> bool {
+    /// Takes a peer's call at `node`, which is this one. Returns whether it should call back at once,
+    /// because it has not compared its clock with that run.
+    pub fn called(&mut self, node: NodeId, from: NodeId, probe: &Probe) -> bool {
+        if from == node {
+            return false;
+        }
+        let is_ours = probe.to == Some(node) || has_fault(plants::RECEIVER_UNNAMED);
+        let probe = &Probe { seen: probe.seen.filter(|_| is_ours), ..*probe };
         let me = self.run.id;
         let Some(peer) = self.hear(from, probe) else { return false };
         if peer.is_answering == Some(false) {

@@ -27,6 +27,8 @@ proto::faults! {
     Sickness {
         /// A node that has returned from an old copy of its disk votes.
         ROLLBACK_IGNORED "rollback-ignored" "Y2",
+        /// A node takes a probe for the former owner of its address as news of its own disk.
+        RECEIVER_UNNAMED "receiver-unnamed" "Y2",
         /// A damaged replica leads and serves as before.
         DAMAGE_IGNORED "damage-ignored" "Y4",
         /// Nodes do not compare their clocks.

@@ -21,6 +21,7 @@ fn expose(fault: Fault, seed: u64) -> Result<(), Violation> {
         spanserver::plants::SALVAGE_SKIPS_TAIL => run(Ailment::Salvage),
         spanserver::plants::CLOSED_PORT_IGNORED => episodes::closed_port(seed),
         spanserver::plants::RESERVE_IGNORED => episodes::full_disks(seed),
+        spanserver::plants::RECEIVER_UNNAMED => episodes::swapped_addresses(seed),
         other => panic!("nothing exposes {}", other.name()),
     }
 }
@@ -39,6 +40,7 @@ fn sick_servers_do_no_harm_unless_a_fault_is_planted() {
     for seed in 0..3 {
         assert_eq!(episodes::closed_port(seed), Ok(()), "seed {seed}");
         assert_eq!(episodes::full_disks(seed), Ok(()), "seed {seed}");
+        assert_eq!(episodes::swapped_addresses(seed), Ok(()), "seed {seed}");
     }
     for fault in meridian_world::plants::of(Suite::Sickness) {
         plant_fault(Some(fault));

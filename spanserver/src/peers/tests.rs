@@ -30,7 +30,7 @@ impl Node {
     /// Calls a node. The call and its answer take these times.
     fn call(&mut self, to: &mut Node, there_us: u64, back_us: u64) {
         let before = self.vitals(1_000);
-        to.peers.called(self.id, &self.peers.probe(to.id, before));
+        to.peers.called(to.id, self.id, &self.peers.probe(to.id, before));
         let answer = to.peers.probe(self.id, to.vitals(1_000 + there_us));
         self.peers.answered(to.id, before, &answer, self.vitals(1_000 + there_us + back_us));
         for node in [self, to] {

@@ -2,6 +2,7 @@
 
 use super::violation;
 use crate::history::Violation;
+use crate::node::Action;
 use crate::options::Options;
 use crate::stage::{Stage, key_in};
 use crate::world::World;
@@ -82,4 +83,26 @@ pub fn full_disks(seed: u64) -> Result<(), Violation> {
         }
     }
     Ok(())
+}
+
+/// Y2: the servers start once on each other's ports, and then on their own. None is expelled.
+///
+/// # Errors
+/// The first violation.
+pub fn swapped_addresses(seed: u64) -> Result<(), Violation> {
+    let (mut stage, _) = stage(seed)?;
+    write(&mut stage, &[true, true])?;
+    for is_swapped in [true, false] {
+        stage.world.run_for(2 * SECOND_US)?;
+        for node in stage.world.node_ids() {
+            stage.world.crash(node);
+            stage.world.patient(node).address_taken_by =
+                is_swapped.then_some(NodeId(node.0 % 3 + 1));
+            stage.world.schedule(0, Action::Restart { node });
+        }
+    }
+    match write(&mut stage, &[true, true])? {
+        Some(Ok(())) => Ok(()),
+        other => Err(violation("Y2", format!("no write at the right addresses: {other:?}"))),
+    }
 }

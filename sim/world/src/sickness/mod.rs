@@ -8,7 +8,7 @@
 //! | `Salvage` | all disks but one are lost, at many moments | its commits return |
 //!
 //! Each run also has the usual faults and checkers, and its nodes exchange probes. No delay may
-//! take the bound from a right clock. [`episodes`] adds a closed port and full disks.
+//! take the bound from a right clock. [`episodes`] adds a closed port, swapped addresses and full disks.
 
 pub mod episodes;
 mod probes;
@@ -63,6 +63,8 @@ pub(crate) struct Patient {
     has_wrong_clock: bool,
     /// Whether the port refuses calls. The node's links still work.
     is_closed: bool,
+    /// The node that gets the probes for this one.
+    address_taken_by: Option<NodeId>,
     is_full: bool,
 }
 
@@ -90,7 +92,7 @@ impl Ailment {
     }
 }
 
-/// Runs the ailment of a seed. Every eighth seed also runs both [`episodes`].
+/// Runs the ailment of a seed. Every eighth seed also runs all [`episodes`].
 ///
 /// # Errors
 /// The first violation.
@@ -98,6 +100,7 @@ pub fn one(seed: u64, trace: bool) -> Result<Report, Violation> {
     if seed.is_multiple_of(8) {
         episodes::closed_port(seed)?;
         episodes::full_disks(seed)?;
+        episodes::swapped_addresses(seed)?;
     }
     run(Ailment::of(seed), seed, trace).map(|(report, _)| report)
 }

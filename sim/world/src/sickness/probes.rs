@@ -23,6 +23,8 @@ struct Dial {
     from: NodeId,
     life: u32,
     to: NodeId,
+    /// The node that listens at the address of `to`.
+    reached: NodeId,
     number: u64,
 }
 
@@ -52,7 +54,10 @@ impl World {
         self.patient(node).calls.clear();
         let life = self.node(node).life;
         for to in others {
-            self.step_in(0, Step(Dial { from: node, life, to, number: 0 }, Phase::Begin));
+            self.step_in(
+                0,
+                Step(Dial { from: node, life, to, reached: to, number: 0 }, Phase::Begin),
+            );
         }
     }
 
@@ -84,7 +89,7 @@ impl World {
 
     fn step_in(&mut self, after_ns: u64, step: Step) {
         let Step(dial, phase) = &step;
-        let process = if let Phase::Arrive(..) = phase { dial.to } else { dial.from };
+        let process = if let Phase::Arrive(..) = phase { dial.reached } else { dial.from };
         self.schedule(after_ns, Action::Sick(Some(process), Event::Probe(step)));
     }
 
@@ -95,7 +100,7 @@ impl World {
     }
 
     pub(super) fn probe_step(&mut self, Step(dial, phase): Step) -> Result<(), Violation> {
-        let Dial { from, life, to, number } = dial;
+        let Dial { from, life, to, reached, number } = dial;
         // The simulated leases are shorter than real ones, and so are these times.
         let pause_ns = self.options.lease_ms * 1_000_000 / 4;
         let is_calling = self.up(from) && self.nodes[&from].life == life;
@@ -105,16 +110,22 @@ impl World {
                 let before = self.vitals(from);
                 let probe = self.peers(from).probe(to, before);
                 self.patient(from).calls.insert(to, number);
-                self.send_step(from, to, Step(dial, Phase::Arrive(before, probe)));
+                let reached = self.patient(to).address_taken_by.unwrap_or(to);
+                self.send_step(
+                    from,
+                    reached,
+                    Step(Dial { reached, ..dial }, Phase::Arrive(before, probe)),
+                );
                 self.step_in(4 * pause_ns, Step(dial, Phase::GiveUp));
                 return Ok(());
             }
-            Phase::Arrive(before, probe) if self.up(to) && !self.refuses_calls(to) => {
-                let vitals = self.vitals(to);
-                self.peers(to).called(from, &probe);
-                let answer = self.peers(to).probe(from, vitals);
-                self.send_step(to, from, Step(dial, Phase::Return(before, answer)));
-                return self.conclude(to);
+            Phase::Arrive(before, probe) if self.up(reached) && !self.refuses_calls(reached) => {
+                let vitals = self.vitals(reached);
+                self.peers(reached).called(reached, from, &probe);
+                let answer = self.peers(reached).probe(from, vitals);
+                let end = if reached == to { Phase::Return(before, answer) } else { Phase::GiveUp };
+                self.send_step(reached, from, Step(dial, end));
+                return self.conclude(reached);
             }
             Phase::Arrive(..) => {
                 self.send_step(to, from, Step(dial, Phase::GiveUp));
