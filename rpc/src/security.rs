@@ -13,12 +13,14 @@
 //! option ([`Security::check_listen`]).
 
 mod caller;
+mod lists;
 mod own;
 mod reason;
 
 pub use caller::{Caller, node_name};
 pub(crate) use reason::explain;
 
+use lists::EveryList;
 use parking_lot::Mutex;
 use proto::NodeId;
 use rustls::client::{Resumption, WebPkiServerVerifier};
@@ -355,12 +357,13 @@ fn configure(
     let revoked = role.revoked.as_deref().map(revocations).transpose()?.unwrap_or_default();
     let trust = Trust { roots: material.roots.clone(), revoked };
     let provider = Arc::new(ring::default_provider());
-    let verifier =
+    let verifier = EveryList::new(&trust.revoked, |list| {
         WebPkiServerVerifier::builder_with_provider(trust.roots.clone(), provider.clone())
-            .with_crls(trust.revoked.clone())
+            .with_crls(list)
             .allow_unknown_revocation_status()
             .build()
-            .map_err(|error| unusable(role.revoked.as_ref().unwrap_or(&files.ca), &error))?;
+    })
+    .map_err(|error| unusable(role.revoked.as_ref().unwrap_or(&files.ca), &error))?;
     let server = |clients| {
         server_config(files, &provider, &trust, clients, chain.clone(), key.clone_key())
             .map(Arc::new)
@@ -370,7 +373,7 @@ fn configure(
     let verified = role.node.map(|node| {
         let refused =
             |error| unusable(&files.cert, &format!("peers would refuse it as {node}: {error}"));
-        own::verify(&verifier, &chain, node_name(node)).map_err(refused)
+        own::verify(&*verifier, &chain, node_name(node)).map_err(refused)
     });
     let loaded = Loaded {
         server,
@@ -393,15 +396,17 @@ fn server_config(
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
 ) -> Result<ServerConfig, SecurityError> {
-    let verifier =
-        WebPkiClientVerifier::builder_with_provider(trust.roots.clone(), provider.clone())
-            .with_crls(trust.revoked.clone())
-            .allow_unknown_revocation_status();
-    let verifier = match clients {
-        Clients::Certified => verifier.build(),
-        Clients::MaybeCertified => verifier.allow_unauthenticated().build(),
-        Clients::Browsers => Ok(WebPkiClientVerifier::no_client_auth()),
-    };
+    let verifier = EveryList::new(&trust.revoked, |list| {
+        let verifier =
+            WebPkiClientVerifier::builder_with_provider(trust.roots.clone(), provider.clone())
+                .with_crls(list)
+                .allow_unknown_revocation_status();
+        match clients {
+            Clients::Certified => verifier.build(),
+            Clients::MaybeCertified => verifier.allow_unauthenticated().build(),
+            Clients::Browsers => Ok(WebPkiClientVerifier::no_client_auth()),
+        }
+    });
     let verifier = verifier.map_err(|error| unusable(&files.ca, &error))?;
     let mut config = ServerConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&[&TLS13])
@@ -418,14 +423,15 @@ fn server_config(
 fn client_config(
     files: &TlsFiles,
     provider: &Arc<CryptoProvider>,
-    verifier: Arc<WebPkiServerVerifier>,
+    verifier: Arc<EveryList<WebPkiServerVerifier>>,
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
 ) -> Result<ClientConfig, SecurityError> {
     let mut config = ClientConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&[&TLS13])
         .map_err(|error| unusable(&files.cert, &error))?
-        .with_webpki_verifier(verifier)
+        .dangerous()
+        .with_custom_certificate_verifier(verifier)
         .with_client_auth_cert(chain, key)
         .map_err(|error| key_error(files, error))?;
     config.alpn_protocols = vec![ALPN.to_vec()];

@@ -1,6 +1,5 @@
 //! A server's check of its own certificate (Y16).
 
-use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{CertificateError, Error};
@@ -11,7 +10,7 @@ const NEVER: Duration = Duration::from_secs(253_402_300_800);
 
 /// Verifies a chain as a peer would, and returns the time at which it expires.
 pub(super) fn verify(
-    verifier: &WebPkiServerVerifier,
+    verifier: &dyn ServerCertVerifier,
     chain: &[CertificateDer<'static>],
     name: String,
 ) -> Result<SystemTime, Error> {

@@ -248,11 +248,17 @@ fn a_server_takes_only_a_valid_certificate_of_its_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_revoked_certificate_is_refused() {
+async fn a_certificate_in_any_list_is_refused() {
     let authority = Authority::new("revoking");
     let security = authority.node(1);
     let Security::Tls(tls) = security.clone() else { panic!("it is TLS") };
-    tls.serve_as(NodeId(1), Some(authority.revoke("client"))).expect("good files");
+    let lists = |names: [&str; 3]| {
+        let lists = names.map(|name| fs::read(authority.revoke(name)).expect("written"));
+        fs::write(authority.path("lists"), lists.concat()).expect("written");
+        Some(authority.path("lists"))
+    };
+    tls.serve_as(NodeId(1), lists(["old", "n1", "new"])).expect_err("its own is revoked");
+    tls.serve_as(NodeId(1), lists(["old", "client", "new"])).expect("good files");
     let node = Node::start(Plan::new(1).security(security)).await;
     let to = Target::address(node.address());
     let reason = refused(authority.client(), &to).await;
