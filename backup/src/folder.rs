@@ -10,6 +10,10 @@
 //! Each part is recorded after it is stored. A process can therefore be killed at any moment, and
 //! the next one resumes after the last recorded part. The lines are read up to the first that is
 //! damaged, or that refers to a part that is missing or has the wrong size.
+//!
+//! A store without claims cannot keep a second writer out. There, a part's name also has the
+//! backup's mark and the start of its checksum, so no writer replaces another's rows. The first
+//! manifest counts, and only its writer removes files.
 
 use crate::disk::NEW;
 use crate::error::{BackupError, Result, on};
@@ -52,7 +56,7 @@ impl<'a> Folder<'a> {
         let taken = |what: String| Err(BackupError::Taken { folder: path.to_owned(), what });
         let files = on(path, "read", store.list(path))?;
         if files.contains_key(OsStr::new(MANIFEST)) {
-            return taken("a finished backup already".into());
+            return Err(finished_already(path));
         }
         for name in files.keys().map(|name| name.to_string_lossy()) {
             let plain = name.strip_suffix(&format!(".{NEW}")).unwrap_or(&name);
@@ -104,17 +108,23 @@ impl<'a> Folder<'a> {
     /// Writes a part. Parts are numbered from 1.
     pub fn add(
         &self,
+        about: &About,
         extras: &Extras,
         number: usize,
         range: (Key, Key),
         draft: &Draft,
     ) -> Result<Part> {
-        let file = extras.part_name(number);
         let compressed = extras.is_compressed.then(|| draft.compressed()).transpose();
-        let compressed = on(&self.path.join(&file), "compressed", compressed)?;
+        let compressed = on(&self.path, "compressed", compressed)?;
         let bytes = compressed.as_deref().unwrap_or(draft.bytes());
-        self.write_whole(&file, bytes)?;
+
         let (rows, sha256) = (draft.rows(), seal::sha256(bytes));
+        let mut file = format!("{PART}{number:06}");
+        if !self.store.has_claims(&self.path) {
+            file += &format!("-{:016x}{}", about.mark, &sha256[..16]);
+        }
+        file += &extras.extension();
+        self.write_whole(&file, bytes)?;
         Ok(Part { file, from: range.0, to: range.1, rows, bytes: bytes.len() as u64, sha256 })
     }
 
@@ -126,22 +136,44 @@ impl<'a> Folder<'a> {
     /// Writes the manifest, which completes a backup without a journal.
     pub fn seal(&self, stored: &Stored) -> Result<()> {
         let file = self.path.join(MANIFEST);
-        on(&file, "written", self.store.create(&file, seal::text(stored).as_bytes()))
+        // Some services ignore the condition of `create`.
+        if !self.store.has_claims(&self.path) && self.names()?.contains(MANIFEST) {
+            return Err(finished_already(&self.path));
+        }
+        match self.store.create(&file, seal::text(stored).as_bytes()) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+                Err(finished_already(&self.path))
+            }
+            created => on(&file, "written", created),
+        }
     }
 
     /// Completes the backup: writes the manifest, and removes the journal.
     pub fn finish(&self, manifest: &Stored) -> Result<()> {
-        self.begin(&manifest.about, &manifest.parts)?;
-        // Remove the notes, and the parts of an earlier process that the manifest does not list.
-        let listed: BTreeSet<&str> = manifest.parts.iter().map(|part| &part.file[..]).collect();
-        let files = on(&self.path, "read", self.store.list(&self.path))?;
-        for name in files.keys().map(|name| name.to_string_lossy()) {
-            if name.starts_with(PART) && !listed.contains(&*name) {
-                self.remove(&name)?;
-            }
+        if !self.store.has_claims(&self.path) {
+            self.seal(manifest)?;
+            // The backup is whole, also in a store that lets nobody delete.
+            let _ = self.remove_unlisted(manifest).and_then(|()| self.remove(JOURNAL));
+            return check_sizes(self.store, &self.path, &manifest.parts);
         }
+        self.begin(&manifest.about, &manifest.parts)?;
+        self.remove_unlisted(manifest)?;
         self.seal(manifest)?;
         self.remove(JOURNAL)
+    }
+
+    /// Removes the notes, and the parts of other processes.
+    fn remove_unlisted(&self, manifest: &Stored) -> Result<()> {
+        let listed = BTreeSet::from_iter(manifest.parts.iter().map(|part| part.file.clone()));
+        self.names()?
+            .difference(&listed)
+            .filter(|name| name.starts_with(PART))
+            .try_for_each(|name| self.remove(name))
+    }
+
+    fn names(&self) -> Result<BTreeSet<String>> {
+        let files = on(&self.path, "read", self.store.list(&self.path))?;
+        Ok(files.keys().map(|name| name.to_string_lossy().into_owned()).collect())
     }
 
     fn write_whole(&self, name: &str, bytes: &[u8]) -> Result<()> {
@@ -153,6 +185,10 @@ impl<'a> Folder<'a> {
         let file = self.path.join(name);
         on(&file, "removed", self.store.delete(&file))
     }
+}
+
+fn finished_already(folder: &Path) -> BackupError {
+    BackupError::Taken { folder: folder.to_owned(), what: "a finished backup already".into() }
 }
 
 /// The name of the file that records a part. The mark keeps it apart from those of a discarded

@@ -95,10 +95,10 @@ impl Extras {
         self.users.iter().filter_map(row).collect()
     }
 
-    /// The name of a part's file. It shows how the part was written.
-    pub(crate) fn part_name(&self, number: usize) -> String {
+    /// How the name of a part's file ends. It shows how the part was written.
+    pub(crate) fn extension(&self) -> String {
         let history = if self.has_history { ".history" } else { "" };
-        format!("part-{number:06}{history}{}", if self.is_compressed { ".zst" } else { "" })
+        format!("{history}{}", if self.is_compressed { ".zst" } else { "" })
     }
 }
 

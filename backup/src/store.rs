@@ -38,6 +38,11 @@ pub trait Store: Debug + Send + Sync + RefUnwindSafe {
         Ok(Box::new(()))
     }
 
+    /// Whether [`claim`](Self::claim) keeps other writers out of a folder.
+    fn has_claims(&self, _folder: &Path) -> bool {
+        true
+    }
+
     /// Returns the path under which any process finds a folder.
     fn absolute(&self, folder: &Path) -> PathBuf {
         folder.to_owned()

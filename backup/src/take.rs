@@ -11,7 +11,7 @@ use crate::disk::Disk;
 use crate::error::{BackupError, Result};
 use crate::folder::{Folder, UnfinishedBackup};
 use crate::level;
-use crate::manifest::{About, Base, Extras, Manifest, Stored};
+use crate::manifest::{About, Base, Extras, Manifest, Part, Stored};
 use crate::part::PART_BYTES;
 use crate::source::{self, PinnedSnapshot};
 use crate::store::Store;
@@ -136,14 +136,7 @@ pub async fn back_up_to(
         base.glance()?;
     }
     let folder = Folder::lock(path, &*output.store)?;
-    let mut unfinished = folder.unfinished();
-    if wanted.restart {
-        if let Ok(Some(UnfinishedBackup { about, .. })) = unfinished {
-            source::release_pin(client, &about).await;
-        }
-        unfinished = Ok(None);
-    }
-    let unfinished = unfinished?;
+    let unfinished = resumable(client, &folder, wanted.restart).await?;
     let continues = unfinished.is_some();
     let UnfinishedBackup { about, mut parts } = match unfinished {
         Some(unfinished) => check_unfinished(unfinished, wanted, base.as_ref(), path)?,
@@ -163,6 +156,7 @@ pub async fn back_up_to(
         return Err(gone());
     }
     let pinned = PinnedSnapshot::pin(client, &about, since.unwrap_or(about.timestamp), continues);
+
     let mut pinned = match pinned.await {
         Err(BackupError::TooOld { .. }) if since.is_some() => return Err(gone()),
         pinned => pinned?,
@@ -170,34 +164,56 @@ pub async fn back_up_to(
     let keys = database::keys(client, name, about.timestamp).await?;
     let extras = output.extras(client, &pinned.snapshot).await?;
     // Parts that were written with other options are written again.
-    let same =
-        parts.iter().zip(1..).take_while(|(part, number)| part.file == extras.part_name(*number));
-    parts.truncate(same.count());
-    folder.begin(&about, &parts)?;
+    let is_same = |part: &&Part| part.file.trim_start_matches(|c| c != '.') == extras.extension();
+    parts.truncate(parts.iter().take_while(is_same).count());
 
     let stored = Stored { about, parts, extras };
     let mut writer = Writer::new(&folder, catalog, keys, stored, output.part_bytes);
     writer.has_journal = true;
     let mut difference = base.as_ref().map(|base| Difference::to(base, remembers));
-    let mut rows = 0;
-    while let Some(range) = writer.next_range() {
-        let snapshot = &pinned.snapshot;
-        let found = match (since, &mut difference) {
-            (Some(since), _) => {
-                difference::history(client, snapshot, &range, since).await?.ok_or_else(gone)?
-            }
-            (None, Some(difference)) => difference.read(client, snapshot, &range).await?,
-            (None, None) => source::page(client, snapshot, &range).await?.into(),
-        };
-        rows += found.read;
-        writer.add(range, found)?;
-        on_progress(Progress { rows, bytes: writer.bytes() });
-        pinned.renew().await?;
+    let written = async {
+        folder.begin(&writer.stored.about, &writer.stored.parts)?;
+        let mut rows = 0;
+        while let Some(range) = writer.next_range() {
+            let snapshot = &pinned.snapshot;
+            let found = match (since, &mut difference) {
+                (Some(since), _) => {
+                    difference::history(client, snapshot, &range, since).await?.ok_or_else(gone)?
+                }
+                (None, Some(difference)) => difference.read(client, snapshot, &range).await?,
+                (None, None) => source::page(client, snapshot, &range).await?.into(),
+            };
+            rows += found.read;
+            writer.add(range, found)?;
+            on_progress(Progress { rows, bytes: writer.bytes() });
+            pinned.renew().await?;
+        }
+        source::write_mark(client, &writer.stored.about).await?;
+        folder.finish(&writer.stored)
+    };
+    let written = written.await;
+    let Stored { about, parts, .. } = writer.stored;
+    if parts.is_empty() || matches!(written, Ok(()) | Err(BackupError::Taken { .. })) {
+        pinned.release().await;
     }
-    source::write_mark(client, &writer.stored.about).await?;
-    folder.finish(&writer.stored)?;
-    pinned.release().await;
-    Ok(Manifest { about: writer.stored.about, parts: writer.stored.parts })
+    written.map(|()| Manifest { about, parts })
+}
+
+/// Returns the unfinished backup in a folder, unless it is discarded. One without a part may have
+/// lost its pin, and is always discarded.
+async fn resumable(
+    client: &Client,
+    folder: &Folder<'_>,
+    restart: bool,
+) -> Result<Option<UnfinishedBackup>> {
+    match folder.unfinished() {
+        Ok(Some(found)) if restart || found.parts.is_empty() => {
+            source::release_pin(client, &found.about).await;
+            Ok(None)
+        }
+        Err(_) if restart => Ok(None),
+        found => found,
+    }
 }
 
 /// The error for a base since which the universe may not have every version.

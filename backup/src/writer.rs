@@ -83,7 +83,7 @@ impl<'a> Writer<'a> {
         if end.is_empty() || end == self.catalog.range.end || self.draft.len() >= self.part_bytes {
             let from = end_of(parts).expect("a part after the last one");
             let (number, draft) = (parts.len() + 1, std::mem::take(&mut self.draft));
-            let part = self.folder.add(extras, number, (from, end), &draft)?;
+            let part = self.folder.add(about, extras, number, (from, end), &draft)?;
             if self.has_journal {
                 self.folder.record(about, number, &part)?;
             }

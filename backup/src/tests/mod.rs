@@ -5,6 +5,7 @@ mod histories;
 mod kills;
 mod memory;
 mod schedules;
+mod writers;
 
 use crate::disk::Disk;
 use crate::error::Result;

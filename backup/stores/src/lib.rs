@@ -85,6 +85,10 @@ impl Store for Stores {
         self.of(folder).claim(folder)
     }
 
+    fn has_claims(&self, folder: &Path) -> bool {
+        self.of(folder).has_claims(folder)
+    }
+
     fn absolute(&self, folder: &Path) -> PathBuf {
         self.of(folder).absolute(folder)
     }

@@ -1,15 +1,19 @@
 //! S3 and compatible services. The variables `AWS_*` configure the client.
 
 use backup::internal::Store;
-use object_store::aws::{AmazonS3, AmazonS3Builder};
+use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
+use object_store::client::{
+    HttpClient, HttpConnector, HttpRequest, HttpRequestBody, ReqwestConnector,
+};
 use object_store::path::Path as Name;
-use object_store::{Error, ObjectStore, ObjectStoreExt, PutMode, RetryConfig};
+use object_store::signer::Signer;
+use object_store::{ClientOptions, Error, ObjectStore, ObjectStoreExt, PutMode, RetryConfig};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
-use std::sync::{LazyLock, mpsc};
+use std::sync::{LazyLock, OnceLock, mpsc};
 use std::time::Duration;
 use std::{env, io};
 use tokio::runtime::{Builder, Runtime};
@@ -21,6 +25,10 @@ const INSTANCE_CREDENTIALS: &str = "MERIDIAN_S3_INSTANCE_CREDENTIALS";
 /// A failed request is repeated this often, within this time.
 const RETRIES_MAX: usize = 4;
 const RETRY_WITHIN: Duration = Duration::from_secs(20);
+const SIGNED_FOR: Duration = Duration::from_secs(900);
+
+/// The client for `DeleteObject`, once the service has refused `DeleteObjects` and accepted that.
+static SINGLE_DELETIONS: OnceLock<HttpClient> = OnceLock::new();
 
 /// The thread of all requests. A [`Store`] blocks its caller, whose runtime could then not run them.
 static RUNTIME: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
@@ -67,6 +75,28 @@ fn convert(error: Error) -> io::Error {
     let (text, cause) = (error.to_string(), cause.to_string());
     let text = if text.ends_with(&cause) { text } else { format!("{text}: {cause}") };
     io::Error::new(kind, Vec::from_iter(text.split_whitespace()).join(" "))
+}
+
+/// Sends `DeleteObject`. The library sends only `DeleteObjects`, which some services lack.
+async fn delete_singly(s3: &AmazonS3, name: &Name) -> Option<()> {
+    let connect = || {
+        let options = env::vars_os().filter_map(|(key, value)| {
+            match key.to_str().filter(|key| key.starts_with("AWS_"))?.to_lowercase().parse() {
+                Ok(AmazonS3ConfigKey::Client(key)) => Some((key, value.into_string().ok()?)),
+                _ => None,
+            }
+        });
+        let options =
+            options.fold(ClientOptions::new(), |all, (key, value)| all.with_config(key, value));
+        ReqwestConnector::default().connect(&options).ok()
+    };
+    let http = SINGLE_DELETIONS.get().cloned().or_else(connect)?;
+    let mut request = HttpRequest::new(HttpRequestBody::empty());
+    *request.method_mut() = "DELETE".parse().ok()?;
+    let url = s3.signed_url(request.method().clone(), name, SIGNED_FOR).await.ok()?;
+    *request.uri_mut() = url.as_str().parse().ok()?;
+    let is_deleted = http.execute(request).await.ok()?.status().is_success();
+    is_deleted.then(|| drop(SINGLE_DELETIONS.set(http)))
 }
 
 impl S3 {
@@ -136,6 +166,18 @@ impl Store for S3 {
     }
 
     fn delete(&self, file: &Path) -> io::Result<()> {
-        self.request(file, |s3, name| async move { s3.delete(&name).await })
+        self.request(file, |s3, name| async move {
+            if SINGLE_DELETIONS.get().is_some() && delete_singly(&s3, &name).await.is_some() {
+                return Ok(());
+            }
+            match s3.delete(&name).await {
+                Err(error) => delete_singly(&s3, &name).await.ok_or(error),
+                deleted => deleted,
+            }
+        })
+    }
+
+    fn has_claims(&self, _: &Path) -> bool {
+        false
     }
 }
