@@ -6,14 +6,19 @@
 //! The pin keeps every version since the last stored backup, however short the retention is. It
 //! lapses after a day, so that a broken store cannot fill the disks. Two servers that take the same
 //! backup only duplicate the work.
+//!
+//! A copy of all folders has the schedule too. So the universe stores the mark of each backup before
+//! its manifest. A newer backup without its mark is the other copy's, and ends this one's schedule.
 
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, mark_key};
 use crate::difference;
 use crate::error::{BackupError, Result};
 use crate::folder::{self, Folder};
 use crate::manifest::{About, Base, Stored};
 use crate::plants;
-use crate::series::{check_owner, expire, folder_of, is_broken, remove_chain};
+use crate::series::{
+    check_fork, check_owner, expire, folder_of, is_broken, newer_than, note_fork, remove_chain,
+};
 use crate::store::Store;
 use crate::take::{Output, history_is_gone};
 use crate::writer::Writer;
@@ -32,6 +37,8 @@ const PINNED_FOR: Duration = Duration::from_secs(86_400);
 const CLAIMED_FOR: Duration = Duration::from_secs(20);
 /// How often all files of a chain are looked for, before the next chain begins.
 const INSPECTIONS: u64 = 24;
+/// A chain with more backups takes several requests to list, and is listed once a minute.
+const LISTED_AT_ONCE: u64 = 1_000;
 
 /// Reads all schedules.
 ///
@@ -46,6 +53,10 @@ fn decode(row: &[u8]) -> Result<Schedule> {
     let damaged =
         |error| BackupError::Catalog(format!("the row of a schedule is damaged: {error}"));
     serde_json::from_slice(row).map_err(damaged)
+}
+
+fn mark_of(at: Timestamp) -> u64 {
+    at.micros()
 }
 
 fn put(txn: &ReadWrite, row: &Schedule) {
@@ -100,7 +111,12 @@ impl Scheduler {
             Ok(store) => store,
             Err(error) => return self.fail(&schedule, error).await,
         };
-        match self.take_due(&mut schedule, &store).await {
+        if let Err(error) = self.check_target(&schedule, &*store).await {
+            return self.fail(&schedule, error).await;
+        }
+        let target = Path::new(&schedule.target).to_owned();
+        let taken = self.take_due(&mut schedule, &store).await;
+        match taken.and_then(|has_gap| check_fork(&*store, &target, None).map(|()| has_gap)) {
             Err(error) if !matches!(error, BackupError::TakenOver) => {
                 let failed = self.fail(&schedule, error).await;
                 let _ = self.expire(&schedule, &*store); // this helps only if the store is full
@@ -110,13 +126,56 @@ impl Scheduler {
         }
     }
 
+    /// Refuses a target to which another universe, or a copy of this one, has written.
+    async fn check_target(&self, schedule: &Schedule, store: &dyn Store) -> Result<()> {
+        let target = Path::new(&schedule.target);
+        let minute = |at: Timestamp| at.micros() / 60_000_000;
+        let is_long =
+            |last: Taken| last.at.since(last.chain).as_secs() > LISTED_AT_ONCE * schedule.every_s;
+        match schedule.last {
+            None => check_owner(store, target, &self.universe)?,
+            Some(last)
+                if is_long(last) && minute(last.at) == minute(self.client.now()?.latest()) =>
+            {
+                return Ok(());
+            }
+            Some(_) => {}
+        }
+        let Some(newer) = newer_than(store, target, schedule.last)? else { return Ok(()) };
+        // Earlier releases give their backups another mark, and do not store it.
+        let is_known = newer.mark != mark_of(newer.timestamp)
+            || source::has_mark(&self.client, &newer).await?;
+        if is_known && newer.universe == self.universe {
+            return Ok(());
+        }
+        // After a stall, other servers of this universe may have stored and removed that mark.
+        if self.update(schedule, &|_| ()).await?.last != schedule.last {
+            return Err(BackupError::TakenOver);
+        }
+        if let Some(last) = schedule.last {
+            note_fork(store, target, last.at)?;
+        }
+        Err(BackupError::Catalog(format!(
+            "{} has a backup of {} from another universe, or from a copy of this one; drop the \
+             schedule, and choose another target",
+            target.display(),
+            crate::text(newer.timestamp)
+        )))
+    }
+
     /// Notes an error, also if the claim has ended meanwhile: a store may stall for longer.
+    /// It also ends this server's claim, because another server may reach the store.
     async fn fail(&self, known: &Schedule, error: BackupError) -> Result<bool> {
         let (key, text) = (&schedule::key(&known.name), &error.to_string());
         let note = |txn: ReadWrite| async move {
             let stored = txn.get(key).await?.as_deref().map(decode).transpose()?;
             if let Some(row) = stored.filter(|row| (row.id, row.last) == (known.id, known.last)) {
-                put(&txn, &Schedule { error: Some(text.clone()), ..row });
+                let end =
+                    |(node, until)| (node, if node == self.node { Timestamp::MIN } else { until });
+                put(
+                    &txn,
+                    &Schedule { error: Some(text.clone()), claim: row.claim.map(end), ..row },
+                );
             }
             Ok::<_, BackupError>(())
         };
@@ -128,9 +187,7 @@ impl Scheduler {
         let snapshot = source::now(&self.client)?;
         let at = snapshot.timestamp();
         let target = Path::new(&schedule.target).to_owned();
-        if schedule.last.is_none() {
-            check_owner(&**store, &target, &self.universe)?;
-        }
+
         if schedule.last.is_none() || has_fault(plants::PIN_BEFORE_MANIFEST) {
             self.pin(schedule, at).await?;
         }
@@ -209,7 +266,7 @@ impl Scheduler {
         let output =
             Output { compresses: true, keeps_history, saves_users, ..Output::plain(store.clone()) };
         let level = level::needed(client, catalog, &KeyRange::all(), taken.at).await?;
-        let (universe, mark) = (universe.clone(), schedule.id);
+        let (universe, mark) = (universe.clone(), mark_of(taken.at));
         let about = About { universe, timestamp: taken.at, mark, base: base.clone(), level };
         let stored =
             Stored { about, parts: Vec::new(), extras: output.extras(client, snapshot).await? };
@@ -225,6 +282,7 @@ impl Scheduler {
             writer.add(range, found)?;
             self.keep_claim(schedule).await?;
         }
+        source::write_mark(client, &writer.stored.about).await?;
         folder.seal(&writer.stored)
     }
 
@@ -259,7 +317,11 @@ impl Scheduler {
             let stored = txn.get(key).await?.as_deref().map(decode).transpose()?;
             let ours = stored.filter(|row| row.id == known.id && self.may_claim(row, now));
             let mut row = ours.ok_or(BackupError::TakenOver)?;
+            let before = row.last;
             change(&mut row);
+            if let Some((before, _)) = before.zip(row.last).filter(|(old, new)| old.at < new.at) {
+                txn.delete(mark_key(mark_of(before.at)));
+            }
             row.claim = Some((self.node, now.plus(Duration::from_secs(row.every_s) + CLAIMED_FOR)));
             put(&txn, &row);
             Ok::<_, BackupError>(row)

@@ -5,12 +5,14 @@
 //!     2026-03-01T000000.000000Z/                 its full backup
 //!     2026-03-01T000100.000000Z/ …               every version since the backup before
 //!   2026-03-02T000000.000000Z/ …                 the next chain begins where this one ends
+//!   forked-2026-03-02T000500.000000Z             two copies of the universe have run since then
 //! ```
 //! A folder without a manifest is a failed attempt, and does not count.
 
 use crate::chain::{Chain, outside};
 use crate::error::{BackupError, Result, on};
 use crate::folder::{manifest, remove};
+use crate::manifest::About;
 use crate::store::Store;
 use crate::time::{from_text, text};
 use proto::schedule::Taken;
@@ -18,6 +20,8 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use truetime::Timestamp;
+
+const FORKED: &str = "forked-";
 
 /// The folder of a backup.
 pub(crate) fn folder_of(target: &Path, backup: Taken) -> PathBuf {
@@ -31,6 +35,11 @@ fn name(at: Timestamp) -> String {
 
 /// The times that name the folders in a folder, oldest first.
 fn times_in(store: &dyn Store, folder: &Path) -> Result<Vec<Timestamp>> {
+    times_after("", store, folder)
+}
+
+/// The times that follow `start` in the names in a folder, oldest first.
+fn times_after(start: &str, store: &dyn Store, folder: &Path) -> Result<Vec<Timestamp>> {
     let time = |found: &str| {
         let (hour, minute, rest) = (found.get(..13)?, found.get(13..15)?, found.get(15..)?);
         from_text(&format!("{hour}:{minute}:{rest}")).filter(|at| name(*at) == found)
@@ -39,7 +48,7 @@ fn times_in(store: &dyn Store, folder: &Path) -> Result<Vec<Timestamp>> {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
         names => on(folder, "read", names)?,
     };
-    Ok(names.keys().filter_map(|found| time(found.to_str()?)).collect())
+    Ok(names.keys().filter_map(|found| time(found.to_str()?.strip_prefix(start)?)).collect())
 }
 
 /// Opens the first finished backup among those of a chain.
@@ -72,6 +81,7 @@ pub fn open_all(store: &Arc<dyn Store>, folder: &Path) -> Result<Vec<Result<Chai
         let times = times_in(&**store, &folder.join(name(chain)))?;
         chains.extend(first_finished(store, folder, chain, times.into_iter().rev()).transpose());
     }
+    chains.extend(check_fork(&**store, folder, None).err().map(Err));
     if chains.is_empty() { Err(absent) } else { Ok(chains) }
 }
 
@@ -85,6 +95,7 @@ pub fn open_at(store: &Arc<dyn Store>, folder: &Path, at: Option<Timestamp>) -> 
         (opened, Some(at)) => return opened?.at(at),
         (opened, None) => return opened,
     };
+    check_fork(&**store, folder, at)?;
     let chains = times_in(&**store, folder)?;
     for chain in chains.into_iter().rev().filter(|chain| at.is_none_or(|at| *chain <= at)) {
         let mut times = times_in(&**store, &folder.join(name(chain)))?;
@@ -139,6 +150,48 @@ pub(crate) fn check_owner(store: &dyn Store, target: &Path, universe: &str) -> R
         }
     }
     Ok(())
+}
+
+/// The newest finished backup in a target, if it is newer than `known`.
+pub(crate) fn newer_than(
+    store: &dyn Store,
+    target: &Path,
+    known: Option<Taken>,
+) -> Result<Option<About>> {
+    let known = known.unwrap_or(Taken { chain: Timestamp::MIN, at: Timestamp::MIN });
+    for chain in times_in(store, target)?.into_iter().rev().filter(|chain| *chain >= known.chain) {
+        let times = times_in(store, &target.join(name(chain)))?;
+        for at in times.into_iter().rev().filter(|at| *at > known.at) {
+            match manifest(store, &folder_of(target, Taken { chain, at })) {
+                Err(error) if is_broken(&error) => {}
+                found => return Ok(Some(found?.0.about)),
+            }
+        }
+    }
+    Ok(None)
+}
+
+fn fork_file(target: &Path, since: Timestamp) -> PathBuf {
+    target.join(format!("{FORKED}{}", name(since)))
+}
+
+/// Records that the backups after `since` may be those of a copy of the universe.
+pub(crate) fn note_fork(store: &dyn Store, target: &Path, since: Timestamp) -> Result<()> {
+    let file = fork_file(target, since);
+    on(&file, "written", store.put(&file, b""))
+}
+
+/// Refuses a time, or the newest one, at which two copies of the universe had this target.
+pub(crate) fn check_fork(store: &dyn Store, target: &Path, at: Option<Timestamp>) -> Result<()> {
+    let first = times_after(FORKED, store, target)?.first().copied();
+    let Some(since) = first.filter(|since| at.is_none_or(|at| at > *since)) else { return Ok(()) };
+    Err(BackupError::Catalog(format!(
+        "two copies of the universe have run this schedule, and the backups after {} may be those of \
+         the wrong one; restore with that time as --at, or from the folder of one backup; if the \
+         later ones are right, drop the copy's schedule and delete {}",
+        text(since),
+        fork_file(target, since).display()
+    )))
 }
 
 /// Removes the universe's chains that no restore from `keep_from` on needs. The last one stays.

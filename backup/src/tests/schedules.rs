@@ -127,7 +127,7 @@ fn run(seed: u64) -> Result<(), String> {
         universe.world.pass(HOUR * rng.random_range(2..80) / 50);
         let mut limit =
             |most| if rng.random_bool(0.3) { rng.random_range(0..most) } else { u64::MAX };
-        let _ = universe.take(1 + step % 2, limit(40), limit(9)); // it may fail
+        let _ = universe.take(1 + step % 2, limit(40), limit(12)); // it may fail
     }
     universe.world.pass(HOUR);
     universe.take_whole();
@@ -179,7 +179,7 @@ fn an_idle_interval_needs_the_same_requests_at_any_size() {
     let is_enough = |rows, requests| {
         let mut universe = Scheduled::new(rows, 1_000 * HOUR, 1_000 * HOUR);
         universe.take_whole();
-        universe.take(1, requests, 11).is_ok()
+        universe.take(1, requests, 14).is_ok()
     };
     let needed = (1..200).find(|requests| is_enough(100, *requests)).expect("200 are too few");
     assert!(is_enough(1_000, needed), "ten times the rows need more than {needed} requests");
@@ -193,7 +193,7 @@ fn a_base_that_is_missing_for_a_while_costs_no_history() {
     let (target, aside) = (universe.target.path().to_owned(), tempfile::tempdir().unwrap());
     fs::rename(&target, aside.path()).unwrap();
     universe.world.pass(2 * HOUR);
-    universe.take(1, u64::MAX, 1).unwrap_err();
+    universe.take(1, u64::MAX, 2).unwrap_err();
     universe.world.pass(2 * HOUR);
     let _ = fs::remove_dir_all(&target); // the attempt may have left folders
     fs::rename(aside.path(), &target).unwrap();
@@ -244,4 +244,34 @@ fn the_target_of_another_universe_is_refused() {
     assert!(check_owner(&Disk, universe.target.path(), "u1").is_ok());
     let refusal = check_owner(&Disk, universe.target.path(), "u2").unwrap_err();
     assert!(refusal.to_string().contains("backups of universe u1"), "{refusal}");
+}
+
+#[test]
+fn a_server_that_fails_leaves_the_schedule_to_the_others() {
+    let mut universe = Scheduled::new(3, HOUR, HOUR);
+    universe.take_whole();
+    assert!(matches!(universe.take(2, u64::MAX, u64::MAX), Err(BackupError::TakenOver)));
+    universe.take(1, u64::MAX, 0).unwrap_err();
+    universe.take(2, u64::MAX, u64::MAX).unwrap();
+}
+
+#[test]
+fn a_copy_of_the_universe_adds_no_backup_and_is_reported() {
+    let mut universe = Scheduled::new(3, HOUR, HOUR);
+    let shared = universe.take_whole();
+    let mut copy = Scheduled::new(0, HOUR, HOUR);
+    copy.world
+        .write(universe.world.at(shared.plus(HOUR)).into_iter().map(|(key, row)| (key, Some(row))));
+    let later = universe.take_whole();
+    copy.world.pass(HOUR / 2);
+    let refusal = copy.take(1, u64::MAX, u64::MAX).unwrap_err().to_string();
+    assert!(refusal.contains("a copy of this one"), "{refusal}");
+    assert_eq!(universe.restores(shared), Ok(()));
+    assert!(universe.restores(later).unwrap_err().contains("two copies"));
+
+    universe.take(1, u64::MAX, u64::MAX).unwrap_err();
+    let Schedule { last, error, .. } = universe.row();
+    assert!(last.unwrap().at > later);
+    fs::remove_file(error.unwrap().rsplit_once("delete ").unwrap().1).unwrap();
+    assert_eq!(universe.restores(last.unwrap().at), Ok(()));
 }

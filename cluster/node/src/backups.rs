@@ -71,7 +71,8 @@ impl Backups {
                 ),
                 Err(error) => {
                     tracing::warn!(target: LOG, "backup schedule {}: {error}", schedule.name);
-                    tokio::time::sleep_until(retry_at).await;
+                    // The other servers look first.
+                    tokio::time::sleep_until(retry_at.max(Instant::now() + 2 * LOOK_EVERY)).await;
                 }
             }
         };
