@@ -3,7 +3,6 @@
 use crate::batches::{Batches, RowReader};
 use crate::columns::Columns;
 use crate::create::Converted;
-use crate::create::names::quoted;
 use crate::file::rows::{Input, Remarks};
 use crate::file::source::Progress;
 use crate::key_order::{KeyOrder, UNSORTED_ROWS_MAX};
@@ -15,7 +14,6 @@ use crate::write::Writer;
 use crate::{Options, Print, failed, sqlite};
 use meridian_command::exit::Exit;
 use sql::Database;
-use sql::catalog::Dialect;
 use sql::catalog::Table;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -136,10 +134,7 @@ pub async fn load(
 }
 
 async fn is_empty(database: &Arc<Database>, table: &Table) -> Result<bool, Exit> {
-    let name = match database.dialect() {
-        Dialect::GoogleSql => quoted(table.name()),
-        dialect => dialect.quoted(table.name()),
-    };
+    let name = database.dialect().quoted(table.name());
     let any_row = format!("SELECT 1 FROM {name} LIMIT 1");
     let found = async { database.session().execute(&any_row).await?.collect().await };
     Ok(found.await.map_err(failed)?.is_empty())

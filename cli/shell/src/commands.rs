@@ -3,9 +3,9 @@
 use super::screen::Screen;
 use super::source::run_file;
 use super::{
-    ClockView, Next, Shell, ShellError, certificate, copy, describe, help, leaders, settings,
-    summary,
+    ClockView, Next, Shell, ShellError, certificate, copy, describe, help, leaders, summary,
 };
+use crate::settings;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use meridian_command::exit::Exit;
@@ -249,9 +249,9 @@ impl Shell {
                 ("\\pset", Some((option @ ("null" | "format" | "pager"), value))) => {
                     return self.set_option(&format!("\\{option}"), unquoted(value));
                 }
-                ("\\format", _) => settings.set_format(argument),
+                ("\\format", _) => settings.set_format(argument, self.database.dialect()),
                 (".mode", _) => settings
-                    .set_format(argument)
+                    .set_format(argument, self.database.dialect())
                     .and_then(|()| settings.set_vertical("off").map(drop)),
                 ("\\x", _) => settings.set_vertical(argument).map(|state| println!("{state}")),
                 ("\\null", _) => {
@@ -398,7 +398,7 @@ impl Shell {
     pub(super) async fn export(
         &mut self,
         query: &str,
-        table: &str,
+        table: Option<String>,
         path: &str,
     ) -> Result<(), ShellError> {
         let ending = Path::new(path).extension().and_then(|ending| ending.to_str());
@@ -413,8 +413,7 @@ impl Shell {
                 return Err(ShellError::command(message));
             }
         };
-        let mut settings = settings::Settings::new(format);
-        settings.set_table(table);
+        let mut settings = self.settings.for_export(format, table);
         settings.set_output(Some(create(path).map_err(ShellError::command)?));
         self.statement_with(query, settings).await?;
         println!("{} written to {path}", super::plural(self.rows, "row"));

@@ -7,8 +7,8 @@ use clap::error::ContextKind;
 use meridian_command::exit::Exit;
 use meridian_command::output::{RowFormat, print_line, print_message};
 use meridian_import::{Options, import};
-use sql::catalog::Column;
-use sql::parts;
+use sql::catalog::{Column, Dialect};
+use sql::{parts_in, read_name};
 
 const USAGE: &str =
     "write \\copy TABLE from FILE [OPTIONS], \\copy TABLE to FILE or \\copy (QUERY) to FILE";
@@ -28,15 +28,16 @@ struct Copy {
 /// The argument is incomplete, or the import or the query fails.
 pub async fn run(shell: &mut Shell, argument: &str) -> Result<(), ShellError> {
     let usage_error = || ShellError::command(USAGE);
-    let (target, rest) = subject(argument).ok_or_else(usage_error)?;
+    let (target, rest) = subject(argument, shell.database.dialect()).ok_or_else(usage_error)?;
+    let table = read_name(shell.database.dialect(), target);
     let (direction, rest) = rest.split_once(char::is_whitespace).ok_or_else(usage_error)?;
     if direction.eq_ignore_ascii_case("to") {
         let path = unquoted(rest);
         return match target.strip_prefix('(').and_then(|target| target.strip_suffix(')')) {
-            Some(query) => shell.export(query, "result", path).await,
+            Some(query) => shell.export(query, None, path).await,
             None => {
-                let columns = columns(shell, target).await;
-                shell.export(&format!("SELECT {columns} FROM {target}"), target, path).await
+                let columns = columns(shell, &table).await;
+                shell.export(&format!("SELECT {columns} FROM {target}"), Some(table), path).await
             }
         };
     }
@@ -48,7 +49,7 @@ pub async fn run(shell: &mut Shell, argument: &str) -> Result<(), ShellError> {
         return Err(ShellError::command(message));
     }
     let words = words(rest).ok_or_else(usage_error)?;
-    let table = ["--table".to_owned(), target.replace(['`', '"'], "")];
+    let table = ["--table".to_owned(), table];
     let Copy { options } =
         Copy::try_parse_from(table.into_iter().chain(words)).map_err(|mut error| {
             // The usage would describe `meridian import`, and the shell prints its own prefix.
@@ -73,15 +74,15 @@ pub async fn run(shell: &mut Shell, argument: &str) -> Result<(), ShellError> {
 /// columns, and queries do not see columns that a job is still filling. Returns `*` for a view.
 async fn columns(shell: &Shell, table: &str) -> String {
     let catalog = shell.database.catalog().await;
-    let Some(table) = catalog.find(&table.replace(['`', '"'], "")) else { return "*".into() };
+    let Some(table) = catalog.find(table) else { return "*".into() };
     let is_written = |column: &&Column| column.is_loaded() && !column.filling;
     let written = table.columns().iter().filter(is_written);
     written.map(|column| catalog.dialect.quoted(&column.name)).collect::<Vec<_>>().join(", ")
 }
 
 /// Splits the argument into the table name or parenthesised query at its start, and the rest.
-fn subject(argument: &str) -> Option<(&str, &str)> {
-    let parts = parts(argument);
+fn subject(argument: &str, dialect: Dialect) -> Option<(&str, &str)> {
+    let parts = parts_in(argument, dialect);
     let mut depth = 0_u32;
     let mut end = 0;
     for part in parts {
@@ -127,11 +128,17 @@ mod tests {
 
     #[test]
     fn the_table_or_query_comes_first() {
-        assert_eq!(subject("t from 'go to it.csv'"), Some(("t", "from 'go to it.csv'")));
-        assert_eq!(subject("s.`my t` to a"), Some(("s.`my t`", "to a")));
+        assert_eq!(
+            subject("t from 'go to it.csv'", Dialect::GoogleSql),
+            Some(("t", "from 'go to it.csv'"))
+        );
+        assert_eq!(subject("s.`my t` to a", Dialect::GoogleSql), Some(("s.`my t`", "to a")));
         let query = "(SELECT f(a), ' to ' FROM t)";
-        assert_eq!(subject(&format!("{query} to b.csv")), Some((query, "to b.csv")));
-        assert_eq!(subject("(SELECT 1 to b.csv"), None);
+        assert_eq!(
+            subject(&format!("{query} to b.csv"), Dialect::GoogleSql),
+            Some((query, "to b.csv"))
+        );
+        assert_eq!(subject("(SELECT 1 to b.csv", Dialect::GoogleSql), None);
     }
 
     #[test]

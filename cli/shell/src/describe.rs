@@ -67,7 +67,7 @@ pub async fn table(
     let reads = database.read_only(TimestampBound::Strong).await?;
     let catalog = reads.current_catalog().await?;
     let statements = reads.statements(&catalog).await?;
-    let table = catalog.table(&name.replace('`', ""))?;
+    let table = catalog.table(&sql::read_name(catalog.dialect, name))?;
     let definition = table.definition();
     let text = |formula| definition.written(formula);
     let mut lines = Vec::new();
@@ -115,7 +115,7 @@ pub async fn schema(database: &Arc<Database>, pattern: &str) -> Result<Vec<Strin
     let mut tables = dump.tables();
     tables.retain(|table| matches(pattern, table.name()));
     if tables.is_empty() {
-        tables.push(dump.catalog.table(&pattern.replace('`', ""))?.clone());
+        tables.push(dump.catalog.table(&sql::read_name(dump.catalog.dialect, pattern))?.clone());
     }
     Ok(dump.of_tables(&tables).concat())
 }

@@ -137,6 +137,11 @@ impl Shell {
         }
     }
 
+    /// Chooses the dialect of the format `insert`. `None` stands for that of the database.
+    pub fn set_insert_dialect(&mut self, dialect: Option<sql::catalog::Dialect>) {
+        self.settings.set_dialect(dialect);
+    }
+
     /// Executes a statement or shell command, and prints its result.
     ///
     /// # Errors
@@ -146,6 +151,7 @@ impl Shell {
         if let Some(line) = piece.text.strip_prefix("\\!") {
             return commands::system(line).map(|()| Next::Continue);
         }
+        self.variables.dialect = self.database.dialect();
         let text = self.variables.substitute(&piece.text).map_err(ShellError::command)?;
         if piece.is_command() {
             if let Some(statement) = &piece.statement {
@@ -370,6 +376,7 @@ async fn print_result(
     let mut first_cell = None;
     if !result.columns.is_empty() {
         let mut style = settings.style();
+        style.dialect.get_or_insert(session.database().dialect());
         // A description of the schema is useful only with all its columns.
         style.hides_columns = result.command != Command::Show;
         if result.command == Command::Explain {
@@ -401,8 +408,11 @@ async fn print_rows(
     style: Style,
     first_cell: &mut Option<String>,
 ) -> Result<u64, ShellError> {
-    let columns = result.columns.iter();
-    let headings = columns.map(|column| Heading::new(&column.name, column.data_type));
+    let columns = result.columns.iter().enumerate();
+    let headings = columns.map(|(at, column)| Heading {
+        declared: result.declared(at),
+        ..Heading::new(&column.name, column.data_type)
+    });
     let mut printer = Printer::new(out, style, headings.collect())?;
     while let Some(batch) =
         result.next_batch().await.map_err(|error| ShellError::statement(&error, sql))?

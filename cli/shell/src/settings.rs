@@ -2,7 +2,9 @@
 
 use clap::ValueEnum;
 use console::Term;
-use meridian_command::output::{RowFormat, Style, Vertical};
+use meridian_command::output::{RowFormat, Style, Vertical, dialect_named};
+use sql::catalog::Dialect;
+use sql::read_name;
 use std::fs::File;
 use std::io::{self, IsTerminal};
 use std::sync::Arc;
@@ -86,22 +88,38 @@ impl Settings {
         self.output.is_none() && io::stdout().is_terminal()
     }
 
-    /// Sets the row format, for `\format FORMAT [TABLE]`.
+    /// Sets the row format, for `\format FORMAT [TABLE [DIALECT]]`.
     ///
     /// # Errors
     /// The format is unknown.
-    pub fn set_format(&mut self, text: &str) -> Result<(), String> {
+    pub fn set_format(&mut self, text: &str, own: Dialect) -> Result<(), String> {
         let (name, table) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
         self.style.format = choice(name)?;
+        let last = table.trim().rsplit_once(char::is_whitespace);
+        let (table, dialect) = match last.map(|(table, dialect)| (table, dialect_named(dialect))) {
+            Some((table, Ok(dialect))) => (table, Some(dialect)),
+            _ => (table, self.style.dialect),
+        };
+        self.style.dialect = dialect;
         if !table.trim().is_empty() {
-            self.set_table(table);
+            self.style.table = read_name(own, table);
         }
         Ok(())
     }
 
-    /// Sets the table name for INSERT statements.
-    pub fn set_table(&mut self, name: &str) {
-        self.style.table = name.trim().replace('`', "");
+    /// Chooses the dialect of INSERT statements, instead of the database's.
+    pub fn set_dialect(&mut self, dialect: Option<Dialect>) {
+        self.style.dialect = dialect;
+    }
+
+    /// The settings for a file with the rows of a query, or of a whole table.
+    pub fn for_export(&self, format: RowFormat, table: Option<String>) -> Settings {
+        let mut settings = Settings::new(format);
+        settings.style.dialect = self.style.dialect;
+        if let Some(table) = table {
+            (settings.style.table, settings.style.keeps_identities) = (table, true);
+        }
+        settings
     }
 
     /// Sets the vertical layout, for `\x [on|off|auto]`. Without an argument, toggles between on

@@ -62,16 +62,20 @@ impl Script {
     }
 }
 
-/// Sends the lines of a script, which may be in UTF-8 or UTF-16, with any line endings.
+/// Sends the lines of a script, which may be in UTF-8 or UTF-16, with any line endings. If the
+/// first line ends without a CR, any later one is data.
 fn send_lines(reader: Box<dyn BufRead + Send>, sender: &mpsc::Sender<io::Result<String>>) {
     let mut lines = match decode(reader, None) {
         Ok((text, _)) => Lines::new(text),
         Err(error) => return drop(sender.blocking_send(Err(error))),
     };
+    let mut keeps_cr = None;
     while let Some(line) = lines.read_line().transpose() {
         let line = line.and_then(|line| {
             if line.is_damaged {
                 Err(io::Error::other("the text is neither UTF-8 nor UTF-16"))
+            } else if *keeps_cr.get_or_insert(!line.text.contains('\r')) {
+                Ok(line.text.trim_end_matches('\n').to_owned())
             } else {
                 Ok(line.content().to_owned())
             }

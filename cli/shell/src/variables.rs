@@ -1,6 +1,7 @@
 //! `\set` and `:{NAME}`: insert a text, or the first cell of a result, into later statements.
 
-use sql::{Literal, Part, PartKind, Value, parts};
+use sql::catalog::Dialect;
+use sql::{Part, PartKind, parts_in};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -8,6 +9,8 @@ use std::ops::Range;
 #[derive(Debug, Default)]
 pub struct Variables {
     values: BTreeMap<String, String>,
+    /// The dialect of the next statement.
+    pub dialect: Dialect,
 }
 
 impl Variables {
@@ -76,7 +79,7 @@ impl Variables {
             PartKind::String | PartKind::QuotedName => self.values.is_empty(),
             kind => kind == PartKind::Comment && !sql.starts_with('\\'),
         };
-        let parts = if sql.contains(":{") { parts(sql) } else { Vec::new() };
+        let parts = if sql.contains(":{") { parts_in(sql, self.dialect) } else { Vec::new() };
         let texts: Vec<_> = parts.into_iter().filter(is_left).map(|part| part.range).collect();
         let mut places = Vec::new();
         for (at, _) in sql.match_indices(":{") {
@@ -108,14 +111,11 @@ impl Variables {
                 return None;
             }
             let value = self.values.get(sql[next.range.clone()].trim_matches('\''))?.clone();
-            let value = if next.kind == PartKind::String {
-                Literal(&Value::String(value)).to_string()
-            } else {
-                value
-            };
+            let value =
+                if next.kind == PartKind::String { self.dialect.string(&value) } else { value };
             Some((colon.range.start..next.range.end, value))
         };
-        parts(sql).windows(2).filter_map(place).collect()
+        parts_in(sql, self.dialect).windows(2).filter_map(place).collect()
     }
 }
 

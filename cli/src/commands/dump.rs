@@ -9,13 +9,12 @@ use indicatif::HumanCount;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use meridian_command::output::progress::ProgressDisplay;
-use meridian_command::output::{Heading, Inserts, Printer, RowFormat, Style};
+use meridian_command::output::{Heading, Printer, RowFormat, Style};
 use meridian_command::private_files;
 use meridian_command::target::{DatabaseChoice, Opened, Target};
 use snapshot::KeptSnapshot;
 use sql::catalog::{Dialect, Table};
 use sql::internal::{Broken, Dump};
-use sql::postgres::literal;
 use sql::timestamp_text;
 use sql::{Database, Error};
 use std::collections::BTreeSet;
@@ -150,7 +149,7 @@ async fn write_rows(
     let progress = is_watched.then(|| ProgressDisplay::new(None));
     let mut count = 0;
     for table in tables {
-        let file = csv.map(|folder| create(&folder.join(format!("{}.csv", table.name()))));
+        let file = csv.map(|folder| create(&folder.join(file_name(table.name()))));
         let mut file = file.transpose()?.map(BufWriter::new);
         let (format, out): (_, &mut (dyn Write + Send)) = match &mut file {
             Some(file) => (RowFormat::Csv, file),
@@ -169,11 +168,13 @@ async fn write_rows(
             }
             continue;
         }
-        if csv.is_none() && dialect == Dialect::Postgres {
-            count += write_postgres_rows(snapshot, table, out).await?;
-            continue;
-        }
-        let style = Style { table: table.name().into(), ..format.into() };
+
+        let style = Style {
+            table: table.name().into(),
+            dialect: Some(dialect),
+            keeps_identities: true,
+            ..format.into()
+        };
         let mut printer = Printer::new(out, style, headings(table))?;
         let column_indexes = written(table);
         let mut rows = snapshot.reads.rows(table).map_err(failed)?;
@@ -194,30 +195,9 @@ async fn write_rows(
     Ok(count)
 }
 
-/// Writes the rows of a table as statements of PostgreSQL's dialect, and returns their number.
-async fn write_postgres_rows(
-    snapshot: &mut KeptSnapshot,
-    table: &Arc<Table>,
-    out: &mut (dyn Write + Send),
-) -> Result<u64, Exit> {
-    let (positions, quoted) = (written(table), |name: &str| Dialect::Postgres.quoted(name));
-    let names =
-        Vec::from_iter(positions.iter().map(|at| quoted(&table.columns()[*at].name))).join(", ");
-    let mut inserts = Inserts::after(format!(
-        "INSERT INTO {} ({names}) OVERRIDING SYSTEM VALUE VALUES",
-        quoted(table.name())
-    ));
-    let (mut rows, mut count) = (snapshot.reads.rows(table).map_err(failed)?, 0);
-    while let Some(page) = rows.next_page().await.map_err(failed)? {
-        count += page.len() as u64;
-        for row in page {
-            let literals = positions.iter().map(|at| literal(&row[*at], &table.columns()[*at]));
-            inserts
-                .literals(out, literals.collect::<Result<Vec<String>, Error>>().map_err(failed)?)?;
-        }
-        snapshot.renew().await?;
-    }
-    Ok(inserts.end(out).map(|()| count)?)
+/// The name of a table's file. In PostgreSQL's dialect, the table's name can have slashes.
+pub(crate) fn file_name(table: &str) -> String {
+    format!("{}.csv", table.replace('%', "%25").replace('/', "%2F"))
 }
 
 /// The positions of the columns to write.
@@ -227,7 +207,12 @@ fn written(table: &Table) -> Vec<usize> {
 
 fn headings(table: &Table) -> Vec<Heading> {
     let columns = written(table).into_iter().map(|index| &table.columns()[index]);
-    columns.map(|column| Heading::new(&column.name, column.data_type)).collect()
+    columns
+        .map(|column| Heading {
+            declared: column.declared,
+            ..Heading::new(&column.name, column.data_type)
+        })
+        .collect()
 }
 
 fn create(path: &Path) -> Result<File, Exit> {

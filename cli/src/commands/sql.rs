@@ -5,7 +5,7 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_pars
 use client::Universe;
 use meridian_command::clock::Faults;
 use meridian_command::exit::Exit;
-use meridian_command::output::{RowFormat, print_line, print_message};
+use meridian_command::output::{RowFormat, dialect_named, print_line, print_message};
 use meridian_command::shadow::read_only;
 use meridian_command::target::{DatabaseChoice, Target};
 use meridian_command::temporary::TemporaryFolder;
@@ -64,6 +64,9 @@ pub struct Arguments {
     /// Choose the format of results.
     #[arg(long, value_enum, default_value_t = RowFormat::Table)]
     format: RowFormat,
+    /// Write the format `insert` for googlesql or postgresql [default: the database's dialect].
+    #[arg(long, value_name = "DIALECT", value_parser = dialect_named)]
+    insert_dialect: Option<sql::catalog::Dialect>,
     /// Limit the memory of all statements, in MiB.
     #[arg(long = "query-memory-mib", value_name = "MIB", default_value = "1024", value_parser = query_memory)]
     query_memory_bytes: usize,
@@ -176,6 +179,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         import(&database, table, if is_prompt { print_line } else { print_message }).await?;
     }
     let mut shell = Shell::new(database, ClockView::of(&opened), format);
+    shell.set_insert_dialect(arguments.insert_dialect);
     let mut ended = Ok(());
     if is_prompt {
         ended = prompt::run(&mut shell).await;

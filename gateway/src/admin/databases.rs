@@ -62,8 +62,10 @@ pub(super) async fn set_retention(
     if retention(database).await? == period {
         return Ok(());
     }
-    let option = format!("SET OPTIONS (version_retention_period = '{period}')");
-    let set = format!("ALTER DATABASE `{}` {option}", database.name());
+    // Both dialects have this statement, with the quotes of GoogleSQL.
+    let (name, period) =
+        (Dialect::GoogleSql.name(database.name()), Dialect::GoogleSql.string(period));
+    let set = format!("ALTER DATABASE {name} SET OPTIONS (version_retention_period = {period})");
     database.session().execute(&set).await.map(drop).map_err(schema_status)
 }
 

@@ -1,9 +1,8 @@
 //! The text of `GetDatabaseDdl`.
 
 use crate::registry::TIME_ZONE;
-use sql::catalog::{Catalog, Dialect, Statements, quoted_name};
+use sql::catalog::{Catalog, Dialect, Statements};
 use tables::internal::options_text;
-use tables::postgres::quote_ident;
 
 /// Returns the statements that recreate a schema in another database through the API. `retention` is
 /// the period, unless the database has the default one.
@@ -19,15 +18,17 @@ pub(super) fn statements(
     let own =
         [("default_time_zone", zone.map(str::to_owned)), ("version_retention_period", retention)];
     let own = own.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
-    let name =
-        if database.contains('-') { format!("`{database}`").into() } else { quoted_name(database) };
+    let name = catalog.dialect.name(database);
     let set = |option: (String, String)| match catalog.dialect {
         Dialect::GoogleSql => {
             format!("ALTER DATABASE {name} SET OPTIONS ({})", options_text(&vec![option]))
         }
         Dialect::Postgres => {
-            let (name, value) = (quote_ident(database), option.1.replace('\'', "''"));
-            format!("ALTER DATABASE {name} SET spanner.{} = '{value}'", option.0)
+            format!(
+                "ALTER DATABASE {name} SET spanner.{} = {}",
+                option.0,
+                catalog.dialect.string(&option.1)
+            )
         }
     };
     let options = own.chain(catalog.objects.database_options()).map(set);

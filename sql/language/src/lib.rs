@@ -28,4 +28,5 @@ pub mod googlesql;
 #[doc(hidden)]
 pub mod plants;
 pub mod postgres;
+pub mod print;
 pub mod syntax;

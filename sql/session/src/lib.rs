@@ -98,7 +98,8 @@ pub use language::googlesql::parse::placement::retention_text;
 pub use language::googlesql::parse::{
     Literal, Part, PartKind, Scanner, StatementText, parts, quoted, split_in,
 };
-pub use language::syntax::split::split;
+pub use language::print::{literal, read_name};
+pub use language::syntax::split::{parts_in, split};
 pub use query::profile::{Profile, ProfileStep};
 pub use tables::databases::{CopyProgress, MAIN, SavedDatabase};
 pub use tables::encoding::key::{CATALOG_PREFIX, directory_of};

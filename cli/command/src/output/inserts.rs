@@ -1,10 +1,8 @@
 //! Prints rows as `INSERT` statements.
 
-use super::Heading;
-use sql::catalog::quoted_name;
-use sql::{Literal, Value};
-use std::borrow::Cow;
-use std::fmt::{Display, Write as _};
+use super::{Heading, Style};
+use sql::catalog::Dialect;
+use sql::{Field, Value, literal};
 use std::io::{self, Write};
 
 /// Maximum number of rows per statement. Each statement is one transaction.
@@ -19,26 +17,29 @@ pub struct Inserts {
     /// The statement built so far. Empty between statements.
     text: String,
     rows: usize,
-}
-
-/// Quotes a name if necessary. A query's column names can be arbitrary strings.
-fn name_of(name: &str) -> Cow<'_, str> {
-    let is_plain = name.chars().all(|c| c.is_alphanumeric() || c == '_' || c == '.');
-    if is_plain { quoted_name(name) } else { format!("`{}`", name.replace('`', "\\`")).into() }
+    dialect: Dialect,
+    fields: Vec<Field>,
 }
 
 impl Inserts {
     /// Creates a writer that produces INSERT statements for the given table and columns.
-    pub fn new(table: &str, headings: &[Heading]) -> Inserts {
-        let names = headings.iter().map(|heading| name_of(&heading.name));
-        let names = names.collect::<Vec<_>>().join(", ");
-        let head = format!("INSERT INTO {} ({names}) VALUES", name_of(table));
-        Inserts::after(head)
-    }
-
-    /// Creates a writer whose statements begin with `head`, which ends with `VALUES`.
-    pub fn after(head: String) -> Inserts {
-        Inserts { head, text: String::new(), rows: 0 }
+    pub fn new(style: &Style, headings: &[Heading]) -> Inserts {
+        let dialect = style.dialect.unwrap_or_default();
+        let names =
+            Vec::from_iter(headings.iter().map(|heading| dialect.name(&heading.name))).join(", ");
+        let overrides = style.keeps_identities && dialect == Dialect::Postgres;
+        let overriding = if overrides { " OVERRIDING SYSTEM VALUE" } else { "" };
+        let head =
+            format!("INSERT INTO {} ({names}){overriding} VALUES", dialect.quoted(&style.table));
+        let field =
+            |of: &Heading| Field { declared: of.declared, ..Field::new(&of.name, of.data_type) };
+        Inserts {
+            head,
+            text: String::new(),
+            rows: 0,
+            dialect,
+            fields: headings.iter().map(field).collect(),
+        }
     }
 
     /// Adds a row, and prints the statement if it is complete.
@@ -46,22 +47,13 @@ impl Inserts {
     /// # Errors
     /// The output cannot be written.
     pub fn row(&mut self, out: &mut dyn Write, row: &[Value]) -> io::Result<()> {
-        self.literals(out, row.iter().map(Literal))
-    }
-
-    /// Like [`row`](Self::row), for the literals of any dialect.
-    ///
-    /// # Errors
-    /// The output cannot be written.
-    pub fn literals(
-        &mut self,
-        out: &mut dyn Write,
-        row: impl IntoIterator<Item = impl Display>,
-    ) -> io::Result<()> {
         self.text.push_str(if self.rows == 0 { &self.head } else { "," });
         let mut before = "\n  (";
-        for value in row {
-            write!(self.text, "{before}{value}").expect("a string takes everything");
+        for (value, field) in row.iter().zip(&self.fields) {
+            let unfit = |error: sql::Error| {
+                io::Error::other(format!("column `{}`: {}", field.name, error.message()))
+            };
+            self.text.extend([before, &literal(self.dialect, value, field).map_err(unfit)?]);
             before = ", ";
         }
         self.text.push(')');

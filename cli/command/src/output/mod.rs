@@ -35,12 +35,12 @@ use crate::exit::Exit;
 use csv::Reader;
 use escape::escape_message;
 pub use escape::{escape, escape_json};
-pub use inserts::Inserts;
+use inserts::Inserts;
 use sql::{Row, Type, Value};
 use std::fmt;
 use std::io::{self, Write};
 use std::ops::Range;
-pub use style::{Format, RowFormat, Style, Vertical};
+pub use style::{Format, RowFormat, Style, Vertical, dialect_named};
 
 /// A result column.
 #[derive(Clone, Debug)]
@@ -49,12 +49,14 @@ pub struct Heading {
     pub name: String,
     /// The type of its values.
     pub data_type: Type,
+    /// That type in PostgreSQL's dialect, if `data_type` does not imply it.
+    pub declared: Option<sql::postgres::Declared>,
 }
 
 impl Heading {
     /// Creates a column heading with the given name and type.
     pub fn new(name: impl Into<String>, data_type: Type) -> Heading {
-        Heading { name: name.into(), data_type }
+        Heading { name: name.into(), data_type, declared: None }
     }
 
     /// Whether values are right-aligned.
@@ -131,7 +133,7 @@ impl<'w> Printer<'w> {
             Vertical::On => Some(Layout::Vertical),
             Vertical::Auto => None,
         };
-        let inserts = Inserts::new(&style.table, &headings);
+        let inserts = Inserts::new(&style, &headings);
         let page = Vec::new();
         let widths = Vec::new();
         Ok(Printer { out, style, headings, layout, page, widths, inserts, parquet, rows: 0 })

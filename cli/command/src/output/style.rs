@@ -1,6 +1,7 @@
 //! Result formats and their options.
 
 use clap::ValueEnum;
+use sql::catalog::Dialect;
 
 /// The output format for results that are not plain query rows, such as clocks with their time
 /// masters.
@@ -72,6 +73,10 @@ pub struct Style {
     pub hides_columns: bool,
     /// The table name to use in INSERT statements.
     pub table: String,
+    /// Their dialect. `None` stands for that of the database.
+    pub dialect: Option<Dialect>,
+    /// Whether they also set columns that are `GENERATED ALWAYS AS IDENTITY`.
+    pub keeps_identities: bool,
 }
 
 impl<F: Into<RowFormat>> From<F> for Style {
@@ -83,6 +88,20 @@ impl<F: Into<RowFormat>> From<F> for Style {
             width: None,
             hides_columns: true,
             table: "result".into(),
+            dialect: None,
+            keeps_identities: false,
         }
+    }
+}
+
+/// Reads the name of a dialect.
+///
+/// # Errors
+/// The name is unknown.
+pub fn dialect_named(name: &str) -> Result<Dialect, &'static str> {
+    match &name.to_lowercase()[..] {
+        "googlesql" => Ok(Dialect::GoogleSql),
+        "postgresql" | "postgres" => Ok(Dialect::Postgres),
+        _ => Err("write googlesql or postgresql"),
     }
 }

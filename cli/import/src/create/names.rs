@@ -202,7 +202,7 @@ fn restore_script(
 
 /// Spells a name for a statement.
 pub fn quoted(name: &str) -> String {
-    if name.is_ascii() { quoted_name(name).into_owned() } else { format!("`{name}`") }
+    quoted_name(name).into_owned()
 }
 
 /// Why a column would get a name. If several would, the first kind wins.

@@ -94,9 +94,14 @@ pub enum PartKind {
 
 /// Splits a statement, which may be incomplete or invalid, into its parts. Whitespace is skipped.
 pub fn parts(sql: &str) -> Vec<Part> {
+    parts_in(sql, Dialect::GoogleSql)
+}
+
+/// Like [`parts`], with the quotes and comments of a dialect.
+pub fn parts_in(sql: &str, dialect: Dialect) -> Vec<Part> {
     let bytes = sql.as_bytes();
     let mut found: Vec<Part> = Vec::new();
-    let mut scanner = Scanner::default();
+    let mut scanner = Scanner::of(dialect);
     let mut at = 0;
     while at < bytes.len() {
         let mut start = at;

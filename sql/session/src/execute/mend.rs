@@ -2,7 +2,7 @@
 
 use super::database::Database;
 use crate::query::NO_PARAMS;
-use tables::catalog::{Catalog, Table, quoted_name};
+use tables::catalog::{Catalog, Table};
 use tables::{Result, Value, verify};
 use txn::client::TimestampBound;
 
@@ -72,17 +72,18 @@ fn references(catalog: &Catalog, table: &Table) -> Vec<(String, String)> {
 
 /// The clauses of a query for the rows that refer to a missing one.
 fn broken_references(table: &Table, columns: &[u32], parent: &Table, referenced: &[u32]) -> String {
+    let dialect = table.definition().dialect();
     let name = |table: &Table, id: &u32| {
         let column = table.columns().iter().find(|column| column.id == *id);
-        column.map(|column| quoted_name(&column.name).into_owned()).unwrap_or_default()
+        column.map(|column| dialect.name(&column.name)).unwrap_or_default()
     };
     let given = columns.iter().map(|id| format!("c.{} IS NOT NULL AND ", name(table, id)));
     let equal = |(own, other)| format!("p.{} = c.{}", name(parent, other), name(table, own));
     format!(
         "FROM {} c WHERE {}NOT EXISTS (SELECT 1 FROM {} p WHERE {})",
-        quoted_name(table.name()),
+        dialect.quoted(table.name()),
         String::from_iter(given),
-        quoted_name(parent.name()),
+        dialect.quoted(parent.name()),
         Vec::from_iter(columns.iter().zip(referenced).map(equal)).join(" AND "),
     )
 }

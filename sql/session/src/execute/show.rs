@@ -42,7 +42,7 @@ pub(crate) fn describe(table: &Table) -> ResultSet {
             let nullable = if column.not_null { "NO" } else { "YES" };
             vec![
                 Value::from(&column.name[..]),
-                Value::from(column.declared_type()),
+                Value::from(table.definition().dialect().type_of(column)),
                 Value::from(nullable),
                 Value::from(key),
             ]

@@ -27,7 +27,7 @@ pub use report::Report;
 pub use state::Interrupt;
 pub(crate) use state::{Named, State};
 pub(crate) use statements::declared_of;
-pub use tables::postgres::{quote_ident, quote_path, type_text};
+pub use tables::postgres::{Declared, quote_ident, quote_path, type_text};
 pub use transcript::Transcript;
 
 use crate::execute::{Database, Session};
@@ -35,35 +35,12 @@ use crate::parser::{StatementText, split_in};
 use crate::query::parsed::Parsed;
 use blocks::Block;
 use futures::future::BoxFuture;
-use scalar::functions::time::conversions::has_nanos;
 use statements::{Portal, Statement};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::catalog::Dialect;
-use tables::{Error, Result, Value};
-
-/// A value of a column as a literal of PostgreSQL's dialect.
-///
-/// # Errors
-/// The value has no text.
-pub fn literal(value: &Value, column: &tables::catalog::Column) -> Result<String> {
-    match value {
-        Value::Null => return Ok("NULL".to_owned()),
-        Value::Timestamp(at) if at.nanos != 0 => {
-            return Ok(format!("spanner.timestamp_with_nanos('{value}')"));
-        }
-        Value::Array(elements) if has_nanos(&value.into()) => {
-            let single =
-                &tables::catalog::Column { data_type: tables::Type::Timestamp, ..column.clone() };
-            let elements = elements.iter().map(|element| literal(element, single));
-            return Ok(format!("ARRAY[{}]", elements.collect::<Result<Vec<_>>>()?.join(", ")));
-        }
-        _ => {}
-    }
-    let text = scalar::postgres::text::show(&value.into(), &scalar::Type::of_column(column), None)?;
-    Ok(scalar::postgres::strings::quote_literal(&text))
-}
+use tables::{Error, Result};
 
 /// The user and the settings of a new connection.
 pub struct Start<'s> {

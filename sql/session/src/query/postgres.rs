@@ -2,9 +2,9 @@
 
 use super::parsed::{Parsed, check_time_zone};
 use super::stack;
-use crate::parser::{Ast, Name, SchemaCommand, SessionCommand};
+use crate::parser::{Ast, DatabaseCommand, Name, SchemaCommand, SessionCommand};
 use crate::postgres::State;
-use language::postgres::parse::{Command, Ddl, Facts, parse, parse_wide};
+use language::postgres::parse::{Command, Ddl, Facts, parse, parse_wide, with_backticks};
 use language::postgres::{Options, relation};
 use scalar::Zone;
 use std::borrow::Cow;
@@ -61,7 +61,18 @@ impl Parsed {
             return parsed;
         }
         let is_setting = |own: &Parsed| parsed.is_ok() && own.needs_session();
-        let own = Parsed::new(sql).ok().filter(|own| own.administers() && !is_setting(own));
+        // Roles and users ignore letter case, so quotes would promise too much for them.
+        let names_tables = |own: &Parsed| {
+            matches!(
+                own.statement(),
+                Ast::Show(_) | Ast::Placement(_) | Ast::Database(DatabaseCommand::Use(_))
+            )
+        };
+        let requoted = || Parsed::new(&with_backticks(sql)?).ok().filter(names_tables);
+        let own = Parsed::new(sql)
+            .ok()
+            .or_else(requoted)
+            .filter(|own| own.administers() && !is_setting(own));
         own.map_or(parsed, Ok)
     }
 

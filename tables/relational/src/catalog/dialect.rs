@@ -15,14 +15,6 @@ pub enum Dialect {
 }
 
 impl Dialect {
-    /// A name that may have a schema, as a statement must write it.
-    pub fn quoted(self, name: &str) -> String {
-        match self {
-            Dialect::GoogleSql => super::quoted_name(name).into_owned(),
-            Dialect::Postgres => super::postgres::quote_path(name),
-        }
-    }
-
     /// The dialect in which these columns were declared.
     pub fn of<'c>(columns: impl IntoIterator<Item = &'c Column>) -> Dialect {
         let is_declared = columns.into_iter().any(|column| column.declared.is_some());

@@ -1,16 +1,17 @@
 //! The statements that create indexes of all kinds.
 
 use super::VectorIndex;
+use super::{Dialect, Options, Search};
 use super::{Index, Table, TableIndex, quoted_name};
-use super::{Options, Search};
-use crate::value::Value;
 
 /// Formats `name = value, …`. Only numbers and truth values have no quotes.
 pub fn options_text(options: &Options) -> String {
     let option = |(name, value): &(String, String)| {
         let is_bare = value.parse::<i64>().is_ok() || value.parse::<bool>().is_ok();
-        let escaped = Value::Bytes(value.clone().into_bytes()).to_string();
-        format!("{name} = {}", if is_bare { value } else { &escaped[1..] })
+        format!(
+            "{name} = {}",
+            if is_bare { value.clone() } else { Dialect::GoogleSql.string(value) }
+        )
     };
     options.iter().map(option).collect::<Vec<String>>().join(", ")
 }

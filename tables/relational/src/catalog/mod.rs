@@ -25,6 +25,7 @@ pub mod object;
 pub(crate) mod options;
 mod path;
 pub(crate) mod postgres;
+mod print;
 pub(crate) mod proven;
 pub mod record;
 pub(crate) mod repair;

@@ -1,5 +1,6 @@
 //! Compares names, and quotes them for use in SQL statements.
 
+use super::Dialect;
 use std::borrow::Cow;
 
 /// GoogleSQL's reserved words, and the words that begin a constraint in `CREATE TABLE`.
@@ -12,16 +13,13 @@ const RESERVED: &str = "\
     RECURSIVE RESPECT RIGHT ROLLUP ROWS SELECT SET SOME STRUCT TABLESAMPLE THEN TO TREAT TRUE \
     UNBOUNDED UNION UNIQUE UNNEST USING WHEN WHERE WINDOW WITH WITHIN";
 
-/// Formats a name for use in a statement, adding backquotes if it is a reserved word or not ASCII.
+pub(super) fn is_reserved(name: &str) -> bool {
+    RESERVED.split(' ').any(|word| word.eq_ignore_ascii_case(name))
+}
+
+/// [`Dialect::quoted`] for GoogleSQL.
 pub fn quoted_name(name: &str) -> Cow<'_, str> {
-    if let Some((schema, name)) = name.split_once('.') {
-        return format!("{}.{}", quoted_name(schema), quoted_name(name)).into();
-    }
-    if !name.is_ascii() || RESERVED.split(' ').any(|word| word.eq_ignore_ascii_case(name)) {
-        format!("`{name}`").into()
-    } else {
-        name.into()
-    }
+    Dialect::GoogleSql.quoted(name).into()
 }
 
 /// The comparison of names. It agrees with the catalog's maps, whose keys are in lower case.

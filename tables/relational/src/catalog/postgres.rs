@@ -2,8 +2,8 @@
 
 use super::stream::Stream;
 use super::{
-    Column, ForeignKey, Grant, Index, Numbering, Object, ObjectKind, OnDelete, Privilege, Role,
-    Sequence, Statements, Table,
+    Column, Dialect, ForeignKey, Grant, Index, Numbering, Object, ObjectKind, OnDelete, Privilege,
+    Role, Sequence, Statements, Table,
 };
 use crate::internal::options_text;
 use crate::value::{Declared, Type};
@@ -34,7 +34,7 @@ pub fn quote_ident(name: &str) -> String {
 
 /// A name that may have a schema, as a statement must write it.
 pub fn quote_path(name: &str) -> String {
-    Vec::from_iter(name.split('.').map(quote_ident)).join(".")
+    Dialect::Postgres.quoted(name)
 }
 
 /// The name of an index or a constraint, which is in the schema of its table.
@@ -103,8 +103,7 @@ impl Statements<'_> {
             column.declared.map(|declared| declared.base.facts().length),
         ) {
             (Some(Numbering::Serial), Some(bytes)) => format!("serial{bytes}"),
-            _ if column.commit_timestamp => "spanner.commit_timestamp".to_owned(),
-            _ => type_text(column.data_type, column.declared),
+            _ => Dialect::Postgres.type_of(column),
         };
         let clause = match (
             column.numbering,
@@ -119,8 +118,8 @@ impl Statements<'_> {
                 ))
             }
             (_, Some((object, _))) => Some(format!(
-                " DEFAULT nextval('{}')",
-                quote_path(&object.name).replace('\'', "''")
+                " DEFAULT nextval({})",
+                Dialect::Postgres.string(&quote_path(&object.name))
             )),
             _ => column.default.as_ref().map(|default| format!(" DEFAULT ({})", default.text)),
         };

@@ -241,8 +241,8 @@ impl<'c> Statements<'c> {
     /// Returns the statement that sets the default time zone of a database without tables. Returns
     /// `None` if the option is not set.
     pub fn time_zone(&self) -> Option<String> {
-        let zone = self.catalog.time_zone.as_ref()?;
-        Some(format!("ALTER DATABASE SET OPTIONS (default_time_zone = '{zone}')"))
+        let zone = Dialect::GoogleSql.string(self.catalog.time_zone.as_ref()?);
+        Some(format!("ALTER DATABASE SET OPTIONS (default_time_zone = {zone})"))
     }
 
     /// Returns a table's `CREATE TABLE` statement.

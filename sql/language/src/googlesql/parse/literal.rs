@@ -2,9 +2,9 @@
 //! parsed as a different type, but regains its original type when it is stored in a column of that
 //! type.
 
-use std::fmt::{self, Write};
+use std::fmt;
 use tables::Value;
-use tables::catalog::quoted_name;
+use tables::catalog::Dialect::GoogleSql;
 
 /// Displays a value as a GoogleSQL literal.
 ///
@@ -24,26 +24,13 @@ impl fmt::Display for Literal<'_> {
             // read it as an INT64.
             Value::Float64(float) if float.is_finite() => write!(f, "{float:?}"),
             Value::Float64(_) => write!(f, "CAST('{}' AS FLOAT64)", self.0),
-            Value::String(text) => {
-                f.write_str("'")?;
-                escape(f, text.chars(), |char| !char.is_control())?;
-                f.write_str("'")
-            }
-            Value::Bytes(bytes) => {
-                f.write_str("b'")?;
-                let is_plain = |char: char| matches!(char, ' '..='~');
-                escape(f, bytes.iter().map(|byte| char::from(*byte)), is_plain)?;
-                f.write_str("'")
-            }
+            Value::String(text) => f.write_str(&GoogleSql.string(text)),
+            Value::Bytes(bytes) => f.write_str(&GoogleSql.bytes(bytes)),
             Value::Float32(float) if float.is_finite() => write!(f, "{float:?}"),
             Value::Float32(_) => write!(f, "CAST('{}' AS FLOAT32)", self.0),
             Value::Numeric(_) => write!(f, "NUMERIC '{}'", self.0),
             Value::Uuid(_) => write!(f, "'{}'", self.0),
-            Value::Json(text) => {
-                f.write_str("JSON '")?;
-                escape(f, text.chars(), |char| !char.is_control())?;
-                f.write_str("'")
-            }
+            Value::Json(text) => write!(f, "JSON {}", GoogleSql.string(text)),
             Value::Array(elements) => {
                 f.write_str("[")?;
                 for (index, element) in elements.iter().enumerate() {
@@ -60,8 +47,7 @@ impl fmt::Display for Literal<'_> {
                     let before = if index == 0 { "" } else { ", " };
                     write!(f, "{before}{}", Literal(value))?;
                     if !name.is_empty() {
-                        f.write_str(" AS ")?;
-                        write_field(f, name)?;
+                        write!(f, " AS {}", GoogleSql.name(name))?;
                     }
                 }
                 f.write_str(")")
@@ -70,37 +56,4 @@ impl fmt::Display for Literal<'_> {
             Value::Timestamp(_) => write!(f, "TIMESTAMP '{}'", self.0),
         }
     }
-}
-
-/// Writes a field name, which may contain any characters.
-fn write_field(f: &mut fmt::Formatter<'_>, name: &str) -> fmt::Result {
-    let is_word = |char: char| char.is_ascii_alphanumeric() || char == '_';
-    if name.chars().all(is_word) && !name.starts_with(|char: char| char.is_ascii_digit()) {
-        return f.write_str(&quoted_name(name));
-    }
-    write!(f, "`{}`", name.replace('`', "``").replace('\\', "\\\\"))
-}
-
-/// Writes the body of a literal, with escapes such as `\n`. Other characters for which `is_plain`
-/// is false are written as `\xNN`.
-fn escape(
-    f: &mut fmt::Formatter<'_>,
-    chars: impl Iterator<Item = char>,
-    is_plain: impl Fn(char) -> bool,
-) -> fmt::Result {
-    let mut before = ' ';
-    for char in chars {
-        match char {
-            '\\' | '\'' => write!(f, "\\{char}")?,
-            '\n' => f.write_str("\\n")?,
-            '\r' => f.write_str("\\r")?,
-            '\t' => f.write_str("\\t")?,
-            // Escape the brace, because scripts would read `:{name}` as a variable.
-            '{' if before == ':' => f.write_str("\\x7b")?,
-            char if is_plain(char) => f.write_char(char)?,
-            char => write!(f, "\\x{:02x}", u32::from(char))?,
-        }
-        before = char;
-    }
-    Ok(())
 }

@@ -37,6 +37,7 @@ use crate::googlesql::parse::hints::StatementHints;
 use crate::googlesql::parse::position;
 use crate::syntax::Ast;
 use crate::syntax::dml::Name;
+use ::tables::catalog::Dialect;
 use ::tables::postgres::SqlState;
 use ::tables::{Error, Result};
 use lexer::{Kind, Token};
@@ -140,6 +141,20 @@ pub fn type_name(text: &str) -> Result<TypeName> {
     let mut parser = Parser::new(text)?;
     let name = parser.type_name().and_then(|name| parser.end().map(|()| name));
     name.map_err(Error::without_position)
+}
+
+/// Writes the quoted names of a statement as GoogleSQL does. `None` if it has none.
+pub fn with_backticks(text: &str) -> Option<String> {
+    let (mut written, mut done) = (String::new(), 0);
+    for token in lexer::tokens(text).ok()?.iter().filter(|token| token.kind == Kind::Quoted) {
+        written.extend([
+            &text[done..token.bytes.start],
+            " ",
+            &Dialect::GoogleSql.name(&token.text),
+        ]);
+        done = token.bytes.end;
+    }
+    (done > 0).then(|| written + " " + &text[done..])
 }
 
 fn is_among(words: &str, word: &str) -> bool {
