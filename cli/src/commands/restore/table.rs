@@ -8,8 +8,8 @@ use backup::text;
 use indicatif::HumanCount;
 use meridian_command::exit::Exit;
 use meridian_command::target::Opened;
-use sql::catalog::{Table, quoted_name};
-use sql::{Database, Error, Mutation, MutationKind, Type};
+use sql::catalog::{Catalog, Dialect, Statements, Table};
+use sql::{Database, Error, Mutation, MutationKind};
 use std::sync::Arc;
 
 /// A transaction writes about this many bytes.
@@ -23,36 +23,42 @@ pub async fn write(
     new_name: Option<&str>,
 ) -> Result<(), Exit> {
     let live = opened.database().databases().open(&chosen.name).await.map_err(failed)?;
-    let new_name = new_name.unwrap_or(name);
-    if live.catalog().await.table(new_name).is_ok() {
-        return Err(Exit::failed(format!(
-            "table `{new_name}` exists\nHint: choose another name with --as"
-        )));
-    }
+
     let catalog = chosen.saved.tables().map_err(failed)?;
     let hint = format!(
         "the backup shows the database as of {}; --at chooses another time",
         text(chosen.saved.at)
     );
     let table = catalog.table(name).map_err(|error| failed(error.with_hint(hint)))?;
+    let (dialect, new_name) = (catalog.dialect, new_name.unwrap_or(table.name()));
+    if live.dialect() != dialect {
+        return Err(Exit::failed(format!(
+            "database `{}` has another dialect than in the backup\nHint: restore it whole, with --as",
+            chosen.name
+        )));
+    }
+    if live.catalog().await.table(new_name).is_ok() {
+        return Err(Exit::failed(format!(
+            "table `{new_name}` exists\nHint: choose another name with --as"
+        )));
+    }
     // Each run has its own draft, so a stalled one cannot complete that of a later run.
-    let stem = format!("{new_name}_being_restored_");
+    let stem = format!("{}_being_restored_", shortened(new_name));
     let draft = format!("{stem}{}", live.client().unique());
-    let removal = |name: &str| format!("DROP TABLE IF EXISTS {}", quoted_name(name));
+    let removal = |name: &str| format!("DROP TABLE IF EXISTS {}", dialect.quoted(name));
     for other in live.catalog().await.tables() {
         if other.name().strip_prefix(&stem).is_some_and(|run| run.parse::<u64>().is_ok()) {
             run(&live, &removal(other.name())).await.map_err(failed)?;
         }
     }
-    let rows = match copy(chosen, table, &live, &draft, new_name).await {
+    let rows = match copy(chosen, &catalog, table, &live, &draft, new_name).await {
         Ok(rows) => rows,
         Err(error) => {
             let _ = run(&live, &removal(&draft)).await; // otherwise the next attempt drops it
             return Err(failed(error));
         }
     };
-    let parent = table.interleave().and_then(|of| catalog.by_id(of.parent));
-    let definition = table.create_statement(parent.map(|parent| parent.name()));
+    let definition = Statements::new(&catalog).table_and_indexes(table).join(";\n");
     println!(
         "restored table {new_name} with {} rows, as of {}",
         HumanCount(rows),
@@ -64,6 +70,11 @@ pub async fn write(
     Ok(())
 }
 
+/// Cuts a name, so that the name of its draft fits in PostgreSQL's 63 bytes.
+fn shortened(name: &str) -> &str {
+    &name[..name.floor_char_boundary(name.find('.').map_or(0, |dot| dot + 1) + 27)]
+}
+
 async fn run(database: &Arc<Database>, statement: &str) -> Result<(), Error> {
     let parsed = database.parse(statement)?;
     database.session().run_parsed(&parsed, &Default::default()).await.map(drop)
@@ -72,21 +83,21 @@ async fn run(database: &Arc<Database>, statement: &str) -> Result<(), Error> {
 /// Creates and fills the new table. Returns the number of rows.
 async fn copy(
     chosen: &Chosen<'_>,
+    catalog: &Catalog,
     table: &Table,
     live: &Arc<Database>,
     draft: &str,
     name: &str,
 ) -> Result<u64, Error> {
-    let is_stored = |at: &usize| table.columns()[*at].data_type != Type::TokenList;
-    let stored = Vec::from_iter((0..table.columns().len()).filter(is_stored));
-    run(live, &creation(table, &stored, draft)).await?;
+    let (creation, stored) = Statements::new(catalog).bare_copy(table, draft, name)?;
+    run(live, &creation).await?;
     let names = Vec::from_iter(stored.iter().map(|at| &table.columns()[*at].name[..]));
     let (mut batch, mut bytes, mut count) = (Vec::new(), 0, 0);
     for row in chosen.backup.rows_in(&table.range()) {
         let row = row.map_err(|error| Error::internal(error.to_string()))?;
         let Some(values) = table.decode(&row.key, &row.value)? else { continue };
         let values = stored.iter().map(|at| values[*at].clone()).collect();
-        batch.push(Mutation::new(MutationKind::InsertOrUpdate, draft, &names, values));
+        batch.push(Mutation::new(MutationKind::Insert, draft, &names, values));
         (bytes, count) = (bytes + row.key.len() + row.value.len(), count + 1);
         if bytes >= BATCH_BYTES {
             live.apply(std::mem::take(&mut batch)).await?;
@@ -94,26 +105,11 @@ async fn copy(
         }
     }
     live.apply(batch).await?;
-    run(live, &format!("ALTER TABLE {} RENAME TO {}", quoted_name(draft), quoted_name(name)))
-        .await?;
-    Ok(count)
-}
-
-/// The statement that creates a table with some columns of another, and with its key.
-fn creation(table: &Table, columns: &[usize], name: &str) -> String {
-    let column = |at: &usize| {
-        let column = &table.columns()[*at];
-        format!("{} {}", quoted_name(&column.name), column.declared_type())
+    let name = match catalog.dialect {
+        Dialect::GoogleSql => name,
+        Dialect::Postgres => name.rsplit('.').next().unwrap_or(name),
     };
-    let key = table.key().iter().map(|part| {
-        let order = if part.desc { " DESC" } else { "" };
-        format!("{}{order}", quoted_name(&table.columns()[part.column].name))
-    });
-    let (columns, key) = (Vec::from_iter(columns.iter().map(column)), Vec::from_iter(key));
-    format!(
-        "CREATE TABLE {} ({}) PRIMARY KEY ({})",
-        quoted_name(name),
-        columns.join(", "),
-        key.join(", ")
-    )
+    let [draft, name] = [draft, name].map(|name| catalog.dialect.quoted(name));
+    run(live, &format!("ALTER TABLE {draft} RENAME TO {name}")).await?;
+    Ok(count)
 }

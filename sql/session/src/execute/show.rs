@@ -54,10 +54,7 @@ pub(crate) fn describe(table: &Table) -> ResultSet {
 pub(crate) fn create_statement(table: &Table, catalog: &Catalog) -> Result<ResultSet> {
     let catalog = catalog.proven()?;
     let table = catalog.table(table.name())?;
-    let statements = Statements::new(&catalog);
-    let mut texts = vec![statements.table(table)];
-    let declared = table.declared_indexes().filter(|index| !index.definition().is_managed);
-    texts.extend(declared.map(|index| statements.index(table, index)));
+    let texts = Statements::new(&catalog).table_and_indexes(table);
     let rows = texts.into_iter().map(|text| vec![Value::from(text)]).collect();
     Ok(ResultSet::texts(Command::Show, &["statement"], rows))
 }

@@ -1,6 +1,6 @@
 //! Generates the statements that recreate an existing schema, for example in another database.
 
-use super::definition::{Column, ForeignKey, Formula, OnDelete};
+use super::definition::{Column, Definition, ForeignKey, Formula, OnDelete};
 use super::indexes::{self, options_clause, options_text};
 use super::names::quoted_name;
 use super::object::{Function, Parameter};
@@ -9,7 +9,9 @@ use super::role::Privilege;
 use super::spelling::{SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
 use super::stream::Stream;
 use super::{Catalog, Dialect, Grant, Object, ObjectKind, Sequence, Table, TableIndex, is_system};
+use crate::Result;
 use crate::catalog::stream::function_of_stream;
+use crate::change::default_name;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::once;
@@ -251,6 +253,13 @@ impl<'c> Statements<'c> {
         self.create(table, parent, true)
     }
 
+    /// Returns the statements that create a table and its indexes.
+    #[doc(hidden)]
+    pub fn table_and_indexes(&self, table: &Table) -> Vec<String> {
+        let declared = table.declared_indexes().filter(|index| !index.definition().is_managed);
+        once(self.table(table)).chain(declared.map(|index| self.index(table, index))).collect()
+    }
+
     /// Returns the `CREATE TABLE` statement without foreign keys. Use it if the referenced tables
     /// may not exist yet.
     pub fn table_alone(&self, table: &Table) -> String {
@@ -263,6 +272,39 @@ impl<'c> Statements<'c> {
     pub fn table_to_load(&self, table: &Table) -> String {
         let parent = self.catalog.parent(table).map(|parent| parent.name());
         self.create_without_deletion(table, parent, false)
+    }
+
+    /// Returns the statement for a table `draft` with only the columns and the primary key of
+    /// another, and the positions of these columns. `name` is the name that it will get.
+    ///
+    /// # Errors
+    /// `Internal` if the table is damaged.
+    #[doc(hidden)]
+    pub fn bare_copy(
+        &self,
+        table: &Table,
+        draft: &str,
+        name: &str,
+    ) -> Result<(String, Vec<usize>)> {
+        let old = table.definition();
+        let bare = |column: &Column| Column {
+            proto: column.proto.clone(),
+            vector_length: column.vector_length,
+            precision: column.precision,
+            declared: column.declared,
+            hidden: column.hidden && is_postgres(table),
+            ..Column::new(column.id, &column.name, column.data_type, false)
+        };
+        let columns = old.columns.iter().filter(|column| !column.is_tokenlist() && !column.filling);
+        let added = old.unique_constraints().find(|index| index.is_primary);
+        let key = added.map_or(&old.key, |index| &index.key).clone();
+        let mut new = Definition::new(old.id, draft, columns.map(bare).collect(), key);
+        new.key_name =
+            (added.is_some() || old.key_name.is_some()).then(|| default_name(name, "", "pkey"));
+        let is_copied =
+            |at: &usize| new.column(table.columns()[*at].id).is_some_and(|column| !column.hidden);
+        let positions = (0..table.columns().len()).filter(is_copied).collect();
+        Ok((self.table(&Table::new(self.catalog.prefix, new, &[])?), positions))
     }
 
     /// Returns the statement that adds a table's row deletion policy, if it has one.
