@@ -74,7 +74,7 @@ pub use time::{from_text, text};
 pub mod internal {
     pub use crate::disk::Disk;
     pub use crate::manifest::Extras;
-    pub use crate::restore::unfinished_restore;
+    pub use crate::restore::{restore_beside, unfinished_restore};
     pub use crate::salvaged::write_salvaged;
     pub use crate::schedule::{Scheduler, schedules};
     pub use crate::series::{open_all, open_at};

@@ -24,7 +24,7 @@ use crate::time::text;
 use futures::stream::{self, TryStreamExt};
 use proto::keys::{Row, Write, key_after};
 use proto::request::LockMode;
-use proto::{Error, GroupId, Key, codec};
+use proto::{Error, GroupId, Key, KeyRange, codec};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -83,8 +83,23 @@ pub async fn restore(
     backup: &Chain,
     on_progress: &(dyn Fn(u64) + Sync),
 ) -> Result<Restored> {
+    restore_beside(None, client, catalog, backup, on_progress).await
+}
+
+/// Like [`restore`], but the universe may have one unused database, with the keys `unused`.
+///
+/// # Errors
+/// See [`BackupError`].
+pub async fn restore_beside(
+    unused: Option<KeyRange>,
+    client: &Client,
+    catalog: &Catalog,
+    backup: &Chain,
+    on_progress: &(dyn Fn(u64) + Sync),
+) -> Result<Restored> {
+    let unused = unused.filter(|keys| backup.rows_in(keys).next().is_none());
     let of_catalog = backup.rows_in(&catalog.range).collect::<Result<Vec<Row>>>()?;
-    let work = Work { client, catalog, backup, of_catalog };
+    let work = Work { client, catalog, backup, of_catalog, unused };
     let universe = backup.about().universe.clone();
     let timestamp = backup.about().timestamp;
     let next = tables().start;
@@ -145,6 +160,7 @@ struct Work<'a> {
     catalog: &'a Catalog,
     backup: &'a Chain,
     of_catalog: Vec<Row>,
+    unused: Option<KeyRange>,
 }
 
 impl Work<'_> {
@@ -205,9 +221,12 @@ impl Work<'_> {
             return Err(BackupError::NotEmpty { what });
         }
         let snapshot = source::now(self.client)?;
-        let Some(row) = source::first(self.client, &snapshot, tables()).await? else {
-            return Ok(());
-        };
+        let mut first = None;
+        for range in self.unused.as_ref().map_or(vec![tables()], |unused| tables().without(unused))
+        {
+            first = first.or(source::first(self.client, &snapshot, range).await?);
+        }
+        let Some(row) = first else { return Ok(()) };
         let what = match row.key.first() {
             Some(OTHER_DATABASES..) => "it has other databases than `main`",
             _ => "rows of a table that was dropped are still being deleted",

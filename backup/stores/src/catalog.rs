@@ -16,3 +16,15 @@ pub fn catalog() -> Catalog {
         },
     }
 }
+
+/// Like [`catalog`], for a restore that leaves the row deletion policies out.
+pub fn catalog_without_policies() -> Catalog {
+    Catalog {
+        adopt: |existing, rows, at| {
+            transfer::without_policies(tables::encoding::Prefix::MAIN, rows)
+                .and_then(|rows| transfer::adopt(existing, &rows, at))
+                .map_err(|error| error.to_string())
+        },
+        ..catalog()
+    }
+}

@@ -10,7 +10,7 @@ mod catalog;
 mod cipher;
 mod s3;
 
-pub use catalog::catalog;
+pub use catalog::{catalog, catalog_without_policies};
 pub use s3::{SCHEME, is_url};
 
 use backup::BackupError;

@@ -7,17 +7,18 @@ mod users;
 
 use super::backup::place::{Encryption, Place};
 use super::backup::{per_second, refused, timestamp};
-use backup::internal::open_at;
-use backup::{Chain, restore, text};
+use backup::internal::{open_at, restore_beside};
+use backup::{Chain, text};
 use clap::Args;
 use client::Universe;
-use database::Chosen;
+use database::{Chosen, failed, note_policies};
 use indicatif::{HumanBytes, HumanCount};
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
 use meridian_command::output::progress::ProgressDisplay;
 use meridian_command::target::{Opened, Target};
-use meridian_stores::catalog;
+use meridian_stores::{catalog, catalog_without_policies};
+use sql::{Prefix, SavedDatabase};
 use std::sync::OnceLock;
 use std::time::Instant;
 use truetime::Timestamp;
@@ -41,7 +42,8 @@ columns and the primary key, but no indexes, defaults or constraints.
 --at needs a backup with --history, or the target of a schedule. `meridian check backup` prints the
 times that can be restored.
 
-Placement options and version_retention_period are not restored: set them again in SQL.
+Placement options and version_retention_period are not restored: set them again in SQL. Row deletion
+policies are switched off, and the command prints the statements that add them again.
 
 An incremental backup needs all backups that it is based on. They are searched at their former paths
 and beside the backup.
@@ -82,6 +84,9 @@ pub struct Arguments {
     /// Let a cluster without users have the data of a universe that had some.
     #[arg(long, conflicts_with = "with_users")]
     without_users: bool,
+    /// Keep the row deletion policies. They delete at once the rows that have expired since the backup.
+    #[arg(long, conflicts_with = "table")]
+    keep_deletion_policies: bool,
     /// Create the universe with this many data groups (with --data).
     #[arg(long, value_name = "N", conflicts_with = "connect")]
     groups: Option<u32>,
@@ -113,8 +118,10 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
             (Some(chosen), Some(name)) => {
                 return table::write(chosen, name, &opened, new_name).await;
             }
-            (Some(chosen), None) => chosen.write(&opened, new_name).await?,
-            (None, _) => write(&opened, &backup).await?,
+            (Some(chosen), None) => {
+                chosen.write(&opened, new_name, arguments.keep_deletion_policies).await?
+            }
+            (None, _) => write(&opened, &backup, arguments.keep_deletion_policies).await?,
         }
         if !arguments.with_users {
             eprintln!("meridian: note: no users were restored, and no grants to users");
@@ -184,18 +191,20 @@ fn reporter(progress: &ProgressDisplay, total: u64) -> impl Fn(u64) + Sync + '_ 
     }
 }
 
-async fn write(opened: &Opened, backup: &Chain) -> Result<(), Exit> {
+async fn write(opened: &Opened, backup: &Chain, keeps_policies: bool) -> Result<(), Exit> {
     let began = Instant::now();
     let client = opened.database().client().clone();
-    let catalog = catalog();
+    let catalog = if keeps_policies { catalog() } else { catalog_without_policies() };
     let databases = opened.database().databases().clone();
     let about = backup.about();
     databases.raise(about.level).await.map_err(Exit::failed)?;
+    let unused =
+        databases.stored().unused_default().await.map_err(failed)?.map(|prefix| prefix.range());
     let total = backup.rows();
     let progress = ProgressDisplay::new(Some(total));
     let report = reporter(&progress, total);
     let restored = tokio::select! {
-        ended = restore(&client, &catalog, backup, &report) => ended.map_err(refused),
+        ended = restore_beside(unused, &client, &catalog, backup, &report) => ended.map_err(refused),
         () = interrupt::ctrl_c() => {
             let message = "restore interrupted; run the same command again to continue";
             Err(Exit::Interrupted(format!("{message}, with --at {}", text(about.timestamp))))
@@ -204,13 +213,20 @@ async fn write(opened: &Opened, backup: &Chain) -> Result<(), Exit> {
     progress.end();
     let restored = restored?;
     let at = text(about.timestamp);
-    databases.adopt(about.timestamp).await.map_err(Exit::failed)?;
-    if restored.already {
+    let before = databases.list().await.map_err(failed)?;
+    databases.stored().adopt_with(about.timestamp, keeps_policies).await.map_err(failed)?;
+    if restored.already && before == databases.list().await.map_err(failed)? {
         println!("this backup, as of {at}, has already been restored: nothing to do");
         return Ok(());
     }
     let rows = HumanCount(restored.rows);
     let seconds = began.elapsed().as_secs_f64();
     println!("restored {rows} rows and index entries, as of {at}, in {seconds:.1} s");
+    for (prefix, catalog) in backup.catalogs(&catalog).0.into_iter().filter(|_| !keeps_policies) {
+        let saved = SavedDatabase { prefix: Prefix::of(&prefix), catalog, at: about.timestamp };
+        if let Some(name) = saved.name().map_err(failed)? {
+            note_policies(&saved, &name);
+        }
+    }
     Ok(())
 }

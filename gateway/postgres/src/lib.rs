@@ -25,12 +25,11 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
+use tables::databases::POSTGRES;
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 
-/// The database that tools connect to when they need none.
-const DEFAULT_DATABASE: &str = "postgres";
 /// How long interrupted connections have to say why they end.
 const CLOSE_WITHIN: Duration = Duration::from_millis(500);
 
@@ -78,12 +77,12 @@ impl PostgresPort {
     /// # Errors
     /// The universe cannot store it, for example because one of its servers is too old.
     pub async fn create_default_database(&self) -> tables::Result<()> {
-        if self.databases.open(DEFAULT_DATABASE).await.is_ok() {
+        if self.databases.open(POSTGRES).await.is_ok() {
             return Ok(());
         }
-        match self.databases.create_postgres(DEFAULT_DATABASE).await {
+        match self.databases.create_postgres(POSTGRES).await {
             // Another server may have been faster.
-            Err(error) => self.databases.open(DEFAULT_DATABASE).await.map(drop).or(Err(error)),
+            Err(error) => self.databases.open(POSTGRES).await.map(drop).or(Err(error)),
             Ok(_) => Ok(()),
         }
     }

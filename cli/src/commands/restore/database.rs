@@ -9,6 +9,8 @@ use meridian_command::interrupt;
 use meridian_command::output::progress::ProgressDisplay;
 use meridian_command::target::Opened;
 use meridian_stores::catalog;
+use sql::catalog::Statements;
+use sql::catalog::transfer::without_policies;
 use sql::{Error, Prefix, SavedDatabase};
 use std::time::Instant;
 
@@ -68,10 +70,19 @@ impl<'a> Chosen<'a> {
     ///
     /// # Errors
     /// The name is invalid or taken, a file cannot be read, or a write fails.
-    pub async fn write(&self, opened: &Opened, name: Option<&str>) -> Result<(), Exit> {
+    pub async fn write(
+        &self,
+        opened: &Opened,
+        name: Option<&str>,
+        keeps_policies: bool,
+    ) -> Result<(), Exit> {
         let began = Instant::now();
         let name = name.unwrap_or(&self.name);
         let databases = opened.database().databases().clone();
+        let mut saved = self.saved.clone();
+        if !keeps_policies {
+            saved.catalog = without_policies(saved.prefix, &saved.catalog).map_err(failed)?;
+        }
         let range = self.saved.range();
         let rows = self.backup.rows_in(&range);
         let rows = rows.map(|row| row.map_err(|error| Error::internal(error.to_string())));
@@ -79,7 +90,7 @@ impl<'a> Chosen<'a> {
         let report = reporter(&progress, self.rows);
         report(0);
         let restored = tokio::select! {
-            ended = databases.restore(&self.saved, rows, name, &report) => ended.map_err(failed),
+            ended = databases.restore(&saved, rows, name, &report) => ended.map_err(failed),
             () = interrupt::ctrl_c() => {
                 let message = "restore interrupted; run the same command again to start anew";
                 Err(Exit::Interrupted(message.into()))
@@ -93,7 +104,23 @@ impl<'a> Chosen<'a> {
         println!(
             "restored database {name} with {rows} rows and index entries, as of {at}, in {seconds:.1} s"
         );
+        if !keeps_policies {
+            note_policies(&self.saved, name);
+        }
         Ok(())
+    }
+}
+
+/// Prints the row deletion policies that a restored database has lost.
+pub fn note_policies(saved: &SavedDatabase, name: &str) {
+    // A salvaged catalog can be invalid. Each statement in its database then says so.
+    let Ok(catalog) = saved.tables() else { return };
+    for statement in
+        catalog.tables().filter_map(|table| Statements::new(&catalog).add_deletion(table))
+    {
+        eprintln!(
+            "meridian: note: a row deletion policy of database {name} is off; to switch it on: {statement}"
+        );
     }
 }
 

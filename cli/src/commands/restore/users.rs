@@ -27,7 +27,9 @@ pub async fn prepare(arguments: &Arguments, opened: &Opened, extras: &Extras) ->
         (true, true) => eprintln!("meridian: note: the universe has users already, and keeps them"),
         (true, false) => {
             // The restore would be refused, but only after these users had locked out the clients.
-            let has_others = database.databases().list().await.map_err(failed)?.len() > 1;
+            let unused = database.databases().stored().unused_default().await.map_err(failed)?;
+            let has_others = database.databases().list().await.map_err(failed)?.len()
+                > 1 + usize::from(unused.is_some());
             if has_others || database.catalog().await.tables().next().is_some() {
                 return Err(Exit::failed("the universe is not empty, so no users were restored"));
             }

@@ -277,6 +277,12 @@ impl Databases {
         self.known.adopt(at).await
     }
 
+    /// The databases without their sessions, for a restore.
+    #[doc(hidden)]
+    pub fn stored(&self) -> &tables::databases::Databases {
+        &self.known
+    }
+
     /// Returns the prefix of the database that a statement names.
     ///
     /// As long as `main` is the only database, any name refers to `main`. This lets Cloud Spanner

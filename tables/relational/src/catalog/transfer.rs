@@ -60,6 +60,27 @@ pub fn adopt(there: &[Row], restored: &[Row], at: Timestamp) -> Result<Vec<Write
     Ok(writes)
 }
 
+/// Returns the rows of a catalog without its row deletion policies.
+///
+/// # Errors
+/// `Internal` if the rows are damaged.
+#[doc(hidden)]
+pub fn without_policies(prefix: Prefix, rows: &[Row]) -> Result<Vec<Row>> {
+    let mut changed = rows.to_vec();
+    for (id, record) in Stored::decode(prefix, rows)?.records {
+        let off =
+            |table: &Option<Definition>| Some(Definition { deletion: None, ..table.clone()? });
+        let key = record_key(prefix, id);
+        if record.before.iter().chain(&record.after).any(|table| table.deletion.is_some())
+            && let Some(row) = changed.iter_mut().find(|row| row.key == key)
+        {
+            let new = Record::new(off(&record.before), record.from, off(&record.after));
+            row.value = new.copy_of(&record).encode().1.into();
+        }
+    }
+    Ok(changed)
+}
+
 /// Returns a table's record as of `at`, or `None` if the table was not in use yet.
 fn adopted(record: Record, at: Timestamp) -> Option<Record> {
     let adopted = match (record.at(at), record.after.is_none()) {

@@ -5,7 +5,7 @@
 //! restore is interrupted, a worker deletes the rows.
 
 use super::copy::{Copy, reserve};
-use super::{Databases, MAIN, check_name, exists, names};
+use super::{Databases, MAIN, check_name, exists};
 use crate::Result;
 use crate::catalog::record::LEVEL;
 use crate::catalog::store::{Head, Stored, head_key};
@@ -95,19 +95,14 @@ impl Databases {
         if copy.publish(name, &catalog, until).await? { Ok(()) } else { Err(exists(name)) }
     }
 
-    /// Rejects a name that is invalid or taken. If the name belongs to a database whose drop was
-    /// interrupted, frees the name.
+    /// Rejects a name that is invalid or taken.
     async fn check_free(&self, name: &str) -> Result<()> {
         check_name(name)?;
         let taken = || exists(name).with_hint("restore it under another name");
         if name.eq_ignore_ascii_case(MAIN) {
             return Err(taken());
         }
-        let Some(named) = names::find(&self.client, name).await? else { return Ok(()) };
-        if !names::is_dropped(&self.client, &named).await? {
-            return Err(taken());
-        }
-        names::forget(&self.client, &named).await
+        if self.make_room_for(name).await? { Ok(()) } else { Err(taken()) }
     }
 }
 

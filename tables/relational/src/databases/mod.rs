@@ -48,6 +48,9 @@ use txn::client::Client;
 
 /// The name of the default database, whose keys have no prefix.
 pub const MAIN: &str = "main";
+/// The database that the PostgreSQL port creates. Tools connect to it when they need none.
+#[doc(hidden)]
+pub const POSTGRES: &str = "postgres";
 /// The number of distinct prefixes.
 const PREFIXES: u32 = 1 << 31;
 
@@ -315,7 +318,7 @@ impl Databases {
     /// # Errors
     /// A read or write failed. In that case, call this function again.
     pub async fn adopt(&self, at: Timestamp) -> Result<()> {
-        restored::name_all(&self.client, at).await
+        self.adopt_with(at, true).await
     }
 
     /// Drops a database. When this returns, its name is free, and a worker deletes its rows.
