@@ -16,6 +16,10 @@ pub enum OperatorCommand {
     DropSchedule(Name, bool),
     /// `SHOW BACKUP SCHEDULES`.
     ShowSchedules,
+    /// `SHOW BACKUP PINS`.
+    ShowPins,
+    /// `DROP BACKUP PIN id`.
+    DropPin(u64),
     /// `SHOW SCHEMA HISTORY`.
     ShowSchemaHistory,
 }

@@ -189,7 +189,7 @@ impl FromLive<Command> for Tag {
             Command::CreatePlacement => Tag::CreatePlacement,
             Command::DropPlacement => Tag::DropPlacement,
             Command::CancelJob | Command::CancelQuery => Tag::CancelJob,
-            Command::CreateSchedule | Command::DropSchedule => Tag::Alter,
+            Command::CreateSchedule | Command::DropSchedule | Command::DropPin => Tag::Alter,
             Command::Analyze => Tag::Analyze,
             Command::StartBatch => Tag::StartBatch,
             Command::Batched => Tag::Batched,

@@ -128,6 +128,8 @@ pub(super) async fn run(database: &Database, command: &OperatorCommand) -> Resul
             ];
             Ok(ResultSet::texts(Command::Show, &names, rows.collect::<Result<_>>()?))
         }
+        OperatorCommand::ShowPins => show_pins(database).await,
+        OperatorCommand::DropPin(id) => drop_pin(database, *id).await,
         OperatorCommand::ShowSchemaHistory => {
             let Reply::History(past) = database.manage_users(Request::SchemaHistory).await? else {
                 return Err(Error::internal("the answer is not a history"));
@@ -251,6 +253,32 @@ async fn drop_schedule(database: &Database, name: &str, if_exists: bool) -> Resu
         }
     }
     Ok(ResultSet::done(Command::DropSchedule))
+}
+
+async fn show_pins(database: &Database) -> Result<ResultSet> {
+    let client = &database.client;
+    let stored = client.snapshot(TimestampBound::Strong)?.scan_all(&schedule::range()).await?;
+    let schedules = stored.iter().map(|row| decode(&row.value)).collect::<Result<Vec<_>>>()?;
+    let (pins, now) = (client.retention().await?.pins, client.now()?);
+    let rows = pins.iter().filter(|(_, pin)| !now.after(pin.until)).map(|(id, pin)| {
+        let schedule =
+            schedules.iter().find(|schedule| schedule.id == *id).map(|schedule| &schedule.name[..]);
+        vec![id.to_string().into(), time(pin.at), time(pin.until), schedule.into()]
+    });
+    Ok(ResultSet::texts(
+        Command::Show,
+        &["id", "keeps_since", "expires", "schedule"],
+        rows.collect(),
+    ))
+}
+
+async fn drop_pin(database: &Database, id: u64) -> Result<ResultSet> {
+    let Some(pin) = database.client.retention().await?.pins.remove(&id) else {
+        return Err(Error::new(ErrorKind::NotFound, format!("no pin has the id {id}"))
+            .with_hint("SHOW BACKUP PINS lists the ids"));
+    };
+    database.client.unpin(Pinned { id, at: pin.at, until: pin.until }).await?;
+    Ok(ResultSet::done(Command::DropPin))
 }
 
 fn decode(row: &[u8]) -> Result<Schedule> {

@@ -93,6 +93,8 @@ pub enum Command {
     CreateSchedule,
     /// `DROP BACKUP SCHEDULE`.
     DropSchedule,
+    /// `DROP BACKUP PIN`.
+    DropPin,
     /// `ANALYZE`.
     Analyze,
     /// `START BATCH DDL`.
@@ -200,6 +202,7 @@ impl fmt::Display for Command {
             Command::CancelQuery => "CANCEL QUERY",
             Command::CreateSchedule => "CREATE BACKUP SCHEDULE",
             Command::DropSchedule => "DROP BACKUP SCHEDULE",
+            Command::DropPin => "DROP BACKUP PIN",
             Command::Analyze => "ANALYZE",
             Command::StartBatch => "START BATCH",
             Command::Batched => "added to the batch",

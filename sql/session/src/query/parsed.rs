@@ -390,6 +390,7 @@ impl Parsed {
                     | Ast::Operator(
                         OperatorCommand::ShowQueries
                             | OperatorCommand::ShowSchedules
+                            | OperatorCommand::ShowPins
                             | OperatorCommand::ShowSchemaHistory
                     )
                     | Ast::User(UserCommand::Show | UserCommand::ShowHistory)

@@ -28,13 +28,19 @@ pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
     let words = [0, 1, 2].map(word);
     let (count, parse): (_, fn(&mut Parser<'_>) -> _) = match words.each_ref().map(String::as_str) {
         ["SHOW", "QUERIES", _] => (2, |_| Ok(OperatorCommand::ShowQueries)),
-        ["CANCEL", "QUERY", _] => (2, cancel),
+        ["CANCEL", "QUERY", _] => {
+            (2, |parser| id(parser, "SHOW QUERIES").map(OperatorCommand::CancelQuery))
+        }
         ["CREATE", "BACKUP", "SCHEDULE"] => (3, create),
         ["DROP", "BACKUP", "SCHEDULE"] => (3, |parser| {
             let if_exists = parser.parse_keywords(&[Keyword::IF, Keyword::EXISTS]);
             Ok(OperatorCommand::DropSchedule(Name::parse(parser)?, if_exists))
         }),
         ["SHOW", "BACKUP", "SCHEDULES"] => (3, |_| Ok(OperatorCommand::ShowSchedules)),
+        ["SHOW", "BACKUP", "PINS"] => (3, |_| Ok(OperatorCommand::ShowPins)),
+        ["DROP", "BACKUP", "PIN"] => {
+            (3, |parser| id(parser, "SHOW BACKUP PINS").map(OperatorCommand::DropPin))
+        }
         ["SHOW", "SCHEMA", "HISTORY"] => (3, |_| Ok(OperatorCommand::ShowSchemaHistory)),
         _ => return Ok(None),
     };
@@ -42,14 +48,14 @@ pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
     parse(parser).map(|command| Some(Ast::Operator(command)))
 }
 
-fn cancel(parser: &mut Parser<'_>) -> Result<OperatorCommand> {
+fn id(parser: &mut Parser<'_>, list: &str) -> Result<u64> {
     if let Token::Number(id, _) | Token::SingleQuotedString(id) = parser.peek_token().token
         && let Ok(id) = id.parse()
     {
         parser.next_token();
-        return Ok(OperatorCommand::CancelQuery(id));
+        return Ok(id);
     }
-    Err(expected(parser, "an id from SHOW QUERIES"))
+    Err(expected(parser, &format!("an id from {list}")))
 }
 
 fn create(parser: &mut Parser<'_>) -> Result<OperatorCommand> {
