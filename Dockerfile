@@ -23,7 +23,7 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry \
 # Issues and renews the certificates of compose.yaml. The other images need no openssl.
 FROM debian:bookworm-slim AS certificates
 RUN apt-get update \
-    && apt-get install -y --no-install-recommends openssl \
+    && apt-get install -y --no-install-recommends openssl ca-certificates \
     && rm -rf /var/lib/apt/lists/*
 COPY scripts/certificates.sh deploy/compose-certificates.sh /usr/local/bin/
 ENTRYPOINT ["/usr/local/bin/certificates.sh"]
@@ -33,6 +33,8 @@ FROM debian:bookworm-slim AS program
 RUN groupadd --system --gid 10001 meridian \
     && useradd --system --uid 10001 --gid meridian --no-create-home --home-dir /var/lib/meridian meridian \
     && install -d -o meridian -g meridian -m 0700 /var/lib/meridian
+# Backups to S3 verify their service with these authorities.
+COPY --from=certificates /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /usr/local/bin/meridian /usr/local/bin/meridian
 # A number, because Kubernetes cannot check `runAsNonRoot` against a name.
 USER 10001:10001

@@ -188,11 +188,15 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/meridian}
+            - {name: spill, mountPath: /tmp}
             - {name: certificates, mountPath: /certificates, readOnly: true}
             # The container sees only its own key. Kubernetes does not update such a mount, and need
             # not: a renewal changes only the certificate.
             - {name: keys, mountPath: /key/node.key, subPathExpr: $(POD_NAME).key, readOnly: true}
       volumes:
+        # Large sorts and joins write up to --query-disk-mib (16 GiB) here.
+        - name: spill
+          emptyDir: {sizeLimit: 17Gi}
         - name: certificates
           configMap: {name: meridian-certificates}
         - name: keys
