@@ -2,13 +2,14 @@
 
 use super::from::Source;
 use super::scope::{Level, Named, meaning};
-use super::{Binder, Case, not_allowed, refusal};
+use super::{Binder, not_allowed, refusal};
 use crate::googlesql::parse::position;
 use engine::tree::{Col, Expr, ExprKind, Join, JoinHints, JoinKind, Rel, SubqueryKind};
 use scalar::Type;
 use sqlparser::ast::{self, Ident, JoinConstraint, JoinOperator, Spanned, TableFactor};
 use tables::Error;
 use tables::Result;
+use tables::catalog::Dialect;
 use tables::postgres::SqlState;
 
 /// Which rows a join returns.
@@ -205,7 +206,7 @@ fn key_names(keys: &[ast::ObjectName]) -> Result<Vec<Ident>> {
 }
 
 /// The keys of a `NATURAL` join.
-fn common_names([left, right]: &[Vec<Named>; 2], case: Case) -> Vec<Ident> {
+fn common_names([left, right]: &[Vec<Named>; 2], case: Dialect) -> Vec<Ident> {
     let is_common = |named: &&Named| {
         named.is_named
             && right
@@ -228,11 +229,11 @@ pub(super) fn refuse_same_alias(
         return Ok(());
     };
     let mut rivals: Vec<&Named> =
-        left.iter().filter(|rival| case.is_same(&rival.table, alias)).collect();
+        left.iter().filter(|rival| case.same_name(&rival.table, alias)).collect();
     for named in right.iter().filter(|named| !named.table.is_empty()) {
         if named.table != *alias {
             alias = &named.table;
-            rivals = left.iter().filter(|rival| case.is_same(&rival.table, alias)).collect();
+            rivals = left.iter().filter(|rival| case.same_name(&rival.table, alias)).collect();
         }
         if !named.is_row && rivals.iter().any(|rival| is_standard || rival.has_name(&named.name)) {
             let error = Error::syntax(format!("two tables in FROM have the name `{alias}`"))

@@ -350,9 +350,8 @@ impl<'b> Binder<'b> {
     }
 
     /// How the current text compares names. Those of a GoogleSQL database match in any case (G2).
-    pub(crate) fn case(&self) -> Case {
-        let is_exact = self.environment.catalog.dialect == DatabaseDialect::Postgres;
-        if is_exact { Case::Exact } else { Case::Any }
+    pub(crate) fn case(&self) -> DatabaseDialect {
+        self.environment.catalog.dialect
     }
 
     /// The database's default time zone, or `None` for UTC.
@@ -419,21 +418,7 @@ pub(crate) fn not_allowed(message: impl Into<String>) -> Error {
 /// The columns of a primary key, and all columns of its table.
 type Dependency = (Vec<Col>, Vec<(Col, Type)>);
 
-/// How names are compared.
-#[derive(Clone, Copy, PartialEq)]
-pub(crate) enum Case {
-    Any,
-    Exact,
-}
-
-impl Case {
-    pub(crate) fn is_same(self, left: &str, right: &str) -> bool {
-        left == right || self == Case::Any && is_same(left, right)
-    }
-}
-
-/// Whether two names are the same. GoogleSQL ignores their case.
+/// Compares names in a clause that only GoogleSQL has.
 fn is_same(left: &str, right: &str) -> bool {
-    left.eq_ignore_ascii_case(right)
-        || !left.is_ascii() && left.to_lowercase() == right.to_lowercase()
+    DatabaseDialect::GoogleSql.same_name(left, right)
 }

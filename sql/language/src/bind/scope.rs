@@ -3,7 +3,7 @@
 //! name is used.
 
 use super::window::Windows;
-use super::{Binder, Case, Operand, construct};
+use super::{Binder, Operand, construct};
 use crate::googlesql::parse::{is_system_schema, position};
 use crate::syntax::walk;
 use engine::tree::{AggregateCall, Col, Expr, ExprKind, Rel};
@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::rc::Rc;
 use tables::Result;
+use tables::catalog::Dialect;
 use tables::internal::Subject;
 use tables::{Code, Error, nearest};
 
@@ -66,12 +67,12 @@ impl Named {
 
     /// A call without an alias can be named by its text, as in `` `count(*)` ``.
     pub fn has_name(&self, name: &str) -> bool {
-        self.is_called(name, Case::Any)
+        self.is_called(name, Dialect::GoogleSql)
     }
 
-    pub fn is_called(&self, name: &str, case: Case) -> bool {
-        let is_meant = case.is_same(&self.name, name)
-            || self.synonym.iter().any(|other| case.is_same(other, name));
+    pub fn is_called(&self, name: &str, case: Dialect) -> bool {
+        let is_meant = case.same_name(&self.name, name)
+            || self.synonym.iter().any(|other| case.same_name(other, name));
         is_meant && !self.is_repeat && (self.is_named || name.ends_with(')'))
     }
 
@@ -175,8 +176,8 @@ impl Level {
     }
 
     /// The columns of the table with this name.
-    pub fn table(&self, name: &str, case: Case) -> Vec<Named> {
-        self.columns.iter().filter(|named| case.is_same(&named.table, name)).cloned().collect()
+    pub fn table(&self, name: &str, case: Dialect) -> Vec<Named> {
+        self.columns.iter().filter(|named| case.same_name(&named.table, name)).cloned().collect()
     }
 
     fn find(&self, path: &[Ident], binder: &Binder<'_>) -> Result<Option<Meaning>> {
@@ -185,7 +186,7 @@ impl Level {
         if let Some(found) = self.copies.iter().rfind(|named| named.has_name(first)) {
             return Ok(Some(Meaning::Value(found.clone().into(), 1)));
         }
-        let of_table = || self.columns.iter().filter(|named| case.is_same(&named.table, first));
+        let of_table = || self.columns.iter().filter(|named| case.same_name(&named.table, first));
         if let Some(second) = path.get(1)
             && let Some(found) = meaning(of_table(), second, case)?
         {
@@ -221,15 +222,18 @@ impl Level {
     pub fn unknown(&self, path: &[Ident], binder: &Binder<'_>) -> Error {
         if let [table, _, ..] = path
             && !self.takes_any_table
-            && !self.columns.iter().any(|named| binder.case().is_same(&named.table, &table.value))
+            && !self.columns.iter().any(|named| binder.case().same_name(&named.table, &table.value))
         {
             let message = format!("the statement has no table `{}`", table.value);
             let error = Error::new(Code::UnknownTable, message).with_table(&table.value);
             return error.at(position(table.span));
         }
         let name = &path[path.len().min(2) - 1];
-        let shown =
-            if binder.case() == Case::Any { name.value.to_lowercase() } else { name.value.clone() };
+        let shown = if binder.case() == Dialect::GoogleSql {
+            name.value.to_lowercase()
+        } else {
+            name.value.clone()
+        };
         let error = Error::new(Code::UnknownColumn, format!("column `{shown}` does not exist"));
         let error = error.with_column(&shown).with_subject(Subject::Name(name.value.clone()));
         let error = error.at(position(name.span));
@@ -248,7 +252,7 @@ impl Level {
 pub(super) fn meaning<'n>(
     names: impl Iterator<Item = &'n Named>,
     name: &Ident,
-    case: Case,
+    case: Dialect,
 ) -> Result<Option<&'n Named>> {
     let mut found: Vec<&Named> = names.filter(|named| named.is_called(&name.value, case)).collect();
     if found.iter().any(|named| named.is_row) {

@@ -209,11 +209,11 @@ impl Binder<'_> {
         shape: &Shape<'_>,
         order: &'o [ast::OrderByExpr],
     ) -> Result<Clauses<'o>> {
-        let mut clauses = Clauses::default();
+        let (mut clauses, case) = (Clauses::default(), self.case());
         let level = self.level();
         let locals = &level.locals.clone();
         level.aggregates = Some(Vec::new());
-        level.windows = Some(Windows::new(shape.windows)?);
+        level.windows = Some(Windows::new(shape.windows, case)?);
         level.arrays = Some(Vec::new());
         level.subqueries = (!matches!(shape.group_by, GroupBy::Keys([]))).then(Vec::new);
         let mut items = self.items(shape.items)?;

@@ -9,6 +9,7 @@ use scalar::Type;
 use sqlparser::ast::{self, Ident, NamedWindowDefinition, NamedWindowExpr, WindowSpec, WindowType};
 use tables::Error;
 use tables::Result;
+use tables::catalog::Dialect;
 use tables::postgres::SqlState;
 
 /// The window functions of one `SELECT`.
@@ -19,12 +20,13 @@ pub(crate) struct Windows {
     pub all: Vec<Window>,
     /// The windows of the `WINDOW` clause. None of them names another one.
     named: Vec<(String, WindowSpec)>,
+    case: Dialect,
 }
 
 impl Windows {
     /// Reads a `WINDOW` clause.
-    pub fn new(definitions: &[NamedWindowDefinition]) -> Result<Windows> {
-        let mut windows = Windows::default();
+    pub fn new(definitions: &[NamedWindowDefinition], case: Dialect) -> Result<Windows> {
+        let mut windows = Windows { case, ..Windows::default() };
         for NamedWindowDefinition(name, window) in definitions {
             if windows.defined(name).is_ok() {
                 return Err(Error::syntax(format!("window `{}` is defined twice", name.value))
@@ -59,7 +61,8 @@ impl Windows {
     }
 
     fn defined(&self, name: &Ident) -> Result<WindowSpec> {
-        let found = self.named.iter().find(|(defined, _)| super::is_same(defined, &name.value));
+        let found =
+            self.named.iter().find(|(defined, _)| self.case.same_name(defined, &name.value));
         let unknown = || {
             Error::syntax(format!("window `{}` is not defined", name.value))
                 .with_state(SqlState::UndefinedObject)

@@ -64,7 +64,7 @@ impl Binder<'_> {
             let is_recursive = own_uses > 0;
             if self.with_queries[first..]
                 .iter()
-                .any(|earlier| self.case().is_same(&earlier.name, name))
+                .any(|earlier| self.case().same_name(&earlier.name, name))
             {
                 let error = Error::syntax(format!("WITH query `{name}` is defined twice"));
                 return Err(error.with_state(tables::postgres::SqlState::DuplicateAlias));
@@ -168,7 +168,7 @@ impl Binder<'_> {
     /// Binds a use of the `WITH` query with this name, if there is one.
     pub(super) fn with_query(&mut self, name: &str) -> Result<Option<Relation>> {
         let Some(index) =
-            self.with_queries.iter().rposition(|query| self.case().is_same(&query.name, name))
+            self.with_queries.iter().rposition(|query| self.case().same_name(&query.name, name))
         else {
             return Ok(None);
         };

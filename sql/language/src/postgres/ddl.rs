@@ -3,11 +3,11 @@
 //! Names get their schemas here. What PostgreSQL drops with a column or with `CASCADE` becomes a
 //! change of its own, ahead of the others.
 
-use super::{PUBLIC, find, full_name, numbered_by, path_of_view, relation};
+use super::{PUBLIC, find, full_name, numbered_by, object, path_of_view, relation};
 use crate::postgres::parse::{Alteration, Ddl, ObjectClass};
 use crate::syntax::dml::Name;
 use crate::syntax::with_nanos;
-use tables::catalog::{Catalog, ElementKind, Object, Table};
+use tables::catalog::{Catalog, Dialect, ElementKind, Object, Table};
 use tables::change::{
     AlterIndex, Change, ColumnDefinition, CreateObject, CreateTable, GrantOrRevoke, Granted,
     NewObject, TableChange,
@@ -62,9 +62,8 @@ pub fn add_to(
 /// # Errors
 /// No schema of the path exists.
 pub fn new_name(catalog: &Catalog, written: &str, path: &[String]) -> Result<String> {
-    let exists = |schema: &&str| {
-        *schema == PUBLIC || catalog.objects.find(schema).is_some_and(Object::is_schema)
-    };
+    let exists =
+        |schema: &&str| *schema == PUBLIC || object(catalog, schema).is_some_and(Object::is_schema);
     let (schema, name) = match written.split_once('.') {
         Some((schema, name)) => (Some(schema).filter(exists), name),
         None => (path.iter().map(String::as_str).find(exists), written),
@@ -79,6 +78,7 @@ pub fn new_name(catalog: &Catalog, written: &str, path: &[String]) -> Result<Str
     let taken = catalog
         .find(&name)
         .map(|table| table.name())
+        .or(catalog.table_of_index(&name).and_then(|table| Some(table.index(&name)?.name())))
         .or(catalog.objects.find(&name).map(|object| &object.name[..]));
     if taken.is_some_and(|taken| taken != name) {
         return Err(differs_in_case());
@@ -99,6 +99,23 @@ fn check_exact<'n>(table: &Table, names: impl IntoIterator<Item = &'n String>) -
     let wrong =
         names.into_iter().find(|name| table.column(name).is_ok() && !has_column(table, name));
     wrong.map_or(Ok(()), |name| Err(Error::unknown_column(table.name(), name)))
+}
+
+/// Like [`check_exact`], for the constraints of a new table with the full name `name`.
+fn check_declared(table: &CreateTable, name: &str) -> Result<()> {
+    let key = table.primary_key.iter().flatten().map(|(column, _)| column);
+    let own =
+        table.foreign_keys.iter().filter(|key| key.table == name).flat_map(|key| &key.referenced);
+    let mut used = key
+        .chain(own)
+        .chain(table.uniques.iter().flat_map(|key| &key.columns))
+        .chain(table.foreign_keys.iter().flat_map(|key| &key.columns))
+        .chain(table.deletion.iter().map(|(column, _)| column));
+    let has = |dialect: Dialect, used: &str| {
+        table.columns.iter().any(|of| dialect.same_name(&of.name, used))
+    };
+    let wrong = used.find(|used| has(Dialect::GoogleSql, used) && !has(Dialect::Postgres, used));
+    wrong.map_or(Ok(()), |column| Err(Error::unknown_column(name, column)))
 }
 
 /// A change of one table.
@@ -146,6 +163,13 @@ impl Planner<'_> {
             }
             Ddl::CreateIndex(mut index) => {
                 index.table = self.existing(&index.table)?;
+                let schema = index.table.split_once('.').map_or(PUBLIC, |(schema, _)| schema);
+                let name = full_name(schema, &index.name);
+                if self.catalog.table_of_index(&name).is_some()
+                    && find(self.catalog, &name, &[PUBLIC.to_owned()]).is_none()
+                {
+                    return Err(differs_in_case());
+                }
                 check_exact(
                     self.catalog.table(&index.table)?,
                     index.columns.iter().map(|(name, _)| name).chain(&index.storing),
@@ -171,10 +195,15 @@ impl Planner<'_> {
                 self.push(altered(table.name(), change));
             }
             Ddl::AlterSequence { name, if_exists, start, skip } => {
-                let name = self
-                    .existing(&name.text)
-                    .or_else(|error| if if_exists { Ok(name.text) } else { Err(error) })?;
-                self.push(Change::AlterSequence { name, start, skip, if_exists });
+                match self.existing(&name.text) {
+                    Err(_) if if_exists => self
+                        .plan
+                        .notices
+                        .push(format!("relation \"{}\" does not exist, skipping", name.text)),
+                    name => {
+                        self.push(Change::AlterSequence { name: name?, start, skip, if_exists })
+                    }
+                }
             }
             Ddl::CreateStream { name, if_not_exists, watched, options } => {
                 if let Some(name) = self.created(&name.text, if_not_exists)? {
@@ -207,7 +236,7 @@ impl Planner<'_> {
                 }
             }
             Ddl::CreateSchema { name, if_not_exists } => match name == PUBLIC
-                || self.catalog.objects.find(&name).is_some_and(Object::is_schema)
+                || object(self.catalog, &name).is_some_and(Object::is_schema)
             {
                 true if if_not_exists => {
                     self.plan.notices.push(format!("schema \"{name}\" already exists, skipping"))
@@ -215,6 +244,9 @@ impl Planner<'_> {
                 true => {
                     return Err(SqlState::DuplicateSchema
                         .error(format!("schema \"{name}\" already exists")));
+                }
+                false if self.catalog.objects.find(&name).is_some_and(Object::is_schema) => {
+                    return Err(differs_in_case());
                 }
                 false => self.object(name, NewObject::Schema, false, Clauses::default()),
             },
@@ -248,7 +280,9 @@ impl Planner<'_> {
             let is_own = new_name(self.catalog, &key.table, self.path)
                 .is_ok_and(|referenced| referenced == name);
             key.table = if is_own { name.clone() } else { self.existing(&key.table)? };
+            self.catalog.find(&key.table).map(|to| check_exact(to, &key.referenced)).transpose()?;
         }
+        check_declared(&table, &name)?;
         table.columns.iter_mut().try_for_each(|column| self.resolve_column(column))?;
         if let Some((parent, _)) = &mut table.interleave {
             *parent = self.existing(parent)?;
@@ -301,6 +335,10 @@ impl Planner<'_> {
                 (!grant.is_revoked).then_some(()).ok_or_else(error)?;
                 continue;
             }
+            if *kind == ElementKind::Schema && object(self.catalog, written).is_none() {
+                return Err(SqlState::InvalidSchemaName
+                    .error(format!("schema \"{written}\" does not exist")));
+            }
             let (kind, name) = match kind {
                 ElementKind::Schema | ElementKind::TableFunction => (*kind, written.clone()),
                 _ => match self.existing(written)? {
@@ -325,10 +363,13 @@ impl Planner<'_> {
         let kind = format!("{class:?}").to_lowercase();
         let mut found = Vec::new();
         for Name { text, .. } in names {
-            let schema = self
-                .catalog
-                .objects
-                .find(text)
+            if class == ObjectClass::Schema
+                && text == PUBLIC
+                && !(if_exists && self.is_public_empty())
+            {
+                return Err(Error::unsupported("dropping the schema public is not supported"));
+            }
+            let schema = object(self.catalog, text)
                 .filter(|object| object.is_schema())
                 .map(|object| object.name.clone());
             let state = match class {
@@ -361,6 +402,13 @@ impl Planner<'_> {
         found.iter().try_for_each(|name| self.drop_one(name, &together, cascades))
     }
 
+    fn is_public_empty(&self) -> bool {
+        let objects =
+            self.catalog.objects.iter().filter(|of| of.element().is_some() && !of.is_schema());
+        let tables = self.catalog.tables().map(|table| table.name());
+        tables.chain(objects.map(|object| &object.name[..])).all(|name| name.contains('.'))
+    }
+
     fn class_of(&self, name: &str) -> ObjectClass {
         match self.catalog.objects.find(name) {
             _ if self.catalog.find(name).is_some() => ObjectClass::Table,
@@ -384,10 +432,13 @@ impl Planner<'_> {
             object.view().zip(id).is_some_and(|(view, id)| view.uses.contains(&id))
                 && goes(&object.name)
         };
+        // Earlier releases have stored the schema of a table in any letter case.
         let is_inside = |other: &&str| {
             class == ObjectClass::Schema
                 && cascades
-                && other.split_once('.').is_some_and(|(schema, _)| schema == name)
+                && other
+                    .split_once('.')
+                    .is_some_and(|(schema, _)| Dialect::GoogleSql.same_name(schema, name))
         };
         let children = id
             .into_iter()
@@ -479,6 +530,7 @@ impl Planner<'_> {
             }
             TableChange::DropColumn { name }
             | TableChange::RenameColumn { name, .. }
+            | TableChange::SetDeletion(Some((name, _)))
             | TableChange::SetDefault { name, .. }
             | TableChange::SetSequence { name, .. }
             | TableChange::SetNotNull { name, .. }
@@ -487,7 +539,10 @@ impl Planner<'_> {
             TableChange::AddUnique(key) | TableChange::AddPrimaryKey(key) => {
                 check_exact(table, &key.columns)?
             }
-            TableChange::AddForeignKey(key) => check_exact(table, &key.columns)?,
+            TableChange::AddForeignKey(key) => {
+                check_exact(table, &key.columns)?;
+                check_exact(self.catalog.table(&self.existing(&key.table)?)?, &key.referenced)?;
+            }
             _ => {}
         }
         match &mut change {

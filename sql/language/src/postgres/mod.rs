@@ -15,7 +15,7 @@ mod views;
 pub use steps::reverted;
 pub use views::{catalog_view, catalog_views};
 
-use tables::catalog::{Catalog, Column, Dialect, Numbering, Table};
+use tables::catalog::{Catalog, Column, Dialect, Numbering, Object, Table};
 use tables::postgres::default_name;
 use tables::{Error, Result};
 
@@ -91,6 +91,11 @@ pub fn find(catalog: &Catalog, written: &str, path: &[String]) -> Option<String>
     })
 }
 
+/// The view, sequence, change stream or schema with this full name.
+fn object<'c>(catalog: &'c Catalog, name: &str) -> Option<&'c Object> {
+    catalog.objects.find(name).filter(|found| catalog.dialect.same_name(&found.name, name))
+}
+
 /// Like [`find`].
 ///
 /// # Errors
@@ -112,7 +117,7 @@ fn numbered_by<'c>(
     path: &[String],
 ) -> Option<(&'c Table, &'c Column)> {
     let names = meanings(written, path).into_iter();
-    names.take_while(|name| catalog.objects.find(name).is_none()).find_map(|name| {
+    names.take_while(|name| object(catalog, name).is_none()).find_map(|name| {
         let columns = |table: &'c Table| table.columns().iter().map(move |column| (table, column));
         let mut all = catalog.tables().flat_map(|table| columns(table));
         all.find(|(table, column)| {
@@ -129,7 +134,8 @@ pub(crate) fn sequence(catalog: &Catalog, written: &str, path: &[String]) -> Res
         }
         None => meanings(written, path)
             .iter()
-            .find_map(|name| Some(catalog.objects.sequence(name).ok()?.0)),
+            .find_map(|name| object(catalog, name).filter(|found| found.sequence().is_some()))
+            .map(|found| found.id),
     };
     found.ok_or_else(|| Error::unknown_table(written))
 }

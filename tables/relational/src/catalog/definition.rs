@@ -682,10 +682,16 @@ impl Definition {
 
     /// Whether a `CHECK`, `FOREIGN KEY` or `UNIQUE` constraint has this name.
     pub(crate) fn has_constraint(&self, name: &str) -> bool {
-        self.checks.iter().any(|check| check.name.is_same_name(name))
-            || self.key_name.iter().any(|key| key.is_same_name(name))
-            || self.foreign_keys.iter().any(|key| key.name.is_same_name(name))
-            || self.unique_constraints().any(|index| index.name.is_same_name(name))
+        self.constraint_names().any(|own| own.is_same_name(name))
+    }
+
+    pub(crate) fn constraint_names(&self) -> impl Iterator<Item = &String> {
+        self.checks
+            .iter()
+            .map(|check| &check.name)
+            .chain(&self.key_name)
+            .chain(self.foreign_keys.iter().map(|key| &key.name))
+            .chain(self.unique_constraints().map(|index| &index.name))
     }
 
     /// Whether a program below level 5 would read or write the table wrongly.

@@ -22,7 +22,22 @@ pub fn quoted_name(name: &str) -> Cow<'_, str> {
     Dialect::GoogleSql.quoted(name).into()
 }
 
-/// The comparison of names. It agrees with the catalog's maps, whose keys are in lower case.
+impl Dialect {
+    /// Whether two names mean the same. GoogleSQL ignores letter case. PostgreSQL's parser has folded
+    /// the names without quotes.
+    pub fn same_name(self, left: &str, right: &str) -> bool {
+        match self {
+            Dialect::Postgres => left == right,
+            Dialect::GoogleSql if left.is_ascii() && right.is_ascii() => {
+                left.eq_ignore_ascii_case(right)
+            }
+            Dialect::GoogleSql => left.to_lowercase() == right.to_lowercase(),
+        }
+    }
+}
+
+/// The comparison by which no two names of a catalog may be the same, in either dialect (G12). It
+/// agrees with the catalog's maps, whose keys are in lower case.
 pub(crate) trait SameName {
     /// Whether two names differ at most in letter case.
     fn is_same_name(&self, other: &str) -> bool;
@@ -30,11 +45,7 @@ pub(crate) trait SameName {
 
 impl SameName for str {
     fn is_same_name(&self, other: &str) -> bool {
-        if self.is_ascii() && other.is_ascii() {
-            self.eq_ignore_ascii_case(other)
-        } else {
-            self.to_lowercase() == other.to_lowercase()
-        }
+        Dialect::GoogleSql.same_name(self, other)
     }
 }
 

@@ -8,9 +8,9 @@
 //! | a new column with computed values | get the values; until then the column has [`Column::filling`] |
 
 use super::column::{check_commit_timestamp, check_kept, check_numbered, constant, set_precision};
+use super::constraint::stored_name;
 use super::draft::Draft;
 use super::index::check_schema_of_index;
-use super::names::constraint_meant;
 use super::statement::{ColumnDefinition, Expression, TableChange};
 use super::table::{COLUMNS_MAX, check_column, check_name_in, deletion, limit};
 use crate::catalog::Phase;
@@ -325,9 +325,7 @@ impl Draft<'_> {
 fn lacks(table: &Definition, change: &TableChange) -> bool {
     match change {
         TableChange::DropColumn { name } => column(table, name).is_err(),
-        TableChange::DropConstraint { name } => {
-            !table.has_constraint(constraint_meant(table, name))
-        }
+        TableChange::DropConstraint { name } => stored_name(table, name).is_none(),
         TableChange::DropSynonym(name) => !table.synonyms.iter().any(|own| own.is_same_name(name)),
         TableChange::SetDeletion(None) => table.deletion.is_none(),
         _ => false,

@@ -183,10 +183,9 @@ impl Draft<'_> {
     }
 
     pub(super) fn drop_constraint(&mut self, table: &mut Definition, name: &str) -> Result<()> {
-        let qualified = super::postgres::in_schema_of(&table.name, name);
-        let is_qualified = table.dialect() == Dialect::Postgres && table.has_constraint(&qualified);
-        let name = &if is_qualified { qualified } else { constraint_meant(table, name).to_owned() };
-        let is_named = |own: &str| own.is_same_name(name);
+        let (name, dialect) =
+            (&stored_name(table, name).unwrap_or(name.to_owned()), table.dialect());
+        let is_named = |own: &str| dialect.same_name(own, name);
         if table.key_name.as_deref().is_some_and(is_named) {
             return Err(Error::unsupported("dropping a table's primary key is not supported"));
         }
@@ -306,6 +305,15 @@ impl Draft<'_> {
         self.set(table);
         true
     }
+}
+
+/// The name under which a table has the constraint that a statement means.
+pub(super) fn stored_name(table: &Definition, written: &str) -> Option<String> {
+    let dialect = table.dialect();
+    let qualified =
+        (dialect == Dialect::Postgres).then(|| super::postgres::in_schema_of(&table.name, written));
+    let mut meanings = qualified.into_iter().chain([constraint_meant(table, written).to_owned()]);
+    meanings.find(|meant| table.constraint_names().any(|own| dialect.same_name(own, meant)))
 }
 
 /// Tells whether an index of a table may have served one of these foreign keys of the table `from`.

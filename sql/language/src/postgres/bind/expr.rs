@@ -308,7 +308,7 @@ impl Binder<'_> {
         match (step, &data_type, element_of(&data_type)) {
             (AccessExpr::Dot(ast::Expr::Identifier(name)), Type::Struct(fields), _) => {
                 let index =
-                    fields.iter().position(|field| self.case().is_same(&field.name, &name.value));
+                    fields.iter().position(|field| self.case().same_name(&field.name, &name.value));
                 let unknown = || {
                     SqlState::UndefinedColumn.error(format!(
                         "could not identify column \"{}\" in record data type",

@@ -19,7 +19,7 @@ use sqlparser::ast::Expr;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::Result;
-use tables::catalog::Table;
+use tables::catalog::{Dialect, Table};
 use tables::postgres::SqlState;
 use tables::write::Writer;
 use tables::{Error, Row, Type, Value};
@@ -211,7 +211,10 @@ fn unique_index(table: &Table, name: &Name) -> Result<usize> {
     let named = table
         .index(&name.text)
         .or_else(|| table.index(&format!("{}.{}", table.name().split_once('.')?.0, name.text)))
-        .filter(|index| index.is_public() && index.definition().unique);
+        .filter(|index| index.is_public() && index.definition().unique)
+        .filter(|index| {
+            table.definition().dialect() == Dialect::GoogleSql || index.name().ends_with(&name.text)
+        });
     let position =
         named.and_then(|named| table.indexes().iter().position(|index| std::ptr::eq(index, named)));
     let message = || format!("table `{}` has no UNIQUE index `{}`", table.name(), name.text);
@@ -224,7 +227,8 @@ fn unique_index(table: &Table, name: &Name) -> Result<usize> {
 fn excluded_column(table: &Table, expr: &Expr) -> Option<usize> {
     let Expr::CompoundIdentifier(names) = expr else { return None };
     let [row, column] = &names[..] else { return None };
-    table.column(&column.value).ok().filter(|_| row.value.eq_ignore_ascii_case(EXCLUDED))
+    let position = position_of(table, &Name { text: column.value.clone(), position: None }).ok();
+    position.filter(|_| table.definition().dialect().same_name(&row.value, EXCLUDED))
 }
 
 /// Compiles an expression over a pair: the stored row and the row that was not inserted.

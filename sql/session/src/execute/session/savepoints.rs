@@ -64,7 +64,8 @@ impl Session {
             State::Failed(reason) => return Err(failed(reason)),
             _ => {}
         }
-        let has_name = |savepoint: &Savepoint| savepoint.name.eq_ignore_ascii_case(&name.text);
+        let has_name =
+            |savepoint: &Savepoint| self.database.dialect().same_name(&savepoint.name, &name.text);
         self.savepoints.iter().rposition(has_name).ok_or_else(|| {
             state_error(&format!("savepoint `{}` does not exist", name.text)).at(name.position)
         })

@@ -8,7 +8,9 @@ use crate::query::result::{Command, ResultSet};
 use crate::query::{NO_PARAMS, Params};
 use tables::Error;
 use tables::Result;
+use tables::catalog::Dialect;
 use tables::internal::{Change, Element};
+use tables::postgres::SqlState;
 
 impl Session {
     /// Runs a database-level statement.
@@ -23,7 +25,8 @@ impl Session {
         match command {
             DatabaseCommand::Create { name, like, if_not_exists } => {
                 let there = databases.list().await?;
-                let is_there = there.iter().any(|there| there.eq_ignore_ascii_case(&name.text));
+                let is_there =
+                    there.iter().any(|there| self.database.dialect().same_name(there, &name.text));
                 if !(is_there && *if_not_exists) {
                     let created = match like {
                         Some(model) => databases.create_like(&name.text, &model.text).await,
@@ -39,14 +42,19 @@ impl Session {
                 Ok(ResultSet::done(Command::CreateDatabase))
             }
             DatabaseCommand::Drop { name, if_exists } => {
-                if self.database.name().eq_ignore_ascii_case(&name.text) {
+                let dialect = self.database.dialect();
+                if dialect.same_name(self.database.name(), &name.text) {
                     let message = format!("this session uses database `{}`", self.database.name());
                     return Err(Error::schema(message)
                         .at(name.position)
                         .with_hint("run USE main first"));
                 }
                 let there = databases.list().await?;
-                let is_there = there.iter().any(|there| there.eq_ignore_ascii_case(&name.text));
+                let is_there = there.iter().any(|there| dialect.same_name(there, &name.text));
+                if !is_there && !if_exists && dialect == Dialect::Postgres {
+                    return Err(SqlState::InvalidCatalogName
+                        .error(format!("database \"{}\" does not exist", name.text)));
+                }
                 if is_there || !if_exists {
                     let (at, text) = (
                         self.database.client.now()?.latest(),
