@@ -38,6 +38,8 @@ pub(crate) struct ViewContext {
     pub hints: StatementHints,
     /// The schemas in which its text finds names, in PostgreSQL's dialect.
     pub path: Vec<String>,
+    /// The ids of the tables and views that it was created with.
+    pub uses: Vec<u32>,
 }
 
 impl Source {
@@ -125,7 +127,7 @@ impl Binder<'_> {
                 sample,
                 index_hints,
             } if partitions.is_empty() && index_hints.is_empty() => {
-                let source = self.named(&marked_name(name), name_of(alias));
+                let source = self.named(name, alias);
                 (source.map_err(|error| error.at(position(name.span())))?, alias, sample)
             }
             TableFactor::Derived { lateral, subquery, alias, sample } => {
@@ -144,7 +146,8 @@ impl Binder<'_> {
         Ok(Source { rel: self.sampled(source.rel, sample.as_ref())?, names: source.names })
     }
 
-    fn named(&mut self, written: &str, alias: Option<&str>) -> Result<Source> {
+    fn named(&mut self, path: &ast::ObjectName, given: &Option<ast::TableAlias>) -> Result<Source> {
+        let (written, alias) = (&marked_name(path)[..], name_of(given));
         let catalog = self.environment.catalog;
         let short = hints::split(written).0;
         let alias = alias.unwrap_or(short.rsplit('.').next().unwrap_or(short));
@@ -158,8 +161,11 @@ impl Binder<'_> {
             let Ast::Query(query) = crate::postgres::parse::parse(text)?.0 else {
                 return Err(Error::internal("a view of the catalog is not a query"));
             };
-            let relation =
-                self.apart(0, 0, |binder| binder.query(&query)).map_err(Error::without_position)?;
+            // The places in this text are not those of the view that is recorded.
+            let recorder = self.recorder.take();
+            let relation = self.apart(0, 0, |binder| binder.query(&query));
+            self.recorder = recorder;
+            let relation = relation.map_err(Error::without_position)?;
             return Ok(self.source_of(relation, Some(alias)));
         }
         if let Some(object) = catalog.objects.find(name)
@@ -167,6 +173,7 @@ impl Binder<'_> {
             && (index.is_none() || self.environment.postgres.is_some())
         {
             refuse_if(index.is_some(), "FORCE_INDEX for a view")?;
+            self.note_place(object.id, path, given);
             let relation = self.expanding(object, |binder| binder.view(name, view))?;
             return Ok(self.source_of(relation, Some(alias)));
         }
@@ -208,6 +215,7 @@ impl Binder<'_> {
             scan.is_forced_loosely = is_loose;
         }
         self.note_scan(&scan);
+        self.note_place(table.id(), path, given);
         Ok(Source { rel: Rel::Scan(scan), names })
     }
 
@@ -333,6 +341,7 @@ impl Binder<'_> {
             has_all_rights,
             hints,
             path: postgres::path_of_view(name),
+            uses: view.uses.clone(),
         });
         let dialect = self.dialect;
         self.dialect = if is_foreign { &GoogleSql } else { dialect };

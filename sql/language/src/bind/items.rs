@@ -84,7 +84,7 @@ impl Binder<'_> {
         options: &ast::WildcardAdditionalOptions,
     ) -> Result<Vec<Named>> {
         let ast::WildcardAdditionalOptions {
-            wildcard_token: _,
+            wildcard_token,
             opt_except,
             opt_replace,
             opt_ilike: None,
@@ -122,6 +122,7 @@ impl Binder<'_> {
         {
             return Err(Error::syntax("`*` has no columns"));
         }
+        self.note_star(wildcard_token.0.span.start, &items);
         Ok(items)
     }
 

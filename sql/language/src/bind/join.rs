@@ -193,6 +193,7 @@ impl Binder<'_> {
             named.is_called(&key.value, self.case()) && named.is_row == found.is_row
         };
         side.iter_mut().filter(is_found).for_each(|named| named.needs_table = true);
+        self.note_implied(std::slice::from_ref(&found));
         Ok(found)
     }
 }

@@ -1,12 +1,16 @@
 //! Binds a view or a function of the schema by itself, and reports what its names mean (J14).
 
+use super::scope::Named;
 use super::{Binder, Bound, Environment, Operand, Output, Relation};
 use crate::googlesql::parse::stored;
+use crate::postgres::restate::{Places, start_of};
 use engine::tree::{Col, Rel, Scan};
-use sqlparser::ast::Ident;
-use std::collections::BTreeMap;
+use sqlparser::ast::{Ident, ObjectName, TableAlias};
+use sqlparser::tokenizer::Location;
+use std::collections::{BTreeMap, BTreeSet};
 use tables::Error;
 use tables::Result;
+use tables::catalog::Dialect::Postgres;
 use tables::catalog::{Object, quoted_name};
 use tables::internal::Uses;
 
@@ -14,6 +18,7 @@ use tables::internal::Uses;
 #[derive(Default)]
 pub(super) struct Recorder {
     uses: Uses,
+    places: Places,
     /// For each column of a scan, the ids of its table and of itself.
     origins: BTreeMap<Col, (u32, u32)>,
 }
@@ -22,17 +27,17 @@ pub(super) struct Recorder {
 ///
 /// # Errors
 /// The text is invalid in the environment's catalog.
-pub fn declared(environment: Environment<'_>, object: &Object) -> Result<(Bound, Uses)> {
+pub fn declared(environment: Environment<'_>, object: &Object) -> Result<(Bound, Uses, Places)> {
     let mut binder = Binder::new(environment);
     binder.recorder = Some(Box::default());
     let relation = match object.view() {
         Some(view) => binder.expanding(object, |binder| binder.view(&object.name, view))?,
         None => binder.example_call(object)?,
     };
-    let uses = binder.recorder.take().unwrap_or_default().uses;
+    let Recorder { uses, places, .. } = *binder.recorder.take().unwrap_or_default();
     let bound = binder.finish(relation);
     let results = bound.columns.iter().map(|column| column.field.clone()).collect();
-    Ok((bound, Uses { results, ..uses }))
+    Ok((bound, Uses { results, ..uses }, places))
 }
 
 impl Binder<'_> {
@@ -90,10 +95,44 @@ impl Binder<'_> {
         recorder.uses.indexes.extend(index.map(|index| index.definition().id));
     }
 
+    /// Notes where the text names a table or a view.
+    pub(super) fn note_place(&mut self, id: u32, name: &ObjectName, alias: &Option<TableAlias>) {
+        if let Some(recorder) = self.recording() {
+            recorder.places.tables.insert(start_of(name), (id, alias.clone()));
+        }
+    }
+
+    /// Notes columns that the text uses without a name. Only PostgreSQL's dialect keeps them (G38).
+    pub(super) fn note_implied(&mut self, columns: &[Named]) {
+        if self.case() == Postgres
+            && let Some(Recorder { uses, origins, .. }) = self.recording()
+        {
+            uses.columns.extend(
+                columns.iter().map(|named| origins.get(&named.value.expr.as_column()?).copied()),
+            );
+        }
+    }
+
+    /// Notes the columns of the star at a location, and a list that can replace it.
+    pub(super) fn note_star(&mut self, at: Location, columns: &[Named]) {
+        self.note_implied(columns);
+        let Some(recorder) = self.recording().filter(|_| at != Location::empty()) else { return };
+        let name = |named: &Named| match &named.table[..] {
+            "" => Postgres.name(&named.name),
+            table => format!("{}.{}", Postgres.name(table), Postgres.name(&named.name)),
+        };
+        let names = Vec::from_iter(columns.iter().map(name));
+        if BTreeSet::from_iter(&names).len() == names.len()
+            && columns.iter().all(|named| named.is_named)
+        {
+            recorder.places.stars.insert(at, names.join(", "));
+        }
+    }
+
     /// Notes the value that a name stands for.
     pub(crate) fn note_value(&mut self, path: &[Ident], value: &Operand) {
         let depth = self.recorder.as_ref().and_then(|_| self.depth_of(path));
-        if let Some(Recorder { uses, origins }) = self.recording() {
+        if let Some(Recorder { uses, origins, .. }) = self.recording() {
             let at = path[0].span.start;
             uses.scopes.extend(depth.map(|depth| (at.line, at.column, depth)));
             uses.columns

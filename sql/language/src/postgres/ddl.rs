@@ -3,7 +3,8 @@
 //! Names get their schemas here. What PostgreSQL drops with a column or with `CASCADE` becomes a
 //! change of its own, ahead of the others.
 
-use super::{PUBLIC, find, full_name, numbered_by, object, path_of_view, relation};
+use super::restate::qualified;
+use super::{PUBLIC, find, full_name, numbered_by, object, relation};
 use crate::postgres::parse::{Alteration, Ddl, ObjectClass};
 use crate::syntax::dml::Name;
 use crate::syntax::with_nanos;
@@ -178,9 +179,9 @@ impl Planner<'_> {
                     index.interleave_in.map(|name| self.existing(&name)).transpose()?;
                 self.push(Change::CreateIndex(index));
             }
-            Ddl::CreateView { name, or_replace, is_definer, query, tables } => {
+            Ddl::CreateView { name, or_replace, is_definer, query } => {
                 let name = new_name(self.catalog, &name.text, self.path)?;
-                let tables = self.read_by(&name, &tables)?;
+                let (query, tables) = qualified(self.catalog, self.path, &name, &query)?;
                 let view = NewObject::View { query, is_definer, tables, names: Vec::new() };
                 self.object(name, view, or_replace, Clauses::default());
             }
@@ -289,21 +290,6 @@ impl Planner<'_> {
         }
         self.push(Change::CreateTable(CreateTable { name, ..table }));
         Ok(())
-    }
-
-    /// The full names of the tables and views that a view reads.
-    fn read_by(&self, view: &str, read: &[String]) -> Result<Vec<String>> {
-        let mut tables = Vec::new();
-        for written in read {
-            let found = find(self.catalog, written, self.path);
-            if found != find(self.catalog, written, &path_of_view(view)) {
-                return Err(Error::unsupported(format!(
-                    "a view must name \"{written}\" with its schema"
-                )));
-            }
-            tables.extend(found.filter(|found| !tables.contains(found)));
-        }
-        Ok(tables)
     }
 
     fn watched(&self, mut watched: Watched) -> Result<Watched> {

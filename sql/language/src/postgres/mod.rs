@@ -8,6 +8,7 @@ pub(crate) mod bind;
 pub mod ddl;
 pub mod parse;
 pub(crate) mod resolve;
+pub mod restate;
 mod steps;
 pub(crate) mod strict;
 mod views;

@@ -55,6 +55,10 @@ impl Formulas for SharedEngine {
         super::uses::resolve(catalog, object)
     }
 
+    fn restate(&self, old: &Catalog, new: &Catalog, view: &Object) -> Vec<String> {
+        super::uses::restate(old, new, view)
+    }
+
     fn compile(
         &self,
         zone: Option<&str>,

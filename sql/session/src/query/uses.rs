@@ -7,6 +7,7 @@ use crate::parser::hints::StatementHints;
 use crate::system;
 use engine::Settings;
 use language::bind::{self, Environment, Parameters};
+use language::postgres::restate::Places;
 use scalar::Zone;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use tables::Result;
@@ -17,6 +18,16 @@ use tables::{Code, Error};
 /// See [`Formulas::resolve`](tables::formula::Formulas::resolve). The result depends neither on a
 /// session's rights nor on strict mode.
 pub(crate) fn resolve(catalog: &Catalog, object: &Object) -> Result<Uses> {
+    planned(catalog, object).map(|(uses, _)| uses)
+}
+
+/// See [`Formulas::restate`](tables::formula::Formulas::restate).
+pub(crate) fn restate(old: &Catalog, new: &Catalog, view: &Object) -> Vec<String> {
+    let found = (old.dialect == Dialect::Postgres).then(|| planned(old, view).ok()).flatten();
+    found.map_or(Vec::new(), |(_, places)| places.restated(old, new, view))
+}
+
+fn planned(catalog: &Catalog, object: &Object) -> Result<(Uses, Places)> {
     let mut catalog = catalog.clone().with_strict(false);
     catalog.rights = None;
     let zone = Zone::of(&catalog)?;
@@ -30,13 +41,13 @@ pub(crate) fn resolve(catalog: &Catalog, object: &Object) -> Result<Uses> {
             hints: &StatementHints::default(),
             system: system::columns,
         };
-        let (bound, uses) = bind::declared(environment, object)?;
+        let (bound, uses, places) = bind::declared(environment, object)?;
         if bound.is_for_update {
             let message = format!("a {} cannot have FOR UPDATE", object.what());
             return Err(Error::new(Code::NotAllowed, message));
         }
         // Only the planner knows whether a forced index can serve the query.
-        Program::new(bound, Vec::new(), Settings::default()).map(|_| uses)
+        Program::new(bound, Vec::new(), Settings::default()).map(|_| (uses, places))
     });
     let planned =
         stack::parsing(|| catch_unwind(plan)).unwrap_or_else(|panic| Err(from_panic(&*panic)));

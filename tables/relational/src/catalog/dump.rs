@@ -45,6 +45,11 @@ impl Dump {
         for object in objects.iter_mut().filter(|object| object.has_text()) {
             match binder.resolve(&proven, object) {
                 Ok(uses) => {
+                    // An earlier release has left the names of tables to a search.
+                    if let Some(query) = binder.restate(&proven, &proven, object).into_iter().next()
+                    {
+                        *object = object.with_query(query);
+                    }
                     object.resolved = Some(uses.ids);
                     forced.extend(uses.indexes);
                 }

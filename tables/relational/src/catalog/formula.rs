@@ -31,6 +31,12 @@ pub trait Formulas: Send + Sync {
         Err(Error::unsupported("this program cannot bind views and functions"))
     }
 
+    /// Other texts for a view in PostgreSQL's dialect, which may mean in `new` what it means in `old`.
+    /// The first only spells out the names of tables. Each later one changes more (G38).
+    fn restate(&self, _old: &Catalog, _new: &Catalog, _view: &Object) -> Vec<String> {
+        Vec::new()
+    }
+
     /// The full names of the protocol buffer fields that an expression reads, and of the types that
     /// it converts from or to text.
     fn proto_names(&self, _columns: &[Column], _text: Text<'_>) -> Vec<String> {

@@ -2,7 +2,7 @@
 //! resolved. An older program ignores them, and drops them with a replaced text. So they need no
 //! level.
 
-use super::{Catalog, Object};
+use super::{Catalog, Object, ObjectKind};
 use crate::value::Field;
 use std::collections::BTreeSet;
 
@@ -28,6 +28,15 @@ impl Object {
         self.view().is_some() || self.function().is_some()
     }
 
+    /// The same view with another text.
+    pub(crate) fn with_query(&self, query: String) -> Object {
+        let mut object = self.clone();
+        if let ObjectKind::View(view) = &mut object.kind {
+            view.query = query;
+        }
+        object
+    }
+
     /// The kind and the name, for messages.
     pub(crate) fn described(&self) -> String {
         format!("{} `{}`", self.what(), self.name)
@@ -46,7 +55,8 @@ impl Catalog {
     }
 
     /// The id of the table or object with this name.
-    pub(crate) fn id_of(&self, name: &str) -> Option<u32> {
+    #[doc(hidden)]
+    pub fn id_of(&self, name: &str) -> Option<u32> {
         self.find(name).map(|table| table.id()).or_else(|| Some(self.objects.find(name)?.id))
     }
 }

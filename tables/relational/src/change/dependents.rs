@@ -10,7 +10,7 @@ use crate::catalog::formula::Formulas;
 use crate::catalog::uses::Uses;
 use crate::catalog::work::pending;
 use crate::catalog::{Catalog, Definition, Object, quoted_name};
-use crate::catalog::{Function, ObjectKind};
+use crate::catalog::{Dialect, Function, ObjectKind};
 use crate::error::{Code, Error, ErrorKind, Result};
 use crate::plants;
 use crate::value::Field;
@@ -36,7 +36,12 @@ impl Draft<'_> {
             self.resolve_new(declared, binder)?;
         }
         let Some((refusal, before)) = before else { return Ok(()) };
-        let Some((user, reason)) = self.first_broken(&before, former.is_some(), binder)? else {
+        let changed = match self.catalog.dialect {
+            Dialect::GoogleSql => None,
+            Dialect::Postgres => self.restate_views(&before, former.is_some(), binder)?,
+        };
+        let broken = self.first_broken(&before, former.is_some(), binder)?;
+        let Some((user, reason)) = broken.or(changed.map(|user| (user, None))) else {
             return Ok(());
         };
         *self = before;
@@ -99,7 +104,7 @@ impl Draft<'_> {
     }
 
     /// Returns the unchanged views, and then functions, that may use what has changed since `before`.
-    fn affected(&self, before: &Draft<'_>, binder: &dyn Formulas) -> Vec<&Object> {
+    pub(super) fn affected(&self, before: &Draft<'_>, binder: &dyn Formulas) -> Vec<&Object> {
         let is_changed = |id: &u32| {
             self.by_id(*id) != before.by_id(*id)
                 || self.object_by_id(*id) != before.object_by_id(*id)

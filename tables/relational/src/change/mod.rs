@@ -29,6 +29,7 @@ mod object;
 mod options;
 pub(crate) mod plan;
 mod postgres;
+mod restate;
 mod role;
 mod search;
 mod statement;

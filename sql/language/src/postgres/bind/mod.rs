@@ -124,7 +124,14 @@ impl Dialect for Postgres {
         if schema == CATALOG && name.starts_with("pg_") && is_known() || is_system_schema(schema) {
             return Ok(system);
         }
-        postgres::relation(binder.environment.catalog, written, binder.search_path())
+        // A view of an earlier release names no schema. A newer table must not hide its own.
+        let catalog = binder.environment.catalog;
+        let own = binder.view.iter().find_map(|view| {
+            let mut found =
+                view.path.chunks(1).filter_map(|schema| postgres::find(catalog, written, schema));
+            found.find(|name| catalog.id_of(name).is_some_and(|id| view.uses.contains(&id)))
+        });
+        own.map_or_else(|| postgres::relation(catalog, written, binder.search_path()), Ok)
     }
 
     fn imported(&self, value: Expr) -> Expr {

@@ -4,12 +4,9 @@
 #![allow(missing_docs, reason = "variants and fields are named after statements and clauses")]
 
 use super::{Command, Kind, Parser, command};
-use crate::googlesql::parse::hints;
 use crate::syntax::dml::Name;
-use crate::syntax::walk;
 use crate::syntax::{Ast, DatabaseCommand};
 use sqlparser::ast::Query;
-use std::ops::ControlFlow;
 use tables::Result;
 use tables::catalog::Sequence;
 use tables::change::{
@@ -29,13 +26,12 @@ pub enum Ddl {
         has_data: bool,
     },
     CreateIndex(CreateIndex),
-    /// `tables` are the names that the query reads.
+
     CreateView {
         name: Name,
         or_replace: bool,
         is_definer: bool,
         query: String,
-        tables: Vec<String>,
     },
     CreateSequence {
         name: Name,
@@ -303,28 +299,18 @@ impl Parser<'_> {
             self.with_text(|parser| parser.is("(").then(|| parser.words()).transpose())?;
         self.refuse("with")?;
         let is_definer = self.eat("sql security definer") || !self.eat("sql security invoker");
-        let (tree, mut query) = self.expect("as").and_then(|()| self.with_text(Self::query))?;
+        let (_, mut query) = self.expect("as").and_then(|()| self.with_text(Self::query))?;
         self.refuse("with")?;
-        let mut tables = Vec::new();
-        let _ = walk::relations(&tree, |name| {
-            tables.push(
-                Vec::from_iter(
-                    name.0.iter().filter_map(|part| Some(hints::split(&part.as_ident()?.value).0)),
-                )
-                .join("."),
-            );
-            ControlFlow::<()>::Continue(())
-        });
+
         let own = scalar::postgres::strings::quote_ident(
             name.text.rsplit('.').next().unwrap_or_default(),
         );
         if is_recursive {
-            tables.retain(|table| Some(&table[..]) != name.text.rsplit('.').next());
             query = format!("WITH RECURSIVE {own} {columns} AS ({query}) SELECT * FROM {own}");
         } else if !columns.is_empty() {
             query = format!("SELECT * FROM ({query}) AS {own} {columns}");
         }
-        Ok(Ddl::CreateView { name, or_replace, is_definer, query, tables })
+        Ok(Ddl::CreateView { name, or_replace, is_definer, query })
     }
 
     /// Also returns whether the sequence counts 1, 2, 3.

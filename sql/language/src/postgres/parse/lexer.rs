@@ -7,7 +7,7 @@ use tables::{Error, Result};
 const OPERATOR_CHARS: &[u8] = b"+-*/<>=~!@#%^&|`?";
 
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     /// A keyword or a name, in lower case.
     Word,
     /// A name in double quotes.
@@ -23,7 +23,7 @@ pub(super) enum Kind {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Token {
+pub(crate) struct Token {
     pub kind: Kind,
     /// The content, without quotes and escapes.
     pub text: String,
@@ -41,7 +41,7 @@ struct Lexer<'t> {
 }
 
 /// The last token is always an `End`.
-pub(super) fn tokens(text: &str) -> Result<Vec<Token>> {
+pub(crate) fn tokens(text: &str) -> Result<Vec<Token>> {
     let (mut lexer, mut tokens) = (Lexer { text, at: 0, hints: None }, Vec::new());
     let (mut location, mut counted) = (Location::new(1, 1), 0);
     loop {

@@ -17,7 +17,7 @@ mod ddl;
 mod dml;
 mod expr;
 mod grants;
-mod lexer;
+pub(super) mod lexer;
 mod operand;
 mod query;
 mod recursion;

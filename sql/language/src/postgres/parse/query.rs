@@ -258,14 +258,13 @@ impl Parser<'_> {
                 rows,
             }));
         }
+        let star = self.star_here();
         if self.eat("table") {
             self.eat("only");
             let name = self.path()?;
             self.note_table(&name);
-            let select = select_of(
-                vec![SelectItem::Wildcard(Default::default())],
-                vec![alone(table(name, None))],
-            );
+            let select =
+                select_of(vec![SelectItem::Wildcard(star)], vec![alone(table(name, None))]);
             return Ok(SetExpr::Select(select.into()));
         }
         self.expect("select").and_then(|()| self.select()).map(SetExpr::Select)
@@ -311,10 +310,18 @@ impl Parser<'_> {
         Ok(select)
     }
 
+    /// The options of a star that begins with the next token.
+    fn star_here(&self) -> ast::WildcardAdditionalOptions {
+        let mut options = ast::WildcardAdditionalOptions::default();
+        options.wildcard_token.0.span = self.token().span;
+        options
+    }
+
     pub(super) fn item(&mut self) -> Result<SelectItem> {
         use SelectItemQualifiedWildcardKind as Qualifier;
+        let star = self.star_here();
         if self.eat("*") {
-            return Ok(SelectItem::Wildcard(Default::default()));
+            return Ok(SelectItem::Wildcard(star));
         }
         let expr = self.expr()?;
         let is_label =
@@ -322,7 +329,7 @@ impl Parser<'_> {
         let alias = (is_label || self.eat("as")).then(|| self.label()).transpose()?;
         Ok(match (expr, alias) {
             (Expr::QualifiedWildcard(name, _), _) => {
-                SelectItem::QualifiedWildcard(Qualifier::ObjectName(name), Default::default())
+                SelectItem::QualifiedWildcard(Qualifier::ObjectName(name), star)
             }
             (Expr::CompoundFieldAccess { root, mut access_chain }, _)
                 if matches!(access_chain.last(), Some(AccessExpr::Dot(Expr::Wildcard(_)))) =>

@@ -1,0 +1,58 @@
+//! Lets a view in PostgreSQL's dialect keep its tables and columns (G38).
+//!
+//! Its stored text always says what it means, so dumps and older programs need nothing else. A
+//! statement that would change the meaning gives the view another text, with the old meaning.
+
+use super::draft::Draft;
+use crate::catalog::formula::Formulas;
+use crate::catalog::uses::Uses;
+use crate::catalog::{Catalog, Definition, Object};
+use crate::error::Result;
+
+impl Draft<'_> {
+    /// Restates the views whose meaning has changed since `before`. Describes the first for which no
+    /// text has the old meaning, although its own is valid.
+    pub(super) fn restate_views(
+        &mut self,
+        before: &Draft<'_>,
+        is_replacement: bool,
+        binder: &dyn Formulas,
+    ) -> Result<Option<String>> {
+        let users = Vec::from_iter(self.affected(before, binder).into_iter().cloned());
+        if users.is_empty() {
+            return Ok(None);
+        }
+        let (old, mut new) =
+            (before.catalog_after(Definition::at_rest)?, self.catalog_after(Definition::at_rest)?);
+        for user in users {
+            let Ok(was) = binder.resolve(&old, &user) else { continue };
+            let is_kept = |catalog: &Catalog, view: &Object| {
+                binder
+                    .resolve(catalog, view)
+                    .is_ok_and(|is| means_the_same(&was, &is, is_replacement))
+            };
+            if is_kept(&new, &user) {
+                continue;
+            }
+            let unfinished = self.catalog_after(|table| table)?;
+            let mut texts =
+                binder.restate(&old, &new, &user).into_iter().map(|text| user.with_query(text));
+            match texts.find(|view| is_kept(&new, view) && is_kept(&unfinished, view)) {
+                Some(view) => drop(self.objects.insert(view.id, Some(view))),
+                None if binder.resolve(&new, &user).is_ok() => return Ok(Some(user.described())),
+                None => continue,
+            }
+            new = self.catalog_after(Definition::at_rest)?;
+        }
+        Ok(None)
+    }
+}
+
+/// Behind a replaced view, the columns of tables may be others.
+fn means_the_same(was: &Uses, is: &Uses, is_replacement: bool) -> bool {
+    let mut results = was.results.iter().zip(&is.results);
+    was.ids == is.ids
+        && (is_replacement || was.columns == is.columns)
+        && (was.columns.len(), was.results.len()) == (is.columns.len(), is.results.len())
+        && results.all(|(old, new)| old.name == new.name && old.data_type.same_kind(&new.data_type))
+}
