@@ -77,6 +77,10 @@ fn number(sequence: &Sequence, ascends: bool, counter: u64) -> Option<i64> {
     (!is_skipped).then_some(number)
 }
 
+fn exhausted() -> Error {
+    crate::error::SqlState::SequenceExhausted.error("the sequence has no more numbers")
+}
+
 /// No statement sees the numbers of a hidden key, so they need no order (G13).
 fn fills_hidden_key(catalog: &Catalog, id: u32, sequence: &Sequence) -> bool {
     let table = sequence.identity_of.and_then(|table| catalog.by_id(table));
@@ -134,6 +138,10 @@ impl Schema {
                         continue;
                     }
                 };
+                let limit = sequence.skip.filter(|(_, last)| ascends && *last == i64::MAX);
+                if limit.is_some_and(|(first, _)| i128::from(values.end) > i128::from(first)) {
+                    return Err(exhausted());
+                }
                 let before = numbers.len();
                 let tried = values.end - values.start;
                 numbers.extend(values.filter_map(|value| number(sequence, ascends, value)));
@@ -154,7 +162,7 @@ impl Schema {
             let first: u64 = codec::decode(&row).map_err(|_| damaged())?;
             let end = first.saturating_add(values).min(COUNTER_MAX);
             if first >= end {
-                return Err(Error::new(ErrorKind::Limit, "the sequence has no more numbers"));
+                return Err(exhausted());
             }
             txn.put(key.clone(), codec::encode(&end).into());
             Ok(Some(first..end))

@@ -119,7 +119,7 @@ impl Binder<'_> {
                 name,
                 alias,
                 args: None,
-                with_hints: _,
+                with_hints,
                 version: None,
                 with_ordinality: false,
                 partitions,
@@ -127,6 +127,8 @@ impl Binder<'_> {
                 sample,
                 index_hints,
             } if partitions.is_empty() && index_hints.is_empty() => {
+                let is_harmless = |hint: &ast::Expr| matches!(hint, ast::Expr::Identifier(word) if word.value.eq_ignore_ascii_case("NOLOCK"));
+                self.refuse_new(!with_hints.iter().all(is_harmless), "WITH (…) after a table")?;
                 let source = self.named(name, alias);
                 (source.map_err(|error| error.at(position(name.span())))?, alias, sample)
             }

@@ -111,6 +111,10 @@ impl Binder<'_> {
             items.retain(|item| !item.has_name(&name.value));
         }
         for replaced in opt_replace.iter().flat_map(|replace| &replace.items) {
+            self.refuse_new(
+                !items.iter().any(|item| item.has_name(&replaced.column_name.value)),
+                "REPLACE of a column that `*` lacks",
+            )?;
             for item in items.iter_mut().filter(|item| item.has_name(&replaced.column_name.value)) {
                 *item = self.item(&replaced.expr, Some(&Ident::new(&item.name)))?;
             }
@@ -227,8 +231,10 @@ pub(crate) fn unnested(expr: &ast::Expr) -> Option<&ast::Expr> {
     let ast::Expr::Function(call) = expr else { return None };
     let ast::FunctionArguments::List(list) = &call.args else { return None };
     let [ast::ObjectNamePart::Identifier(name)] = &call.name.0[..] else { return None };
+    let is_plain =
+        list.duplicate_treatment.is_none() && list.clauses.is_empty() && call.filter.is_none();
     match &list.args[..] {
-        [ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(argument))] => {
+        [ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(argument))] if is_plain => {
             name.value.eq_ignore_ascii_case("UNNEST").then_some(argument)
         }
         _ => None,

@@ -154,6 +154,8 @@ impl Binder<'_> {
             return Err(not_allowed(message));
         }
         let builtin = WindowFunction::NAMED.iter().find(|(known, _)| known == name);
+        let is_unsorted = builtin.is_some() || self.environment.postgres.is_some();
+        self.refuse_new(is_unsorted && !written.within_group.is_empty(), "WITHIN GROUP with OVER")?;
         let (function, mut arguments, data_type, skips_null) = match builtin {
             Some((_, function)) => {
                 let (arguments, data_type) =

@@ -3,6 +3,9 @@
 //! Names get their schemas here. What PostgreSQL drops with a column or with `CASCADE` becomes a
 //! change of its own, ahead of the others.
 
+mod cascades;
+mod foreign_keys;
+
 use super::restate::qualified;
 use super::{PUBLIC, find, full_name, numbered_by, object, relation};
 use crate::postgres::parse::{Alteration, Ddl, ObjectClass};
@@ -25,20 +28,28 @@ pub struct Plan {
     pub changes: Vec<Change>,
     /// What the statement skips because of `IF EXISTS` or `IF NOT EXISTS`.
     pub notices: Vec<String>,
+    /// Why PostgreSQL would refuse a foreign key that Cloud Spanner and earlier dumps may have.
+    pub objection: Option<Error>,
 }
 
 struct Planner<'p> {
     catalog: &'p Catalog,
     path: &'p [String],
     plan: Plan,
+    formulas: &'p dyn Formulas,
 }
 
 /// Plans a statement. `CREATE TABLE … AS` has no plan, because it needs the types of its query.
 ///
 /// # Errors
 /// A name is unknown, or the statement cannot be expressed.
-pub fn plan(ddl: &Ddl, catalog: &Catalog, path: &[String]) -> Result<Plan> {
-    let mut planner = Planner { catalog, path, plan: Plan::default() };
+pub fn plan(
+    ddl: &Ddl,
+    catalog: &Catalog,
+    path: &[String],
+    formulas: &dyn Formulas,
+) -> Result<Plan> {
+    let mut planner = Planner { catalog, path, formulas, plan: Plan::default() };
     planner.statement(ddl.clone()).map(|()| planner.plan)
 }
 
@@ -52,7 +63,8 @@ pub fn add_to(
     path: &[String],
     formulas: &dyn Formulas,
 ) -> Result<Vec<Change>> {
-    let (mut longer, changes) = (batch.clone(), plan(ddl, &batch.catalog()?, path)?.changes);
+    let (mut longer, changes) =
+        (batch.clone(), plan(ddl, &batch.catalog()?, path, formulas)?.changes);
     changes.iter().try_for_each(|change| longer.add(change, formulas).map(drop))?;
     *batch = longer;
     Ok(changes)
@@ -127,7 +139,9 @@ pub fn altered(table: &str, change: TableChange) -> Change {
 impl Planner<'_> {
     fn push(&mut self, change: Change) {
         let change = with_nanos(change);
-        if !self.plan.changes.contains(&change) {
+        // Several paths of a `CASCADE` can reach one object.
+        let may_repeat = matches!(&change, Change::AlterTable { change, .. } if !matches!(change, TableChange::DropConstraint { .. }));
+        if may_repeat || !self.plan.changes.contains(&change) {
             self.plan.changes.push(change);
         }
     }
@@ -139,7 +153,14 @@ impl Planner<'_> {
     /// Returns `None` after a notice if the name is taken and the statement allows that.
     fn created(&mut self, written: &str, if_not_exists: bool) -> Result<Option<String>> {
         let name = new_name(self.catalog, written, self.path)?;
-        let skips = if_not_exists && find(self.catalog, &name, &[PUBLIC.to_owned()]).is_some();
+        let public = &[PUBLIC.to_owned()];
+        let is_numbering = numbered_by(self.catalog, &name, public).is_some();
+        if is_numbering && !if_not_exists {
+            return Err(
+                SqlState::DuplicateTable.error(format!("relation \"{written}\" already exists"))
+            );
+        }
+        let skips = if_not_exists && (is_numbering || find(self.catalog, &name, public).is_some());
         self.plan
             .notices
             .extend(skips.then(|| format!("relation \"{written}\" already exists, skipping")));
@@ -284,6 +305,11 @@ impl Planner<'_> {
             self.catalog.find(&key.table).map(|to| check_exact(to, &key.referenced)).transpose()?;
         }
         check_declared(&table, &name)?;
+        for key in &table.foreign_keys {
+            self.object_to(key, |name| {
+                table.columns.iter().find(|column| column.name == name)?.declared
+            });
+        }
         table.columns.iter_mut().try_for_each(|column| self.resolve_column(column))?;
         if let Some((parent, _)) = &mut table.interleave {
             *parent = self.existing(parent)?;
@@ -464,6 +490,9 @@ impl Planner<'_> {
                 ));
             }
         }
+        if cascades {
+            self.release(name);
+        }
         let name = name.to_owned();
         self.push(match class {
             ObjectClass::Table => Change::DropTableAndIndexes { name, if_exists: false },
@@ -487,6 +516,35 @@ impl Planner<'_> {
     fn alter(&mut self, table: &Table, alteration: Alteration) -> Result<()> {
         let mut change = match alteration {
             Alteration::Change(change) => change,
+            Alteration::UnlessColumn(name, _)
+                if has_column(table, &name)
+                    && !self.plan.changes.contains(&with_nanos(altered(
+                        table.name(),
+                        TableChange::DropColumn { name: name.clone() },
+                    ))) =>
+            {
+                self.plan.notices.push(format!(
+                    "column \"{name}\" of relation \"{}\" already exists, skipping",
+                    table.name()
+                ));
+                return Ok(());
+            }
+            Alteration::UnlessColumn(_, clauses) => {
+                return clauses.into_iter().try_for_each(|clause| self.alter(table, clause));
+            }
+            Alteration::AddForeignKey(key, restrict) => {
+                return self.add_foreign_key(table, key, restrict);
+            }
+            Alteration::DropConstraint { name, if_exists, cascades } => {
+                if cascades {
+                    self.release(&full_name(
+                        table.name().split_once('.').map_or(PUBLIC, |(schema, _)| schema),
+                        &name,
+                    ));
+                }
+                let change = TableChange::DropConstraint { name };
+                if if_exists { TableChange::IfExists(change.into()) } else { change }
+            }
             Alteration::AddPrimaryKey(key) => {
                 for name in &key.columns {
                     self.push(altered(
@@ -503,8 +561,12 @@ impl Planner<'_> {
                 ));
                 return Ok(());
             }
-            Alteration::DropColumn { name, .. } => {
-                self.drop_users(table, table.columns()[table.column(&name)?].id);
+            Alteration::DropColumn { name, cascades, .. } => {
+                let column = table.columns()[table.column(&name)?].id;
+                if cascades {
+                    self.drop_dependents(table, column)?;
+                }
+                self.drop_users(table, column);
                 TableChange::DropColumn { name }
             }
         };
@@ -525,15 +587,12 @@ impl Planner<'_> {
             TableChange::AddUnique(key) | TableChange::AddPrimaryKey(key) => {
                 check_exact(table, &key.columns)?
             }
-            TableChange::AddForeignKey(key) => {
-                check_exact(table, &key.columns)?;
-                check_exact(self.catalog.table(&self.existing(&key.table)?)?, &key.referenced)?;
-            }
+
             _ => {}
         }
         match &mut change {
             TableChange::AddColumn { column, .. } => self.resolve_column(column)?,
-            TableChange::AddForeignKey(key) => key.table = self.existing(&key.table)?,
+
             TableChange::SetSequence { sequence, .. } => *sequence = self.existing(sequence)?,
             TableChange::Rename { to, .. } => {
                 *to =

@@ -22,7 +22,11 @@ pub fn check_postgres(ddl: &Ddl) -> Result<()> {
             Err(refusal("CREATE TABLE … AS", "write CREATE TABLE, then INSERT … SELECT"))
         }
         Ddl::AlterTable { alterations, .. } => {
-            alterations.iter().try_for_each(|clause| match clause {
+            let clauses = alterations.iter().map(|clause| match clause {
+                Alteration::UnlessColumn(_, clauses) => &clauses[0],
+                other => other,
+            });
+            clauses.into_iter().try_for_each(|clause| match clause {
                 Alteration::Change(
                     TableChange::AddColumn { column, .. } | TableChange::SetType(column),
                 ) => check_column(column, false),

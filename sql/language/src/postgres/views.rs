@@ -69,8 +69,9 @@ const VIEWS: &[(&str, &str)] = &[
         JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace JOIN pg_catalog.pg_attribute ON attrelid = c.oid AND attnum = ANY (coalesce(confkey, conkey))"),
     ("information_schema.referential_constraints", "SELECT current_database() AS constraint_catalog, k.connamespace::regnamespace::name AS constraint_schema,
         k.conname AS constraint_name, current_database() AS unique_constraint_catalog, u.connamespace::regnamespace::name AS unique_constraint_schema,
-        u.conname AS unique_constraint_name, 'NONE'::varchar AS match_option, 'NO ACTION'::varchar AS update_rule,
-        CASE k.confdeltype WHEN 'c' THEN 'CASCADE' ELSE 'NO ACTION' END::varchar AS delete_rule
+        u.conname AS unique_constraint_name, 'NONE'::varchar AS match_option,
+        CASE k.confupdtype WHEN 'r' THEN 'RESTRICT' ELSE 'NO ACTION' END::varchar AS update_rule,
+        CASE k.confdeltype WHEN 'c' THEN 'CASCADE' WHEN 'r' THEN 'RESTRICT' ELSE 'NO ACTION' END::varchar AS delete_rule
         FROM pg_catalog.pg_constraint k LEFT JOIN pg_catalog.pg_constraint u ON u.conindid = k.conindid AND u.contype IN ('p', 'u') WHERE k.contype = 'f'"),
     ("information_schema.check_constraints", "SELECT current_database() AS constraint_catalog, connamespace::regnamespace::name AS constraint_schema,
         conname AS constraint_name, substr(definition, 7)::varchar AS check_clause FROM pg_catalog.pg_constraint WHERE contype = 'c'"),

@@ -78,8 +78,10 @@ impl Connection {
     /// # Errors
     /// A setting is unknown or invalid.
     pub fn new(database: Arc<Database>, start: &Start<'_>) -> Result<Connection> {
+        let state = Arc::new(State::new(database.clone(), start)?);
+        state.register();
         Ok(Connection {
-            state: Arc::new(State::new(database.clone(), start)?),
+            state,
             dialect: database.dialect(),
             session: database.session(),
             block: Block::default(),

@@ -6,7 +6,7 @@ use super::state::Named;
 use super::statements::{Portal, Statement, no_portal};
 use super::{Client, Column, Connection, Formats, Reply, Report, Status};
 use crate::execute::session::timeout::{Timer, within};
-use crate::parser::{Ast, SchemaCommand, TransactionKind};
+use crate::parser::{Ast, DatabaseCommand, SchemaCommand, TransactionKind};
 use crate::query::Params;
 use crate::query::parsed::{Parsed, StatementKind};
 use crate::query::result::{self, ResultSet};
@@ -313,6 +313,12 @@ impl Connection {
             self.check_writable(tag_of(parsed))?;
         }
         self.leave_transaction().await?;
+        if let Ast::Database(DatabaseCommand::Drop { name, .. }) = parsed.statement()
+            && parsed.postgres.as_ref().is_some_and(|postgres| !postgres.facts.is_forced)
+        {
+            self.session.check_access(parsed).await?;
+            within(&call.timer, Box::pin(self.state.check_unused(&name.text))).await?;
+        }
         let attached = self.attached(parsed);
         let run = self.session.run_parsed(attached.as_ref().unwrap_or(parsed), params);
         let copies = matches!(parsed.command(), Some(Command::Ddl(Ddl::CreateTableAs { .. })));

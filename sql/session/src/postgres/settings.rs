@@ -228,7 +228,8 @@ impl Values {
             timeout: limit("statement_timeout"),
             idle_in_transaction: limit("idle_in_transaction_session_timeout"),
             staleness: staleness(get("spanner.read_only_staleness"))?,
-            is_read_only: get("default_transaction_read_only") == "on",
+            is_read_only: get("default_transaction_read_only") == "on"
+                || read_bool(get("spanner.readonly")) == Some(true),
             is_repeatable_read: get("default_transaction_isolation") == "repeatable read",
             is_partitioned: get("spanner.autocommit_dml_mode") != "transactional",
             changed,

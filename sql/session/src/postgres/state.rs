@@ -10,11 +10,15 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tables::postgres::SqlState;
 use tables::{Error, Result};
 use tokio::sync::watch;
+
+/// PostgreSQL also waits five seconds for the connections to a database that it drops.
+const LEAVE_LOOKS: u32 = 250;
+const LEAVE_LOOK_EVERY: Duration = Duration::from_millis(20);
 
 /// Stops the running statement of a connection. A commit that has begun is not stopped.
 #[derive(Debug, Default)]
@@ -113,6 +117,27 @@ impl State {
             interrupt: Arc::default(),
             changing: changing.into(),
         })
+    }
+
+    /// Adds the connection to those of its process.
+    pub(super) fn register(self: &Arc<State>) {
+        let mut all = self.database.databases.connections.lock();
+        all.retain(|other| other.strong_count() > 0);
+        all.push(Arc::downgrade(self));
+    }
+
+    /// Waits until no connection of this process uses a database. A client may just have closed one.
+    pub(super) async fn check_unused(&self, database: &str) -> Result<()> {
+        for _ in 0..if self.database.name() == database { 0 } else { LEAVE_LOOKS } {
+            let all = self.database.databases.connections.lock().clone();
+            if all.iter().filter_map(Weak::upgrade).all(|other| other.database.name() != database) {
+                return Ok(());
+            }
+            self.database.client.pause(LEAVE_LOOK_EVERY).await;
+        }
+        Err(SqlState::ObjectInUse
+            .error(format!("database \"{database}\" is being accessed by other users"))
+            .with_hint("Close its connections, or add WITH (FORCE) from another database."))
     }
 
     pub(super) fn values(&self) -> Arc<Values> {

@@ -541,6 +541,23 @@ impl ForeignKey {
     }
 }
 
+/// The actions of a foreign key that are `RESTRICT`: no other row may take over a referenced key.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Restrict {
+    /// `ON UPDATE RESTRICT`.
+    pub update: bool,
+    /// `ON DELETE RESTRICT`.
+    pub delete: bool,
+}
+
+impl Restrict {
+    /// The clauses, each after a space.
+    pub fn clauses(self) -> String {
+        let all = [(self.update, " ON UPDATE RESTRICT"), (self.delete, " ON DELETE RESTRICT")];
+        all.into_iter().filter_map(|(is_set, clause)| is_set.then_some(clause)).collect()
+    }
+}
+
 /// `ROW DELETION POLICY (OLDER_THAN(column, INTERVAL n DAY))`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Deletion {
@@ -578,6 +595,10 @@ pub struct Definition {
     /// The `FOREIGN KEY` constraints.
     #[serde(default, skip_serializing_if = "is_default")]
     pub foreign_keys: Vec<ForeignKey>,
+    /// The ids of those with `RESTRICT`. Earlier releases read that as `NO ACTION` here, as they do in
+    /// a statement. So it needs no level.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub restricted: Vec<(u32, Restrict)>,
     /// Alternative names for the table.
     #[serde(default, skip_serializing_if = "is_default")]
     pub synonyms: Vec<String>,
@@ -623,6 +644,7 @@ impl Definition {
             indexes: Vec::new(),
             checks: Vec::new(),
             foreign_keys: Vec::new(),
+            restricted: Vec::new(),
             synonyms: Vec::new(),
             deletion: None,
             options: Options::new(),
@@ -737,6 +759,15 @@ impl Definition {
         let parent = self.parent.map(|parent| parent.parent);
         let enforced = self.foreign_keys.iter().filter(|key| key.is_enforced());
         parent.into_iter().chain(enforced.map(|key| key.table))
+    }
+
+    /// Which actions of a foreign key are `RESTRICT`.
+    pub fn restrict(&self, key: &ForeignKey) -> Restrict {
+        self.restricted
+            .iter()
+            .find(|(id, _)| *id == key.id)
+            .map(|(_, found)| *found)
+            .unwrap_or_default()
     }
 
     /// Returns a column by id.

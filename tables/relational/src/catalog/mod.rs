@@ -46,7 +46,7 @@ pub(crate) mod work;
 pub use bundle::{Bundle, ProtoKind};
 pub use definition::{
     Check, Column, Defaults, Definition, Deletion, ForeignKey, Formula, Index, Interleave,
-    KeyColumn, Numbering, OnDelete, ParentRule, Phase, Rule, Search, Unknown,
+    KeyColumn, Numbering, OnDelete, ParentRule, Phase, Restrict, Rule, Search, Unknown,
 };
 pub use dialect::Dialect;
 pub use index::TableIndex;

@@ -98,17 +98,18 @@ impl Statements<'_> {
 
     fn postgres_column(&self, column: &Column) -> String {
         let object = column.sequence.and_then(|id| self.catalog.objects.by_id(id));
-        let data_type = match (
-            column.numbering,
-            column.declared.map(|declared| declared.base.facts().length),
-        ) {
-            (Some(Numbering::Serial), Some(bytes)) => format!("serial{bytes}"),
-            _ => Dialect::Postgres.type_of(column),
-        };
-        let clause = match (
-            column.numbering,
-            object.and_then(|object| Some((object, object.sequence()?))),
-        ) {
+        // Earlier releases have kept the mark of a column that got another default.
+        let is_own = object
+            .and_then(Object::sequence)
+            .is_some_and(|sequence| sequence.identity_of.is_some());
+        let numbering = column.numbering.filter(|_| is_own);
+        let data_type =
+            match (numbering, column.declared.map(|declared| declared.base.facts().length)) {
+                (Some(Numbering::Serial), Some(bytes)) => format!("serial{bytes}"),
+                _ => Dialect::Postgres.type_of(column),
+            };
+        let clause = match (numbering, object.and_then(|object| Some((object, object.sequence()?))))
+        {
             (Some(Numbering::Serial), _) => None,
             (Some(numbering), Some((object, sequence))) => {
                 let when = if numbering == Numbering::Always { "ALWAYS" } else { "BY DEFAULT" };
@@ -159,6 +160,12 @@ impl Statements<'_> {
             .columns()
             .iter()
             .filter(|column| column.numbering == Some(Numbering::Serial))
+            .filter(|column| {
+                column
+                    .sequence
+                    .and_then(|id| self.catalog.objects.by_id(id)?.sequence()?.identity_of)
+                    .is_some()
+            })
             .filter_map(restart)
             .collect()
     }
@@ -178,7 +185,8 @@ impl Statements<'_> {
             (names(table, key.columns.clone()), names(to, key.referenced.clone()));
         let (name, to) = (own_name(&key.name), quote_path(to.name()));
         Some(format!(
-            "CONSTRAINT {name} FOREIGN KEY ({own}) REFERENCES {to} ({referenced}){}",
+            "CONSTRAINT {name} FOREIGN KEY ({own}) REFERENCES {to} ({referenced}){}{}",
+            table.definition().restrict(key).clauses(),
             action(key.on_delete)
         ))
     }

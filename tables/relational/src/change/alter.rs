@@ -460,6 +460,13 @@ fn alter_column(
     if column.is_tokenlist() != expected.data_type.has_tokens() {
         return Err(Error::schema(format!("cannot change column `{name}` to or from TOKENLIST")));
     }
+    let mut late_key =
+        table.unique_constraints().filter(|index| index.is_primary).flat_map(|index| &index.key);
+    if !expected.not_null && late_key.any(|part| part.column == column.id) {
+        return Err(SqlState::InvalidTableDefinition
+            .error(format!("column \"{name}\" is in a primary key")));
+    }
+    drop(late_key);
     let keeps_keys = expected.not_null == column.not_null && (is_new || !is_recoded);
     if table.key.iter().any(|part| part.column == column.id) && (is_shared || !keeps_keys) {
         let message = format!("cannot change column `{name}`: it is part of the primary key");
@@ -542,7 +549,7 @@ fn set_default(table: &mut Definition, name: &str, default: Option<&Expression>)
     }
     let default = default.map(|text| constant(table, name, text)).transpose()?;
     let column = &mut table.columns[index];
-    (column.default, column.sequence) = (default, None);
+    (column.default, column.sequence, column.numbering) = (default, None, None);
     Ok(())
 }
 

@@ -195,6 +195,7 @@ impl Draft<'_> {
         let count = table.checks.len() + table.foreign_keys.len();
         table.checks.retain(|check| !is_named(&check.name));
         let gone = Vec::from_iter(table.foreign_keys.extract_if(.., |key| is_named(&key.name)));
+        table.restricted.retain(|(id, _)| gone.iter().all(|key| key.id != *id));
         if table.checks.len() + table.foreign_keys.len() == count {
             let message = format!("table `{}` has no constraint `{name}`", table.name);
             return Err(Error::new(Code::UnknownObject, message)

@@ -229,6 +229,8 @@ impl<'c> Draft<'c> {
             self.give_nanos(&mut after, before.map_or(0, |before| before.next_column));
         }
         after.spell(&clauses.spellings);
+        let newest = after.foreign_keys.iter().rev().map(|key| key.id);
+        after.restricted.extend(newest.zip(clauses.restricts.iter().rev().copied()));
         if clauses.is_loose {
             after.set_loose(true);
         }

@@ -154,6 +154,9 @@ pub struct Clauses {
     /// Whether a new sequence gives 1, 2, 3.
     #[serde(default, skip_serializing_if = "is_default")]
     pub ascends: bool,
+    /// `RESTRICT` of the last new foreign keys, in their order.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub restricts: Vec<crate::catalog::Restrict>,
     /// The first spelling that Cloud Spanner lacks, and what to write there instead.
     #[serde(skip)]
     pub extension: Option<Box<(String, String)>>,
@@ -762,7 +765,7 @@ impl Clauses {
     }
 
     fn set_properties(&self) -> bool {
-        self.has_nanos || self.is_loose || !self.options.is_empty()
+        self.has_nanos || self.is_loose || !self.restricts.is_empty() || !self.options.is_empty()
     }
 
     /// Notes a spelling that strict mode refuses.

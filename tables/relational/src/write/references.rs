@@ -256,7 +256,9 @@ async fn read_needed(
 /// `ForeignKey`.
 pub(super) async fn referring(txn: &ReadWrite, gone: &Released) -> Result<Vec<Row>> {
     let found = txn.get_many(std::slice::from_ref(&gone.key), LockMode::Shared).await?;
-    if found.into_iter().flatten().next().is_some() {
+    let restrict = gone.from.definition().restrict(gone.foreign_key());
+    let is_restricted = if gone.is_deleted { restrict.delete } else { restrict.update };
+    if !is_restricted && found.into_iter().flatten().next().is_some() {
         return Ok(Vec::new()); // the batch has written the key again
     }
     let from = &gone.from;

@@ -245,6 +245,9 @@ impl Parser<'_> {
             return Ok(Ast::Session(SessionCommand::SetTransaction(self.modes()?)));
         }
         if self.eat("role") {
+            if is_local {
+                return Err(self.refusal("SET LOCAL ROLE"));
+            }
             self.eat_any("to =");
             let role = (!self.eat_any("none default")).then(|| self.plain_value()).transpose()?;
             return Ok(Ast::Session(SessionCommand::SetRole(
@@ -265,7 +268,15 @@ impl Parser<'_> {
         let value = match &name[..] {
             _ if self.eat("default") || name == "timezone" && self.eat("local") => None,
             "timezone" if self.eat("interval") => {
-                Some((format!("INTERVAL '{}'", self.string()?), self.skip_rest()).0)
+                let text = self.string()?;
+                let is_in_hours = !self.eat("hour to minute") && self.eat("hour");
+                let hours =
+                    text.split(':').next().and_then(|hours| hours.trim().parse::<i32>().ok());
+                Some(
+                    hours
+                        .filter(|_| is_in_hours)
+                        .map_or(format!("INTERVAL '{text}'"), |hours| hours.to_string()),
+                )
             }
             "search_path" => Some(
                 Vec::from_iter(

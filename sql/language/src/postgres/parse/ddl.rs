@@ -8,9 +8,10 @@ use crate::syntax::dml::Name;
 use crate::syntax::{Ast, DatabaseCommand};
 use sqlparser::ast::Query;
 use tables::Result;
-use tables::catalog::Sequence;
+use tables::catalog::{Restrict, Sequence};
 use tables::change::{
-    AlterIndex, CreateIndex, CreateTable, GrantOrRevoke, NewUnique, Skip, TableChange,
+    AlterIndex, CreateIndex, CreateTable, GrantOrRevoke, NewForeignKey, NewUnique, Skip,
+    TableChange,
 };
 use tables::internal::{NewOptions, Watched};
 
@@ -91,7 +92,19 @@ pub enum ObjectClass {
 pub enum Alteration {
     Change(TableChange),
     AddPrimaryKey(NewUnique),
-    DropColumn { name: String, if_exists: bool, cascades: bool },
+    AddForeignKey(NewForeignKey, Restrict),
+    /// `ADD COLUMN IF NOT EXISTS`, with the constraints of that column.
+    UnlessColumn(String, Vec<Alteration>),
+    DropConstraint {
+        name: String,
+        if_exists: bool,
+        cascades: bool,
+    },
+    DropColumn {
+        name: String,
+        if_exists: bool,
+        cascades: bool,
+    },
 }
 
 impl Parser<'_> {
@@ -102,6 +115,14 @@ impl Parser<'_> {
         let is_unique = self.eat("unique");
         let is_recursive = self.eat("recursive");
         let feature = self.refusal(&format!("{verb} {}", self.next_word()).to_uppercase());
+        let is_misplaced =
+            |is_given: bool, class: &str| is_given && !(verb == "create" && self.is(class));
+        if self.is_any("table index view sequence schema database")
+            && (is_misplaced(or_replace || is_recursive, "view")
+                || is_misplaced(is_unique, "index"))
+        {
+            return Err(self.unexpected());
+        }
         let (tag, ddl) = match (&verb[..], &self.take().text[..]) {
             ("create", "database") => return self.create_database(),
             ("drop", "database") => return self.drop_database(),
@@ -163,7 +184,7 @@ impl Parser<'_> {
     fn drop_database(&mut self) -> Result<Ast> {
         let (if_exists, name) = (self.eat("if exists"), self.column_name()?);
         self.eat("with");
-        self.eat("( force )");
+        self.facts.is_forced = self.eat("( force )");
         self.facts.tag = "DROP DATABASE";
         Ok(Ast::Database(DatabaseCommand::Drop { name, if_exists }))
     }
@@ -324,7 +345,6 @@ impl Parser<'_> {
             "increment 1",
             "minvalue 1",
             "as bigint",
-            "as integer",
             "owned by none",
         ];
         while self.token().kind == Kind::Word {
@@ -339,6 +359,10 @@ impl Parser<'_> {
                 self.eat("counter");
                 self.eat("with");
                 sequence.start = self.start()?;
+            } else if self.eat("as integer") {
+                if self.widened.is_none() {
+                    sequence.skip = sequence.skip.or(Some((1 << 31, i64::MAX)));
+                }
             } else if self.eat("cache") {
                 self.integer()?;
             } else if self.eat("bit_reversed_positive") {
@@ -349,6 +373,10 @@ impl Parser<'_> {
                 return Err(self
                     .refusal(&format!("this {} of a sequence", self.next_word().to_uppercase())));
             }
+        }
+        // Nearly all bit-reversed numbers need 64 bits.
+        if !ascends && sequence.skip == Some((1 << 31, i64::MAX)) {
+            return Err(self.refusal("a bit-reversed sequence AS integer"));
         }
         Ok((sequence, ascends))
     }

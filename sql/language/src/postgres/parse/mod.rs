@@ -71,6 +71,8 @@ pub struct Facts {
     pub reads_catalog: bool,
     /// Whether it is a query that needs a read-write transaction.
     pub needs_locks: bool,
+    /// Whether `DROP DATABASE` has `FORCE`.
+    pub is_forced: bool,
     /// The hints that its tree has no place for.
     pub hints: StatementHints,
     /// The parts of its `WITH` clause that run first (G7).

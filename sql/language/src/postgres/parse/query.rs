@@ -481,8 +481,13 @@ impl Parser<'_> {
         self.refuse("rows from")?;
         let mut name = if self.word_at(1) == "(" { vec![self.label()?] } else { self.path()? };
         if self.is("(") {
-            let ast::Function { name, args: FunctionArguments::List(list), .. } =
-                self.call(name)?
+            let ast::Function {
+                name,
+                args: FunctionArguments::List(list),
+                filter: None,
+                over: None,
+                ..
+            } = self.call(name)?
             else {
                 return Err(self.unexpected());
             };

@@ -6,7 +6,7 @@ use crate::syntax::dml::Name;
 use crate::syntax::walk;
 use sqlparser::ast::{self, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Value};
 use std::ops::ControlFlow;
-use tables::catalog::{Numbering, OnDelete, Sequence};
+use tables::catalog::{Numbering, OnDelete, Restrict, Sequence};
 use tables::change::{
     ColumnDefinition, CreateTable, Expression, NewCheck, NewForeignKey, NewUnique, TableChange,
 };
@@ -23,7 +23,7 @@ enum Constraint {
     PrimaryKey(NewUnique),
     Unique(NewUnique),
     Check(NewCheck),
-    ForeignKey(NewForeignKey),
+    ForeignKey(NewForeignKey, Restrict),
 }
 
 impl TypeName {
@@ -114,6 +114,9 @@ impl Parser<'_> {
                 self.clause("on delete", Self::action)?.unwrap_or(OnDelete::NoAction),
             ));
         }
+        if table.clauses.is_loose && matches!(table.interleave, Some((_, OnDelete::Cascade))) {
+            return Err(self.refusal("ON DELETE CASCADE without PARENT"));
+        }
         table.deletion = self.clause("ttl", Self::time_to_live)?;
         Ok(Ddl::CreateTable(table))
     }
@@ -174,6 +177,11 @@ impl Parser<'_> {
             } else if self.eat("not null") {
                 column.not_null = true;
             } else if self.eat("default") {
+                if column.default.is_some() || column.sequence.is_some() {
+                    return Err(Error::syntax(format!(
+                        "multiple default values specified for column \"{name}\""
+                    )));
+                }
                 (column.default, column.sequence) =
                     self.default(|parser| parser.above(Power::Is))?;
             } else if self.eat("generated") {
@@ -244,7 +252,7 @@ impl Parser<'_> {
             Constraint::Check(NewCheck { name, condition: self.enclosed_expression()? })
         } else if self.eat("foreign key") || self.is("references") {
             let columns = columns(self)?;
-            Constraint::ForeignKey(self.references(name, columns)?)
+            self.references(name, columns)?
         } else {
             return Ok(None);
         };
@@ -255,7 +263,7 @@ impl Parser<'_> {
             .map(|()| Some(constraint))
     }
 
-    fn references(&mut self, name: Option<String>, columns: Vec<String>) -> Result<NewForeignKey> {
+    fn references(&mut self, name: Option<String>, columns: Vec<String>) -> Result<Constraint> {
         let table = self.expect("references").and_then(|()| self.name())?.text;
         let referenced = self.is("(").then(|| self.words()).transpose()?.unwrap_or_default();
         let mut key = NewForeignKey {
@@ -268,14 +276,17 @@ impl Parser<'_> {
         };
         self.eat("match simple");
         self.refuse("match")?;
+        let mut restrict = Restrict::default();
         while self.eat("on") {
+            restrict.delete |= self.is("delete restrict");
+            restrict.update |= self.is("update restrict");
             if self.eat("delete") {
                 key.on_delete = self.action()?;
             } else if self.expect("update").and_then(|()| self.action())? == OnDelete::Cascade {
                 return Err(self.refusal("ON UPDATE CASCADE"));
             }
         }
-        Ok(key)
+        Ok(Constraint::ForeignKey(key, restrict))
     }
 
     fn action(&mut self) -> Result<OnDelete> {
@@ -308,9 +319,11 @@ impl Parser<'_> {
             return self.addition();
         } else if self.eat("drop constraint") {
             let (if_exists, name) = (self.eat("if exists"), self.word()?);
-            self.cascades();
-            let change = TableChange::DropConstraint { name };
-            if if_exists { TableChange::IfExists(change.into()) } else { change }
+            return Ok(vec![Alteration::DropConstraint {
+                name,
+                if_exists,
+                cascades: self.cascades(),
+            }]);
         } else if self.eat("drop") {
             self.eat("column");
             return Ok(vec![Alteration::DropColumn {
@@ -355,8 +368,12 @@ impl Parser<'_> {
             Constraint::PrimaryKey(key) => Alteration::AddPrimaryKey(key),
             Constraint::Unique(key) => Alteration::Change(TableChange::AddUnique(key)),
             Constraint::Check(check) => Alteration::Change(TableChange::AddCheck(check)),
-            Constraint::ForeignKey(key) => Alteration::Change(TableChange::AddForeignKey(key)),
+            Constraint::ForeignKey(key, restrict) => Alteration::AddForeignKey(key, restrict),
         }));
+        if let Alteration::Change(TableChange::AddColumn { column, if_not_exists: true }) = &all[0]
+        {
+            return Ok(vec![Alteration::UnlessColumn(column.name.clone(), all)]);
+        }
         Ok(all)
     }
 
@@ -423,7 +440,12 @@ fn add(table: &mut CreateTable, constraint: Constraint) -> Result<()> {
         }
         Constraint::Unique(key) => table.uniques.push(key),
         Constraint::Check(check) => table.checks.push(check),
-        Constraint::ForeignKey(key) => table.foreign_keys.push(key),
+        Constraint::ForeignKey(key, restrict) => {
+            table.foreign_keys.push(key);
+            if restrict != Restrict::default() || !table.clauses.restricts.is_empty() {
+                table.clauses.restricts.push(restrict);
+            }
+        }
     }
     Ok(())
 }

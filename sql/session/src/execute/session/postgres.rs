@@ -72,6 +72,10 @@ impl Session {
             Ddl::AlterTable { name, alterations, .. } => {
                 let table = find(&catalog, &name.text, path).and_then(|name| catalog.find(&name));
                 if let (Some(table), [Alteration::AddPrimaryKey(key)]) = (table, &alterations[..])
+                    && key
+                        .columns
+                        .iter()
+                        .all(|name| table.columns().iter().any(|column| column.name == *name))
                     && self.replace_key(table, key, parsed).await?
                 {
                     return Ok(ResultSet::done(Command::Alter));
@@ -79,7 +83,9 @@ impl Session {
             }
             _ => {}
         }
-        let plan = ddl::plan(ddl, &catalog, path)?;
+        let schema = self.database.schema.clone();
+        let plan = ddl::plan(ddl, &catalog, path, schema.formulas())?;
+        plan.objection.filter(|_| parsed.connection().is_some()).map_or(Ok(()), Err)?;
         self.notices = plan.notices;
         let mut changes = Vec::new();
         for change in plan.changes {
@@ -104,8 +110,13 @@ impl Session {
         }
         let applied = self.apply_noted(&changes, std::slice::from_ref(&parsed.text)).await;
         if let Some(undo) = undo.filter(|_| applied.as_ref().is_err_and(comes_from_rows)) {
-            let undo =
-                ddl::plan(&undo, &*self.database.catalog().await, &[PUBLIC.to_owned()])?.changes;
+            let undo = ddl::plan(
+                &undo,
+                &*self.database.catalog().await,
+                &[PUBLIC.to_owned()],
+                schema.formulas(),
+            )?
+            .changes;
             if !undo.is_empty() {
                 self.apply_changes(&undo).await?;
             }

@@ -163,7 +163,11 @@ fn foreign_key_row(source: &Source<'_>, table: &Table, key: &ForeignKey) -> Opti
             && index.key.iter().all(|(position, _)| referenced.contains(position))
     };
     let index = indexes(to).into_iter().find(serves).map_or(0, |index| index.oid);
-    let (action, clause) = if key.cascades() { ("c", " ON DELETE CASCADE") } else { ("a", "") };
+    let restrict = table.definition().restrict(key);
+    let letter = |is_restricted| if is_restricted { "r" } else { "a" };
+    let (action, clause) =
+        if key.cascades() { ("c", " ON DELETE CASCADE") } else { (letter(restrict.delete), "") };
+    let clause = restrict.clauses() + clause;
     let (from, names) =
         (names(table, own.clone()).join(", "), names(to, referenced.clone()).join(", "));
     let text =
@@ -178,7 +182,7 @@ fn foreign_key_row(source: &Source<'_>, table: &Table, key: &ForeignKey) -> Opti
         oid(table.id()),
         index,
         oid(to.id()),
-        "a",
+        letter(restrict.update),
         action,
         "s",
         true,
