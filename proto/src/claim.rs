@@ -194,11 +194,21 @@ pub struct Need {
     /// The claim on the keys that are read.
     pub claim: Claim,
     /// Whether the read finds rows to change. If the transaction has read such a row as a whole,
-    /// it may leave the claim to its commit (X28).
+    /// it may leave the claim to its commit (X28). A reader's claim with this mark is [`share`](Self::share).
     pub is_change: bool,
 }
 
 impl Need {
+    /// The need of `FOR SHARE`: no column of the rows may change, also under snapshot isolation (G25).
+    pub fn share(path: u32) -> Need {
+        Need { claim: Claim::reader(path, Columns::ALL), is_change: true }
+    }
+
+    /// Whether a query asks for this lock, with `FOR UPDATE` or `FOR SHARE`.
+    pub fn is_asked_for(&self) -> bool {
+        self.claim.is_writer != self.is_change
+    }
+
     /// The need of a statement that will change these columns.
     pub fn change(path: u32, columns: Columns) -> Need {
         Need { claim: Claim::writer(path, columns), is_change: true }

@@ -3,7 +3,7 @@
 //! | read | rows | lock | aborts if the keys have changed since the snapshot |
 //! |---|---|---|---|
 //! | through [`ReadWrite::viewing`] | of the snapshot | none | no |
-//! | the same, for update | of the snapshot | yes | yes |
+//! | the same, for update or share | of the snapshot | yes | yes |
 //! | of rows to change, and of each written key | newest | yes | yes |
 //! | any other, such as the check of a constraint | newest | yes | no |
 
@@ -24,7 +24,7 @@ use truetime::Timestamp;
 pub(super) struct Isolated {
     /// The first read through a viewing handle takes the snapshot.
     snapshot: Option<Snapshot>,
-    /// The keys that are locked, and have not changed since the snapshot.
+    /// The keys that have a writer's lock, and have not changed since the snapshot.
     verified: BTreeSet<Key>,
     /// The other keys that the attempt has written.
     unverified: BTreeSet<Key>,
@@ -65,11 +65,10 @@ impl ReadWrite {
         if self.is_viewing && snapshot.is_none() {
             *snapshot = Some(self.strong_snapshot()?);
         }
-        let Need { claim, is_change } = self.need(mode);
-        let is_for_update = claim.mode() == LockMode::Exclusive && !is_change;
+        let need = self.need(mode);
         Ok(match snapshot.clone() {
-            Some(snapshot) if self.is_viewing && !is_for_update => View::Snapshot(snapshot),
-            Some(snapshot) if self.is_viewing || is_change => View::Unchanged(snapshot),
+            Some(snapshot) if self.is_viewing && !need.is_asked_for() => View::Snapshot(snapshot),
+            Some(snapshot) if self.is_viewing || need.is_change => View::Unchanged(snapshot),
             _ => View::Newest,
         })
     }
@@ -83,6 +82,7 @@ impl ReadWrite {
         &self,
         snapshot: &Snapshot,
         keys: Vec<Key>,
+        mode: LockMode,
         newest: &[Option<(Timestamp, Value)>],
     ) -> Result<(), Error> {
         // A read does not tell when a row was deleted.
@@ -94,7 +94,10 @@ impl ReadWrite {
         {
             return Err(self.outdated());
         }
-        if let Some(isolated) = &mut self.shared.state.lock().isolated {
+        // A write of a key with a reader's lock must still take its own.
+        if self.need(mode).claim.mode() == LockMode::Exclusive
+            && let Some(isolated) = &mut self.shared.state.lock().isolated
+        {
             for key in keys {
                 isolated.unverified.remove(&key);
                 isolated.verified.insert(key);

@@ -120,7 +120,7 @@ impl ReadWrite {
         let send = move |keys| async move { txn.read_keys(group, mode, keys).await };
         let values = self.shared.batches.read((group, self.need(mode).claim), keys, send).await?;
         if let Some((snapshot, keys)) = verify {
-            Box::pin(self.verify_keys(snapshot, keys, &values)).await?;
+            Box::pin(self.verify_keys(snapshot, keys, mode, &values)).await?;
         }
         Ok(values.into_iter().map(|found| found.map(|(_, value)| value)).collect())
     }

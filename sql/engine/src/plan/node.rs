@@ -101,6 +101,8 @@ pub(crate) struct Scan {
     /// The id and the slot of each column, in the order of a stored row.
     pub by_id: Vec<(u32, usize)>,
     pub lock: LockMode,
+    /// Whether the query has `FOR SHARE`.
+    pub is_for_share: bool,
     /// The columns that the lock protects. It reads them if it is shared, and else writes them.
     pub claimed: Columns,
     /// Whether the table is the target of a change.
@@ -413,6 +415,7 @@ impl Scan {
     /// The lock for single keys of a path (X17).
     pub fn need_of_keys(&self, path: &Path) -> Need {
         match self.lock {
+            LockMode::Shared if self.is_for_share => Need::share(path.id()),
             LockMode::Shared => Claim::reader(path.id(), self.claimed).into(),
             LockMode::Exclusive if !self.is_target => Claim::writer(path.id(), self.claimed).into(),
             LockMode::Exclusive if path.id() == self.table.path().id() => {

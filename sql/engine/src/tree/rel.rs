@@ -64,6 +64,8 @@ pub struct Scan {
     pub columns: Vec<ScanColumn>,
     /// The locks that a read-write transaction takes (O22, O23).
     pub lock: LockMode,
+    /// Whether the query has `FOR SHARE`, which widens a shared lock to whole rows.
+    pub is_for_share: bool,
     /// The columns that the statement changes, if the table is the target of a change.
     pub changes: Option<Columns>,
     /// The index of `FORCE_INDEX`.

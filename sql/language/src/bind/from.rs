@@ -5,13 +5,14 @@ use super::encoded::Encoded;
 use super::items::fields_of;
 use super::join::drops_left;
 use super::scope::{Level, Named};
-use super::{Binder, Form, Operand, Relation, refuse_if, repeats};
+use super::{Binder, Form, Lock, Operand, Relation, refuse_if, repeats};
 use crate::googlesql::parse::habits::FROM_FILE;
 use crate::googlesql::parse::hints::{self, StatementHints};
 use crate::googlesql::parse::{is_system_schema, parse_with_hints, position};
 use crate::postgres;
 use crate::syntax::Ast;
 use engine::tree::{Col, Expr, Rel, Scan, ScanColumn};
+use proto::request::LockMode;
 use scalar::Type;
 use sqlparser::ast::{self, JoinConstraint, JoinOperator, Spanned, TableFactor};
 use std::collections::BTreeSet;
@@ -296,7 +297,12 @@ impl Binder<'_> {
             Scan {
                 table,
                 columns,
-                lock: self.lock,
+                lock: if self.lock == Lock::Update {
+                    LockMode::Exclusive
+                } else {
+                    LockMode::Shared
+                },
+                is_for_share: self.lock == Lock::Share,
                 changes: None,
                 forced: None,
                 is_forced_loosely: false,

@@ -66,7 +66,6 @@ pub use uses::declared;
 use crate::googlesql::parse::hints::StatementHints;
 use dialect::Dialect;
 use engine::tree::{Col, Expr, ExprKind, Rel, Tree};
-use proto::request::LockMode;
 use scalar::{Type, Zone};
 use scope::{Level, Named};
 use sqlparser::ast;
@@ -169,7 +168,7 @@ pub(crate) struct Binder<'b> {
     /// Set while a view or a function is bound by itself.
     recorder: Option<Box<uses::Recorder>>,
     /// The locks for the tables of the current `FROM` clause.
-    lock: LockMode,
+    lock: Lock,
     is_for_update: bool,
     /// Whether the statement calls `SEARCH` or a relative.
     pub(crate) searches: bool,
@@ -194,6 +193,14 @@ pub(crate) struct Binder<'b> {
     pub(crate) pinned: Vec<String>,
     /// See [`proto_names`].
     proto_names: std::cell::RefCell<Vec<String>>,
+}
+
+/// What a query asks for its tables, the weakest first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Lock {
+    Read,
+    Share,
+    Update,
 }
 
 /// Rows with the columns that a query returns.
@@ -292,7 +299,7 @@ impl<'b> Binder<'b> {
             view: None,
             expanded: Vec::new(),
             recorder: None,
-            lock: LockMode::Shared,
+            lock: Lock::Read,
             is_for_update: false,
             searches: false,
             privileges: Privileges::default(),
@@ -366,15 +373,11 @@ impl<'b> Binder<'b> {
     }
 
     /// The lock mode for tables that neither a change nor `FOR UPDATE` locks (O22, O23).
-    fn least_lock(&self) -> LockMode {
-        if self.environment.hints.locks_exclusively {
-            LockMode::Exclusive
-        } else {
-            LockMode::Shared
-        }
+    fn least_lock(&self) -> Lock {
+        if self.environment.hints.locks_exclusively { Lock::Update } else { Lock::Read }
     }
 
-    fn with_lock<T>(&mut self, lock: LockMode, bind: impl FnOnce(&mut Self) -> T) -> T {
+    fn with_lock<T>(&mut self, lock: Lock, bind: impl FnOnce(&mut Self) -> T) -> T {
         let before = std::mem::replace(&mut self.lock, lock);
         let result = bind(self);
         self.lock = before;

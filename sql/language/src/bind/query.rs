@@ -3,10 +3,9 @@
 use super::items::aliases;
 use super::scope::{Level, Locals, Named};
 use super::with::uses_in;
-use super::{Binder, Operand, Output, Relation, refusal, refuse_if};
+use super::{Binder, Lock, Operand, Output, Relation, refusal, refuse_if};
 use crate::googlesql::parse::position;
 use engine::tree::{Col, Expr, Rel, SortKey};
-use proto::request::LockMode;
 use sqlparser::ast::{self, SetExpr};
 use tables::Result;
 use tables::postgres::SqlState;
@@ -120,18 +119,26 @@ impl Binder<'_> {
     }
 
     /// `FOR UPDATE` reaches the tables of its `FROM` clause, also in views and subqueries (O23).
-    fn lock_of(&mut self, clauses: &[ast::LockClause]) -> Result<LockMode> {
+    fn lock_of(&mut self, clauses: &[ast::LockClause]) -> Result<Lock> {
         for ast::LockClause { lock_type, of: table, nonblock } in clauses {
             let refused = match (lock_type, table, nonblock) {
                 (ast::LockType::Update, None, None) => continue,
+                (ast::LockType::Share, None, None) if self.environment.postgres.is_some() => {
+                    continue;
+                }
                 (ast::LockType::Share, ..) => "FOR SHARE".to_owned(),
                 (_, Some(_), _) => "FOR UPDATE OF".to_owned(),
                 (_, _, Some(option)) => format!("FOR UPDATE {option}"),
             };
             return Err(Error::unsupported(format!("{refused} is not supported")));
         }
-        self.is_for_update |= !clauses.is_empty();
-        Ok(if clauses.is_empty() { self.lock } else { LockMode::Exclusive })
+        let updates = clauses.iter().any(|clause| clause.lock_type == ast::LockType::Update);
+        self.is_for_update |= updates;
+        Ok(match clauses {
+            [] => self.lock,
+            _ if updates => Lock::Update,
+            _ => self.lock.max(Lock::Share),
+        })
     }
 
     /// Binds a value that is the same for all rows.

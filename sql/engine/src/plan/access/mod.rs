@@ -74,7 +74,7 @@ impl Planner {
         goal: Goal<'_>,
     ) -> Result<Arc<Node>> {
         self.tables.insert(scan.table.id(), scan.table.clone());
-        self.has_exclusive_scan |= scan.lock == LockMode::Exclusive;
+        self.has_exclusive_scan |= scan.lock == LockMode::Exclusive || scan.is_for_share;
         self.known.add_scan(scan);
 
         let local: BTreeSet<Col> = scan.columns.iter().map(|scanned| scanned.column).collect();

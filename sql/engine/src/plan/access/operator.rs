@@ -46,6 +46,7 @@ impl Planner {
             is_target: scan.changes.is_some(),
             columns,
             lock: scan.lock,
+            is_for_share: scan.is_for_share,
             is_backward: best.is_backward,
             within: scan.within.clone(),
             gate: self.compile_conditions(&gates, &[])?,
@@ -110,6 +111,7 @@ fn slots_by_id(scan: &Scan, columns: &[ScanColumn]) -> Vec<(u32, usize)> {
 fn locked_columns(scan: &Scan, columns: &[ScanColumn]) -> Columns {
     let positions: Vec<usize> = columns.iter().map(|scanned| scanned.position).collect();
     match scan.lock {
+        LockMode::Shared if scan.is_for_share => Columns::ALL,
         LockMode::Shared => scan.table.columns_to_read(&positions),
         LockMode::Exclusive => scan.changes.unwrap_or_else(|| scan.table.columns_at(positions)),
     }

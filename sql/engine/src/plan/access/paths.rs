@@ -70,7 +70,9 @@ fn index_path(
 ) -> Result<AccessPath> {
     Ok(match choose(&scan.table, constraints, positions, Some(name))? {
         // An exclusive lock is for the row, even if an index has all columns (O23).
-        AccessPath::Entries(index) if scan.lock == LockMode::Exclusive => AccessPath::Rows(index),
+        AccessPath::Entries(index) if scan.lock == LockMode::Exclusive || scan.is_for_share => {
+            AccessPath::Rows(index)
+        }
         access_path => access_path,
     })
 }

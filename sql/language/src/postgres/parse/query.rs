@@ -199,17 +199,20 @@ impl Parser<'_> {
         self.refuse("with ties").and_then(|()| self.expect("only")).map(|()| count)
     }
 
-    /// Every read of a serializable transaction has a shared lock, so `FOR SHARE` adds nothing.
+    /// A clause locks whole rows of all tables, also with `KEY` or `OF`.
     fn lock(&mut self) -> Result<Option<ast::LockClause>> {
+        if self.eat("read only") {
+            return Ok(None);
+        }
         let is_exclusive = self.eat("update") || self.eat("no key update");
-        if !(is_exclusive || self.eat("share") || self.eat("key share") || self.eat("read only")) {
+        if !(is_exclusive || self.eat("share") || self.eat("key share")) {
             return Err(self.unexpected());
         }
         self.clause("of", |parser| parser.list(Self::name))?;
         self.refuse("nowait").and(self.refuse("skip locked"))?;
         self.facts.needs_locks |= is_exclusive;
-        Ok(is_exclusive.then_some(ast::LockClause {
-            lock_type: ast::LockType::Update,
+        Ok(Some(ast::LockClause {
+            lock_type: if is_exclusive { ast::LockType::Update } else { ast::LockType::Share },
             of: None,
             nonblock: None,
         }))
