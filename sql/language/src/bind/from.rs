@@ -136,6 +136,12 @@ impl Binder<'_> {
             TableFactor::Derived { lateral, subquery, alias, sample } => {
                 let visible = Level::of(if *lateral { left.concat() } else { Vec::new() });
                 let (relation, _) = self.within(visible, |binder| binder.query(subquery))?;
+                if let Some(row) = alias
+                    .as_ref()
+                    .filter(|alias| !alias.explicit && self.dialect.rules().has_standard_tables)
+                {
+                    check_assigned_row(&relation, row.columns.len())?;
+                }
                 (self.source_of(relation, name_of(alias)), alias, sample)
             }
             TableFactor::NestedJoin { table_with_joins, alias } => {
@@ -395,6 +401,25 @@ impl Binder<'_> {
         }
         Source { rel: rel.map(computed), names }
     }
+}
+
+/// Checks the query of `SET (a, b) = (SELECT …)`. It runs once for each column, so no two of them
+/// may depend on one random value.
+fn check_assigned_row(relation: &Relation, count: usize) -> Result<()> {
+    if relation.outputs.len() != count {
+        return Err(Error::syntax("number of columns does not match number of values"));
+    }
+    let (mut rows, mut is_random) = (&relation.rel, false);
+    let is_own = |column: &Col| {
+        relation.outputs.iter().filter(|output| output.column == *column).count() == 1
+    };
+    if let Rel::Map { input, columns } = rows
+        && columns.iter().all(|(column, _)| is_own(column))
+    {
+        rows = input;
+    }
+    rows.each_expr(&mut |expr| is_random |= expr.is_volatile());
+    refuse_if(is_random && count > 1, "an assignment of several columns from a random row")
 }
 
 /// The columns of a scan, each with its position in the table.

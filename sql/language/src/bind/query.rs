@@ -14,6 +14,21 @@ use tables::{Code, Error};
 /// A key of `ORDER BY`, before it has a column.
 pub(super) type Key<'o> = (Expr, &'o ast::OrderByOptions);
 
+/// Removes the last computed columns that draw numbers, unless they are `needed`. PostgreSQL
+/// computes them after the sort.
+fn take_volatile(mut rel: &mut Rel, mut needed: Vec<Col>) -> Vec<(Col, Expr)> {
+    let mut taken = Vec::new();
+    while let Rel::Map { input, columns } = rel {
+        columns.iter().for_each(|(_, value)| value.each_column(&mut |column| needed.push(column)));
+        taken.extend(
+            columns
+                .extract_if(.., |(column, value)| value.is_volatile() && !needed.contains(column)),
+        );
+        rel = input;
+    }
+    taken
+}
+
 impl Binder<'_> {
     pub(super) fn query(&mut self, query: &ast::Query) -> Result<Relation> {
         let (relation, _) = self.query_with(query, &[])?;
@@ -105,7 +120,7 @@ impl Binder<'_> {
     /// Sorts rows, and takes some of them.
     pub(super) fn first_rows(
         &mut self,
-        rel: Rel,
+        mut rel: Rel,
         keys: Vec<SortKey>,
         offset: Option<&ast::Expr>,
         limit: Option<&ast::Expr>,
@@ -115,7 +130,11 @@ impl Binder<'_> {
         if keys.is_empty() && offset.is_none() && limit.is_none() {
             return Ok(rel);
         }
-        Ok(Rel::Order { input: Box::new(rel), keys, offset, limit })
+        let mut late = Vec::new();
+        if self.environment.postgres.is_some() && !keys.is_empty() {
+            late = take_volatile(&mut rel, keys.iter().map(|key| key.column).collect());
+        }
+        Ok(Rel::Order { input: Box::new(rel), keys, offset, limit }.map(late))
     }
 
     /// `FOR UPDATE` reaches the tables of its `FROM` clause, also in views and subqueries (O23).

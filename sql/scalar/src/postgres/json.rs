@@ -134,7 +134,10 @@ fn typed(value: RawJson<'_>, to: &Type, call: &Call<'_>) -> Result<Datum> {
         _ if matches!(to.base(), Some(BaseType::Json | BaseType::Jsonb)) => {
             text::read(value.text(), to, call.context)
         }
-        _ => text::read(&value.content()?, to, call.context),
+        _ => match (text::read(&value.content()?, to, call.context)?, to.element().unwrap_or(to)) {
+            (value, Type::Postgres(declared)) => super::casts::fit(&value, *declared, false),
+            (value, _) => Ok(value),
+        },
     }
 }
 

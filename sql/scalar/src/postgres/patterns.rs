@@ -3,15 +3,17 @@
 //! A regular expression is translated for the crate `regex`. Of several alternatives that match, it
 //! takes the first, and PostgreSQL the longest.
 
+mod shortest;
+
 use super::signature::{Row, shared, sql, strict};
 use super::strings::split;
 use super::{check_size, invalid_parameter, text};
 use crate::functions::operators::{LIKE, with_backslashes};
 use crate::functions::strings::regexes::{Syntax, compiled};
 use crate::{Call, Datum};
-use regex::bytes::{Captures, Regex};
+use regex::bytes::Captures;
+use shortest::Pattern;
 use std::iter::Peekable;
-use std::rc::Rc;
 use std::str::Chars;
 use tables::postgres::SqlState;
 use tables::{Error, Result};
@@ -47,7 +49,7 @@ pub(super) static ROWS: &[Row] = &[
     }),
     strict("substring", "text text > text", |_, a| {
         let regex = regex(&a[1], "")?;
-        let found = regex.captures(a[0].bytes()?);
+        let found = regex.captures_at(a[0].bytes()?, 0);
         Ok(found.map_or(Datum::Null, |found| group(&found, usize::from(found.len() > 1))))
     }),
     sql("substring", "text text text > text", "substring(a1, similar_to_escape(a2, a3))"),
@@ -55,16 +57,12 @@ pub(super) static ROWS: &[Row] = &[
         Ok(single(a)?.is_match(a[0].bytes()?).into())
     }),
     strict("regexp_match", "text text text? > text[]", |_, a| {
-        Ok(single(a)?.captures(a[0].bytes()?).map_or(Datum::Null, |found| groups(&found)))
+        Ok(single(a)?.captures_at(a[0].bytes()?, 0).map_or(Datum::Null, |found| groups(&found)))
     }),
     strict("regexp_matches", "text text text? > set text[]", |_, a| {
         let flags = flags(a, 2)?;
         let regex = regex(&a[1], flags)?;
-        let found = regex.captures_iter(a[0].bytes()?).take(if flags.contains('g') {
-            usize::MAX
-        } else {
-            1
-        });
+        let found = regex.all(a[0].text()?).take(if flags.contains('g') { usize::MAX } else { 1 });
         Ok(Datum::Array(found.map(|found| groups(&found)).collect()))
     }),
     strict("regexp_replace", "text text text text? > text", |_, a| {
@@ -119,14 +117,14 @@ fn flags(values: &[Datum], index: usize) -> Result<&str> {
 }
 
 /// The expression of a function that does not take the flag `g`.
-fn single(values: &[Datum]) -> Result<Rc<Regex>> {
+fn single(values: &[Datum]) -> Result<Pattern> {
     if flags(values, 2)?.contains('g') {
         return Err(invalid_parameter("this function does not support the \"global\" option"));
     }
     regex(&values[1], flags(values, 2)?)
 }
 
-fn regex(pattern: &Datum, flags: &str) -> Result<Rc<Regex>> {
+fn regex(pattern: &Datum, flags: &str) -> Result<Pattern> {
     let (mut ignores_case, mut lines, mut is_expanded, mut is_literal) = (false, "s", false, false);
     for flag in flags.chars() {
         match flag {
@@ -149,9 +147,11 @@ fn regex(pattern: &Datum, flags: &str) -> Result<Rc<Regex>> {
         if is_literal { regex::escape(pattern.text()?) } else { translate(pattern.text()?)? };
     let [case, blanks] = [(ignores_case, "i"), (is_expanded, "x")]
         .map(|(is_on, flag)| if is_on { flag } else { "" });
-    compiled(format!("(?{lines}{case}{blanks}){body}").as_bytes(), Syntax::Unicode).map_err(|why| {
-        SqlState::InvalidRegularExpression.error(format!("invalid regular expression: {why}"))
-    })
+    compiled(format!("(?{lines}{case}{blanks}){body}").as_bytes(), Syntax::Unicode)
+        .map(|regex| Pattern::new(regex, &body))
+        .map_err(|why| {
+            SqlState::InvalidRegularExpression.error(format!("invalid regular expression: {why}"))
+        })
 }
 
 fn translate(pattern: &str) -> Result<String> {
@@ -292,7 +292,7 @@ fn expand(template: &str, found: &Captures<'_>, result: &mut String) {
 fn pieces(_: &Call<'_>, values: &[Datum]) -> Result<Datum> {
     let (text, regex) = (values[0].text()?, single(values)?);
     let (mut all, mut start) = (Vec::<Datum>::new(), 0);
-    for found in regex.find_iter(text.as_bytes()) {
+    for found in regex.all(text).map(|found| found.get_match()) {
         let splits = !found.is_empty() || found.start() > start && found.start() < text.len();
         if let Some(piece) = text.get(start..found.start()).filter(|_| splits) {
             all.push(piece.into());

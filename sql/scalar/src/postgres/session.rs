@@ -36,8 +36,11 @@ pub trait Connection: Send + Sync + std::fmt::Debug {
     fn sleep(&self, seconds: f64);
 }
 
-const VISIBLE: &str = "(SELECT nspname = ANY (current_schemas(true)) FROM pg_catalog.pg_class c, \
-    pg_catalog.pg_namespace n WHERE c.oid = a1 AND n.oid = relnamespace)";
+/// Of the relations with one name, only the first in the path is visible.
+const VISIBLE: &str = "(SELECT nspname = ANY (current_schemas(true)) AND NOT EXISTS (\
+    SELECT FROM pg_catalog.pg_class o, pg_catalog.pg_namespace m WHERE o.relname = c.relname AND m.oid = o.relnamespace \
+    AND array_position(current_schemas(true), m.nspname) < array_position(current_schemas(true), n.nspname)) \
+    FROM pg_catalog.pg_class c, pg_catalog.pg_namespace n WHERE c.oid = a1 AND n.oid = relnamespace)";
 
 pub(super) static ROWS: &[Row] = &[
     strict("version", "> text", |_, _| Ok(format!("PostgreSQL {SERVER_VERSION}").into())),
@@ -48,17 +51,18 @@ pub(super) static ROWS: &[Row] = &[
         Ok(i64::from(connection(c)?.process_id()).into())
     }),
     sql(
-        "current_user session_user current_role user",
+        "current_user current_role user",
         "> name",
-        "current_setting('session_authorization')::name",
+        "coalesce(nullif(current_setting('role'), 'none')::name, session_user)",
     ),
+    sql("session_user", "> name", "current_setting('session_authorization')::name"),
     sql("current_schema", "> name", "(current_schemas(false))[1]"),
     sql(
         "current_schemas",
         "bool > name[]",
         "CASE WHEN a1 THEN '{pg_catalog}'::name[] END || ARRAY(\
         SELECT nspname FROM unnest(string_to_array(current_setting('search_path'), ',')) WITH ORDINALITY p(name, n), \
-        pg_catalog.pg_namespace WHERE nspname = btrim(p.name, ' \"') ORDER BY p.n)",
+        pg_catalog.pg_namespace WHERE nspname = CASE btrim(p.name, ' \"') WHEN '$user' THEN current_user::text ELSE btrim(p.name, ' \"') END ORDER BY p.n)",
     ),
     varying("current_setting", "text bool? > text", Statement, current_setting),
     varying("set_config", "text text bool > text", Volatile, |c, a| {

@@ -62,6 +62,7 @@ pub(crate) struct Change<'c> {
     profile: OnceLock<Profile>,
     /// Counts the rows that the search has found, until the statement ends.
     held: Share,
+    moment: stored::Writing,
 }
 
 impl<'s> Statement<'s> {
@@ -101,6 +102,10 @@ impl<'c> Change<'c> {
             steps: &[],
             profile: OnceLock::new(),
             held,
+            moment: stored::Writing {
+                now: engine.ambient.now(),
+                connection: parsed.connection().cloned(),
+            },
         }
     }
 
@@ -180,7 +185,7 @@ impl<'c> Change<'c> {
     }
 
     fn writer(&self) -> Writer<'_> {
-        Writer::new(self.txn, self.catalog).with(self.schema)
+        Writer::new(self.txn, self.catalog).with(self.schema).at(Some(&self.moment))
     }
 
     fn statement(&self) -> Statement<'c> {

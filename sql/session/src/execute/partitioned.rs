@@ -60,6 +60,19 @@ enum Outcome {
 }
 
 impl Database {
+    /// Whether a statement changes keys. A later range could then find a row again.
+    async fn moves_rows(&self, parsed: &Parsed) -> Result<bool> {
+        let (Ast::Dml(Dml::Update(update), _), Some(_)) = (parsed.statement(), &parsed.postgres)
+        else {
+            return Ok(false);
+        };
+        let catalog = self.catalog().await;
+        let table = catalog.table(&parsed.table_name(&catalog, &update.table)?)?;
+        Ok(update.set.iter().any(|(name, _)| {
+            table.column(&name.text).is_ok_and(|at| table.key_places()[at].is_some())
+        }))
+    }
+
     /// See [`execute_partitioned`](Self::execute_partitioned).
     #[doc(hidden)]
     pub fn run_partitioned<'a>(
@@ -98,7 +111,11 @@ impl Database {
                 }
             };
             let has_more_tables = parsed.clauses().is_some_and(|clauses| clauses.has_more_tables());
-            if has_more_tables || has_subquery || reads_tables(filter) {
+            if has_more_tables
+                || has_subquery
+                || reads_tables(filter)
+                || self.moves_rows(parsed).await?
+            {
                 if self.is_strict() {
                     let hint = "read the keys first, or use a read-write transaction";
                     return Err(language::googlesql::strict::refusal(

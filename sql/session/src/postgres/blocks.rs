@@ -14,6 +14,7 @@ use crate::execute::session::postgres::ddl_in_block;
 use crate::parser::{Ast, Name, SessionCommand, TransactionKind};
 use crate::query::parsed::Parsed;
 use language::syntax::session::Characteristics;
+use scalar::postgres::Connection as _;
 use tables::catalog::{Dialect, Switch};
 use tables::postgres::SqlState;
 use tables::{Code, Error, Result};
@@ -118,6 +119,7 @@ impl Connection {
                 .session_command(&SessionCommand::Begin(Characteristics::default()))
                 .await?;
             self.block.phase = Phase::Implicit;
+            self.state.transaction_start(self.session.database().engine.ambient.now());
             self.set_modes(Characteristics::default()).await?;
         }
         self.block.phase = phase;
@@ -262,6 +264,9 @@ impl Connection {
             _ => {
                 self.leave_transaction().await?;
                 self.session.session_command(command).await?;
+                if let SessionCommand::SetRole(role) = command {
+                    self.state.set_role(role.as_ref().map(|role| &role.text[..]))?;
+                }
             }
         }
         Ok(None)

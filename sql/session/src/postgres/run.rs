@@ -379,7 +379,7 @@ impl Connection {
                 })?;
             }
             Command::Show(name) => return self.show(name.as_deref()).map(Outcome::Rows),
-            Command::ResetAll => self.state.reset_all(),
+            Command::ResetAll => self.state.reset_all()?,
             Command::DiscardAll if self.status() != Status::Idle => {
                 return Err(SqlState::ActiveSqlTransaction
                     .error("DISCARD ALL cannot run inside a transaction block"));
@@ -387,7 +387,8 @@ impl Connection {
             Command::DiscardAll => {
                 self.leave_transaction().await?;
                 self.session.session_command(&crate::parser::SessionCommand::ResetAll).await?;
-                self.state.reset_all();
+                self.state.set_role(None)?;
+                self.state.reset_all()?;
                 self.statements.clear();
                 self.portals.clear();
             }

@@ -84,6 +84,7 @@ pub(super) const KNOWN: &[(&str, &str, Kind)] = &[
     ("max_identifier_length", "63", Kind::Fixed),
     ("max_index_keys", "16", Kind::Fixed),
     ("plan_cache_mode", "auto", Kind::Free),
+    ("role", NO_ROLE, Kind::Fixed),
     ("row_security", "on", Kind::Bool),
     ("search_path", "\"$user\", public", Kind::Free),
     ("server_version_num", "150000", Kind::Fixed),
@@ -104,6 +105,8 @@ pub(super) const KNOWN: &[(&str, &str, Kind)] = &[
     ("work_mem", "4MB", Kind::Free),
     ("xmloption", "content", Kind::Free),
 ];
+
+pub(super) const NO_ROLE: &str = "none";
 
 /// The milliseconds of each unit of time.
 const UNITS: [(&str, u64); 5] =
@@ -214,10 +217,14 @@ impl Values {
         let limit = |name: &str| {
             milliseconds(get(name)).filter(|total| *total > 0).map(Duration::from_millis)
         };
+        let user = Some(get("role"))
+            .filter(|role| *role != NO_ROLE)
+            .unwrap_or(get("session_authorization"));
         let schemas = get("search_path")
             .split(',')
             .flat_map(name_parts)
-            .filter(|schema| !schema.is_empty() && schema != "$user");
+            .map(|schema| if schema == "$user" { user.to_owned() } else { schema })
+            .filter(|schema| !schema.is_empty());
         let options = Options {
             search_path: schemas.collect(),
             has_all_types: true,

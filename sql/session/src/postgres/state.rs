@@ -1,7 +1,7 @@
 //! What a connection shares with the functions of its statements, and with other tasks.
 
 use super::Start;
-use super::settings::{KNOWN, REPORTED, Values, checked, on_or_off};
+use super::settings::{KNOWN, NO_ROLE, REPORTED, Values, checked, on_or_off};
 use crate::execute::Database;
 use crate::execute::session::timeout::Timer;
 use futures::FutureExt;
@@ -152,9 +152,21 @@ impl State {
         self.changing.lock().settings = settings;
     }
 
-    pub(super) fn reset_all(&self) {
-        let modes = self.settings().modes;
-        self.restore(Settings { modes, ..Settings::of(&self.defaults) });
+    /// As in PostgreSQL, the role stays.
+    pub(super) fn reset_all(&self) -> Result<()> {
+        let Settings { modes, current, .. } = self.settings();
+        let values = self.defaults.with("role", current.get("role").unwrap_or(NO_ROLE))?;
+        self.restore(Settings { modes, ..Settings::of(&values) });
+        Ok(())
+    }
+
+    /// Notes the role of the session. No rollback changes it.
+    pub(super) fn set_role(&self, role: Option<&str>) -> Result<()> {
+        let Changing { settings, committed, .. } = &mut *self.changing.lock();
+        for values in [&mut settings.current, &mut settings.lasting, committed] {
+            *values = values.with("role", role.unwrap_or(NO_ROLE))?;
+        }
+        Ok(())
     }
 
     pub(super) fn set_modes(&self, is_read_only: bool, is_repeatable_read: bool) {

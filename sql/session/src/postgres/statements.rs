@@ -155,6 +155,29 @@ fn planned(parsed: &Parsed, catalog: &Arc<Catalog>, given: &[Option<Type>]) -> R
     Ok(Statement { parsed: Arc::new(parsed), parameters, columns })
 }
 
+/// Like [`planned`], but in `$1::text, $1::int` the first cast decides, if the statement allows that.
+fn by_first_uses(
+    parsed: &Parsed,
+    catalog: &Arc<Catalog>,
+    given: &[Option<Type>],
+) -> Result<Statement> {
+    let inferred = planned(parsed, catalog, given)?;
+    let texts = parsed.postgres.as_ref().map_or(&[][..], |postgres| &postgres.facts.texts);
+    let is_text = |index: usize, of: &Type| {
+        given[index].is_none() && texts.contains(&(index + 1)) && of.element().is_none()
+    };
+    let types = inferred
+        .parameters
+        .iter()
+        .enumerate()
+        .map(|(index, of)| Some(if is_text(index, of) { Type::String } else { of.clone() }));
+    let types = Vec::from_iter(types);
+    if types.iter().flatten().eq(&inferred.parameters) {
+        return Ok(inferred);
+    }
+    Ok(planned(parsed, catalog, &types).unwrap_or(inferred))
+}
+
 impl Connection {
     /// Returns the statement with the present settings of the connection.
     pub(super) fn attached(&self, parsed: &Parsed) -> Option<Parsed> {
@@ -255,7 +278,7 @@ impl Connection {
         let pin = self.session.database().enter().await?;
         let mut catalog = pin.catalog().clone();
         loop {
-            match planned(parsed, &catalog, types) {
+            match by_first_uses(parsed, &catalog, types) {
                 Err(error) => catalog = Box::pin(pin.newer(&catalog, error)).await?,
                 statement => return statement,
             }

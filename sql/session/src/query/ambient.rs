@@ -37,13 +37,18 @@ impl Ambient {
         self.simulated.is_some()
     }
 
-    /// The inputs of a run that starts now.
-    pub(crate) fn inputs(&self, params: &Params) -> Inputs {
+    /// The present time, in microseconds since 1970.
+    pub(crate) fn now(&self) -> i64 {
         let simulated = self.simulated.as_ref().and_then(|client| client.now().ok());
         let simulated = simulated.and_then(|now| i64::try_from(now.latest().micros()).ok());
+        simulated.unwrap_or_else(|| chrono::Utc::now().timestamp_micros())
+    }
+
+    /// The inputs of a run that starts now.
+    pub(crate) fn inputs(&self, params: &Params) -> Inputs {
         Inputs {
             parameters: params.values().map(Into::into).collect(),
-            now: simulated.unwrap_or_else(|| chrono::Utc::now().timestamp_micros()),
+            now: self.now(),
             seed: self.secret.wrapping_add(self.runs.fetch_add(1, Relaxed).into()),
             ..Inputs::default()
         }

@@ -18,7 +18,7 @@ use std::sync::{Arc, OnceLock};
 use tables::Result;
 use tables::catalog::Object;
 use tables::catalog::{Catalog, Column, Dialect};
-use tables::formula::{Compiled, Formulas, Text};
+use tables::formula::{Compiled, Formulas, Moment, Text};
 use tables::internal::NEXT_NUMBER;
 use tables::internal::Uses;
 use tables::{Code, Error, ErrorKind, Row, Type, Value};
@@ -86,6 +86,12 @@ impl Formulas for SharedEngine {
             })
         })
     }
+}
+
+/// The [`Moment`] of a statement that changes rows.
+pub(crate) struct Writing {
+    pub now: i64,
+    pub connection: Option<Arc<crate::postgres::State>>,
 }
 
 /// Defaults, generated columns or checks of one table.
@@ -157,8 +163,15 @@ impl Compiled for Stored {
     }
 
     fn evaluate(&self, rows: &[Row]) -> Result<Vec<Row>> {
-        let inputs =
+        self.evaluate_in(rows, None)
+    }
+
+    fn evaluate_in(&self, rows: &[Row], moment: Moment<'_>) -> Result<Vec<Row>> {
+        let mut inputs =
             Inputs { given: given(&self.program, rows)?, ..self.ambient.inputs(&NO_PARAMS) };
+        if let Some(Writing { now, connection }) = moment.and_then(|moment| moment.downcast_ref()) {
+            (inputs.now, inputs.connection) = (*now, connection.clone().map(|state| state as _));
+        }
         let mut found = self.program.plan.evaluate(inputs)?;
         let Some(zone) = &self.zone else { return Ok(found) };
         for (value, target) in found.iter_mut().flat_map(|row| row.iter_mut().zip(&self.targets)) {

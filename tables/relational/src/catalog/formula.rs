@@ -49,6 +49,9 @@ pub trait Formulas: Send + Sync {
     }
 }
 
+/// What the implementation of [`Compiled`] knows about the statement that writes rows, if one does.
+pub type Moment<'m> = Option<&'m (dyn std::any::Any + Send + Sync)>;
+
 /// Compiles expressions for a database with a default time zone.
 pub(crate) struct InZone<'f> {
     /// The implementation that compiles the expressions.
@@ -102,6 +105,14 @@ pub trait Compiled: Send + Sync {
     /// # Errors
     /// An expression fails for a row, for example because of a division by zero.
     fn evaluate(&self, rows: &[Row]) -> Result<Vec<Row>>;
+
+    /// Like [`evaluate`](Self::evaluate), at the time of a statement.
+    ///
+    /// # Errors
+    /// An expression fails.
+    fn evaluate_in(&self, rows: &[Row], _moment: Moment<'_>) -> Result<Vec<Row>> {
+        self.evaluate(rows)
+    }
 
     /// The positions of the columns that the expressions read, if the compiler reports them.
     fn used(&self) -> Option<&[usize]> {

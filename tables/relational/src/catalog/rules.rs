@@ -6,7 +6,7 @@
 
 use super::definition::{Column, Definition, Formula};
 use super::table::place_of;
-use crate::catalog::formula::{Compiled, Formulas, Text};
+use crate::catalog::formula::{Compiled, Formulas, Moment, Text};
 use crate::error::{Error, ErrorKind, Result};
 use crate::value::{Element, Precision, Row, Type, Value, kind_name};
 use std::collections::BTreeSet;
@@ -65,9 +65,9 @@ impl Group {
         Ok(Group { places, rounded, compiled })
     }
 
-    fn evaluate(&self, rows: &[Row]) -> Result<Vec<Row>> {
+    fn evaluate(&self, rows: &[Row], moment: Moment<'_>) -> Result<Vec<Row>> {
         match &self.compiled {
-            Some(compiled) if !rows.is_empty() => compiled.evaluate(rows),
+            Some(compiled) if !rows.is_empty() => compiled.evaluate_in(rows, moment),
             _ => Ok(vec![Row::new(); rows.len()]),
         }
     }
@@ -75,10 +75,19 @@ impl Group {
     /// Evaluates the expressions for each row, and stores the results in the columns for which
     /// `is_wanted` is true.
     fn set(&self, rows: &mut [Row], is_wanted: &dyn Fn(usize) -> bool) -> Result<()> {
+        self.set_in(rows, is_wanted, None)
+    }
+
+    fn set_in(
+        &self,
+        rows: &mut [Row],
+        is_wanted: &dyn Fn(usize) -> bool,
+        moment: Moment<'_>,
+    ) -> Result<()> {
         if !self.places.iter().any(|index| is_wanted(*index)) {
             return Ok(());
         }
-        let values = self.evaluate(rows)?;
+        let values = self.evaluate(rows, moment)?;
         for (row, values) in rows.iter_mut().zip(values) {
             for (index, value) in self.places.iter().zip(values) {
                 if is_wanted(*index) {
@@ -185,7 +194,7 @@ impl Rules {
     pub(crate) fn numbered(&self, column: usize, numbers: Vec<i64>) -> Result<Vec<Value>> {
         let mut rows: Vec<Row> = numbers.into_iter().map(|number| vec![number.into()]).collect();
         if let Some(group) = self.over_numbers.iter().find(|group| group.places == [column]) {
-            rows = group.evaluate(&rows)?;
+            rows = group.evaluate(&rows, None)?;
         }
         Ok(rows.into_iter().flatten().collect())
     }
@@ -196,6 +205,16 @@ impl Rules {
     /// An expression fails.
     pub fn set_defaults(&self, rows: &mut [Row], is_missing: &dyn Fn(usize) -> bool) -> Result<()> {
         self.defaults.set(rows, is_missing)
+    }
+
+    /// Like [`set_defaults`](Self::set_defaults), for a statement. All its defaults see one time.
+    pub(crate) fn set_defaults_in(
+        &self,
+        rows: &mut [Row],
+        is_missing: &dyn Fn(usize) -> bool,
+        moment: Moment<'_>,
+    ) -> Result<()> {
+        self.defaults.set_in(rows, is_missing, moment)
     }
 
     /// Applies `ON UPDATE` to the columns that an update does not set.
@@ -246,7 +265,7 @@ impl Rules {
         if self.checks.places.is_empty() {
             return Ok(());
         }
-        for (row, values) in rows.iter().zip(self.checks.evaluate(rows)?) {
+        for (row, values) in rows.iter().zip(self.checks.evaluate(rows, None)?) {
             let failed = values.iter().position(|value| *value == Value::Bool(false));
             if let Some(index) = failed {
                 let check = &table.definition().checks[self.checks.places[index]];

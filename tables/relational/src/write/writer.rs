@@ -57,6 +57,7 @@ pub struct Writer<'t> {
     catalog: &'t Catalog,
     /// The schema, which evaluates expressions and provides sequence numbers.
     schema: Option<&'t Schema>,
+    moment: crate::formula::Moment<'t>,
     entries: Entries,
     references: References,
     /// The rows that were written, in order, or `None` if the caller has not asked to record them.
@@ -87,6 +88,7 @@ impl<'t> Writer<'t> {
             txn,
             catalog,
             schema,
+            moment: None,
             entries,
             references,
             written,
@@ -140,6 +142,12 @@ impl<'t> Writer<'t> {
     #[must_use]
     pub fn with(self, schema: &'t Schema) -> Writer<'t> {
         Writer { schema: Some(schema), ..self }
+    }
+
+    /// Lets defaults see the time of a statement.
+    #[must_use]
+    pub fn at(self, moment: crate::formula::Moment<'t>) -> Writer<'t> {
+        Writer { moment, ..self }
     }
 
     fn rules<'r>(&self, table: &'r Table) -> Result<Option<&'r Rules>> {
@@ -224,7 +232,7 @@ impl<'t> Writer<'t> {
                 row[*index] = value;
             }
         }
-        rules.set_defaults(rows, &is_missing)
+        rules.set_defaults_in(rows, &is_missing, self.moment)
     }
 
     /// Inserts rows with values for `columns`, which are given by position. All other columns get

@@ -105,6 +105,12 @@ impl Binder<'_> {
         if matches!((&left.form, &right.form), (Form::Parts(_), Form::Parts(_))) {
             return self.comparable_rows(comparison, fields(left), fields(right));
         }
+        // A `regproc` is stored as its name. That of the OID 0 is a dash.
+        let is_zero = matches!(right.expr.kind, ExprKind::Literal(scalar::Datum::Int64(0)));
+        if is_zero && left.expr.data_type.base() == Some(BaseType::RegProc) {
+            let none = Expr::literal("-", left.expr.data_type.clone());
+            return Ok([left.expr, none]);
+        }
         let pair = self.same_typed(comparison.symbol(), [left, right])?;
         // These tests of a float give the same result for NaN without its key, and so can use an index.
         let is_number = |side: &Expr| {

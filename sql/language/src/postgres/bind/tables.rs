@@ -60,7 +60,9 @@ impl Binder<'_> {
                 )]
             });
             names.extend(
-                columns.into_iter().map(|column| Named { table: table.to_owned(), ..column }),
+                columns
+                    .into_iter()
+                    .map(|column| Named { table: table.to_owned(), ..without_modifier(column) }),
             );
         }
         if *with_ordinality {
@@ -161,6 +163,25 @@ impl Binder<'_> {
     }
 }
 
+/// A function that fills a declared row must know the limits of its columns.
+fn with_modifier(name: TypeName) -> Type {
+    if name.declared.modifier.is_none() {
+        return name.data_type();
+    }
+    let element = Type::Postgres(name.declared);
+    if name.is_array { element.array() } else { element }
+}
+
+/// Gives a column of such a row the type that expressions have.
+fn without_modifier(mut column: Named) -> Named {
+    let own = &column.value.expr.data_type;
+    if let Type::Postgres(declared) = own.element().unwrap_or(own) {
+        column.value.expr.data_type =
+            TypeName { declared: *declared, is_array: own.element().is_some() }.data_type();
+    }
+    column
+}
+
 /// The row that `AS t (a int, b text)` declares.
 fn declared_row(alias: &Option<ast::TableAlias>) -> Result<Option<Type>> {
     let typed = alias
@@ -169,7 +190,7 @@ fn declared_row(alias: &Option<ast::TableAlias>) -> Result<Option<Type>> {
         .filter_map(|column| Some((&column.name.value, column.data_type.as_ref()?)));
     let fields = typed
         .map(|(name, data_type)| {
-            Ok(Field { name: name.clone(), of: TypeName::of(data_type)?.data_type() })
+            Ok(Field { name: name.clone(), of: with_modifier(TypeName::of(data_type)?) })
         })
         .collect::<Result<Vec<_>>>()?;
     Ok((!fields.is_empty()).then(|| Type::Struct(fields.into())))

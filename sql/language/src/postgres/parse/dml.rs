@@ -229,26 +229,40 @@ impl Parser<'_> {
     }
 }
 
-/// A subquery for each column of `SET (a, b) = (SELECT …)`.
+/// A subquery for each column of `SET (a, b) = (SELECT …)`. The binder knows them by an alias
+/// without `AS`.
 fn columns_of(query: &Query, count: usize) -> Vec<Expr> {
     let name = |index: usize| Ident::with_quote('"', format!("column{}", index + 1));
     let columns = Vec::from_iter(
         (0..count).map(|index| TableAliasColumnDef { name: name(index), data_type: None }),
     );
-    let alias =
-        Some(TableAlias { explicit: true, name: Ident::with_quote('"', "row"), columns, at: None });
+    let alias = Some(TableAlias {
+        explicit: false,
+        name: Ident::with_quote('"', "row"),
+        columns,
+        at: None,
+    });
     let rows = alone(TableFactor::Derived {
         lateral: false,
         subquery: query.clone().into(),
         alias,
         sample: None,
     });
-    let select = |index| {
-        select_of(vec![SelectItem::UnnamedExpr(Expr::Identifier(name(index)))], vec![rows.clone()])
+    let select = |name| {
+        let select =
+            select_of(vec![SelectItem::UnnamedExpr(Expr::Identifier(name))], vec![rows.clone()]);
+        Expr::Subquery(query_of(SetExpr::Select(select.into())))
+    };
+    // With all columns, each subquery gets the same plan, and so its `LIMIT` keeps the same row.
+    let of_whole_row = |index| Expr::CompoundFieldAccess {
+        root: select(Ident::with_quote('"', "row")).into(),
+        access_chain: vec![ast::AccessExpr::Dot(Expr::Identifier(name(index)))],
     };
     (0..count)
-        .map(|index| {
-            Expr::Subquery(query_of(SetExpr::Select(Box::<ast::Select>::new(select(index)))))
-        })
+        .map(
+            |index| {
+                if query.limit_clause.is_some() { of_whole_row(index) } else { select(name(index)) }
+            },
+        )
         .collect()
 }

@@ -67,6 +67,8 @@ pub struct Facts {
     pub tag: &'static str,
     /// The highest number of a parameter.
     pub parameters: usize,
+    /// The numbers of those whose first use is a cast to `text`.
+    pub texts: Arc<[usize]>,
     /// Whether it may read `pg_catalog`, so that it needs the newest catalog.
     pub reads_catalog: bool,
     /// Whether it is a query that needs a read-write transaction.
@@ -116,6 +118,7 @@ pub fn parse_wide(text: &str) -> Result<(Ast, Facts)> {
 fn whole(mut parser: Parser<'_>) -> Result<(Ast, Facts)> {
     while parser.eat(";") {}
     parser.facts.hints = parser.hints()?.into();
+    parser.facts.texts = parser.text_parameters();
     let ast = parser.statement()?;
     let is_ended = parser.is(";");
     while parser.eat(";") {}
@@ -193,6 +196,19 @@ impl<'t> Parser<'t> {
             "grant" | "revoke" => self.grant(),
             _ => self.command(),
         }
+    }
+
+    fn text_parameters(&self) -> Arc<[usize]> {
+        let mut first_uses = BTreeMap::new();
+        for three in self.tokens.windows(3).filter(|three| three[0].kind == Kind::Parameter) {
+            let is_text = matches!(&three[1].text[..], "::" | "as") && three[2].text == "text";
+            first_uses.entry(&three[0].text).or_insert(is_text);
+        }
+        first_uses
+            .into_iter()
+            .filter(|(_, is_text)| *is_text)
+            .filter_map(|(name, _)| name.trim_start_matches('$').parse().ok())
+            .collect()
     }
 
     fn ahead(&self, distance: usize) -> &Token {

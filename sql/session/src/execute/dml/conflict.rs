@@ -3,7 +3,7 @@
 //! `DO UPDATE` expressions are evaluated over a *pair*: a combined row that has the stored row's
 //! columns, followed by the columns of the row that was not inserted.
 
-use super::columns::{is_fixed, key_is_fixed, position_of, twice};
+use super::columns::{check_settable, is_fixed, key_is_fixed, position_of, twice};
 use super::search::Statement;
 use super::{Change, short_name, store};
 use crate::parser::Name;
@@ -89,7 +89,17 @@ impl Resolution {
                     )?)
                 }
             };
-            let is_key = key.is_none() && table.key_places()[position].is_some();
+            let column = &table.columns()[position];
+            // Equal values of these types can differ, as 1 month and 30 days do.
+            let has_twins = !is_fixed(table, position)
+                && matches!(
+                    column.data_type,
+                    Type::Interval | Type::Decimal | Type::Float32 | Type::Float64
+                );
+            let is_key = key.is_none() && table.key_places()[position].is_some() && !has_twins;
+            if !matches!(source, Source::Default) {
+                check_settable(column)?;
+            }
             match source {
                 Source::Excluded(from) if is_key && from == position => {}
                 _ if is_fixed(table, position) => return Err(key_is_fixed(name)),

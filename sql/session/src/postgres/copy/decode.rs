@@ -69,7 +69,11 @@ impl<'d> Decoder<'d> {
     pub fn push(&mut self, bytes: Option<&[u8]>) {
         self.input.drain(..self.start);
         (self.scanned, self.start) = (self.scanned.saturating_sub(self.start), 0);
-        self.input.extend(bytes.filter(|_| !self.is_ended).unwrap_or_default());
+        self.input.extend(
+            bytes
+                .filter(|_| !self.is_ended || self.options.format == CopyFormat::Binary)
+                .unwrap_or_default(),
+        );
         self.is_complete = bytes.is_none();
     }
 
@@ -94,6 +98,12 @@ impl<'d> Decoder<'d> {
             {
                 return Err(malformed("the names in the header line are not those of the columns"));
             }
+        }
+        if self.is_ended
+            && self.options.format == CopyFormat::Binary
+            && self.start < self.input.len()
+        {
+            return Err(malformed("received copy data after EOF marker"));
         }
         if self.input.len() - self.start > ROW_BYTES_MAX && !self.is_ended {
             return Err(SqlState::ProgramLimitExceeded
