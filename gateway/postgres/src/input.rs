@@ -8,7 +8,7 @@ use tables::postgres::SqlState;
 use tables::{Error, Result};
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 
 /// The most bytes of a message, as in the Cloud Spanner API.
 const MESSAGE_BYTES_MAX: usize = 101 << 20;
@@ -17,6 +17,9 @@ const SMALL_BYTES: usize = 128 << 10;
 pub(crate) const BUDGET_BYTES: usize = 256 << 20;
 /// The time in which a large message must get its budget and arrive.
 const LARGE_WITHIN: Duration = Duration::from_secs(60);
+const RIGHT_AFTER: Duration = Duration::from_millis(100);
+/// A closed socket looks like one whose client still reads, so the last requests get a limit.
+const LAST_REQUESTS_WITHIN: Duration = Duration::from_secs(2);
 const READ_BYTES: usize = 8 << 10;
 /// The bytes of the type and the length of a message.
 const HEAD: usize = 5;
@@ -60,7 +63,10 @@ async fn fill(
     Ok(())
 }
 
-/// Hands over the messages that arrive together. Ends after `Terminate`.
+/// Hands over the messages that arrive together. Fails once the client has left.
+///
+/// A client that stops sending right after its requests still wants them to run. One that does so
+/// later has given up.
 pub(crate) async fn read_all(
     mut from: impl AsyncRead + Unpin,
     to: mpsc::Sender<Vec<Message>>,
@@ -68,7 +74,14 @@ pub(crate) async fn read_all(
 ) -> Result<()> {
     let mut buffer = BytesMut::new();
     loop {
-        fill(&mut from, &mut buffer, HEAD).await?;
+        let asked = Instant::now();
+        if let Err(error) = fill(&mut from, &mut buffer, HEAD).await {
+            drop(to);
+            if asked.elapsed() < RIGHT_AFTER {
+                sleep(LAST_REQUESTS_WITHIN).await;
+            }
+            return Err(error);
+        }
         let first = size(&buffer)?.unwrap_or(HEAD);
         let mut reserved = None;
         if first > SMALL_BYTES {
@@ -98,8 +111,9 @@ pub(crate) async fn read_all(
             buffer = BytesMut::from(&buffer[..]);
         }
         let ends = messages.iter().any(|message| message.kind == b'X');
+        let gives_up = ends && messages.len() == 1 && asked.elapsed() >= RIGHT_AFTER;
         if to.send(messages).await.is_err() || ends {
-            return Ok(());
+            return if gives_up { Err(lost()) } else { Ok(()) };
         }
     }
 }

@@ -234,6 +234,9 @@ impl Wire<'_> {
             let is_last = kind == b'E' && self.is_before_sync().await?;
             let request = match kind {
                 b'X' => return Ok(()),
+                _ if self.ended.borrow().as_ref().is_some_and(|reason| *reason == lost()) => {
+                    return Err(lost());
+                }
                 b'H' => {
                     self.flush().await?;
                     continue;
@@ -281,7 +284,10 @@ impl Wire<'_> {
         tokio::select! {
             biased;
             _ = self.phase.wait_for(|phase| *phase > Phase::Serving), if is_idle => return Err(stopping()),
-            Some(messages) = self.arrivals.recv() => self.inbox.extend(messages),
+            messages = self.arrivals.recv() => match messages {
+                Some(messages) => self.inbox.extend(messages),
+                None => return Err(self.ended.borrow().clone().unwrap_or_else(lost)),
+            },
             error = reason(&mut self.ended) => return Err(error),
             () = late => return Err(SqlState::IdleInTransactionTimeout.error("terminating connection due to idle-in-transaction timeout")),
         }
@@ -291,8 +297,11 @@ impl Wire<'_> {
     /// Whether only `Close` comes before the next `Sync`. A client that waits for an answer has sent
     /// `Sync` or `Flush`, so it is safe to wait for the next message.
     async fn is_before_sync(&mut self) -> Result<bool> {
+        let closes = |Message { kind, body, .. }: &Message| {
+            *kind == b'C' && matches!(decode::request(*kind, body, false), Request::Close(_))
+        };
         loop {
-            match self.inbox.iter().find(|message| message.kind != b'C') {
+            match self.inbox.iter().find(|message| !closes(message)) {
                 Some(next) => return Ok(next.kind == b'S'),
                 None if self.inbox.len() >= LOOK_AHEAD => return Ok(false),
                 None => self.wait(false, None).await?,

@@ -242,7 +242,10 @@ impl Connection {
                     .await?;
                 self.set_modes(*modes).await?;
             }
-            SessionCommand::Commit if status != Status::Failed => self.commit().await?,
+            SessionCommand::Commit if status != Status::Failed => {
+                self.commit().await?;
+                self.portals.retain(|_, portal| portal.holds);
+            }
             SessionCommand::Commit | SessionCommand::Rollback => {
                 let phase = std::mem::take(&mut self.block.phase);
                 self.roll_back().await;

@@ -150,10 +150,11 @@ impl Connection {
                 client.send(Reply::Parsed);
             }
             Request::Bind { portal, statement, formats, values, results } => {
+                self.check_current(statement).await?;
                 self.bind(portal, statement, &formats, &values, results)?;
                 client.send(Reply::Bound);
             }
-            Request::Describe(target) => self.describe(target, client)?,
+            Request::Describe(target) => self.describe(target, client).await?,
             Request::Execute { portal, limit, is_last } => {
                 self.execute(portal, limit, is_last, client).await?
             }

@@ -100,8 +100,12 @@ impl Connection {
         is_last: bool,
         client: &mut dyn Client,
     ) -> Result<()> {
-        let statement =
-            Arc::new(Statement { parsed: parsed.clone(), parameters: Vec::new(), columns: None });
+        let statement = Arc::new(Statement {
+            parsed: parsed.clone(),
+            parameters: Vec::new(),
+            columns: None,
+            checked: None,
+        });
         let mut portal = self.portal(statement, Params::new(), Formats::default());
         let mut call = Call { timer: self.state.timer(), client, is_last, describes: true };
         let tag = self.run_portal(&mut portal, None, &mut call).await?;
@@ -575,7 +579,7 @@ fn announce(
     check_columns(statement, &rows.columns)
 }
 
-fn check_columns(statement: &Statement, columns: &[Column]) -> Result<()> {
+pub(super) fn check_columns(statement: &Statement, columns: &[Column]) -> Result<()> {
     fn shape(column: &Column) -> (&str, u32, i32) {
         (&column.name, column.type_oid, column.modifier)
     }

@@ -1,8 +1,8 @@
 //! Prepared statements, and the portals that give them values.
 
-use super::run::Rows;
+use super::run::{Rows, check_columns};
 use super::settings::spelled;
-use super::{Client, Column, Connection, Formats, Reply, Target};
+use super::{Client, Column, Connection, Formats, Reply, Status, Target};
 use crate::execute::dml::search::Statement as Planned;
 use crate::execute::parameters::{decided, types_of_uses};
 use crate::parser::Ast;
@@ -13,6 +13,7 @@ use crate::query::{NO_PARAMS, Params};
 use crate::system::postgres::{column_number, oid};
 use language::bind::{Declared, ResultColumn};
 use language::postgres::parse::Command;
+use parking_lot::Mutex;
 use scalar::postgres::{binary, oid_of, text, type_of};
 use scalar::{Context, Type};
 use std::collections::BTreeMap;
@@ -20,6 +21,7 @@ use std::sync::Arc;
 use tables::catalog::Catalog;
 use tables::postgres::{self, SqlState};
 use tables::{Error, Result, Value};
+use truetime::Timestamp;
 
 /// The most prepared statements of a connection, and the most portals.
 const STATEMENTS_MAX: usize = 10_000;
@@ -32,6 +34,8 @@ pub(super) struct Statement {
     pub parameters: Vec<Type>,
     /// The columns that the client was told about. `None` means no rows.
     pub columns: Option<Arc<[Column]>>,
+    /// For a query or a change, the catalog in which it last had these columns.
+    pub checked: Option<Mutex<Timestamp>>,
 }
 
 pub(super) struct Portal {
@@ -152,7 +156,12 @@ fn planned(parsed: &Parsed, catalog: &Arc<Catalog>, given: &[Option<Type>]) -> R
             .bound_columns()?
             .map(|bound| bound.iter().map(Column::bound).collect()),
     };
-    Ok(Statement { parsed: Arc::new(parsed), parameters, columns })
+    Ok(Statement {
+        parsed: Arc::new(parsed),
+        parameters,
+        columns,
+        checked: Some(catalog.since.into()),
+    })
 }
 
 /// Like [`planned`], but in `$1::text, $1::int` the first cast decides, if the statement allows that.
@@ -215,7 +224,11 @@ impl Connection {
     ) -> Result<()> {
         let parsed = self.parse(text, 0)?;
         self.source = (parsed.text.clone(), 0);
-        self.check_usable(&parsed)?;
+        let is_empty =
+            parsed.postgres.as_ref().is_some_and(|postgres| postgres.facts.tag.is_empty());
+        if !is_empty {
+            self.check_usable(&parsed)?;
+        }
         if self.statements.contains_key(name) {
             return Err(SqlState::DuplicatePreparedStatement
                 .error(format!("prepared statement \"{name}\" already exists")));
@@ -271,6 +284,7 @@ impl Connection {
             parsed,
             parameters: types.into_iter().map(|of| of.unwrap_or(Type::String)).collect(),
             columns,
+            checked: None,
         })
     }
 
@@ -283,6 +297,22 @@ impl Connection {
                 statement => return statement,
             }
         }
+    }
+
+    /// Refuses a statement whose columns a change of the schema has made others.
+    pub(super) async fn check_current(&mut self, name: &str) -> Result<()> {
+        let statement = self.statement(name)?.clone();
+        let (Some(checked), Some(_)) = (&statement.checked, &statement.columns) else {
+            return Ok(());
+        };
+        let since = self.session.database().schema.last().since;
+        if *checked.lock() < since && self.status() != Status::Failed {
+            let types = statement.parameters.iter().cloned().map(Some).collect();
+            let now = Box::pin(self.prepare(statement.parsed.clone(), types)).await?;
+            check_columns(&statement, now.columns.as_deref().unwrap_or_default())?;
+            *checked.lock() = since;
+        }
+        Ok(())
     }
 
     pub(super) fn statement(&self, name: &str) -> Result<&Arc<Statement>> {
@@ -400,7 +430,17 @@ impl Connection {
             .collect())
     }
 
-    pub(super) fn describe(&self, target: Target<'_>, client: &mut dyn Client) -> Result<()> {
+    pub(super) async fn describe(
+        &mut self,
+        target: Target<'_>,
+        client: &mut dyn Client,
+    ) -> Result<()> {
+        if let Target::Statement(name) = target {
+            client.send(Reply::Parameters(&Vec::from_iter(
+                self.statement(name)?.parameters.iter().map(oid_of),
+            )));
+            self.check_current(name).await?;
+        }
         let (statement, formats) = match target {
             Target::Statement(name) => (self.statement(name)?, &Formats::default()),
             Target::Portal(name) => self
@@ -409,10 +449,7 @@ impl Connection {
                 .map(|portal| (&portal.statement, &portal.formats))
                 .ok_or_else(|| no_portal(name))?,
         };
-        if matches!(target, Target::Statement(_)) {
-            client
-                .send(Reply::Parameters(&Vec::from_iter(statement.parameters.iter().map(oid_of))));
-        }
+
         client.send(
             statement
                 .columns
