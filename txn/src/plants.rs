@@ -58,6 +58,10 @@ proto::faults! {
         /// With snapshot isolation, a write replaces a row that is newer than the snapshot.
         NEWER_ROW_ACCEPTED "newer-row-accepted" "X29",
     }
+    Sickness {
+        /// A commit whose caller has left keeps waiting for its locks, and then takes effect.
+        ABANDONED_COMMIT_WAITS "abandoned-commit-waits" "X32",
+    }
     Columns {
         /// A prepare record omits the locks on single columns.
         MASKED_READ_UNRESTORED "masked-read-unrestored" "X20",

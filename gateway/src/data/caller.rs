@@ -25,6 +25,14 @@ impl Caller {
         (Caller::Whole(sender), waiting)
     }
 
+    /// Whether the client no longer waits.
+    pub fn has_left(&self) -> bool {
+        match self {
+            Caller::Whole(sender) => sender.is_closed(),
+            Caller::Stream(sender) => sender.is_closed(),
+        }
+    }
+
     /// Runs `work`, and drops it if the client leaves first.
     ///
     /// # Errors

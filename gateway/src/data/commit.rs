@@ -1,5 +1,6 @@
 //! Writes: `Commit` and `BatchWrite`.
 
+use super::caller::Caller;
 use super::cascades::Cascades;
 use super::read::spans;
 use super::selector::check_can_end;
@@ -80,6 +81,7 @@ impl Refusal {
 pub(super) async fn commit(
     gateway: &Gateway,
     request: CommitRequest,
+    caller: &Caller,
 ) -> Result<CommitResponse, Status> {
     let session = gateway.session(&request.session).await?;
     if let Some(delay) = &request.max_commit_delay
@@ -92,12 +94,19 @@ pub(super) async fn commit(
     let committed = match &request.transaction {
         Some(Chosen::TransactionId(id)) => match gateway.transactions.committed(database, id) {
             Some(committed) => committed,
-            None => commit_open(gateway, &session, id, &request.mutations, &tags).await?,
+            None => commit_open(gateway, &session, id, &request.mutations, &tags, caller).await?,
         },
         Some(Chosen::SingleUseTransaction(options)) => match options.mode {
             Some(Mode::ReadWrite(_)) => {
-                write(&session, &request.mutations, &tags, options.exclude_txn_from_change_streams)
-                    .await?
+                // X32: dropping the attempt cancels its commit.
+                caller
+                    .wait_for(write(
+                        &session,
+                        &request.mutations,
+                        &tags,
+                        options.exclude_txn_from_change_streams,
+                    ))
+                    .await??
             }
             _ => return Err(failure::invalid("Only a read-write transaction can be committed")),
         },
@@ -118,6 +127,7 @@ async fn commit_open(
     id: &Bytes,
     mutations: &[api::Mutation],
     tags: &Tags,
+    caller: &Caller,
 ) -> Result<Committed, Status> {
     let transactions = &gateway.transactions;
     if transactions.is_foreign(id) {
@@ -144,8 +154,27 @@ async fn commit_open(
     guard.transaction()?.inner().assume_new_keys();
     loop {
         let transaction = tags.apply(guard.transaction()?);
-        let committed = match apply(&transaction, mutations).await {
-            Ok(count) => guard.commit(count).await,
+        let applied = caller
+            .wait_for(apply(&transaction, mutations))
+            .await
+            .ok()
+            .filter(|_| !caller.has_left());
+        let Some(applied) = applied else {
+            return Err(guard.give_up(proto::Error::aborted("its client has left")).await);
+        };
+        let committed = match applied {
+            Ok(count) => {
+                let mut commit = Box::pin(guard.commit(count));
+                match caller.wait_for(&mut commit).await {
+                    Ok(committed) => committed,
+                    // A client that returns must learn the outcome, so the commit is not dropped.
+                    Err(_) => {
+                        futures::future::join(commit, Box::pin(transaction.inner().cancel()))
+                            .await
+                            .0
+                    }
+                }
+            }
             Err(Refusal::Sql(error)) => Err(guard.give_up(transaction.reported(error).await).await),
             Err(Refusal::Invalid(status)) => {
                 // The rows of a deleted range can make a mutation invalid.
@@ -160,7 +189,7 @@ async fn commit_open(
         // An attempt that has assumed its inserted keys to be new may have the wrong error. It had
         // read nothing before, so its statement and its mutations are all there is to repeat.
         let may_repeat = committed.is_err() && transaction.inner().has_assumed();
-        if !may_repeat || !guard.begin_again().await? {
+        if !may_repeat || caller.has_left() || !guard.begin_again().await? {
             return committed;
         }
         if let Some(statement) = &unchecked {
@@ -201,9 +230,13 @@ pub(super) async fn batch_write(
     let tags = Tags::of(request.request_options.as_ref());
     tokio::spawn(async move {
         for (position, group) in request.mutation_groups.iter().enumerate() {
-            let written =
-                write(&session, &group.mutations, &tags, request.exclude_txn_from_change_streams)
-                    .await;
+            let attempt =
+                write(&session, &group.mutations, &tags, request.exclude_txn_from_change_streams);
+            let written = tokio::select! {
+                biased;
+                () = sender.closed() => return,
+                written = attempt => written,
+            };
             if let Err(status) = &written {
                 gateway.log_if_refused(status.code(), status.message());
             }

@@ -202,7 +202,11 @@ impl Spanner for Gateway {
 
     async fn commit(&self, request: Request<CommitRequest>) -> Reply<CommitResponse> {
         let gateway = self.of_call(&request);
-        self.to_the_end(async move { commit::commit(&gateway, request.into_inner()).await }).await
+        let (caller, _waiting) = Caller::of_handler();
+        self.to_the_end(
+            async move { commit::commit(&gateway, request.into_inner(), &caller).await },
+        )
+        .await
     }
 
     async fn rollback(&self, request: Request<RollbackRequest>) -> Reply<()> {

@@ -22,6 +22,7 @@ fn expose(fault: Fault, seed: u64) -> Result<(), Violation> {
         spanserver::plants::CLOSED_PORT_IGNORED => episodes::closed_port(seed),
         spanserver::plants::RESERVE_IGNORED => episodes::full_disks(seed),
         spanserver::plants::RECEIVER_UNNAMED => episodes::swapped_addresses(seed),
+        txn::plants::ABANDONED_COMMIT_WAITS => episodes::caller_leaves(seed),
         other => panic!("nothing exposes {}", other.name()),
     }
 }
@@ -40,6 +41,7 @@ fn sick_servers_do_no_harm_unless_a_fault_is_planted() {
     for seed in 0..3 {
         assert_eq!(episodes::closed_port(seed), Ok(()), "seed {seed}");
         assert_eq!(episodes::full_disks(seed), Ok(()), "seed {seed}");
+        assert_eq!(episodes::caller_leaves(seed), Ok(()), "seed {seed}");
         assert_eq!(episodes::swapped_addresses(seed), Ok(()), "seed {seed}");
     }
     for fault in meridian_world::plants::of(Suite::Sickness) {

@@ -154,7 +154,7 @@ struct Attempt {
 ///
 /// - `drop` asks the coordinator for the outcome. If the commit has not arrived there, the
 ///   coordinator logs an abort, tells the prepared participants, and refuses the commit if it still
-///   arrives (X9). If the commit has arrived, the request does not affect the decision.
+///   arrives (X9). A commit that has arrived is cancelled, unless it is proposed (X24, X32).
 /// - `drop` also tells the participants to roll back. A prepared participant ignores that (X2) and
 ///   waits for the coordinator. Any other participant releases the transaction's locks and refuses
 ///   to prepare. The transaction then cannot commit.
@@ -173,7 +173,8 @@ impl Drop for Undecided<'_> {
             let txn = self.request.txn;
             let Coordinator { group, known_until, .. } = self.request.coordinator;
             if self.inner.clock.now().is_ok_and(|now| now.latest() < known_until) {
-                router.post(group, Operation::Resolve { txn, cancels: false });
+                let cancels = !has_fault(plants::ABANDONED_COMMIT_WAITS);
+                router.post(group, Operation::Resolve { txn, cancels });
             }
             for participant in &self.request.participants {
                 router.post(*participant, Operation::Rollback { txn });

@@ -321,8 +321,17 @@ impl Router {
 
     /// Sends a request to the known leader and ignores the answer.
     #[doc(hidden)]
-    pub fn post(&self, group: GroupId, operation: Operation) {
+    pub fn post(&self, group: GroupId, mut operation: Operation) {
         let target = self.leader(group);
+        if operation.level() > self.transport.level(target.node) {
+            operation.drop_newer_terms();
+        }
+        if operation.has_terms()
+            && !self.transport.accepts_terms(target.node)
+            && !operation.drop_terms()
+        {
+            return;
+        }
         let now = self.clock.now();
         if let Ok(deadline) = now.and_then(|now| self.limits().give_up_at(now)) {
             let generation = self.generation(group);

@@ -8,9 +8,12 @@ use crate::stage::{Stage, key_in};
 use crate::world::World;
 use bytes::Bytes;
 use futures::FutureExt;
+use futures::future::{BoxFuture, select};
 use parking_lot::Mutex;
 use proto::{Error, GroupId, NodeId};
 use std::sync::Arc;
+use std::time::Duration;
+use txn::client::{Client, TimestampBound};
 
 const GROUPS: u32 = 2;
 const SECOND_US: u64 = 1_000_000;
@@ -26,21 +29,31 @@ fn stage(seed: u64) -> Result<(Stage, NodeId), Violation> {
 
 /// Stores or deletes a row in the first groups, in one transaction.
 fn write(stage: &mut Stage, stores: &[bool]) -> Result<Option<Result<(), Error>>, Violation> {
-    let (client, stores, ended) = (stage.client(), stores.to_vec(), Arc::new(Mutex::new(None)));
+    let stores = stores.to_vec();
+    act(stage, move |client| {
+        async move {
+            let stores = &stores;
+            let change = client.run(|txn| async move {
+                for (group, stores) in (1..).map(GroupId).zip(stores) {
+                    let key = key_in(group, GROUPS, "row");
+                    if *stores { txn.put(key, Bytes::from("value")) } else { txn.delete(key) }
+                }
+                Ok::<(), Error>(())
+            });
+            change.await.map(drop)
+        }
+        .boxed()
+    })
+}
+
+/// Runs the work of a new client. Returns `None` if it does not end.
+fn act<T: Send + 'static>(
+    stage: &mut Stage,
+    work: impl FnOnce(Client) -> BoxFuture<'static, T>,
+) -> Result<Option<T>, Violation> {
+    let (work, ended) = (work(stage.client()), Arc::new(Mutex::new(None)));
     let result = ended.clone();
-    let work = async move {
-        let stores = &stores;
-        let change = client.run(|txn| async move {
-            for (group, stores) in (1..).map(GroupId).zip(stores) {
-                let key = key_in(group, GROUPS, "row");
-                if *stores { txn.put(key, Bytes::from("value")) } else { txn.delete(key) }
-            }
-            Ok::<(), Error>(())
-        });
-        let changed = change.await.map(drop);
-        *result.lock() = Some(changed);
-    };
-    stage.world.spawn(work.boxed());
+    stage.world.spawn(work.map(move |done| *result.lock() = Some(done)).boxed());
     stage.world.run(30 * SECOND_US)?;
     Ok(ended.lock().take())
 }
@@ -104,5 +117,37 @@ pub fn swapped_addresses(seed: u64) -> Result<(), Violation> {
     match write(&mut stage, &[true, true])? {
         Some(Ok(())) => Ok(()),
         other => Err(violation("Y2", format!("no write at the right addresses: {other:?}"))),
+    }
+}
+
+/// X32: a caller leaves while its commit waits for a lock. The holder's later write stays.
+///
+/// # Errors
+/// The first violation.
+pub fn caller_leaves(seed: u64) -> Result<(), Violation> {
+    let (mut stage, _) = stage(seed)?;
+    let keys = [1, 2].map(|group| key_in(GroupId(group), GROUPS, "row"));
+    let found = act(&mut stage, move |client| {
+        async move {
+            let (holder, pause) = (client.begin()?, Duration::from_millis(50 + seed % 200));
+            holder.get(&keys[0]).await?;
+            client.pause(pause).await;
+            let written = &keys[..=(seed % 2) as usize];
+            let abandoned = client.run(|txn| async move {
+                written.iter().for_each(|key| txn.put(key.clone(), Bytes::from("abandoned")));
+                Ok::<(), Error>(())
+            });
+            drop(select(abandoned.boxed(), client.pause(pause).boxed()).await);
+            client.pause(pause).await;
+            holder.put(keys[0].clone(), Bytes::from("later"));
+            holder.commit().await?;
+            client.pause(Duration::from_secs(1)).await;
+            client.snapshot(TimestampBound::Strong)?.get(&keys[0]).await
+        }
+        .boxed()
+    })?;
+    match found {
+        Some(Ok(Some(value))) if value == "later" => Ok(()),
+        other => Err(violation("X32", format!("after a caller has left, the row is {other:?}"))),
     }
 }

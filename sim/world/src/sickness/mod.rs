@@ -8,7 +8,7 @@
 //! | `Salvage` | all disks but one are lost, at many moments | its commits return |
 //!
 //! Each run also has the usual faults and checkers, and its nodes exchange probes. No delay may
-//! take the bound from a right clock. [`episodes`] adds a closed port, swapped addresses and full disks.
+//! take the bound from a right clock. [`episodes`] adds short stories, such as a closed port.
 
 pub mod episodes;
 mod probes;
@@ -100,6 +100,7 @@ pub fn one(seed: u64, trace: bool) -> Result<Report, Violation> {
     if seed.is_multiple_of(8) {
         episodes::closed_port(seed)?;
         episodes::full_disks(seed)?;
+        episodes::caller_leaves(seed / 8)?;
         episodes::swapped_addresses(seed)?;
     }
     run(Ailment::of(seed), seed, trace).map(|(report, _)| report)
