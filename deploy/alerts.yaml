@@ -291,6 +291,15 @@ groups:
           description: >-
             If it is not running, run the same `meridian restore` again.
 
+      - alert: MeridianWitnessFull
+        expr: meridian_condition{kind="witness"} == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "Writes wait, because only one tablet has a group's rows"
+          description: >-
+            `meridian admin status` names the group. Start the node of its lagging replica, or replace that node.
+
       - alert: MeridianOverload
         expr: meridian_condition{kind="overload"} == 1
         for: 5m

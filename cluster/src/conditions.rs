@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
 /// The values of [`Condition::kind`].
-const KINDS: [&str; 11] = [
+const KINDS: [&str; 12] = [
     "backup",
     "certificate",
     "clock",
@@ -20,6 +20,7 @@ const KINDS: [&str; 11] = [
     "overload",
     "restore",
     "threads",
+    "witness",
 ];
 /// A certificate causes a note this long before it expires.
 const RENEW_WITHIN: Duration = Duration::from_secs(30 * 86_400);
@@ -137,6 +138,16 @@ impl Inner {
             let message = format!("{me} has repaired a damaged file in the last day");
             let hint = "check its disk, and run `meridian admin verify`";
             all.push(Condition::warning("damage", message, hint).note_if(true));
+        }
+        for group in self.node.full_logs() {
+            let message = format!(
+                "writes to {group} wait: only one tablet has its rows, and the log of its witness is full"
+            );
+            all.push(Condition::warning(
+                "witness",
+                message,
+                "start the node of the lagging replica, or run `meridian admin replace-node`",
+            ));
         }
         if self.probes.is_full.load(Ordering::Relaxed) {
             let mib = self.reserve.bytes >> 20;

@@ -20,6 +20,10 @@ proto::faults! {
         /// leaders.
         RETIRE_DROPS_VOTES "retire-drops-votes" "L1",
     }
+    Sickness {
+        /// A witness drops entries that only the leader has in a tablet.
+        WITNESS_TRUNCATES "witness-truncates" "P17",
+    }
     Distance {
         /// A leader counts each vote with its own length of a lease.
         LEASE_LONGER_THAN_VOTE "lease-longer-than-vote" "L8",

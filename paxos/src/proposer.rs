@@ -67,6 +67,9 @@ pub(crate) struct Heartbeat {
     sleep: bool,
 }
 
+/// A witness keeps this many times `log_bytes`, which makes 1 GiB by default.
+const WITNESS_LOGS: usize = 32;
+
 impl Leading {
     pub fn new(
         ballot: Ballot,
@@ -432,6 +435,7 @@ impl Replica {
     /// entries are removed, even those that a member will need after its snapshot. That factor
     /// grows if snapshots are outdated on arrival.
     pub fn advance_truncation(&mut self, now: Interval, out: &mut Output) {
+        let copied = self.in_two_tablets();
         let limits = &self.config.limits;
         let log = &self.acceptor.log;
         let length = log.last_slot().0 - log.base().slot.0;
@@ -462,9 +466,38 @@ impl Replica {
             });
             needed.min().unwrap_or(self.applied).min(self.applied)
         };
-        leading.truncate = upto.max(leading.truncate);
+        leading.truncate = copied.map_or(upto, |copied| upto.min(copied)).max(leading.truncate);
         let upto = leading.truncate;
         self.truncate(upto, out);
+    }
+
+    /// P17: at the leader of a group with a witness, the last slot that two voters have in their
+    /// tablets, or the only one. The witness's log is the second copy of all later entries.
+    fn in_two_tablets(&self) -> Option<Slot> {
+        let Role::Leader(leading) = &self.role else { return None };
+        let configuration = self.acceptor.log.configuration();
+        let voters = || configuration.voters.union(&configuration.outgoing).copied();
+        if !voters().any(|node| configuration.is_witness(node))
+            || has_fault(plants::WITNESS_TRUNCATES)
+        {
+            return None;
+        }
+        let applied = |node| match leading.peers.get(&node) {
+            _ if node == self.config.node => self.applied,
+            Some(peer) if !peer.wants_tablet => peer.applied,
+            _ => Slot::ZERO,
+        };
+        let mut slots =
+            Vec::from_iter(voters().filter(|node| !configuration.is_witness(*node)).map(applied));
+        slots.sort_unstable();
+        slots.into_iter().rev().take(2).min()
+    }
+
+    /// Whether a witness keeps as many entries for a lagging tablet as it may (P17).
+    #[doc(hidden)]
+    pub fn is_log_full(&self) -> bool {
+        self.acceptor.log.bytes() / WITNESS_LOGS > self.config.limits.log_bytes
+            && self.in_two_tablets().is_some()
     }
 
     fn truncate(&mut self, mut upto: Slot, out: &mut Output) {

@@ -395,6 +395,11 @@ impl Server {
         self.full = full;
     }
 
+    /// The groups whose logs are full (P17).
+    pub(crate) fn full_logs(&self) -> impl Iterator<Item = GroupId> {
+        self.groups.iter().filter(|(_, group)| group.is_log_full()).map(|(id, _)| *id)
+    }
+
     /// Sets the length of leases that the universe asks for (L9).
     #[doc(hidden)]
     pub fn set_lease(&mut self, lease_ms: u64) {

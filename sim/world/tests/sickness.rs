@@ -23,6 +23,7 @@ fn expose(fault: Fault, seed: u64) -> Result<(), Violation> {
         spanserver::plants::RESERVE_IGNORED => episodes::full_disks(seed),
         spanserver::plants::RECEIVER_UNNAMED => episodes::swapped_addresses(seed),
         txn::plants::ABANDONED_COMMIT_WAITS => episodes::caller_leaves(seed),
+        paxos::plants::WITNESS_TRUNCATES => episodes::witness_behind_a_lag(seed),
         other => panic!("nothing exposes {}", other.name()),
     }
 }
@@ -41,6 +42,7 @@ fn sick_servers_do_no_harm_unless_a_fault_is_planted() {
     for seed in 0..3 {
         assert_eq!(episodes::closed_port(seed), Ok(()), "seed {seed}");
         assert_eq!(episodes::full_disks(seed), Ok(()), "seed {seed}");
+        assert_eq!(episodes::witness_behind_a_lag(seed), Ok(()), "seed {seed}");
         assert_eq!(episodes::caller_leaves(seed), Ok(()), "seed {seed}");
         assert_eq!(episodes::swapped_addresses(seed), Ok(()), "seed {seed}");
     }

@@ -57,12 +57,24 @@ impl Group {
         with_tablets.filter(|node| !configuration.is_witness(**node)).eq([&self.node])
     }
 
-    /// Y19: refuses new data if the group has no majority without the nodes in `full`.
+    /// See [`paxos::Replica::is_log_full`].
+    pub(crate) fn is_log_full(&self) -> bool {
+        self.replica.is_log_full()
+    }
+
+    /// Y19: refuses new data if the group has no majority without the nodes in `full`. P17: lets
+    /// changes of rows wait while the log is full.
     pub(super) fn check_space(
         &self,
         operation: &Operation,
         full: &BTreeSet<NodeId>,
     ) -> Result<(), Error> {
+        if self.is_log_full() && changes_rows(operation) {
+            return Err(Error::ResourceExhausted(format!(
+                "the log of {} is full, because only one tablet has its rows",
+                self.id
+            )));
+        }
         let (_, configuration) = self.replica.configuration();
         let has_room = full.is_empty() || configuration.is_quorum(|node| !full.contains(&node));
         if has_room || !adds_data(operation) || has_fault(plants::RESERVE_IGNORED) {
@@ -75,6 +87,12 @@ impl Group {
             self.id
         )))
     }
+}
+
+/// Like [`adds_data`], but deletions count: they take room in the log too.
+fn changes_rows(operation: &Operation) -> bool {
+    let mut rows = operation.writes().into_iter().flat_map(|writes| &writes.rows);
+    matches!(operation, Operation::Copy(_)) || rows.any(|write| !is_of_system(&write.key))
 }
 
 /// Whether an operation stores rows of tables. Schemas and the records of change streams do not

@@ -88,6 +88,8 @@ pub(super) struct Shared {
     pub long_writes: AtomicUsize,
     pub meters: Mutex<Meters>,
     pub told: Mutex<Told>,
+    /// The groups whose logs are full (P17).
+    pub full_logs: Mutex<BTreeSet<GroupId>>,
     pub verification: Mutex<Verification>,
     /// `None` once the node has stopped. It is locked while the storage is opened again.
     pub crew: Mutex<Option<Crew>>,
@@ -238,6 +240,7 @@ impl Node {
             verification: Mutex::default(),
             crew: Mutex::default(),
             repaired: Mutex::default(),
+            full_logs: Mutex::default(),
             is_reopening: AtomicBool::new(false),
             engine: Mutex::default(),
             house: Mutex::default(),
@@ -320,6 +323,12 @@ impl Node {
         if self.shared.told.lock().full != full {
             self.change(|told| told.full = full);
         }
+    }
+
+    /// The groups that this node leads, and whose writes wait for a second tablet (P17).
+    #[doc(hidden)]
+    pub fn full_logs(&self) -> BTreeSet<GroupId> {
+        self.shared.full_logs.lock().clone()
     }
 
     fn change(&self, change: impl FnOnce(&mut Told)) {

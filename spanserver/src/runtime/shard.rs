@@ -114,6 +114,8 @@ pub(super) struct Shard {
     closing: Vec<Sender<()>>,
     /// Whether a write has failed. Nothing more may leave the shard then (P1).
     has_failed: bool,
+    /// The groups of this shard in `Shared::full_logs`, and when to look for them again.
+    full_logs: (Vec<GroupId>, Timestamp),
 }
 
 impl Drop for Shard {
@@ -149,6 +151,7 @@ impl Shard {
             clock_was_wrong: false,
             closing: Vec::new(),
             has_failed: false,
+            full_logs: (Vec::new(), Timestamp::MIN),
         }
     }
 
@@ -203,6 +206,9 @@ impl Shard {
     /// Returns how long the shard's thread may sleep.
     pub fn plan_sleep(&mut self) -> Duration {
         let Ok(now) = self.now() else { return CLOCK_RETRY };
+        if now.after(self.full_logs.1) {
+            self.publish_full_logs(now);
+        }
         let sleep = if self.deferred.is_empty() && !now.after(self.wake_after) {
             self.wake_after.next().since(now.earliest()).min(SLEEP_MAX)
         } else {
@@ -210,6 +216,16 @@ impl Shard {
         };
         self.thread_wakes = self.wake_after.min(now.earliest().plus(sleep));
         sleep
+    }
+
+    fn publish_full_logs(&mut self, now: Interval) {
+        let full: Vec<GroupId> = self.server.full_logs().collect();
+        if full != self.full_logs.0 {
+            let mut of_node = self.shared.full_logs.lock();
+            of_node.retain(|group| !self.full_logs.0.contains(group));
+            of_node.extend(&full);
+        }
+        self.full_logs = (full, now.earliest().plus(Duration::from_secs(1)));
     }
 
     fn now(&mut self) -> Result<Interval, ClockError> {

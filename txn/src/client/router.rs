@@ -64,6 +64,8 @@ struct Search {
     timeless: BTreeMap<NodeId, String>,
     /// The number of consecutive answers that reported overload.
     full: u32,
+    /// The reason in the last of them.
+    full_because: String,
     /// The number of unanswered requests.
     silent: u32,
 }
@@ -221,7 +223,7 @@ impl Router {
                         search.silent += 1;
                         target = self.next_target(group, &mut search, None);
                     }
-                    Some(Err(Error::ResourceExhausted(_))) => {}
+                    Some(Err(Error::ResourceExhausted(reason))) => search.full_because = reason,
                     Some(Err(Error::Moved { fragment })) => {
                         // Only a leader returns this error for a transactional request. Remember this
                         // node as the leader, so that a later rollback reaches it.
@@ -284,6 +286,10 @@ impl Router {
                 let reason = format!("{count} of {of} nodes have no clock bound; {node}: {reason}");
                 Error::ClockUnavailable { reason }
             }
+            _ if search.full > 0 => Error::DeadlineExceeded(format!(
+                "no answer from the leader of {group}: {}",
+                search.full_because
+            )),
             _ => Error::DeadlineExceeded(format!("no answer from the leader of {group}")),
         }
     }

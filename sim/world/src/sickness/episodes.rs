@@ -10,7 +10,10 @@ use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::{BoxFuture, select};
 use parking_lot::Mutex;
-use proto::{Error, GroupId, NodeId};
+use proto::operation::Operation;
+use proto::request::Members;
+use proto::{Error, GroupId, KeyRange, NodeId};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use txn::client::{Client, TimestampBound};
@@ -150,4 +153,65 @@ pub fn caller_leaves(seed: u64) -> Result<(), Violation> {
         Some(Ok(Some(value))) if value == "later" => Ok(()),
         other => Err(violation("X32", format!("after a caller has left, the row is {other:?}"))),
     }
+}
+
+/// P17: one of two tablets lags until the log is full, and then the leader is lost. The witness has
+/// kept every acknowledged row.
+///
+/// # Errors
+/// The first violation.
+pub fn witness_behind_a_lag(seed: u64) -> Result<(), Violation> {
+    const ROWS_MAX: usize = 100;
+    let [leader, lagging, witness] =
+        [0, 1, 2].map(|turn| NodeId(1 + ((seed % 3 + turn) % 3) as u32));
+    let mut options = Options { epsilon_us: 100, groups: 1, ..Options::quiet() };
+    options.limits.log_bytes = 1 << 10;
+    let mut stage = Stage::around(seed, World::new(seed, options, false), &[leader])?;
+    for witnesses in [BTreeSet::new(), [witness].into()] {
+        let voters = witnesses.iter().copied().chain([leader, lagging]).collect();
+        let change = Operation::Members(Members { voters, witnesses, ..Members::default() });
+        act(&mut stage, |client| {
+            async move { client.router().call(GroupId(1), change).await }.boxed()
+        })?;
+        stage.world.run_for(5 * SECOND_US)?;
+    }
+    stage.world.kill(lagging);
+    let mut stored = 0;
+    while stored < ROWS_MAX && add_row(&mut stage, stored)? {
+        stored += 1;
+        stage.world.run_for(SECOND_US / 10)?;
+    }
+    stage.world.kill(leader);
+    stage.world.revive(lagging)?;
+    let found = act(&mut stage, |client| {
+        async move {
+            Ok::<_, Error>(
+                client.snapshot(TimestampBound::Strong)?.scan_all(&KeyRange::all()).await?.len(),
+            )
+        }
+        .boxed()
+    })?;
+    if found != Some(Ok(stored)) || !(16..ROWS_MAX).contains(&stored) {
+        return Err(violation(
+            "P17",
+            format!("{stored} rows were acknowledged, and a read gives {found:?}"),
+        ));
+    }
+    stage.world.revive(leader)?;
+    add_row(&mut stage, stored)?
+        .then_some(())
+        .ok_or_else(|| violation("P17", "writes still wait with two tablets".into()))
+}
+
+/// Returns whether a row of 1 KiB was acknowledged.
+fn add_row(stage: &mut Stage, number: usize) -> Result<bool, Violation> {
+    let added = act(stage, |client| {
+        async move {
+            let txn = client.begin()?;
+            txn.put(format!("row-{number}").into(), vec![0; 1 << 10].into());
+            txn.commit().await
+        }
+        .boxed()
+    })?;
+    Ok(matches!(added, Some(Ok(_))))
 }

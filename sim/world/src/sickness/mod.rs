@@ -100,6 +100,7 @@ pub fn one(seed: u64, trace: bool) -> Result<Report, Violation> {
     if seed.is_multiple_of(8) {
         episodes::closed_port(seed)?;
         episodes::full_disks(seed)?;
+        episodes::witness_behind_a_lag(seed)?;
         episodes::caller_leaves(seed / 8)?;
         episodes::swapped_addresses(seed)?;
     }
