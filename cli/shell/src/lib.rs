@@ -218,9 +218,7 @@ impl Shell {
 
     /// Like [`statement`](Self::statement), but uses `settings` instead of the shell's own.
     async fn statement_with(&mut self, sql: &str, settings: Settings) -> Result<(), ShellError> {
-        if self.is_prompt && self.depth == 0 {
-            quotes::confirm(sql, &self.database).await?;
-        }
+        quotes::confirm(sql, &self.database, self.is_prompt && self.depth == 0).await?;
         let successor = self.session.successor();
         let session = std::mem::replace(&mut self.session, successor);
         let was_in_transaction = session.in_transaction();
@@ -335,7 +333,16 @@ async fn execute(
     sql: String,
     view: View,
 ) -> (Session, Result<Option<Printed>, ShellError>) {
+    let before = session.database().failed_casts();
     let result = print_result(&mut session, &sql, &view).await;
+    if let count @ 1.. = session.database().failed_casts().saturating_sub(before)
+        && result.is_ok()
+    {
+        let values = if count == 1 { "value" } else { "values" };
+        eprintln!(
+            "meridian: {count} {values} became NULL in a cast with `::`; CAST(… AS …) names the cause"
+        );
+    }
     (session, result)
 }
 
@@ -361,9 +368,16 @@ async fn print_result(
         .any(|word| sql.get(..word.len()).is_some_and(|start| start.eq_ignore_ascii_case(word)));
     let progress = (is_query && io::stderr().is_terminal() && io::stdout().is_terminal())
         .then(|| QueryProgress::start(session.database().clone()));
+    let parsed =
+        session.database().parse(sql).map_err(|error| ShellError::statement(&error, sql))?;
+    if let Some(key) = session.database().forgotten_key(&parsed).await {
+        return Err(ShellError::command(format!(
+            "the insert leaves out the key `{key}`, which has no default\nHint: give it a value, or declare it as SERIAL to number the rows"
+        )));
+    }
     session.watch_moves(Some(watcher()));
     session.watch_jobs(Some(view.jobs.watcher()));
-    let executed = session.execute(sql).await;
+    let executed = session.run_parsed(&parsed, &sql::internal::NO_PARAMS).await;
     session.watch_moves(None);
     session.watch_jobs(None);
     view.jobs.end();

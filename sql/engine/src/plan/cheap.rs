@@ -2,7 +2,7 @@
 //! do little work, and return no more than they get.
 
 use scalar::Function;
-use scalar::functions::casts::standard::{FIT_NUMERIC, FIT_TIMESTAMP};
+use scalar::functions::casts::standard::{FIT_NUMERIC, FIT_TIMESTAMP, SHORT_CAST, USUAL_CAST};
 use scalar::functions::casts::{CAST, READ};
 use scalar::functions::numbers::{ABS, ROUND};
 use scalar::functions::operators::{
@@ -16,7 +16,17 @@ use scalar::functions::time::conversions::{CURRENT_DATE, CURRENT_TIMESTAMP};
 
 static CHEAP: [&[&Function]; 5] = [
     &[&ADD, &SUBTRACT, &MULTIPLY, &DIVIDE, &NEGATE, &DIV, &MOD, &ABS, &ROUND],
-    &[&CAST, &READ, &FIT_NUMERIC, &FIT_TIMESTAMP, &ARRAY, &STRUCT, &FIELD],
+    &[
+        &CAST,
+        &SHORT_CAST,
+        &USUAL_CAST,
+        &READ,
+        &FIT_NUMERIC,
+        &FIT_TIMESTAMP,
+        &ARRAY,
+        &STRUCT,
+        &FIELD,
+    ],
     &[&IS_NOT_DISTINCT, &NULLIF, &GREATEST, &LEAST, &STARTS_WITH, &LENGTH, &LOWER, &UPPER, &SUBSTR],
     &[&CURRENT_TIMESTAMP, &CURRENT_DATE, &TIMESTAMP_ADD, &TIMESTAMP_SUB],
     &[&NEW_UUID, &GENERATE_UUID, &NEXT_VALUE],

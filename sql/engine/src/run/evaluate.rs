@@ -15,6 +15,7 @@ use crate::tree::Col;
 use futures::future::{BoxFuture, try_join_all};
 use futures::{FutureExt, TryStreamExt};
 use parking_lot::Mutex;
+use scalar::functions::casts::standard::is_short_cast;
 use scalar::order::{Comparison, write_key};
 use scalar::{Context, Datum};
 use std::collections::BTreeMap;
@@ -433,6 +434,11 @@ impl<'e, 'c, 'r> Evaluator<'e, 'c, 'r> {
                 if call.is_safe
                     && !matches!(error.kind(), ErrorKind::Limit | ErrorKind::Internal) =>
             {
+                if let Some(count) = &self.run.inputs.failed_casts
+                    && is_short_cast(call.function, &call.result)
+                {
+                    count.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+                }
                 Ok(Datum::Null)
             }
             Ok(value) => Ok(self.meter.returned(mark, &value).map(|()| value)?),

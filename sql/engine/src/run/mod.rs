@@ -85,6 +85,8 @@ pub struct Inputs {
     pub connection: Option<Arc<dyn scalar::postgres::Connection>>,
     /// The seed of the random numbers.
     pub seed: u128,
+    /// Counts the values that `::` has made NULL.
+    pub failed_casts: Option<Arc<std::sync::atomic::AtomicU64>>,
     /// Whether the run keeps [`Figures`].
     pub is_measured: bool,
 }

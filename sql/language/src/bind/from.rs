@@ -19,6 +19,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::Result;
 use tables::catalog::{Dialect, Table, View};
+use tables::internal::meant;
 use tables::postgres::SqlState;
 use tables::{Code, Error};
 
@@ -342,7 +343,7 @@ impl Binder<'_> {
             ));
         }
         let (Ast::Query(query), hints) = (match catalog.dialect {
-            Dialect::GoogleSql => parse_with_hints(&view.query, false)?,
+            Dialect::GoogleSql => parse_with_hints(&meant(&view.query), false)?,
             Dialect::Postgres => {
                 crate::postgres::parse::parse(&view.query).map(|(ast, facts)| (ast, facts.hints))?
             }

@@ -3,8 +3,10 @@
 use super::databases::Databases;
 use super::session::Session;
 use super::transaction::{Pins, ReadOnlyTransaction, Transaction};
+use crate::parser::{Ast, Dml};
 use crate::query::NO_PARAMS;
 use crate::query::engine::Engine;
+use crate::query::parsed::Parsed;
 use crate::query::program::StatementContext;
 use crate::system::activity::Work;
 use access::Account;
@@ -182,6 +184,38 @@ impl Database {
     #[doc(hidden)]
     pub fn rows_changed(&self) -> u64 {
         self.engine.rows_changed.load(std::sync::atomic::Ordering::Relaxed)
+    }
+
+    /// The number of values that `::` has made NULL in this process, since the first call.
+    pub fn failed_casts(&self) -> u64 {
+        self.engine.ambient.failed_casts()
+    }
+
+    /// The integer key that an `INSERT` leaves out, and so sets to NULL. SQLite would number the row.
+    pub async fn forgotten_key(&self, parsed: &Parsed) -> Option<String> {
+        let Ast::Dml(Dml::Insert(insert), _) = parsed.statement() else { return None };
+        let (name, listed) = (&insert.table.text, insert.columns.as_ref()?);
+        let forgotten = |catalog: &Catalog| {
+            let table = catalog.table(name).ok()?;
+            let [key] = table.key() else { return None };
+            let column = &table.columns()[key.column];
+            let has_value = column.default.is_some()
+                || column.generated.is_some()
+                || column.sequence.is_some()
+                || listed
+                    .iter()
+                    .any(|name| table.column(&name.text).ok().is_none_or(|at| at == key.column));
+            (column.data_type == tables::Type::Int64 && !column.not_null && !has_value)
+                .then(|| column.name.clone())
+        };
+        let known = self.schema.last();
+        if self.is_strict()
+            || self.dialect() == Dialect::Postgres
+            || (known.table(name).is_ok() && forgotten(&known).is_none())
+        {
+            return None;
+        }
+        forgotten(&*self.catalog().await)
     }
 
     /// Returns the current schema, or the last known one if it cannot be read.

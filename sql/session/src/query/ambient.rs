@@ -3,6 +3,7 @@
 use crate::query::Params;
 use engine::Inputs;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
 use tables::Error;
 use tables::Result;
 use txn::client::Client;
@@ -16,6 +17,8 @@ pub(crate) struct Ambient {
     /// Keeps UUIDs from being guessed, and from repeating those of other processes.
     secret: u128,
     runs: AtomicU64,
+    /// See [`Inputs::failed_casts`]. Nothing counts until somebody asks.
+    failed_casts: OnceLock<Arc<AtomicU64>>,
 }
 
 impl Ambient {
@@ -30,7 +33,16 @@ impl Ambient {
                 Error::internal(format!("the system gives no random bytes: {error}"))
             })?;
         }
-        Ok(Ambient { simulated, secret: u128::from_le_bytes(secret), runs: AtomicU64::new(0) })
+        Ok(Ambient {
+            simulated,
+            secret: u128::from_le_bytes(secret),
+            runs: AtomicU64::new(0),
+            failed_casts: OnceLock::new(),
+        })
+    }
+
+    pub(crate) fn failed_casts(&self) -> u64 {
+        self.failed_casts.get_or_init(Arc::default).load(Relaxed)
     }
 
     pub(crate) fn is_simulated(&self) -> bool {
@@ -50,6 +62,7 @@ impl Ambient {
             parameters: params.values().map(Into::into).collect(),
             now: self.now(),
             seed: self.secret.wrapping_add(self.runs.fetch_add(1, Relaxed).into()),
+            failed_casts: self.failed_casts.get().cloned(),
             ..Inputs::default()
         }
     }

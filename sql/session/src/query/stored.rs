@@ -19,8 +19,8 @@ use tables::Result;
 use tables::catalog::Object;
 use tables::catalog::{Catalog, Column, Dialect};
 use tables::formula::{Compiled, Formulas, Moment, Text};
-use tables::internal::NEXT_NUMBER;
 use tables::internal::Uses;
+use tables::internal::{NEXT_NUMBER, meant};
 use tables::{Code, Error, ErrorKind, Row, Type, Value};
 use txn::client::Client;
 
@@ -258,7 +258,7 @@ pub(crate) fn without_tables<T>(
 }
 
 fn parse(text: &str) -> Result<Expr> {
-    if let Ast::Query(query) = parser::parse(&format!("SELECT {text}"))?
+    if let Ast::Query(query) = parser::parse(&format!("SELECT {}", meant(text)))?
         && let SetExpr::Select(mut select) = *query.body
         && select.projection.len() == 1
         && let Some(SelectItem::UnnamedExpr(mut expr)) = select.projection.pop()

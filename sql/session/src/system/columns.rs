@@ -39,7 +39,7 @@ fn columns(catalog: &Catalog) -> Vec<Row> {
         for (column, index) in table.columns().iter().zip(1..) {
             let state = if column.filling { "VALIDATING" } else { "COMMITTED" };
             let identity = identity(catalog, column);
-            let text = |formula: &Formula| table.definition().written(formula).to_owned();
+            let text = |formula: &Formula| table.definition().written(formula).into_owned();
             let texts = Texts {
                 default: statements.written_default(table, column),
                 generated: column.generated.as_ref().map(text),
@@ -63,7 +63,8 @@ pub(super) fn of_views(catalog: &Catalog) -> Vec<Row> {
     let mut unlimited = catalog.clone().with_strict(false);
     unlimited.rights = None;
     let describe = |view: &View| {
-        let program = Parsed::new(&view.query)?.query_program(&unlimited, &NO_PARAMS, true);
+        let program = Parsed::new(&tables::internal::meant(&view.query))?
+            .query_program(&unlimited, &NO_PARAMS, true);
         program.map(|program| program.fields())
     };
     let mut rows = Vec::new();

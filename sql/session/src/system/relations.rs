@@ -5,6 +5,7 @@ use super::{
     Declaration, INFORMATION_SCHEMA, SPANNER_SYS, TABLES as SYSTEM_TABLES, in_schema, named,
     option_row,
 };
+use tables::catalog::Dialect;
 use tables::catalog::{Catalog, Object, Statements, Table, action};
 use tables::{Row, Value};
 
@@ -114,7 +115,11 @@ fn views(catalog: &Catalog) -> Vec<Row> {
         let view = object.view()?;
         let security = if view.is_definer { "DEFINER" } else { "INVOKER" };
         let mut row = named(&object.name);
-        row.extend([Value::from(object.written(&view.query)), security.into()]);
+        let query = match catalog.dialect {
+            Dialect::GoogleSql => object.written(&view.query),
+            Dialect::Postgres => object.spellings.get(&view.query).unwrap_or(&view.query).clone(),
+        };
+        row.extend([Value::from(query), security.into()]);
         Some(row)
     };
     catalog.objects.iter().filter_map(row).collect()

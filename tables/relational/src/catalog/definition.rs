@@ -4,8 +4,9 @@
 //! [`Table`](super::Table) uses positions.
 
 use super::codec::{is_default, sorted};
+use super::meaning::is_marked;
 use super::options::Options;
-use super::record::{LEVEL_3, LEVEL_4, LEVEL_5, LEVEL_6};
+use super::record::{LEVEL_3, LEVEL_4, LEVEL_5, LEVEL_6, LEVEL_7};
 use super::spelling::Spellings;
 use super::stream::Watch;
 use crate::catalog::SameName;
@@ -661,7 +662,9 @@ impl Definition {
     /// any JSON record.
     pub fn level(&self) -> u32 {
         let is_in_own_table = |index: &Index| index.interleaved_in == Some(self.id);
-        if self.needs_level_6() {
+        if self.all_formulas().any(|formula| is_marked(&formula.text)) {
+            LEVEL_7
+        } else if self.needs_level_6() {
             LEVEL_6
         } else if self.needs_level_5() {
             LEVEL_5

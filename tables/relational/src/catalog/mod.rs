@@ -20,6 +20,7 @@ pub(crate) mod former;
 pub mod formula;
 mod index;
 pub(crate) mod indexes;
+pub(crate) mod meaning;
 mod names;
 pub mod object;
 pub(crate) mod options;

@@ -34,6 +34,8 @@ pub(crate) const LEVEL_5: u32 = 5;
 /// The encoding level at which stored expressions can use the names of protocol buffer types. It
 /// also introduced precisions, `UNIQUE` constraints, ascending sequences and names in any script.
 pub(crate) const LEVEL_6: u32 = 6;
+/// The encoding level at which stored texts can have a [mark](super::meaning).
+pub(crate) const LEVEL_7: u32 = 7;
 
 /// The levels that a program must support.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

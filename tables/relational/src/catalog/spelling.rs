@@ -1,7 +1,9 @@
 //! How the author of a schema has spelled its parts. Dumps, `GetDatabaseDdl` and system tables show
 //! that. A spelling has no other effect, so it needs no level.
 
-use super::{Definition, Formula, Object};
+use super::meaning::meant_by;
+use super::{Definition, Dialect, Formula, Object};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 /// For a part as Meridian writes it, the text that was declared. If an older program changes the
@@ -51,26 +53,35 @@ fn with_hints(stored: &str) -> String {
 }
 
 impl Object {
-    /// The query of this view or the body of this function, as it was declared.
+    /// The query of this view or the body of this function, as it was declared in GoogleSQL.
     #[doc(hidden)]
     pub fn written(&self, stored: &str) -> String {
-        self.spellings.get(stored).cloned().unwrap_or_else(|| with_hints(stored))
+        let written = self.spellings.get(stored).cloned().unwrap_or_else(|| with_hints(stored));
+        meant_by(&written, stored).into_owned()
     }
 }
 
 impl Definition {
     /// An expression of the table, as it was declared.
     #[doc(hidden)]
-    pub fn written<'d>(&'d self, formula: &'d Formula) -> &'d str {
-        self.spellings.get(&formula.text).unwrap_or(&formula.text)
+    pub fn written<'d>(&'d self, formula: &'d Formula) -> Cow<'d, str> {
+        let written = self.spellings.get(&formula.text).unwrap_or(&formula.text);
+        match self.dialect() {
+            Dialect::GoogleSql => meant_by(written, &formula.text),
+            Dialect::Postgres => written.into(),
+        }
+    }
+
+    /// The expressions of the columns and of the checks.
+    pub(crate) fn all_formulas(&self) -> impl Iterator<Item = &Formula> {
+        let of_columns =
+            self.columns.iter().flat_map(|of| [&of.default, &of.on_update, &of.generated]);
+        of_columns.flatten().chain(self.checks.iter().map(|check| &check.formula))
     }
 
     /// Adds spellings, and forgets those of expressions that the table no longer has.
     pub(crate) fn spell(&mut self, more: &Spellings) {
-        let of_columns =
-            self.columns.iter().flat_map(|of| [&of.default, &of.on_update, &of.generated]);
-        let formulas = of_columns.flatten().chain(self.checks.iter().map(|check| &check.formula));
-        let texts: Vec<&str> = formulas.map(|formula| &formula.text[..]).collect();
+        let texts: Vec<&str> = self.all_formulas().map(|formula| &formula.text[..]).collect();
         let is_of_names = |key: &str| key.starts_with("foreignkey(") || key.contains("(sequence");
         let mut all = self.spellings.clone();
         all.extend(more.clone());

@@ -2,6 +2,7 @@
 
 use super::definition::{Column, Definition, ForeignKey, Formula, OnDelete};
 use super::indexes::{self, options_clause, options_text};
+use super::meaning::meant;
 use super::names::quoted_name;
 use super::object::{Function, Parameter};
 use super::postgres::quote_path;
@@ -497,9 +498,11 @@ impl<'c> Statements<'c> {
     /// Like [`default_of`](Self::default_of), but as it was declared.
     #[doc(hidden)]
     pub fn written_default(&self, table: &Table, column: &Column) -> Option<String> {
+        if let Some(formula) = &column.default {
+            return Some(table.definition().written(formula).into_owned());
+        }
         let default = self.default_of(column)?;
-        let key = if column.default.is_some() { default.clone() } else { loose(&default) };
-        Some(table.definition().spellings.get(&key).cloned().unwrap_or(default))
+        Some(table.definition().spellings.get(&loose(&default)).cloned().unwrap_or(default))
     }
 
     fn column(&self, table: &Table, column: &Column) -> String {
@@ -593,7 +596,7 @@ fn sequence_options(sequence: &Sequence, has_start: bool) -> String {
 
 fn create_function(object: &Object, function: &Function) -> String {
     let parameter = |Parameter { name, of, default }: &Parameter| {
-        let default = default.as_ref().map(|default| format!(" DEFAULT {default}"));
+        let default = default.as_ref().map(|default| format!(" DEFAULT {}", meant(default)));
         format!("{} {of}{}", quoted_name(name), default.unwrap_or_default())
     };
     let parameters = Vec::from_iter(function.parameters.iter().map(parameter)).join(", ");

@@ -4,6 +4,7 @@ use super::constraint::formula;
 use super::draft::Draft;
 use super::statement::{ColumnDefinition, Expression};
 use super::table::check_name;
+use crate::catalog::meaning::repeats;
 use crate::catalog::{Column, Definition, Formula, Object, ObjectKind, Sequence};
 use crate::error::{Code, Error, Result};
 use crate::value::{Element, Precision, Type};
@@ -187,10 +188,12 @@ pub(super) fn check_kept(
 ) -> Result<()> {
     let before = old.generated.as_ref().map(|formula| &formula.text);
     let after = expected.generated.as_ref().map(|expression| &expression.text);
+    let is_same = after.zip(before).map_or(before == after, |(new, old)| repeats(new, old));
+    let is_generation = !is_same || old.is_stored != expected.is_stored;
     let options = |sequence: &Sequence| (sequence.start, sequence.skip);
     let kept = identity.and_then(|object| Some((options(object.sequence()?), object.ascends)));
     let has_default = expected.default.is_some() || expected.sequence.is_some();
-    let (what, hint) = if before != after || old.is_stored != expected.is_stored {
+    let (what, hint) = if is_generation {
         ("the AS clause", "repeat the clause unchanged, or drop the column and add it again")
     } else if expected
         .identity
@@ -211,7 +214,6 @@ pub(super) fn check_kept(
     } else {
         return Ok(());
     };
-    let is_generation = before != after || old.is_stored != expected.is_stored;
     let code = if is_generation { Code::InvalidDefinition } else { Code::Schema };
     let message = format!("ALTER COLUMN cannot change {what} of column `{}`", old.name);
     Err(Error::new(code, message).with_column(&old.name).with_hint(hint))

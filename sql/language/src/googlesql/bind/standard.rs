@@ -80,8 +80,7 @@ pub(super) fn literal(text: &str, to: &Type) -> Result<Expr> {
     })
 }
 
-/// Converts dates to timestamps beside an interval such as `INTERVAL '9 hours'`. Beside
-/// `INTERVAL 9 HOUR` a DATE keeps its type, because stored expressions rely on that.
+/// Converts dates to timestamps beside an interval such as `INTERVAL '9 hours'`.
 pub(crate) fn widen_dates(binder: &Binder<'_>, operands: &mut [Operand]) -> Result<()> {
     let has_time = |part: &Expr| match &part.kind {
         ExprKind::Call(function, of) if **function == FROM_TEXT => {

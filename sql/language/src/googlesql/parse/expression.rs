@@ -20,6 +20,7 @@ use std::fmt::Display;
 use std::ops::ControlFlow;
 use tables::Result;
 use tables::change::Expression;
+use tables::internal::marked;
 use tables::{Code, Error};
 
 /// Functions that can return different results for the same arguments.
@@ -205,7 +206,7 @@ pub(crate) fn unit_of<'a>(name: &ObjectName, args: &'a FunctionArguments) -> Opt
 /// Formats an expression so that it can be parsed again.
 fn text(mut expr: Expr) -> String {
     escape(&mut expr);
-    expr.to_string()
+    marked(expr.to_string())
 }
 
 /// Changes a tree so that its printed text parses to the same expression. It changes nothing else,

@@ -9,6 +9,7 @@ use crate::syntax::Ast;
 use crate::syntax::SchemaCommand;
 use crate::syntax::dml::Name;
 use tables::change::Change;
+use tables::internal::marked;
 
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
@@ -78,7 +79,7 @@ fn view(parser: &mut Parser<'_>, extra: &mut Clauses) -> Result<NewObject> {
         let columns = Vec::from_iter(columns.iter().map(quoted)).join(", ");
         text = format!("SELECT * FROM ({text}) AS renamed ({columns})");
     }
-    Ok(NewObject::View { query: text, is_definer, tables, names })
+    Ok(NewObject::View { query: marked(text), is_definer, tables, names })
 }
 
 /// Parses the options of a new sequence, and returns whether it ascends. The forms are

@@ -8,6 +8,7 @@ use super::{lexer, parser_for, tokens_of};
 use sqlparser::tokenizer::Token;
 use std::ops::Range;
 use tables::change::{Change, CreateObject, NewObject};
+use tables::internal::marked;
 use tables::internal::{Function, SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};
 
 /// The words before an expression in parentheses.
@@ -103,7 +104,7 @@ impl Source<'_> {
     fn last_expression(&self, start: usize) -> String {
         let end = self.parts.len().saturating_sub(1);
         let open = (start..end).find(|at| self.has(*at, &["("])).unwrap_or(end);
-        self.text(open + 1, end).to_owned()
+        marked(self.text(open + 1, end).to_owned())
     }
 
     fn restore_function(&self, function: &mut Function) {
@@ -116,7 +117,7 @@ impl Source<'_> {
             if let Some(default) = &mut parameter.default
                 && let Some(word) = (start..after).find(|at| self.is_default(*at))
             {
-                self.text(word + 1, after).clone_into(default);
+                *default = marked(self.text(word + 1, after).to_owned());
             }
             start = after + 1;
         }

@@ -2,12 +2,38 @@
 
 use crate::functions::time::{from_nanos, read_timestamp};
 use crate::functions::{out_of_range, unchecked};
-use crate::{Datum, Function, Interval, Type};
+use crate::postgres::{self, time::input::is_relative};
+use crate::{Context, Datum, Function, Interval, Type};
+use tables::postgres::BaseType;
 use tables::{Code, Result, numeric};
 
 /// Applies [`read`] to its argument, for the type of its result.
 pub static FROM_TEXT: Function =
     Function::new("FROM_TEXT", |call, of| read(of[0].text()?, call.result));
+
+/// `x::type` in GoogleSQL's notation. It is not `CAST` itself, so that [`is_short_cast`] knows it.
+pub static SHORT_CAST: Function =
+    Function::new("CAST", |call, of| super::cast(&of[0], call.result, call.context.zone));
+
+/// `x::type`, which also reads the dates and truths that both PostgreSQL and DuckDB read.
+pub static USUAL_CAST: Function = Function::new("CAST", |call, of| {
+    super::cast(&of[0], call.result, call.context.zone).or_else(|error| {
+        match (&of[0], call.result) {
+            (Datum::String(text), Type::Date) => usual_date(text, call.context).ok_or(error),
+            (Datum::String(text), Type::Bool) => match &text.to_ascii_lowercase()[..] {
+                "t" | "y" | "yes" | "1" => Ok(Datum::Bool(true)),
+                "f" | "n" | "no" | "0" => Ok(Datum::Bool(false)),
+                _ => Err(error),
+            },
+            _ => Err(error),
+        }
+    })
+});
+
+/// Whether a call that gives NULL instead of an error was written as `::`, which does not say so.
+pub fn is_short_cast(function: &Function, to: &Type) -> bool {
+    [&SHORT_CAST, &USUAL_CAST].contains(&function) || (*function == FROM_TEXT && *to != Type::Json)
+}
 
 /// `CAST(x AS NUMERIC(precision, scale))` for a NUMERIC. The scale is at most the precision.
 pub static FIT_NUMERIC: Function = Function::new("FIT_NUMERIC", |_, of| {
@@ -38,6 +64,17 @@ pub fn read(text: &str, to: &Type) -> Result<Datum> {
         Type::Date => date(text).ok_or(error),
         Type::Interval => interval(text).map(Datum::from).ok_or(error),
         _ => Err(error),
+    })
+}
+
+/// Reads `epoch`, or a date in numbers that begins with its year. A time may follow.
+fn usual_date(text: &str, context: &Context<'_>) -> Option<Datum> {
+    let text = text.trim_ascii();
+    let is_number = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
+    let begins_with_year = matches!(Vec::from_iter(text.splitn(3, ['-', '/', ' ']))[..], [year, month, _] if year.len() > 2 && is_number(year) && is_number(month));
+    let is_usual = (begins_with_year && !is_relative(text)) || text.eq_ignore_ascii_case("epoch");
+    date(text).or_else(|| {
+        is_usual.then(|| postgres::text::read(text, &BaseType::Date.into(), context).ok())?
     })
 }
 

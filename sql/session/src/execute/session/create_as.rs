@@ -225,7 +225,12 @@ fn columns(rows: &ResultSet) -> Result<Vec<ColumnDefinition>> {
             Type::Array(Element::Interval) => Type::Array(Element::String(None)),
             other => other,
         };
-        columns.push(ColumnDefinition::new(&column.name, data_type, false));
+        let origin = rows.bound.as_ref().and_then(|bound| bound[index].origin.as_ref());
+        let precision = origin.and_then(|(table, position)| table.columns()[*position].precision);
+        columns.push(ColumnDefinition {
+            precision,
+            ..ColumnDefinition::new(&column.name, data_type, false)
+        });
     }
     Ok(columns)
 }

@@ -6,8 +6,9 @@ mod codec;
 
 use super::bundle::Bundle;
 use super::definition::Unknown;
+use super::meaning::is_marked;
 use super::options::Options;
-use super::record::{LEVEL_3, LEVEL_4, LEVEL_5, LEVEL_6, Needs, unreadable};
+use super::record::{LEVEL_3, LEVEL_4, LEVEL_5, LEVEL_6, LEVEL_7, Needs, unreadable};
 use super::role::Role;
 use super::spelling::Spellings;
 use super::stream::Stream;
@@ -209,11 +210,23 @@ pub struct VectorIndex {
     pub options: Options,
 }
 
+impl Function {
+    /// The body, and the defaults of the parameters.
+    fn texts(&self) -> impl Iterator<Item = &str> {
+        self.parameters
+            .iter()
+            .filter_map(|parameter| parameter.default.as_deref())
+            .chain([&self.body[..]])
+    }
+}
+
 impl Object {
     /// Creates an object.
     pub fn new(id: u32, name: &str, kind: ObjectKind) -> Object {
         use ObjectKind as K;
-        let level = match kind {
+        let level = match &kind {
+            K::View(view) if is_marked(&view.query) => LEVEL_7,
+            K::Function(function) if function.texts().any(is_marked) => LEVEL_7,
             K::View(_) | K::Sequence(_) | K::Schema => LEVEL_3,
             K::Role(_) | K::Bundle(_) => LEVEL_4,
             K::ChangeStream(_)
@@ -223,7 +236,7 @@ impl Object {
             | K::LocalityGroup(_)
             | K::DatabaseOptions(_) => LEVEL_5,
         };
-        let level = if name.is_ascii() { level } else { LEVEL_6 };
+        let level = if name.is_ascii() { level } else { level.max(LEVEL_6) };
         Object {
             needs: Needs { read: level, write: level },
             id,

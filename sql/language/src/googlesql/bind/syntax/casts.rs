@@ -8,11 +8,13 @@ use crate::googlesql::bind::conversions::number;
 use crate::googlesql::bind::{signature, standard, time};
 use crate::googlesql::strict::types::check_implicit;
 use engine::tree::{Expr, ExprKind};
-use scalar::functions::casts::standard::FROM_TEXT;
+use scalar::functions::casts::standard::{FROM_TEXT, SHORT_CAST, USUAL_CAST};
 use scalar::functions::casts::{self, CAST, is_possible};
 use scalar::functions::json::queries::TEXT_ARROW;
+use scalar::functions::time::conversions::DATE;
 use scalar::{Datum, Function, Type};
 use sqlparser::ast::{self, CastKind, DataType};
+use tables::internal::PLAIN_TYPES;
 use tables::{Error, Result};
 
 /// Binds a cast. With one of GoogleSQL's names of types, `::` returns NULL where `CAST` fails,
@@ -28,30 +30,60 @@ pub(super) fn bind(
         let of = binder.expr(of)?;
         return binder.to_proto(of, &name, &to, is_safe).map(Operand::from);
     }
-    let target = Target::named(to)?;
+    let is_short = *kind == CastKind::DoubleColon;
+    let plain = plain_type(to).filter(|_| is_short);
+    let is_usual = is_short && plain.is_none();
+    let target = Target::named(plain.as_ref().unwrap_or(to))?;
     if target.is_foreign {
         binder.refuse_if_strict(&format!("the type {to}"), &format!("write {}", target.of))?;
     }
     let is_checked = target.is_foreign || target.of == Type::Json;
-    let is_safe = is_safe && !(*kind == CastKind::DoubleColon && is_checked);
+    let is_safe = is_safe && !(is_short && is_checked);
+    let mut converts = false;
     let Operand { expr, form } = if target.of.element().is_some() {
         bind_as(binder, of, &target.of, is_safe)?
     } else {
         let of = binder.expr(of)?;
         let of = binder.without_proto(of, &target.of, is_safe)?;
+        converts = of.expr.data_type != target.of;
         let read = standard_step(binder, kind, &of.expr, &target, is_safe)?;
         cast(read.map_or(of, Operand::from), &target.of, is_safe)?
     };
     if let Some((function, arguments)) = target.fitting(&expr) {
         return Ok(attempt(function, arguments, &target.of, is_safe).into());
     }
+    let expr = if is_short && is_safe && converts { short_cast(expr, is_usual) } else { expr };
     // A default time zone takes precedence over `AT TIME ZONE`.
     let expr = if binder.zone().is_some() { expr } else { time::in_explicit_zone(expr) };
     Ok(Operand { expr, form: if target.is_foreign { Form::Fixed } else { form } })
 }
 
+/// The type for which `PLAIN_DATE` or `PLAIN_BOOL` stands.
+fn plain_type(name: &DataType) -> Option<DataType> {
+    let DataType::Custom(..) = name else { return None };
+    let (_, own) =
+        PLAIN_TYPES.iter().find(|(plain, _)| name.to_string().eq_ignore_ascii_case(plain))?;
+    Some(if *own == tables::Type::Date { DataType::Date } else { DataType::Bool })
+}
+
+/// Chooses the function for `::`. If `is_usual`, it reads dates and truths as other databases do.
+fn short_cast(mut call: Expr, is_usual: bool) -> Expr {
+    let ExprKind::SafeCall(function, arguments) = &mut call.kind else { return call };
+    let is_date = is_usual && call.data_type == Type::Date;
+    if **function == CAST || (**function == FROM_TEXT && is_date) {
+        let zone = time::explicit_zone(&arguments[0]).filter(|_| is_date);
+        *function = match zone {
+            Some(_) => &DATE,
+            None if is_usual => &USUAL_CAST,
+            None => &SHORT_CAST,
+        };
+        arguments.extend(zone);
+    }
+    call
+}
+
 /// The first step of a cast that GoogleSQL lacks: from or to JSON, or from a text in another
-/// notation. The texts of a column keep GoogleSQL's notation for BOOL and DATE.
+/// notation. [`short_cast`] reads the texts of a column.
 fn standard_step(
     binder: &Binder<'_>,
     kind: &CastKind,

@@ -53,10 +53,26 @@ pub(super) fn binary(
     } else if *operator == BinaryOperator::Spaceship {
         comparisons::same(binder, left, right)
     } else {
-        let both = [binder.expr(left)?, binder.expr(right)?];
+        let mut both = [binder.expr(left)?, binder.expr(right)?];
+        if matches!(operator, BinaryOperator::Plus | BinaryOperator::Minus) {
+            widen_date(&mut both, [left, right])?;
+        }
         apply(binder, operator, both)
     };
     bound.map(Operand::from)
+}
+
+/// Converts a date to a timestamp beside `INTERVAL 9 HOUR`.
+fn widen_date(both: &mut [Operand; 2], written: [&ast::Expr; 2]) -> Result<()> {
+    for (date, step) in [(0, 1), (1, 0)] {
+        if both[date].expr.data_type == Type::Date
+            && both[step].expr.data_type == Type::Interval
+            && time::has_literal_time(written[step])
+        {
+            both[date] = casts::cast(both[date].clone(), &Type::Timestamp, false)?;
+        }
+    }
+    Ok(())
 }
 
 fn apply(binder: &Binder<'_>, operator: &BinaryOperator, mut both: [Operand; 2]) -> Result<Expr> {

@@ -67,6 +67,7 @@ fn written(of: &ast::Expr, is_negated: bool) -> Option<String> {
     match of {
         ast::Expr::UnaryOp { op: UnaryOperator::Minus, expr } => written(expr, !is_negated),
         ast::Expr::UnaryOp { op: UnaryOperator::Plus, expr } => written(expr, is_negated),
+        ast::Expr::Nested(inner) => written(inner, is_negated),
         ast::Expr::Value(literal) => match &literal.value {
             Value::Number(text, _) | Value::SingleQuotedString(text) => {
                 Some(if is_negated { format!("-{text}") } else { text.clone() })
@@ -74,6 +75,30 @@ fn written(of: &ast::Expr, is_negated: bool) -> Option<String> {
             _ => None,
         },
         _ => None,
+    }
+}
+
+/// Whether an interval is computed from a literal with a time, such as `INTERVAL 9 HOUR`. A count in
+/// parentheses is no literal.
+pub(crate) fn has_literal_time(of: &ast::Expr) -> bool {
+    match of {
+        ast::Expr::Nested(expr) | ast::Expr::UnaryOp { expr, .. } => has_literal_time(expr),
+        ast::Expr::BinaryOp { left, right, .. } => {
+            has_literal_time(left) || has_literal_time(right)
+        }
+        ast::Expr::Interval(interval) => {
+            let unit = interval.last_field.as_ref().or(interval.leading_field.as_ref());
+            let mut count = &*interval.value;
+            while let ast::Expr::UnaryOp { op: UnaryOperator::Minus | UnaryOperator::Plus, expr } =
+                count
+            {
+                count = expr;
+            }
+            matches!(count, ast::Expr::Value(_))
+                && written(count, false).is_some()
+                && unit.is_some_and(|unit| tables::internal::is_unit_of_time(&unit.to_string()))
+        }
+        _ => false,
     }
 }
 

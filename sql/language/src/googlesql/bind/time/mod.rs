@@ -6,6 +6,7 @@ mod units;
 
 pub(crate) use columns::make_storable;
 pub(super) use columns::storable;
+pub(super) use intervals::has_literal_time;
 
 use super::conversions::convert;
 use super::signature::{self, misuse};
