@@ -2,6 +2,7 @@
 
 use icu_normalizer::{ComposingNormalizerBorrowed, DecomposingNormalizerBorrowed};
 use sql::Type;
+use sql::catalog::Dialect;
 use sql::catalog::Table;
 
 /// The longest name that is made from a name in a file. A number can still be added to it.
@@ -21,6 +22,8 @@ pub struct Target {
     pub omitted: Omitted,
     /// Whether its timestamps keep nanoseconds.
     pub has_nanos: bool,
+    /// The dialect by whose rules cells are read.
+    pub dialect: Dialect,
 }
 
 /// The value of a column that a file omits.
@@ -46,6 +49,7 @@ impl Target {
             not_null: false,
             omitted: Omitted::Null,
             has_nanos: true,
+            dialect: Dialect::GoogleSql,
         }
     }
 
@@ -102,6 +106,7 @@ impl Columns {
             in_key: index.is_some(),
             not_null: column.not_null,
             has_nanos: column.has_nanos,
+            dialect: table.definition().dialect(),
             omitted: match (&column.generated, column.sequence, &column.default) {
                 (Some(_), ..) => Omitted::Generated,
                 (_, Some(_), _) => Omitted::Identity,

@@ -23,6 +23,7 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
 };
 use prost_types::value::Kind;
 use prost_types::{ListValue, Timestamp};
+use sql::catalog::Dialect;
 use sql::{Element, Field, Value};
 use tables::postgres::BaseType;
 use tonic::Status;
@@ -221,19 +222,47 @@ fn read_text(text: &str, of: &sql::Type) -> Option<Value> {
     }
 }
 
+/// Like [`read`], by the rules of a dialect for JSON.
+///
+/// # Errors
+/// Same as [`read`].
+pub(crate) fn read_in(
+    dialect: Dialect,
+    message: &prost_types::Value,
+    of: &sql::Type,
+) -> Result<Value, Status> {
+    match (&message.kind, of) {
+        (Some(Kind::StringValue(text)), sql::Type::Json)
+            if let Ok(document) = dialect.read(text, of) =>
+        {
+            Ok(document)
+        }
+        (Some(Kind::ListValue(list)), sql::Type::Array(Element::Json)) => {
+            let elements =
+                list.values.iter().map(|value| read_in(dialect, value, &sql::Type::Json));
+            elements.collect::<Result<_, _>>().map(Value::Array)
+        }
+        _ => read(message, of),
+    }
+}
+
 /// Parses a value in a mutation. The string `spanner.commit_timestamp()` in a TIMESTAMP column
 /// stands for the commit timestamp.
 ///
 /// # Errors
 /// Same as [`read`].
-pub(crate) fn read_written(message: &prost_types::Value, of: &sql::Type) -> Result<Value, Status> {
+pub(crate) fn read_written(
+    dialect: Dialect,
+    message: &prost_types::Value,
+    of: &sql::Type,
+) -> Result<Value, Status> {
     match &message.kind {
         Some(Kind::StringValue(text))
             if text == COMMIT_TIMESTAMP && *of == sql::Type::Timestamp =>
         {
             Ok(Value::PENDING_COMMIT_TIMESTAMP)
         }
-        _ => read(message, of),
+        _ => read_in(dialect, message, of),
     }
 }
 
@@ -331,9 +360,13 @@ mod tests {
         let fields = [("N".to_owned(), text("5")), ("other".to_owned(), text("x"))].into();
         let known = [("n".to_owned(), Some(sql::Type::Int64))].into();
         let undeclared = [("N".to_owned(), Type::default())].into();
-        let params =
-            structs::read_params(Some(&prost_types::Struct { fields }), &undeclared, &known)
-                .expect("valid");
+        let params = structs::read_params(
+            Dialect::GoogleSql,
+            Some(&prost_types::Struct { fields }),
+            &undeclared,
+            &known,
+        )
+        .expect("valid");
         assert_eq!(params["n"], Value::Int64(5));
         assert_eq!(params["other"], Value::from("x"));
     }

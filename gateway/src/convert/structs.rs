@@ -5,9 +5,11 @@ use crate::convert::{self, read_type};
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::{StructType, Type};
 use prost_types::value::Kind;
 use prost_types::{ListValue, Value};
+use sql::catalog::Dialect;
 use sql::{Element, Field, Params, Struct};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use tables::postgres::Declared;
 use tonic::Status;
 
 /// Parses a statement's parameters. `known` holds the types inferred from the statement itself.
@@ -15,6 +17,7 @@ use tonic::Status;
 /// # Errors
 /// `INVALID_ARGUMENT` if a value does not match its type. For declared types, see [`read_type`].
 pub(crate) fn read_params(
+    dialect: Dialect,
     values: Option<&prost_types::Struct>,
     declared: &BTreeMap<String, Type>,
     known: &BTreeMap<String, Option<sql::Type>>,
@@ -25,13 +28,16 @@ pub(crate) fn read_params(
         let declared = declared.get(name);
         let own = declared.map(read_type).transpose()?.flatten();
         let value = match (declared, own) {
-            (Some(declared), Some(own)) => read(value, &own, declared),
+            (Some(declared), Some(own)) if struct_type(&own, declared).is_some() => {
+                read(value, &own, declared)
+            }
+            (_, Some(own)) => read_param(dialect, value, &own),
             _ => {
                 // A place such as `ABS(@p)` takes a float too, and an INT64 is sent as a string.
                 let is_float = matches!(value.kind, Some(Kind::NumberValue(_)));
                 let known = known.get(&lower).copied().flatten();
                 let known = known.filter(|of| !(is_float && *of == sql::Type::Int64));
-                convert::read(value, &known.unwrap_or_else(|| convert::guessed(value)))
+                read_param(dialect, value, &known.unwrap_or_else(|| convert::guessed(value)))
             }
         };
         let value = value.map_err(|error| {
@@ -40,6 +46,15 @@ pub(crate) fn read_params(
         params.insert(lower, value);
     }
     Ok(params)
+}
+
+/// In PostgreSQL's dialect, a document is a `jsonb`.
+fn read_param(dialect: Dialect, message: &Value, of: &sql::Type) -> Result<sql::Value, Status> {
+    let value = convert::read_in(dialect, message, of)?;
+    if dialect == Dialect::GoogleSql {
+        return Ok(value);
+    }
+    Declared::of_stored(*of).fit(value).map_err(|error| failure::invalid(error.message()))
 }
 
 /// Parses a value of the declared type. `own` is that type as a SQL type, which does not include

@@ -21,6 +21,7 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_options
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
     BatchWriteRequest, BatchWriteResponse, CommitRequest, CommitResponse,
 };
+use sql::catalog::Dialect;
 use sql::{COMMIT_DELAY_MAX, Error, Mutation, MutationKind, Row, Transaction};
 use std::sync::Arc;
 use tables::catalog::{Catalog, Table};
@@ -447,7 +448,12 @@ fn rows(table: &Table, places: &[usize], write: &Write) -> Result<Vec<Row>, Stat
         let values = row.values.iter().zip(places);
         let value = |(value, index): (&prost_types::Value, &usize)| {
             let column = &table.columns()[*index];
-            convert::read_written(value, &tables::unbounded(&column.data_type)).map_err(|status| {
+            convert::read_written(
+                Dialect::of([column]),
+                value,
+                &tables::unbounded(&column.data_type),
+            )
+            .map_err(|status| {
                 Status::failed_precondition(format!(
                     "Invalid value for column {} in table {}: {}",
                     column.name,

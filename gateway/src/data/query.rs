@@ -234,7 +234,8 @@ impl Statement {
                 known.iter().map(|(name, of)| Field::new(name, of.unwrap_or(sql::Type::Int64)));
             undeclared = Some(convert::struct_message(&types.collect::<Vec<Field>>()));
         }
-        let mut params = structs::read_params(values, declared, &known)?;
+        let mut params =
+            structs::read_params(session.database.dialect(), values, declared, &known)?;
         if session.database.is_strict() {
             for (name, sent) in values.iter().flat_map(|values| &values.fields) {
                 let check = |value| crate::strict::check_sent(sent, value).map_err(invalid);

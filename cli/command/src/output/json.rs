@@ -43,7 +43,7 @@ pub(super) fn write_value(out: &mut dyn Write, value: &Value) -> io::Result<()> 
         Value::Int64(int) => Json::from(*int),
         Value::Float64(float) if float.is_finite() => Json::from(*float),
         Value::Float32(_) | Value::Json(_) => {
-            return write!(out, "{}", sql::json::Json::from(value));
+            return write!(out, "{}", value.as_json());
         }
         Value::Array(_) | Value::Struct(_) => return write!(out, "{value}"),
         other => Json::from(other.to_string()),

@@ -116,7 +116,7 @@ impl CellParser {
             };
         }
         if self.may_be_sql(cell, data_type)
-            && let Ok(value) = Value::parse_exact(text, &data_type)
+            && let Ok(value) = target.dialect.read(text, &data_type)
             && (!has_nanos(&value) || (target.has_nanos && !self.options().truncate))
         {
             return Ok(value);

@@ -73,6 +73,38 @@ impl Parameters {
         })
     }
 
+    /// Gives the type `timestamp` to each TIMESTAMP value that stands where PostgreSQL's dialect
+    /// expects one. Only the port has two types for it; other clients read such a column as UTC, and
+    /// must be able to write it back. `uses` binds the statement, as for [`parameter_uses`].
+    pub fn with_local_times(
+        &self,
+        uses: impl FnOnce(&Parameters) -> Option<Vec<(usize, Type)>>,
+    ) -> Option<Parameters> {
+        let open = |(name, shape): &(String, Shape)| match shape {
+            Shape::Typed(of) if *of.element().unwrap_or(of) == Type::Timestamp => {
+                (name.clone(), Shape::Null(of.clone()))
+            }
+            _ => (name.clone(), shape.clone()),
+        };
+        let open = Parameters(self.0.iter().map(open).collect());
+        let uses = (open != *self).then(|| uses(&open))??;
+        let local = Type::from(tables::postgres::BaseType::Timestamp);
+        let mut decided = self.clone();
+        for (index, (_, shape)) in
+            decided.0.iter_mut().enumerate().filter(|(index, own)| **own != open.0[*index])
+        {
+            let local = if *shape == Shape::Typed(Type::Timestamp) {
+                local.clone()
+            } else {
+                local.clone().array()
+            };
+            if uses.iter().all(|(used, of)| *used != index || *of == local) {
+                *shape = Shape::Exact(local);
+            }
+        }
+        Some(decided)
+    }
+
     /// Whether a statement that was bound with these types can run with the values.
     pub fn fit(&self, params: &Params, declared: &Declared) -> bool {
         let mut pairs = self.0.iter().zip(params);

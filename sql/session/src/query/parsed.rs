@@ -502,6 +502,12 @@ impl Parsed {
             }
             program => program,
         };
+        let compile = |types: &Parameters| {
+            let uses =
+                |open: &Parameters| Some(self.compile(catalog, open, &bind).ok()?.parameters);
+            let local = self.postgres.as_ref().and_then(|_| types.with_local_times(uses));
+            compile(local.as_ref().unwrap_or(types))
+        };
         let program = self.programs.get(part, self.key(catalog, params), compile)?;
         program.privileges.check(catalog).map(|()| program)
     }

@@ -256,7 +256,9 @@ impl Column {
             && self.precision.is_none()
             && self.declared.is_none_or(|declared| match value {
                 Value::Int64(int) => declared.base.check_int(*int).is_ok(),
-                Value::String(text) => declared.fit_text(text, false) == Ok(text),
+                Value::String(text) => {
+                    declared.fit_text(text, false) == Ok(text) && !text.contains('\0')
+                }
                 _ => declared.modifier.is_none(),
             })
             && match (value, &self.data_type) {

@@ -227,6 +227,10 @@ impl Declared {
     pub fn fit(self, value: Value) -> Result<Value> {
         Ok(match value {
             Value::Int64(int) => Value::Int64(self.base.check_int(int)?),
+            Value::String(text) if text.contains('\0') => {
+                return Err(SqlState::CharacterNotInRepertoire
+                    .error("invalid byte sequence for encoding \"UTF8\": 0x00"));
+            }
             Value::String(mut text) => {
                 text.truncate(self.fit_text(&text, false)?.len());
                 Value::String(text)

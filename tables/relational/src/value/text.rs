@@ -82,6 +82,13 @@ impl fmt::Display for Value {
     }
 }
 
+impl Value {
+    /// The value as JSON on one line. A document that cannot stand there as it is becomes a string.
+    pub fn as_json(&self) -> impl fmt::Display {
+        fmt::from_fn(move |f| write_json(f, self))
+    }
+}
+
 /// Writes a value as JSON. Unlike [`Json`], it preserves the order of STRUCT fields.
 fn write_json(f: &mut fmt::Formatter<'_>, value: &Value) -> fmt::Result {
     let mut before = "";
@@ -102,6 +109,17 @@ fn write_json(f: &mut fmt::Formatter<'_>, value: &Value) -> fmt::Result {
                 write_json(f, value)?;
             }
             f.write_str("}")
+        }
+        // PostgreSQL's `json` keeps its blanks, the order of its members, and repeated names.
+        Value::Json(text) => {
+            let is_plain = text.trim() == text
+                && !text.contains(['\n', '\r'])
+                && !text.starts_with(['"', 'n']);
+            if is_plain && super::RawJson::new(text).is_ok() {
+                f.write_str(text)
+            } else {
+                write!(f, "{}", Json::String(text.clone()))
+            }
         }
         other => write!(f, "{}", Json::from(other)),
     }
