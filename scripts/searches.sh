@@ -21,4 +21,5 @@ search 50 check queries
 search 200 check schemas
 search 50 check statements
 search 50 check values
+search 20 check round-trips
 exit "$status"

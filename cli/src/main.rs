@@ -21,6 +21,7 @@
 //! | `check database` | compares rows, views and functions with the schema |
 //! | `check queries` | compares random queries with a naive evaluator |
 //! | `check statements` | runs mutated statements, and looks for panics |
+//! | `check round-trips` | compares random databases with their dumps, exports and restores |
 //! | `check values` | compares random values that took several routes through the database |
 //! | `sim` | runs simulated clusters, one per seed |
 //! | `lab` | runs experiments on clocks |
@@ -63,6 +64,9 @@ struct Arguments {
     /// Act as if these nodes were far away, each by this time for one way; see `demo --regions`.
     #[arg(long, value_name = "n2=40ms,…", value_delimiter = ',', value_parser = delay)]
     delays: Vec<(NodeId, Duration)>,
+    /// Plant this fault, for `check round-trips --plant`.
+    #[arg(long, hide = true, value_parser = commands::sim::plants::parse)]
+    planted: Option<proto::plant::Fault>,
 }
 
 fn delay(text: &str) -> Result<(NodeId, Duration), &'static str> {
@@ -177,6 +181,9 @@ fn main() -> ExitCode {
         log_to_standard_error(matches!(command, Command::Sql(_)));
     }
     rpc::delays::set(arguments.delays);
+    if let Some(Err(exit)) = arguments.planted.map(commands::sim::plants::plant) {
+        return exit.report();
+    }
     let result = match command {
         Command::Sql(arguments) => block_on(commands::sql::run(arguments)),
         Command::Import(arguments) => block_on(commands::import::run(arguments)),

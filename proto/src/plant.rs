@@ -112,6 +112,8 @@ pub enum Suite {
     Threads,
     /// The tests of backup schedules.
     Recovery,
+    /// `meridian check round-trips`.
+    RoundTrips,
 }
 
 #[cfg(feature = "plants")]

@@ -10,6 +10,7 @@
 //! | [`indexes`] | a universe that is in use | the tables of the indexes |
 //! | [`database`] | the same | the schema |
 //! | [`queries`], [`schemas`], [`statements`], [`values`] | a range of seeds, in a temporary universe | `fuzz` |
+//! | [`round_trips`] | the same | the database that was copied |
 //!
 //! This crate is a part of the `meridian` command, and offers no API to programs.
 
@@ -23,6 +24,7 @@ pub mod indexes;
 pub mod postgres;
 pub mod queries;
 pub mod replicas;
+pub mod round_trips;
 pub mod schemas;
 mod seeds;
 pub mod statements;

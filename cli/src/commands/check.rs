@@ -8,8 +8,8 @@ mod help;
 use super::sim::parse_seeds;
 use clap::Args;
 use meridian_check::{
-    certificates, database, history, indexes, postgres, queries, replicas, schemas, statements,
-    values,
+    certificates, database, history, indexes, postgres, queries, replicas, round_trips, schemas,
+    statements, values,
 };
 use meridian_command::exit::Exit;
 use meridian_command::target::{DatabaseChoice, Target};
@@ -50,6 +50,26 @@ pub enum Command {
     /// Send random values through the database along several paths, and compare the results.
     #[command(after_help = help::VALUES)]
     Values(SeedsArguments),
+    /// Send random databases through every way out and back in, and compare the copies.
+    #[command(after_help = help::ROUND_TRIPS)]
+    RoundTrips(RoundTripsArguments),
+}
+
+/// Arguments for `meridian check round-trips`.
+#[derive(Debug, Args)]
+pub struct RoundTripsArguments {
+    /// Run the seeds from A up to, but not including, B.
+    #[arg(long, value_name = "A..B", default_value = "0..20", value_parser = parse_seeds)]
+    seeds: Range<u64>,
+    /// Take only this way; may be repeated.
+    #[arg(long, value_name = "NAME", value_parser = round_trips::ways())]
+    way: Vec<String>,
+    /// Check the commands and ports of another build of meridian [default: this one].
+    #[arg(long, value_name = "FILE")]
+    program: Option<PathBuf>,
+    /// Plant a fault of `meridian sim plants` in those commands and ports.
+    #[arg(long, value_name = "NAME", value_parser = super::sim::plants::parse)]
+    plant: Option<proto::plant::Fault>,
 }
 
 /// Arguments for `meridian check replicas`.
@@ -145,5 +165,10 @@ pub fn run(command: Command) -> Result<(), Exit> {
         Command::Schemas(arguments) => schemas::run(arguments.seeds),
         Command::Statements(arguments) => statements::run(arguments.seeds),
         Command::Values(arguments) => values::run(arguments.seeds),
+        Command::RoundTrips(RoundTripsArguments { seeds, way, program, plant }) => {
+            let path = program.map_or_else(std::env::current_exe, std::path::absolute)?;
+            let flags = plant.iter().map(|fault| format!("--planted={}", fault.name())).collect();
+            round_trips::run(seeds, &round_trips::Program { path, flags }, &way)
+        }
     }
 }

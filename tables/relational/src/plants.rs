@@ -84,6 +84,16 @@ proto::faults! {
         /// A statement can remove what a view or a function uses.
         DEPENDENTS_IGNORED "dependents-ignored" "J14",
     }
+    RoundTrips {
+        /// Statements in PostgreSQL's dialect get GoogleSQL's string literals.
+        FOREIGN_STRINGS "foreign-strings" "",
+        /// Statements in PostgreSQL's dialect get GoogleSQL's names.
+        FOREIGN_NAMES "foreign-names" "",
+        /// Documents for PostgreSQL's dialect are read by GoogleSQL's rules.
+        FOREIGN_JSON "foreign-json" "",
+        /// The copy of one table loses the precisions of its columns.
+        COPY_WITHOUT_PRECISION "copy-without-precision" "",
+    }
     Queries {
         /// A plan uses a NULL_FILTERED index that lacks rows of the query.
         NULL_FILTER_IGNORED "null-filter-ignored" "A2",

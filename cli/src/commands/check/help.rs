@@ -193,3 +193,22 @@ Examples:
   meridian check values --seeds 42..43        repeat one seed
 
 The exit code is 1 when there is a fault.";
+
+pub const ROUND_TRIPS: &str = "\
+Each seed draws two tables, an index, a view and rows in a temporary universe. Odd seeds have
+PostgreSQL's dialect. Names have capitals, keywords, quotes and other scripts. Values have line ends,
+backslashes, long numbers and the extremes of their types.
+
+The database goes through dumps, exports and imports, a backup with its three restores, and salvage.
+Clients read its rows and write them back: in Rust, through the Cloud Spanner API, and at the
+PostgreSQL port. Each copy must have the same rows. A whole copy must also have the same schema, and
+its counter must not repeat a key.
+
+`agreed` counts the copies. A failure prints its seed, the schema, and the first difference of each
+way.
+
+Examples:
+  meridian check round-trips                             run the first 20 seeds
+  meridian check round-trips --seeds 42..43 --way dump   repeat one way of one seed
+
+The exit code is 1 when a copy differs, or a command fails.";

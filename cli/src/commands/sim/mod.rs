@@ -1,6 +1,6 @@
 //! `meridian sim`: runs simulated clusters, with one seed or many, in one scenario or all.
 
-mod plants;
+pub(crate) mod plants;
 mod print;
 mod scenario;
 

@@ -74,6 +74,7 @@ fn detector(fault: Fault) -> (&'static str, &'static str, Option<u64>) {
         Suite::Kernel | Suite::Everything | Suite::Terms | Suite::Distance => {
             ("-", "tests of sim/world", None)
         }
+        Suite::RoundTrips => ("-", "check round-trips", None),
         Suite::Threads => ("-", "tests with threads", None),
         Suite::Access => ("-", "tests of access", None),
         Suite::Batches => ("-", "tests of batches", None),

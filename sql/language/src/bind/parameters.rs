@@ -1,7 +1,9 @@
 //! The types of parameters. A plan depends on them, and never on the values.
 
 use super::{Form, Operand};
+use crate::plants;
 use engine::tree::{Expr, ExprKind, Rel};
+use proto::plant::has_fault;
 use scalar::Type;
 use scalar::functions::casts::READ;
 use std::collections::{BTreeMap, BTreeSet};
@@ -87,7 +89,8 @@ impl Parameters {
             _ => (name.clone(), shape.clone()),
         };
         let open = Parameters(self.0.iter().map(open).collect());
-        let uses = (open != *self).then(|| uses(&open))??;
+        let uses =
+            (open != *self && !has_fault(plants::TIMESTAMP_SHIFTED)).then(|| uses(&open))??;
         let local = Type::from(tables::postgres::BaseType::Timestamp);
         let mut decided = self.clone();
         for (index, (_, shape)) in

@@ -1,8 +1,10 @@
 //! The dialect of a database, which is fixed when the database is created (G1).
 
 use super::Column;
+use crate::plants;
 use crate::value::RawJson;
 use crate::{Element, Result, Type, Value};
+use proto::plant::has_fault;
 use serde::{Deserialize, Serialize};
 
 /// The grammar of a database's statements, views, defaults and checks.
@@ -32,7 +34,9 @@ impl Dialect {
     /// The text is no value of the type.
     pub fn read(self, text: &str, of: &Type) -> Result<Value> {
         match of {
-            _ if self == Dialect::GoogleSql => Value::parse_exact(text, of),
+            _ if self == Dialect::GoogleSql || has_fault(plants::FOREIGN_JSON) => {
+                Value::parse_exact(text, of)
+            }
             Type::Json => RawJson::new(text).map(|_| Value::Json(text.to_owned())),
             Type::Array(element @ (Element::Json | Element::Interval | Element::Decimal))
                 if let Some(all) = RawJson::new(text).ok().and_then(RawJson::elements) =>

@@ -6,6 +6,8 @@
 use super::names::is_reserved;
 use super::postgres::{quote_ident, type_text};
 use super::{Column, Dialect};
+use crate::plants;
+use proto::plant::has_fault;
 
 impl Dialect {
     /// One name, which may have any characters.
@@ -15,6 +17,7 @@ impl Dialect {
                 && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
         };
         match self {
+            Dialect::Postgres if has_fault(plants::FOREIGN_NAMES) => Dialect::GoogleSql.name(name),
             Dialect::Postgres => quote_ident(name),
             Dialect::GoogleSql if is_word() && !is_reserved(name) => name.to_owned(),
             Dialect::GoogleSql => escaped(name.chars(), '`', "\\`", char::is_control),
@@ -31,6 +34,9 @@ impl Dialect {
         let is_special = |char: char| char == '\\' || char.is_ascii_control();
         match self {
             Dialect::GoogleSql => escaped(text.chars(), '\'', "\\'", char::is_control),
+            Dialect::Postgres if has_fault(plants::FOREIGN_STRINGS) => {
+                Dialect::GoogleSql.string(text)
+            }
             Dialect::Postgres if text.contains(is_special) || text.contains(":{") => {
                 format!("E{}", escaped(text.chars(), '\'', "''", is_special))
             }

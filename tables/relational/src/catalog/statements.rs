@@ -13,6 +13,8 @@ use super::{Catalog, Dialect, Grant, Object, ObjectKind, Sequence, Table, TableI
 use crate::Result;
 use crate::catalog::stream::function_of_stream;
 use crate::change::default_name;
+use crate::plants;
+use proto::plant::has_fault;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::once;
@@ -291,7 +293,7 @@ impl<'c> Statements<'c> {
         let bare = |column: &Column| Column {
             proto: column.proto.clone(),
             vector_length: column.vector_length,
-            precision: column.precision,
+            precision: column.precision.filter(|_| !has_fault(plants::COPY_WITHOUT_PRECISION)),
             declared: column.declared,
             hidden: column.hidden && is_postgres(table),
             ..Column::new(column.id, &column.name, column.data_type, false)

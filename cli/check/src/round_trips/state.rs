@@ -1,0 +1,84 @@
+//! Describes a database as lines, and compares two descriptions.
+
+use super::Outcome;
+use client::TimestampBound;
+use sql::Database;
+use sql::catalog::Column;
+use std::sync::Arc;
+
+/// The rules, indexes and views. They come from the catalog, and not from its printer.
+pub async fn schema(database: &Database) -> Vec<String> {
+    let catalog = database.catalog().await;
+    let mut lines = vec![format!("zone {}", catalog.time_zone.as_deref().unwrap_or("UTC"))];
+    for table in catalog.tables() {
+        let (own, definition) = (table.name(), table.definition());
+        for Column {
+            name,
+            data_type,
+            declared,
+            precision,
+            not_null,
+            default,
+            generated,
+            sequence,
+            ..
+        } in table.columns()
+        {
+            let texts = [default, generated].map(|formula| formula.as_ref().map(|of| &of.text));
+            lines.push(format!(
+                "{own}: {:?}",
+                (name, data_type, declared, precision, not_null, texts, sequence.is_some())
+            ));
+        }
+        lines.extend(
+            definition
+                .checks
+                .iter()
+                .map(|of| format!("{own}: check {} {:?}", of.name, of.formula.text)),
+        );
+        lines.extend(definition.foreign_keys.iter().map(|of| {
+            format!("{own}: reference {} {:?}", table.column_names(&of.columns), of.on_delete)
+        }));
+        lines.extend(
+            definition
+                .indexes
+                .iter()
+                .filter(|of| !of.is_managed)
+                .map(|of| format!("{own}: index {} {:?}", of.name, of.key)),
+        );
+    }
+    lines.extend(
+        catalog
+            .objects
+            .iter()
+            .filter_map(|of| Some(format!("view {} {:?}", of.name, of.view()?.query))),
+    );
+    lines.sort();
+    lines
+}
+
+/// The cells of a table with their types, in the order of its key. `-0` differs from `0` here.
+pub async fn cells(database: &Arc<Database>, table: &str) -> sql::Result<Vec<String>> {
+    let reads = database.read_only(TimestampBound::Strong).await?;
+    let table = reads.table(table).await?;
+    let (mut rows, mut lines) = (reads.rows(&table)?, Vec::new());
+    while let Some(page) = rows.next_page().await? {
+        for (value, column) in page.iter().flat_map(|row| row.iter().zip(table.columns())) {
+            lines.push(format!(
+                "{} {} = {value:?}",
+                column.name,
+                database.dialect().type_of(column)
+            ));
+        }
+    }
+    Ok(lines)
+}
+
+/// Fails with the first line that differs.
+pub fn compare(origin: &[String], copy: &[String]) -> Outcome {
+    let at = origin.iter().zip(copy).take_while(|(origin, copy)| origin == copy).count();
+    match [origin, copy].map(|lines| lines.get(at).map_or("nothing", String::as_str)) {
+        [origin, copy] if origin == copy => Ok(()),
+        [origin, copy] => Err(format!("{origin}\n    became {copy}").into()),
+    }
+}
