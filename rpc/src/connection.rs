@@ -313,9 +313,19 @@ impl Connections {
         let (inner, entry) = (self.inner.clone(), self.inner.entry(to, false));
         let (sealed, within) = (inner.seal(request), within.saturating_add(entry.extra_time()));
         let call = self.clone().call(Procedure::Control, to.clone(), sealed, needs, within);
+        let to = to.clone();
         async move {
             let sent = Instant::now();
             let reply = call.await?;
+            // Without TLS, nothing else tells that another node has taken the address.
+            if let ControlReply::Node(report) = &reply
+                && to.node.is_some_and(|node| node != report.node)
+            {
+                return Err(CallError::Unreachable {
+                    to,
+                    reason: format!("{} listens there", report.node),
+                });
+            }
             let now_us = u64::try_from(inner.created.elapsed().as_micros()).unwrap_or(u64::MAX);
             entry.round_trip.lock().record(sent.elapsed(), Timestamp::from_micros(now_us));
             Ok(reply)

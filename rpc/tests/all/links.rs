@@ -213,7 +213,7 @@ async fn nodes_of_other_universes_are_refused_at_both_ends() {
             Hello { cluster: "ffff".into(), ..hello(2) },
             "n1 belongs to cluster 0123456789abcdef, n2 to cluster ffff",
         ),
-        (Hello { versions: Versions { min: 7, max: 9 }, ..hello(2) }, ", n2 supports 7 to 9"),
+        (Hello { versions: Versions { min: 70, max: 90 }, ..hello(2) }, ", n2 supports 70 to 90"),
     ];
     for (hello, reason) in cases {
         let two = Node::start(stranger(hello)).await;

@@ -6,7 +6,9 @@ use access::Question;
 use futures::future::join_all;
 use meridian_command::exit::Exit;
 use meridian_status::cluster_state::Condition;
+use meridian_status::gather::Nodes;
 use proto::NodeId;
+use proto::control::ControlRequest;
 use std::io::{self, Write};
 use std::time::Duration;
 
@@ -45,6 +47,8 @@ pub async fn run(Arguments { cluster }: Arguments) -> Result<(), Exit> {
 }
 
 async fn verify(connection: &Connection, node: NodeId) -> Result<(), Exit> {
+    // Only this answer tells whether another node has taken the address.
+    connection.node(node, ControlRequest::Node).await.map_err(Exit::failed)?;
     connection.question::<bool>(node, Question::Verify(true)).await?;
     loop {
         tokio::time::sleep(POLL_EVERY).await;
