@@ -17,7 +17,8 @@ use crate::folder::{self, Folder};
 use crate::manifest::{About, Base, Stored};
 use crate::plants;
 use crate::series::{
-    check_fork, check_owner, expire, folder_of, is_broken, newer_than, note_fork, remove_chain,
+    check_fork, check_owner, expire, folder_of, is_broken, last_shared, newer_than, note_fork,
+    remove_chain,
 };
 use crate::store::Store;
 use crate::take::{Output, history_is_gone};
@@ -141,7 +142,9 @@ impl Scheduler {
             }
             Some(_) => {}
         }
-        let Some(newer) = newer_than(store, target, schedule.last)? else { return Ok(()) };
+        let Some((foreign, newer)) = newer_than(store, target, schedule.last)? else {
+            return Ok(());
+        };
         // Earlier releases give their backups another mark, and do not store it.
         let is_known = newer.mark != mark_of(newer.timestamp)
             || source::has_mark(&self.client, &newer).await?;
@@ -153,7 +156,7 @@ impl Scheduler {
             return Err(BackupError::TakenOver);
         }
         if let Some(last) = schedule.last {
-            note_fork(store, target, last.at)?;
+            note_fork(store, target, last_shared(store, target, [last, foreign])?)?;
         }
         Err(BackupError::Catalog(format!(
             "{} has a backup of {} from another universe, or from a copy of this one; drop the \

@@ -157,18 +157,45 @@ pub(crate) fn newer_than(
     store: &dyn Store,
     target: &Path,
     known: Option<Taken>,
-) -> Result<Option<About>> {
+) -> Result<Option<(Taken, About)>> {
     let known = known.unwrap_or(Taken { chain: Timestamp::MIN, at: Timestamp::MIN });
     for chain in times_in(store, target)?.into_iter().rev().filter(|chain| *chain >= known.chain) {
         let times = times_in(store, &target.join(name(chain)))?;
         for at in times.into_iter().rev().filter(|at| *at > known.at) {
             match manifest(store, &folder_of(target, Taken { chain, at })) {
                 Err(error) if is_broken(&error) => {}
-                found => return Ok(Some(found?.0.about)),
+                found => return Ok(Some((Taken { chain, at }, found?.0.about))),
             }
         }
     }
     Ok(None)
+}
+
+/// The time of the last backup on which both are based. Each may follow others of its own copy.
+pub(crate) fn last_shared(
+    store: &dyn Store,
+    target: &Path,
+    mut both: [Taken; 2],
+) -> Result<Timestamp> {
+    let chains = times_in(store, target)?;
+    while both[0].at != both[1].at {
+        both.sort_by_key(|taken| taken.at);
+        let Taken { chain, at } = both[1];
+        // The first backup of a chain has a twin at the end of an earlier chain.
+        let mut base = None;
+        for chain in chains.iter().copied().rev().filter(|own| *own <= chain) {
+            match manifest(store, &folder_of(target, Taken { chain, at })) {
+                Err(error) if is_broken(&error) => {}
+                found => base = found?.0.about.base.map(|base| Taken { chain, at: base.timestamp }),
+            }
+            if base.is_some() {
+                break;
+            }
+        }
+        let Some(base) = base.filter(|base| base.at < at) else { break };
+        both[1] = base;
+    }
+    Ok(both[0].at)
 }
 
 fn fork_file(target: &Path, since: Timestamp) -> PathBuf {
