@@ -8,7 +8,7 @@ use tables::postgres::SqlState;
 use tables::{Error, Result};
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 /// The most bytes of a message, as in the Cloud Spanner API.
 const MESSAGE_BYTES_MAX: usize = 101 << 20;
@@ -19,7 +19,7 @@ pub(crate) const BUDGET_BYTES: usize = 256 << 20;
 const LARGE_WITHIN: Duration = Duration::from_secs(60);
 const RIGHT_AFTER: Duration = Duration::from_millis(100);
 /// A closed socket looks like one whose client still reads, so the last requests get a limit.
-const LAST_REQUESTS_WITHIN: Duration = Duration::from_secs(2);
+const LAST_REQUESTS_WITHIN: Duration = Duration::from_secs(10);
 const READ_BYTES: usize = 8 << 10;
 /// The bytes of the type and the length of a message.
 const HEAD: usize = 5;
@@ -63,24 +63,24 @@ async fn fill(
     Ok(())
 }
 
-/// Hands over the messages that arrive together. Fails once the client has left.
+/// Hands over the messages that arrive together, until the client has left.
 ///
 /// A client that stops sending right after its requests still wants them to run. One that does so
-/// later has given up.
+/// later has given up, which is an error. The result is the time that the last requests get.
 pub(crate) async fn read_all(
     mut from: impl AsyncRead + Unpin,
     to: mpsc::Sender<Vec<Message>>,
     budget: &Arc<Semaphore>,
-) -> Result<()> {
+) -> Result<Duration> {
     let mut buffer = BytesMut::new();
     loop {
         let asked = Instant::now();
         if let Err(error) = fill(&mut from, &mut buffer, HEAD).await {
-            drop(to);
-            if asked.elapsed() < RIGHT_AFTER {
-                sleep(LAST_REQUESTS_WITHIN).await;
-            }
-            return Err(error);
+            return if asked.elapsed() < RIGHT_AFTER {
+                Ok(LAST_REQUESTS_WITHIN)
+            } else {
+                Err(error)
+            };
         }
         let first = size(&buffer)?.unwrap_or(HEAD);
         let mut reserved = None;
@@ -113,7 +113,7 @@ pub(crate) async fn read_all(
         let ends = messages.iter().any(|message| message.kind == b'X');
         let gives_up = ends && messages.len() == 1 && asked.elapsed() >= RIGHT_AFTER;
         if to.send(messages).await.is_err() || ends {
-            return if gives_up { Err(lost()) } else { Ok(()) };
+            return if gives_up { Err(lost()) } else { Ok(Duration::MAX) };
         }
     }
 }

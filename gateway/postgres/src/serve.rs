@@ -28,6 +28,8 @@ const FAREWELL_WITHIN: Duration = Duration::from_secs(1);
 const INTERRUPT_EVERY: Duration = Duration::from_millis(50);
 /// Replies are delivered when so many bytes wait.
 const OUTPUT_BYTES: usize = 32 << 10;
+/// The most packets that wait for a running statement. The end of the input is noticed behind them.
+const READ_AHEAD: usize = 64;
 /// The most messages that are looked through for a `Sync`.
 const LOOK_AHEAD: usize = 16;
 
@@ -164,11 +166,17 @@ async fn converse(
     phase: watch::Receiver<Phase>,
 ) -> Result<()> {
     let (reader, mut writer) = tokio::io::split(socket.stream());
-    let ((arrived, arrivals), (end, ended)) = (mpsc::channel(1), watch::channel(None));
+    let ((arrived, arrivals), (end, ended)) = (mpsc::channel(READ_AHEAD), watch::channel(None));
     let (interrupt, mut stopped) = (connection.interrupt(), phase.clone());
+    let held_up = connection.held_up();
+    // X32: a change that waits for a lock after its client has left could replace a later one.
+    let left = async {
+        let limit = input::read_all(reader, arrived, &port.budget).await?;
+        timeout(limit, held_up).await.map_err(|_| lost())
+    };
     let watching = async {
         let reason = tokio::select! {
-            Err(error) = input::read_all(reader, arrived, &port.budget) => error,
+            left = left => left.err().unwrap_or_else(lost),
             _ = stopped.wait_for(|phase| *phase == Phase::Stopped) => stopping(),
             error = port.guard.revoked(&visitor.account, |guard| visitor.check(guard)), if port.guard.expects_users() => refusal(&error),
         };

@@ -89,6 +89,7 @@ impl<'c> Change<'c> {
         schema: &'c Arc<Schema>,
         Statement { parsed, catalog, params }: Statement<'c>,
     ) -> Change<'c> {
+        parsed.connection().inspect(|connection| connection.note_writer(txn));
         let before = txn.as_of(txn.visible_writes()).viewing();
         let held = engine.memory.share();
         Change {

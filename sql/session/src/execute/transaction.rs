@@ -24,6 +24,7 @@ use proto::request::LockMode;
 use std::sync::{Arc, OnceLock};
 use tables::Result;
 use tables::catalog::{Access, Catalog, Statements, Switch, Table};
+use tables::formula::Moment;
 use tables::lease::{SchemaPin, SnapshotSchema};
 use tables::read::{Reader, TableRows};
 use tables::write::{Mutation, NewRows, Writer};
@@ -119,7 +120,7 @@ impl Transaction {
 
     /// Like [`buffer_all`](Self::buffer_all), but an error has its code and its subject.
     pub fn buffer_all<'a>(&'a self, mutations: &'a [Mutation]) -> BoxFuture<'a, Result<()>> {
-        self.write(Writes::Mutations(mutations))
+        self.write(Writes::Mutations(mutations), None)
     }
 
     /// Like [`buffer_all`](Self::buffer_all), for inserts into one table.
@@ -129,16 +130,21 @@ impl Transaction {
         table: &'a str,
         runs: &'a [NewRows<'a>],
     ) -> BoxFuture<'a, Result<()>> {
-        self.write(Writes::Rows { table, runs })
+        self.write(Writes::Rows { table, runs }, None)
     }
 
-    fn write<'a>(&'a self, writes: Writes<'a>) -> BoxFuture<'a, Result<()>> {
+    pub(crate) fn write<'a>(
+        &'a self,
+        writes: Writes<'a>,
+        moment: Moment<'a>,
+    ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             self.enter().await?;
             let mut catalog = self.pin().catalog().clone();
             loop {
                 let undo = Undo::new(&self.txn);
-                let mut writer = Writer::new(&self.txn, &catalog).with(self.pin().schema());
+                let mut writer =
+                    Writer::new(&self.txn, &catalog).with(self.pin().schema()).at(moment);
                 let written = match writes {
                     Writes::Mutations(mutations) => writer.apply(mutations).await,
                     Writes::Rows { table, runs } => writer.insert_rows(table, runs).await,
@@ -368,7 +374,7 @@ async fn reported(txn: ReadWrite, aborted: Aborted, error: Error) -> Error {
 
 /// Changes that need no statement.
 #[derive(Clone, Copy)]
-enum Writes<'a> {
+pub(crate) enum Writes<'a> {
     Mutations(&'a [Mutation]),
     Rows { table: &'a str, runs: &'a [NewRows<'a>] },
 }

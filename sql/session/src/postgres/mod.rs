@@ -99,6 +99,11 @@ impl Connection {
         self.state.interrupt.clone()
     }
 
+    /// Completes when a change of this connection waits for a lock, or is repeated.
+    pub fn held_up(&self) -> futures::future::BoxFuture<'static, ()> {
+        Box::pin(self.state.clone().held_up())
+    }
+
     /// How long the client may stay silent now.
     pub fn idle_limit(&self) -> Option<Duration> {
         self.state

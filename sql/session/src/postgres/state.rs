@@ -7,6 +7,7 @@ use crate::execute::session::timeout::Timer;
 use futures::FutureExt;
 use futures::future::{pending, select};
 use parking_lot::Mutex;
+use proto::TxnId;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::pin::pin;
@@ -15,6 +16,7 @@ use std::time::Duration;
 use tables::postgres::SqlState;
 use tables::{Error, Result};
 use tokio::sync::watch;
+use txn::client::ReadWrite;
 
 /// PostgreSQL also waits five seconds for the connections to a database that it drops.
 const LEAVE_LOOKS: u32 = 250;
@@ -75,8 +77,12 @@ struct Changing {
     reported: Option<Arc<Values>>,
     start: Option<i64>,
     sleep: f64,
+    /// The transaction of the last change, and whether it repeats an earlier one.
+    writer: Option<(TxnId, bool)>,
     named: Named,
 }
+
+const ASKS_FOR_LOCKS_EVERY: std::time::Duration = std::time::Duration::from_millis(20);
 
 /// See the [module](self).
 pub(crate) struct State {
@@ -88,6 +94,27 @@ pub(crate) struct State {
 }
 
 impl State {
+    pub(crate) fn note_writer(&self, txn: &ReadWrite) {
+        self.changing.lock().writer = Some((txn.id(), txn.age().first != txn.id()));
+    }
+
+    /// Only the lock tables know who waits, so this asks them until the connection ends.
+    pub(super) async fn held_up(self: Arc<Self>) {
+        let earlier = self.changing.lock().writer;
+        loop {
+            self.database.client.pause(ASKS_FOR_LOCKS_EVERY).await;
+            let writer @ Some((id, is_repeated)) = self.changing.lock().writer else { continue };
+            let locks = crate::system::locks::read(&self.database.schema).await;
+            let waits = locks
+                .iter()
+                .flat_map(|locks| &locks.present)
+                .any(|lock| lock.txn == id && !lock.blocked_by.is_empty());
+            if waits || (is_repeated && writer != earlier) {
+                return;
+            }
+        }
+    }
+
     pub(super) fn new(database: Arc<Database>, start: &Start<'_>) -> Result<State> {
         let zone = database.schema.last().time_zone.as_deref().unwrap_or("UTC").to_owned();
         let own = [
@@ -106,6 +133,7 @@ impl State {
             settings,
             committed: defaults.clone(),
             reported: None,
+            writer: None,
             start: None,
             sleep: 0.0,
             named: Named::default(),

@@ -42,7 +42,7 @@ pub(super) const TABLES: &[(&str, &str, Rows)] = &[
 ];
 
 /// Fetches the locks on a database's keys from the groups that store them.
-async fn read(schema: &Schema) -> Result<Locks> {
+pub(crate) async fn read(schema: &Schema) -> Result<Locks> {
     let client = schema.client();
     let mut range = schema.prefix().range();
     // The range of `main` begins with root rows, which are in no table and closed to its users.

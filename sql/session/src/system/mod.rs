@@ -18,7 +18,7 @@ mod declaration;
 mod indexes;
 mod intervals;
 mod jobs;
-mod locks;
+pub(crate) mod locks;
 pub(crate) mod observe;
 mod optimizer;
 pub(crate) mod postgres;

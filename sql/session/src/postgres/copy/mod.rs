@@ -9,9 +9,11 @@ use super::{Connection, Formats, Reply};
 use crate::execute::Transaction;
 use crate::execute::dml::columns::insert_columns;
 use crate::execute::session::timeout::within;
+use crate::execute::transaction::Writes;
 use crate::parser::Name;
 use crate::query::NO_PARAMS;
 use crate::query::parsed::Parsed;
+use crate::query::stored::Writing;
 use decode::{Decoder, Fields};
 use language::postgres::parse::{CopyFormat, CopyOptions};
 use scalar::postgres::text;
@@ -147,8 +149,13 @@ impl Connection {
     ) -> Result<()> {
         let runs =
             &[NewRows { columns: to.names.clone(), rows: rows.iter().collect(), is_sorted: false }];
+        let moment = &Writing {
+            now: self.session.database().engine.ambient.now(),
+            connection: Some(self.state.clone()),
+        };
         let work = move |txn: Transaction| async move {
-            txn.insert_rows(to.table.name(), runs).await?;
+            moment.connection.iter().for_each(|connection| connection.note_writer(&txn.txn));
+            txn.write(Writes::Rows { table: to.table.name(), runs }, Some(moment)).await?;
             txn.written.set(txn.txn.written_bytes())
         };
         self.session.change_within(call.timer.clone(), work).await.map_err(|error| match error.code() {
