@@ -21,8 +21,12 @@ struct Deadline(Instant);
 
 /// Notes a call's deadline when the call arrives.
 pub(crate) fn note(mut request: tonic::Request<()>) -> Result<tonic::Request<()>, Status> {
-    let header = request.metadata().get("grpc-timeout");
-    if let Some(timeout) = header.and_then(|header| duration(header.to_str().ok()?)) {
+    let header = |name| request.metadata().get(name)?.to_str().ok();
+    // Google's clients for REST send seconds.
+    let of_rest = || {
+        Duration::try_from_secs_f32(header("x-server-timeout")?.parse::<f32>().ok()?.min(1e9)).ok()
+    };
+    if let Some(timeout) = header("grpc-timeout").and_then(duration).or_else(of_rest) {
         request.extensions_mut().insert(Deadline(Instant::now() + timeout.saturating_sub(LEAD)));
     }
     Ok(request)
@@ -34,11 +38,12 @@ pub(crate) async fn enforce(request: Request, next: Next) -> Response {
     let Some(Deadline(at)) = request.extensions().get().copied() else {
         return next.run(request).await;
     };
+    let is_grpc = crate::server::is_grpc(request.headers());
     let mut late = sleep_until(at).map(|()| Status::deadline_exceeded("Deadline exceeded")).boxed();
     tokio::select! {
         biased;
-        response = next.run(request) => cut_off(response, late),
-        status = &mut late => status.into_http::<Body>(),
+        response = next.run(request) => if is_grpc { cut_off(response, late) } else { response },
+        status = &mut late => if is_grpc { status.into_http::<Body>() } else { crate::rest::error(&status) },
     }
 }
 

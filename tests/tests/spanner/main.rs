@@ -5,6 +5,7 @@ mod applications;
 mod bad_input;
 mod balancer;
 mod bounds;
+mod callers;
 mod connections;
 mod dialect;
 mod emulator;
