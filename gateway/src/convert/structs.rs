@@ -9,7 +9,6 @@ use sql::catalog::Dialect;
 use sql::{Element, Field, Params, Struct};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tables::postgres::Declared;
 use tonic::Status;
 
 /// Parses a statement's parameters. `known` holds the types inferred from the statement itself.
@@ -31,13 +30,13 @@ pub(crate) fn read_params(
             (Some(declared), Some(own)) if struct_type(&own, declared).is_some() => {
                 read(value, &own, declared)
             }
-            (_, Some(own)) => read_param(dialect, value, &own),
+            (_, Some(own)) => convert::read_in(dialect, value, &own),
             _ => {
                 // A place such as `ABS(@p)` takes a float too, and an INT64 is sent as a string.
                 let is_float = matches!(value.kind, Some(Kind::NumberValue(_)));
                 let known = known.get(&lower).copied().flatten();
                 let known = known.filter(|of| !(is_float && *of == sql::Type::Int64));
-                read_param(dialect, value, &known.unwrap_or_else(|| convert::guessed(value)))
+                convert::read_in(dialect, value, &known.unwrap_or_else(|| convert::guessed(value)))
             }
         };
         let value = value.map_err(|error| {
@@ -46,15 +45,6 @@ pub(crate) fn read_params(
         params.insert(lower, value);
     }
     Ok(params)
-}
-
-/// In PostgreSQL's dialect, a document is a `jsonb`.
-fn read_param(dialect: Dialect, message: &Value, of: &sql::Type) -> Result<sql::Value, Status> {
-    let value = convert::read_in(dialect, message, of)?;
-    if dialect == Dialect::GoogleSql {
-        return Ok(value);
-    }
-    Declared::of_stored(*of).fit(value).map_err(|error| failure::invalid(error.message()))
 }
 
 /// Parses a value of the declared type. `own` is that type as a SQL type, which does not include

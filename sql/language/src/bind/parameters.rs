@@ -9,6 +9,7 @@ use scalar::functions::casts::READ;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tables::Result;
+use tables::postgres::BaseType;
 use tables::{Error, ErrorKind, Field, Struct, Value};
 
 /// The values of parameters. The key for `@name` is `name`, in lower case.
@@ -49,6 +50,8 @@ enum Shape {
     OpenFields(Type, Vec<bool>),
     /// The value holds an INTERVAL, or a TIMESTAMP with nanoseconds, as a string.
     Textual(Type),
+    /// The value has the first type of PostgreSQL, and stands for one of the second.
+    Cast(Type, Type),
     /// The parts of the value contradict each other.
     Mixed,
 }
@@ -75,34 +78,30 @@ impl Parameters {
         })
     }
 
-    /// Gives the type `timestamp` to each TIMESTAMP value that stands where PostgreSQL's dialect
-    /// expects one. Only the port has two types for it; other clients read such a column as UTC, and
-    /// must be able to write it back. `uses` binds the statement, as for [`parameter_uses`].
-    pub fn with_local_times(
+    /// Outside the port, a value does not say whether it is a `timestamp` or a `timestamptz`, a `json`
+    /// or a `jsonb`. Its place decides, so that a client can write back what it has read. `uses` binds
+    /// the statement, as for [`parameter_uses`]. Returns `None` if there is no such value.
+    pub fn decided_by_places(
         &self,
-        uses: impl FnOnce(&Parameters) -> Option<Vec<(usize, Type)>>,
+        uses: impl FnOnce(&Parameters) -> Vec<(usize, Type)>,
     ) -> Option<Parameters> {
         let open = |(name, shape): &(String, Shape)| match shape {
-            Shape::Typed(of) if *of.element().unwrap_or(of) == Type::Timestamp => {
-                (name.clone(), Shape::Null(of.clone()))
-            }
+            Shape::Typed(of) if twin(of).is_some() => (name.clone(), Shape::Null(of.clone())),
             _ => (name.clone(), shape.clone()),
         };
         let open = Parameters(self.0.iter().map(open).collect());
-        let uses =
-            (open != *self && !has_fault(plants::TIMESTAMP_SHIFTED)).then(|| uses(&open))??;
-        let local = Type::from(tables::postgres::BaseType::Timestamp);
+        let mut uses = (open != *self).then(|| uses(&open))?;
+        uses.sort_by_key(|(index, _)| *index);
         let mut decided = self.clone();
-        for (index, (_, shape)) in
-            decided.0.iter_mut().enumerate().filter(|(index, own)| **own != open.0[*index])
-        {
-            let local = if *shape == Shape::Typed(Type::Timestamp) {
-                local.clone()
-            } else {
-                local.clone().array()
-            };
-            if uses.iter().all(|(used, of)| *used != index || *of == local) {
-                *shape = Shape::Exact(local);
+        for (index, (_, shape)) in decided.0.iter_mut().enumerate() {
+            let Shape::Typed(of) = shape else { continue };
+            let Some(twin) = twin(of) else { continue };
+            let own = &uses[uses.partition_point(|used| used.0 < index)
+                ..uses.partition_point(|used| used.0 <= index)];
+            if !own.is_empty() && own.iter().all(|used| used.1 == twin) {
+                *shape = Shape::Exact(twin);
+            } else if *of.element().unwrap_or(of) == Type::Json {
+                *shape = Shape::Cast(twin, of.clone());
             }
         }
         Some(decided)
@@ -145,6 +144,12 @@ impl Parameters {
                 let text = Expr { kind: ExprKind::Parameter(index), data_type: data_type.clone() };
                 return Ok(Expr::call(&READ, vec![text], data_type.clone()).into());
             }
+            Shape::Cast(from, to) => {
+                let value = Expr { kind: ExprKind::Parameter(index), data_type: from.clone() };
+                return Ok(
+                    Expr::call(&scalar::postgres::casts::CAST, vec![value], to.clone()).into()
+                );
+            }
             Shape::Mixed => {
                 return Err(Error::type_error(format!(
                     "the parts of parameter @{name} differ in type"
@@ -152,6 +157,18 @@ impl Parameters {
             }
         };
         Ok(Operand { expr: Expr { kind: ExprKind::Parameter(index), data_type }, form })
+    }
+}
+
+/// The other type of PostgreSQL whose values look like those of this one.
+fn twin(of: &Type) -> Option<Type> {
+    match of {
+        Type::Timestamp if !has_fault(plants::TIMESTAMP_SHIFTED) => {
+            Some(BaseType::Timestamp.into())
+        }
+        Type::Json => Some(BaseType::Json.into()),
+        Type::Array(element) => twin(element).map(Type::array),
+        _ => None,
     }
 }
 

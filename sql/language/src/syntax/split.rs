@@ -109,9 +109,8 @@ pub fn parts_in(sql: &str, dialect: Dialect) -> Vec<Part> {
         let kind = match (scanner.inside, bytes[start]) {
             (Inside::Quotes { quote: b'`', .. }, _) => PartKind::QuotedName,
             (Inside::Quotes { .. } | Inside::Text { .. }, _) => PartKind::String,
-            (Inside::Comment | Inside::Comments(_), _) | (Inside::Nothing, b'#') => {
-                PartKind::Comment
-            }
+            (Inside::Comment | Inside::Comments(_), _) => PartKind::Comment,
+            (Inside::Nothing, b'#') if dialect == Dialect::GoogleSql => PartKind::Comment,
             (Inside::Nothing, b'-') if at > start + 1 => PartKind::Comment,
             (Inside::Nothing, byte) if is_word(byte) => {
                 let rest = bytes[at..].iter().take_while(|byte| is_word(**byte));
@@ -121,7 +120,7 @@ pub fn parts_in(sql: &str, dialect: Dialect) -> Vec<Part> {
             (Inside::Nothing, byte) if byte.is_ascii_whitespace() => continue,
             (Inside::Nothing, _) => PartKind::Sign,
         };
-        if scanner.inside != Inside::Nothing {
+        while scanner.inside != Inside::Nothing && at < bytes.len() {
             at = scanner.step(bytes, at);
         }
         if kind == PartKind::String

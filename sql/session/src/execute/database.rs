@@ -3,7 +3,7 @@
 use super::databases::Databases;
 use super::session::Session;
 use super::transaction::{Pins, ReadOnlyTransaction, Transaction};
-use crate::parser::{Ast, Dml};
+use crate::parser::{Ast, Dml, InsertSource, dml::is_default};
 use crate::query::NO_PARAMS;
 use crate::query::engine::Engine;
 use crate::query::parsed::Parsed;
@@ -202,9 +202,14 @@ impl Database {
             let has_value = column.default.is_some()
                 || column.generated.is_some()
                 || column.sequence.is_some()
-                || listed
-                    .iter()
-                    .any(|name| table.column(&name.text).ok().is_none_or(|at| at == key.column));
+                || match listed.iter().position(|name| {
+                    table.column(&name.text).ok().is_none_or(|at| at == key.column)
+                }) {
+                    Some(at) => {
+                        !matches!(&insert.source, InsertSource::Values(rows) if rows.iter().any(|row| row.get(at).is_some_and(is_default)))
+                    }
+                    None => false,
+                };
             (column.data_type == tables::Type::Int64 && !column.not_null && !has_value)
                 .then(|| column.name.clone())
         };

@@ -83,6 +83,13 @@ impl Parsed {
         has_values && writes_all && insert.returning.is_none()
     }
 
+    /// The strings that a change compares with nothing but constants.
+    pub fn compared_strings(&self) -> std::collections::BTreeSet<String> {
+        stack::for_text(self.text.len(), || {
+            language::syntax::constants::compared_strings(self.statement())
+        })
+    }
+
     /// Parses one statement.
     pub fn new(sql: &str) -> Result<Parsed> {
         Parsed::with_index_check(sql, true)
@@ -503,10 +510,11 @@ impl Parsed {
             program => program,
         };
         let compile = |types: &Parameters| {
-            let uses =
-                |open: &Parameters| Some(self.compile(catalog, open, &bind).ok()?.parameters);
-            let local = self.postgres.as_ref().and_then(|_| types.with_local_times(uses));
-            compile(local.as_ref().unwrap_or(types))
+            let uses = |open: &Parameters| {
+                self.compile(catalog, open, &bind).map_or(Vec::new(), |program| program.parameters)
+            };
+            let decided = self.postgres.as_ref().and_then(|_| types.decided_by_places(uses));
+            compile(decided.as_ref().unwrap_or(types))
         };
         let program = self.programs.get(part, self.key(catalog, params), compile)?;
         program.privileges.check(catalog).map(|()| program)
