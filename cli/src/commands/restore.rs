@@ -217,6 +217,9 @@ async fn write(opened: &Opened, backup: &Chain, keeps_policies: bool) -> Result<
     databases.stored().adopt_with(about.timestamp, keeps_policies).await.map_err(failed)?;
     if restored.already && before == databases.list().await.map_err(failed)? {
         println!("this backup, as of {at}, has already been restored: nothing to do");
+        if keeps_policies {
+            eprintln!("meridian: note: row deletion policies stay as that restore has left them");
+        }
         return Ok(());
     }
     let rows = HumanCount(restored.rows);

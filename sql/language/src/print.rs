@@ -19,8 +19,15 @@ pub fn literal(dialect: Dialect, value: &Value, field: &Field) -> Result<String>
     Ok(match (dialect, value) {
         (Dialect::GoogleSql, Value::Array(elements)) => format!("[{}]", list(elements, field)?),
         (Dialect::GoogleSql, Value::Decimal(_)) => Literal(&as_numeric(value)?).to_string(),
+        (Dialect::GoogleSql, Value::Json(text)) if field.declared.is_some() => {
+            Literal(&Value::parse(&tables::postgres::Jsonb::parse(text)?.to_string(), &Type::Json)?)
+                .to_string()
+        }
         (Dialect::GoogleSql, _) | (_, Value::Null | Value::Bool(_) | Value::Int64(_)) => {
             Literal(value).to_string()
+        }
+        (_, Value::Interval(span)) if span.nanos() % 1_000 != 0 => {
+            return Err(Error::type_error("PostgreSQL's dialect has no interval with nanoseconds"));
         }
         (_, Value::Bytes(bytes)) => dialect.bytes(bytes),
         (_, Value::Timestamp(at)) if at.nanos != 0 => {

@@ -84,6 +84,7 @@ pub mod internal {
     pub use language::googlesql::strict;
     pub use tables::change::Change;
     pub use tables::internal::{Broken, Dump};
+    pub use tables::postgres::default_name;
     pub use tables::write::NewRows;
 }
 

@@ -29,6 +29,8 @@ pub async fn write(
         "the backup shows the database as of {}; --at chooses another time",
         text(chosen.saved.at)
     );
+    let (name, new_name) =
+        (in_catalog(&catalog, name), new_name.map(|name| in_catalog(&catalog, name)));
     let table = catalog.table(name).map_err(|error| failed(error.with_hint(hint)))?;
     let (dialect, new_name) = (catalog.dialect, new_name.unwrap_or(table.name()));
     if live.dialect() != dialect {
@@ -70,6 +72,13 @@ pub async fn write(
     Ok(())
 }
 
+/// The catalog leaves out PostgreSQL's default schema.
+fn in_catalog<'n>(catalog: &Catalog, name: &'n str) -> &'n str {
+    name.strip_prefix("public.")
+        .filter(|_| catalog.dialect == sql::catalog::Dialect::Postgres)
+        .unwrap_or(name)
+}
+
 /// Cuts a name, so that the name of its draft fits in PostgreSQL's 63 bytes.
 fn shortened(name: &str) -> &str {
     &name[..name.floor_char_boundary(name.find('.').map_or(0, |dot| dot + 1) + 27)]
@@ -89,7 +98,11 @@ async fn copy(
     draft: &str,
     name: &str,
 ) -> Result<u64, Error> {
-    let (creation, stored) = Statements::new(catalog).bare_copy(table, draft, name)?;
+    let (creation, stored) = Statements::new(catalog).bare_copy(
+        table,
+        draft,
+        sql::internal::default_name(name, "", "pkey"),
+    )?;
     run(live, &creation).await?;
     let names = Vec::from_iter(stored.iter().map(|at| &table.columns()[*at].name[..]));
     let (mut batch, mut bytes, mut count) = (Vec::new(), 0, 0);

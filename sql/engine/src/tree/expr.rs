@@ -1,6 +1,7 @@
 //! Typed expressions.
 
 use super::{Col, Rel};
+use scalar::functions::casts::{CAST, standard::SHORT_CAST};
 use scalar::functions::{casts, operators};
 use scalar::order::Comparison;
 use scalar::{Datum, Function, Type, Volatility};
@@ -253,7 +254,10 @@ impl Expr {
                 left == right || pairs.contains(&[*left, *right])
             }
             (K::Call(left, _), K::Call(right, _))
-            | (K::SafeCall(left, _), K::SafeCall(right, _)) => left == right,
+            | (K::SafeCall(left, _), K::SafeCall(right, _)) => {
+                left == right
+                    || [left, right].iter().all(|cast| [&CAST, &SHORT_CAST].contains(cast))
+            }
             (K::Compare(left, _), K::Compare(right, _)) => left == right,
             (left @ (K::Parameter(_) | K::Literal(_) | K::Subquery(_)), right) => left == right,
             (left, right) => std::mem::discriminant(left) == std::mem::discriminant(right),

@@ -21,6 +21,8 @@ pub(crate) struct Written<'c> {
     pub name: String,
     pub span: Span,
     pub arguments: Vec<&'c ast::Expr>,
+    /// The table in `COUNT(table.*)`.
+    counted: Option<&'c ast::ObjectName>,
     pub is_distinct: bool,
     pub nulls: Option<NullTreatment>,
     pub filter: Option<&'c ast::Expr>,
@@ -50,6 +52,10 @@ impl<'c> Written<'c> {
         let is_distinct = *duplicate_treatment == Some(DuplicateTreatment::Distinct);
         let mut written = Written {
             arguments: arguments(&name, args, is_distinct)?,
+            counted: match &args[..] {
+                [FunctionArg::Unnamed(FunctionArgExpr::QualifiedWildcard(table))] => Some(table),
+                _ => None,
+            },
             name,
             span: call.name.span(),
             is_distinct,
@@ -156,6 +162,12 @@ impl Binder<'_> {
 
     /// Binds the function and its arguments, and the clauses that window functions have too.
     pub(super) fn plain_call(&mut self, written: &Written<'_>) -> Result<(AggregateCall, Type)> {
+        if let Some(table) = written.counted {
+            let columns =
+                self.parts_of(&ast::SelectItemQualifiedWildcardKind::ObjectName(table.clone()));
+            let is_optional = columns.is_ok_and(|all| all.iter().any(|named| named.is_optional));
+            self.refuse_new(is_optional, "COUNT(table.*) for the optional side of an outer join")?;
+        }
         let (function, arguments, data_type) = self.dialect.aggregate(self, written)?;
         let call = AggregateCall {
             is_distinct: written.is_distinct,

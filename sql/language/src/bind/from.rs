@@ -420,7 +420,19 @@ fn check_assigned_row(relation: &Relation, count: usize) -> Result<()> {
         rows = input;
     }
     rows.each_expr(&mut |expr| is_random |= expr.is_volatile());
-    refuse_if(is_random && count > 1, "an assignment of several columns from a random row")
+    let mut varying = count;
+    relation.rel.each(&mut |rel| {
+        if let Rel::Map { columns, .. } = rel {
+            varying -= columns
+                .iter()
+                .filter(|(column, value)| {
+                    is_own(column) && matches!(value.kind, engine::tree::ExprKind::Literal(_))
+                })
+                .count()
+                .min(varying);
+        }
+    });
+    refuse_if(is_random && varying > 1, "an assignment of several columns from a random row")
 }
 
 /// The columns of a scan, each with its position in the table.

@@ -111,6 +111,7 @@ impl Binder<'_> {
         if self.level().aggregates.is_none() || call.over.is_some() {
             return Err(written.misplaced());
         }
+        self.refuse_new(written.filter.is_some(), "GROUPING with FILTER")?;
         if !(1..=ARGUMENTS_MAX).contains(&written.arguments.len()) {
             return Err(Error::type_error(format!("GROUPING takes 1 to {ARGUMENTS_MAX} keys")));
         }

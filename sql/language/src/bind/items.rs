@@ -111,10 +111,6 @@ impl Binder<'_> {
             items.retain(|item| !item.has_name(&name.value));
         }
         for replaced in opt_replace.iter().flat_map(|replace| &replace.items) {
-            self.refuse_new(
-                !items.iter().any(|item| item.has_name(&replaced.column_name.value)),
-                "REPLACE of a column that `*` lacks",
-            )?;
             for item in items.iter_mut().filter(|item| item.has_name(&replaced.column_name.value)) {
                 *item = self.item(&replaced.expr, Some(&Ident::new(&item.name)))?;
             }

@@ -76,9 +76,7 @@ impl Binder<'_> {
         }
         refuse_same_alias(&left.names, &right.names, self)?;
         let (mut left, mut right) = (left, right);
-        if let (Kind::Pairs(kind @ (JoinKind::Left | JoinKind::Full)), true) =
-            (kind, self.dialect.rules().has_standard_tables)
-        {
+        if let Kind::Pairs(kind @ (JoinKind::Left | JoinKind::Full)) = kind {
             if is_swapped || kind == JoinKind::Full {
                 left = self.marked(left);
             }
@@ -122,6 +120,10 @@ impl Binder<'_> {
 
     /// Lets the whole rows of a side be NULL where the join adds them. A scan needs no further column.
     fn marked(&mut self, Source { mut rel, mut names }: Source) -> Source {
+        names.iter_mut().for_each(|named| named.is_optional = true);
+        if !self.dialect.rules().has_standard_tables {
+            return Source { rel, names };
+        }
         let never_null = match &rel {
             Rel::Scan(scan) => scan
                 .columns

@@ -23,6 +23,7 @@
 pub(crate) mod aggregate;
 mod change;
 pub(crate) mod dialect;
+mod digits;
 mod encoded;
 mod expr;
 mod frame;
@@ -127,6 +128,8 @@ pub struct ResultColumn {
     pub is_named: bool,
     /// The table and the position of the column, if the result returns one unchanged.
     pub origin: Option<(Arc<Table>, usize)>,
+    /// The digits that a column or a cast declares in GoogleSQL.
+    pub precision: Option<tables::Precision>,
 }
 
 /// Binds a query.
@@ -327,6 +330,8 @@ impl<'b> Binder<'b> {
     }
 
     pub(crate) fn finish(self, Relation { mut rel, outputs, .. }: Relation) -> Bound {
+        let mut precisions = BTreeMap::new();
+        digits::collect(&rel, &mut precisions);
         precision::cut_parameters(&mut rel, &self.micros);
         rel.defer_failures();
         let mut origins = BTreeMap::new();
@@ -346,6 +351,7 @@ impl<'b> Binder<'b> {
             },
             is_named: output.is_named,
             origin: origins.get(&output.column).cloned(),
+            precision: precisions.get(&output.column).copied(),
         };
         let columns = outputs.iter().map(described).collect();
         let outputs = outputs.into_iter().map(|output| (output.column, output.data_type)).collect();

@@ -49,7 +49,7 @@ impl Binder<'_> {
             limit_clause,
             fetch,
             locks,
-            for_clause,
+            for_clause: _,
             settings,
             format_clause,
             pipe_operators,
@@ -57,7 +57,7 @@ impl Binder<'_> {
         let fetched =
             fetch.as_ref().map(|fetch| as_limit(fetch, limit_clause.as_ref())).transpose()?;
         let limit_clause = fetched.as_ref().or(limit_clause.as_ref());
-        self.refuse_new(for_clause.is_some(), "FOR JSON, FOR XML or FOR BROWSE")?;
+
         refuse_if(settings.is_some() || format_clause.is_some(), "SETTINGS or FORMAT")?;
         let order = match order_by {
             None => outer,

@@ -42,6 +42,8 @@ pub(crate) struct Named {
     pub proto: Option<String>,
     /// Whether it is a `TOKENLIST` column of a table.
     pub has_tokens: bool,
+    /// Whether an outer join can lack a row of its table.
+    pub is_optional: bool,
     /// A value that is NULL where an outer join has found no row of its table.
     pub presence: Option<Expr>,
 }
@@ -61,6 +63,7 @@ impl Named {
             is_repeat: false,
             proto: None,
             has_tokens: false,
+            is_optional: false,
             presence: None,
         }
     }

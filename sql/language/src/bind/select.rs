@@ -209,11 +209,11 @@ impl Binder<'_> {
         shape: &Shape<'_>,
         order: &'o [ast::OrderByExpr],
     ) -> Result<Clauses<'o>> {
-        let (mut clauses, case) = (Clauses::default(), self.case());
+        let (mut clauses, case, is_stored) = (Clauses::default(), self.case(), self.view.is_some());
         let level = self.level();
         let locals = &level.locals.clone();
         level.aggregates = Some(Vec::new());
-        level.windows = Some(Windows::new(shape.windows, case)?);
+        level.windows = Some(Windows::new(shape.windows, case, is_stored)?);
         level.arrays = Some(Vec::new());
         level.subqueries = (!matches!(shape.group_by, GroupBy::Keys([]))).then(Vec::new);
         let mut items = self.items(shape.items)?;

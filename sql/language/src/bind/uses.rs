@@ -118,9 +118,9 @@ impl Binder<'_> {
         }
     }
 
-    /// Notes the columns of the star at a location, and a list that can replace it.
-    pub(super) fn note_star(&mut self, at: Location, columns: &[Named]) {
-        self.note_implied(columns);
+    /// Notes the columns of the star at a location, and a list that can replace it. A star for
+    /// which no list exists follows its tables, unless that changes the columns of the view.
+    pub(crate) fn note_star(&mut self, at: Location, columns: &[Named]) {
         let Some(recorder) = self.recording().filter(|_| at != Location::empty()) else { return };
         let name = |named: &Named| match &named.table[..] {
             "" => Postgres.name(&named.name),
@@ -131,11 +131,22 @@ impl Binder<'_> {
             && columns.iter().all(|named| named.is_named)
         {
             recorder.places.stars.insert(at, names.join(", "));
+            self.note_implied(columns);
+        }
+    }
+
+    /// Notes that the text reads a whole row, which shows the names of its columns.
+    pub(crate) fn note_row(&mut self) {
+        if let Some(recorder) = self.recording() {
+            recorder.places.has_rows = true;
         }
     }
 
     /// Notes the value that a name stands for.
     pub(crate) fn note_value(&mut self, path: &[Ident], value: &Operand) {
+        if matches!(value.expr.data_type, scalar::Type::Struct(_)) {
+            self.note_row();
+        }
         let depth = self.recorder.as_ref().and_then(|_| self.depth_of(path));
         if let Some(Recorder { uses, origins, .. }) = self.recording() {
             let at = path[0].span.start;

@@ -21,14 +21,20 @@ pub(crate) struct Windows {
     /// The windows of the `WINDOW` clause. None of them names another one.
     named: Vec<(String, WindowSpec)>,
     case: Dialect,
+    /// The view of an earlier release may name a window in another case.
+    is_stored: bool,
 }
 
 impl Windows {
     /// Reads a `WINDOW` clause.
-    pub fn new(definitions: &[NamedWindowDefinition], case: Dialect) -> Result<Windows> {
-        let mut windows = Windows { case, ..Windows::default() };
+    pub fn new(
+        definitions: &[NamedWindowDefinition],
+        case: Dialect,
+        is_stored: bool,
+    ) -> Result<Windows> {
+        let mut windows = Windows { case, is_stored, ..Windows::default() };
         for NamedWindowDefinition(name, window) in definitions {
-            if windows.defined(name).is_ok() {
+            if windows.find(name, case).is_some() {
                 return Err(Error::syntax(format!("window `{}` is defined twice", name.value))
                     .with_state(SqlState::WindowingError));
             }
@@ -60,9 +66,14 @@ impl Windows {
         self.all.into_iter().fold(rel, |input, window| Rel::Window { input: input.into(), window })
     }
 
+    fn find(&self, name: &Ident, case: Dialect) -> Option<&(String, WindowSpec)> {
+        self.named.iter().find(|(defined, _)| case.same_name(defined, &name.value))
+    }
+
     fn defined(&self, name: &Ident) -> Result<WindowSpec> {
-        let found =
-            self.named.iter().find(|(defined, _)| self.case.same_name(defined, &name.value));
+        let found = self
+            .find(name, self.case)
+            .or_else(|| self.find(name, Dialect::GoogleSql).filter(|_| self.is_stored));
         let unknown = || {
             Error::syntax(format!("window `{}` is not defined", name.value))
                 .with_state(SqlState::UndefinedObject)

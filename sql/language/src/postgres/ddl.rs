@@ -139,6 +139,17 @@ pub fn altered(table: &str, change: TableChange) -> Change {
 impl Planner<'_> {
     fn push(&mut self, change: Change) {
         let change = with_nanos(change);
+        if let Change::AlterTable {
+            change:
+                TableChange::AddUnique(_)
+                | TableChange::AddPrimaryKey(_)
+                | TableChange::ReplaceKey { .. },
+            ..
+        } = change
+        {
+            // An earlier clause may refer to this key.
+            self.plan.objection.take_if(|error| error.code() != tables::Code::Unsupported);
+        }
         // Several paths of a `CASCADE` can reach one object.
         let may_repeat = matches!(&change, Change::AlterTable { change, .. } if !matches!(change, TableChange::DropConstraint { .. }));
         if may_repeat || !self.plan.changes.contains(&change) {

@@ -28,6 +28,8 @@ pub struct Places {
     pub(crate) tables: BTreeMap<Location, (u32, Option<TableAlias>)>,
     /// The list that each star stands for.
     pub(crate) stars: BTreeMap<Location, String>,
+    /// Whether the text reads a whole row, whose fields a list of columns would rename.
+    pub(crate) has_rows: bool,
 }
 
 /// How much of a text changes.
@@ -65,6 +67,8 @@ impl<'t> Editor<'t> {
 
     fn star(&mut self, at: Location, list: &str) -> Option<()> {
         let (first, last) = self.name_at(at)?;
+        let last =
+            (last..self.tokens.len()).find(|end| !self.is(first, "(") || self.is(*end, "*"))?;
         let text =
             if self.is(first, "table") { format!("SELECT {list} FROM") } else { list.to_owned() };
         self.edits.insert(first, (last, text));
@@ -137,7 +141,7 @@ impl Places {
                     .map(|(_, new)| new.name())
                     .or_else(|| Some(&new.objects.by_id(*id)?.name))?;
                 let list = tables
-                    .filter(|_| depth > Depth::Tables)
+                    .filter(|_| depth > Depth::Tables && !self.has_rows)
                     .map(|(old, new)| column_list(old, new, alias.as_ref(), depth));
                 editor.table(*at, &view.name, name, alias.as_ref(), &list.unwrap_or_default())?;
             }

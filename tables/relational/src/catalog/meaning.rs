@@ -116,8 +116,8 @@ impl<'t> Tokens<'t> {
 
     fn count_of_interval(&self, at: usize) -> Option<(Range<usize>, String)> {
         let count = (at + 1..).find(|at| !["+", "-"].contains(&self.get(*at, 0)))?;
-        let is_literal =
-            self.get(count, 0).starts_with(|first| matches!(first, '0'..='9' | '.' | '\'' | '"'));
+        let is_literal = self.get(count, 0).starts_with(|first| matches!(first, '0'..='9' | '.'))
+            || self.get(count, 0).ends_with(['\'', '"']);
         let unit = if self.is(count + 2, "TO") { count + 3 } else { count + 1 };
         let is_argument = self.get(at, -1) == "," && self.get(unit, 1) == ")";
         if !is_literal || is_argument || !is_unit_of_time(self.get(unit, 0)) {
@@ -150,6 +150,12 @@ fn next(text: &str) -> (usize, bool) {
             }
             (bytes.len().min(end + quotes.len()), true)
         }
+        [b'a'..=b'z' | b'A'..=b'Z', b'\'' | b'"', ..] => (1 + next(&text[1..]).0, true),
+        [b'0'..=b'9', ..] => (
+            text.find(|char: char| !char.is_ascii_digit() && !".eE".contains(char))
+                .unwrap_or(text.len()),
+            true,
+        ),
         _ if text.starts_with(is_of_word) => {
             (text.find(|char| !is_of_word(char)).unwrap_or(text.len()), true)
         }
@@ -166,6 +172,7 @@ mod tests {
         for (text, earlier) in [
             ("s::DATE > é :: /* a */ date", "s::PLAIN_DATE > é :: /* a */ PLAIN_DATE"),
             ("'\\'' || s::BOOLEAN", "'\\'' || s::PLAIN_BOOL"),
+            ("d+interval 9hour+interval r'9' hour", "d+interval (9)hour+interval (r'9') hour"),
             ("d + (INTERVAL -1.5 HOUR)", "d + (INTERVAL (-1.5) HOUR)"),
             ("f(1, INTERVAL '1 2' DAY TO HOUR + d)", "f(1, INTERVAL ('1 2') DAY TO HOUR + d)"),
         ] {

@@ -12,7 +12,6 @@ use super::stream::Stream;
 use super::{Catalog, Dialect, Grant, Object, ObjectKind, Sequence, Table, TableIndex, is_system};
 use crate::Result;
 use crate::catalog::stream::function_of_stream;
-use crate::change::default_name;
 use crate::plants;
 use proto::plant::has_fault;
 use std::borrow::Cow;
@@ -278,7 +277,7 @@ impl<'c> Statements<'c> {
     }
 
     /// Returns the statement for a table `draft` with only the columns and the primary key of
-    /// another, and the positions of these columns. `name` is the name that it will get.
+    /// another, and the positions of these columns. `key_name` names its primary key.
     ///
     /// # Errors
     /// `Internal` if the table is damaged.
@@ -287,7 +286,7 @@ impl<'c> Statements<'c> {
         &self,
         table: &Table,
         draft: &str,
-        name: &str,
+        key_name: String,
     ) -> Result<(String, Vec<usize>)> {
         let old = table.definition();
         let bare = |column: &Column| Column {
@@ -302,8 +301,7 @@ impl<'c> Statements<'c> {
         let added = old.unique_constraints().find(|index| index.is_primary);
         let key = added.map_or(&old.key, |index| &index.key).clone();
         let mut new = Definition::new(old.id, draft, columns.map(bare).collect(), key);
-        new.key_name =
-            (added.is_some() || old.key_name.is_some()).then(|| default_name(name, "", "pkey"));
+        new.key_name = (added.is_some() || old.key_name.is_some()).then_some(key_name);
         let is_copied =
             |at: &usize| new.column(table.columns()[*at].id).is_some_and(|column| !column.hidden);
         let positions = (0..table.columns().len()).filter(is_copied).collect();

@@ -74,9 +74,8 @@ impl Binder<'_> {
         let elements = Relation { rel, outputs: vec![output], is_value: true };
         let mut source = self.source_of(elements, name_of(alias));
         let offset = Expr::column(offset, Type::Int64);
-        // A stored view gets the column of `WITH ORDINALITY` only if its alias names it.
-        let listed = alias.as_ref().map_or(0, |alias| alias.columns.len());
-        if has_ordinal && (listed > 1 || listed == 0 && self.view.is_none()) {
+        // `WITH ORDINALITY` adds its column only if the alias names it.
+        if has_ordinal && alias.as_ref().is_some_and(|alias| alias.columns.len() > 1) {
             let one = Expr::literal(1, Type::Int64);
             let ordinal =
                 signature::call("SAFE_ADD", vec![offset.clone().into(), one.into()], None)?;

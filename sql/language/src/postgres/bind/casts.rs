@@ -69,6 +69,13 @@ impl Binder<'_> {
         at: Place,
     ) -> Result<Option<Expr>> {
         match (given(&value), &value.form, &value.expr.kind) {
+            // The Cloud Spanner API sends times as strings.
+            (Some(from), _, ExprKind::Parameter(_))
+                if from.element() == Some(&Type::String)
+                    && to.element().and_then(Type::base) == Some(BaseType::Time) =>
+            {
+                self.with_type(value.expr, to).map(Some)
+            }
             (Some(from), ..) if place(from, to).is_none_or(|needed| needed > at) => Ok(None),
             // A client names a relation or a type by its text, which the statement must look up.
             (None, Form::Null, ExprKind::Parameter(_))

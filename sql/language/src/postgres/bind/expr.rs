@@ -30,6 +30,7 @@ impl Binder<'_> {
             E::QualifiedWildcard(name, _) => {
                 let columns =
                     self.parts_of(&SelectItemQualifiedWildcardKind::ObjectName(name.clone()))?;
+                self.note_row();
                 Ok(crate::bind::scope::row_of(columns).into())
             }
             E::Tuple(fields) => self.row_constructor(fields),
@@ -198,12 +199,15 @@ impl Binder<'_> {
     fn row_constructor(&mut self, written: &[ast::Expr]) -> Result<Operand> {
         let mut parts = Vec::new();
         for expr in written {
-            match (expr, self.expr(expr)?) {
-                (ast::Expr::QualifiedWildcard(..), row) => parts.extend(
-                    crate::bind::items::fields_of(&row)?.into_iter().map(|field| field.value),
-                ),
-                (_, value) => parts.push(value),
-            }
+            let ast::Expr::QualifiedWildcard(name, _) = expr else {
+                parts.push(self.expr(expr)?);
+                continue;
+            };
+            let mut columns =
+                self.parts_of(&SelectItemQualifiedWildcardKind::ObjectName(name.clone()))?;
+            columns.retain(|named| !named.is_hidden);
+            self.note_star(crate::postgres::restate::start_of(name), &columns);
+            parts.extend(columns.into_iter().map(|named| named.value));
         }
         let field = |(part, number): (&Operand, usize)| Field {
             name: format!("f{number}"),

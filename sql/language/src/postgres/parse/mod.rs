@@ -198,15 +198,27 @@ impl<'t> Parser<'t> {
         }
     }
 
+    /// The parameters that are cast to a text first, and to another type later.
     fn text_parameters(&self) -> Arc<[usize]> {
-        let mut first_uses = BTreeMap::new();
-        for three in self.tokens.windows(3).filter(|three| three[0].kind == Kind::Parameter) {
-            let is_text = matches!(&three[1].text[..], "::" | "as") && three[2].text == "text";
-            first_uses.entry(&three[0].text).or_insert(is_text);
+        let text = |at: usize| self.tokens.get(at).map_or("", |token| &token.text[..]);
+        let mut casts: BTreeMap<&str, Vec<Option<&str>>> = BTreeMap::new();
+        for at in (1..self.tokens.len()).filter(|at| self.tokens[*at].kind == Kind::Parameter) {
+            let is_argument =
+                at > 1 && self.tokens[at - 2].kind == Kind::Word && text(at - 2) != "select";
+            let next =
+                at + 1 + usize::from([text(at - 1), text(at + 1)] == ["(", ")"] && !is_argument);
+            casts.entry(text(at)).or_default().push(
+                matches!(text(next), "::" | "as")
+                    .then(|| if text(next + 2) == "[" { "[" } else { text(next + 1) }),
+            );
         }
-        first_uses
+        let is_text =
+            |cast: &str| ["text", "varchar", "character", "char", "bpchar"].contains(&cast);
+        casts
             .into_iter()
-            .filter(|(_, is_text)| *is_text)
+            .filter(|(_, all)| {
+                all[0].is_some_and(is_text) && !all.iter().copied().flatten().all(is_text)
+            })
             .filter_map(|(name, _)| name.trim_start_matches('$').parse().ok())
             .collect()
     }

@@ -338,6 +338,14 @@ impl Parser<'_> {
                 if matches!(access_chain.last(), Some(AccessExpr::Dot(Expr::Wildcard(_)))) =>
             {
                 access_chain.pop();
+                if let (Expr::Nested(inner), []) = (&*root, &access_chain[..])
+                    && let Expr::Identifier(name) = &**inner
+                {
+                    return Ok(SelectItem::QualifiedWildcard(
+                        Qualifier::ObjectName(vec![name.clone()].into()),
+                        star,
+                    ));
+                }
                 SelectItem::QualifiedWildcard(
                     Qualifier::Expr(Expr::CompoundFieldAccess { root, access_chain }),
                     Default::default(),

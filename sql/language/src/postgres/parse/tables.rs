@@ -197,7 +197,13 @@ impl Parser<'_> {
         &mut self,
         parse: fn(&mut Self) -> Result<Expr>,
     ) -> Result<(Option<Expression>, Option<String>)> {
-        let (expr, text) = self.with_text(parse)?;
+        let (expr, mut text) = self.with_text(parse)?;
+        // A dump adds these parentheses.
+        if let (Expr::Nested(_), Some(inner)) =
+            (&expr, text.strip_prefix('(').and_then(|rest| rest.strip_suffix(')')))
+        {
+            text = inner.to_owned();
+        }
         Ok(match sequence_of(&expr) {
             Some(sequence) => (None, Some(sequence)),
             None if matches!(&expr, Expr::Value(literal) if literal.value == Value::Null) => {

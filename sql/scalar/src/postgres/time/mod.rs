@@ -241,7 +241,11 @@ fn zone_named(name: &Datum) -> Result<Clocks> {
 /// The text of a timestamp, with the offset if it has `clocks`. JSON has the form of ISO 8601.
 pub(super) fn show(micros: i64, clocks: Option<Clocks>, is_json: bool) -> Result<String> {
     timestamp(micros)?;
-    let seconds = clocks.map(|clocks| offset(micros, clocks));
+    // A text with the year 0 or 10000 could not be read again, so such an instant is shown in UTC.
+    let in_range = |seconds: i64| {
+        if DAYS.contains(&(micros + seconds * SECOND).div_euclid(DAY)) { seconds } else { 0 }
+    };
+    let seconds = clocks.map(|clocks| in_range(offset(micros, clocks)));
     let local = micros + seconds.unwrap_or(0) * SECOND;
     let (day, time) =
         (Value::Date(local.div_euclid(DAY) as i32), Value::Time(local.rem_euclid(DAY)));

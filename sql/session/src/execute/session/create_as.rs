@@ -225,8 +225,7 @@ fn columns(rows: &ResultSet) -> Result<Vec<ColumnDefinition>> {
             Type::Array(Element::Interval) => Type::Array(Element::String(None)),
             other => other,
         };
-        let origin = rows.bound.as_ref().and_then(|bound| bound[index].origin.as_ref());
-        let precision = origin.and_then(|(table, position)| table.columns()[*position].precision);
+        let precision = rows.bound.as_ref().and_then(|bound| bound[index].precision);
         columns.push(ColumnDefinition {
             precision,
             ..ColumnDefinition::new(&column.name, data_type, false)

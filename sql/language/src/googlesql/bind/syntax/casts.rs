@@ -74,7 +74,12 @@ fn short_cast(mut call: Expr, is_usual: bool) -> Expr {
         let zone = time::explicit_zone(&arguments[0]).filter(|_| is_date);
         *function = match zone {
             Some(_) => &DATE,
-            None if is_usual => &USUAL_CAST,
+            None if is_usual
+                && arguments[0].data_type == Type::String
+                && matches!(call.data_type, Type::Date | Type::Bool) =>
+            {
+                &USUAL_CAST
+            }
             None => &SHORT_CAST,
         };
         arguments.extend(zone);
