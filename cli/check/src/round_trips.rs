@@ -181,7 +181,7 @@ impl Origin {
         sample.declare(&database).await?;
         let (keys, mut cells) = (sample.fill(&database).await?, Vec::new());
         for table in &sample.tables {
-            cells.push(state::cells(&database, &table.name).await?);
+            cells.push(state::cells(&database, &table.name, |_| ()).await?);
         }
         Ok(Origin { schema: state::schema(&database).await, cells, keys })
     }
@@ -259,16 +259,26 @@ impl Trip<'_> {
                 self.compare_all(&Opened::at(folder, copy).await?.database(ORIGIN).await?).await
             }
             Way::Tables => self.compare_rows(&universe.database(ORIGIN).await?, "_2").await,
+            Way::Export("parquet") => {
+                let (origin, copy) =
+                    (universe.database(ORIGIN).await?, universe.database(copy).await?);
+                for sample::Table { name, .. } in &sample.tables {
+                    state::compare(
+                        &state::cells(&origin, name, Value::cut_to_micros).await?,
+                        &state::cells(&copy, name, |_| ()).await?,
+                    )?;
+                }
+                Ok(())
+            }
             Way::Ddl => {
                 let other = Opened::at(folder, copy).await?;
                 let database = sample.create(&other.main, ORIGIN).await?;
                 for statement in &self.ddl {
                     database.session().execute(statement).await?;
                 }
-                state::compare(
-                    &state::schema(&*universe.database(ORIGIN).await?).await,
-                    &state::schema(&database).await,
-                )
+                // The origin has restored tables by now.
+                let origin = universe.database(ORIGIN).await?;
+                state::compare(&state::schema(&origin).await, &state::schema(&database).await)
             }
             _ => self.compare_rows(&universe.database(copy).await?, "").await,
         }
@@ -287,7 +297,10 @@ impl Trip<'_> {
 
     async fn compare_rows(&self, copy: &Arc<Database>, suffix: &str) -> Outcome {
         for (table, cells) in self.commands.sample.tables.iter().zip(&self.origin.cells) {
-            state::compare(cells, &state::cells(copy, &format!("{}{suffix}", table.name)).await?)?;
+            state::compare(
+                cells,
+                &state::cells(copy, &format!("{}{suffix}", table.name), |_| ()).await?,
+            )?;
         }
         Ok(())
     }

@@ -58,7 +58,7 @@ impl Commands<'_> {
             let file = format!("rows.{format}");
             fs::write(
                 self.folder.join(&file),
-                self.on(ORIGIN, "sql --format", &[format, "-e", &self.sample.select(table)])?,
+                self.on(ORIGIN, "sql", &["--format", format, "-e", &self.sample.select(table)])?,
             )?;
             self.on(copy, "import", &[&file, &format!("--table={}", table.name)])?;
         }

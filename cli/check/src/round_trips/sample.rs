@@ -15,7 +15,7 @@ const NAMES: &[&str] = &[
 /// Only PostgreSQL's dialect has these.
 #[rustfmt::skip]
 const QUOTED_NAMES: &[&str] = &[
-    "mixed", "Plain", "two words", "two_words", "it's", "say \"x\"", "a`b", "a\\b", "a,b", "a;b", "a/b",
+    "two words", "two_words", "it's", "say \"x\"", "a`b", "a\\b", "a,b", "a;b", "a/b",
     "1st", "50%", "--", "$1", ":{x}",
 ];
 

@@ -57,13 +57,21 @@ pub async fn schema(database: &Database) -> Vec<String> {
     lines
 }
 
-/// The cells of a table with their types, in the order of its key. `-0` differs from `0` here.
-pub async fn cells(database: &Arc<Database>, table: &str) -> sql::Result<Vec<String>> {
+/// The cells of a table with their types, in the order of its key. `-0` differs from `0` here. `kept` makes
+/// a value what a format promises to keep of it.
+pub async fn cells(
+    database: &Arc<Database>,
+    table: &str,
+    kept: fn(&mut sql::Value),
+) -> sql::Result<Vec<String>> {
     let reads = database.read_only(TimestampBound::Strong).await?;
     let table = reads.table(table).await?;
     let (mut rows, mut lines) = (reads.rows(&table)?, Vec::new());
     while let Some(page) = rows.next_page().await? {
-        for (value, column) in page.iter().flat_map(|row| row.iter().zip(table.columns())) {
+        for (mut value, column) in
+            page.into_iter().flat_map(|row| row.into_iter().zip(table.columns()))
+        {
+            kept(&mut value);
             lines.push(format!(
                 "{} {} = {value:?}",
                 column.name,

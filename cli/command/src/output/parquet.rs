@@ -23,6 +23,8 @@ pub struct Parquet {
     file: SerializedFileWriter<Vec<u8>>,
     columns: Vec<Column>,
     bytes: usize,
+    /// The timestamps that have lost nanoseconds, which 64 bits hold only until the year 2262.
+    cut: usize,
 }
 
 /// The values of one column in the current row group.
@@ -46,12 +48,13 @@ impl Parquet {
         let file =
             SerializedFileWriter::new(Vec::new(), schema.build()?.into(), properties.into())?;
         let column = |of: &Heading| Column { is_array: is_list(of.data_type), ..Column::default() };
-        Ok(Parquet { file, columns: headings.iter().map(column).collect(), bytes: 0 })
+        Ok(Parquet { file, columns: headings.iter().map(column).collect(), bytes: 0, cut: 0 })
     }
 
     pub fn row(&mut self, out: &mut dyn Write, row: Row) -> io::Result<()> {
         for (column, mut value) in self.columns.iter_mut().zip(row) {
-            value.cut_to_micros(); // nanoseconds in 64 bits end in the year 2262
+            self.cut += with_nanos(&value);
+            value.cut_to_micros();
             self.bytes += size(&value);
             column.add(value);
         }
@@ -61,6 +64,12 @@ impl Parquet {
     pub fn end(mut self, out: &mut dyn Write) -> io::Result<()> {
         if self.bytes > 0 {
             self.write_group(out)?;
+        }
+        if self.cut > 0 {
+            eprintln!(
+                "meridian: note: Parquet has microseconds, so timestamps lose their last digits: {}",
+                self.cut
+            );
         }
         out.write_all(&self.file.into_inner()?)
     }
@@ -123,6 +132,14 @@ fn field(name: &str, data_type: Type) -> Result<Schema> {
         field = field.with_precision(NUMERIC_DIGITS.0).with_scale(NUMERIC_DIGITS.1);
     }
     field.build()
+}
+
+fn with_nanos(value: &Value) -> usize {
+    match value {
+        Value::Timestamp(at) => usize::from(at.nanos != 0),
+        Value::Array(elements) => elements.iter().map(with_nanos).sum(),
+        _ => 0,
+    }
 }
 
 fn size(value: &Value) -> usize {

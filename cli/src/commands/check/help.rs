@@ -202,7 +202,7 @@ backslashes, long numbers and the extremes of their types.
 The database goes through dumps, exports and imports, a backup with its three restores, and salvage.
 Clients read its rows and write them back: in Rust, through the Cloud Spanner API, and at the
 PostgreSQL port. Each copy must have the same rows. A whole copy must also have the same schema, and
-its counter must not repeat a key.
+its counter must not repeat a key. Only Parquet may lose something: nanoseconds.
 
 `agreed` counts the copies. A failure prints its seed, the schema, and the first difference of each
 way.

@@ -111,8 +111,11 @@ mod tests {
     #[test]
     fn faults_above_the_kernel_belong_to_suites_that_see_them() {
         for fault in ABOVE_THE_KERNEL.concat() {
-            use Suite::{Access, Queries, Recovery, Threads};
-            assert!(matches!(fault.suite(), Access | Queries | Recovery | Threads), "{fault:?}");
+            use Suite::{Access, Queries, Recovery, RoundTrips, Threads};
+            assert!(
+                matches!(fault.suite(), Access | Queries | Recovery | RoundTrips | Threads),
+                "{fault:?}"
+            );
         }
     }
 }
