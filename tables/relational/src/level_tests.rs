@@ -19,6 +19,7 @@ const BATCHES: &str = include_str!("../../../tests/levels/batches/rows.txt");
 const LEVEL_5: &str = include_str!("level_tests.txt");
 /// The same for level 6.
 const LEVEL_6: &str = include_str!("../../../tests/levels/6/schemas.txt");
+const LEVEL_7: &str = include_str!("../../../tests/levels/7/schemas.txt");
 /// Heads with options. `store` and `former` test them.
 const HEADS: [&str; 2] = [
     include_str!("../../../tests/levels/5/rows.txt"),
@@ -90,8 +91,8 @@ fn stored_rows_keep_their_bytes() {
 }
 
 #[test]
-fn rows_of_levels_5_and_6_keep_their_bytes() {
-    for row in LEVEL_5.lines().chain(LEVEL_6.lines()) {
+fn rows_of_levels_5_to_7_keep_their_bytes() {
+    for row in LEVEL_5.lines().chain(LEVEL_6.lines()).chain(LEVEL_7.lines()) {
         let members: Unknown = serde_json::from_str(row).expect("an object");
         let rewritten = if members.contains_key("statements") {
             let (key, value) = (proto::Key::new(), row.as_bytes().to_vec().into());
@@ -163,7 +164,8 @@ fn without_fixture(sources: &[&str], rows: &str) -> Vec<String> {
 /// A renamed field would pass the test above, because unknown fields are written back.
 #[test]
 fn every_stored_field_and_variant_has_a_fixture() {
-    let rows = [CATALOGS, BATCHES, LEVEL_5, LEVEL_6, HEADS[0], HEADS[1], POSTGRES].concat();
+    let rows =
+        [CATALOGS, BATCHES, LEVEL_5, LEVEL_6, LEVEL_7, HEADS[0], HEADS[1], POSTGRES].concat();
     assert_eq!(without_fixture(&TYPES, &rows), [""; 0]);
     let renamed = TYPES[1].replace("pub hidden:", "pub invisible:");
     assert_eq!(without_fixture(&[&renamed], &rows), ["invisible"]);

@@ -512,3 +512,27 @@ fn backups_of_format_3_are_restored() {
     users.args(["sql", "-e", "SHOW USERS", "--data"]).arg(backups.join("users"));
     assert!(run(&mut users).ok().contains("ada"));
 }
+
+#[test]
+fn stored_texts_keep_their_meaning_also_through_a_dump() {
+    let (day, noon) = ("2024-01-16", "2024-01-16T12:00:00.000000Z");
+    for (of, expected) in [
+        (6, format!("2,,,{day}\n3,,,{day}\n")),
+        (7, format!("2,,true,{noon}\n3,2024-02-01,,{noon}\n")),
+    ] {
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        let (data, copy) = (unpack(of, "habits", folder.path()), folder.path().join("copy"));
+        let sql = |data: &Path, text: &str| {
+            feed(meridian().args(["sql", "--format=csv", "--data"]).arg(data), text)
+        };
+        sql(&data, "ALTER TABLE raw ALTER COLUMN day DATE AS (s::date) STORED").ok();
+        sql(&copy, &run(meridian().args(["dump", "--data"]).arg(&data)).ok()).ok();
+        for data in [&data, &copy] {
+            let script = "INSERT INTO raw (id, s) SELECT 3, s FROM raw WHERE id = 1; SELECT * FROM seen WHERE id > 1 ORDER BY id";
+            assert_eq!(sql(data, script).ok(), format!("id,day,truth,later\n{expected}"));
+        }
+        if of == 7 {
+            sql(&data, "\\c shop\nUPDATE parents SET id = id - 1").fails(&["children"]);
+        }
+    }
+}

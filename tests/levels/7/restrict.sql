@@ -1,0 +1,6 @@
+CREATE DATABASE shop DIALECT POSTGRESQL;
+\c shop
+CREATE TABLE parents (id int PRIMARY KEY);
+CREATE TABLE children (parent int REFERENCES parents ON UPDATE RESTRICT);
+INSERT INTO parents VALUES (1), (2);
+INSERT INTO children VALUES (1);
