@@ -12,6 +12,7 @@ mod locks;
 mod manual;
 mod moves;
 mod released;
+mod restores;
 mod schema;
 mod simulated;
 mod stamps;

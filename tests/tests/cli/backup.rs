@@ -228,7 +228,8 @@ const ITEMS: &str = "SHOW CREATE TABLE items; SELECT * FROM items ORDER BY id;
     SELECT name FROM items@{FORCE_INDEX=ByName} WHERE name > 'a' ORDER BY name;";
 
 fn restore_with(universe: &Universe, from: &Path, flags: &[&str]) -> Ended {
-    run(universe.command("restore").args(flags).arg("--from").arg(from))
+    let keeps = (!flags.contains(&"--table")).then_some("--keep-deletion-policies");
+    run(universe.command("restore").args(flags).args(keeps).arg("--from").arg(from))
 }
 
 fn sql_in(universe: &Universe, database: &str, script: &str) -> Ended {

@@ -76,7 +76,7 @@ fn dumps_copies_and_backups_keep_the_option_strict() {
     let backup = universe.beside("backup");
     run(universe.command("backup").arg("--to").arg(&backup)).ok();
     let restored = Universe::new(1);
-    run(restored.command("restore").arg("--from").arg(&backup)).ok();
+    run(restored.command("restore").args(["--keep-deletion-policies", "--from"]).arg(&backup)).ok();
     for universe in [&copy, &restored] {
         universe.sql("SELECT 3 % 2;").fails(&["strict mode"]);
     }
@@ -101,7 +101,7 @@ fn a_dump_begins_with_the_default_time_zone_and_ends_with_privileges() {
     let backup = universe.beside("backup");
     run(universe.command("backup").arg("--to").arg(&backup)).ok();
     let restored = Universe::new(1);
-    run(restored.command("restore").arg("--from").arg(&backup)).ok();
+    run(restored.command("restore").args(["--keep-deletion-policies", "--from"]).arg(&backup)).ok();
     assert_eq!(dump(&restored, &[]), dumped);
 }
 
@@ -226,7 +226,7 @@ fn schema_rows_and_rules_survive_a_backup() {
     let backup = universe.beside("backup");
     run(universe.command("backup").arg("--to").arg(&backup)).ok();
     let restored = Universe::new(1);
-    run(restored.command("restore").arg("--from").arg(&backup)).ok();
+    run(restored.command("restore").args(["--keep-deletion-policies", "--from"]).arg(&backup)).ok();
     check_everything(&restored, &universe);
 }
 

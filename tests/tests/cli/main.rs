@@ -3,6 +3,7 @@
 #[path = "../support/mod.rs"]
 mod support;
 
+mod addresses;
 mod adoption;
 mod backup;
 mod bad_input;
@@ -15,6 +16,7 @@ mod crash;
 mod demo;
 mod dump;
 mod durations;
+mod habits;
 mod harmed;
 mod history;
 mod import;
@@ -27,6 +29,8 @@ mod masters;
 mod metrics;
 mod past;
 mod prompt;
+mod restores;
+mod round_trips;
 mod server;
 mod sessions;
 mod shell;

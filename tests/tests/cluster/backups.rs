@@ -151,7 +151,11 @@ fn bad_input_names_its_cause_and_restores_nothing() {
     refused(&store, "s3://vault/b --key-file other", "another key");
     refused(&store, "s3://vault/b --key-file key --at -1h", "does not have the state");
     refused(&store, "s3://vault/c --key-file key", "holds no backup");
-    let part = store.bucket().join("a/part-000001.zst");
+    let mut files = fs::read_dir(store.bucket().join("a")).expect("a backup").flatten();
+    let part = files
+        .find(|file| file.file_name().to_string_lossy().starts_with("part-000001"))
+        .expect("a part")
+        .path();
     let whole = fs::read(&part).expect("a part");
     assert!(whole.starts_with(b"MERIDIAN CRYPT 1"));
     fs::write(&part, [&whole[..60], &[!whole[60]], &whole[61..]].concat()).expect("it changes");

@@ -3,6 +3,7 @@
 mod bad_input;
 mod driver;
 mod protocol;
+mod sessions;
 mod spanner;
 #[path = "../support/mod.rs"]
 mod support;

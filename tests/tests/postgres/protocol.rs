@@ -142,7 +142,7 @@ fn a_statement_whose_columns_have_changed_is_refused_before_it_writes() {
     for name in ["read", "write"] {
         assert_eq!(
             wire.ask(&[bind("", name, &[]), execute("", 0), sync()]),
-            ["2", "ERROR 0A000", "ready I"]
+            ["ERROR 0A000", "ready I"]
         );
         assert!(wire.error.contains(&"RRevalidateCachedQuery".to_owned()));
     }
@@ -267,4 +267,46 @@ fn an_empty_table_takes_its_primary_key_as_the_key_of_its_rows() {
     wire.rows("CREATE TABLE u (a int, b int); ALTER TABLE u ADD PRIMARY KEY (a)");
     let plan = wire.rows("EXPLAIN SELECT b FROM u WHERE a = 1").join("\n");
     assert!(!plan.contains("u_pkey") && !plan.contains("whole table"), "{plan}");
+}
+
+#[test]
+fn statements_and_portals_end_when_they_should() {
+    let (_emulator, mut wire) = with_table();
+    wire.ask(&[parse("s", "SELECT * FROM t"), parse("one", "SELECT 1"), sync()]);
+    wire.rows("ALTER TABLE t ADD COLUMN a int");
+    for (messages, error) in [
+        (vec![bind("", "s", &[])], "ERROR 0A000"),
+        (vec![message("D", b"Ss\0")], "ERROR 0A000"),
+        (vec![bind("p", "one", &[]), unnamed("COMMIT"), execute("p", 0)], "ERROR 34000"),
+        (vec![unnamed("INSERT INTO t DEFAULT VALUES"), message("C", b"Xneither\0")], "ERROR 08P01"),
+    ] {
+        let lines = wire.ask(&[messages.concat(), sync()]);
+        assert_eq!(lines[lines.len() - 2..], [error, "ready I"]);
+    }
+    wire.ask(&[
+        parse("", "INSERT INTO t (name, a) VALUES ($1::text, $1::int)"),
+        bind("", "", &["007"]),
+        execute("", 0),
+        sync(),
+    ]);
+    assert_eq!(wire.rows("SELECT name, a FROM t"), ["007|7"]);
+    wire.run("BEGIN; SELECT 1 / 0");
+    assert_eq!(wire.ask(&[parse("", ""), sync()]), ["1", "ready E"]);
+}
+
+#[test]
+fn a_client_that_stops_sending_gets_its_last_answer() {
+    let (_emulator, mut wire) = with_table();
+    wire.send(&[query("INSERT INTO t DEFAULT VALUES")]);
+    wire.stop_sending();
+    assert_eq!(wire.ask(&[]), ["INSERT 0 1", "ready I"]);
+}
+
+#[test]
+fn a_binary_copy_refuses_data_after_its_end() {
+    let (_emulator, mut wire) = with_table();
+    let file =
+        message("d", b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0\0\x01\0\0\0\x04\0\0\0\x07\xff\xff");
+    wire.run("COPY t (id) FROM STDIN BINARY");
+    assert_eq!(wire.ask(&[file.clone(), file, message("c", &[])]), ["ERROR 22P04", "ready I"]);
 }

@@ -84,6 +84,10 @@ impl Wire {
         self.stream.get_mut().write_all(&messages.concat()).expect("it is open");
     }
 
+    pub fn stop_sending(&self) {
+        self.stream.get_ref().shutdown(std::net::Shutdown::Write).expect("it is open");
+    }
+
     /// Returns the lines until the server is ready, waits for data, or has closed the connection.
     pub fn ask(&mut self, messages: &[Vec<u8>]) -> Vec<String> {
         self.send(messages);

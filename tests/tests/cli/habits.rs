@@ -1,0 +1,33 @@
+//! What the shell does about the habits of other databases.
+
+use crate::support::Universe;
+
+const TABLE: &str = "CREATE TABLE t (id INTEGER PRIMARY KEY, kind TEXT); INSERT INTO t VALUES (1, 'kind'), (2, 't'), (3, NULL), (4, '?')";
+
+#[test]
+fn a_script_stops_before_a_change_that_cannot_be_meant() {
+    let universe = Universe::with(1, TABLE);
+    for condition in [
+        r#""kind" <> 'a'"#,
+        r#"id > 0 AND ("Kind" NOT IN ('a', 'b'))"#,
+        r#"'a'::text != substr("kind", 1, 1)"#,
+    ] {
+        universe.sql(&format!("DELETE FROM t WHERE {condition}")).fails(&["is a string here"]);
+    }
+    universe.sql("INSERT INTO t (kind) VALUES ('a')").fails(&["leaves out the key `id`"]);
+    universe
+        .sql(r#"UPDATE t SET kind = "id" WHERE kind = "kind"; DELETE FROM t WHERE "id" = kind"#)
+        .ok();
+    assert_eq!(universe.query("SELECT id FROM t ORDER BY id"), ["2", "3", "4"]);
+}
+
+#[test]
+fn the_shell_counts_the_values_that_became_null() {
+    let ended = Universe::with(1, TABLE)
+        .sql("SELECT kind::boolean, SAFE_CAST(kind AS DATE) FROM t; SELECT 1");
+    assert!(
+        ended.stderr.contains("2 values became NULL") && ended.stderr.lines().count() == 1,
+        "{}",
+        ended.stderr
+    );
+}

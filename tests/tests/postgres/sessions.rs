@@ -1,0 +1,71 @@
+//! What a connection holds: its database, its role, its time and its locks.
+
+use crate::Emulator;
+use crate::support::node::until;
+use crate::wire::{Wire, message, query};
+
+#[test]
+fn a_database_is_dropped_only_by_its_name_and_without_connections() {
+    let emulator = Emulator::start();
+    let mut wire = emulator.wire();
+    wire.rows("CREATE DATABASE \"Shop\"");
+    wire.rows("DROP DATABASE IF EXISTS shop");
+    let user = Wire::connect(emulator.port, "Shop");
+    assert_eq!(wire.run("DROP DATABASE \"Shop\""), "ERROR 55006; ready I");
+    drop(user);
+    until("the database is free", || {
+        wire.run("DROP DATABASE \"Shop\"") == "DROP DATABASE; ready I"
+    });
+}
+
+#[test]
+fn a_transaction_has_one_time_and_a_session_one_role() {
+    let emulator = Emulator::start();
+    let mut wire = emulator.wire();
+    wire.rows("CREATE TABLE t (id int PRIMARY KEY, at timestamptz DEFAULT now())");
+    wire.rows("CREATE ROLE clerk");
+    wire.rows("BEGIN");
+    assert_eq!(wire.rows("SELECT now() < statement_timestamp()"), ["t"]);
+    wire.run("INSERT INTO t VALUES (1); COPY t (id) FROM STDIN");
+    wire.ask(&[message("d", b"2\n"), message("c", &[])]);
+    assert_eq!(wire.rows("SELECT at = now() FROM t; COMMIT"), ["t", "t"]);
+    assert_eq!(wire.run("SET LOCAL ROLE clerk"), "ERROR 0A000; ready I");
+    wire.rows("SET ROLE clerk");
+    assert_eq!(wire.rows("SELECT current_user, session_user"), ["clerk|postgres"]);
+}
+
+#[test]
+fn for_share_locks_all_columns_at_every_level() {
+    let emulator = Emulator::start();
+    let [mut reader, mut second, mut writer] = [(); 3].map(|()| emulator.wire());
+    reader
+        .rows("CREATE TABLE t (id int PRIMARY KEY, a int, b int); INSERT INTO t VALUES (1, 0, 0)");
+    writer.rows("SET statement_timeout = 200");
+    for level in ["SERIALIZABLE", "REPEATABLE READ"] {
+        let share =
+            format!("BEGIN ISOLATION LEVEL {level}; SELECT a FROM t WHERE id = 1 FOR SHARE");
+        reader.rows(&share);
+        second.rows(&format!("{share}; COMMIT"));
+        assert_eq!(
+            writer.run("UPDATE t SET b = b + 1 WHERE id = 1"),
+            "ERROR 57014; ready I",
+            "{level}"
+        );
+        assert_eq!(reader.rows("SELECT b FROM t; COMMIT"), ["0"]);
+    }
+}
+
+#[test]
+fn a_change_waits_for_no_lock_after_its_client_has_left() {
+    let emulator = Emulator::start();
+    let mut holder = emulator.wire();
+    holder.rows("CREATE TABLE t (id int PRIMARY KEY, a int); INSERT INTO t VALUES (1, 0)");
+    holder.rows("BEGIN; SELECT * FROM t");
+    for farewell in [vec![], message("X", &[])] {
+        let mut caller = emulator.wire();
+        caller.send(&[query("UPDATE t SET a = 1"), farewell]);
+        caller.stop_sending();
+        assert_eq!(caller.line().as_deref(), Some("ERROR 08P01"));
+    }
+    assert_eq!(holder.rows("UPDATE t SET a = 2; COMMIT; SELECT a FROM t"), ["2"]);
+}
