@@ -1,8 +1,14 @@
 //! Tests `sql::scan` on simulated groups.
 
-#[path = "../../session/tests/all/fake_groups/groups.rs"]
+#[path = "../../session/tests/all/fake_groups"]
 #[allow(dead_code, reason = "the tests of sessions use the rest")]
-mod fake_groups;
+mod fake_groups {
+    mod delays;
+    mod groups;
+    mod time;
+
+    pub use groups::*;
+}
 mod pages;
 mod ranges;
 

@@ -98,7 +98,7 @@ async fn an_error_in_a_later_page_ends_the_scan() {
     let (groups, database) = albums().await;
     let mut batches = scan(&database, snapshot(&database), None).await;
     assert_eq!(rows(&mut batches).await, Some(Ok(6)));
-    groups.advance_clock(Duration::from_secs(7_200)); // the snapshot becomes too old
+    groups.time.advance(Duration::from_secs(7_200)); // the snapshot becomes too old
     assert_eq!(rows(&mut batches).await, Some(Ok(7)), "this page was read ahead");
     let error = rows(&mut batches).await.expect("one more result").expect_err("too old");
     assert_eq!(error.kind, ErrorKind::SnapshotTooOld);
