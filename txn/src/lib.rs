@@ -34,9 +34,7 @@
 //! `s` (paper §4.1.2).
 //!
 //! ## What is absent, on purpose
-//! This crate does not use Paxos, storage, sockets or clocks. Key locks are not escalated to range
-//! locks, which would block writers of rows that the transaction did not read. A transaction that
-//! reads more than [`server::Config`]'s `locks_max` keys and ranges is refused.
+//! This crate does not use Paxos, storage, sockets or clocks.
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
 pub mod client;
@@ -48,3 +46,5 @@ pub mod plants;
 #[doc(hidden)]
 pub mod released;
 pub mod server;
+#[doc(hidden)]
+pub mod sizes;

@@ -17,6 +17,9 @@ use proto::request::{Found, LockMode, ReadSet, ReplyBody};
 use proto::{Error, GroupId, Key};
 use std::collections::BTreeMap;
 
+/// How many requests of one read are in flight, unless it has more groups (Z6).
+const READS_AT_ONCE: usize = 4;
+
 impl Inner {
     /// Partitions keys by group, keeping each key's index in the caller's list.
     pub(super) fn split_keys<'a>(
@@ -94,9 +97,14 @@ impl ReadWrite {
             let calls = messages.map(|(group, places, keys)| async move {
                 Ok::<_, Error>((places, self.stored_values(group, keys, mode, view).await?))
             });
-            for (places, values) in try_join_all(calls).await? {
-                for (index, value) in places.iter().zip(values) {
-                    found[*index] = value;
+            let mut calls = Vec::from_iter(calls).into_iter();
+            while calls.len() > 0 {
+                for (places, values) in
+                    try_join_all(calls.by_ref().take(by_group.len().max(READS_AT_ONCE))).await?
+                {
+                    for (index, value) in places.iter().zip(values) {
+                        found[*index] = value;
+                    }
                 }
             }
             Ok(found)

@@ -30,8 +30,8 @@ pub struct Config {
     pub retention_ms: u64,
     /// The maximum number of requests waiting for locks, and also of reads waiting for safe time.
     pub waiting_max: usize,
-    /// The maximum number of locks that one transaction may take by reading. Each key or range
-    /// counts once. Writes do not count, because commit size is limited elsewhere.
+    /// The number of locks at which all further ones of a transaction grow into ranges (Z5). Each key
+    /// or range counts once.
     pub locks_max: usize,
     /// The keys that the group holds until a range moves into or out of it (S2).
     pub origin: Origin,

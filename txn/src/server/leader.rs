@@ -183,15 +183,13 @@ impl Leader<'_> {
         then: Then,
         out: &mut Effects,
     ) -> Result<(), Error> {
-        let max = self.config.locks_max;
-        if matches!(then, Then::Read(_)) && !self.leading.locks.has_room(txn, &spans, max) {
-            spans = self.leading.locks.widened(txn, spans);
-            if !self.leading.locks.has_room(txn, &spans, max) {
-                return Err(Error::FailedPrecondition(format!(
-                    "{txn} would hold more than {max} locks in {}: read ranges instead of single \
-                     keys, or at a snapshot, or do the work in several transactions",
-                    self.group
-                )));
+        // The request of a commit is the last one, and a message limits its size.
+        if !matches!(then, Then::Prepare(_) | Then::Decide) {
+            let ranges = self.leading.locks.escalate(txn, &mut spans, self.config.locks_max);
+            for (range, claim) in ranges {
+                for part in self.holdings.parts_of(&range) {
+                    spans.insert(0, (part, claim));
+                }
             }
         }
         self.leading.ticket += 1;

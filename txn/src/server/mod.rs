@@ -48,6 +48,7 @@ pub use scans::Scan;
 pub use usage::Usage;
 
 use crate::plants;
+use crate::sizes::Sizes;
 use early_release::ReadingCommit;
 use leader::{Leader, Leading, Then, claimed, tickets_of, written};
 use locks::{Held, LockReport, LockTable, Mode};
@@ -115,6 +116,7 @@ pub struct Manager {
     at_first: Holdings,
     /// The time in which another group answers.
     round_trip_us: u64,
+    sizes: Sizes,
 }
 
 impl Manager {
@@ -134,6 +136,7 @@ impl Manager {
             tally,
             at_first,
             round_trip_us: 0,
+            sizes: Sizes::REAL,
         }
     }
 
@@ -141,6 +144,12 @@ impl Manager {
     #[doc(hidden)]
     pub fn set_round_trip(&mut self, round_trip_us: u64) {
         self.round_trip_us = round_trip_us;
+    }
+
+    /// Sets the sizes. Call this before the replica leads.
+    #[doc(hidden)]
+    pub fn set_sizes(&mut self, sizes: Sizes) {
+        self.sizes = sizes;
     }
 
     /// The later of two timestamps: the last one that this leader has assigned, and the one up to
@@ -195,6 +204,7 @@ impl Manager {
     /// Their records name no columns, so they get whole keys and ranges (X20).
     pub fn lead(&mut self, ballot: Ballot, lease_start: Timestamp, lease_end: Timestamp) {
         let mut locks = LockTable::default();
+        locks.sizes = self.sizes;
         for (txn, record) in &self.replicated.prepared {
             let stamps = self.replicated.stamps.get(txn).map_or(&[][..], Vec::as_slice);
             let writes = written(&record.writes, stamps, record.timestamp, Mode::Exclusive);

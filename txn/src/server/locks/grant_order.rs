@@ -1,6 +1,7 @@
 //! Grant order: decides which requests get a lock, wait, or are retried.
 
-use super::{Changes, LockTable, Rank, Seniority, Ticket, Waiting};
+use super::escalation::bytes_of;
+use super::{Changes, LockTable, Owner, Rank, Seniority, Ticket, Waiting};
 use crate::plants;
 use proto::TxnId;
 use proto::claim::Claim;
@@ -132,7 +133,18 @@ impl LockTable {
 
     /// Adds a lock. The caller must first check that no other lock conflicts. Two claims of the
     /// transaction on one span and path become their union.
-    pub(super) fn hold(&mut self, txn: TxnId, span: Span, claim: Claim, since: Timestamp) {
+    pub(in crate::server) fn hold(
+        &mut self,
+        txn: TxnId,
+        span: Span,
+        claim: Claim,
+        since: Timestamp,
+    ) {
+        if let Some((position, both)) = self.continued(txn, &span, claim) {
+            self.held.get_or_default(&both).insert(claim, txn, since);
+            let old = std::mem::replace(&mut self.owner(txn).held[position], both);
+            return self.let_go(txn, &old);
+        }
         let holders = self.held.get_or_default(&span);
         let is_new = holders.claims_of(txn).next().is_none();
         let united = holders.claims_of(txn).find_map(|(own, _)| Some((own, own.union(&claim)?)));
@@ -141,8 +153,14 @@ impl LockTable {
         }
         holders.insert(united.map_or(claim, |(_, union)| union), txn, since);
         if is_new {
-            self.owners.get_mut(&txn).expect("a holder has an entry").held.push(span);
+            let owner = self.owner(txn);
+            owner.bytes += bytes_of(&span);
+            owner.held.push(span);
         }
+    }
+
+    fn owner(&mut self, txn: TxnId) -> &mut Owner {
+        self.owners.get_mut(&txn).expect("a holder has an entry")
     }
 
     pub(super) fn wound(&mut self, txn: TxnId, turn: &mut Turn<'_>) {

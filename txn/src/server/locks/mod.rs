@@ -50,9 +50,7 @@
 //! releasing the key tries two of them, and one gets the lock.
 //!
 //! # What is absent, on purpose
-//! Time-outs are the manager's job (X4). Key locks are not escalated to range locks, which would
-//! block writers of rows that the transaction did not read. A transaction that reads too much gets
-//! an error instead ([`Config::locks_max`](super::Config::locks_max)).
+//! Time-outs are the manager's job (X4).
 //!
 //! # Example
 //! ```
@@ -86,6 +84,7 @@
 //! ```
 
 mod by_claim;
+pub(super) mod escalation;
 mod grant_order;
 mod report;
 mod spans;
@@ -97,7 +96,9 @@ mod waits;
 pub use report::Held;
 pub use report::{HolderReport, LockReport, SpanReport, WaiterReport};
 
+use crate::sizes::Sizes;
 use by_claim::ByClaim;
+use escalation::Reaches;
 use grant_order::Turn;
 use proto::claim::{Claim, Columns};
 use proto::keys::Span;
@@ -208,13 +209,17 @@ struct Owner {
     is_idle: bool,
     /// The locked spans. Each occurs once.
     held: Vec<Span>,
+    /// Their size.
+    bytes: usize,
+    reaches: Reaches,
     /// This transaction's waiting tickets.
     tickets: BTreeSet<Ticket>,
 }
 
 impl Owner {
     fn new(who: Seniority, immune: bool) -> Owner {
-        Owner { who, immune, is_idle: false, held: Vec::new(), tickets: BTreeSet::new() }
+        let (held, reaches, tickets) = Default::default();
+        Owner { who, immune, is_idle: false, held, bytes: 0, reaches, tickets }
     }
 }
 
@@ -253,6 +258,7 @@ pub struct LockTable {
     /// How long requests have waited.
     waits: Waits,
     tries: u64,
+    pub(super) sizes: Sizes,
 }
 
 fn claims(spans: impl IntoIterator<Item = (Span, Mode)>) -> Vec<(Span, Claim)> {
@@ -456,6 +462,7 @@ impl LockTable {
         let is_free = |owner: &&mut Owner| !owner.immune && owner.tickets.is_empty();
         let Some(owner) = self.owners.get_mut(&txn).filter(is_free) else { return };
         let mut turn = Turn { now, changes, freed: Vec::new() };
+        (owner.bytes, owner.reaches) = Default::default();
         for span in std::mem::take(&mut owner.held) {
             let left = of(&span);
             let own = self.held.get(&span).into_iter().flat_map(|holders| holders.claims_of(txn));
@@ -540,7 +547,7 @@ impl LockTable {
     }
 
     /// Like [`fits`](Self::fits), for any claims. A further claim on a held span does not count.
-    pub(super) fn has_room(&self, txn: TxnId, spans: &[(Span, Claim)], max: usize) -> bool {
+    fn has_room(&self, txn: TxnId, spans: &[(Span, Claim)], max: usize) -> bool {
         let Some(owner) = self.owners.get(&txn) else { return spans.len() <= max };
         let tickets = owner.tickets.iter().filter_map(|ticket| self.waiting.get(ticket));
         let wanted = tickets.map(|waiting| &waiting.rest[..]).chain([spans]);
@@ -551,18 +558,6 @@ impl LockTable {
             });
             had + new.count() <= max
         }
-    }
-
-    /// Replaces each span by a range around it that the transaction holds with another claim, if
-    /// there is one. The result conflicts with more, but needs fewer locks.
-    pub(super) fn widened(&self, txn: TxnId, spans: Vec<(Span, Claim)>) -> Vec<(Span, Claim)> {
-        let widen = |(span, claim): (Span, Claim)| {
-            let own = self.held.overlapping(&span).find(|(place, holders)| {
-                place.covers(&span) && holders.claims_of(txn).next().is_some()
-            });
-            (own.map(|(place, _)| place.span()).unwrap_or(span), claim)
-        };
-        spans.into_iter().map(widen).collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     /// The number of transactions that hold locks or wait for them.

@@ -512,16 +512,21 @@ fn what_a_range_lock_covers_does_not_count() {
 }
 
 #[test]
-fn a_range_of_the_transaction_stands_in_for_keys_that_do_not_fit() {
-    let mut both = Both::default();
-    let who = attempt(1, 2);
-    let range = Span::Range(KeyRange::prefix(b"t"));
-    both.ask(who, vec![(range.clone(), Claim::reader(1, Columns::NONE))]);
-    let keys = ["t1", "t2"].map(|key| (Span::Key(key.into()), Claim::SHARED)).to_vec();
-    assert!(!both.table.has_room(who.txn(), &keys, 1));
-    let wide = both.table.widened(who.txn(), keys);
-    assert_eq!(wide, [(range, Claim::SHARED)]);
-    assert!(both.table.has_room(who.txn(), &wide, 1));
+fn the_locks_of_a_large_transaction_stay_few() {
+    let (who, mut table) = (attempt(1, 2), LockTable::default());
+    table.sizes.escalation_spans = 10;
+    let key = |table: &str, n: u64| Span::Key(Key::from(format!("{table}{n:04}")));
+    for n in 0..500 {
+        let spans = [key("left", 2 * n), key("rear", 2_000 - 2 * n)];
+        let mut spans = spans.map(|span| (span, Claim::SHARED)).to_vec();
+        let mut all = table.escalate(who.txn(), &mut spans, 100);
+        all.extend(spans);
+        table.claim(n, who.txn(), who.age, all, Timestamp::MIN, &mut Changes::default());
+    }
+    assert_eq!(table.owners[&who.txn()].held.len(), 20);
+    let holds = |span| table.holds(who.txn(), &span, &Claim::SHARED);
+    assert!(holds(key("left", 997)) && holds(key("rear", 1_003)));
+    assert!(!holds(key("left", 999)) && !holds(key("mid_", 1)));
 }
 
 #[test]

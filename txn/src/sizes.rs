@@ -1,0 +1,24 @@
+//! The sizes at which work counts as large. A simulation shrinks them (Z18).
+
+/// See the [module documentation](self).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Sizes {
+    /// The keys or records in a *portion*, which is the work of one step (Z1).
+    pub portion_keys: usize,
+    /// The bytes in a portion. Its last row may exceed them.
+    pub portion_bytes: usize,
+    /// So many locks of one table and claim grow into a range (Z5).
+    pub escalation_spans: usize,
+}
+
+impl Sizes {
+    /// The sizes outside simulations.
+    pub const REAL: Sizes =
+        Sizes { portion_keys: 1_024, portion_bytes: 1 << 20, escalation_spans: 20_000 };
+}
+
+impl Default for Sizes {
+    fn default() -> Sizes {
+        Sizes::REAL
+    }
+}
