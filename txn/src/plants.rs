@@ -43,6 +43,8 @@ proto::faults! {
         ABSENT_UNREAD "absent-unread" "X1",
     }
     Terms {
+        /// One step frees all locks of a large transaction.
+        WALKS_ALL "walks-all" "Z4",
         /// The router sends terms to a node that cannot read them.
         TERM_SENT_TO_OLDER "term-sent-to-older" "X14",
         /// The router removes required terms for an older node.

@@ -1,6 +1,7 @@
 //! Applies chosen commands in slot order, with the same result on every replica.
 
 use super::participant::writes_at;
+use super::pending::Pending;
 use super::{Effects, Holdings, Manager};
 use crate::plants;
 use proto::command::{CommitRecord, PrepareRecord, Retention};
@@ -114,6 +115,7 @@ impl Manager {
                 txns.into_iter().map(StateChange::Forgotten).collect()
             }
         };
+        self.work += changes.len();
         self.serve_reads(now, out);
         self.as_leader(|leader| leader.answer_reading(now, out));
         changes
@@ -128,6 +130,9 @@ impl Manager {
     }
 
     fn apply_prepare(&mut self, record: PrepareRecord, out: &mut Effects) -> StateChange {
+        self.pending
+            .insert(record.txn, Pending::of(&record, self.replicated.stamps.get(&record.txn)));
+        self.work += record.writes.len();
         self.replicated.prepared.insert(record.txn, record.clone());
         self.as_leader(|leader| leader.prepared(&record, out));
         StateChange::Prepared(record)
@@ -196,6 +201,7 @@ impl Manager {
         let Some(prepared) = self.replicated.prepared.remove(&txn) else {
             return Vec::new(); // two leaders have proposed this decision
         };
+        self.pending.remove(&txn);
         let decided_at = match outcome {
             Outcome::Committed(at) => at,
             Outcome::Aborted => prepared.timestamp,

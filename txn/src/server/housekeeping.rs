@@ -3,10 +3,13 @@
 
 use super::locks::{Changes, Ticket};
 use super::tally::Cause;
-use super::{Effects, Leader, Manager, Then};
+use super::{Effects, Leader, Manager, OutcomeRecord, Then};
 use proto::peer::PeerBody;
 use proto::{Command, Error, TxnId};
 use truetime::{Interval, Timestamp};
+
+/// How many portions of outcomes a tick looks at. Each costs less than a row.
+const SEARCHED_PORTIONS: usize = 4;
 
 impl Manager {
     /// Does the periodic work. Call this about once per heartbeat.
@@ -17,6 +20,7 @@ impl Manager {
         leader.expire(now, out);
         leader.withdraw_late(now, out);
         leader.decide_ready(now, out);
+        leader.leading.locks.sweep(leader.sizes.portion_keys);
         self.serve_reads(now, out);
         self.as_leader(|leader| {
             leader.answer_reading(now, out);
@@ -38,7 +42,7 @@ impl Manager {
             && leading.preparing.is_empty()
             && leading.validated.is_empty()
             && leading.settling.is_empty()
-            && leading.deciding.is_empty()
+            && leading.deciding.is_empty() && leading.locks.is_swept()
             && leading.unacknowledged.is_empty()
             && self.replicated.prepared.is_empty()
             // Check this last, because a busy group has thousands of entries for wounded
@@ -134,27 +138,46 @@ impl Leader<'_> {
     /// Removes outcomes older than `outcome_keep_ms`, using a command that every replica applies
     /// (X9).
     fn forget(&mut self, now: Interval, out: &mut Effects) {
-        const BATCH: usize = 4_096;
         if !now.after(self.leading.forget_at) {
             return;
         }
         self.leading.forget_at = now.latest().plus_micros(self.config.outcome_keep_ms * 100);
         let old = now.earliest().minus_micros(self.config.outcome_keep_ms * 1_000);
-        let txns: Vec<TxnId> = self
-            .replicated
-            .outcomes
-            .iter()
-            .filter(|(txn, record)| {
-                record.decided_at < old && !self.leading.unacknowledged.contains_key(txn)
-            })
-            .take(BATCH)
-            .map(|(txn, _)| *txn)
-            .collect();
-        if txns.len() == BATCH {
-            self.leading.forget_at = now.latest(); // the next tick handles the rest
+        let mut outcomes = self.replicated.outcomes.range(self.leading.forget_from..);
+        let mut txns = Vec::new();
+        for (txn, record) in outcomes.by_ref().take(SEARCHED_PORTIONS * self.sizes.portion_keys) {
+            *self.work += 1;
+            if record.decided_at < old && self.confirm(*txn, record, out) {
+                txns.push(*txn);
+            }
+        }
+        let next = outcomes.next().map(|(txn, _)| *txn);
+        self.leading.forget_from = next.unwrap_or_default();
+        if next.is_some() {
+            self.leading.forget_at = now.latest(); // the next tick continues (Z4)
         }
         if !txns.is_empty() {
             out.propose.push(Command::Forget { txns });
         }
+    }
+
+    /// Whether all participants have an outcome. If only an earlier leader knew that, asks them.
+    fn confirm(&mut self, txn: TxnId, record: &OutcomeRecord, out: &mut Effects) -> bool {
+        let leading = &mut *self.leading;
+        if leading.unacknowledged.contains_key(&txn) {
+            return false;
+        }
+        let is_inherited = record.decided_at <= leading.inherited_upto;
+        if record.participants.is_empty() || !is_inherited || leading.confirming.remove(&txn) {
+            return true;
+        }
+        if leading.unacknowledged.len() < self.sizes.portion_keys {
+            leading.confirming.insert(txn);
+            leading.unacknowledged.insert(txn, record.participants.iter().copied().collect());
+            let told = record.participants.iter();
+            out.send
+                .extend(told.map(|group| self.to(*group, txn, PeerBody::Decided(record.outcome))));
+        }
+        false
     }
 }

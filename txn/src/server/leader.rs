@@ -10,6 +10,7 @@ use super::{
     Config, Effects, Holdings, MinNext, Replicated, RequestId, Unapplied, Usage, participant,
 };
 use crate::plants;
+use crate::sizes::Sizes;
 use proto::claim::{Change, Claim, Columns};
 use proto::command::Progress;
 use proto::keys::{Span, Write};
@@ -34,6 +35,8 @@ pub(super) struct Leader<'m> {
     pub tally: &'m mut Tally,
     /// The time in which another group answers.
     pub round_trip_us: u64,
+    pub sizes: Sizes,
+    pub work: &'m mut usize,
 }
 
 /// A transaction that has locks here and is not prepared, or that ended recently.
@@ -109,6 +112,12 @@ pub(super) struct Leading {
     pub reading: Vec<ReadingCommit>,
     pub resend_at: Timestamp,
     pub forget_at: Timestamp,
+    /// Where the search for old outcomes continues.
+    pub forget_from: TxnId,
+    /// Earlier leaders have decided the outcomes up to this timestamp. A participant may lack them.
+    pub inherited_upto: Timestamp,
+    /// Those of them that this leader has sent again.
+    pub confirming: BTreeSet<TxnId>,
     pub collect_at: Timestamp,
 }
 

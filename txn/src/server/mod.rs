@@ -28,6 +28,7 @@ mod idle;
 mod leader;
 pub mod locks;
 mod participant;
+mod pending;
 mod reads;
 mod retention;
 mod safe_time;
@@ -52,6 +53,7 @@ use crate::sizes::Sizes;
 use early_release::ReadingCommit;
 use leader::{Leader, Leading, Then, claimed, tickets_of, written};
 use locks::{Held, LockReport, LockTable, Mode};
+use pending::Pending;
 use proto::command::{PrepareRecord, Retention};
 use proto::keys::Span;
 use proto::peer::PeerMessage;
@@ -102,12 +104,21 @@ pub struct Replicated {
     pub horizon: Timestamp,
 }
 
+impl Replicated {
+    fn pending(&self) -> BTreeMap<TxnId, Pending> {
+        let of = |(txn, record): (&TxnId, _)| (*txn, Pending::of(record, self.stamps.get(txn)));
+        self.prepared.iter().map(of).collect()
+    }
+}
+
 /// The transaction manager of one group; see the [module documentation](self).
 #[derive(Debug)]
 pub struct Manager {
     group: GroupId,
     config: Config,
     replicated: Replicated,
+    /// An index of `replicated.prepared`.
+    pending: BTreeMap<TxnId, Pending>,
     leading: Option<Leading>,
     reads: Reads,
     usage: Usage,
@@ -117,6 +128,8 @@ pub struct Manager {
     /// The time in which another group answers.
     round_trip_us: u64,
     sizes: Sizes,
+    /// See [`take_work`](Self::take_work).
+    work: usize,
 }
 
 impl Manager {
@@ -129,6 +142,7 @@ impl Manager {
         Manager {
             group,
             config,
+            pending: replicated.pending(),
             replicated,
             leading: None,
             reads,
@@ -137,6 +151,7 @@ impl Manager {
             at_first,
             round_trip_us: 0,
             sizes: Sizes::REAL,
+            work: 0,
         }
     }
 
@@ -150,6 +165,13 @@ impl Manager {
     #[doc(hidden)]
     pub fn set_sizes(&mut self, sizes: Sizes) {
         self.sizes = sizes;
+    }
+
+    /// The keys and records that were handled since the last call (Z16).
+    #[doc(hidden)]
+    pub fn take_work(&mut self) -> usize {
+        let locks = self.leading.as_mut().map_or(0, |of| std::mem::take(&mut of.locks.work));
+        locks + std::mem::take(&mut self.work)
     }
 
     /// The later of two timestamps: the last one that this leader has assigned, and the one up to
@@ -215,11 +237,7 @@ impl Manager {
             let spans = moves.chain(reads).chain(writes);
             locks.restore(*txn, record.age, spans, lease_start);
         }
-        let outcomes = self.replicated.outcomes.iter();
-        let unacknowledged = outcomes
-            .filter(|(_, record)| !record.participants.is_empty())
-            .map(|(txn, record)| (*txn, record.participants.iter().copied().collect()))
-            .collect();
+
         self.leading = Some(Leading {
             ballot,
             lease_end,
@@ -238,7 +256,10 @@ impl Manager {
             retaining: VecDeque::new(),
             settling: BTreeSet::new(),
             deciding: BTreeMap::new(),
-            unacknowledged,
+            unacknowledged: BTreeMap::new(),
+            inherited_upto: self.replicated.applied_at,
+            confirming: BTreeSet::new(),
+            forget_from: TxnId::default(),
             proposed: VecDeque::new(),
             unapplied: BTreeMap::new(),
             reading: Vec::new(),
@@ -295,6 +316,8 @@ impl Manager {
             usage: &mut self.usage,
             tally: &mut self.tally,
             round_trip_us: self.round_trip_us,
+            sizes: self.sizes,
+            work: &mut self.work,
         })
     }
 

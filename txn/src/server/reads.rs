@@ -233,6 +233,7 @@ impl Manager {
     /// until the new tablet is [settled](Self::settled). The results of reads in progress are
     /// discarded.
     pub fn replaced(&mut self, replicated: Replicated) {
+        self.pending = replicated.pending();
         self.replicated = replicated;
         self.leading = None;
         self.reads.tablet += 1;

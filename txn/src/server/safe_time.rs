@@ -46,9 +46,7 @@
 use super::scans::Wanted;
 use super::{Effects, Manager};
 use crate::plants;
-use proto::keys::Span;
 use proto::plant::has_fault;
-use proto::stamp;
 use proto::{Command, Slot};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -235,15 +233,9 @@ impl Manager {
             return None;
         }
         let spans = what.spans();
-        let conflicts = self.replicated.prepared.values().filter(|record| {
-            let stamps = self.replicated.stamps.get(&record.txn).map_or(&[][..], Vec::as_slice);
-            let writes = stamp::spans(&record.writes, stamps, record.timestamp);
-            // A prepared move decides which group has the range, so the read waits for the decision
-            // (S3).
-            let moves = record.handover.iter().map(|h| Span::Range(h.range().clone()));
-            writes.chain(moves).any(|hit| spans.iter().any(|span| span.overlaps(&hit)))
-        });
-        conflicts.map(|record| record.timestamp).min()
+        let conflicts =
+            self.pending.values().filter(|of| spans.iter().any(|span| of.overlaps(span)));
+        conflicts.map(|pending| pending.from).min()
     }
 
     /// The newest timestamp at which this replica can serve the read without waiting (R1).

@@ -3,10 +3,10 @@
 use super::escalation::bytes_of;
 use super::{Changes, LockTable, Owner, Rank, Seniority, Ticket, Waiting};
 use crate::plants;
-use proto::TxnId;
 use proto::claim::Claim;
 use proto::keys::Span;
 use proto::plant::has_fault;
+use proto::{KeyRange, TxnId};
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use truetime::Timestamp;
@@ -36,6 +36,7 @@ impl LockTable {
         let txn = rank.who.txn();
         let ticket = rank.ticket;
         while let Some((span, claim)) = waiting.rest.pop() {
+            self.work += 1;
             match self.clear_the_way(rank, &span, claim, turn) {
                 Availability::Blocked => {
                     if !waiting.queued {
@@ -174,10 +175,29 @@ impl LockTable {
         for ticket in owner.tickets {
             self.stop_waiting(ticket, turn);
         }
+        if owner.held.len() > self.sizes.portion_keys && !has_fault(plants::WALKS_ALL) {
+            self.ended.insert(txn, owner.held);
+            return turn.freed.push(Span::Range(KeyRange::all()));
+        }
         for span in owner.held {
             self.let_go(txn, &span);
             turn.freed.push(span);
         }
+    }
+
+    /// Removes at most `count` locks of ended transactions.
+    pub(in crate::server) fn sweep(&mut self, count: usize) {
+        for _ in 0..count {
+            let Some(mut first) = self.ended.first_entry() else { return };
+            match (*first.key(), first.get_mut().pop()) {
+                (txn, Some(span)) => self.let_go(txn, &span),
+                (_, None) => drop(first.remove()),
+            }
+        }
+    }
+
+    pub(in crate::server) fn is_swept(&self) -> bool {
+        self.ended.is_empty()
     }
 
     /// Removes a transaction that has no locks and waits for none.
@@ -190,6 +210,7 @@ impl LockTable {
 
     /// Removes a transaction's claims on one span. The caller must update the owner's list.
     pub(super) fn let_go(&mut self, txn: TxnId, span: &Span) {
+        self.work += 1;
         let Some(holders) = self.held.get_mut(span) else { return };
         holders.remove_all(&txn);
         if holders.is_empty() {

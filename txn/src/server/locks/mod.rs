@@ -103,7 +103,7 @@ use grant_order::Turn;
 use proto::claim::{Claim, Columns};
 use proto::keys::Span;
 use proto::request::{Age, LockMode};
-use proto::{Key, TxnId};
+use proto::{Key, KeyRange, TxnId};
 use spans::SpanMap;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -259,6 +259,10 @@ pub struct LockTable {
     waits: Waits,
     tries: u64,
     pub(super) sizes: Sizes,
+    /// The locks of large transactions that have ended. They block nothing, and go in portions (Z4).
+    ended: BTreeMap<TxnId, Vec<Span>>,
+    /// The spans that were locked or freed since the manager last took this count (Z16).
+    pub(super) work: usize,
 }
 
 fn claims(spans: impl IntoIterator<Item = (Span, Mode)>) -> Vec<(Span, Claim)> {
@@ -312,6 +316,7 @@ impl LockTable {
     ) {
         let last = self.waiting.last_key_value();
         assert!(last.is_none_or(|(last, _)| *last < ticket), "tickets grow: {ticket}");
+        self.sweep(spans.len());
         let mut turn = Turn { now, changes, freed: Vec::new() };
         if !self.owners.contains_key(&txn) && !self.admit(txn, age, &mut turn) {
             return;
@@ -340,6 +345,9 @@ impl LockTable {
             if !self.owners[&other.txn()].immune {
                 self.wound(other.txn(), turn);
             }
+        }
+        for span in self.ended.remove(&txn).unwrap_or_default() {
+            self.let_go(txn, &span); // they must not count again
         }
         self.attempts.insert(who);
         self.owners.insert(txn, Owner::new(who, false));
@@ -413,7 +421,9 @@ impl LockTable {
         let Some(owner) = self.owners.get_mut(&txn) else { return };
         let was_idle = std::mem::replace(&mut owner.is_idle, is_idle && owner.tickets.is_empty());
         if owner.is_idle && !was_idle {
-            let freed = owner.held.clone();
+            let is_large = owner.held.len() > self.sizes.portion_keys;
+            let freed =
+                if is_large { vec![Span::Range(KeyRange::all())] } else { owner.held.clone() };
             self.wake(Turn { now, changes, freed });
         }
     }
@@ -534,6 +544,13 @@ impl LockTable {
     /// Whether an older transaction is waiting for a lock that `txn` holds.
     pub fn hinders_senior(&self, txn: TxnId) -> bool {
         let Some(owner) = self.owners.get(&txn) else { return false };
+        if self.waiting.len() < owner.held.len() {
+            let seniors = self.waiting.values().filter(|waiting| waiting.rank.who < owner.who);
+            return seniors.filter_map(|waiting| waiting.rest.last()).any(|(span, claim)| {
+                let mut own = self.held.overlapping(span).flat_map(|(_, of)| of.claims_of(txn));
+                own.any(|(own, _)| own.conflicts(claim))
+            });
+        }
         owner.held.iter().any(|span| {
             let mut claims = self.own_claims(txn, span);
             claims.any(|claim| self.seniors_waiting(owner.who, span, claim).next().is_some())

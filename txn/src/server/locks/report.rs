@@ -1,6 +1,7 @@
 //! A displayable view of the lock table: holders, waiting requests, and what each request is
 //! waiting for.
 
+use super::by_claim::ByClaim;
 use super::{LockTable, Mode, Rank};
 use proto::claim::Claim;
 use proto::keys::Span;
@@ -106,7 +107,11 @@ impl LockTable {
     /// ```
     pub fn report(&self, spans_max: usize) -> LockReport {
         let mut spans: BTreeMap<(Vec<u8>, Span), SpanReport> = BTreeMap::new();
-        let held = self.held.iter().map(|(place, _)| place.span());
+        let held = self
+            .held
+            .iter()
+            .filter(|(_, holders)| self.has_owner(holders))
+            .map(|(place, _)| place.span());
         let awaited = self.queues.iter().map(|(place, _)| place.span());
         let all: BTreeSet<Span> = held.chain(awaited).collect();
         let omitted = all.len().saturating_sub(spans_max);
@@ -131,8 +136,14 @@ impl LockTable {
         let all = self.held.iter().take(spans_max).flat_map(|(place, holders)| {
             holders.iter().map(move |(txn, claim, _)| (place.span(), *txn, claim))
         });
-        all.map(|(span, txn, claim)| Held { span, txn, claim, immune: self.owners[&txn].immune })
-            .collect()
+        all.filter_map(|(span, txn, claim)| {
+            Some(Held { span, txn, claim, immune: self.owners.get(&txn)?.immune })
+        })
+        .collect()
+    }
+
+    fn has_owner(&self, holders: &ByClaim<TxnId, Timestamp>) -> bool {
+        holders.iter().any(|(txn, ..)| self.knows(*txn))
     }
 
     /// Lists the locks in a range and the requests waiting for them, for at most `spans_max` spans.
@@ -188,7 +199,8 @@ impl LockTable {
             let immune = owner.immune;
             (HolderReport { txn: *txn, age, mode: Mode::of(&claim), since: *since, immune }, claim)
         };
-        let mut reports: Vec<_> = holders.map(report).collect();
+        let mut reports: Vec<_> =
+            holders.filter(|(txn, ..)| self.knows(**txn)).map(report).collect();
         reports.sort_by_key(|(holder, _)| holder.txn);
         reports
     }
@@ -216,7 +228,8 @@ impl LockTable {
         let groups = self.held.overlapping(span).flat_map(|(_, of)| of.conflicting(claim));
         let holders = groups.flat_map(|group| group.keys().copied());
         let seniors = self.seniors_waiting(rank.who, span, claim);
-        let others = holders.chain(seniors).filter(|txn| *txn != rank.who.txn());
+        let others =
+            holders.chain(seniors).filter(|txn| *txn != rank.who.txn() && self.knows(*txn));
         others.take(BLOCKERS_MAX).collect()
     }
 }
