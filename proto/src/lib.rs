@@ -22,6 +22,7 @@
 //!   universe.
 //! - [`seal`]: a keyed hash that shows whether a certificate was changed (X13).
 //! - [`command`]: a group's log entries, which are a tablet's only input.
+//! - `staging`: the entries of large commits (Z8).
 //! - [`error`]: errors, classified by how the caller should handle them (X11).
 //! - [`codec`]: the encoding of these types, which is a version byte followed by `postcard` data.
 //!   Undecodable bytes cause an error, never a panic.
@@ -74,6 +75,8 @@ pub mod schedule;
 pub mod seal;
 #[doc(hidden)]
 pub mod sieve;
+#[doc(hidden)]
+pub mod staging;
 pub mod stamp;
 #[doc(hidden)]
 pub mod units;

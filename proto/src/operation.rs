@@ -4,7 +4,7 @@
 //! operation needs a newer [level](Operation::level) only if it uses something newer.
 //!
 //! The parts that level 5 has added are *terms* (X14). They change no stored data, so they need
-//! that level on the connection, but not in the universe. A few terms need level 6.
+//! that level on the connection, but not in the universe. A few terms need level 6 or 7.
 
 use crate::absent;
 use crate::claim::{Change, Claim};
@@ -15,7 +15,9 @@ use crate::ids::{Ballot, GroupId, NodeId, TxnId};
 use crate::keys::{Key, KeyRange, Write};
 use crate::ranges::RangeRead;
 use crate::request::{Age, Members, ReadAt, ReadSet};
+use crate::staging;
 use crate::stamp::{self, Stamps};
+use serde::{Deserialize, Serialize};
 use truetime::Timestamp;
 
 /// The level that a server needs to read terms.
@@ -59,6 +61,10 @@ pub enum Operation {
     Prepare(Prepare),
     /// Ask the coordinator, or the only group, to commit (X5, X6).
     Commit(Commit),
+    /// Lock writes before the commit, and perhaps store them (Z8, Z19). A required term.
+    Stage(Stage),
+    /// Ask the leader about work in progress. It refuses the call if the answer is no. A required term.
+    Ask(Question),
     /// Release the locks of an attempt, unless it is prepared, validated (X6) or being decided.
     Rollback {
         /// The attempt.
@@ -166,6 +172,9 @@ pub struct Commit {
     /// Whether the writes to any group have stamps. The coordinator then refuses the commit at once
     /// if the universe's level does not allow them.
     pub is_stamped: bool,
+    /// Whether the only group returns the commit without an effect, instead of aborting it after a
+    /// long wait for locks (Z19). The reply is then `Done`. A term.
+    pub yields: bool,
 }
 
 /// The writes of a transaction to one group. The other fields refer to `rows` by index.
@@ -179,6 +188,50 @@ pub struct Writes {
     pub absent: Vec<u32>,
     /// The writes that lock only some columns (X19). A term.
     pub changes: Vec<Change>,
+    /// The number of portions that the attempt has staged in the group (Z9). A required term.
+    pub portions: u32,
+}
+
+/// A request that precedes a commit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Stage {
+    /// The attempt.
+    pub txn: TxnId,
+    /// The age of the transaction.
+    pub age: Age,
+    /// Whether this attempt already holds locks in this group.
+    pub holds_locks: bool,
+    /// The group locks them as a commit does.
+    pub writes: Writes,
+    /// What follows.
+    pub intent: Intent,
+}
+
+/// What a group does with a [`Stage`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Intent {
+    /// It only takes the locks.
+    Lock,
+    /// It stores the writes as the portion with this number.
+    Store(u32),
+    /// It stores portion 0, which also removes all versions of some ranges (Z12).
+    Clear {
+        /// The ranges.
+        ranges: Vec<KeyRange>,
+        /// No read from this time on needs them.
+        unused_from: Timestamp,
+    },
+}
+
+/// What only a leader knows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Question {
+    /// Does this attempt wait for a lock (Z19)?
+    Waits(TxnId),
+    /// Has the group lately written portions of a commit (Z10)?
+    Unstages,
+    /// Would a new leader or a move abort a large transaction (Z11)?
+    HasLargeWork,
 }
 
 /// What a caller asks of a node.
@@ -204,10 +257,13 @@ impl Operation {
             Operation::Read(Read { txn, .. })
             | Operation::Prepare(Prepare { txn, .. })
             | Operation::Commit(Commit { txn, .. })
+            | Operation::Stage(Stage { txn, .. })
+            | Operation::Ask(Question::Waits(txn))
             | Operation::Rollback { txn }
             | Operation::KeepAlive { txn, .. }
             | Operation::Resolve { txn, .. } => Some(*txn),
-            Operation::Snapshot { .. }
+            Operation::Ask(_)
+            | Operation::Snapshot { .. }
             | Operation::SafeTime { .. }
             | Operation::Copy(_)
             | Operation::Copied(_)
@@ -228,11 +284,12 @@ impl Operation {
         }
     }
 
-    /// The writes of a prepare or a commit.
+    /// The writes that the operation carries.
     pub fn writes(&self) -> Option<&Writes> {
         match self {
             Operation::Prepare(Prepare { writes, .. })
-            | Operation::Commit(Commit { writes, .. }) => Some(writes),
+            | Operation::Commit(Commit { writes, .. })
+            | Operation::Stage(Stage { writes, .. }) => Some(writes),
             _ => None,
         }
     }
@@ -245,6 +302,10 @@ impl Operation {
                 or_term(what.level(), *claim != claim.mode().into())
             }
             Operation::Snapshot { what, .. } => what.level(),
+            Operation::Stage(_)
+            | Operation::Ask(_)
+            | Operation::Commit(Commit { yields: true, .. }) => staging::LEVEL,
+            _ if self.writes().is_some_and(|writes| writes.portions > 0) => staging::LEVEL,
             Operation::SafeTime { what } => level_of(what),
             Operation::Prepare(Prepare { writes, .. })
             | Operation::Commit(Commit { writes, .. }) => {
@@ -268,6 +329,9 @@ impl Operation {
 
     /// The level that the universe needs for the data that the operation writes (E2).
     pub fn data_level(&self) -> u32 {
+        if matches!(self, Operation::Stage(stage) if stage.intent != Intent::Lock) {
+            return staging::LEVEL;
+        }
         let is_stamped = matches!(self, Operation::Commit(commit) if commit.is_stamped);
         let stamped = self.writes().filter(|writes| is_stamped || !writes.stamps.is_empty());
         stamped.map_or(1, |writes| stamp::level(&writes.stamps))
@@ -278,18 +342,23 @@ impl Operation {
         self.level() >= TERMS_LEVEL
     }
 
-    /// Removes the terms that a server of [`TERMS_LEVEL`] does not know. All are optional (X15).
+    /// Removes the optional terms that a server of [`TERMS_LEVEL`] does not know (X15).
     pub fn drop_newer_terms(&mut self) {
         if let Operation::Snapshot { what: Selection::Ranges(read), .. } = self {
             read.reduction = None;
             read.filter.drop_substrings();
+        }
+        if let Operation::Commit(commit) = self {
+            commit.yields = false;
         }
     }
 
     /// Removes the terms, for an older server. Returns `false` if one of them is required: the
     /// reply would be wrong without it (X15).
     pub fn drop_terms(&mut self) -> bool {
+        self.drop_newer_terms();
         match self {
+            Operation::Stage(_) | Operation::Ask(_) => return false,
             Operation::Read(Read { claim, what, .. }) => {
                 *claim = claim.mode().into();
                 return what.drop_terms();
@@ -297,7 +366,10 @@ impl Operation {
             Operation::Snapshot { what, .. } => return what.drop_terms(),
             Operation::KeepAlive { is_idle, .. } => return !std::mem::take(is_idle),
             Operation::Prepare(Prepare { writes, .. })
-            | Operation::Commit(Commit { writes, .. }) => writes.changes.clear(),
+            | Operation::Commit(Commit { writes, .. }) => {
+                writes.changes.clear();
+                return writes.portions == 0;
+            }
             Operation::Resolve { cancels, .. } => *cancels = false,
             Operation::Locks { lists_claims, .. } => *lists_claims = false,
             Operation::SafeTime { .. }

@@ -23,18 +23,20 @@ use paxos::{
     Base, ChunkContent, ChunkId, Configuration, Payload, Position, Replica, ReplicaId, Slots,
     Stored, Wanted,
 };
-use proto::codec::{self, CodecError};
+use proto::codec::CodecError;
 use proto::operation::{Call, Operation};
 use proto::plant::has_fault;
 use proto::request::{Found, GroupStatus, Members, Reply, ReplyBody};
+use proto::staging::{self, Logged};
 use proto::universe::Descriptor;
-use proto::{Ballot, Command, Error, GroupId, NodeId, Slot};
+use proto::{Ballot, Error, GroupId, NodeId, Slot};
 use rand::SeedableRng;
 use rest::Work;
 use safe_time::Questions;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use truetime::internal::SmallRng;
 use truetime::{Interval, Timestamp};
+use txn::server::staged::Changed;
 use txn::server::{Effects, Manager, ReadTag, Replicated, RequestId, Scan};
 
 /// How far in the future a request's deadline may be. Requests with a later deadline are refused,
@@ -65,7 +67,7 @@ pub(crate) struct GroupOutput {
 #[derive(Debug)]
 enum Head {
     Noop,
-    Command(Box<Command>),
+    Command(Box<Logged>),
     Configuration(Box<Configuration>),
 }
 
@@ -73,7 +75,7 @@ impl Head {
     /// The timestamp that must have passed before the entry takes effect (X8).
     fn wait_for(&self) -> Option<Timestamp> {
         match self {
-            Head::Command(command) => Manager::wait_for(command),
+            Head::Command(command) => command.command().and_then(Manager::wait_for),
             Head::Noop | Head::Configuration(_) => None,
         }
     }
@@ -92,7 +94,7 @@ pub struct Group {
     levels: Levels,
     /// Large commands that this leader has proposed, with their ballots. They are cached to avoid
     /// decoding them again when they are chosen.
-    proposed: BTreeMap<Slot, (Ballot, Box<Command>)>,
+    proposed: BTreeMap<Slot, (Ballot, Box<Logged>)>,
     /// The slot of a chosen command that this program cannot read, and the error. Neither this
     /// command nor any later one is applied (E6).
     unreadable: Option<(Slot, CodecError)>,
@@ -146,7 +148,8 @@ impl Group {
             // state before writing to the log again.
             engine.write(&[meta::hard_state_op(id, replica.hard_state())], Durability::Synced)?;
         }
-        let manager = Manager::new(id, settings.txn, recovered.replicated);
+        let mut manager = Manager::new(id, settings.txn, recovered.replicated);
+        manager.set_staged(meta::staged(engine, id)?);
         let (at, configuration) = meta::configuration(engine, id)?;
         Ok(Group {
             id,
@@ -486,10 +489,10 @@ impl Group {
         let ballot = self.replica.ballot_at(slot).expect("an applied entry is in the log");
         let position = Position { ballot, slot };
         let mut fx = Effects::default();
-        let mut changes = Vec::new();
+        let mut changed = Changed::default();
         match head {
             Head::Command(command) if !self.replica.is_witness() => {
-                changes = self.manager.apply(now, *command, &mut fx);
+                changed = self.manager.apply_logged(now, *command, &mut fx);
             }
             Head::Configuration(configuration) => {
                 self.descriptor = describe(self.id, position, &configuration);
@@ -498,7 +501,7 @@ impl Group {
             Head::Command(_) | Head::Noop => {}
         }
         let applied = meta::Applied { position, at: self.manager.replicated().applied_at };
-        meta::apply_ops(self.id, applied, changes, &mut mine.apply);
+        meta::changed_ops(self.id, applied, changed, &mut mine.apply);
         let mut px = paxos::Output::default();
         self.replica.applied(now, slot, &mut px);
         self.take(px, mine);
@@ -539,7 +542,9 @@ impl Group {
                 // A leader never proposes a command above the universe level (E2), so the universe
                 // must be at least at this command's level.
                 self.levels.universe = self.levels.universe.max(self.levels.of(command));
-                if self.manager.serving().is_some() {
+                if let Some(command) =
+                    command.command().filter(|_| self.manager.serving().is_some())
+                {
                     let mut fx = Effects::default();
                     self.manager.chosen(now, command, &mut fx);
                     self.carry_out(fx, out, mine);
@@ -568,23 +573,30 @@ impl Group {
         if self.manager.serving().is_some() {
             self.manager.lease(end);
         } else if self.replica.opened() && now.before(end) && !self.replica.is_witness() {
+            if !self.manager.staged().is_empty() {
+                // The entries that prove this level may have left the log.
+                self.levels.universe = self.levels.universe.max(staging::LEVEL);
+            }
             self.manager.lead(ballot, start, end);
         }
     }
 
     fn carry_out(&mut self, fx: Effects, out: &mut Output, mine: &mut GroupOutput) {
         let Effects { propose, reply, read, send } = fx;
-        for command in propose {
+        let steps = self.manager.take_steps().into_iter().map(Logged::Step);
+        for command in steps.chain(propose.into_iter().map(Logged::Command)) {
             let mut px = paxos::Output::default();
             let level = self.levels.of(&command);
             let universe = self.levels.universe;
             let allowed = level <= universe || has_fault(plants::LEVEL_IGNORED);
             assert!(allowed, "E2: a command of level {level}, not {universe}");
-            let bytes = Bytes::from(codec::encode(&command));
-            let is_long = bytes.len() >= LONG_BYTES;
+            let bytes = Bytes::from(command.encode());
+            let is_long = bytes.len() >= LONG_BYTES || command.command().is_none();
             let slot = self.replica.propose(bytes, &mut px);
             let slot = slot.expect("only a leader's manager proposes");
-            self.manager.proposed(slot, &command);
+            if let Logged::Command(command) = &command {
+                self.manager.proposed(slot, command);
+            }
             if is_long {
                 self.proposed.insert(slot, (self.replica.promised(), Box::new(command)));
             }
@@ -643,9 +655,13 @@ impl Group {
             }
             paxos::Write::StageMore(data) => self.arriving.take(&data, self.id, &mut mine.log),
             paxos::Write::Install { base, keep_log } => {
-                let IncomingSnapshot { replicated } = std::mem::take(&mut self.arriving);
+                let IncomingSnapshot { replicated, staged } = std::mem::take(&mut self.arriving);
                 meta::install_ops(self.id, &base, keep_log, &replicated, &mut mine.log);
+                mine.log.extend(
+                    staged.iter().map(|(txn, of)| meta::staged_op(self.id, *txn, Some(of))),
+                );
                 self.manager.replaced(replicated);
+                self.manager.set_staged(staged);
                 self.descriptor = describe(self.id, base.configured_at, &base.configuration);
             }
             paxos::Write::Bury(seat) => {
@@ -723,7 +739,10 @@ impl Group {
 /// Whether a request can write rows. Such requests are refused while the leader has too many
 /// entries waiting to be chosen.
 fn proposes(operation: &Operation) -> bool {
-    matches!(operation, Operation::Prepare(_) | Operation::Commit(_) | Operation::Copy(_))
+    matches!(
+        operation,
+        Operation::Prepare(_) | Operation::Commit(_) | Operation::Copy(_) | Operation::Stage(_)
+    )
 }
 
 /// Converts a Paxos configuration to `Members`. During a joint configuration, the outgoing voters

@@ -31,6 +31,7 @@ fn words_keep_their_bytes() {
         include_str!("../../tests/levels/4/words/servers.txt"),
         include_str!("../../tests/levels/5/words/servers.txt"),
         include_str!("../../tests/levels/6/terms.txt"),
+        include_str!("../../tests/levels/7/words.txt"),
     ]);
     // Types that processes exchange.
     words.check::<Request>("Request");
@@ -43,6 +44,7 @@ fn words_keep_their_bytes() {
     // Types in the log.
     words.check::<Entry>("Entry");
     words.check::<Command>("Command");
+    words.check::<proto::staging::Step>("Step");
     // Types in `meta` records.
     words.check::<Identity>("Identity");
     words.check::<HardState>("HardState");
@@ -52,6 +54,7 @@ fn words_keep_their_bytes() {
     words.check::<PrepareRecord>("Prepared");
     words.check::<(TxnId, Vec<Stamps>)>("Stamps");
     words.check::<(TxnId, OutcomeRecord)>("Outcome");
+    words.check::<(TxnId, txn::server::staged::Staged)>("Staged");
     words.check::<Holdings>("Holdings");
     words.check::<Retention>("Retention");
     words.check::<Timestamp>("Horizon");

@@ -10,10 +10,11 @@
 //! the server learns the universe level.
 
 use crate::plants;
-use proto::codec::{self, CodecError};
+use proto::codec::CodecError;
 use proto::level::{Encoded, NEWEST, may_write};
 use proto::operation::Operation;
 use proto::plant::has_fault;
+use proto::staging::{self, Logged};
 use proto::{Command, Error};
 
 /// The levels of one server.
@@ -38,8 +39,12 @@ impl Default for Levels {
 
 impl Levels {
     /// The level that a command requires.
-    pub(crate) fn of(&self, command: &Command) -> u32 {
-        if let Command::Retain(_) = command { self.retain } else { command.level() }
+    pub(crate) fn of(&self, logged: &Logged) -> u32 {
+        match logged {
+            Logged::Command(Command::Retain(_)) => self.retain,
+            Logged::Command(command) => command.level(),
+            Logged::Step(_) => staging::LEVEL,
+        }
     }
 
     /// Checks that the universe level allows the commands that a request will produce (E2).
@@ -68,8 +73,8 @@ impl Levels {
     /// # Errors
     /// `CodecError` if decoding fails, or if the command needs a newer level than the program
     /// supports (E5).
-    pub(crate) fn decode(&self, bytes: &[u8]) -> Result<Command, CodecError> {
-        let command = codec::decode(bytes)?;
+    pub(crate) fn decode(&self, bytes: &[u8]) -> Result<Logged, CodecError> {
+        let command = Logged::decode(bytes)?;
         let needs = self.of(&command);
         let reads = self.program;
         if needs > reads { Err(CodecError::Level { needs, reads }) } else { Ok(command) }

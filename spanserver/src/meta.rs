@@ -16,6 +16,7 @@
 //! | `p` | the prepare record of a prepared transaction |
 //! | `o` | the outcome of a transaction |
 //! | `t` | the stamps of prepared transactions that have any (`proto::stamp`); from level 3 on |
+//! | `u` | the staged portions of a transaction (`txn::server::staged`); from level 7 on |
 //! | `v` | expiry of the votes that sleeping groups gave a node; key: the shard's first group |
 //! | `w` | how much another node has synced (Y2); key: that node |
 //! | `x` | the node that has seen a newer state of this disk (Y3); key: the root group |
@@ -32,6 +33,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use truetime::Timestamp;
+use txn::server::staged::{AllStaged, Changed, Staged};
 use txn::server::{OutcomeRecord, Replicated, StateChange};
 
 const IDENTITY: u8 = b's';
@@ -42,13 +44,15 @@ const CONFIGURATION: u8 = b'c';
 const PREPARED: u8 = b'p';
 const OUTCOME: u8 = b'o';
 const STAMPS: u8 = b't';
+const STAGED: u8 = b'u';
 const HOLDINGS: u8 = b'k';
 const RETENTION: u8 = b'r';
 const HORIZON: u8 = b'g';
 const GRANTED: u8 = b'v';
 const SEEN: u8 = b'w';
 const WITNESS: u8 = b'x';
-const ALL: [u8; 11] = [
+const ALL: [u8; 12] = [
+    STAGED,
     IDENTITY,
     HARD_STATE,
     BASE,
@@ -440,7 +444,7 @@ pub fn install_ops(
     ops.push(put(BASE, group, base));
     ops.push(put(CONFIGURATION, group, &(base.configured_at, &base.configuration)));
     ops.push(WriteOp::InstallStage { group });
-    let tables = [PREPARED, STAMPS, OUTCOME, HOLDINGS, RETENTION];
+    let tables = [PREPARED, STAMPS, STAGED, OUTCOME, HOLDINGS, RETENTION];
     ops.extend(tables.map(|kind| WriteOp::DropMeta { prefix: group_key(kind, group) }));
     ops.extend(replicated.holdings.iter().map(|holdings| put(HOLDINGS, group, holdings)));
     ops.extend(replicated.retention.iter().map(|kept| put(RETENTION, group, kept)));
@@ -464,6 +468,34 @@ pub fn apply_ops(
     drop_superseded(&mut changes);
     ops.extend(changes.into_iter().map(|change| change_op(group, change)));
     ops.push(put(APPLIED, group, &applied));
+}
+
+/// Like [`apply_ops`], for any entry.
+pub(crate) fn changed_ops(
+    group: GroupId,
+    applied: Applied,
+    changed: Changed,
+    ops: &mut Vec<WriteOp>,
+) {
+    ops.extend(changed.staged.map(|(txn, staged)| staged_op(group, txn, staged.as_ref())));
+    apply_ops(group, applied, changed.changes, ops);
+}
+
+pub(crate) fn staged_op(group: GroupId, txn: TxnId, staged: Option<&Staged>) -> WriteOp {
+    let key = txn_key(STAGED, group, txn);
+    match staged {
+        Some(staged) => WriteOp::PutMeta { key, value: codec::encode(&(txn, staged)) },
+        None => WriteOp::DeleteMeta { key },
+    }
+}
+
+/// The attempts that have portions in a tablet.
+pub(crate) fn staged(
+    from: &(impl Records + ?Sized),
+    group: GroupId,
+) -> Result<AllStaged, StorageError> {
+    let records = from.records(&group_key(STAGED, group))?;
+    records.iter().map(|(_, value)| decode("record of portions", group, value)).collect()
 }
 
 /// A commit may write a key twice. The last write counts, and an engine takes only one.

@@ -15,6 +15,7 @@ use paxos::{Entry, Payload, Position};
 use proto::keys::prefix_end;
 use proto::plant::has_fault;
 use proto::request::Outcome;
+use proto::staging::{self, Action, Logged, Step};
 use proto::{Command, GroupId, Key, KeyRange, NodeId, Page, Slot, TxnId, codec};
 use std::collections::{BTreeMap, BTreeSet};
 use truetime::{Interval, Timestamp};
@@ -78,20 +79,42 @@ impl Tablet<'_> {
             if let Payload::Command(bytes) = &entry.payload {
                 let (group, slot) = (self.group, self.applied.slot);
                 let unreadable = |error| format!("the command of {group} at {slot} was {error}");
-                let command = codec::decode(bytes).map_err(unreadable);
+                let command = Logged::decode(bytes).map_err(unreadable);
                 self.apply(command.map_err(StorageError::Corruption)?)?;
             }
         }
         Ok(true)
     }
 
-    fn apply(&mut self, command: Command) -> Result<(), StorageError> {
-        let passed = Manager::wait_for(&command).unwrap_or_default().next();
+    /// Writes the portions of committed transactions, as a leader would (Z10).
+    fn unstage(&mut self) -> Result<(), StorageError> {
+        for (txn, staged) in self.manager.staged().clone() {
+            for number in (staged.written..staged.count).filter(|_| staged.committed.is_some()) {
+                let stored =
+                    self.engine.get(self.group, &staging::key_of(txn, number), Timestamp::MAX)?;
+                let portion = stored.and_then(|(_, bytes)| codec::decode(&bytes).ok());
+                let lost = || {
+                    StorageError::Corruption(format!(
+                        "{} lacks portion {number} of {txn}",
+                        self.group
+                    ))
+                };
+                self.apply(Logged::Step(Step {
+                    txn,
+                    action: Action::Unstage(number, portion.ok_or_else(lost)?),
+                }))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn apply(&mut self, logged: Logged) -> Result<(), StorageError> {
+        let passed = logged.command().and_then(Manager::wait_for).unwrap_or_default().next();
         let now = Interval::new(passed, passed);
-        let changes = self.manager.apply(now, command, &mut Effects::default());
+        let changes = self.manager.apply_logged(now, logged, &mut Effects::default());
         let applied = Applied { position: self.applied, at: self.manager.replicated().applied_at };
         let mut ops = Vec::new();
-        meta::apply_ops(self.group, applied, changes, &mut ops);
+        meta::changed_ops(self.group, applied, changes, &mut ops);
         self.engine.write(&ops, Durability::Buffered)
     }
 }
@@ -202,7 +225,8 @@ fn newest_tablets<'e>(
         let is_blank = configuration.members.is_empty() && log.last() == Position::ORIGIN;
         if !is_removed && !is_blank && !configuration.is_witness(node) {
             let config = Config { origin: Origin::Layout, ..Config::default() };
-            let manager = Manager::new(group, config, meta::replicated(engine, group)?);
+            let mut manager = Manager::new(group, config, meta::replicated(engine, group)?);
+            manager.set_staged(meta::staged(engine, group)?);
             tablets.push((Tablet { group, engine, manager, applied }, logs.len()));
         }
         logs.push(log);
@@ -233,8 +257,9 @@ fn decide(all: &mut BTreeMap<GroupId, Vec<Tablet<'_>>>) -> Result<BTreeSet<TxnId
     for tablet in all.values_mut().flatten() {
         for txn in Vec::from_iter(tablet.manager.replicated().prepared.keys().copied()) {
             let outcome = outcomes.get(&txn).copied().flatten().unwrap_or(Outcome::Aborted);
-            tablet.apply(Command::Decide { txn, outcome })?;
+            tablet.apply(Logged::Command(Command::Decide { txn, outcome }))?;
         }
+        tablet.unstage()?;
     }
     Ok(outcomes.into_iter().filter(|(_, outcome)| outcome.is_none()).map(|(txn, _)| txn).collect())
 }

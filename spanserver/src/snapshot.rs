@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use truetime::Timestamp;
+use txn::server::staged::{AllStaged, Staged};
 use txn::server::{Holdings, OutcomeRecord, Replicated};
 
 /// The approximate size of a part in bytes. One part is in flight, so it grows with the round trip.
@@ -39,6 +40,8 @@ pub(crate) enum Piece {
     Horizon(Timestamp),
     /// The stamps of a prepared transaction. Requires level 3.
     Stamps(TxnId, Vec<Stamps>),
+    /// The record of staged portions, which are among the versions. Requires level 7.
+    Staged(TxnId, Staged),
 }
 
 /// The position in a snapshot at which a part starts. `Tables` holds an index into the meta
@@ -157,6 +160,8 @@ impl View {
         tables.extend(prepared.into_values().map(Piece::Prepared));
         tables.extend(stamps.into_iter().map(|(txn, stamps)| Piece::Stamps(txn, stamps)));
         tables.extend(outcomes.into_iter().map(|(txn, record)| Piece::Outcome(txn, record)));
+        tables
+            .extend(meta::staged(view, group)?.into_iter().map(|(txn, of)| Piece::Staged(txn, of)));
         let base = Base { position, configured_at, configuration };
         Ok(View { pinned, base, tables, places: vec![Place::Tables(0)], part_bytes })
     }
@@ -207,6 +212,7 @@ impl View {
 #[derive(Debug, Default)]
 pub(crate) struct IncomingSnapshot {
     pub replicated: Replicated,
+    pub staged: AllStaged,
 }
 
 impl IncomingSnapshot {
@@ -237,6 +243,9 @@ impl IncomingSnapshot {
                 }
                 Piece::Outcome(txn, record) => {
                     self.replicated.outcomes.insert(txn, record);
+                }
+                Piece::Staged(txn, staged) => {
+                    self.staged.insert(txn, staged);
                 }
                 Piece::Version(key, at, value) => {
                     ops.push(WriteOp::StageVersion { group, key, at, value });

@@ -43,6 +43,16 @@ proto::faults! {
         ABSENT_UNREAD "absent-unread" "X1",
     }
     Terms {
+        /// A group clears a range that a snapshot still needs.
+        CLEAR_BEFORE_HORIZON "clear-before-horizon" "Z12",
+        /// Reads do not wait for the portions of a commit.
+        READ_BEFORE_UNSTAGE "read-before-unstage" "Z10",
+        /// A leader loses a portion, and commits without it.
+        PORTION_MISSING "portion-missing" "Z9",
+        /// The rows of a portion are written before the commit.
+        STAGE_VISIBLE "stage-visible" "Z8",
+        /// A range replaces the locks of keys without waiting for other holders.
+        ESCALATION_SKIPS_CONFLICTS "escalation-skips-conflicts" "Z5",
         /// One step frees all locks of a large transaction.
         WALKS_ALL "walks-all" "Z4",
         /// The router sends terms to a node that cannot read them.

@@ -11,10 +11,18 @@ pub struct Sizes {
     pub escalation_spans: usize,
 }
 
+/// Work is *large* above this many portions in one group. So many are also in flight at once.
+pub const PORTIONS: usize = 8;
+
 impl Sizes {
     /// The sizes outside simulations.
     pub const REAL: Sizes =
         Sizes { portion_keys: 1_024, portion_bytes: 1 << 20, escalation_spans: 20_000 };
+
+    /// Whether so many keys or bytes are large.
+    pub fn is_large(&self, keys: usize, bytes: usize) -> bool {
+        keys > PORTIONS * self.portion_keys || bytes > PORTIONS * self.portion_bytes
+    }
 }
 
 impl Default for Sizes {

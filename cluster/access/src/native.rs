@@ -12,7 +12,7 @@ use proto::command::Handover;
 use proto::control::ControlRequest;
 use proto::keys::{Write, prefix_end};
 use proto::layout::ROOT_PREFIX;
-use proto::operation::{Call, Commit, Operation, Prepare, Selection};
+use proto::operation::{Call, Commit, Intent, Operation, Prepare, Selection, Stage};
 use proto::plant::has_fault;
 use proto::request::ReadSet;
 use proto::root_rows::{
@@ -71,12 +71,19 @@ pub fn check_call(account: &Account, call: &Call) -> Result<(), Error> {
         Operation::Commit(Commit { writes, .. }) => {
             check_writes(account, &writes.rows, &writes.stamps, &None)
         }
+        Operation::Stage(Stage { writes, intent, .. }) => {
+            if let Intent::Clear { .. } = intent {
+                account.check_rank(Rank::Admin)?; // it removes history
+            }
+            check_writes(account, &writes.rows, &writes.stamps, &None)
+        }
         Operation::Prepare(Prepare { writes, handover, .. }) => {
             check_writes(account, &writes.rows, &writes.stamps, handover)
         }
         Operation::Rollback { .. }
         | Operation::KeepAlive { .. }
         | Operation::Resolve { .. }
+        | Operation::Ask(_)
         | Operation::Status => Ok(()),
         Operation::Copy(_)
         | Operation::Copied(_)
@@ -116,11 +123,11 @@ pub fn describe(operation: &Operation) -> &'static str {
         Operation::Read(_) => "locking read",
         Operation::Snapshot { .. } | Operation::SafeTime { .. } => "read",
         Operation::Locks { .. } => "list locks",
-        Operation::Commit(_) | Operation::Prepare(_) => "write",
+        Operation::Commit(_) | Operation::Prepare(_) | Operation::Stage(_) => "write",
         Operation::Rollback { .. } | Operation::KeepAlive { .. } | Operation::Resolve { .. } => {
             "transaction"
         }
-        Operation::Status => "status",
+        Operation::Status | Operation::Ask(_) => "status",
         Operation::Copy(_) | Operation::Copied(_) => "move keys",
         Operation::Retain(_) => "set retention",
         Operation::Collect => "collect old versions",
@@ -149,6 +156,8 @@ pub fn administration(operation: &Operation, is_node: bool) -> Option<&'static s
         | Operation::Copy(_)
         | Operation::Copied(_)
         | Operation::Retain(_)
+        | Operation::Stage(_)
+        | Operation::Ask(_)
         | Operation::Collect => return None,
     };
     let rows: Vec<&[u8]> =

@@ -15,12 +15,13 @@ use crate::ids::GroupId;
 use crate::keys::KeyRange;
 use crate::level::Encoded;
 use crate::operation::{
-    Call, Commit, NodeOperation, Operation, Prepare, Read, Readiness, Selection, TERMS_LEVEL,
-    Writes,
+    Call, Commit, Intent, NodeOperation, Operation, Prepare, Question, Read, Readiness, Selection,
+    Stage, TERMS_LEVEL, Writes,
 };
 use crate::ranges::{RANGES_MAX, RangeRead};
 use crate::reduction::{self, Reduction};
 use crate::request::ReadSet;
+use crate::staging;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -59,6 +60,14 @@ pub enum Term {
     ListClaims,
     /// A snapshot's page may have only some columns, and folded rows (R13). It needs level 6.
     Reduction(Arc<Reduction>),
+    /// A commit may be returned without an effect (Z19). This term and the later ones need level 7.
+    Yield,
+    /// A commit or a prepare includes so many staged portions (Z9).
+    Portions(u32),
+    /// A prepare stands for [`Operation::Stage`].
+    Stage(Intent),
+    /// A request for the status stands for [`Operation::Ask`].
+    Ask(Question),
 }
 
 impl Term {
@@ -66,6 +75,7 @@ impl Term {
         match self {
             Term::Reduction(_) => reduction::LEVEL,
             Term::Filter(filter) if filter.has_substrings() => reduction::LEVEL,
+            Term::Yield | Term::Portions(_) | Term::Stage(_) | Term::Ask(_) => staging::LEVEL,
             _ => TERMS_LEVEL,
         }
     }
@@ -146,7 +156,7 @@ impl From<Body> for Operation {
                 absent,
             } => {
                 let stamps = stamps.unwrap_or_default();
-                let writes = Writes { rows, stamps, absent, changes: Vec::new() };
+                let writes = Writes { rows, stamps, absent, ..Writes::default() };
                 Operation::Prepare(Prepare { txn, age, holds_locks, coordinator, writes, handover })
             }
             Body::CommitIfAbsent {
@@ -161,9 +171,17 @@ impl From<Body> for Operation {
             } => {
                 let is_stamped = stamps.is_some();
                 let stamps = stamps.unwrap_or_default();
-                let writes = Writes { rows, stamps, absent, changes: Vec::new() };
-                let commit =
-                    Commit { txn, age, holds_locks, writes, participants, before, is_stamped };
+                let writes = Writes { rows, stamps, absent, ..Writes::default() };
+                let commit = Commit {
+                    txn,
+                    age,
+                    holds_locks,
+                    writes,
+                    participants,
+                    before,
+                    is_stamped,
+                    yields: false,
+                };
                 Operation::Commit(commit)
             }
             Body::Rollback { txn } => Operation::Rollback { txn },
@@ -197,10 +215,23 @@ fn body_of(operation: Operation, terms: &mut Vec<Term>) -> Body {
             with_writes(body, writes, false, terms)
         }
         Operation::Commit(commit) => {
-            let Commit { txn, age, holds_locks, writes, participants, before, is_stamped } = commit;
+            let Commit { txn, age, holds_locks, writes, participants, before, is_stamped, yields } =
+                commit;
+            terms.extend(yields.then_some(Term::Yield));
             let body =
                 |writes| Body::Commit { txn, age, holds_locks, writes, participants, before };
             with_writes(body, writes, is_stamped, terms)
+        }
+        Operation::Stage(Stage { txn, age, holds_locks, writes, intent }) => {
+            let (coordinator, handover) = (GroupId::ROOT, None);
+            let prepare = Prepare { txn, age, holds_locks, coordinator, writes, handover };
+            let body = body_of(Operation::Prepare(prepare), terms);
+            terms.push(Term::Stage(intent));
+            body
+        }
+        Operation::Ask(question) => {
+            terms.push(Term::Ask(question));
+            Body::Status
         }
         Operation::Rollback { txn } => Body::Rollback { txn },
         Operation::KeepAlive { txn, is_idle } => {
@@ -231,7 +262,8 @@ fn with_writes(
     is_stamped: bool,
     terms: &mut Vec<Term>,
 ) -> Body {
-    let Writes { rows, stamps, absent, changes } = writes;
+    let Writes { rows, stamps, absent, changes, portions } = writes;
+    terms.extend((portions > 0).then_some(Term::Portions(portions)));
     let mut body = plain(rows);
     if is_stamped || !stamps.is_empty() {
         body = body.with_stamps(stamps);
@@ -257,7 +289,7 @@ fn read_set_of(selection: Selection, terms: &mut Vec<Term>) -> ReadSet {
 
 /// Returns `false` if the term does not fit the operation, or if that has it already.
 fn add_term(operation: &mut Operation, term: Term) -> bool {
-    match (term, operation) {
+    match (term, &mut *operation) {
         (Term::Claim(wanted), Operation::Read(Read { claim, .. })) => {
             let mode = claim.mode();
             wanted.fits(mode) && std::mem::replace(claim, wanted) == mode.into()
@@ -266,7 +298,31 @@ fn add_term(operation: &mut Operation, term: Term) -> bool {
             Term::Changes(changes),
             Operation::Prepare(Prepare { writes, .. }) | Operation::Commit(Commit { writes, .. }),
         ) => !changes.is_empty() && std::mem::replace(&mut writes.changes, changes).is_empty(),
-        (Term::Idle, Operation::KeepAlive { is_idle: flag, .. })
+        (
+            Term::Portions(count),
+            Operation::Prepare(Prepare { writes, .. }) | Operation::Commit(Commit { writes, .. }),
+        ) => std::mem::replace(&mut writes.portions, count) == 0,
+        (
+            Term::Stage(intent),
+            &mut Operation::Prepare(Prepare {
+                txn,
+                age,
+                holds_locks,
+                ref mut writes,
+                handover: None,
+                ..
+            }),
+        ) => {
+            let writes = std::mem::take(writes);
+            *operation = Operation::Stage(Stage { txn, age, holds_locks, writes, intent });
+            true
+        }
+        (Term::Ask(question), Operation::Status) => {
+            *operation = Operation::Ask(question);
+            true
+        }
+        (Term::Yield, Operation::Commit(Commit { yields: flag, .. }))
+        | (Term::Idle, Operation::KeepAlive { is_idle: flag, .. })
         | (Term::Cancel, Operation::Resolve { cancels: flag, .. })
         | (Term::ListClaims, Operation::Locks { lists_claims: flag, .. }) => {
             !std::mem::replace(flag, true)

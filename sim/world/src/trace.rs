@@ -178,7 +178,10 @@ pub(crate) fn operation(operation: &Operation) -> String {
         Operation::KeepAlive { txn, .. } => format!("KeepAlive {{ txn: {txn:?} }}"),
         Operation::Resolve { txn, .. } => format!("Resolve {{ txn: {txn:?} }}"),
         Operation::Locks { range, .. } => format!("Locks({range:?})"),
-        Operation::Rollback { .. } | Operation::Collect | Operation::Status => {
+        Operation::Stage(stage) => {
+            format!("Stage {} {:?}, {} rows", stage.txn, stage.intent, stage.writes.rows.len())
+        }
+        Operation::Ask(_) | Operation::Rollback { .. } | Operation::Collect | Operation::Status => {
             format!("{operation:?}")
         }
     }

@@ -117,6 +117,7 @@ impl Part {
             stamps: self.stamps.clone(),
             absent: self.absent.clone(),
             changes: changes.collect(),
+            portions: 0,
         }
     }
 
@@ -503,6 +504,7 @@ impl Attempt {
             writes: part.to_writes(),
             participants: self.participants.clone(),
             before: self.before,
+            yields: false,
             is_stamped: self.parts.values().any(|part| !part.stamps.is_empty()),
         });
         let limits = limits.until(known_until);

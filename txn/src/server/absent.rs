@@ -52,6 +52,7 @@ impl Leader<'_> {
     fn absent_keys(&self, txn: TxnId, then: &Then) -> Vec<Key> {
         match then {
             Then::Read(_) => Vec::new(),
+            Then::Store(storing) => storing.absent.clone(),
             Then::Prepare(preparing) => preparing.absent.clone(),
             Then::Decide => {
                 let deciding = self.leading.deciding.get(&txn);
@@ -75,7 +76,16 @@ impl Leader<'_> {
         if self.leading.ballot != tag.ballot {
             return;
         }
+        if self.leading.staging.end_read(txn, ticket) {
+            return self.portion_read(txn, found, out);
+        }
         let Some(then) = self.leading.waiting.remove(&(txn, ticket)) else { return }; // it was aborted
+        if let Then::Store(storing) = &then
+            && self.leading.active.get(&txn).is_none_or(|active| active.wounded)
+        {
+            // The commit has overtaken this copy of a request, and may have written the keys.
+            return out.reply.push((storing.id, Err(Error::aborted("the commit has begun"))));
+        }
         if tag.tablet != self.reads.tablet() {
             // Part of the tablet was dropped during the read, so the result is invalid. Read again.
             // The group still holds these keys, because locked keys cannot move.
@@ -96,6 +106,15 @@ impl Leader<'_> {
                     self.give_up(now, txn, "the transaction could not prepare", out);
                 }
             }
+            Then::Store(storing) if is_taken => {
+                out.reply.push((storing.id, Err(Error::aborted(TAKEN))));
+                self.give_up(now, txn, TAKEN, out);
+            }
+            Then::Store(storing) => {
+                if !self.locked_store(now, txn, storing, out) {
+                    self.give_up(now, txn, "keys that it writes have moved", out);
+                }
+            }
             Then::Decide if is_taken => self.give_up(now, txn, TAKEN, out),
             Then::Decide => self.locked_decide(now, txn, out),
             Then::Read(_) => {} // a read has no such keys
@@ -113,12 +132,14 @@ impl Leader<'_> {
     ) {
         let Some(txn) = tag.txn.filter(|_| self.leading.ballot == tag.ballot) else { return };
         let reason = error.to_string();
+        self.leading.staging.end_read(txn, ticket);
         match self.leading.waiting.remove(&(txn, ticket)) {
             Some(Then::Read(read)) => out.reply.push((read.id, Err(error))),
             Some(Then::Prepare(preparing)) => {
                 self.refuse_prepare(txn, &preparing, Error::aborted(&reason), out);
                 self.give_up(now, txn, &reason, out);
             }
+            Some(Then::Store(storing)) => out.reply.push((storing.id, Err(error))),
             Some(Then::Decide) => self.give_up(now, txn, &reason, out),
             None => {}
         }

@@ -3,10 +3,10 @@
 use super::reads::LockedRead;
 use super::scans::Wanted;
 use super::tally::Cause;
-use super::{Effects, Leader, Manager, RequestId, coordinator, participant};
+use super::{Effects, Leader, Manager, RequestId, coordinator, participant, tickets_of};
 use crate::plants;
 use proto::claim::Claim;
-use proto::operation::{Commit, Operation, Prepare, Read, Writes};
+use proto::operation::{Commit, Operation, Prepare, Question, Read, Writes};
 use proto::plant::has_fault;
 use proto::request::ReplyBody;
 use proto::{Ballot, Error, KeyRange, TxnId};
@@ -14,6 +14,8 @@ use truetime::{Interval, Timestamp};
 
 /// The maximum number of keys and ranges in a lock listing.
 const LISTED_MAX: usize = 1_000;
+/// How long placement spares a large transaction (Z11).
+const SPARED_US: u64 = 600_000_000;
 
 /// What the leader knows about a call, besides its operation.
 #[derive(Clone, Copy)]
@@ -82,6 +84,20 @@ impl Leader<'_> {
             Operation::Read(read) => self.begin_read(arrival, read, out)?,
             Operation::Prepare(prepare) => self.begin_prepare(arrival, prepare, out)?,
             Operation::Commit(commit) => self.begin_commit(arrival, commit, out)?,
+            Operation::Stage(stage) => {
+                if stage.holds_locks {
+                    self.check_locks_kept(arrival, stage.txn)?;
+                } else if !arrival.is_current() {
+                    return Err(arrival.stale());
+                }
+                self.on_stage(now, (id, arrival.deadline), stage, out)?;
+            }
+            Operation::Ask(question) if self.affirms(now, question) => {
+                return Ok(Some(ReplyBody::Done));
+            }
+            Operation::Ask(_) => {
+                return Err(Error::FailedPrecondition("no such work is under way".into()));
+            }
             Operation::Rollback { txn } => {
                 self.on_rollback(now, txn, out);
                 return Ok(Some(ReplyBody::Done));
@@ -112,6 +128,32 @@ impl Leader<'_> {
             }
         }
         Ok(None)
+    }
+
+    fn affirms(&self, now: Interval, question: Question) -> bool {
+        match question {
+            Question::Waits(txn) => self.waits_for_locks(txn),
+            Question::Unstages => {
+                let recent_us = self.config.txn_timeout_ms * 1_000;
+                !now.after(self.leading.staging.written_at.plus_micros(recent_us))
+                    || self.staged.values().any(|of| of.committed.is_some())
+                        && self.leading.staging.is_congested
+            }
+            Question::HasLargeWork => self.leading.locks.owners().any(|txn| {
+                self.leading.active.get(&txn).is_some_and(|active| {
+                    let is_large =
+                        self.sizes.is_large(active.keys, 0) || self.staged.contains_key(&txn);
+                    is_large && !now.after(active.since.plus_micros(SPARED_US))
+                })
+            }),
+        }
+    }
+
+    pub(super) fn waits_for_locks(&self, txn: TxnId) -> bool {
+        self.leading
+            .waiting
+            .range(tickets_of(txn))
+            .any(|((_, ticket), _)| self.leading.locks.waits(*ticket))
     }
 
     /// Fails if an attempt took its locks under another leader (X3).
@@ -151,7 +193,7 @@ impl Leader<'_> {
         if !holds_locks && !arrival.is_current() {
             return Err(arrival.stale());
         }
-        let Writes { rows: writes, stamps, changes, .. } = writes;
+        let Writes { rows: writes, stamps, changes, portions, .. } = writes;
         self.usage.note_writes(now, &writes);
         let preparing = participant::Preparing {
             id,
@@ -162,6 +204,7 @@ impl Leader<'_> {
             absent,
             changes,
             handover,
+            portions,
         };
         self.on_prepare(now, txn, holds_locks, arrival.is_current(), preparing, out);
         Ok(())
@@ -174,12 +217,23 @@ impl Leader<'_> {
         out: &mut Effects,
     ) -> Result<(), Error> {
         let Arrival { now, id, .. } = arrival;
-        let Commit { txn, age, holds_locks, writes, participants, before, is_stamped: _ } = commit;
+        let Commit { txn, age, holds_locks, writes, participants, before, yields, is_stamped: _ } =
+            commit;
         let absent = writes.check()?;
-        let Writes { rows: writes, stamps, changes, .. } = writes;
+        let Writes { rows: writes, stamps, changes, portions, .. } = writes;
         self.usage.note_writes(now, &writes);
-        let commit =
-            coordinator::Commit { id, age, writes, stamps, absent, changes, participants, before };
+        let commit = coordinator::Commit {
+            id,
+            age,
+            writes,
+            stamps,
+            absent,
+            changes,
+            participants,
+            before,
+            portions,
+            yields,
+        };
         self.on_commit(now, txn, holds_locks, arrival.is_current(), commit, out);
         Ok(())
     }

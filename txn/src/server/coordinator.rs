@@ -1,7 +1,7 @@
 //! The two-phase commit coordinator. A single-group commit has no participants (X5–X9).
 
 use super::early_release::Asked;
-use super::locks::Mode;
+use super::locks::{Changes, Mode};
 use super::tally::Cause;
 use super::{Effects, Leader, RequestId, Then, claimed, tickets_of, written};
 use crate::plants;
@@ -30,10 +30,15 @@ pub(super) struct Commit {
     pub participants: Vec<GroupId>,
     /// An exclusive upper bound on the commit timestamp.
     pub before: Option<Timestamp>,
+    pub portions: u32,
+    pub yields: bool,
 }
 
 /// Abort reason when the commit timestamp would not be below `before` (S1).
 pub(super) const TOO_LATE: &str = "the schema may have changed since the transaction began";
+
+/// A yielding commit waits for this fraction of the transaction time-out.
+const YIELD_FRACTION: u64 = 10;
 
 /// An unfinished transaction that this leader coordinates.
 #[derive(Debug)]
@@ -67,6 +72,7 @@ struct Requested {
     participants: BTreeSet<GroupId>,
     before: Option<Timestamp>,
     locked: bool,
+    yields: bool,
     step_times: StepTimes,
 }
 
@@ -177,7 +183,18 @@ impl Leader<'_> {
         commit: Commit,
         out: &mut Effects,
     ) {
-        let Commit { id, age, writes, stamps, absent, changes, participants, before } = commit;
+        let Commit {
+            id,
+            age,
+            writes,
+            stamps,
+            absent,
+            changes,
+            participants,
+            before,
+            portions,
+            yields,
+        } = commit;
         // X9: a repeated commit gets the recorded outcome.
         if let Some(outcome) = self.outcome(txn) {
             out.reply.push((id, self.recorded(outcome)));
@@ -202,13 +219,21 @@ impl Leader<'_> {
             out.reply.push((id, Err(Error::StaleBallot { ballot: self.leading.ballot })));
             return;
         }
+        if yields && self.has_yielded(txn) {
+            return out.reply.push((id, Ok(ReplyBody::Done)));
+        }
         let lost = holds_locks && !current && !has_fault(plants::READ_LOCKS_SURVIVE);
         let alive = if lost {
             Err(Error::aborted("the group changed its leader; read locks are gone"))
         } else {
-            self.touch(now, txn, holds_locks)
+            self.touch(now, txn, holds_locks).and_then(|()| self.check_portions(txn, portions))
         };
-        if alive.is_ok() && holds_locks && writes.is_empty() && participants.is_empty() {
+        if alive.is_ok()
+            && holds_locks
+            && writes.is_empty()
+            && portions == 0
+            && participants.is_empty()
+        {
             if let Err(error) = self.commit_of_reads(now, id, txn, before, out) {
                 out.reply.push((id, Err(error)));
             }
@@ -233,6 +258,7 @@ impl Leader<'_> {
             participants: participants.into_iter().collect(),
             before,
             locked: false,
+            yields,
             step_times: StepTimes::default(),
         });
         let locked = alive.and_then(|()| {
@@ -382,6 +408,10 @@ impl Leader<'_> {
         // S1: abort if the commit timestamp cannot be below `before`. Waiting would not help,
         // because `s_max` only grows.
         if commit.before.is_some_and(|before| self.leading.s_max.next().max(at_least) >= before) {
+            let is_delayed = commit.step_times.locked > commit.arrived.latest();
+            if is_delayed && self.return_commit(now, txn, out) {
+                return;
+            }
             self.count_abort(txn, Cause::SchemaChange);
             return self.abort_deciding(now, txn, TOO_LATE, out);
         }
@@ -416,6 +446,67 @@ impl Leader<'_> {
             self.leading.deciding.iter().filter(|(_, d)| d.ready()).map(|(txn, _)| *txn).collect();
         for txn in ready {
             self.decide(now, txn, out);
+        }
+    }
+
+    /// Returns a yielding commit of one group without an effect. Its attempt keeps its locks (Z19).
+    fn return_commit(&mut self, now: Interval, txn: TxnId, out: &mut Effects) -> bool {
+        let Some(deciding) = self.leading.deciding.get(&txn) else { return false };
+        let is_alone =
+            deciding.resolvers.is_empty() && deciding.prepared.is_empty() && !deciding.is_closed();
+        let yields =
+            deciding.commit.as_ref().is_some_and(|of| of.yields && of.participants.is_empty());
+        let Some(active) = self.leading.active.get_mut(&txn).filter(|_| yields && is_alone) else {
+            return false;
+        };
+        (active.has_yielded, active.last_seen) = (true, now.latest());
+        out.reply.extend(deciding.requests().into_iter().map(|id| (id, Ok(ReplyBody::Done))));
+        self.leading.deciding.remove(&txn);
+        true
+    }
+
+    /// Ends the yielding commits that have waited long. Their clients then wait before the commit,
+    /// where no time-out applies and no prepared write blocks a reader (Z19).
+    pub(super) fn end_long_waits(&mut self, now: Interval, out: &mut Effects) {
+        let patience_us =
+            self.config.txn_timeout_ms * 1_000 / YIELD_FRACTION + 4 * self.round_trip_us;
+        let is_long = |commit: &Requested| {
+            commit.yields
+                && (commit.before.is_some_and(|before| now.after(before))
+                    || now.after(commit.arrived.latest().plus_micros(patience_us)))
+        };
+        let long =
+            self.leading.deciding.iter().filter(|(_, of)| of.commit.as_ref().is_some_and(is_long));
+        for txn in Vec::from_iter(long.map(|(txn, _)| *txn)) {
+            let Some(deciding) = self.leading.deciding.get(&txn).filter(|of| !of.is_closed())
+            else {
+                continue;
+            };
+            let is_late = deciding
+                .commit
+                .as_ref()
+                .and_then(|of| of.before)
+                .is_some_and(|before| now.after(before));
+            let waits = self.waits_for_locks(txn);
+            if waits && self.return_commit(now, txn, out) {
+                let own = self
+                    .leading
+                    .waiting
+                    .extract_if(tickets_of(txn), |_, then| matches!(then, Then::Decide));
+                let mut changes = Changes::default();
+                own.for_each(|((_, ticket), _)| {
+                    self.leading.locks.withdraw(ticket, now.latest(), &mut changes)
+                });
+                self.after_locks(now, changes, out);
+            } else if waits || is_late {
+                self.count_abort(txn, if waits { Cause::Conflict } else { Cause::Participant });
+                self.abort_deciding(
+                    now,
+                    txn,
+                    "its commit has waited too long for a lock or a group",
+                    out,
+                );
+            }
         }
     }
 

@@ -134,7 +134,7 @@ impl Leader<'_> {
         at: Timestamp,
         out: &mut Effects,
     ) {
-        if now.after(at) {
+        if now.after(at) || self.staged.contains_key(&txn) {
             return;
         }
         for write in writes {
@@ -200,7 +200,11 @@ impl Leader<'_> {
         before: Option<Timestamp>,
         out: &mut Effects,
     ) -> Result<(), Error> {
-        let read = self.leading.locks.spans_besides(txn, &BTreeSet::new());
+        let read = if self.leading.unapplied.is_empty() {
+            Vec::new()
+        } else {
+            self.leading.locks.spans_besides(txn, &BTreeSet::new())
+        };
         let seen = read.iter().flat_map(|span| self.leading.unapplied_in(span));
         let seen = seen.map(|unapplied| unapplied.at).max().unwrap_or_default();
         let timestamp = now.latest().max(seen);

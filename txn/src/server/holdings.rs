@@ -184,7 +184,7 @@ impl Holdings {
     ///
     /// # Errors
     /// Returns `Moved` if the group does not hold all of them.
-    fn judge<'a>(
+    pub(super) fn judge<'a>(
         &self,
         keys: impl Iterator<Item = &'a Key>,
         range: Option<&KeyRange>,

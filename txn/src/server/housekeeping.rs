@@ -20,6 +20,7 @@ impl Manager {
         leader.expire(now, out);
         leader.withdraw_late(now, out);
         leader.decide_ready(now, out);
+        leader.tend_portions(out);
         leader.leading.locks.sweep(leader.sizes.portion_keys);
         self.serve_reads(now, out);
         self.as_leader(|leader| {
@@ -42,7 +43,7 @@ impl Manager {
             && leading.preparing.is_empty()
             && leading.validated.is_empty()
             && leading.settling.is_empty()
-            && leading.deciding.is_empty() && leading.locks.is_swept()
+            && leading.deciding.is_empty() && self.staged.is_empty() && leading.staging.proposed.is_empty() && leading.locks.is_swept()
             && leading.unacknowledged.is_empty()
             && self.replicated.prepared.is_empty()
             // Check this last, because a busy group has thousands of entries for wounded
@@ -87,19 +88,23 @@ impl Leader<'_> {
                 self.give_up(now, txn, "the client was silent for too long", out);
             }
         }
+        self.end_long_waits(now, out);
         self.expire_deciding(now, silent, out);
     }
 
-    /// Rejects reads that are still waiting for locks after their deadline.
+    /// Rejects requests that are still waiting for locks after their deadline.
     fn withdraw_late(&mut self, now: Interval, out: &mut Effects) {
-        let late = |then: &Then| matches!(then, Then::Read(read) if now.after(read.deadline));
+        let late =
+            |then: &Then| then.before_commit().is_some_and(|(_, deadline)| now.after(deadline));
         let waiting = self.leading.waiting.iter();
         let keys: Vec<(TxnId, Ticket)> =
             waiting.filter(|(_, then)| late(then)).map(|(key, _)| *key).collect();
         for (txn, ticket) in keys {
-            if let Some(Then::Read(read)) = self.leading.waiting.remove(&(txn, ticket)) {
+            if let Some((id, _)) =
+                self.leading.waiting.remove(&(txn, ticket)).and_then(|then| then.before_commit())
+            {
                 let error = Error::DeadlineExceeded("the locks were not free in time".into());
-                out.reply.push((read.id, Err(error)));
+                out.reply.push((id, Err(error)));
             }
             let mut changes = Changes::default();
             self.leading.locks.withdraw(ticket, now.latest(), &mut changes);
@@ -164,7 +169,7 @@ impl Leader<'_> {
     /// Whether all participants have an outcome. If only an earlier leader knew that, asks them.
     fn confirm(&mut self, txn: TxnId, record: &OutcomeRecord, out: &mut Effects) -> bool {
         let leading = &mut *self.leading;
-        if leading.unacknowledged.contains_key(&txn) {
+        if leading.unacknowledged.contains_key(&txn) || self.staged.contains_key(&txn) {
             return false;
         }
         let is_inherited = record.decided_at <= leading.inherited_upto;

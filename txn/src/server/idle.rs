@@ -4,7 +4,7 @@
 //! mark that is late or wrong can cause an abort, but never an anomaly.
 
 use super::locks::Changes;
-use super::{Effects, Leader, Manager, Then, tickets_of};
+use super::{Effects, Leader, Manager, tickets_of};
 use proto::TxnId;
 use truetime::Interval;
 
@@ -24,7 +24,7 @@ impl Leader<'_> {
         let open = own.filter(|(_, active)| !active.wounded).map(|(txn, _)| *txn);
         for txn in open.collect::<Vec<_>>() {
             let mut waiting = self.leading.waiting.range(tickets_of(txn));
-            if waiting.any(|(_, then)| matches!(then, Then::Read(_))) {
+            if waiting.any(|(_, then)| then.before_commit().is_some()) {
                 self.on_rollback(now, txn, out);
             } else {
                 self.set_idle(now, txn, true, out);

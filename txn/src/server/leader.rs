@@ -5,6 +5,8 @@ use super::early_release::ReadingCommit;
 use super::locks::{Changes, LockTable, Mode, Ticket};
 use super::participant::Validated;
 use super::reads::{LockedRead, Reads};
+use super::staged::AllStaged;
+use super::staging::{Staging, Storing};
 use super::tally::{Cause, Tally};
 use super::{
     Config, Effects, Holdings, MinNext, Replicated, RequestId, Unapplied, Usage, participant,
@@ -36,6 +38,7 @@ pub(super) struct Leader<'m> {
     /// The time in which another group answers.
     pub round_trip_us: u64,
     pub sizes: Sizes,
+    pub staged: &'m AllStaged,
     pub work: &'m mut usize,
 }
 
@@ -49,11 +52,23 @@ pub(super) struct Active {
     /// The commit timestamp, if the transaction has committed without writing anything. A repeated
     /// commit gets the same answer (X9).
     pub read_at: Option<Timestamp>,
+    /// Whether its commit was returned. A copy of that request is then returned too (Z19).
+    pub has_yielded: bool,
+    /// When it arrived, and how many keys it has locked or read since (Z11).
+    pub since: Timestamp,
+    pub keys: usize,
 }
 
 impl Active {
-    fn new(now: Interval, wounded: bool) -> Active {
-        Active { last_seen: now.latest(), wounded, read_at: None }
+    pub fn new(now: Interval, wounded: bool) -> Active {
+        Active {
+            last_seen: now.latest(),
+            wounded,
+            read_at: None,
+            has_yielded: false,
+            since: now.latest(),
+            keys: 0,
+        }
     }
 }
 
@@ -63,6 +78,18 @@ pub(super) enum Then {
     Read(LockedRead),
     Prepare(participant::Preparing),
     Decide,
+    Store(Storing),
+}
+
+impl Then {
+    /// The request and its deadline, unless it is a part of the commit.
+    pub fn before_commit(&self) -> Option<(RequestId, Timestamp)> {
+        match self {
+            Then::Read(read) => Some((read.id, read.deadline)),
+            Then::Store(storing) => Some((storing.id, storing.deadline)),
+            Then::Prepare(_) | Then::Decide => None,
+        }
+    }
 }
 
 /// The state that only a leader has.
@@ -75,6 +102,7 @@ pub(super) struct Leading {
     pub s_max: Timestamp,
     pub locks: LockTable,
     pub ticket: Ticket,
+    pub staging: Staging,
     /// The next step of each lock request. It runs after the locks are granted, and after the keys
     /// that must have no rows were read. A read also waits here for its probe (X21).
     pub waiting: BTreeMap<(TxnId, Ticket), Then>,
@@ -160,7 +188,7 @@ impl Leader<'_> {
         let deciding = self.leading.deciding.get(&txn).is_some_and(Deciding::is_closed);
         let preparing = self.leading.preparing.contains_key(&txn);
         let preparing = preparing || self.leading.validated.contains_key(&txn);
-        let prepared = self.replicated.prepared.contains_key(&txn);
+        let prepared = self.replicated.prepared.contains_key(&txn) || self.is_unstaging(txn);
         if preparing || prepared || deciding || self.replicated.outcomes.contains_key(&txn) {
             return Err(Error::aborted("the transaction has ended or is being decided"));
         }
@@ -194,9 +222,13 @@ impl Leader<'_> {
     ) -> Result<(), Error> {
         // The request of a commit is the last one, and a message limits its size.
         if !matches!(then, Then::Prepare(_) | Then::Decide) {
+            self.leading.active.entry(txn).and_modify(|active| active.keys += spans.len());
             let ranges = self.leading.locks.escalate(txn, &mut spans, self.config.locks_max);
             for (range, claim) in ranges {
                 for part in self.holdings.parts_of(&range) {
+                    if has_fault(plants::ESCALATION_SKIPS_CONFLICTS) {
+                        self.leading.locks.hold(txn, part.clone(), claim, now.latest());
+                    }
                     spans.insert(0, (part, claim));
                 }
             }
@@ -227,6 +259,9 @@ impl Leader<'_> {
     /// Releases a transaction's locks and wakes the requests waiting for them.
     pub(super) fn unlock(&mut self, now: Interval, txn: TxnId, out: &mut Effects) {
         self.leading.active.remove(&txn);
+        if self.is_unstaging(txn) {
+            return; // Z10: the last portion unlocks
+        }
         let mut changes = Changes::default();
         self.leading.locks.release(txn, now.latest(), &mut changes);
         self.after_locks(now, changes, out);
@@ -263,7 +298,7 @@ impl Leader<'_> {
                     Surplus::All(txn) => self.leading.locks.release(txn, now, next),
                     Surplus::Moved(txn) => {
                         self.leading.locks.narrow(txn, |span| holdings.parts_of(span), now, next);
-                        if !self.leading.locks.knows(txn) {
+                        if !self.leading.locks.knows(txn) && !self.has_yielded(txn) {
                             self.leading.active.remove(&txn);
                         }
                     }
@@ -303,6 +338,12 @@ impl Leader<'_> {
                     }
                 }
                 Then::Decide => self.locked_decide(now, txn, out),
+                Then::Store(storing) => {
+                    if !self.locked_store(now, txn, storing, out) {
+                        self.wounded(now, txn, "keys that it writes have moved", out);
+                        surplus.push(Surplus::All(txn));
+                    }
+                }
             }
         }
         surplus
@@ -332,6 +373,9 @@ impl Leader<'_> {
                 Some(Then::Prepare(preparing)) => {
                     out.reply.push((preparing.id, Err(Error::aborted(reason))));
                     out.send.push(self.to(preparing.coordinator, txn, PeerBody::Refused));
+                }
+                Some(Then::Store(storing)) => {
+                    out.reply.push((storing.id, Err(Error::aborted(reason))))
                 }
                 Some(Then::Decide) | None => {}
             }
@@ -367,6 +411,15 @@ impl Leader<'_> {
         self.leading.s_max = s;
         self.leading.in_flight.push_back(s);
         Some(s)
+    }
+
+    /// Whether a transaction has committed, and some of its portions are not written yet.
+    pub(super) fn is_unstaging(&self, txn: TxnId) -> bool {
+        self.staged.get(&txn).is_some_and(|staged| staged.committed.is_some())
+    }
+
+    pub(super) fn has_yielded(&self, txn: TxnId) -> bool {
+        self.leading.active.get(&txn).is_some_and(|active| active.has_yielded)
     }
 
     /// The recorded outcome of a transaction.

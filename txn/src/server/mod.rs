@@ -34,6 +34,9 @@ mod retention;
 mod safe_time;
 mod scans;
 #[doc(hidden)]
+pub mod staged;
+mod staging;
+#[doc(hidden)]
 pub mod tally;
 #[cfg(test)]
 mod tests;
@@ -51,14 +54,15 @@ pub use usage::Usage;
 use crate::plants;
 use crate::sizes::Sizes;
 use early_release::ReadingCommit;
-use leader::{Leader, Leading, Then, claimed, tickets_of, written};
+use leader::{Active, Leader, Leading, Then, claimed, tickets_of, written};
 use locks::{Held, LockReport, LockTable, Mode};
 use pending::Pending;
+use proto::claim::Claim;
 use proto::command::{PrepareRecord, Retention};
 use proto::keys::Span;
 use proto::peer::PeerMessage;
 use proto::plant::has_fault;
-use proto::request::ReplyBody;
+use proto::request::{Age, ReplyBody};
 use proto::stamp::Stamps;
 use proto::{Ballot, Command, Error, GroupId, TxnId};
 use reads::Reads;
@@ -119,6 +123,7 @@ pub struct Manager {
     replicated: Replicated,
     /// An index of `replicated.prepared`.
     pending: BTreeMap<TxnId, Pending>,
+    staged: staged::AllStaged,
     leading: Option<Leading>,
     reads: Reads,
     usage: Usage,
@@ -144,6 +149,7 @@ impl Manager {
             config,
             pending: replicated.pending(),
             replicated,
+            staged: BTreeMap::new(),
             leading: None,
             reads,
             usage,
@@ -238,6 +244,22 @@ impl Manager {
             locks.restore(*txn, record.age, spans, lease_start);
         }
 
+        let mut active = BTreeMap::new();
+        for (txn, staged) in &self.staged {
+            if self.promised_from(*txn).is_none() {
+                // X3: its locks are gone, so further portions must not join these.
+                active.insert(*txn, Active::new(Interval::new(lease_start, lease_start), true));
+                continue;
+            }
+            if !locks.knows(*txn) {
+                locks.restore(*txn, Age { start: Timestamp::MIN, first: *txn }, [], lease_start);
+            }
+            for range in &staged.ranges {
+                for part in self.holdings().parts_of(&Span::Range(range.clone())) {
+                    locks.hold(*txn, part, Claim::EXCLUSIVE, lease_start);
+                }
+            }
+        }
         self.leading = Some(Leading {
             ballot,
             lease_end,
@@ -247,7 +269,8 @@ impl Manager {
             locks,
             ticket: 0,
             waiting: BTreeMap::new(),
-            active: BTreeMap::new(),
+            active,
+            staging: staging::Staging::default(),
             in_flight: VecDeque::new(),
             preparing: BTreeMap::new(),
             validated: BTreeMap::new(),
@@ -285,12 +308,14 @@ impl Manager {
             match then {
                 Then::Read(read) => requests.push(read.id),
                 Then::Prepare(preparing) => requests.push(preparing.id),
+                Then::Store(storing) => requests.push(storing.id),
                 Then::Decide => {}
             }
         }
         requests.extend(leading.preparing.into_values().flatten());
         requests.extend(leading.copying.into_iter().filter_map(|(_, id)| id));
         requests.extend(leading.retaining);
+        requests.extend(leading.staging.proposed.into_values().flatten());
         requests.extend(leading.deciding.into_values().flat_map(|d| d.requests()));
         requests.extend(leading.reading.into_iter().flat_map(ReadingCommit::into_ids));
         for id in requests {
@@ -318,6 +343,7 @@ impl Manager {
             round_trip_us: self.round_trip_us,
             sizes: self.sizes,
             work: &mut self.work,
+            staged: &self.staged,
         })
     }
 

@@ -1,6 +1,7 @@
 //! The two-phase commit participant (X6, X10).
 
 use super::locks::Mode;
+use super::pending::meets;
 use super::tally::Cause;
 use super::{Effects, Leader, RequestId, Then, claimed, tickets_of, written};
 use crate::plants;
@@ -26,6 +27,7 @@ pub(super) struct Preparing {
     pub absent: Vec<Key>,
     pub changes: Vec<Change>,
     pub handover: Option<Handover>,
+    pub portions: u32,
 }
 
 /// A validated transaction, which has read but not written in this group.
@@ -121,6 +123,7 @@ impl Leader<'_> {
             Err(Error::aborted("the group changed its leader; read locks are gone"))
         } else {
             self.touch(now, txn, holds_locks)
+                .and_then(|()| self.check_portions(txn, preparing.portions))
         };
         let coordinator = preparing.coordinator;
         let age = preparing.age;
@@ -131,7 +134,8 @@ impl Leader<'_> {
         let mut spans = claimed(&self.leading.locks, txn, spans, &preparing.changes);
         let moves = preparing.handover.iter().filter(|_| !has_fault(plants::SPLIT_DROPS_LOCKS));
         spans.extend(moves.map(|h| (Span::Range(h.range().clone()), Claim::EXCLUSIVE)));
-        let only_read = preparing.writes.is_empty() && preparing.handover.is_none();
+        let only_read =
+            preparing.writes.is_empty() && preparing.portions == 0 && preparing.handover.is_none();
         let locked = alive.and_then(|()| {
             if only_read {
                 self.validate(now, txn, &preparing, out)
@@ -287,6 +291,10 @@ impl Leader<'_> {
         let mut reads = self.leading.locks.spans_besides(txn, &written);
         if has_fault(plants::MASKED_READ_UNRESTORED) {
             reads.retain(|span| self.leading.locks.reads_rows(txn, span));
+        }
+        if let Some(staged) = self.staged.get(&txn) {
+            // A new leader locks these ranges anyway.
+            reads.retain(|span| !matches!(span, Span::Key(_)) || !meets(&staged.ranges, span));
         }
         if let Some(handover) = &handover {
             reads.retain(|span| *span != Span::Range(handover.range().clone()));

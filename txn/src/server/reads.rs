@@ -235,6 +235,7 @@ impl Manager {
     pub fn replaced(&mut self, replicated: Replicated) {
         self.pending = replicated.pending();
         self.replicated = replicated;
+        self.staged.clear();
         self.leading = None;
         self.reads.tablet += 1;
         self.reads.unsettled = true;
@@ -278,6 +279,12 @@ impl Manager {
                 Ok(ReplyBody::Snapshot { at, found })
             }
             Some(txn) => {
+                if let Found::Page(page) = &found
+                    && let Some(active) =
+                        self.leading.as_mut().and_then(|of| of.active.get_mut(&txn))
+                {
+                    active.keys += page.rows.len();
+                }
                 self.still_locked(now, txn, ballot).map(|()| ReplyBody::Read { found, ahead })
             }
         };

@@ -19,13 +19,12 @@
 //! which is never collected. The disk's horizon may therefore be later than a group's. A read that
 //! is too old for the disk returns `Found::Collected`.
 
-use super::{Effects, Leader, Manager, RequestId, StateChange};
+use super::{Config, Effects, Leader, Manager, Replicated, RequestId, StateChange};
 use crate::plants;
 use proto::Command;
 use proto::command::Retention;
 use proto::plant::has_fault;
 use proto::request::ReplyBody;
-use std::collections::BTreeMap;
 use truetime::{Interval, Timestamp};
 
 /// The number of times that the horizon advances per retention period. Each step is a log entry.
@@ -33,11 +32,29 @@ const STEPS: u64 = 16;
 /// The longest time between two steps, so that disk space returns soon after a long period too.
 const STEP_US_MAX: u64 = 300_000_000;
 
+impl Replicated {
+    fn period_us(&self, config: &Config) -> u64 {
+        self.retention
+            .as_ref()
+            .map_or(config.retention_ms, |kept| kept.period_ms)
+            .saturating_mul(1_000)
+    }
+
+    /// The oldest timestamp that must still be readable at the time `at`, according to the
+    /// retention period and the pins that this replica knows.
+    pub(super) fn kept_from(&self, config: &Config, at: Timestamp) -> Timestamp {
+        let pins = self.retention.iter().flat_map(|kept| kept.pins.values());
+        let pinned = pins.filter(|pin| at <= pin.until).map(|pin| pin.at).min();
+        let pinned = pinned.filter(|_| !has_fault(plants::GC_IGNORES_PINS));
+        at.minus_micros(self.period_us(config)).min(pinned.unwrap_or(Timestamp::MAX))
+    }
+}
+
 impl Manager {
     /// The oldest timestamp that can be read. The versions that an older read would need may be
     /// collected, either here or in a group that later takes over the keys.
     pub(super) fn horizon(&self, now: Interval) -> Timestamp {
-        self.kept_from(now.earliest()).max(self.replicated.horizon)
+        self.replicated.kept_from(&self.config, now.earliest()).max(self.replicated.horizon)
     }
 
     /// The oldest timestamp for which the group needs versions. Versions that were superseded
@@ -53,25 +70,9 @@ impl Manager {
         self.replicated.applied_at > self.replicated.horizon && holds()
     }
 
-    fn period_us(&self) -> u64 {
-        let retention = self.replicated.retention.as_ref();
-        retention.map_or(self.config.retention_ms, |kept| kept.period_ms).saturating_mul(1_000)
-    }
-
-    /// The oldest timestamp that must still be readable at the time `at`, according to the
-    /// retention period and the pins that this replica knows.
-    fn kept_from(&self, at: Timestamp) -> Timestamp {
-        let none = BTreeMap::new();
-        let retention = self.replicated.retention.as_ref();
-        let pins = retention.map_or(&none, |kept| &kept.pins).values();
-        let pinned = pins.filter(|pin| at <= pin.until).map(|pin| pin.at).min();
-        let pinned = pinned.filter(|_| !has_fault(plants::GC_IGNORES_PINS));
-        at.minus_micros(self.period_us()).min(pinned.unwrap_or(Timestamp::MAX))
-    }
-
     /// The time at which the leader next checks whether versions may be collected.
     pub(super) fn next_collection(&self, now: Timestamp) -> Timestamp {
-        now.plus_micros((self.period_us() / STEPS).min(STEP_US_MAX))
+        now.plus_micros((self.replicated.period_us(&self.config) / STEPS).min(STEP_US_MAX))
     }
 
     /// The time at which a sleeping group must wake up to collect old versions, or `Timestamp::MAX`
@@ -83,7 +84,8 @@ impl Manager {
 
     pub(super) fn collect(&mut self, now: Interval, out: &mut Effects) {
         let next = self.next_collection(now.latest());
-        let more = self.kept_from(now.earliest()) > self.replicated.horizon;
+        let more =
+            self.replicated.kept_from(&self.config, now.earliest()) > self.replicated.horizon;
         let worth_it = more && self.has_history();
         let Some(leading) = &mut self.leading else { return };
         if now.after(leading.collect_at) {
@@ -95,7 +97,7 @@ impl Manager {
     }
 
     pub(super) fn apply_collect(&mut self, at: Timestamp) -> Vec<StateChange> {
-        let upto = self.kept_from(at).max(self.replicated.horizon);
+        let upto = self.replicated.kept_from(&self.config, at).max(self.replicated.horizon);
         vec![self.now_kept_from(upto)]
     }
 

@@ -43,6 +43,7 @@
 //! have a timestamp at or below T. In that case its prepare timestamp is also at or below T, so its
 //! prepare record is in slot n or earlier, and `t_tm` makes reads wait for the decision.
 
+use super::pending::meets;
 use super::scans::Wanted;
 use super::{Effects, Manager};
 use crate::plants;
@@ -229,13 +230,18 @@ impl Manager {
     /// The lowest prepare timestamp among the transactions that write any of this read's keys. Each
     /// may commit at that timestamp or above, so `t_tm` is just below it (R1).
     pub(super) fn prepared_in(&self, what: &Wanted) -> Option<Timestamp> {
-        if has_fault(plants::TM_IGNORED) || self.replicated.prepared.is_empty() {
+        if has_fault(plants::TM_IGNORED) || self.pending.is_empty() && self.staged.is_empty() {
             return None;
         }
         let spans = what.spans();
         let conflicts =
             self.pending.values().filter(|of| spans.iter().any(|span| of.overlaps(span)));
-        conflicts.map(|pending| pending.from).min()
+        let staged = self.staged.iter().filter(|(_, staged)| {
+            let is_skipped = staged.committed.is_some() && has_fault(plants::READ_BEFORE_UNSTAGE);
+            !is_skipped && spans.iter().any(|span| meets(&staged.ranges, span))
+        });
+        let staged = staged.filter_map(|(txn, _)| self.promised_from(*txn));
+        conflicts.map(|pending| pending.from).chain(staged).min()
     }
 
     /// The newest timestamp at which this replica can serve the read without waiting (R1).

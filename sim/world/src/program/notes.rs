@@ -324,6 +324,7 @@ mod tests {
             participants,
             before: None,
             is_stamped: false,
+            yields: false,
         });
         notes.asked(1, &body, began_us * 1_000);
         let committed = ReplyBody::Committed(Receipt::plain(at(s), GroupId(1)));

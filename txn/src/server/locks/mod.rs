@@ -587,6 +587,10 @@ impl LockTable {
         self.waiting.contains_key(&ticket)
     }
 
+    pub(super) fn owners(&self) -> impl Iterator<Item = TxnId> {
+        self.owners.keys().copied()
+    }
+
     /// The transaction of each waiting request.
     pub(super) fn blocked(&self) -> impl Iterator<Item = TxnId> {
         self.waiting.values().map(|waiting| waiting.rank.who.txn())

@@ -1,0 +1,284 @@
+//! The leader's side of a large commit (Z8 to Z10).
+//!
+//! The leader locks each portion and logs it. After the decision, it reads the portions back and
+//! logs their rows. So an entry still has all that its replicas write, and applying it reads no
+//! disk. The locks stay until the last portion is written.
+
+use super::locks::{Mode, Ticket};
+use super::staged::cover;
+use super::{
+    Effects, Leader, Manager, Purpose, ReadJob, ReadTag, RequestId, Then, claimed, tickets_of,
+    written,
+};
+use crate::plants;
+use crate::sizes::PORTIONS;
+use proto::claim::Claim;
+use proto::operation::{Intent, Stage, Writes};
+use proto::plant::has_fault;
+use proto::request::{Found, ReadSet, ReplyBody};
+use proto::staging::{self, Action, Portion, Step};
+use proto::{Command, Error, GroupId, Key, Span, TxnId, codec, stamp};
+use std::collections::{BTreeMap, BTreeSet};
+use truetime::{Interval, Timestamp};
+
+/// How many portions may be missing below a stored one.
+const MISSING_MAX: usize = 8 * PORTIONS;
+
+/// A request that waits for its locks, or for the check of its new keys.
+#[derive(Debug)]
+pub(super) struct Storing {
+    pub id: RequestId,
+    pub deadline: Timestamp,
+    /// The keys that must have no rows.
+    pub absent: Vec<Key>,
+    /// `None` if the request only locks.
+    number: Option<u32>,
+    portion: Portion,
+}
+
+/// The steps that a leader has begun.
+#[derive(Debug, Default)]
+pub(super) struct Staging {
+    /// The entries that the caller has not taken yet.
+    steps: Vec<Step>,
+    /// The proposed portions, with the requests that wait for them.
+    pub proposed: BTreeMap<(TxnId, u32), Vec<RequestId>>,
+    discarding: BTreeSet<TxnId>,
+    /// For each committed attempt, the portions that are proposed, and the read of the next one.
+    unstaging: BTreeMap<TxnId, (u32, Option<Ticket>)>,
+    /// When the last portion was written.
+    pub written_at: Timestamp,
+    /// Whether a disk or the log needs a pause (Z2).
+    pub is_congested: bool,
+}
+
+impl Staging {
+    pub fn forget(&mut self, txn: TxnId) {
+        self.discarding.remove(&txn);
+        self.unstaging.remove(&txn);
+    }
+
+    /// Whether a ticket is that of the read of a portion. The read then counts as finished.
+    pub fn end_read(&mut self, txn: TxnId, ticket: Ticket) -> bool {
+        self.unstaging
+            .get_mut(&txn)
+            .and_then(|(_, read)| read.take_if(|of| *of == ticket))
+            .is_some()
+    }
+}
+
+#[doc(hidden)]
+impl Manager {
+    /// Removes and returns the entries to replicate before [`Effects::propose`].
+    pub fn take_steps(&mut self) -> Vec<Step> {
+        self.leading.as_mut().map(|of| std::mem::take(&mut of.staging.steps)).unwrap_or_default()
+    }
+
+    /// Holds portions back, or lets them continue (Z2).
+    pub fn set_congested(&mut self, is_congested: bool) {
+        self.as_leader(|leader| leader.leading.staging.is_congested = is_congested);
+    }
+}
+
+impl Leader<'_> {
+    pub(super) fn on_stage(
+        &mut self,
+        now: Interval,
+        (id, deadline): (RequestId, Timestamp),
+        stage: Stage,
+        out: &mut Effects,
+    ) -> Result<(), Error> {
+        let Stage { txn, age, holds_locks, writes, intent } = stage;
+        let absent = writes.check()?;
+        let Writes { rows, stamps, changes, .. } = writes;
+        let (number, cleared) = match intent {
+            Intent::Lock => (None, Vec::new()),
+            Intent::Store(number) => (Some(number), Vec::new()),
+            Intent::Clear { ranges, unused_from } => {
+                self.pass_horizon(now, unused_from, out)?;
+                (Some(0), ranges)
+            }
+        };
+        let storing =
+            Storing { id, deadline, absent, number, portion: Portion { rows, stamps, cleared } };
+        self.may_store(txn, &storing)?;
+        self.touch(now, txn, holds_locks)?;
+        if number.is_some() && self.leading.staging.is_congested {
+            return Err(Error::ResourceExhausted(format!("the disk of {} is busy", self.group)));
+        }
+        let Some(storing) = self.unless_repeated(txn, storing, out) else { return Ok(()) };
+        let Portion { rows, stamps, cleared } = &storing.portion;
+        // A request that only locks leaves the stronger claim on stamped keys to a prepare.
+        let unknown = if number.is_some() { Mode::Exclusive } else { Mode::Append };
+        let spans = written(rows, stamps, self.leading.s_max.next(), unknown);
+        let mut spans = claimed(&self.leading.locks, txn, spans, &changes);
+        spans.extend(cleared.iter().map(|range| (Span::Range(range.clone()), Claim::EXCLUSIVE)));
+        self.lock(now, txn, age, spans, Then::Store(storing), out)
+    }
+
+    /// Fails until the logged horizon has reached `at`. No pin can then ask for older rows (R5).
+    fn pass_horizon(&self, now: Interval, at: Timestamp, out: &mut Effects) -> Result<(), Error> {
+        if self.replicated.horizon >= at || has_fault(plants::CLEAR_BEFORE_HORIZON) {
+            return Ok(());
+        }
+        let why = format!("{} still keeps the versions before {at}", self.group);
+        if self.replicated.kept_from(self.config, now.earliest()) < at {
+            return Err(Error::FailedPrecondition(why));
+        }
+        out.propose.push(Command::Collect { at: now.earliest() });
+        Err(Error::ResourceExhausted(why))
+    }
+
+    fn may_store(&self, txn: TxnId, storing: &Storing) -> Result<(), Error> {
+        let Portion { rows, stamps, cleared } = &storing.portion;
+        let (count, missing) =
+            self.staged.get(&txn).map_or((0, 0), |of| (of.count, of.missing.len()));
+        if let Some(number) = storing.number
+            && (self.group == GroupId::ROOT
+                || missing + number.saturating_sub(count) as usize > MISSING_MAX)
+        {
+            return Err(Error::InvalidArgument(format!(
+                "{} cannot store portion {number} of {txn}",
+                self.group
+            )));
+        }
+        cleared
+            .iter()
+            .try_for_each(|range| self.holdings.judge(std::iter::empty(), Some(range)))?;
+        self.holds_all(rows, stamps)
+    }
+
+    /// A repeated request takes the place of the one that waits.
+    fn unless_repeated(&mut self, txn: TxnId, new: Storing, out: &mut Effects) -> Option<Storing> {
+        for (_, then) in self.leading.waiting.range_mut(tickets_of(txn)) {
+            if let Then::Store(old) = then
+                && (old.number, &old.portion) == (new.number, &new.portion)
+            {
+                old.deadline = old.deadline.max(new.deadline);
+                let replaced =
+                    Some(std::mem::replace(&mut old.id, new.id)).filter(|id| *id != new.id);
+                let again = Error::ResourceExhausted("replaced by a newer request".into());
+                out.reply.extend(replaced.map(|id| (id, Err(again))));
+                return None;
+            }
+        }
+        Some(new)
+    }
+
+    /// Proposes a portion that has its locks. Returns `false` if the attempt must end.
+    pub(super) fn locked_store(
+        &mut self,
+        now: Interval,
+        txn: TxnId,
+        storing: Storing,
+        out: &mut Effects,
+    ) -> bool {
+        let is_closed = self.promised(txn) || self.leading.deciding.contains_key(&txn);
+        if let Err(error) = self.may_store(txn, &storing) {
+            out.reply.push((storing.id, Err(error)));
+            return is_closed;
+        }
+        let Storing { id, number, portion, .. } = storing;
+        let is_new = |number: &u32| !self.staged.get(&txn).is_some_and(|of| of.has(*number));
+        match number.filter(is_new) {
+            None => out.reply.push((id, Ok(ReplyBody::Done))),
+            Some(_) if is_closed => {
+                out.reply.push((id, Err(Error::aborted("the commit has begun"))))
+            }
+            Some(1) if has_fault(plants::PORTION_MISSING) => {
+                out.reply.push((id, Ok(ReplyBody::Done)))
+            }
+            Some(number) => {
+                let requests = self.leading.staging.proposed.entry((txn, number)).or_default();
+                requests.push(id);
+                if requests.len() == 1 {
+                    self.usage.note_writes(now, &portion.rows);
+                    let mut ranges = portion.cleared.clone();
+                    stamp::spans(&portion.rows, &portion.stamps, self.leading.s_max.next())
+                        .for_each(|span| cover(&mut ranges, &span));
+                    let action =
+                        Action::Stage { number, ranges, portion: codec::encode(&portion).into() };
+                    self.leading.staging.steps.push(Step { txn, action });
+                }
+            }
+        }
+        true
+    }
+
+    /// Answers the requests for a portion, once its entry is applied.
+    pub(super) fn stored(&mut self, txn: TxnId, number: u32, out: &mut Effects) {
+        let requests = self.leading.staging.proposed.remove(&(txn, number)).unwrap_or_default();
+        out.reply.extend(requests.into_iter().map(|id| (id, Ok(ReplyBody::Done))));
+    }
+
+    /// Checks that the group has exactly the portions that a commit or a prepare names (Z9).
+    pub(super) fn check_portions(&self, txn: TxnId, portions: u32) -> Result<(), Error> {
+        let staging = &self.leading.staging;
+        let is_whole = self
+            .staged
+            .get(&txn)
+            .map_or(portions == 0, |of| of.count == portions && of.missing.is_empty());
+        let is_changing = staging.discarding.contains(&txn)
+            || staging.proposed.range((txn, 0)..=(txn, u32::MAX)).next().is_some();
+        if is_whole && !is_changing || has_fault(plants::PORTION_MISSING) {
+            return Ok(());
+        }
+        Err(Error::aborted(format!("{} lacks some of its rows", self.group)))
+    }
+
+    /// Drops the portions of attempts that can no longer commit, and continues the others.
+    pub(super) fn tend_portions(&mut self, out: &mut Effects) {
+        for (&txn, staged) in self.staged {
+            let may_commit = self.leading.active.get(&txn).is_some_and(|active| !active.wounded)
+                || self.promised(txn)
+                || self.leading.deciding.contains_key(&txn);
+            if staged.committed.is_some() {
+                self.unstage(txn, out);
+            } else if !may_commit && self.leading.staging.discarding.insert(txn) {
+                self.leading.staging.steps.push(Step { txn, action: Action::Discard });
+            }
+        }
+    }
+
+    /// Reads the next portion of a committed attempt. The read waits for the earlier writes of the
+    /// tablet, so the portions advance no faster than the disk.
+    pub(super) fn unstage(&mut self, txn: TxnId, out: &mut Effects) {
+        let Some(staged) = self.staged.get(&txn).filter(|of| of.committed.is_some()) else {
+            return;
+        };
+        let leading = &mut *self.leading;
+        let (proposed, read) =
+            leading.staging.unstaging.entry(txn).or_insert((staged.written, None));
+        let has_room = (proposed.saturating_sub(staged.written) as usize) < PORTIONS / 2;
+        let may_read =
+            has_room && read.is_none() && !leading.staging.is_congested && !self.reads.retiring;
+        let Some(number) = staged.next_from(*proposed).filter(|_| may_read) else { return };
+        leading.ticket += 1;
+        (*proposed, *read) = (number, Some(leading.ticket));
+        let tag = ReadTag {
+            purpose: Purpose::Check(leading.ticket),
+            txn: Some(txn),
+            ballot: leading.ballot,
+            at: Timestamp::MAX,
+            ahead: Timestamp::MIN,
+            tablet: self.reads.tablet(),
+        };
+        let what = ReadSet::Keys(vec![staging::key_of(txn, number)]);
+        out.read.push(ReadJob { tag, what, unapplied: Vec::new() });
+    }
+
+    /// Proposes the rows of a portion. If the read has not found it, the next tick reads again.
+    pub(super) fn portion_read(&mut self, txn: TxnId, found: &Found, out: &mut Effects) {
+        let staging = &mut self.leading.staging;
+        if let Found::Values(values) = found
+            && let [Some((_, bytes))] = &values[..]
+            && let Ok(portion) = codec::decode::<Portion>(bytes)
+            && let Some((proposed, _)) = staging.unstaging.get_mut(&txn)
+        {
+            *self.work += portion.rows.len();
+            staging.steps.push(Step { txn, action: Action::Unstage(*proposed, portion) });
+            *proposed += 1;
+            self.unstage(txn, out);
+        }
+    }
+}
