@@ -48,3 +48,5 @@ pub mod released;
 pub mod server;
 #[doc(hidden)]
 pub mod sizes;
+#[doc(hidden)]
+pub mod sorter;

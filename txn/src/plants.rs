@@ -43,6 +43,10 @@ proto::faults! {
         ABSENT_UNREAD "absent-unread" "X1",
     }
     Terms {
+        /// A large commit travels in one entry.
+        STAGE_AT_ONCE "stage-at-once" "Z1",
+        /// A commit that is cancelled while it waits for locks is still sent.
+        WAIT_OUTLIVES_CALLER "wait-outlives-caller" "Z19",
         /// A group clears a range that a snapshot still needs.
         CLEAR_BEFORE_HORIZON "clear-before-horizon" "Z12",
         /// Reads do not wait for the portions of a commit.
@@ -87,6 +91,8 @@ proto::faults! {
         NOTES_SURVIVE_ROLLBACK "notes-survive-rollback" "F2",
     }
     Everything {
+        /// A read of a key misses the writes in temporary files.
+        RUN_UNREAD "run-unread" "Z7",
         /// A commit is repeated without the snapshot that its transaction has read.
         RETRY_WITHOUT_SNAPSHOT "retry-without-snapshot" "X29",
         /// Keys are read ahead without their locks.

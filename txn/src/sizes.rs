@@ -9,6 +9,10 @@ pub struct Sizes {
     pub portion_bytes: usize,
     /// So many locks of one table and claim grow into a range (Z5).
     pub escalation_spans: usize,
+    /// The memory of a transaction's writes, beyond which they move to files (Z7).
+    pub spill_bytes: usize,
+    /// Whether every transaction may be large and wait without a limit, as those of SQL may.
+    pub lifts_limits: bool,
 }
 
 /// Work is *large* above this many portions in one group. So many are also in flight at once.
@@ -16,8 +20,13 @@ pub const PORTIONS: usize = 8;
 
 impl Sizes {
     /// The sizes outside simulations.
-    pub const REAL: Sizes =
-        Sizes { portion_keys: 1_024, portion_bytes: 1 << 20, escalation_spans: 20_000 };
+    pub const REAL: Sizes = Sizes {
+        portion_keys: 1_024,
+        portion_bytes: 1 << 20,
+        escalation_spans: 20_000,
+        spill_bytes: 16 << 20,
+        lifts_limits: false,
+    };
 
     /// Whether so many keys or bytes are large.
     pub fn is_large(&self, keys: usize, bytes: usize) -> bool {

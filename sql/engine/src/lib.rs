@@ -36,7 +36,7 @@ pub mod plan;
 pub mod plants;
 mod run;
 mod sample;
-pub mod sorter;
+pub use txn::sorter;
 pub mod tree;
 
 pub use explain::{Step, key_text};

@@ -1,14 +1,13 @@
-//! The engine's external sort, and the files for it (Q9).
+//! The external sort, and the files for it (Q9).
 
 pub use engine::sorter::{Sorted, Sorter};
 
-use engine::sorter::{Disk, Scratch};
+use engine::sorter::{Disk, DiskError, Result, Scratch};
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use tables::{Code, Error, Result};
 
 /// Files in the system's temporary folder. They have no names, so none outlives a killed process.
 #[derive(Debug)]
@@ -50,10 +49,12 @@ impl Scratch for Unnamed {
     }
 }
 
-fn failed(error: io::Error) -> Error {
+fn failed(error: io::Error) -> DiskError {
     let folder = std::env::temp_dir();
-    Error::new(Code::Limit, format!("cannot use a temporary file in {}: {error}", folder.display()))
-        .with_hint("free some space there, or set TMPDIR to another folder")
+    DiskError {
+        message: format!("cannot use a temporary file in {}: {error}", folder.display()),
+        hint: "free some space there, or set TMPDIR to another folder",
+    }
 }
 
 /// A file that counts towards the limit.
@@ -73,8 +74,10 @@ impl Scratch for Counted {
         let mib = self.limit >> 20;
         let message =
             format!("the query exceeds the disk limit of {mib} MiB for all running queries");
-        Err(Error::new(Code::Limit, message)
-            .with_hint("sort, join or group fewer rows, or raise --query-disk-mib"))
+        Err(DiskError {
+            message,
+            hint: "sort, join, group or change fewer rows, or raise --query-disk-mib",
+        })
     }
 
     fn read(&self, offset: u64, buffer: &mut [u8]) -> Result<()> {

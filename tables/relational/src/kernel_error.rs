@@ -40,3 +40,9 @@ impl From<proto::Error> for Error {
         }
     }
 }
+
+impl From<txn::sorter::DiskError> for Error {
+    fn from(error: txn::sorter::DiskError) -> Error {
+        Error::new(ErrorKind::Limit, error.message).with_hint(error.hint)
+    }
+}

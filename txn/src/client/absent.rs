@@ -30,7 +30,7 @@ impl ReadWrite {
             self.snapshot_timestamp().is_some() && !has_fault(plants::RETRY_WITHOUT_SNAPSHOT);
         let mut state = self.shared.state.lock();
         let has_read = has_snapshot || !state.asked.is_empty();
-        state.assumes = self.shared.is_first && !has_read && state.writes.is_empty();
+        state.assumes = self.shared.is_first && !has_read && state.count() == 0;
     }
 
     /// Reads keys that should have no rows, under exclusive locks. If
@@ -77,7 +77,7 @@ impl ReadWrite {
         state.has_assumed = true;
         let mut own = Vec::with_capacity(keys.len());
         for key in keys {
-            let written = state.writes.get(key).map(|write| write.value.clone());
+            let written = state.own(key, usize::MAX).ok()?.map(|write| write.value);
             own.push(written.unwrap_or_else(|| {
                 // Buffer a deletion to carry the condition. It changes nothing if the key has no
                 // row. A later write of the key replaces the deletion and keeps the condition.

@@ -1,17 +1,20 @@
 //! The writes that a transaction buffers until its commit, and its savepoints.
 
-use super::commit::{COMMIT_BYTES_MAX, size};
+use super::commit::COMMIT_BYTES_MAX;
 use super::read_write::{ReadWrite, State};
 use crate::plants;
 use proto::claim::Columns;
+use proto::keys::Write;
 use proto::keys::{Span, Value};
 use proto::plant::has_fault;
 use proto::{Error, Key, KeyRange, stamp};
+use serde::{Deserialize, Serialize};
 use std::collections::btree_map::Entry;
+use std::ops::Bound;
 use truetime::Timestamp;
 
 /// A buffered write.
-#[derive(Default)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Buffered {
     /// The new value; `None` deletes the row.
     pub value: Option<Value>,
@@ -20,17 +23,48 @@ pub(super) struct Buffered {
     pub places: Vec<u32>,
     /// Whether the key must have no row before the commit ([`ReadWrite::read_new`]).
     pub is_new: bool,
-    /// The index of the entry in [`State::undo`] that this write has added.
+    /// The number of the transaction's writes before this one.
     pub position: usize,
     /// The key's path, and the columns that differ from the stored row (X19). Without them, the
     /// commit locks the key exclusively.
     pub changed: Option<(u32, Columns)>,
 }
 
+/// The memory of a write, without its key and value.
+const ENTRY_BYTES: usize = 320;
+
+/// The number of bytes that one write counts toward the size limits.
+pub(super) fn size(key: &Key, value: &Option<Value>) -> usize {
+    key.len() + value.as_ref().map_or(0, |value| value.len())
+}
+
 impl Buffered {
+    /// See [`State::as_of`]. `undo` begins with the write at position `first`.
+    fn as_of<'s>(
+        &'s self,
+        count: usize,
+        undo: &'s [(Key, Option<Buffered>)],
+        first: usize,
+    ) -> Option<&'s Buffered> {
+        let mut write = self;
+        while write.position >= count {
+            write = undo.get(write.position - first)?.1.as_ref()?;
+        }
+        Some(write)
+    }
+
+    /// Takes over what the commit must know of an earlier write of the key.
+    pub fn after(mut self, before: &Buffered) -> Buffered {
+        self.is_new |= before.is_new;
+        if let Some((_, columns)) = &mut self.changed {
+            *columns = *columns | before.changed.map_or(Columns::ALL, |(_, earlier)| earlier);
+        }
+        self
+    }
+
     /// The range of values that `key` can take once the commit timestamp is filled in. `None` if
     /// the key has no valid stamp.
-    fn unknown(&self, key: &Key) -> Option<KeyRange> {
+    pub fn unknown(&self, key: &Key) -> Option<KeyRange> {
         let Buffered { value, places, .. } = self;
         let is_open =
             stamp::is_in_key(places) && stamp::check_places(key, value.as_ref(), places).is_ok();
@@ -48,8 +82,8 @@ pub struct Savepoint(usize);
 impl State {
     /// Fails if the buffered writes do not fit into one commit.
     pub fn check_size(&self) -> Result<(), Error> {
-        let bytes = self.written_bytes + self.notes.bytes;
-        if bytes <= COMMIT_BYTES_MAX {
+        let bytes = self.written_bytes + self.notes.counted_bytes();
+        if bytes <= COMMIT_BYTES_MAX || self.spilled.may_be_large {
             return Ok(());
         }
         Err(Error::InvalidArgument(format!(
@@ -72,7 +106,8 @@ impl State {
     pub fn buffer(&mut self, key: Key, mut write: Buffered) {
         self.unknown.extend(write.unknown(&key));
         self.isolated.iter_mut().for_each(|isolated| isolated.note_write(&key));
-        write.position = self.undo.len();
+        write.position = self.count();
+        self.held_bytes += ENTRY_BYTES + size(&key, &write.value);
         self.written_bytes += size(&key, &write.value);
         let before = match self.writes.entry(key.clone()) {
             Entry::Vacant(place) => {
@@ -82,11 +117,7 @@ impl State {
             Entry::Occupied(mut place) => {
                 let before = place.get();
                 self.written_bytes -= size(&key, &before.value);
-                write.is_new |= before.is_new;
-                if let Some((_, columns)) = &mut write.changed {
-                    *columns =
-                        *columns | before.changed.map_or(Columns::ALL, |(_, earlier)| earlier);
-                }
+                let write = write.after(before);
                 Some(place.insert(write))
             }
         };
@@ -96,19 +127,58 @@ impl State {
     /// Returns the write that a key had after the transaction's first `count` writes. `newest` is
     /// the write that the key has now.
     pub(super) fn as_of<'s>(&'s self, newest: &'s Buffered, count: usize) -> Option<&'s Buffered> {
-        let mut write = newest;
-        while write.position >= count {
-            write = self.undo.get(write.position)?.1.as_ref()?;
+        newest.as_of(count, &self.undo, self.spilled.count)
+    }
+
+    /// The number of writes so far.
+    pub fn count(&self) -> usize {
+        self.spilled.count + self.undo.len()
+    }
+
+    pub fn clear_memory(&mut self) {
+        (self.writes, self.undo, self.unknown, self.written_bytes, self.held_bytes) =
+            Default::default();
+    }
+
+    /// The write that a key had after the first `count` writes, from memory or a file.
+    pub fn own(&self, key: &Key, count: usize) -> Result<Option<Buffered>, Error> {
+        let newer = self.writes.get(key).and_then(|newest| self.as_of(newest, count));
+        if newer.is_some() || self.spilled.runs.is_empty() || has_fault(plants::RUN_UNREAD) {
+            return Ok(newer.cloned());
         }
-        Some(write)
+        Ok(self.spilled.runs.get(key, count)?)
+    }
+
+    /// Like [`own`](Self::own), for the keys of a range.
+    pub fn own_in<'s>(
+        &'s self,
+        range: &KeyRange,
+        is_backward: bool,
+        count: usize,
+    ) -> impl Iterator<Item = Result<Write, Error>> + use<'s> {
+        let end = if range.end.is_empty() { Bound::Unbounded } else { Bound::Excluded(&range.end) };
+        let bounds = (Bound::Included(&range.start), end);
+        let mut newer =
+            if range.is_empty() { Default::default() } else { self.writes.range::<Key, _>(bounds) };
+        let newer =
+            std::iter::from_fn(move || if is_backward { newer.next_back() } else { newer.next() });
+        let (undo, spilled) = (&self.undo, self.spilled.count);
+        let newer = newer.filter_map(move |(key, write)| {
+            Some((key.clone(), write.as_of(count, undo, spilled)?.clone()))
+        });
+        self.spilled.runs.merged(range, is_backward, count, newer).map(|next| {
+            let (key, mut writes) = next?;
+            Ok(Write { key, value: writes.pop().and_then(|newest| newest.value) })
+        })
     }
 
     /// Whether the first `count` writes include a key that gets the commit timestamp, and may fall
     /// in `range`.
     pub(super) fn has_unknown_in(&self, range: &KeyRange, count: usize) -> bool {
         let unknown = |(key, write)| self.as_of(write, count)?.unknown(key);
-        self.unknown.iter().any(|keys| keys.overlaps(range))
-            && self.writes.iter().filter_map(unknown).any(|keys| keys.overlaps(range))
+        self.spilled.unknown.iter().any(|(first, keys)| *first < count && keys.overlaps(range))
+            || self.unknown.iter().any(|keys| keys.overlaps(range))
+                && self.writes.iter().filter_map(unknown).any(|keys| keys.overlaps(range))
     }
 }
 
@@ -158,17 +228,34 @@ impl ReadWrite {
     /// Returns the value that the transaction has buffered for a key, or `None` if it has not
     /// written the key or has deleted it.
     pub fn written(&self, key: &Key) -> Option<Value> {
-        self.shared.state.lock().writes.get(key)?.value.clone()
+        let mut state = self.shared.state.lock();
+        state.own(key, usize::MAX).map_err(|error| state.spilled.failure = Some(error)).ok()??.value
+    }
+
+    /// Whether the transaction has written a key after its first `count` writes.
+    ///
+    /// # Errors
+    /// Fails if a temporary file cannot be read.
+    #[doc(hidden)]
+    pub fn has_written_since(&self, key: &Key, count: usize) -> Result<bool, Error> {
+        Ok(self
+            .shared
+            .state
+            .lock()
+            .own(key, usize::MAX)?
+            .is_some_and(|write| write.position >= count))
     }
 
     /// Whether any buffered key will contain the commit timestamp.
     pub fn has_unknown_keys(&self) -> bool {
-        !self.shared.state.lock().unknown.is_empty()
+        let state = self.shared.state.lock();
+        !state.unknown.is_empty() || !state.spilled.unknown.is_empty()
     }
 
     /// The total size of the buffered keys and values, in bytes.
     pub fn written_bytes(&self) -> usize {
-        self.shared.state.lock().written_bytes
+        let state = self.shared.state.lock();
+        state.written_bytes + state.spilled.runs.bytes()
     }
 
     /// Checks the size of the buffered writes, as [`commit`](Self::commit) does.
@@ -182,20 +269,28 @@ impl ReadWrite {
 
     /// Marks the current position in the buffered writes, for [`rollback_to`](Self::rollback_to).
     pub fn savepoint(&self) -> Savepoint {
-        Savepoint(self.shared.state.lock().undo.len())
+        Savepoint(self.shared.state.lock().count())
     }
 
     /// Discards the writes buffered since the savepoint. Locks are kept.
     pub fn rollback_to(&self, savepoint: Savepoint) {
         let mut state = self.shared.state.lock();
         state.notes.roll_back(savepoint.0);
-        while state.undo.len() > savepoint.0 {
+        if savepoint.0 < state.spilled.count {
+            state.clear_memory();
+            state.spilled.count = savepoint.0;
+            state.spilled.runs.roll_back(savepoint.0);
+            state.spilled.unknown.retain(|(first, _)| *first < savepoint.0);
+        }
+        while state.count() > savepoint.0 {
             let Some((key, mut before)) = state.undo.pop() else { break };
             if has_fault(plants::UNDO_LOSES_COLUMNS)
                 && let Some(Buffered { changed: Some((_, columns)), .. }) = &mut before
             {
                 *columns = Columns::NONE;
             }
+            state.held_bytes -=
+                state.writes.get(&key).map_or(0, |undone| ENTRY_BYTES + size(&key, &undone.value));
             state.replace(&key, before);
         }
         if !state.unknown.is_empty() {
@@ -207,7 +302,7 @@ impl ReadWrite {
     /// The number of writes that reads through this handle see.
     #[doc(hidden)]
     pub fn visible_writes(&self) -> usize {
-        self.visible.min(self.shared.state.lock().undo.len())
+        self.visible.min(self.shared.state.lock().count())
     }
 
     /// Returns a handle to the same transaction whose reads see only its first `count` writes.

@@ -45,6 +45,11 @@ impl Cache {
         self.rows.get(key).and_then(|(held, _)| held.union(&claim)).unwrap_or(claim)
     }
 
+    /// Whether the attempt is known to hold a claim on a key.
+    pub fn holds(&self, key: &Key, claim: &Claim) -> bool {
+        self.rows.get(key).is_some_and(|(held, _)| held.covers(claim))
+    }
+
     /// Whether many more rows fit.
     pub fn has_room(&self) -> bool {
         self.bytes < BYTES_MAX * 3 / 4

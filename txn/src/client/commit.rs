@@ -13,8 +13,8 @@
 //!
 //! If the commit future is dropped, the groups settle the commit; see [`Undecided`].
 
-use super::buffer::Buffered;
 use super::options::micros;
+use super::part::Part;
 use super::read_only::unexpected;
 use super::read_write::ReadWrite;
 use super::{Inner, Limits};
@@ -22,20 +22,17 @@ use crate::plants;
 use futures::future::BoxFuture;
 use futures::future::{self, Either, join_all};
 use proto::absent;
-use proto::claim::{Change, Columns};
-use proto::command::Handover;
-use proto::keys::{Key, Write};
 use proto::operation::{Commit, Operation, Prepare, Writes, unsupported};
 use proto::plant::has_fault;
 use proto::request::{Age, Outcome, Receipt, ReplyBody};
-use proto::stamp::{self, Stamps};
+use proto::stamp::{self};
 use proto::{Ballot, Error, GroupId, TxnId};
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use truetime::Timestamp;
+use truetime::{Interval, Timestamp};
 
 /// The maximum total size of the keys and values in one commit, in bytes. Cloud Spanner has the
 /// same limit.
@@ -45,6 +42,8 @@ pub const COMMIT_BYTES_MAX: usize = 100 << 20;
 pub const LONG_BYTES: usize = 1 << 20;
 /// The maximum number of times to ask for a commit's outcome before reporting it as unknown.
 const RESOLVE_ATTEMPTS: u32 = 6;
+/// If a commit aborts after this time, the next attempt locks its writes first (Z19).
+const LONG_WAIT: Duration = Duration::from_secs(1);
 /// The delay before retrying a group that refused to prepare.
 const REFUSED_PAUSE: Duration = Duration::from_millis(300);
 /// The delay before retrying a group that has no clock bound (T5).
@@ -70,72 +69,6 @@ pub(super) struct Coordinator {
     pub answers_early: bool,
 }
 
-/// The part of a transaction that belongs to one group.
-#[derive(Default)]
-struct Part {
-    /// The ballot under which the transaction holds locks in the group.
-    locked: Option<Ballot>,
-    writes: Vec<Write>,
-    /// The offsets at which the commit timestamp is filled into `writes`, in the same order as
-    /// `writes`. A write without stamps has no entry.
-    stamps: Vec<Stamps>,
-    /// The indexes of the writes whose keys must have no rows.
-    absent: Vec<u32>,
-    /// The indexes of the writes, by their path and changed columns.
-    changes: BTreeMap<(u32, Columns), Vec<u32>>,
-    handover: Option<Handover>,
-    /// Whether the group has accepted or refused the prepare. It then frees its locks without the
-    /// client.
-    has_answered: AtomicBool,
-}
-
-impl Part {
-    fn write(&mut self, key: Key, write: Buffered) {
-        let Buffered { value, places, is_new, changed, .. } = write;
-        let write = u32::try_from(self.writes.len()).expect("the bytes of a commit are limited");
-        if !places.is_empty() {
-            self.stamps.push(Stamps { write, places });
-        }
-        if is_new {
-            self.absent.push(write);
-        }
-        if let Some(changed) = changed {
-            self.changes.entry(changed).or_default().push(write);
-        }
-        self.writes.push(Write { key, value });
-    }
-
-    fn to_writes(&self) -> Writes {
-        let changes = self.changes.iter();
-        let changes = changes.map(|(&(path, columns), writes)| Change {
-            path,
-            columns,
-            writes: writes.clone(),
-        });
-        Writes {
-            rows: self.writes.clone(),
-            stamps: self.stamps.clone(),
-            absent: self.absent.clone(),
-            changes: changes.collect(),
-            portions: 0,
-        }
-    }
-
-    /// Whether any written key will contain the commit timestamp.
-    fn has_stamped_keys(&self) -> bool {
-        self.stamps.iter().any(|stamps| stamp::is_in_key(&stamps.places))
-    }
-
-    fn bytes(&self) -> usize {
-        self.writes.iter().map(|write| size(&write.key, &write.value)).sum()
-    }
-}
-
-/// The number of bytes that one write counts toward the size limits.
-pub(super) fn size(key: &Key, value: &Option<proto::Value>) -> usize {
-    key.len() + value.as_ref().map_or(0, |value| value.len())
-}
-
 /// The contents of a commit request, which stay the same each time it is resent.
 struct Attempt {
     txn: TxnId,
@@ -144,6 +77,8 @@ struct Attempt {
     participants: Vec<GroupId>,
     before: Option<Timestamp>,
     parts: BTreeMap<GroupId, Part>,
+    /// Whether the coordinator may end a long wait (Z19).
+    yields: bool,
     /// Whether a group answered `Moved` without naming the group that now holds the keys.
     lost: AtomicBool,
     /// Why a participant has refused, if another attempt would meet the same refusal.
@@ -184,6 +119,16 @@ impl Drop for Undecided<'_> {
     }
 }
 
+/// Ends an attempt when its commit ends or is dropped, also before the request was sent.
+struct Ending<'a>(&'a ReadWrite);
+
+impl Drop for Ending<'_> {
+    fn drop(&mut self) {
+        self.0.release();
+        self.0.shared.state.lock().clear_memory();
+    }
+}
+
 impl ReadWrite {
     /// Commits the transaction. One that has neither read nor written commits at `now().latest`.
     /// The call returns after the commit timestamp has passed, even if nothing was written (X8).
@@ -203,13 +148,7 @@ impl ReadWrite {
     /// - `FailedPrecondition` if the transaction had already ended or the universe's level does not
     ///   allow stamps. This call wrote nothing.
     pub async fn commit(&self) -> Result<Receipt, Error> {
-        let when_settled = self.shared.state.lock().when_settled.take();
         let answer = self.settle().await;
-        if !matches!(answer, Err(Error::OutcomeUnknown { .. }))
-            && let Some(on_settled) = when_settled
-        {
-            on_settled();
-        }
         if let Err(error @ Error::Aborted { .. }) = &answer {
             self.shared.state.lock().abort = Some(error.clone());
         }
@@ -258,92 +197,98 @@ impl ReadWrite {
 
     fn settle(&self) -> BoxFuture<'_, Result<Receipt, Error>> {
         Box::pin(async move {
-            if let Some(at) = self.snapshot_timestamp().filter(|_| !self.has_ended()) {
-                Box::pin(self.leave_snapshot(at)).await.inspect_err(|_| self.release())?;
+            let mut waits = self.begin_commit().await.inspect_err(|_| self.note_settled())?;
+            let _ending = Ending(self);
+            loop {
+                if waits {
+                    self.note_settled(); // a schema change need not wait as well
+                    self.approach().await.inspect_err(|_| self.note_settled())?;
+                }
+                let when_settled = self.shared.state.lock().when_settled.take();
+                let answer = self.send_commit(self.shared.limits.is_patient && !waits).await;
+                if !matches!(answer, Err(Error::OutcomeUnknown { .. }))
+                    && let Some(on_settled) = when_settled
+                {
+                    on_settled();
+                }
+                match answer? {
+                    Some(receipt) => return Ok(receipt),
+                    None => waits = true,
+                }
             }
-            let inner = &self.shared.inner;
-            let now = inner.clock.now()?;
-            self.shared.limits.give_up_at(now).inspect_err(|_| self.release())?;
-            let before = self.shared.state.lock().before;
-            let parts = self.take_parts(now.latest())?;
-            // Only a participant can give or take a range, so a group with a handover cannot
-            // coordinate.
-            let able = parts.iter().filter(|(_, part)| part.handover.is_none());
-            let coordinator = if parts.values().map(Part::bytes).sum::<usize>() > LONG_BYTES {
-                // Choose the group with the smallest part, because its commit request arrives early. A
-                // coordinator aborts if participants are prepared and the commit request is late.
-                able.min_by_key(|(_, part)| part.bytes())
-            } else {
-                // Prefer a group whose written keys contain the commit timestamp. Such a group must
-                // lock the whole range of possible keys. A coordinator shares this lock among its
-                // commits, but a participant holds it exclusively. Otherwise choose the group with the
-                // most writes, because participants store their writes twice: at the prepare and at the
-                // commit.
-                able.max_by_key(|(_, part)| (part.has_stamped_keys(), part.writes.len()))
-            };
-            let Some(group) = coordinator.map(|(group, _)| *group) else {
-                return if before.is_some_and(|before| now.latest() >= before) {
-                    Err(Error::aborted("the schema may have changed since the transaction began"))
-                } else {
-                    Ok(Receipt::plain(now.latest(), GroupId::ROOT))
-                };
-            };
-            let known_until = now.earliest().plus_micros(micros(KNOWN_FOR));
-            let answers_early = parts.len() == 1 && parts[&group].writes.is_empty();
-            let coordinator = Coordinator { group, known_until, answers_early };
-            self.shared.state.lock().coordinator = Some(coordinator);
-            let participants = parts.keys().copied().filter(|other| *other != group).collect();
-            let txn = self.shared.txn;
-            let age = self.shared.age;
-            let lost = AtomicBool::new(false);
-            let refusal = OnceLock::new();
-            let request =
-                Attempt { txn, age, coordinator, participants, before, parts, lost, refusal };
-            if has_fault(plants::RETRY_NEW_ID) {
-                return Box::pin(retry_under_new_ids(inner, request, self.shared.limits)).await;
+        })
+    }
+
+    fn note_settled(&self) {
+        let when_settled = self.shared.state.lock().when_settled.take();
+        when_settled.into_iter().for_each(|on_settled| on_settled());
+    }
+
+    /// Checks the writes. Returns whether they are staged or locked first.
+    async fn begin_commit(&self) -> Result<bool, Error> {
+        if let Some(at) = self.snapshot_timestamp().filter(|_| !self.has_ended()) {
+            Box::pin(self.leave_snapshot(at)).await.inspect_err(|_| self.release())?;
+        }
+        self.shared
+            .limits
+            .give_up_at(self.shared.inner.clock.now()?)
+            .inspect_err(|_| self.release())?;
+        let mut state = self.open_state()?;
+        state.spilled.failure.clone().map_or(Ok(()), Err)?;
+        state.notes.check_taken()?;
+        state.check_size()?;
+        for (key, write) in &state.writes {
+            stamp::check_places(key, write.value.as_ref(), &write.places)?;
+        }
+        if std::mem::replace(&mut state.approach.has_begun, true) {
+            return Err(Error::FailedPrecondition("the transaction has ended".into()));
+        }
+        Ok(self.must_approach(&mut state))
+    }
+
+    /// Returns `None` if the group has returned the commit without an effect (Z19).
+    async fn send_commit(&self, yields: bool) -> Result<Option<Receipt>, Error> {
+        let (inner, limits) = (&self.shared.inner, self.shared.limits);
+        let now = inner.clock.now()?;
+        let Some(request) = self.attempt(now, yields)? else {
+            if self.shared.state.lock().before.is_some_and(|before| now.latest() >= before) {
+                return Err(Error::aborted(
+                    "the schema may have changed since the transaction began",
+                ));
             }
-            let mut undecided = Undecided { inner, request: &request, known: false };
-            let answer = match request.send(inner, self.shared.limits).await {
-                Ok(receipt) => Ok(receipt),
-                // `Aborted` is final. If the transaction had committed, even a resent request would
-                // have returned the receipt.
-                Err(error @ Error::Aborted { .. }) => {
-                    Err(request.refusal.get().cloned().unwrap_or(error))
-                }
-                Err(Error::Moved { fragment }) => {
-                    request.lost.fetch_or(fragment.is_none(), Ordering::Relaxed);
-                    Err(Error::aborted("keys that it writes have moved"))
-                }
-                // This error may be the reply to a retry. The original request may have committed even
-                // though its reply was lost, so ask for the outcome.
-                Err(error @ (Error::InvalidArgument(_) | Error::FailedPrecondition(_))) => {
-                    let limits = self.shared.limits;
-                    match resolve(inner, limits, txn, coordinator, false, error.clone()).await {
-                        Err(Error::Aborted { .. }) => Err(error),
-                        settled => settled,
-                    }
-                }
-                Err(error) => {
-                    resolve(inner, self.shared.limits, txn, coordinator, false, error).await
-                }
-            };
-            if let (Err(Error::Aborted { .. }), Some(before)) = (&answer, before)
-                && let Some(ended) = inner.clock.now().ok().filter(|ended| !ended.before(before))
-            {
+            return Ok(Some(Receipt::plain(now.latest(), GroupId::ROOT)));
+        };
+        if has_fault(plants::RETRY_NEW_ID) {
+            return Box::pin(retry_under_new_ids(inner, request, limits)).await;
+        }
+        let group = request.coordinator.group;
+        let mut undecided = Undecided { inner, request: &request, known: false };
+        let answer = request.decide(inner, limits).await;
+        undecided.known = !matches!(answer, Err(Error::OutcomeUnknown { .. }));
+        if let Ok(None) = answer {
+            let mut state = self.shared.state.lock();
+            (state.ended, state.coordinator) = (false, None);
+            state.asked.insert(group);
+        } else if let Err(Error::Aborted { .. }) = answer
+            && let Ok(ended) = inner.clock.now()
+        {
+            let is_late = request.before.is_some_and(|before| !ended.before(before));
+            if is_late {
                 inner.router.measure_late(group, now.latest(), ended.latest());
             }
-            undecided.known = !matches!(answer, Err(Error::OutcomeUnknown { .. }));
-            if undecided.known && answer.is_err() {
-                request.roll_back_unprepared(inner);
-            }
-            if request.lost.load(Ordering::Relaxed) {
-                // The keys have moved to an unknown group. Refresh the layout, or the next attempt
-                // would go to the same groups. An error can be ignored here because the next attempt
-                // reports it.
-                let _ = Box::pin(inner.look_up_layout(self.shared.limits)).await;
-            }
-            answer
-        })
+            self.shared.state.lock().approach.has_waited |=
+                is_late || ended.latest().since(now.latest()) >= LONG_WAIT;
+        }
+        if undecided.known && answer.is_err() {
+            request.roll_back_unprepared(inner);
+        }
+        if request.lost.load(Ordering::Relaxed) {
+            // The keys have moved to an unknown group. Refresh the layout, or the next attempt
+            // would go to the same groups. An error can be ignored here because the next attempt
+            // reports it.
+            let _ = Box::pin(inner.look_up_layout(limits)).await;
+        }
+        answer
     }
 
     /// Returns a commit's outcome after the commit failed with `OutcomeUnknown` or its future was
@@ -370,8 +315,20 @@ impl ReadWrite {
 
     async fn ask_for_outcome(&self, cancels: bool) -> Result<Outcome, Error> {
         let inner = &self.shared.inner;
-        let coordinator = self.shared.state.lock().coordinator;
+        let (coordinator, has_begun) = {
+            let mut state = self.shared.state.lock();
+            if cancels || state.approach.has_begun {
+                state.approach.cancel();
+            }
+            (
+                state.coordinator,
+                state.approach.has_begun && (!state.ended || state.approach.stop.is_some()),
+            )
+        };
         let Some(coordinator) = coordinator else {
+            if has_begun {
+                return Ok(Outcome::Aborted);
+            }
             let message = "the transaction has no outcome: it was not committed";
             return Err(Error::FailedPrecondition(message.into()));
         };
@@ -387,28 +344,22 @@ impl ReadWrite {
         }
     }
 
-    /// Takes the lock ballots and buffered writes out of the transaction's state and returns them
-    /// by group. If a key contains the commit timestamp, `now` stands in for that timestamp when
-    /// looking up the key's group.
-    fn take_parts(&self, now: Timestamp) -> Result<BTreeMap<GroupId, Part>, Error> {
+    /// Ends the transaction's work, and returns its requests. Returns `None` if it has no group.
+    fn attempt(&self, now: Interval, yields: bool) -> Result<Option<Attempt>, Error> {
         let mut state = self.open_state()?;
-        state.notes.check_taken()?;
-        state.check_size()?;
-        for (key, write) in &state.writes {
-            stamp::check_places(key, write.value.as_ref(), &write.places)?;
-        }
-        state.ended = true;
-        state.undo.clear();
-        state.written_bytes = 0;
+        state.approach.check_wanted()?;
         let mut parts: BTreeMap<GroupId, Part> = BTreeMap::new();
         for (group, ballot) in &state.locked {
             parts.entry(*group).or_default().locked = Some(*ballot);
         }
-        for (key, write) in std::mem::take(&mut state.writes) {
-            let key = stamp::key_at(&key, &write.places, now);
-            let group = self.shared.inner.placement.group_of(&key);
-            parts.entry(group).or_default().write(key, write);
+        for (key, write) in &state.writes {
+            let (group, key) = self.place(key, write, now.latest())?;
+            parts.entry(group).or_default().write(key, write.clone());
         }
+        for (group, portions) in &state.approach.portions {
+            parts.entry(*group).or_default().portions = *portions;
+        }
+        state.ended = true;
         for (group, handover) in std::mem::take(&mut state.handovers) {
             parts.entry(group).or_default().handover = Some(handover);
         }
@@ -419,13 +370,73 @@ impl ReadWrite {
                 self.shared.inner.router.post(group, Operation::Rollback { txn: self.shared.txn });
             }
         }
-        Ok(parts)
+        let Some(group) = coordinator_of(&parts) else { return Ok(None) };
+        let known_until = now.earliest().plus_micros(micros(KNOWN_FOR));
+        let answers_early = parts.len() == 1 && parts[&group].writes.is_empty();
+        let coordinator =
+            *state.coordinator.insert(Coordinator { group, known_until, answers_early });
+        let participants = parts.keys().copied().filter(|other| *other != group).collect();
+        let (txn, age, before) = (self.id(), self.age(), state.before);
+        let (lost, refusal) = Default::default();
+        Ok(Some(Attempt {
+            txn,
+            age,
+            coordinator,
+            participants,
+            before,
+            parts,
+            yields,
+            lost,
+            refusal,
+        }))
     }
 }
 
+fn coordinator_of(parts: &BTreeMap<GroupId, Part>) -> Option<GroupId> {
+    // Only a participant can give or take a range, so a group with a handover cannot coordinate.
+    let able = parts.iter().filter(|(_, part)| part.handover.is_none());
+    let best = if parts.values().map(Part::bytes).sum::<usize>() > LONG_BYTES {
+        // Choose the group with the smallest part, because its commit request arrives early. A
+        // coordinator aborts if participants are prepared and the commit request is late.
+        able.min_by_key(|(_, part)| part.bytes())
+    } else {
+        // Prefer a group with written keys that contain the commit timestamp. Such a group must
+        // lock the whole range of possible keys. A coordinator shares this lock among its
+        // commits, but a participant holds it exclusively. Otherwise choose the group with the
+        // most writes, because participants store their writes twice: at the prepare and at the
+        // commit.
+        able.max_by_key(|(_, part)| (part.has_stamped_keys(), part.writes.len()))
+    };
+    best.map(|(group, _)| *group)
+}
+
 impl Attempt {
+    /// Sends the commit, and asks for its outcome if the answer leaves that open.
+    async fn decide(&self, inner: &Inner, limits: Limits) -> Result<Option<Receipt>, Error> {
+        let resolve = |error| resolve(inner, limits, self.txn, self.coordinator, false, error);
+        match self.send(inner, limits).await {
+            Ok(receipt) => Ok(receipt),
+            // `Aborted` is final. If the transaction had committed, even a resent request would
+            // have returned the receipt.
+            Err(error @ Error::Aborted { .. }) => Err(self.refusal.get().cloned().unwrap_or(error)),
+            Err(Error::Moved { fragment }) => {
+                self.lost.fetch_or(fragment.is_none(), Ordering::Relaxed);
+                Err(Error::aborted("keys that it writes have moved"))
+            }
+            // This error may be the reply to a retry. The original request may have committed even
+            // though its reply was lost, so ask for the outcome.
+            Err(error @ (Error::InvalidArgument(_) | Error::FailedPrecondition(_))) => {
+                match resolve(error.clone()).await {
+                    Err(Error::Aborted { .. }) => Err(error),
+                    settled => settled.map(Some),
+                }
+            }
+            Err(error) => resolve(error).await.map(Some),
+        }
+    }
+
     /// Sends all requests and waits for the coordinator.
-    async fn send(&self, inner: &Inner, limits: Limits) -> Result<Receipt, Error> {
+    async fn send(&self, inner: &Inner, limits: Limits) -> Result<Option<Receipt>, Error> {
         let prepares = self.participants.iter().map(|group| self.prepare(inner, limits, *group));
         let commit = self.commit(inner, limits);
         // The participants answer the coordinator directly, so wait only for the coordinator. If a
@@ -491,7 +502,7 @@ impl Attempt {
         }
     }
 
-    async fn commit(&self, inner: &Inner, limits: Limits) -> Result<Receipt, Error> {
+    async fn commit(&self, inner: &Inner, limits: Limits) -> Result<Option<Receipt>, Error> {
         let Coordinator { group, known_until, .. } = self.coordinator;
         let part = &self.parts[&group];
         // Allow time to send every group's writes, because the coordinator replies only after all
@@ -504,13 +515,14 @@ impl Attempt {
             writes: part.to_writes(),
             participants: self.participants.clone(),
             before: self.before,
-            yields: false,
+            yields: self.yields,
             is_stamped: self.parts.values().any(|part| !part.stamps.is_empty()),
         });
         let limits = limits.until(known_until);
         let reply = inner.router.call_within(group, commit, part.locked, limits).await?;
         match reply.ok_or_else(unsupported)?.body {
-            ReplyBody::Committed(receipt) => Ok(receipt),
+            ReplyBody::Committed(receipt) => Ok(Some(receipt)),
+            ReplyBody::Done if self.yields => Ok(None),
             other => Err(unexpected(&other)),
         }
     }
@@ -555,7 +567,7 @@ async fn retry_under_new_ids(
     inner: &Arc<Inner>,
     mut request: Attempt,
     limits: Limits,
-) -> Result<Receipt, Error> {
+) -> Result<Option<Receipt>, Error> {
     let attempt = limits.at_most(Duration::from_millis(inner.config.attempt_ms));
     let mut answer = request.send(inner, attempt).await;
     for _ in 0..RESOLVE_ATTEMPTS {

@@ -31,6 +31,12 @@ pub(super) struct Isolated {
 }
 
 impl Isolated {
+    /// A key that is written again is verified again.
+    pub fn forget_keys(&mut self) {
+        self.verified.clear();
+        self.unverified.clear();
+    }
+
     pub fn note_write(&mut self, key: &Key) {
         if !self.verified.contains(key) {
             self.unverified.insert(key.clone());
@@ -139,6 +145,14 @@ impl ReadWrite {
     /// `Aborted` if one of them has changed since the snapshot.
     #[doc(hidden)]
     pub async fn verify_writes(&self) -> Result<(), Error> {
+        if self.snapshot_timestamp().is_none() {
+            return Ok(());
+        }
+        self.lock_unverified().await
+    }
+
+    /// Without a snapshot, this only locks. The keys then cannot change after a later snapshot.
+    pub(super) async fn lock_unverified(&self) -> Result<(), Error> {
         let verify = |(claim, keys): (Claim, Vec<Key>)| async move {
             let stored = self.locking().as_of(0).claiming(Need { claim, is_change: true });
             stored.get_many(&keys, LockMode::Exclusive).await
@@ -149,7 +163,7 @@ impl ReadWrite {
     /// The written keys that may have changed since the snapshot, by the claim that they need.
     fn unverified(&self) -> BTreeMap<Claim, Vec<Key>> {
         let state = self.shared.state.lock();
-        let isolated = state.isolated.iter().filter(|isolated| isolated.snapshot.is_some());
+        let isolated = state.isolated.iter();
         let mut by_claim: BTreeMap<Claim, Vec<Key>> = BTreeMap::new();
         for key in isolated.flat_map(|isolated| &isolated.unverified) {
             // A key that gets the commit timestamp is new.

@@ -5,7 +5,7 @@ use super::batch::{KEYS_MAX, Values};
 use super::isolation::View;
 use super::options::Limits;
 use super::read_only::unexpected;
-use super::read_write::{ReadWrite, Shared};
+use super::read_write::ReadWrite;
 use crate::plants;
 use futures::future::BoxFuture;
 use futures::future::try_join_all;
@@ -78,9 +78,9 @@ impl ReadWrite {
                 let state = self.open_state()?;
                 let cache = may_repeat.then_some(&state.cache);
                 for (index, key) in keys.iter().enumerate() {
-                    let own = state.writes.get(key).and_then(|own| state.as_of(own, self.visible));
+                    let own = state.own(key, self.visible)?;
                     let cached = || cache?.get(key, &need);
-                    let own = own.filter(|_| {
+                    let own = own.as_ref().filter(|_| {
                         !has_fault(plants::PREFETCH_HIDES_OWN_WRITE) || cached().is_none()
                     });
                     match own.map(|own| &own.value).or_else(cached) {
@@ -180,15 +180,29 @@ impl ReadWrite {
         what: Selection,
         limits: Limits,
     ) -> Result<Option<ReplyBody>, Error> {
+        let (txn, age, claim) = (self.id(), self.age(), self.need(mode).claim);
+        let read = |holds_locks| Operation::Read(Read { txn, age, holds_locks, claim, what });
+        self.call_locking(group, read, limits).await
+    }
+
+    /// Sends an operation that takes locks. `operation` learns whether the group has some already.
+    pub(super) async fn call_locking(
+        &self,
+        group: GroupId,
+        operation: impl FnOnce(bool) -> Operation,
+        limits: Limits,
+    ) -> Result<Option<ReplyBody>, Error> {
         let held = {
             let mut state = self.open_state()?;
             state.asked.insert(group);
             state.locked.get(&group).copied()
         };
-        let Shared { inner, txn, age, .. } = &*self.shared;
-        let claim = self.need(mode).claim;
-        let read = Read { txn: *txn, age: *age, holds_locks: held.is_some(), claim, what };
-        let answer = inner.router.call_within(group, Operation::Read(read), held, limits).await;
+        let answer = self
+            .shared
+            .inner
+            .router
+            .call_within(group, operation(held.is_some()), held, limits)
+            .await;
         let mut state = self.shared.state.lock();
         state.is_unanswered =
             matches!(answer, Err(Error::DeadlineExceeded(_) | Error::ClockUnavailable { .. }));

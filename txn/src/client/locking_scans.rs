@@ -1,23 +1,27 @@
 //! Reads of ranges under locks, with the transaction's own writes on top (the *overlay*).
 
 use super::Placement;
+use super::buffer::size;
 use super::isolation::View;
 use super::ranges::{Plan, Source};
 use super::read_only::unexpected;
-use super::read_write::{ReadWrite, State};
+use super::read_write::ReadWrite;
 use futures::future::try_join_all;
 use proto::claim::Need;
-use proto::keys::{Row, Value};
+use proto::keys::Row;
+use proto::keys::Write;
 use proto::operation::Selection;
 use proto::ranges::RangeRead;
 use proto::request::{Found, LockMode, ReadSet, ReplyBody};
 use proto::{Error, GroupId, Key, KeyRange, Page};
-use std::ops::Bound;
 use std::time::Duration;
 use truetime::Timestamp;
 
 /// The rows of a longer page are not cached. A scan rarely returns to them by key.
 const CACHED_PAGE_ROWS_MAX: usize = 64;
+
+/// A page takes no further writes of the transaction beyond this size.
+const OWN_BYTES_MAX: usize = 2 << 20;
 
 impl ReadWrite {
     /// Splits a range by group.
@@ -53,7 +57,7 @@ impl ReadWrite {
                 Box::pin(self.verify_ranges(&snapshot, std::slice::from_ref(&covered), mode))
                     .await?;
             }
-            let page = self.overlay(group, page, &covered, max_rows);
+            let page = self.overlay(group, page, &covered, max_rows)?;
             let rest = (part.end != range.end).then_some(part.end);
             Ok(Page { resume: page.resume.or(rest), ..page })
         };
@@ -148,34 +152,54 @@ impl ReadWrite {
     }
 
     /// Applies the transaction's own writes and deletions to a page, and limits it to `max_rows`.
-    fn overlay(&self, group: GroupId, page: Page, covered: &KeyRange, max_rows: u32) -> Page {
-        let state = self.shared.state.lock();
-        let mut page = page.overlaid(self.own_writes(&state, group, covered));
+    fn overlay(
+        &self,
+        group: GroupId,
+        page: Page,
+        covered: &KeyRange,
+        max_rows: u32,
+    ) -> Result<Page, Error> {
+        let mut page =
+            self.with_own(group, &RangeRead::new(vec![covered.clone()], max_rows), page)?;
         let max = usize::try_from(max_rows).unwrap_or(usize::MAX);
         if let Some(beyond) = page.rows.get(max) {
             page.resume = Some(Key::copy_from_slice(beyond.key));
             page.rows.truncate(max);
         }
-        page
+        Ok(page)
     }
 
-    /// Iterates over the visible writes to a group's keys in a range, in ascending order.
-    fn own_writes<'s>(
-        &'s self,
-        state: &'s State,
-        group: GroupId,
-        range: &KeyRange,
-    ) -> impl DoubleEndedIterator<Item = (&'s Key, &'s Option<Value>, Timestamp)> + use<'s> {
+    /// Applies the visible writes to a page. It ends early if they are many, so that a page costs
+    /// little however much the transaction has written.
+    fn with_own(&self, group: GroupId, read: &RangeRead, mut page: Page) -> Result<Page, Error> {
+        let state = self.shared.state.lock();
+        if self.visible.min(state.count()) == 0 {
+            return Ok(page);
+        }
         let placement: &dyn Placement = self.shared.inner.placement.as_ref();
-        let start = Bound::Included(&range.start);
-        let end = if range.end.is_empty() { Bound::Unbounded } else { Bound::Excluded(&range.end) };
-        let writes = (!range.is_empty()).then(|| state.writes.range::<Key, _>((start, end)));
-        writes
-            .into_iter()
-            .flatten()
-            .filter(move |(key, _)| placement.answers_for(group, key))
-            .filter_map(|(key, write)| Some((key, state.as_of(write, self.visible)?)))
-            .map(|(key, write)| (key, &write.value, Timestamp::MAX))
+        let covered = read.of(read.covered(page.resume.as_ref()));
+        let (mut own, mut rows, mut bytes) = (Vec::<Write>::new(), 0, 0);
+        for write in
+            covered.in_order().flat_map(|range| state.own_in(range, read.is_backward, self.visible))
+        {
+            if let Some(last) =
+                own.last().filter(|_| rows > u64::from(read.rows) || bytes > OWN_BYTES_MAX)
+            {
+                let resume = read.past(&last.key);
+                let kept =
+                    page.rows.iter().take_while(|row| read.reaches(Some(&resume), row.key)).count();
+                page.rows.truncate(kept);
+                page.resume = Some(resume);
+                break;
+            }
+            let write = write?;
+            if placement.answers_for(group, &write.key) {
+                rows += u64::from(write.value.is_some());
+                bytes += size(&write.key, &write.value);
+                own.push(write);
+            }
+        }
+        Ok(read.overlaid(page, own.iter().map(|write| (&write.key, &write.value, Timestamp::MAX))))
     }
 }
 
@@ -213,21 +237,7 @@ impl Source for Locking<'_> {
         }
     }
 
-    fn with_own_writes(&self, group: GroupId, read: &RangeRead, page: Page) -> Page {
-        let state = self.txn.shared.state.lock();
-        let covered = read.of(read.covered(page.resume.as_ref()));
-        let own = covered.in_order().flat_map(|range| {
-            let mut own = self.txn.own_writes(&state, group, range);
-            std::iter::from_fn(move || if read.is_backward { own.next_back() } else { own.next() })
-        });
-        // Stop after one row more than the page can take, so that a short page costs little even
-        // if the transaction has written much. `finish` drops everything behind the last row.
-        let mut rows = 0;
-        let own = own.take_while(|(_, value, _)| {
-            let has_room = rows <= u64::from(read.rows);
-            rows += u64::from(value.is_some());
-            has_room
-        });
-        read.finish(read.overlaid(page, own))
+    fn with_own_writes(&self, group: GroupId, read: &RangeRead, page: Page) -> Result<Page, Error> {
+        Ok(read.finish(self.txn.with_own(group, read, page)?))
     }
 }

@@ -19,6 +19,7 @@
 //! one message, which may be lost. The servers then release them after ten seconds of silence (X4).
 
 mod absent;
+mod approach;
 mod batch;
 mod buffer;
 mod cache;
@@ -35,6 +36,7 @@ mod mover;
 pub mod network;
 mod notes;
 mod options;
+mod part;
 mod pins;
 mod placement;
 mod placements;
@@ -43,13 +45,19 @@ mod ranges;
 mod read_only;
 mod read_write;
 pub mod router;
+mod runs;
+mod spill;
 mod token;
 
 pub use crate::released::transport::Transport;
+#[doc(hidden)]
+pub use approach::Binder;
 pub use buffer::Savepoint;
 pub use commit::{COMMIT_BYTES_MAX, LONG_BYTES};
 pub use compare::Compared;
 pub use mover::{MoveStep, MovedRange, Watcher};
+#[doc(hidden)]
+pub use notes::TakenNotes;
 pub use options::TransactionOptions;
 pub use pins::{ChoosePeriod, Pinned};
 pub use placement::{HashPlacement, Placement, SharedLayout};
@@ -59,6 +67,7 @@ pub use read_only::{Snapshot, TimestampBound};
 pub use read_write::ReadWrite;
 pub use token::SessionToken;
 
+use crate::sizes::Sizes;
 use futures::future::{BoxFuture, Either, select};
 use network::Network;
 use options::{Limits, too_late};
@@ -104,7 +113,7 @@ pub struct ClientConfig {
     /// request, so that slow servers can still answer. If this value is below `attempt_ms`, the
     /// time-out stays at `attempt_ms`.
     pub attempt_ms_max: u64,
-    /// How long an operation is retried in total.
+    /// How long an operation is retried in total. With the default, a wait for a lock does not count.
     pub operation_ms: u64,
     /// How long old versions are kept (R5), unless the root group stores another retention.
     pub retention: Duration,
@@ -157,6 +166,7 @@ pub(crate) struct Inner {
     pub(crate) clock: Arc<dyn ClientClock>,
     pub(crate) placement: Arc<dyn Placement>,
     pub(crate) config: ClientConfig,
+    pub(crate) sizes: Sizes,
     seq: AtomicU64,
     rng: Mutex<SmallRng>,
 }
@@ -223,10 +233,11 @@ impl Client {
         placement: Arc<dyn Placement>,
         config: ClientConfig,
     ) -> Client {
+        let sizes = network.sizes();
         let router = Router::over(network, clock.clone(), placement.clone(), &config);
         let rng = Mutex::new(SmallRng::seed_from_u64(config.seed));
         let seq = AtomicU64::new(1);
-        Client { inner: Arc::new(Inner { router, clock, placement, config, seq, rng }) }
+        Client { inner: Arc::new(Inner { router, clock, placement, config, sizes, seq, rng }) }
     }
 
     /// The current interval according to this client's clock.
@@ -281,7 +292,7 @@ impl Client {
     /// The same as for [`begin`](Self::begin).
     pub fn begin_with(&self, options: TransactionOptions) -> Result<ReadWrite, Error> {
         let now = self.now()?;
-        let limits = Limits::of(&options, self.inner.config.operation_ms, now);
+        let limits = self.inner.router.limits().with(&options, now);
         Ok(ReadWrite::new(self.inner.clone(), None, options, limits, now.latest()))
     }
 
@@ -289,8 +300,7 @@ impl Client {
     /// the age gives it priority over all transactions that began later, so it eventually succeeds.
     /// [`ReadWrite::again`] also keeps the deadline.
     pub fn begin_again(&self, age: Age) -> ReadWrite {
-        let operation = Duration::from_millis(self.inner.config.operation_ms);
-        let limits = Limits { operation, deadline: None, transfer: Duration::ZERO };
+        let limits = self.inner.router.limits();
         let options = TransactionOptions::default();
         ReadWrite::new(self.inner.clone(), Some(age), options, limits, age.start)
     }
@@ -388,6 +398,7 @@ impl Client {
         Fut: Future<Output = Result<T, E>>,
     {
         let retries_max = txn.shared.options.retries_max.unwrap_or(self.inner.config.retries_max);
+        txn.shared.state.lock().approach.is_repeatable = true;
         let mut attempt = 0;
         loop {
             let mut is_unknown = false;

@@ -173,7 +173,12 @@ impl Client {
     pub async fn look_up_layout(&self) -> Result<(), Error> {
         let operation = Duration::from_millis(self.inner.config.operation_ms);
         self.inner
-            .look_up_layout(Limits { operation, deadline: None, transfer: Duration::ZERO })
+            .look_up_layout(Limits {
+                operation,
+                deadline: None,
+                transfer: Duration::ZERO,
+                is_patient: false,
+            })
             .await
     }
 

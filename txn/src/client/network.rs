@@ -1,5 +1,6 @@
 //! The client's way to the nodes.
 
+use crate::sizes::Sizes;
 use futures::future::BoxFuture;
 use proto::level::NEWEST;
 use proto::operation::Call;
@@ -41,4 +42,8 @@ pub trait Network: Send + Sync {
     /// Called when all known replicas of a group have been tried without success. The transport
     /// should then refresh its locations in the background.
     fn lost(&self) {}
+    /// The sizes for the clients of this network.
+    fn sizes(&self) -> Sizes {
+        Sizes::REAL
+    }
 }

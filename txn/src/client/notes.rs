@@ -3,67 +3,113 @@
 //! A note is undone with the write after it. A commit fails while a note is left, so that no path
 //! to a commit can forget them (F3).
 
-use super::commit::{LONG_BYTES, size};
+use super::buffer::{Buffered, size};
+use super::commit::LONG_BYTES;
 use super::read_write::ReadWrite;
+use super::runs::{Entry, Merged, Runs};
 use crate::plants;
 use proto::plant::has_fault;
-use proto::{Error, GroupId, stamp};
+use proto::{Error, GroupId, Key, KeyRange, Value, stamp};
 use std::any::Any;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use truetime::Timestamp;
 
-/// The notes of a transaction, oldest first.
+/// What many notes refer to, such as a table.
+type Topic = Arc<dyn Any + Send + Sync>;
+
+/// The notes of a transaction. Each has the number of writes before it as its position.
 #[derive(Default)]
 pub(super) struct Notes {
-    all: Vec<Note>,
-    /// Their size, which counts towards the limit of a commit.
+    /// Those in memory, oldest first. Each key begins with the id of its topic.
+    pub entries: Vec<Entry>,
+    /// The size of `entries`.
     pub bytes: usize,
-}
-
-struct Note {
-    /// The number of writes before it.
-    position: usize,
-    bytes: usize,
-    content: Box<dyn Any + Send>,
+    /// For each entry, what it and the earlier ones count towards the limit of a commit.
+    counted: Vec<usize>,
+    pub runs: Runs,
+    topics: BTreeMap<[u8; 4], Topic>,
 }
 
 impl Notes {
     /// Discards the notes after the first `writes` writes.
     pub fn roll_back(&mut self, writes: usize) {
-        let is_undone = |note: &mut Note| note.position >= writes;
-        while !has_fault(plants::NOTES_SURVIVE_ROLLBACK)
-            && let Some(note) = self.all.pop_if(is_undone)
-        {
-            self.bytes -= note.bytes;
+        if has_fault(plants::NOTES_SURVIVE_ROLLBACK) {
+            return;
         }
+        self.runs.roll_back(writes);
+        while let Some((key, note)) = self.entries.pop_if(|(_, note)| note.position >= writes) {
+            self.bytes -= size(&key, &note.value);
+            self.counted.pop();
+        }
+    }
+
+    pub fn clear_memory(&mut self) {
+        (self.entries, self.bytes, self.counted) = Default::default();
+    }
+
+    pub fn counted_bytes(&self) -> usize {
+        self.counted.last().copied().unwrap_or(0)
+    }
+
+    fn is_empty(&self) -> bool {
+        self.entries.is_empty() && self.runs.is_empty()
     }
 
     pub fn check_taken(&self) -> Result<(), Error> {
         let message = "the changes of watched tables were not recorded before the commit";
-        self.all.is_empty().then_some(()).ok_or(Error::FailedPrecondition(message.into()))
+        self.is_empty().then_some(()).ok_or(Error::FailedPrecondition(message.into()))
+    }
+}
+
+/// Yields the topic and the notes of each key, in the order of the topics' ids and of the keys.
+pub struct TakenNotes {
+    merged: Merged<'static>,
+    topics: BTreeMap<[u8; 4], Topic>,
+}
+
+impl Iterator for TakenNotes {
+    type Item = Result<(Topic, Vec<Value>), Error>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        Some(self.merged.next()?.map_err(Error::from).and_then(|(key, notes)| {
+            let topic = key
+                .first_chunk::<4>()
+                .and_then(|id| self.topics.get(id))
+                .ok_or_else(crate::sorter::damaged)?;
+            Ok((topic.clone(), notes.into_iter().filter_map(|note| note.value).collect()))
+        }))
     }
 }
 
 #[doc(hidden)]
 impl ReadWrite {
     /// Adds a note about the next write. It needs about `bytes` in the commit.
-    pub fn note(&self, content: impl Any + Send, bytes: usize) {
+    pub fn note(&self, (id, topic): (u32, Topic), key: &[u8], content: Value, bytes: usize) {
         let mut state = self.shared.state.lock();
-        let position = state.undo.len();
-        state.notes.bytes += bytes;
-        state.notes.all.push(Note { position, bytes, content: Box::new(content) });
+        let key = Key::from([&id.to_be_bytes()[..], key].concat());
+        let note =
+            Buffered { value: Some(content), position: state.count(), ..Buffered::default() };
+        let notes = &mut state.notes;
+        notes.topics.entry(id.to_be_bytes()).or_insert(topic);
+        notes.bytes += size(&key, &note.value);
+        notes.counted.push(notes.counted_bytes() + bytes);
+        notes.entries.push((key, note));
     }
 
-    /// Takes the notes of one type.
-    pub fn take_notes<T: Any>(&self) -> Vec<T> {
-        let notes = &mut self.shared.state.lock().notes;
-        let taken = notes.all.extract_if(.., |note| note.content.is::<T>());
-        let taken = taken.inspect(|note| notes.bytes -= note.bytes);
-        taken.filter_map(|note| note.content.downcast().ok()).map(|content| *content).collect()
+    /// Takes the notes, if there are any.
+    pub fn take_notes(&self) -> Option<TakenNotes> {
+        let notes = Some(std::mem::take(&mut self.shared.state.lock().notes));
+        let Notes { mut entries, runs, topics, .. } = notes.filter(|notes| !notes.is_empty())?;
+        entries.sort_by(|(one, _), (other, _)| one.cmp(other));
+        Some(TakenNotes {
+            merged: runs.merged(&KeyRange::all(), false, usize::MAX, entries.into_iter()),
+            topics,
+        })
     }
 
     /// The group that will coordinate the commit if `bytes` with stamped keys are added to its
-    /// part. `None` if the commit is large and has several groups, so that the smallest part wins.
+    /// part. `None` if the commit may be staged, or is long and has several groups.
     pub fn coordinator_with(&self, bytes: usize, now: Timestamp) -> Option<GroupId> {
         let state = self.shared.state.lock();
         let mut parts: BTreeMap<GroupId, (bool, usize)> =
@@ -76,6 +122,9 @@ impl ReadWrite {
             total += size(&key, &write.value);
         }
         let best = parts.iter().max_by_key(|(_, part)| **part).map(|(group, _)| *group);
+        let is_large =
+            !state.spilled.runs.is_empty() || self.sizes().is_large(state.writes.len(), total);
         best.filter(|_| total <= LONG_BYTES || parts.len() == 1)
+            .filter(|_| !(is_large && state.spilled.may_be_large))
     }
 }

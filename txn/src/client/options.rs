@@ -30,6 +30,8 @@ pub(crate) struct Limits {
     /// Extra time for sending large amounts of data. It is added to each attempt and to the whole
     /// operation.
     pub transfer: Duration,
+    /// Whether a wait that the leader confirms does not count (Z19). A chosen time-out counts it.
+    pub is_patient: bool,
 }
 
 /// The assumed bandwidth of a slow network, in bytes per second.
@@ -37,10 +39,11 @@ const BYTES_PER_S: u64 = 4 << 20;
 
 impl Limits {
     /// The limits for a transaction that begins now.
-    pub fn of(options: &TransactionOptions, operation_ms: u64, now: Interval) -> Limits {
-        let operation = options.operation_timeout.unwrap_or(Duration::from_millis(operation_ms));
+    pub fn with(self, options: &TransactionOptions, now: Interval) -> Limits {
+        let operation = options.operation_timeout.unwrap_or(self.operation);
         let deadline = options.timeout.map(|timeout| now.latest().plus_micros(micros(timeout)));
-        Limits { operation, deadline, transfer: Duration::ZERO }
+        let is_patient = self.is_patient && options.operation_timeout.is_none();
+        Limits { operation, deadline, is_patient, ..self }
     }
 
     /// Returns these limits with extra time for sending `bytes` bytes.
@@ -50,7 +53,7 @@ impl Limits {
 
     /// Returns these limits with the time for one operation capped at `operation`.
     pub fn at_most(self, operation: Duration) -> Limits {
-        Limits { operation: self.operation.min(operation), ..self }
+        Limits { operation: self.operation.min(operation), is_patient: false, ..self }
     }
 
     /// Returns these limits with a deadline no later than `end`.

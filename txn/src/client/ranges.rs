@@ -44,7 +44,7 @@ pub(super) trait Source: Sync {
     }
 
     /// Applies the transaction's own writes to a page of stored rows.
-    fn with_own_writes(&self, group: GroupId, read: &RangeRead, page: Page) -> Page;
+    fn with_own_writes(&self, group: GroupId, read: &RangeRead, page: Page) -> Result<Page, Error>;
 }
 
 /// The requests for one page.
@@ -107,7 +107,7 @@ impl Plan {
                 Some(page) => page,
                 None => Box::pin(emulate(source, *group, part)).await?,
             };
-            Ok::<_, Error>(source.with_own_writes(*group, part, page))
+            source.with_own_writes(*group, part, page)
         });
         let mut pages = try_join_all(pages).await?;
         let ends = pages.iter().map(|page| page.resume.clone());

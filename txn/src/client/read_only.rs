@@ -90,7 +90,7 @@ impl Snapshot {
         options: &TransactionOptions,
     ) -> Result<Snapshot, Error> {
         let now = inner.clock.now()?;
-        let limits = Limits::of(options, inner.config.operation_ms, now);
+        let limits = inner.router.limits().with(options, now);
         let retention = inner.config.retention;
         let (at_least, is_open) = bound.oldest(now, retention)?;
         let at = OnceLock::new();
@@ -436,8 +436,8 @@ impl Source for Snapshot {
         }
     }
 
-    fn with_own_writes(&self, _: GroupId, _: &RangeRead, page: Page) -> Page {
-        page
+    fn with_own_writes(&self, _: GroupId, _: &RangeRead, page: Page) -> Result<Page, Error> {
+        Ok(page)
     }
 }
 

@@ -4,6 +4,7 @@
 //! buffered (`buffer.rs`) until the commit (`commit.rs`), but the attempt's own reads see them.
 
 use super::Inner;
+use super::approach::Approach;
 use super::batch::Batches;
 use super::buffer::Buffered;
 use super::cache::Cache;
@@ -11,6 +12,7 @@ use super::commit::Coordinator;
 use super::isolation::Isolated;
 use super::notes::Notes;
 use super::options::{Limits, TransactionOptions};
+use super::spill::Spilled;
 use parking_lot::Mutex;
 use proto::claim::{Claim, Need};
 use proto::command::Handover;
@@ -56,10 +58,14 @@ pub(super) struct Shared {
 
 #[derive(Default)]
 pub(super) struct State {
-    /// The buffered writes, indexed by key.
+    /// The writes in memory, indexed by key.
     pub writes: BTreeMap<Key, Buffered>,
     /// The total size of the keys and values in `writes`, in bytes.
     pub written_bytes: usize,
+    /// The memory of `writes` and `undo`.
+    pub held_bytes: usize,
+    pub spilled: Spilled,
+    pub approach: Approach,
     /// The undo log for savepoints. It lists every change to `writes`, oldest first, as the key and
     /// its previous entry.
     pub undo: Vec<(Key, Option<Buffered>)>,
@@ -137,7 +143,7 @@ impl ReadWrite {
         let txn = inner.next_txn();
         let is_first = age.is_none();
         let age = age.unwrap_or(Age { start: now, first: txn });
-        let state = Mutex::default();
+        let state = Mutex::new(State { spilled: Spilled::new(inner.sizes), ..State::default() });
         let batches = Batches::default();
         let shared = Shared { inner, txn, age, options, limits, is_first, state, batches };
         ReadWrite { shared: Arc::new(shared), visible: usize::MAX, need: None, is_viewing: false }
@@ -151,6 +157,7 @@ impl ReadWrite {
         let Shared { inner, age, options, limits, .. } = &*self.shared;
         let next = ReadWrite::new(inner.clone(), Some(*age), *options, *limits, age.start);
         next.shared.state.lock().earlier_abort = self.shared.state.lock().abort.clone();
+        next.shared.state.lock().approach = self.shared.state.lock().approach.again();
         next
     }
 
@@ -251,6 +258,8 @@ impl ReadWrite {
             if std::mem::replace(&mut state.ended, true) {
                 return;
             }
+            // Other handles may live on, and must not keep the files.
+            (state.spilled.runs, state.notes.runs) = Default::default();
             std::mem::take(&mut state.asked)
         };
         for group in asked {

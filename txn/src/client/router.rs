@@ -9,6 +9,7 @@ mod lookout;
 mod nearest;
 mod round_trips;
 mod routes;
+mod waits;
 
 use super::network::Network;
 use super::options::{Limits, micros, too_late};
@@ -20,7 +21,7 @@ use futures::future::BoxFuture;
 use futures::future::{self, Either};
 use lookout::{Lookout, Sightings};
 use parking_lot::Mutex;
-use proto::operation::{Call, Operation, TERMS_LEVEL, unsupported};
+use proto::operation::{Call, Operation, Question, TERMS_LEVEL, unsupported};
 use proto::plant::has_fault;
 use proto::request::Reply;
 use proto::universe::Descriptor;
@@ -68,6 +69,8 @@ struct Search {
     full_because: String,
     /// The number of unanswered requests.
     silent: u32,
+    /// What the leader has last confirmed.
+    waits: Option<Question>,
 }
 
 /// A group's last known leader. A node that is no longer the leader rejects the request (X12).
@@ -93,6 +96,7 @@ pub struct Router {
     attempt: Duration,
     attempt_max: Duration,
     operation: Duration,
+    is_patient: bool,
 }
 
 impl Router {
@@ -104,6 +108,8 @@ impl Router {
         config: &ClientConfig,
     ) -> Router {
         Router {
+            is_patient: config.operation_ms == ClientConfig::default().operation_ms
+                || transport.sizes().lifts_limits,
             transport,
             clock,
             placement,
@@ -147,7 +153,7 @@ impl Router {
     ) -> BoxFuture<'_, Served> {
         Box::pin(async move {
             let mut now = self.clock.now()?;
-            let give_up = limits.give_up_at(now)?;
+            let mut give_up = limits.give_up_at(now)?;
             let mut target = self.leader(group);
             let mut search = Search { turn: target.node, ..Search::default() };
             let mut lookout = Lookout::new(self, group);
@@ -163,17 +169,41 @@ impl Router {
                 let patience = patience.min(give_up.since(now.latest()));
                 // The box keeps the futures of all callers within the compiler's limit on nesting.
                 let attempt = self.attempt(target.node, call, patience).boxed();
-                let successor = pin!(lookout.successor(target.node, now.latest()));
-                let answer = match future::select(attempt, successor).await {
+
+                let answer = match future::select(
+                    attempt,
+                    pin!(lookout.successor(target.node, now.latest())),
+                )
+                .await
+                {
                     Either::Left((answer, _)) => answer,
                     Either::Right((leader, _)) => {
                         search.hinted = false;
                         Some(Err(Error::NotLeader { hint: Some(leader) }))
                     }
                 };
+                if matches!(answer, None | Some(Err(Error::DeadlineExceeded(_))))
+                    && (limits.is_patient || self.clock.now()?.latest() < give_up)
+                {
+                    search.waits =
+                        self.confirm_wait(target.node, group, &operation, &mut lookout).await;
+                    if search.waits.is_some() {
+                        now = self.clock.now()?;
+                        if limits.is_patient {
+                            give_up = limits.give_up_at(now)?;
+                        }
+                        if now.latest() < give_up {
+                            continue;
+                        }
+                        return Err(self.given_up(group, &search, limits, give_up));
+                    }
+                }
                 search.timeless.remove(&target.node);
                 let full = matches!(answer, Some(Err(Error::ResourceExhausted(_))));
                 search.full = if full { search.full + 1 } else { 0 };
+                if answer.is_some() {
+                    search.waits = None;
+                }
                 match answer {
                     Some(Ok(Some(reply))) => {
                         self.measure(target.node, now.latest(), &reply);
@@ -252,6 +282,9 @@ impl Router {
     ) -> Error {
         if limits.deadline == Some(give_up) {
             return too_late(give_up); // the leader may still be up, so remember it
+        }
+        if let Some(question) = search.waits {
+            return waits::too_long(group, question);
         }
         self.forget(group);
         self.no_leader(group, search)
@@ -391,6 +424,9 @@ impl Router {
             return Some(Ok(None));
         }
         let level = call.operation.level();
+        if level > self.transport.level(node).max(TERMS_LEVEL) {
+            return Some(Ok(None));
+        }
         let is_too_old = || !accepts() || level > self.transport.level(node).max(TERMS_LEVEL);
         match self.transport.send(node, call).await? {
             // An older program has just replaced the server. Count the call as lost, so that it is
@@ -402,7 +438,12 @@ impl Router {
 
     /// The limits for requests outside transactions.
     pub(crate) fn limits(&self) -> Limits {
-        Limits { operation: self.operation, deadline: None, transfer: Duration::ZERO }
+        Limits {
+            operation: self.operation,
+            deadline: None,
+            transfer: Duration::ZERO,
+            is_patient: self.is_patient,
+        }
     }
 
     fn leader(&self, group: GroupId) -> Leader {

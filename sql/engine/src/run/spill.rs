@@ -85,7 +85,7 @@ impl<'r> Spill<'r> {
     pub fn push<'v>(&mut self, key: &[u8], row: impl IntoIterator<Item = &'v Datum>) -> Result<()> {
         self.encoded.clear();
         row.into_iter().for_each(|value| encode(&mut self.encoded, value));
-        self.sorter.push(key, &self.encoded)
+        Ok(self.sorter.push(key, &self.encoded)?)
     }
 
     pub fn finish(mut self) -> Result<Spilled<'r>> {
@@ -106,7 +106,7 @@ impl Spilled<'_> {
         let (_, encoded) = self.sorted.peek().ok_or_else(damaged)?;
         let bytes = encoded.len();
         decode_row(encoded, row)?;
-        self.sorted.advance().map(|()| bytes)
+        Ok(self.sorted.advance().map(|()| bytes)?)
     }
 
     /// Like [`read`](Self::read), for a row that was pushed with its number as a last value.

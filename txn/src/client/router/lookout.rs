@@ -59,6 +59,12 @@ impl<'r> Lookout<'r> {
         .await
     }
 
+    /// Whether a node has reported a lease after `since`.
+    pub fn has_seen_lead(&self, node: NodeId, since: Timestamp) -> bool {
+        let last = self.router.sightings.lock().get(&self.group).and_then(|seen| seen.last);
+        last.is_some_and(|(leader, at)| leader == node && at > since)
+    }
+
     fn ask_replicas(&mut self) {
         let Lookout { router, group, .. } = *self;
         let Ok(now) = router.clock.now() else { return };

@@ -7,13 +7,39 @@ use std::collections::BinaryHeap;
 use std::collections::binary_heap::PeekMut;
 use std::ops::Range;
 use std::sync::Arc;
-use tables::{Error, Result};
 
 /// The bounds of the buffer through which a run is read or written.
 const BUFFER_BYTES_MIN: usize = 1 << 10;
 const BUFFER_BYTES_MAX: usize = 64 << 10;
 /// A record in a file begins with the lengths of its key and its value.
 const HEAD_BYTES: usize = 8;
+
+/// Why a temporary file cannot be used.
+#[derive(Clone, Debug)]
+pub struct DiskError {
+    /// The cause.
+    pub message: String,
+    /// What the user can do.
+    pub hint: &'static str,
+}
+
+impl From<DiskError> for proto::Error {
+    fn from(DiskError { message, hint }: DiskError) -> proto::Error {
+        proto::Error::InvalidArgument(format!("{message}; {hint}"))
+    }
+}
+
+/// The result of using a temporary file.
+pub type Result<T> = std::result::Result<T, DiskError>;
+
+/// Keeps its files in memory.
+pub struct NoDisk;
+
+impl Disk for NoDisk {
+    fn create(&self) -> Result<Box<dyn Scratch>> {
+        Ok(Box::new(Vec::<u8>::new()))
+    }
+}
 
 /// Creates temporary files.
 pub trait Disk: Send + Sync {
@@ -122,7 +148,10 @@ impl Sorter {
         let mut buffer = Vec::new();
         for [start, middle, end] in records.drain(..) {
             for length in [middle - start, end - middle] {
-                let too_large = |_| Error::new(tables::Code::Limit, "a row to sort exceeds 4 GiB");
+                let too_large = |_| DiskError {
+                    message: "a row to sort exceeds 4 GiB".into(),
+                    hint: "sort fewer columns",
+                };
                 buffer.extend(u32::try_from(length).map_err(too_large)?.to_le_bytes());
             }
             buffer.extend_from_slice(&bytes[start..end]);
@@ -210,6 +239,7 @@ impl Reader {
     }
 }
 
-pub(crate) fn damaged() -> Error {
-    Error::internal("a temporary file is damaged")
+/// The error for bytes that differ from the written ones.
+pub fn damaged() -> DiskError {
+    DiskError { message: "a temporary file is damaged".into(), hint: "check the disk of TMPDIR" }
 }

@@ -1,0 +1,315 @@
+//! The way to a commit: staging, and long waits for locks (Z8, Z19).
+//!
+//! ```text
+//!   stage what is large ── lock the rest ── bind the schema ── send the commit ── outcome
+//!   └───── no time limit, keep-alives ─┘▲                            │
+//!                                       └──── returned after a wait ─┘
+//! ```
+//!
+//! The time-outs of the commit itself guard safety, so they stay. Most commits skip all this.
+
+use super::buffer::{Buffered, size};
+use super::commit::COMMIT_BYTES_MAX;
+use super::part::Part;
+use super::read_write::{ReadWrite, State};
+use super::runs::Entry;
+use crate::plants;
+use crate::sizes::PORTIONS;
+use futures::future::{AbortHandle, Abortable, BoxFuture, try_join_all};
+use futures::stream::{FuturesOrdered, TryStreamExt};
+use proto::claim::Claim;
+use proto::operation::{Intent, Operation, Stage, unsupported};
+use proto::plant::has_fault;
+use proto::{Error, GroupId, Key, KeyRange, stamp};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use truetime::Timestamp;
+
+/// How long a portion is repeated while a disk is busy (Z2).
+const PORTION_TIME: Duration = Duration::from_secs(60);
+
+/// What a higher layer does for a commit.
+pub trait Binder: Send + Sync {
+    /// Limits the commit timestamp anew (S1). `is_large` tells that an abort would lose much work.
+    fn bind<'a>(&'a self, txn: &'a ReadWrite, is_large: bool) -> BoxFuture<'a, Result<(), Error>>;
+    /// Raises the universe to the level of staging.
+    fn allow_staging(&self) -> BoxFuture<'_, Result<(), Error>>;
+}
+
+/// How far an attempt has come on the way to its commit.
+#[derive(Default)]
+pub(super) struct Approach {
+    binder: Option<Arc<dyn Binder>>,
+    /// Whether the work is repeated after an abort.
+    pub is_repeatable: bool,
+    /// Whether the commit of this attempt or an earlier one has waited in vain.
+    pub has_waited: bool,
+    /// Whether the commit must begin with [`ReadWrite::approach`], once that is decided.
+    is_needed: Option<bool>,
+    pub has_begun: bool,
+    is_cancelled: bool,
+    /// Set once the attempt has begun to wait.
+    pub stop: Option<AbortHandle>,
+    /// The number of staged portions in each group.
+    pub portions: BTreeMap<GroupId, u32>,
+}
+
+impl Approach {
+    pub fn again(&self) -> Approach {
+        Approach {
+            is_repeatable: self.is_repeatable,
+            has_waited: self.has_waited,
+            ..Approach::default()
+        }
+    }
+
+    /// Ends the wait, and forbids a further commit request (X24).
+    pub fn cancel(&mut self) {
+        if !has_fault(plants::WAIT_OUTLIVES_CALLER) {
+            self.is_cancelled = true;
+            self.stop.iter().for_each(AbortHandle::abort);
+        }
+    }
+
+    pub fn check_wanted(&self) -> Result<(), Error> {
+        if self.is_cancelled { Err(cancelled()) } else { Ok(()) }
+    }
+}
+
+fn cancelled() -> Error {
+    Error::aborted("the commit was cancelled")
+}
+
+impl State {
+    /// The writes that may still have to wait for a lock.
+    fn unclaimed(&self) -> impl Iterator<Item = (&Key, &Buffered)> {
+        self.writes.iter().filter(|(key, write)| {
+            let claim = write.changed.map(|(path, columns)| Claim::writer(path, columns));
+            !self.cache.holds(key, &claim.unwrap_or(Claim::EXCLUSIVE))
+        })
+    }
+}
+
+impl ReadWrite {
+    /// Lets the commit call `binder` after a wait. Returns whether it certainly does. Otherwise the
+    /// caller binds now.
+    #[doc(hidden)]
+    pub fn bind_with(&self, binder: Arc<dyn Binder>) -> bool {
+        let mut state = self.shared.state.lock();
+        (state.approach.binder, state.approach.is_needed) = (Some(binder), None);
+        self.must_approach(&mut state)
+    }
+
+    /// Removes all versions of a range with the commit (Z12). Call it once, in a small transaction.
+    ///
+    /// # Errors
+    /// `FailedPrecondition` if a group must still serve reads before `unused_from`.
+    #[doc(hidden)]
+    pub async fn clear(&self, range: &KeyRange, unused_from: Timestamp) -> Result<(), Error> {
+        let mut groups: BTreeMap<GroupId, Vec<KeyRange>> = BTreeMap::new();
+        self.pieces_of(range)
+            .into_iter()
+            .for_each(|(group, piece)| groups.entry(group).or_default().push(piece));
+        for (group, ranges) in groups {
+            self.send_stage(group, Vec::new(), Intent::Clear { ranges, unused_from }).await?;
+            self.shared.state.lock().approach.portions.insert(group, 1);
+        }
+        Ok(())
+    }
+
+    pub(super) fn must_approach(&self, state: &mut State) -> bool {
+        let is_needed = state
+            .approach
+            .is_needed
+            .unwrap_or_else(|| self.is_large(state) || self.locks_first(state));
+        *state.approach.is_needed.insert(is_needed)
+    }
+
+    fn is_large(&self, state: &State) -> bool {
+        let sizes = self.sizes();
+        if !state.spilled.may_be_large || !sizes.is_large(state.writes.len(), state.written_bytes) {
+            return !state.spilled.runs.is_empty();
+        }
+        let mut groups: BTreeMap<GroupId, (usize, usize)> = BTreeMap::new();
+        !state.spilled.runs.is_empty()
+            || state.writes.iter().any(|(key, write)| {
+                let (keys, bytes) =
+                    groups.entry(self.shared.inner.placement.group_of(key)).or_default();
+                (*keys, *bytes) = (*keys + 1, *bytes + size(key, &write.value));
+                sizes.is_large(*keys, *bytes)
+            })
+    }
+
+    /// In several groups, a conflict shows only when others have prepared. Work that is repeated
+    /// after an abort takes that risk once, and saves a round trip.
+    fn locks_first(&self, state: &State) -> bool {
+        let Approach { binder, is_repeatable, has_waited, .. } = &state.approach;
+        let is_explicit =
+            !is_repeatable && !state.has_assumed && (binder.is_some() || self.sizes().lifts_limits);
+        let written = state.writes.keys().map(|key| self.shared.inner.placement.group_of(key));
+        self.shared.limits.is_patient
+            && (is_explicit || *has_waited)
+            && state.unclaimed().any(|(_, write)| *has_waited || !stamp::is_in_key(&write.places))
+            && (state.written_bytes > super::LONG_BYTES
+                || BTreeSet::from_iter(state.locked.keys().copied().chain(written)).len() > 1)
+    }
+
+    /// Stages or locks all writes, and binds the schema.
+    pub(super) fn approach(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let (stop, registration) = AbortHandle::new_pair();
+            let (binder, is_large) = {
+                let mut state = self.open_state()?;
+                state.approach.check_wanted()?;
+                state.approach.stop = Some(stop);
+                (
+                    state.approach.binder.clone(),
+                    state.approach.portions.is_empty() && self.is_large(&state),
+                )
+            };
+            let work = async {
+                if is_large {
+                    let allowed = match &binder {
+                        Some(binder) => binder.allow_staging().await,
+                        None => Ok(()),
+                    };
+                    self.stage(allowed.err()).await?;
+                }
+                self.lock_writes().await?;
+                match &binder {
+                    Some(binder) => binder.bind(self, is_large).await,
+                    None => Ok(()),
+                }
+            };
+            Abortable::new(self.alive_while(work), registration).await.map_err(|_| cancelled())?
+        })
+    }
+
+    /// Sends each full portion, and leaves the other writes in memory. After a `refusal`, all stay.
+    async fn stage(&self, refusal: Option<Error>) -> Result<(), Error> {
+        let (now, sizes) = (self.shared.inner.clock.now()?.latest(), self.sizes());
+        let merged = {
+            let mut state = self.open_state()?;
+            let newer = std::mem::take(&mut state.writes).into_iter();
+            state.clear_memory();
+            std::mem::take(&mut state.spilled.runs).merged(
+                &KeyRange::all(),
+                false,
+                usize::MAX,
+                newer,
+            )
+        };
+        let mut open: BTreeMap<GroupId, (Vec<Entry>, usize)> = BTreeMap::new();
+        let (mut sent, mut kept_bytes) = (FuturesOrdered::new(), 0);
+        for next in merged {
+            let (key, writes) = next?;
+            let Some(write) = writes.into_iter().reduce(|before, write| write.after(&before))
+            else {
+                continue;
+            };
+            let (group, key) = self.place(&key, &write, now)?;
+            let (entries, bytes) = open.entry(group).or_default();
+            let is_full = entries.len() >= sizes.portion_keys || *bytes >= sizes.portion_bytes;
+            if refusal.is_some() || group == GroupId::ROOT {
+                kept_bytes += size(&key, &write.value);
+                check_kept(kept_bytes, refusal.as_ref())?;
+            } else if is_full && !has_fault(plants::STAGE_AT_ONCE) {
+                sent.push_back(self.send_stage(
+                    group,
+                    std::mem::take(entries),
+                    self.next_portion(group),
+                ));
+                *bytes = 0;
+            }
+            *bytes += size(&key, &write.value);
+            entries.push((key, write));
+            if sent.len() >= PORTIONS {
+                sent.try_next().await?;
+            }
+        }
+        sent.try_collect::<()>().await?;
+        let mut state = self.open_state()?;
+        open.into_values()
+            .flat_map(|(entries, _)| entries)
+            .for_each(|(key, write)| state.buffer(key, write));
+        Ok(())
+    }
+
+    fn next_portion(&self, group: GroupId) -> Intent {
+        let portions = &mut self.shared.state.lock().approach.portions;
+        let count = portions.entry(group).or_default();
+        Intent::Store(std::mem::replace(count, *count + 1))
+    }
+
+    /// The group and the key of a write. `now` stands in for the commit timestamp.
+    pub(super) fn place(
+        &self,
+        key: &Key,
+        write: &Buffered,
+        now: Timestamp,
+    ) -> Result<(GroupId, Key), Error> {
+        stamp::check_places(key, write.value.as_ref(), &write.places)?;
+        let key = stamp::key_at(key, &write.places, now);
+        Ok((self.shared.inner.placement.group_of(&key), key))
+    }
+
+    async fn lock_writes(&self) -> Result<(), Error> {
+        let now = self.shared.inner.clock.now()?.latest();
+        let mut groups: BTreeMap<GroupId, Vec<Entry>> = BTreeMap::new();
+        for (key, write) in self.open_state()?.unclaimed() {
+            let (group, key) = self.place(key, write, now)?;
+            // The lock needs only the places in the key.
+            let value = write.value.clone().filter(|_| !write.places.is_empty());
+            groups
+                .entry(group)
+                .or_default()
+                .push((key, Buffered { value, is_new: false, ..write.clone() }));
+        }
+        let lock = |(group, entries): (GroupId, Vec<Entry>)| async move {
+            for some in entries.chunks(self.sizes().portion_keys) {
+                self.send_stage(group, some.to_vec(), Intent::Lock).await?;
+            }
+            Ok(())
+        };
+        try_join_all(groups.into_iter().map(lock)).await.map(drop)
+    }
+
+    async fn send_stage(
+        &self,
+        group: GroupId,
+        entries: Vec<Entry>,
+        intent: Intent,
+    ) -> Result<(), Error> {
+        let mut part = Part::default();
+        entries.into_iter().for_each(|(key, write)| part.write(key, write));
+        let (txn, age, writes, only_locks) =
+            (self.id(), self.age(), part.to_writes(), intent == Intent::Lock);
+        let mut limits = self.shared.limits.to_send(part.bytes());
+        if limits.is_patient && !only_locks && !self.sizes().lifts_limits {
+            limits.operation = PORTION_TIME;
+        }
+        let stage = |holds_locks| Operation::Stage(Stage { txn, age, holds_locks, writes, intent });
+        match self.call_locking(group, stage, limits).await {
+            // An older leader takes the locks with the commit.
+            Ok(None) if !only_locks => Err(unsupported()),
+            Err(Error::Moved { fragment }) => {
+                if fragment.is_none() {
+                    Box::pin(self.shared.inner.look_up_layout(self.shared.limits)).await?;
+                }
+                Err(Error::aborted("keys that it writes have moved"))
+            }
+            answer => answer.map(drop),
+        }
+    }
+}
+
+fn check_kept(bytes: usize, refusal: Option<&Error>) -> Result<(), Error> {
+    if bytes <= COMMIT_BYTES_MAX {
+        return Ok(());
+    }
+    let why = refusal.map_or("the root group stages nothing".into(), Error::to_string);
+    Err(Error::InvalidArgument(format!(
+        "the transaction writes more than {COMMIT_BYTES_MAX} bytes, and cannot be staged: {why}"
+    )))
+}
