@@ -137,7 +137,10 @@ async fn ask_leaders(inner: &Inner, questions: Vec<(GroupId, NodeId)>) -> Vec<(G
     let transport = inner.root.transport.clone();
     let ask = move |(group, leader): (GroupId, NodeId)| {
         let operation = Operation::Status;
-        transport.send(leader, Call { group, generation: 0, ballot: None, deadline, operation })
+        transport.send(
+            leader,
+            Call { group, generation: 0, ballot: None, deadline, onward: None, operation },
+        )
     };
     let mut answers = stream::iter(questions).map(ask).buffer_unordered(QUESTIONS_MAX);
     let until = tokio::time::Instant::now() + within;

@@ -117,6 +117,13 @@ impl<'a> HandOver<'a> {
         let operation = Operation::Transfer { to };
         // Do not wait for the response, because the next check shows whether the transfer
         // succeeded.
-        drop(self.node.serve(Call { group, generation: 0, ballot: None, deadline, operation }));
+        drop(self.node.serve(Call {
+            group,
+            generation: 0,
+            ballot: None,
+            deadline,
+            onward: None,
+            operation,
+        }));
     }
 }

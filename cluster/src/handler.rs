@@ -27,11 +27,15 @@ const SPANS_MAX: usize = 200;
 
 pub(crate) struct Service {
     pub inner: Arc<Inner>,
+    pub relay: crate::relay::Relay,
 }
 
 #[async_trait]
 impl Backend for Service {
     async fn serve(&self, call: Call, _within: Option<Duration>) -> Result<Reply, Error> {
+        if let Some(to) = call.onward {
+            return Box::pin(self.relay.pass_on(&self.inner.root.transport, to, call)).await;
+        }
         let group = call.group;
         let answer = self.inner.node.serve(call).await;
         // No answer means that the node is stopping and leads no group, so the client must try
@@ -74,7 +78,10 @@ impl Backend for Service {
     }
 
     fn disconnected(&self, clients: Vec<u64>) {
-        clients.into_iter().for_each(|client| self.inner.node.client_left(client));
+        for client in clients {
+            self.inner.node.client_left(client);
+            self.relay.client_left(&self.inner.root.transport, client);
+        }
     }
 
     async fn control(

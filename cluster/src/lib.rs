@@ -76,6 +76,7 @@ mod operations;
 mod pace;
 mod probes;
 mod program;
+mod relay;
 mod reserve;
 mod root;
 mod rows;

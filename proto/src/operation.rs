@@ -36,6 +36,8 @@ pub struct Call {
     pub ballot: Option<Ballot>,
     /// When the client stops waiting. A server refuses a call after this instant.
     pub deadline: Timestamp,
+    /// The node to which the receiver passes the call on (Z20). A required term of level 7.
+    pub onward: Option<NodeId>,
     /// What the group should do.
     pub operation: Operation,
 }
@@ -65,6 +67,8 @@ pub enum Operation {
     Stage(Stage),
     /// Ask the leader about work in progress. It refuses the call if the answer is no. A required term.
     Ask(Question),
+    /// Report that the client with this id has lost its connection to a relay (X25). A required term.
+    Left(u64),
     /// Release the locks of an attempt, unless it is prepared, validated (X6) or being decided.
     Rollback {
         /// The attempt.
@@ -263,6 +267,7 @@ impl Operation {
             | Operation::KeepAlive { txn, .. }
             | Operation::Resolve { txn, .. } => Some(*txn),
             Operation::Ask(_)
+            | Operation::Left(_)
             | Operation::Snapshot { .. }
             | Operation::SafeTime { .. }
             | Operation::Copy(_)
@@ -304,6 +309,7 @@ impl Operation {
             Operation::Snapshot { what, .. } => what.level(),
             Operation::Stage(_)
             | Operation::Ask(_)
+            | Operation::Left(_)
             | Operation::Commit(Commit { yields: true, .. }) => staging::LEVEL,
             _ if self.writes().is_some_and(|writes| writes.portions > 0) => staging::LEVEL,
             Operation::SafeTime { what } => level_of(what),
@@ -358,7 +364,7 @@ impl Operation {
     pub fn drop_terms(&mut self) -> bool {
         self.drop_newer_terms();
         match self {
-            Operation::Stage(_) | Operation::Ask(_) => return false,
+            Operation::Stage(_) | Operation::Ask(_) | Operation::Left(_) => return false,
             Operation::Read(Read { claim, what, .. }) => {
                 *claim = claim.mode().into();
                 return what.drop_terms();

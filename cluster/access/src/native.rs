@@ -90,6 +90,7 @@ pub fn check_call(account: &Account, call: &Call) -> Result<(), Error> {
         | Operation::Retain(_)
         | Operation::Collect
         | Operation::Members(_)
+        | Operation::Left(_)
         | Operation::Transfer { .. } => account.check_rank(Rank::Admin),
     }
 }
@@ -124,9 +125,10 @@ pub fn describe(operation: &Operation) -> &'static str {
         Operation::Snapshot { .. } | Operation::SafeTime { .. } => "read",
         Operation::Locks { .. } => "list locks",
         Operation::Commit(_) | Operation::Prepare(_) | Operation::Stage(_) => "write",
-        Operation::Rollback { .. } | Operation::KeepAlive { .. } | Operation::Resolve { .. } => {
-            "transaction"
-        }
+        Operation::Rollback { .. }
+        | Operation::KeepAlive { .. }
+        | Operation::Left(_)
+        | Operation::Resolve { .. } => "transaction",
         Operation::Status | Operation::Ask(_) => "status",
         Operation::Copy(_) | Operation::Copied(_) => "move keys",
         Operation::Retain(_) => "set retention",
@@ -158,6 +160,7 @@ pub fn administration(operation: &Operation, is_node: bool) -> Option<&'static s
         | Operation::Retain(_)
         | Operation::Stage(_)
         | Operation::Ask(_)
+        | Operation::Left(_)
         | Operation::Collect => return None,
     };
     let rows: Vec<&[u8]> =

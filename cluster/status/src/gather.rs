@@ -228,6 +228,7 @@ pub async fn safe_times(
             generation: replica.status?.generation,
             ballot: None,
             deadline: now.latest().plus_micros(NODE_TIMEOUT.as_micros() as u64),
+            onward: None,
             operation: Operation::SafeTime { what: ReadSet::Keys(Vec::new()) },
         };
         let answer = tokio::time::timeout(NODE_TIMEOUT, control.ask(replica.node, call)).await;

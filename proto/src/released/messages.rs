@@ -11,7 +11,7 @@ use crate::control::{ControlReply, ControlRequest};
 use crate::error::Error;
 use crate::extended::Extended;
 use crate::filter::Filter;
-use crate::ids::GroupId;
+use crate::ids::{GroupId, NodeId};
 use crate::keys::KeyRange;
 use crate::level::Encoded;
 use crate::operation::{
@@ -68,6 +68,10 @@ pub enum Term {
     Stage(Intent),
     /// A request for the status stands for [`Operation::Ask`].
     Ask(Question),
+    /// A request for the status stands for [`Operation::Left`].
+    Left(u64),
+    /// The receiver passes the call on to this node (Z20).
+    Onward(NodeId),
 }
 
 impl Term {
@@ -75,7 +79,12 @@ impl Term {
         match self {
             Term::Reduction(_) => reduction::LEVEL,
             Term::Filter(filter) if filter.has_substrings() => reduction::LEVEL,
-            Term::Yield | Term::Portions(_) | Term::Stage(_) | Term::Ask(_) => staging::LEVEL,
+            Term::Yield
+            | Term::Portions(_)
+            | Term::Stage(_)
+            | Term::Ask(_)
+            | Term::Left(_)
+            | Term::Onward(_) => staging::LEVEL,
             _ => TERMS_LEVEL,
         }
     }
@@ -100,7 +109,11 @@ impl Call {
         let (request, terms) = Message::decode(bytes)?.into_parts();
         let mut call = Call::from(request);
         let has_terms = !terms.is_empty();
-        if !terms.into_iter().all(|term| add_term(&mut call.operation, term)) {
+        let fits = |term| match term {
+            Term::Onward(node) => call.onward.replace(node).is_none(),
+            term => add_term(&mut call.operation, term),
+        };
+        if !terms.into_iter().all(fits) {
             let why = "a term occurs twice, or does not fit the request";
             return Ok(Err(Error::InvalidArgument(why.into())));
         }
@@ -112,8 +125,8 @@ impl Call {
 
     /// Returns the message that carries this call.
     pub fn into_message(self) -> Message {
-        let Call { group, generation, ballot, deadline, operation } = self;
-        let mut terms = Vec::new();
+        let Call { group, generation, ballot, deadline, onward, operation } = self;
+        let mut terms = Vec::from_iter(onward.map(Term::Onward));
         let body = body_of(operation, &mut terms);
         Message::new(Request { group, generation, ballot, deadline, body }, terms)
     }
@@ -128,7 +141,7 @@ impl Call {
 impl From<Request> for Call {
     fn from(request: Request) -> Call {
         let Request { group, generation, ballot, deadline, body } = request;
-        Call { group, generation, ballot, deadline, operation: body.into() }
+        Call { group, generation, ballot, deadline, onward: None, operation: body.into() }
     }
 }
 
@@ -229,6 +242,10 @@ fn body_of(operation: Operation, terms: &mut Vec<Term>) -> Body {
             terms.push(Term::Stage(intent));
             body
         }
+        Operation::Left(client) => {
+            terms.push(Term::Left(client));
+            Body::Status
+        }
         Operation::Ask(question) => {
             terms.push(Term::Ask(question));
             Body::Status
@@ -315,6 +332,10 @@ fn add_term(operation: &mut Operation, term: Term) -> bool {
         ) => {
             let writes = std::mem::take(writes);
             *operation = Operation::Stage(Stage { txn, age, holds_locks, writes, intent });
+            true
+        }
+        (Term::Left(client), Operation::Status) => {
+            *operation = Operation::Left(client);
             true
         }
         (Term::Ask(question), Operation::Status) => {

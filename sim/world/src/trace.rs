@@ -181,7 +181,11 @@ pub(crate) fn operation(operation: &Operation) -> String {
         Operation::Stage(stage) => {
             format!("Stage {} {:?}, {} rows", stage.txn, stage.intent, stage.writes.rows.len())
         }
-        Operation::Ask(_) | Operation::Rollback { .. } | Operation::Collect | Operation::Status => {
+        Operation::Ask(_)
+        | Operation::Left(_)
+        | Operation::Rollback { .. }
+        | Operation::Collect
+        | Operation::Status => {
             format!("{operation:?}")
         }
     }

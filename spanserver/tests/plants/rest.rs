@@ -57,7 +57,14 @@ impl Alone {
 
     fn ask(&mut self, operation: Operation) {
         let deadline = self.now.plus_micros(10_000_000);
-        let call = Call { group: G, generation: u64::MAX, ballot: None, deadline, operation };
+        let call = Call {
+            group: G,
+            generation: u64::MAX,
+            ballot: None,
+            deadline,
+            onward: None,
+            operation,
+        };
         self.step(Some(Input::Call(RequestId(1), call)));
     }
 

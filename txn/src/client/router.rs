@@ -4,6 +4,7 @@
 //! Every operation is safe to resend. Reads change nothing except the transaction's locks. All other
 //! requests in a transaction carry its id, so servers can recognise duplicates (X9, X12).
 
+mod detours;
 mod distance;
 mod lookout;
 mod nearest;
@@ -88,6 +89,7 @@ pub struct Router {
     placement: Arc<dyn Placement>,
     leaders: Mutex<BTreeMap<GroupId, Leader>>,
     routes: Mutex<Routes>,
+    detours: Mutex<detours::Detours>,
     distances: Mutex<Distances>,
     round_trips: Mutex<RoundTrips>,
     sightings: Mutex<BTreeMap<GroupId, Sightings>>,
@@ -115,6 +117,7 @@ impl Router {
             placement,
             leaders: Mutex::new(BTreeMap::new()),
             routes: Mutex::default(),
+            detours: Mutex::default(),
             distances: Mutex::default(),
             round_trips: Mutex::default(),
             sightings: Mutex::default(),
@@ -163,6 +166,7 @@ impl Router {
                     generation: self.generation(group),
                     ballot: pinned.or(target.ballot),
                     deadline: give_up.min(now.latest().plus_micros(REQUEST_US_MAX)),
+                    onward: None,
                     operation: operation.clone(),
                 };
                 let patience = self.patience(search.silent) + limits.transfer;
@@ -343,7 +347,7 @@ impl Router {
         loop {
             let generation = self.generation(group);
             let operation = operation.clone();
-            let call = Call { group, generation, ballot: None, deadline, operation };
+            let call = Call { group, generation, ballot: None, deadline, onward: None, operation };
             return match self.attempt(node, call, self.patience(0)).await {
                 Some(Err(Error::StaleRoute { descriptor: Some(descriptor) })) => {
                     self.reroute((*descriptor).clone());
@@ -362,20 +366,19 @@ impl Router {
     #[doc(hidden)]
     pub fn post(&self, group: GroupId, mut operation: Operation) {
         let target = self.leader(group);
-        if operation.level() > self.transport.level(target.node) {
+        let relay = self.detours.lock().relay_for(target.node);
+        let (next, onward) = relay.map_or((target.node, None), |relay| (relay, Some(target.node)));
+        if operation.level() > self.transport.level(next) {
             operation.drop_newer_terms();
         }
-        if operation.has_terms()
-            && !self.transport.accepts_terms(target.node)
-            && !operation.drop_terms()
-        {
+        if operation.has_terms() && !self.transport.accepts_terms(next) && !operation.drop_terms() {
             return;
         }
         let now = self.clock.now();
         if let Ok(deadline) = now.and_then(|now| self.limits().give_up_at(now)) {
             let generation = self.generation(group);
-            let call = Call { group, generation, ballot: None, deadline, operation };
-            self.transport.post(target.node, call);
+            let call = Call { group, generation, ballot: None, deadline, onward, operation };
+            self.transport.post(next, call);
         }
     }
 
@@ -392,6 +395,10 @@ impl Router {
     /// Sends a call once. Returns `None` if no reply arrives in time.
     async fn attempt(&self, node: NodeId, call: Call, patience: Duration) -> Option<Served> {
         let answer = async {
+            let relay = self.detours.lock().relay_for(node);
+            if let Some(relay) = relay {
+                return self.by_detour(node, relay, call).await;
+            }
             if call.operation.level() > 1 && self.transport.level(node) == 0 {
                 // The network refuses to send this call while the node's level is unknown (E2).
                 // Every reply includes the node's level, so ask for the status first.

@@ -92,6 +92,10 @@ impl Leader<'_> {
                 }
                 self.on_stage(now, (id, arrival.deadline), stage, out)?;
             }
+            Operation::Left(client) => {
+                self.client_left(now, client, out);
+                return Ok(Some(ReplyBody::Done));
+            }
             Operation::Ask(question) if self.affirms(now, question) => {
                 return Ok(Some(ReplyBody::Done));
             }

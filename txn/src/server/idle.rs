@@ -18,7 +18,7 @@ impl Manager {
 }
 
 impl Leader<'_> {
-    fn client_left(&mut self, now: Interval, client: u64, out: &mut Effects) {
+    pub(super) fn client_left(&mut self, now: Interval, client: u64, out: &mut Effects) {
         let own =
             self.leading.active.range(TxnId { client, seq: 0 }..=TxnId { client, seq: u64::MAX });
         let open = own.filter(|(_, active)| !active.wounded).map(|(txn, _)| *txn);

@@ -181,7 +181,14 @@ impl World {
         let transfer = |group: &proto::GroupId| {
             let to = self.members(*group).into_iter().find(|member| *member != node)?;
             let (operation, deadline) = (Operation::Transfer { to }, Timestamp::MAX);
-            let call = Call { group: *group, generation: 0, ballot: None, deadline, operation };
+            let call = Call {
+                group: *group,
+                generation: 0,
+                ballot: None,
+                deadline,
+                onward: None,
+                operation,
+            };
             Some(Input::Call(OWN_REQUEST, call))
         };
         let orders = led.filter_map(transfer).collect();

@@ -40,9 +40,11 @@ impl<'r> Lookout<'r> {
         Lookout { router, group, timer: None, questions: Vec::new() }
     }
 
-    /// Waits until another node than `asked` reports a lease after `since`.
+    /// Waits until another node than `asked` reports a lease after `since`, or `asked` gets a relay.
     pub async fn successor(&mut self, asked: NodeId, since: Timestamp) -> NodeId {
         let router = self.router;
+        let relay = move || router.detours.lock().relay_for(asked);
+        let relay_before = relay();
         poll_fn(|context| {
             let first = || router.clock.sleep(BEGINS_AFTER + router.round_trip_to(asked));
             if self.timer.get_or_insert_with(first).poll_unpin(context).is_ready() {
@@ -53,6 +55,7 @@ impl<'r> Lookout<'r> {
             self.questions.retain_mut(|question| question.poll_unpin(context).is_pending());
             match router.sightings.lock().get(&self.group).and_then(|seen| seen.last) {
                 Some((leader, at)) if at > since && leader != asked => Poll::Ready(leader),
+                _ if relay().is_some_and(|relay| Some(relay) != relay_before) => Poll::Ready(asked),
                 _ => Poll::Pending,
             }
         })
@@ -77,10 +80,13 @@ impl<'r> Lookout<'r> {
             seen.asked_at = now.latest();
         }
         let question = |node| async move {
-            if let Some((status, arrived)) = router.status(node, group).await
-                && status.lease_end.is_some_and(|end| now.before(end))
-            {
+            router.detours.lock().asked(node, now.latest());
+            let Some((status, arrived)) = router.status(node, group).await else { return };
+            router.detours.lock().answered(node);
+            if status.lease_end.is_some_and(|end| now.before(end)) {
                 router.sightings.lock().entry(group).or_default().last = Some((node, arrived));
+            } else if let Some(leader) = status.leader.filter(|leader| *leader != node) {
+                router.find_detour(group, leader, node).await;
             }
         };
         self.questions
@@ -98,7 +104,14 @@ impl Router {
         let sent = self.clock.now().ok()?.latest();
         let deadline = sent.plus_micros(super::micros(self.patience(0)));
         let generation = self.generation(group);
-        let call = Call { group, generation, ballot: None, deadline, operation: Operation::Status };
+        let call = Call {
+            group,
+            generation,
+            ballot: None,
+            deadline,
+            onward: None,
+            operation: Operation::Status,
+        };
         let reply = self.attempt(node, call, deadline.since(sent)).await?.ok()??;
         self.measure(node, sent, &reply);
         match reply.body {

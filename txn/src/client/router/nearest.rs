@@ -225,7 +225,8 @@ impl<'a> HedgedRead<'a> {
         let deadline = self.give_up.min(since.plus_micros(super::micros(router.patience(0))));
         let generation = router.generation(self.group);
         let operation = self.operation.clone();
-        let call = Call { group: self.group, generation, ballot: None, deadline, operation };
+        let call =
+            Call { group: self.group, generation, ballot: None, deadline, onward: None, operation };
         let answer = router.attempt(node, call, deadline.since(since));
         self.calls.push(answer.map(move |answer| (node, answer)).boxed());
         self.asked.push(Asked { node, since });

@@ -31,8 +31,14 @@ impl Router {
                 return None; // a question would only delay the search for the next leader
             }
             let (generation, operation) = (self.generation(group), Operation::Ask(question));
-            let call =
-                Call { group, generation, ballot: None, deadline: now.plus(patience), operation };
+            let call = Call {
+                group,
+                generation,
+                ballot: None,
+                deadline: now.plus(patience),
+                onward: None,
+                operation,
+            };
             match future::select(
                 pin!(self.attempt(node, call, patience)),
                 pin!(lookout.successor(node, now)),
