@@ -38,6 +38,7 @@ use truetime::internal::SmallRng;
 use truetime::{Interval, Timestamp};
 use txn::server::staged::Changed;
 use txn::server::{Effects, Manager, ReadTag, Replicated, RequestId, Scan};
+use txn::sizes::Sizes;
 
 /// How far in the future a request's deadline may be. Requests with a later deadline are refused,
 /// because a duplicate commit is recognised only while its outcome is kept, which is a few minutes
@@ -109,6 +110,9 @@ pub struct Group {
     waiting: Vec<Work>,
     /// Whether that renewal was under way at the end of the last step.
     renews: bool,
+    sizes: Sizes,
+    /// The records and the bytes that this step has applied.
+    applied: (usize, usize),
 }
 
 impl Group {
@@ -166,6 +170,8 @@ impl Group {
             questions: Questions::default(),
             waiting: Vec::new(),
             renews: false,
+            sizes: Sizes::REAL,
+            applied: (0, 0),
         })
     }
 
@@ -185,6 +191,28 @@ impl Group {
         self.replica.set_lease(pacer.lease_ms);
         self.replica.set_round_trip(round_trip_us);
         self.manager.set_round_trip(round_trip_us);
+    }
+
+    pub(crate) fn set_sizes(&mut self, sizes: Sizes) {
+        self.sizes = sizes;
+        self.manager.set_sizes(sizes);
+    }
+
+    /// Holds portions back while the disk or the log needs a pause (Z2, P17).
+    pub(crate) fn set_congested(&mut self, is_disk_busy: bool) {
+        let is_full = !self.manager.staged().is_empty() && self.is_log_full();
+        self.manager.set_congested(is_disk_busy || is_full);
+    }
+
+    /// Ends a step, and returns its work (Z16).
+    pub(crate) fn take_work(&mut self) -> usize {
+        self.applied = (0, 0);
+        self.manager.take_work()
+    }
+
+    /// Whether further entries must wait for the next step (Z1).
+    fn has_applied_a_portion(&self) -> bool {
+        self.applied.0 >= self.sizes.portion_keys || self.applied.1 >= self.sizes.portion_bytes
     }
 
     /// Processes a Paxos message. If it grants a vote, that lasts `vote_ms`.
@@ -435,7 +463,7 @@ impl Group {
         self.take(px, mine);
         self.settle(now, out, mine);
         let head = self.heads.front().filter(|_| !self.replica.wants_tablet());
-        let head = head.and_then(|(_, head)| head.wait_for());
+        let head = head.map(|(_, head)| head.wait_for().unwrap_or(Timestamp::MIN));
         self.renews = self.replica.renews(now);
         let is_quiet = self.is_dormant() && !self.renews;
         let quiet = is_quiet.then(|| self.manager.quiet_until()).flatten();
@@ -467,8 +495,8 @@ impl Group {
             let follows = self.manager.serving().is_none();
             let rash = has_fault(plants::COMMIT_WAIT_OFF)
                 || (has_fault(plants::FOLLOWER_APPLIES_EARLY) && follows);
-            if early && !rash && !self.replica.is_witness() {
-                self.heads.push_front((slot, head)); // wait until its timestamp has passed (X8)
+            if early && !rash && !self.replica.is_witness() || self.has_applied_a_portion() {
+                self.heads.push_front((slot, head)); // until its timestamp has passed (X8, Z1)
                 break;
             }
             self.apply(now, slot, head, out, mine);
@@ -501,7 +529,11 @@ impl Group {
             Head::Command(_) | Head::Noop => {}
         }
         let applied = meta::Applied { position, at: self.manager.replicated().applied_at };
+        let before = mine.apply.len();
+        self.applied.0 += changed.changes.len();
         meta::changed_ops(self.id, applied, changed, &mut mine.apply);
+        self.applied.1 +=
+            mine.apply[before..].iter().map(WriteOp::payload_bytes).sum::<u64>() as usize;
         let mut px = paxos::Output::default();
         self.replica.applied(now, slot, &mut px);
         self.take(px, mine);

@@ -37,6 +37,7 @@ use std::time::Duration;
 use truetime::key::Key;
 use truetime::{Interval, Status, Timestamp};
 use txn::server::{MinNext, Purpose, ReadJob, ReadTag, RequestId, Scan};
+use txn::sizes::Sizes;
 
 /// The size at which a write or message counts as *long*, meaning too slow for heartbeats to wait
 /// behind.
@@ -147,15 +148,19 @@ impl Message {
 
     /// Whether the message is so large that encoding it would block the shard thread for too long.
     pub fn is_long(&self) -> bool {
-        let Message::Paxos { message, .. } = self else { return false };
-        let bytes = match message {
+        self.bulk_bytes() >= LONG_BYTES
+    }
+
+    /// The size of its entries, or of its part of a snapshot.
+    pub(crate) fn bulk_bytes(&self) -> usize {
+        let Message::Paxos { message, .. } = self else { return 0 };
+        match message {
             paxos::Message::Accept(paxos::Accept { entries, .. }) => {
                 entries.iter().map(|entry| entry.payload.len()).sum()
             }
             paxos::Message::Chunk { chunk, .. } => chunk.data.len(),
             _ => 0,
-        };
-        bytes >= LONG_BYTES
+        }
     }
 
     /// Whether the message invites the receiver to join the group (P9). A server creates a missing
@@ -213,6 +218,8 @@ pub struct Actions {
     pub scans: Vec<(GroupId, Scan)>,
     /// The pace to send with each message of [`Output::send`].
     pub pace: Pace,
+    /// The most keys and records that one group has handled in this step (Z16).
+    pub work: usize,
 }
 
 /// A batch for the log. Write the batch atomically, sync it, then send [`Input::Persisted`].
@@ -288,6 +295,9 @@ pub struct Server {
     certificate_key: Option<Key>,
     levels: Levels,
     next_batch: u64,
+    sizes: Sizes,
+    /// Whether the disk delays writes (Z2).
+    pub(crate) is_disk_busy: bool,
 }
 
 impl Server {
@@ -342,6 +352,8 @@ impl Server {
             certificate_key: settings.certificate_key.clone(),
             levels: settings.levels,
             next_batch: 1,
+            sizes: Sizes::REAL,
+            is_disk_busy: false,
         })
     }
 
@@ -360,6 +372,7 @@ impl Server {
             let granted = meta::granted(engine)?;
             let mut group = Group::recover(id, self.node, settings, engine, &granted)?;
             group.set_levels(self.levels);
+            group.set_sizes(self.sizes);
             self.groups.insert(id, group);
             self.wakes.set(id, Timestamp::MIN);
         }
@@ -393,6 +406,13 @@ impl Server {
     #[doc(hidden)]
     pub fn set_full(&mut self, full: BTreeSet<NodeId>) {
         self.full = full;
+    }
+
+    /// Shrinks the portions, before the first step of a simulation (Z18).
+    #[doc(hidden)]
+    pub fn set_sizes(&mut self, sizes: Sizes) {
+        self.sizes = sizes;
+        self.groups.values_mut().for_each(|group| group.set_sizes(sizes));
     }
 
     /// The groups whose logs are full (P17).
@@ -458,7 +478,7 @@ impl Server {
     #[doc(hidden)]
     pub fn advance(&mut self, now: Interval, inputs: impl IntoIterator<Item = Input>) -> Actions {
         let mut out = Output::default();
-        let mut scans = Vec::new();
+        let (mut scans, mut work) = (Vec::new(), 0);
         let mut touched: BTreeMap<GroupId, GroupOutput> = BTreeMap::new();
         self.set_pace(now);
         if std::mem::take(&mut self.clock_mended) {
@@ -524,6 +544,7 @@ impl Server {
             if let Some(group) = self.groups.get_mut(&id) {
                 self.wakes.set(id, group.finish(now, &mut out, &mut mine));
                 self.beats.note(now, id, group.replica().asleep());
+                work = work.max(group.take_work());
                 scans.extend(group.take_scans().into_iter().map(|scan| (id, scan)));
             }
             out.apply.extend(mine.apply);
@@ -558,7 +579,7 @@ impl Server {
             }
         }
         out.wake_after = self.beats.wake_after().min(self.wakes.first());
-        Actions { output: out, scans, pace: self.pace }
+        Actions { output: out, scans, pace: self.pace, work }
     }
 
     /// Takes the messages to other nodes that wait for a batch (P11). The caller sends them when
@@ -608,6 +629,7 @@ impl Server {
     fn awake(&mut self, id: GroupId) -> Option<&mut Group> {
         let group = self.groups.get_mut(&id)?;
         group.keep_pace(&self.pacer);
+        group.set_congested(self.is_disk_busy);
         self.beats.refresh(id, group);
         Some(group)
     }

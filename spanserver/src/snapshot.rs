@@ -6,6 +6,7 @@
 use crate::meta;
 use crate::storage::{Engine, Pinned, StorageError, WriteOp};
 use bytes::Bytes;
+use parking_lot::Mutex;
 use paxos::{Base, ChunkContent, ChunkId, ChunkWanted, SnapshotId};
 use proto::command::{PrepareRecord, Retention};
 use proto::round_trip::window_factor;
@@ -13,6 +14,7 @@ use proto::stamp::Stamps;
 use proto::{GroupId, Key, TxnId, Value, codec};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 use truetime::Timestamp;
 use txn::server::staged::{AllStaged, Staged};
@@ -76,7 +78,7 @@ struct View {
 /// server that crashes is no longer the leader and does not need them.
 #[derive(Default)]
 pub struct Pins {
-    views: BTreeMap<(GroupId, SnapshotId), View>,
+    views: BTreeMap<(GroupId, SnapshotId), Arc<Mutex<View>>>,
     round_trip: Duration,
 }
 
@@ -110,21 +112,24 @@ impl Pins {
         group: GroupId,
         wanted: ChunkWanted,
     ) -> Result<Chunk, StorageError> {
-        let ChunkWanted { id, index, empty } = wanted;
-        let view = match self.views.entry((group, id)) {
+        self.chunk_job(engine, group, wanted)?.read()
+    }
+
+    /// Pins the engine if this is the first part. Another thread may then read the part (Z1).
+    pub(crate) fn chunk_job(
+        &mut self,
+        engine: &dyn Engine,
+        group: GroupId,
+        wanted: ChunkWanted,
+    ) -> Result<ChunkJob, StorageError> {
+        let view = match self.views.entry((group, wanted.id)) {
             std::collections::btree_map::Entry::Occupied(view) => view.into_mut(),
             std::collections::btree_map::Entry::Vacant(position) => {
                 let part_bytes = PART_BYTES * window_factor(self.round_trip) as usize;
-                position.insert(View::pin(engine, group, part_bytes)?)
+                position.insert(Arc::new(Mutex::new(View::pin(engine, group, part_bytes)?)))
             }
         };
-        let base = view.base.clone();
-        let content = if empty {
-            ChunkContent { data: Bytes::new(), last: true }
-        } else {
-            view.part(group, index)?
-        };
-        Ok(Chunk { group, id: ChunkId { snapshot: id, index }, base, content })
+        Ok(ChunkJob { view: view.clone(), group, wanted })
     }
 
     /// Releases a snapshot's pinned view.
@@ -143,12 +148,38 @@ impl Pins {
     }
 }
 
+/// A part of a snapshot that is still to be read.
+pub(crate) struct ChunkJob {
+    view: Arc<Mutex<View>>,
+    group: GroupId,
+    wanted: ChunkWanted,
+}
+
+impl ChunkJob {
+    pub fn read(self) -> Result<Chunk, StorageError> {
+        let ChunkJob { view, group, wanted: ChunkWanted { id, index, empty } } = self;
+        let mut view = view.lock();
+        let content = if empty {
+            ChunkContent { data: Bytes::new(), last: true }
+        } else {
+            view.part(group, index)?
+        };
+        Ok(Chunk { group, id: ChunkId { snapshot: id, index }, base: view.base.clone(), content })
+    }
+}
+
 impl View {
     fn pin(engine: &dyn Engine, group: GroupId, part_bytes: usize) -> Result<View, StorageError> {
         let pinned = engine.pin()?;
         let view = pinned.as_ref();
         let position = meta::applied(view, group)?.position;
         let (configured_at, configuration) = meta::configuration(view, group)?;
+        let base = Base { position, configured_at, configuration };
+        Ok(View { pinned, base, tables: Vec::new(), places: vec![Place::Tables(0)], part_bytes })
+    }
+
+    fn read_tables(&self, group: GroupId) -> Result<Vec<Piece>, StorageError> {
+        let view = self.pinned.as_ref();
         let Replicated { prepared, stamps, outcomes, applied_at, holdings, retention, horizon } =
             meta::replicated(view, group)?;
         // Use the later of the group's and the engine's horizon. The engine may have removed more
@@ -162,8 +193,7 @@ impl View {
         tables.extend(outcomes.into_iter().map(|(txn, record)| Piece::Outcome(txn, record)));
         tables
             .extend(meta::staged(view, group)?.into_iter().map(|(txn, of)| Piece::Staged(txn, of)));
-        let base = Base { position, configured_at, configuration };
-        Ok(View { pinned, base, tables, places: vec![Place::Tables(0)], part_bytes })
+        Ok(tables)
     }
 
     fn part(&mut self, group: GroupId, index: u64) -> Result<ChunkContent, StorageError> {
@@ -174,6 +204,9 @@ impl View {
                 format!("part {index} of a snapshot of {group} was requested out of order");
             return Err(StorageError::Io(message));
         };
+        if self.tables.is_empty() {
+            self.tables = self.read_tables(group)?;
+        }
         let mut pieces = Vec::new();
         let Next { place, last } = match place {
             Place::Tables(from) => {

@@ -19,6 +19,9 @@ use std::time::{Duration, Instant};
 /// If no write follows a sync within this time, the end of the sync is recorded separately (P12).
 const NOTE_WITHIN: Duration = Duration::from_millis(100);
 
+/// A sync takes no further batch at this size, so that a vote does not wait long (Z2).
+const SYNC_BYTES: usize = 4 << 20;
+
 pub(super) enum Job {
     Write {
         shard: usize,
@@ -54,7 +57,12 @@ fn next(engine: &dyn Engine, jobs: &Mailbox<Job>) -> Result<Vec<Job>, StorageErr
         engine.note_syncs()?;
         while !jobs.wait(Duration::MAX) {}
     }
-    Ok(jobs.take(usize::MAX))
+    Ok(jobs.take(SYNC_BYTES, |job| match job {
+        Job::Write { persist, .. } => {
+            persist.ops.iter().map(|op| op.payload_bytes() as usize).sum()
+        }
+        Job::Stop => 0,
+    }))
 }
 
 fn run(shared: &Shared, engine: &dyn Engine, jobs: &Mailbox<Job>) -> Result<(), StorageError> {

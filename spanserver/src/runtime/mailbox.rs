@@ -71,11 +71,24 @@ impl<T> Mailbox<T> {
         }
     }
 
-    /// Removes the first items, at most `count`.
-    pub fn take(&self, count: usize) -> Vec<T> {
-        let mut state = self.state.lock();
-        let count = count.min(state.items.len());
+    /// Removes the first items, until their weights reach `most`.
+    pub fn take(&self, most: usize, weight: impl Fn(&T) -> usize) -> Vec<T> {
+        let (mut state, mut sum) = (self.state.lock(), 0);
+        let last = state.items.iter().position(|item| {
+            sum += weight(item);
+            sum >= most
+        });
+        let count = last.map_or(state.items.len(), |last| last + 1);
         state.items.drain(..count).collect()
+    }
+
+    /// Removes the chosen ones among the first `count` items.
+    pub fn pick(&self, count: usize, is_chosen: impl Fn(&T) -> bool) -> Vec<T> {
+        let items = &mut self.state.lock().items;
+        let Some(last) = items.iter().take(count).rposition(&is_chosen) else { return Vec::new() };
+        let (chosen, others): (Vec<T>, Vec<T>) = items.drain(..=last).partition(is_chosen);
+        others.into_iter().rev().for_each(|item| items.push_front(item));
+        chosen
     }
 
     pub fn retain(&self, keep: impl FnMut(&T) -> bool) {
@@ -85,7 +98,7 @@ impl<T> Mailbox<T> {
     /// Drops all items, and those that are sent later.
     pub fn close(&self) {
         self.state.lock().is_closed = true;
-        drop(self.take(usize::MAX));
+        drop(self.take(1, |_| 0));
     }
 }
 
@@ -98,7 +111,7 @@ mod tests {
         let mailbox = Mailbox::default();
         assert!(mailbox.send(1) && mailbox.send(2));
         assert!(mailbox.wait(Duration::MAX));
-        assert_eq!((mailbox.take(1), mailbox.take(9)), (vec![1], vec![2]));
+        assert_eq!((mailbox.take(1, |_| 1), mailbox.take(9, |_| 1)), (vec![1], vec![2]));
         mailbox.ring();
         assert!(mailbox.wait(Duration::MAX) && !mailbox.wait(Duration::ZERO));
         mailbox.send(3);

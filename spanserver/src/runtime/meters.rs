@@ -24,6 +24,8 @@ pub struct Meters {
     pub tally: Tally,
     /// The number of chosen entries that the slowest follower lacks now, in the groups led here.
     pub follower_lag: u64,
+    /// The longest step of a shard (Z1).
+    pub longest_step_us: u64,
 }
 
 impl Meters {
@@ -50,6 +52,8 @@ pub(super) fn of_groups(server: &Server) -> (Tally, u64) {
     for (id, group) in server.groups() {
         if id != GroupId::ROOT {
             tally += group.manager().tally();
+        } else {
+            tally.elections += group.manager().tally().elections;
         }
         lag = lag.max(group.replica().follower_lag());
     }

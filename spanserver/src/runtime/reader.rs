@@ -5,6 +5,7 @@ use super::node::Shared;
 use super::shard::{ShardEvent, Stepper};
 use super::spawn;
 use crate::Input;
+use crate::snapshot::ChunkJob;
 use crate::storage::Engine;
 use crate::storage::reads::{execute, execute_scan};
 use proto::GroupId;
@@ -13,8 +14,16 @@ use std::thread::JoinHandle;
 use txn::server::{ReadJob, Scan};
 
 pub(super) enum Job {
-    Read { group: GroupId, job: Box<ReadJob> },
-    Scan { group: GroupId, scan: Box<Scan> },
+    Read {
+        group: GroupId,
+        job: Box<ReadJob>,
+    },
+    Scan {
+        group: GroupId,
+        scan: Box<Scan>,
+    },
+    /// The next part of a snapshot.
+    Chunk(Box<ChunkJob>),
     Stop,
 }
 
@@ -30,6 +39,17 @@ pub(super) fn start(
                 Job::Read { group, job } => (group, job.tag, execute(&*engine, group, &job)),
                 Job::Scan { group, scan } => {
                     (group, scan.tag, execute_scan(&*engine, group, &scan))
+                }
+                Job::Chunk(job) => {
+                    match job.read() {
+                        Ok(chunk) => {
+                            _ = shared
+                                .inbox(chunk.group)
+                                .send(ShardEvent::Core(Input::ChunkRead(chunk)))
+                        }
+                        Err(error) => shared.read_failed(&*engine, "reading a snapshot", &error),
+                    }
+                    continue;
                 }
                 Job::Stop => return,
             };

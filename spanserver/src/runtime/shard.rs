@@ -20,6 +20,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use truetime::{ClockError, Interval, Status, Timestamp};
 use txn::server::{Purpose, ReadJob, ReadTag, RequestId, Scan};
+use txn::sizes::Sizes;
 
 /// The maximum time that the thread sleeps. It reads the clock after each sleep, so it quickly
 /// notices when the clock loses its bound (T5).
@@ -114,6 +115,8 @@ pub(super) struct Shard {
     closing: Vec<Sender<()>>,
     /// Whether a write has failed. Nothing more may leave the shard then (P1).
     has_failed: bool,
+    /// When to ask again whether the disk delays writes.
+    asks_disk_at: Timestamp,
     /// The groups of this shard in `Shared::full_logs`, and when to look for them again.
     full_logs: (Vec<GroupId>, Timestamp),
 }
@@ -151,6 +154,7 @@ impl Shard {
             clock_was_wrong: false,
             closing: Vec::new(),
             has_failed: false,
+            asks_disk_at: Timestamp::MIN,
             full_logs: (Vec::new(), Timestamp::MIN),
         }
     }
@@ -181,16 +185,17 @@ impl Shard {
     /// Processes events, and the timers that are due.
     pub fn step(&mut self, events: Vec<ShardEvent>, stepper: Stepper) {
         let Some(Admitted { now, inputs }) = self.admit(events) else { return };
-        let mut out = self.server.advance(now, inputs);
+        let (mut out, mut work) = (self.server.advance(now, inputs), 0);
         // Short reads finish immediately. A result that does not directly answer a client becomes
-        // an event for another step. Loop until no such events are left.
+        // an event for another step. Loop until none is left, or a portion is done (Z1).
         loop {
             self.wake_after = out.output.wake_after;
+            work += out.work;
             let done = self.carry_out(out, stepper);
             if done.is_empty() {
                 break;
             }
-            let Ok(now) = self.now() else {
+            let Some(now) = self.now().ok().filter(|_| work < Sizes::REAL.portion_keys) else {
                 self.deferred = done;
                 break;
             };
@@ -208,6 +213,10 @@ impl Shard {
         let Ok(now) = self.now() else { return CLOCK_RETRY };
         if now.after(self.full_logs.1) {
             self.publish_full_logs(now);
+        }
+        if now.after(self.asks_disk_at) {
+            self.asks_disk_at = now.earliest().plus(SLEEP_MAX);
+            self.server.is_disk_busy = self.engine.delays_writes();
         }
         let sleep = if self.deferred.is_empty() && !now.after(self.wake_after) {
             self.wake_after.next().since(now.earliest()).min(SLEEP_MAX)
@@ -352,7 +361,7 @@ impl Shard {
         let persist =
             out.persist.take_if(|persist| in_turn && persist.ops.iter().all(WriteOp::is_record));
         let output = Output { persist, send, reply, ..Output::default() };
-        let done = self.execute(Actions { output, scans: Vec::new(), pace: actions.pace });
+        let done = self.execute(Actions { output, scans: Vec::new(), pace: actions.pace, work: 0 });
         if self.late.is_empty() {
             self.write_versions(out);
         }
@@ -388,9 +397,9 @@ impl Shard {
     }
 
     /// Executes the parts of an output in the field order of [`Output`]. Returns the events for
-    /// another step: snapshot parts and short-read results.
+    /// another step: the results of short reads.
     fn execute(&mut self, actions: Actions) -> Vec<Input> {
-        let Actions { output: out, scans, pace } = actions;
+        let Actions { output: out, scans, pace, .. } = actions;
         if !out.apply.is_empty()
             && let Err(error) = self.engine.write(&out.apply, Durability::Buffered)
         {
@@ -417,8 +426,8 @@ impl Shard {
         }
         for (group, wanted) in out.chunks {
             self.pins.set_round_trip(self.server.round_trip());
-            match self.pins.read_chunk(&*self.engine, group, wanted) {
-                Ok(chunk) => done.push(Input::ChunkRead(chunk)),
+            match self.pins.chunk_job(&*self.engine, group, wanted) {
+                Ok(job) => _ = self.workers.reads.send(reader::Job::Chunk(Box::new(job))),
                 Err(error) => self.shared.read_failed(&*self.engine, "reading a snapshot", &error),
             }
         }

@@ -7,23 +7,32 @@
 //! The shard's thread takes events only while it has the lock, so no visitor overtakes one.
 
 use super::mailbox::Mailbox;
+use super::meters::micros;
 use super::node::Shared;
 use super::shard::{Shard, ShardEvent, Stepper};
 use super::{ending_on_panic, spawn};
+use crate::Input;
 use crate::storage::{AT_ONCE_BYTES_MAX, AT_ONCE_ROWS_MAX};
 use parking_lot::{Mutex, MutexGuard};
 use proto::operation::{Call, Operation, Selection};
 use proto::request::ReadSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::JoinHandle;
+use std::time::Instant;
+use txn::sizes::Sizes;
 
-/// Maximum number of events per step.
-const BATCH_MAX: usize = 512;
+/// An event weighs as much as so many keys, besides its own. So a step has at most 512 events.
+const EVENT_KEYS: usize = 2;
+/// How far into the inbox a step looks for heartbeats and votes.
+const OVERTAKEN_MAX: usize = 4_096;
 
 /// A shard, and the events that wait for it.
 #[derive(Default)]
 pub(super) struct Station {
     pub inbox: Mailbox<ShardEvent>,
+    /// The longest step of the shard's thread, with its waits for a processor or the disk.
+    pub longest_step_us: AtomicU64,
     /// `None` while the node has no threads.
     shard: Mutex<Option<Shard>>,
 }
@@ -42,14 +51,17 @@ impl Station {
             let Some(shard) = place.as_mut().filter(|shard| !shard.has_failed()) else {
                 return drop(place.take());
             };
-            let events = self.inbox.take(BATCH_MAX);
+            let mut events = self.inbox.take(Sizes::REAL.portion_keys, weight);
+            events.extend(self.inbox.pick(OVERTAKEN_MAX, overtakes));
             if events.iter().any(|event| matches!(event, ShardEvent::Stop)) {
                 for event in events.into_iter().filter(ShardEvent::outlives_crew) {
                     self.inbox.send(event); // for the next crew, if any
                 }
                 return drop(place.take());
             }
+            let began = Instant::now();
             shard.step(events, Stepper::Thread);
+            self.longest_step_us.fetch_max(micros(began.elapsed()), Ordering::Relaxed);
             let sleep = shard.plan_sleep();
             leave(place);
             self.inbox.wait(sleep);
@@ -70,6 +82,34 @@ impl Station {
             self.inbox.ring();
         }
         None
+    }
+}
+
+/// The work of an event, in keys (Z1).
+fn weight(event: &ShardEvent) -> usize {
+    let (keys, bytes) = match event {
+        ShardEvent::Envelope(_, envelope) => (0, envelope.message.bulk_bytes()),
+        ShardEvent::Request { call, .. } => {
+            match (call.operation.writes(), call.operation.selection()) {
+                (Some(writes), _) => (
+                    writes.rows.len(),
+                    writes.rows.iter().flat_map(|row| &row.value).map(|value| value.len()).sum(),
+                ),
+                (_, Some(Selection::Plain(ReadSet::Keys(keys)))) => (keys.len(), 0),
+                (_, Some(Selection::Ranges(read))) => (read.ranges.len(), 0),
+                _ => (0, 0),
+            }
+        }
+        _ => (0, 0),
+    };
+    EVENT_KEYS + keys.max(bytes / (Sizes::REAL.portion_bytes / Sizes::REAL.portion_keys))
+}
+
+/// Whether a lease may depend on an event (Z2).
+fn overtakes(event: &ShardEvent) -> bool {
+    match event {
+        ShardEvent::Envelope(_, envelope) => envelope.message.overtakes(),
+        event => matches!(event, ShardEvent::Core(Input::Persisted { .. })),
     }
 }
 

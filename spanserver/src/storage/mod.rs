@@ -391,6 +391,12 @@ pub trait Engine: Send + Sync {
         Ok(None)
     }
 
+    /// Whether writes are slowed down until compactions catch up (Z2).
+    #[doc(hidden)]
+    fn delays_writes(&self) -> bool {
+        false
+    }
+
     /// Drops what reads at once keep between calls. That would keep old files on disk.
     #[doc(hidden)]
     fn rest(&self) {}

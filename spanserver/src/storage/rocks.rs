@@ -547,6 +547,11 @@ impl Engine for Rocks {
         })
     }
 
+    fn delays_writes(&self) -> bool {
+        let is_set = |name: &str| self.db.property_int_value(name).ok().flatten() > Some(0);
+        is_set("rocksdb.actual-delayed-write-rate") || is_set("rocksdb.is-write-stopped")
+    }
+
     fn sweep(&self) -> Result<bool, StorageError> {
         if self.is_damaged() {
             return Ok(false);

@@ -231,6 +231,7 @@ impl Manager {
     /// This rebuilds the locks of prepared transactions before the first request arrives (X10).
     /// Their records name no columns, so they get whole keys and ranges (X20).
     pub fn lead(&mut self, ballot: Ballot, lease_start: Timestamp, lease_end: Timestamp) {
+        self.tally.elections += 1;
         let mut locks = LockTable::default();
         locks.sizes = self.sizes;
         for (txn, record) in &self.replicated.prepared {

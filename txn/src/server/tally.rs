@@ -49,12 +49,15 @@ pub struct Tally {
     pub aborts: [u64; Cause::ALL.len()],
     /// The waits for locks that have ended.
     pub lock_waits: Histogram,
+    /// How often the replica has begun to lead.
+    pub elections: u64,
 }
 
 impl AddAssign for Tally {
     fn add_assign(&mut self, more: Tally) {
         self.aborts.iter_mut().zip(more.aborts).for_each(|(count, more)| *count += more);
         self.lock_waits += more.lock_waits;
+        self.elections += more.elections;
     }
 }
 

@@ -95,11 +95,16 @@ impl Router {
                 .then(|| self.transport.send(node, Call { operation: Operation::Status, ..call }));
             let relayed = self.transport.send(relay, Call { onward: Some(node), ..call });
             let direct = direct.unwrap_or_else(|| Box::pin(future::pending()));
-            let (is_mended, answer) = match future::select(direct, relayed).await {
-                Either::Left((status, relayed)) => (matches!(status, Some(Ok(_))), relayed.await),
-                Either::Right((answer, _)) => (false, answer),
+            let answer = match future::select(direct, relayed).await {
+                Either::Left((status, relayed)) => {
+                    if matches!(status, Some(Ok(_))) {
+                        self.detours.lock().relays.remove(&node);
+                    }
+                    relayed.await
+                }
+                Either::Right((answer, _)) => answer,
             };
-            if is_mended || matches!(answer, None | Some(Err(Error::NotLeader { hint: None }))) {
+            if matches!(answer, None | Some(Err(Error::NotLeader { hint: None }))) {
                 self.detours.lock().relays.remove(&node);
             }
             Some(answer?.map(Some))
