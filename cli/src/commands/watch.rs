@@ -59,6 +59,7 @@ async fn print(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
         builder = builder.after(after);
     }
     let mut watch = builder.start().await.map_err(failed)?;
+    watch.in_pages();
     let mut out = BufWriter::new(io::stdout());
     loop {
         match watch.next().await {

@@ -90,7 +90,7 @@ impl Recorder {
     pub async fn meters(&self) -> Meters {
         let mut all = Meters::default();
         for node in &self.nodes {
-            let Meters { commits, reads, commit_waits, syncs, tally, follower_lag } =
+            let Meters { commits, reads, commit_waits, syncs, tally, follower_lag, .. } =
                 node.meters().await;
             all.commits += commits;
             all.reads += reads;

@@ -178,6 +178,16 @@ impl Parts {
             "Chosen entries that the slowest follower lacks, in the groups led by this node.";
         page.gauge("follower_lag_entries_max", help, meters.follower_lag);
         page.gauge(
+            "step_seconds_max",
+            "The longest step of a shard.",
+            meters.longest_step_us as f64 / 1e6,
+        );
+        page.counter(
+            "elections_total",
+            "How often a replica here has begun to lead.",
+            meters.tally.elections,
+        );
+        page.gauge(
             "query_memory_bytes",
             "Memory of running statements.",
             databases.query_memory().used(),

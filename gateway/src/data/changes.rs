@@ -186,16 +186,25 @@ impl Output<'_> {
         mut watch: Watch,
         resume: Option<(Timestamp, u32)>,
     ) -> Result<(), Status> {
+        watch.in_pages();
+        // The number of records of this timestamp so far.
+        let mut sent = 0;
         while let Some(batch) =
             watch.next().await.map_err(|error| failure::status(&error, Request::Sql))?
         {
             let at = batch.timestamp();
-            if batch.records().is_empty() {
+            if batch.records().is_empty() && sent == 0 {
                 self.send(records::heartbeat(at), at, ALL).await?;
             }
-            let skipped = resume.filter(|(own, _)| *own == at).map_or(0, |(_, sent)| sent as usize);
-            for (record, sent) in batch.records().iter().zip(1..).skip(skipped) {
-                self.send(records::data(at, record, self.dialect), at, sent).await?;
+            let skipped = resume.filter(|(own, _)| *own == at).map_or(0, |(_, sent)| sent);
+            for record in batch.records() {
+                sent += 1;
+                if sent > skipped {
+                    self.send(records::data(at, record, self.dialect), at, sent).await?;
+                }
+            }
+            if !batch.continues() {
+                sent = 0;
             }
         }
         Ok(())

@@ -36,7 +36,7 @@ pub mod plan;
 pub mod plants;
 mod run;
 mod sample;
-pub use txn::sorter;
+pub use tables::sorter;
 pub mod tree;
 
 pub use explain::{Step, key_text};

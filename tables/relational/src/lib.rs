@@ -65,6 +65,7 @@ pub mod read;
 mod salvaged;
 mod search;
 pub mod sequence;
+mod spool;
 mod streams;
 mod value;
 pub mod verify;
@@ -114,6 +115,7 @@ pub use capture::{ChangeBatch, ChangeKind, RowChange};
 pub use catalog::formula;
 pub use encoding::Prefix;
 pub use error::{Code, Error, ErrorKind, Position, Result, nearest};
+pub use txn::sorter;
 pub use value::{
     Element, Field, Interval, Precision, Row, Struct, Timestamp, Type, Value, json, kind_name,
     numeric, timestamp_from_text, timestamp_text, unbounded, unescape_bytes,

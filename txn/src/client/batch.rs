@@ -129,7 +129,7 @@ where
 }
 
 /// Yields once, so that the task can first do any other work that is ready.
-pub(super) async fn turn() {
+pub async fn turn() {
     let mut waited = false;
     poll_fn(|context| {
         if std::mem::replace(&mut waited, true) {

@@ -52,6 +52,8 @@ mod token;
 pub use crate::released::transport::Transport;
 #[doc(hidden)]
 pub use approach::Binder;
+#[doc(hidden)]
+pub use batch::turn;
 pub use buffer::Savepoint;
 pub use commit::{COMMIT_BYTES_MAX, LONG_BYTES};
 pub use compare::Compared;

@@ -109,6 +109,11 @@ impl ReadWrite {
         state.written_bytes + state.notes.bytes
     }
 
+    /// Whether the transaction has a disk.
+    pub fn may_spill(&self) -> bool {
+        self.shared.state.lock().spilled.disk.is_some()
+    }
+
     /// Whether [`spill`](Self::spill) has work to do.
     pub fn must_spill(&self) -> bool {
         let state = self.shared.state.lock();

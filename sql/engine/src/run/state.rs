@@ -74,7 +74,7 @@ impl State {
             if let Some(spilled) = spilled {
                 let length = key.len();
                 arguments.iter().for_each(|argument| encode(key, argument));
-                return spilled.push(&key[..length], &key[length..]).map(|()| 0);
+                return Ok(spilled.push(&key[..length], &key[length..]).map(|()| 0)?);
             }
             bytes += key.len() + ENTRY_BYTES;
             seen.insert(std::mem::take(key).into());

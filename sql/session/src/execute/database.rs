@@ -402,6 +402,9 @@ impl Database {
         let pins = Arc::new(Pins { begun: pin, used: OnceLock::new() });
         let active = Arc::new(active);
         let written = Arc::new(engine.memory.share());
+        if !engine.is_strict(pins.begun.catalog()) {
+            written.allow_large(&txn, engine.ambient.is_simulated());
+        }
         Transaction {
             txn,
             pins,

@@ -1,11 +1,11 @@
 //! Runs `INSERT`, `UPDATE` and `DELETE`. A search returns the rows to change and their new values.
-//! It ends before the first write, so a statement never sees its own writes (B10).
+//! It reads the state before the statement, so a statement never sees its own writes (B10).
 
 mod ahead;
 pub(crate) mod columns;
 mod conflict;
+mod found;
 pub(crate) mod search;
-mod size;
 
 use super::locate::name_column;
 use super::returning::Returned;
@@ -24,11 +24,11 @@ use crate::query::result::{Command, ResultSet};
 use crate::query::stored;
 use columns::{Assigned, assigned};
 use conflict::Resolution;
+use found::Found;
 use futures::TryStreamExt;
 use proto::request::LockMode;
 use scalar::Zone;
 use search::{Statement, heading};
-use size::Written;
 use sqlparser::ast::Expr;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -41,10 +41,6 @@ use tables::read::Reader;
 use tables::write::{InsertKind, Writer};
 use tables::{Code, Error, ErrorKind, Row, Type, Value};
 use txn::client::ReadWrite;
-
-/// The number of rows that are handed to the row writer at a time. Defaults, generated columns and
-/// copies enlarge them, and the writer can check the limit of a commit only after that.
-const WRITE_ROWS: usize = 1_024;
 
 /// Runs an `INSERT`, `UPDATE` or `DELETE` statement inside a transaction.
 pub(crate) struct Change<'c> {
@@ -60,8 +56,10 @@ pub(crate) struct Change<'c> {
     steps: &'c [(&'c str, Vec<Row>)],
     /// The search of a profiled statement, once it has begun.
     profile: OnceLock<Profile>,
-    /// Counts the rows that the search has found, until the statement ends.
+    /// Counts the found rows and the statement's writes that are in memory.
     held: Share,
+    /// Counts the rows for `THEN RETURN`.
+    returned: Share,
     moment: stored::Writing,
 }
 
@@ -103,6 +101,7 @@ impl<'c> Change<'c> {
             steps: &[],
             profile: OnceLock::new(),
             held,
+            returned: engine.memory.share(),
             moment: stored::Writing {
                 now: engine.ambient.now(),
                 connection: parsed.connection().cloned(),
@@ -212,20 +211,28 @@ impl<'c> Change<'c> {
         pages(run).try_concat().await
     }
 
-    /// Returns all rows of a search. `written` counts them.
-    async fn found(&self, search: &Program, mut written: Written) -> Result<Vec<Row>> {
+    /// Begins a search.
+    async fn found(&self, search: &Program) -> Result<Found<'_>> {
         let run = search.start(self.context(self.parsed.is_profiled), Vec::new()).await?;
         if self.parsed.is_profiled {
             self.profile.get_or_init(|| Profile::of_run(run.clone(), true));
         }
-        let mut pages = pages(run);
-        let mut rows = Vec::new();
-        while let Some(page) = pages.try_next().await? {
-            page.iter().try_for_each(|row| written.add(row))?;
-            self.held.hold_for_change(&page)?;
-            rows.extend(page);
+        Found::begin(self, Box::pin(pages(run))).await
+    }
+
+    /// Ends a part of the rows. Adds the rows that the writer has recorded to `written`.
+    async fn end_part(
+        &self,
+        writer: &mut Writer<'_>,
+        written: Option<&mut Vec<Row>>,
+    ) -> Result<()> {
+        if let Some(written) = written {
+            let rows = writer.take_written();
+            writer.record();
+            self.returned.hold_for_change(&rows)?;
+            written.extend(rows);
         }
-        Ok(rows)
+        writer.relieve().await
     }
 
     async fn insert(&self, insert: &Insert) -> Result<ResultSet> {
@@ -251,27 +258,43 @@ impl<'c> Change<'c> {
                 writer.refuse_repeated_keys();
             }
         }
-        let mut rows = self.new_rows(insert, table, &columns).await?;
+        let search = self.statement().inserted(insert, table, &columns)?;
+        let mut found = self.found(&search).await?;
         if let InsertSource::Values(given) = &insert.source {
-            self.fill_defaults(table, &mut columns, given, &mut rows, &writer).await?;
+            let rows = found.all().await?;
+            self.fit(table, &columns, rows)?;
+            self.fill_defaults(table, &mut columns, given, rows, &writer).await?;
         }
-        let mut places = Vec::new();
-        let count = match &resolution {
-            Some(resolution) => {
-                places =
-                    Box::pin(resolution.write(self, &mut writer, table, &columns, rows)).await?;
-                places.len() as u64
+        let (mut places, mut written, mut count, mut given) = (Vec::new(), Vec::new(), 0, 0);
+        let (first_write, part_rows) = (
+            self.txn.visible_writes(),
+            if resolution.is_some() { usize::MAX } else { self.txn.sizes().portion_keys },
+        );
+        while let Some(mut rows) = found.next(part_rows).await? {
+            if let InsertSource::Query(_) = insert.source {
+                self.fit(table, &columns, &mut rows)?;
             }
-            None => {
-                let mut inserted = 0;
-                let mut parts = Parts::of(rows);
-                while let Some(rows) = parts.next(self.engine).await {
-                    inserted += writer.insert(table, &columns, rows, insert.kind).await?;
-                }
-                inserted
+            let earlier = given;
+            given += rows.len();
+            if let Some(resolution) = &resolution {
+                let part = Box::pin(resolution.write(
+                    self,
+                    &mut writer,
+                    table,
+                    &columns,
+                    rows,
+                    first_write,
+                ))
+                .await?;
+                count += part.len() as u64;
+                places.extend(
+                    part.into_iter().filter(|_| returned.is_some()).map(|place| earlier + place),
+                );
+            } else {
+                count += writer.insert(table, &columns, rows, insert.kind).await?;
             }
-        };
-        let mut written = writer.take_written();
+            self.end_part(&mut writer, returned.is_some().then_some(&mut written)).await?;
+        }
         if self.parsed.postgres.is_some() && !places.is_empty() {
             // Clients pair the returned rows with the given ones by their positions.
             written = BTreeMap::from_iter(places.into_iter().zip(written)).into_values().collect();
@@ -284,27 +307,6 @@ impl<'c> Change<'c> {
             }
             None => Ok(ResultSet::changed(Command::Insert, count)),
         }
-    }
-
-    /// Returns the rows of an `INSERT`, with NULL for `DEFAULT`.
-    async fn new_rows(
-        &self,
-        insert: &Insert,
-        table: &Table,
-        columns: &[usize],
-    ) -> Result<Vec<Row>> {
-        // The other kinds of `INSERT` skip rows, or write several rows to one key.
-        let writes_all = insert.kind == InsertKind::Insert && self.parsed.conflict().is_none();
-        let written = match insert.source {
-            InsertSource::Query(_) if writes_all => {
-                Written::of(table, columns.iter().copied().enumerate())
-            }
-            _ => Written::default(),
-        };
-        let search = self.statement().inserted(insert, table, columns)?;
-        let mut rows = self.found(&search, written).await?;
-        self.fit(table, columns, &mut rows)?;
-        Ok(rows)
     }
 
     /// Replaces each `DEFAULT` of `VALUES`. A column's defaults are computed for all rows together,
@@ -346,29 +348,34 @@ impl<'c> Change<'c> {
         let Assigned { set, reset, values } = assigned;
         let returned =
             Returned::new(self.statement(), table, alias, update.returning.as_ref(), "UPDATE")?;
-        let width = table.columns().len();
-        let kept = (0..width).filter(|index| !set.contains(index) && !reset.contains(index));
-        let stored = kept.map(|index| (index, index)).chain((width..).zip(set.iter().copied()));
-        let written = Written::of(table, stored);
-        let rows = self.found(&search, written).await?;
-        if rows.is_empty() && self.parsed.postgres.is_none() {
-            self.check_constants(table, &set, &values, &search)?;
-        }
-        let count = rows.len() as u64;
+        let mut found = self.found(&search).await?;
         let mut writer = self.writer();
         if returned.is_some() {
             writer.record();
         }
-        if moves(table, &[&set[..], &reset].concat()) {
-            // A row can take the key that a later row gives up, so all go together.
-            self.replace(&mut writer, table, &set, &reset, rows).await?;
-        } else {
-            let mut parts = Parts::of(rows);
-            while let Some(rows) = parts.next(self.engine).await {
-                self.replace(&mut writer, table, &set, &reset, rows).await?;
-            }
+        // A row can take the key that a later row gives up, so all leave before the first arrives.
+        let moves = moves(table, &[&set[..], &reset].concat());
+        let part_rows = if moves { usize::MAX } else { self.txn.sizes().portion_keys };
+        let defers = moves && found.continues();
+        if defers {
+            writer.defer_moves();
         }
-        let written = writer.take_written();
+        let (mut written, mut count) = (Vec::new(), 0);
+        while let Some(rows) = found.next(part_rows).await? {
+            if rows.is_empty() && self.parsed.postgres.is_none() {
+                self.check_constants(table, &set, &values, &search)?;
+            }
+            if defers && returned.is_some() {
+                self.returned.hold_for_change(&rows)?;
+            }
+            count += rows.len() as u64;
+            self.replace(&mut writer, table, &set, &reset, rows).await?;
+            self.end_part(&mut writer, returned.is_some().then_some(&mut written)).await?;
+        }
+        if defers {
+            Box::pin(writer.finish_moves(table)).await?;
+            written.extend(writer.take_written());
+        }
         writer.finish().await?;
         match returned {
             Some(returned) => returned.result(self, Command::Update, written).await,
@@ -436,19 +443,17 @@ impl<'c> Change<'c> {
         let returned =
             Returned::new(self.statement(), table, alias, delete.returning.as_ref(), "DELETE")?;
         let width = table.columns().len();
-        let pairs = needed.iter().copied().enumerate();
-        let key = pairs.filter(|(_, column)| table.key_places()[*column].is_some());
-        let written = Written::of(table, key);
-        let rows = self.found(&search, written).await?;
+        let mut found = self.found(&search).await?;
         // With `THEN RETURN`, the rows have all columns.
         let result = match returned {
-            Some(returned) => Some(returned.result(self, Command::Delete, rows.clone()).await?),
+            Some(returned) => {
+                Some(returned.result(self, Command::Delete, found.all().await?.to_vec()).await?)
+            }
             None => None,
         };
         let mut writer = self.writer();
         let mut count = 0;
-        let mut parts = Parts::of(rows);
-        while let Some(rows) = parts.next(self.engine).await {
+        while let Some(rows) = found.next(self.txn.sizes().portion_keys).await? {
             let rows = rows.into_iter().map(|values| widened(values, &needed, width)).collect();
             count += writer.delete_found(table, rows).await?;
         }
@@ -473,30 +478,6 @@ async fn store(
         Box::pin(writer.rekey(table, columns, rows)).await
     } else {
         writer.replace(table, columns, rows)
-    }
-}
-
-/// Rows in parts of [`WRITE_ROWS`]. There is always a first part, because the writer checks
-/// privileges even without rows.
-struct Parts {
-    rest: std::vec::IntoIter<Row>,
-    has_begun: bool,
-}
-
-impl Parts {
-    fn of(rows: Vec<Row>) -> Parts {
-        Parts { rest: rows.into_iter(), has_begun: false }
-    }
-
-    /// Lets other tasks run between two parts (Q10), and counts the rows for a display of progress.
-    async fn next(&mut self, engine: &Engine) -> Option<Vec<Row>> {
-        if std::mem::replace(&mut self.has_begun, true) {
-            self.rest.as_slice().first()?;
-            leave_connection().await;
-            tokio::task::yield_now().await;
-        }
-        engine.rows_changed.fetch_add(self.rest.len().min(WRITE_ROWS) as u64, Relaxed);
-        Some(self.rest.by_ref().take(WRITE_ROWS).collect())
     }
 }
 

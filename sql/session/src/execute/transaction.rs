@@ -130,6 +130,7 @@ impl Transaction {
         table: &'a str,
         runs: &'a [NewRows<'a>],
     ) -> BoxFuture<'a, Result<()>> {
+        self.txn.keep_whole(); // the replicas then load the rows as files (I1)
         self.write(Writes::Rows { table, runs }, None)
     }
 
@@ -352,7 +353,7 @@ impl Transaction {
         if let Some(connection) = statement.parsed.connection() {
             connection.rest().await;
         }
-        let counted = self.written.set(self.txn.written_bytes());
+        let counted = self.written.set(self.txn.bytes_in_memory());
         counted.map_err(|error| error.with_hint("change fewer rows in one transaction"))?;
         self.count_change(statement.parsed, statement.catalog, result.affected.unwrap_or(0))?;
         undo.keep();

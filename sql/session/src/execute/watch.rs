@@ -100,6 +100,11 @@ impl Watch {
         Box::pin(self.reader.next(self.heartbeat))
     }
 
+    /// Lets a large timestamp come in several batches (Z7).
+    pub fn in_pages(&mut self) {
+        self.reader.in_pages();
+    }
+
     /// Tells this stream from others of the same name.
     #[doc(hidden)]
     pub fn id(&self) -> u32 {

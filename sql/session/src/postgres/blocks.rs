@@ -103,7 +103,7 @@ impl Connection {
         }
         // The batch has only read. Its settings go on until it ends.
         if self.session.in_transaction() {
-            Box::pin(self.session.session_command(&SessionCommand::Commit)).await?;
+            Box::pin(self.session.commit_until(self.state.timer())).await?;
             self.portals.retain(|_, portal| portal.holds);
         }
         self.block = Block::default();

@@ -22,7 +22,7 @@ use txn::client::ReadWrite;
 const LEAVE_LOOKS: u32 = 250;
 const LEAVE_LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// Stops the running statement of a connection. A commit that has begun is not stopped.
+/// Stops the running statement of a connection. A commit that is decided is not stopped.
 #[derive(Debug, Default)]
 pub struct Interrupt(watch::Sender<Option<Error>>);
 

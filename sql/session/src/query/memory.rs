@@ -10,6 +10,8 @@ use crate::sorter::TemporaryFiles;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use tables::{Error, ErrorKind, Row, Value};
+use txn::client::ReadWrite;
+use txn::sorter::Disk;
 
 /// The default memory limit, in bytes.
 const DEFAULT_LIMIT: usize = 1 << 30;
@@ -119,6 +121,12 @@ impl Share {
         (limit > 0).then_some((TemporaryFiles { limit, used, is_simulated }, run_bytes))
     }
 
+    /// Lets a transaction exceed one commit, and gives it files for its writes (Z7).
+    pub(crate) fn allow_large(&self, txn: &ReadWrite, is_simulated: bool) {
+        let disk = self.files(is_simulated).map(|(files, _)| Arc::new(files) as Arc<dyn Disk>);
+        txn.allow_large(disk, self.all.limit.load(Relaxed) / SMALL_DIVISOR);
+    }
+
     pub(crate) fn release(&self, bytes: usize) {
         self.used.fetch_sub(bytes, Relaxed);
         self.all.used.fetch_sub(bytes, Relaxed);
@@ -161,7 +169,7 @@ impl Drop for Share {
 }
 
 /// The approximate memory that a row takes.
-fn bytes_of(row: &Row) -> usize {
+pub(crate) fn bytes_of(row: &Row) -> usize {
     let held = |value: &Value| match value {
         Value::String(text) | Value::Json(text) => text.len(),
         Value::Bytes(bytes) => bytes.len(),

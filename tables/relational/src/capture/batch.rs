@@ -11,6 +11,7 @@ use truetime::Timestamp;
 pub struct ChangeBatch {
     pub(crate) timestamp: Timestamp,
     pub(crate) records: Vec<ChangeRecord>,
+    pub(crate) continues: bool,
 }
 
 /// The kind of a change.
@@ -83,7 +84,7 @@ impl ChangeBatch {
     /// A batch without changes.
     #[doc(hidden)]
     pub fn empty(timestamp: Timestamp) -> ChangeBatch {
-        ChangeBatch { timestamp, records: Vec::new() }
+        ChangeBatch { timestamp, records: Vec::new(), continues: false }
     }
 
     /// The commit timestamp. A reader that resumes after it loses and repeats nothing.
@@ -97,6 +98,11 @@ impl ChangeBatch {
         self.records
             .iter()
             .flat_map(|record| (0..record.rows.len()).map(move |row| RowChange { record, row }))
+    }
+
+    /// Whether the next batch has the same timestamp. Only a reader in pages gets such a batch.
+    pub fn continues(&self) -> bool {
+        self.continues
     }
 
     /// Returns the records.

@@ -7,13 +7,15 @@ use crate::catalog::Table;
 use crate::catalog::stream::{Capture, Watch};
 use crate::encoding::Prefix;
 use crate::encoding::row;
+use crate::encoding::{pack, unpack};
 use crate::error::Result;
+use crate::spool::Spool;
 use crate::value::{Row, Value};
 use proto::{Key, codec};
-use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use txn::client::ReadWrite;
+use txn::client::{ReadWrite, TakenNotes, turn};
+use txn::sorter::damaged;
 
 /// A chunk, and so also a record, ends after this many bytes.
 const CHUNK_BYTES: usize = 512 << 10;
@@ -46,10 +48,12 @@ impl Table {
     }
 }
 
-/// One write of a watched row, or the sum of several.
-pub(crate) struct Note {
+/// One write of a watched row: the old row, the new one, and the assigned columns.
+type Noted = (Option<proto::Value>, Option<proto::Value>, Vec<usize>);
+
+/// The sum of the writes of a watched row.
+struct Note {
     table: Arc<Table>,
-    key: Key,
     old: Option<Row>,
     new: Option<Row>,
     /// The positions of the columns that an update has assigned.
@@ -66,23 +70,23 @@ pub(crate) fn note(
     old: Option<&[Value]>,
     new: Option<&[Value]>,
     set: &[usize],
-) {
+) -> Result<()> {
     if !table.is_watched() {
-        return;
+        return Ok(());
     }
     let is_assigned = |at: &usize| {
         old.zip(new).is_some_and(|(old, new)| set.contains(at) || old[*at] != new[*at])
     };
-    let note = Note {
-        table: table.clone(),
-        key: key.clone(),
-        old: old.map(<[Value]>::to_vec),
-        new: new.map(|new| table.as_stored(new).into_owned()),
-        assigned: (0..table.columns().len()).filter(is_assigned).collect(),
-        is_replaced: old.is_none(),
-    };
+    let assigned = (0..table.columns().len()).filter(is_assigned).collect();
+    let noted: Noted = (
+        old.map(pack).transpose()?,
+        new.map(|new| pack(&table.as_stored(new))).transpose()?,
+        assigned,
+    );
     // The new row already counts as a write.
-    txn.note(note, old.filter(|_| new.is_none()).map_or(0, |old| old.iter().map(size).sum()));
+    let bytes = old.filter(|_| new.is_none()).map_or(0, |old| old.iter().map(size).sum());
+    txn.note((table.id(), table.clone()), key, codec::encode(&noted).into(), bytes);
+    Ok(())
 }
 
 fn size(value: &Value) -> usize {
@@ -99,53 +103,48 @@ pub(crate) async fn record(
     lanes: &Lanes,
     prefix: Prefix,
     txn: &ReadWrite,
-    notes: Vec<Note>,
+    notes: TakenNotes,
     author: &Author,
 ) -> Result<()> {
-    let mut streams: BTreeMap<u32, Vec<Record>> = BTreeMap::new();
-    let mut bytes: BTreeMap<u32, usize> = BTreeMap::new();
-    for note in net_changes(notes) {
+    let mut streams: BTreeMap<u32, Records> = BTreeMap::new();
+    // A parent table has a lower id than its children (F4).
+    for (count, next) in (1..).zip(notes) {
+        let (table, writes) = next?;
+        let note = Note::sum(table.downcast().map_err(|_| damaged())?, &writes)?;
         for watch in &note.table.definition().watches {
             let Some(record) = note.record(watch, author)? else { continue };
-            append(
-                streams.entry(watch.stream).or_default(),
-                bytes.entry(watch.stream).or_default(),
-                record,
-            );
+            streams.entry(watch.stream).or_default().append(txn, record)?;
+        }
+        if count % txn.sizes().portion_keys == 0 {
+            turn().await;
         }
     }
+    streams.values_mut().try_for_each(|records| records.close_last(txn))?;
     let now = lanes.client.now()?.latest();
-    let all_bytes = streams.values().flatten().map(Record::bytes).sum();
-    let coordinator = txn.coordinator_with(all_bytes, now);
+    let coordinator = txn.coordinator_with(streams.values().map(|of| of.bytes).sum(), now);
     for (stream, records) in streams {
         let keys = Keys { prefix, stream };
-        let lane = lanes.lane_for(keys, coordinator, now).await?;
-        for (number, chunk) in chunks(txn, author, records).iter().enumerate() {
-            let (key, place) = keys.chunk(lane, number);
-            txn.put_stamped(key, codec::encode(chunk).into(), vec![place]);
-        }
+        records.buffer(txn, author, keys, lanes.lane_for(keys, coordinator, now).await?).await?;
     }
     Ok(())
 }
 
-/// One note for each row. A parent table has a lower id than its children (F4).
-fn net_changes(notes: Vec<Note>) -> impl Iterator<Item = Note> {
-    let mut rows = BTreeMap::new();
-    for note in notes {
-        match rows.entry((note.table.id(), note.key.clone())) {
-            Entry::Vacant(place) => drop(place.insert(note)),
-            Entry::Occupied(mut place) => {
-                let sum: &mut Note = place.get_mut();
-                sum.new = note.new;
-                sum.assigned.extend(note.assigned);
-                sum.is_replaced |= note.is_replaced;
-            }
-        }
-    }
-    rows.into_values()
-}
-
 impl Note {
+    fn sum(table: Arc<Table>, writes: &[proto::Value]) -> Result<Note> {
+        let writes = writes.iter().map(|bytes| codec::decode(bytes).map_err(|_| damaged()));
+        let writes: Vec<Noted> = writes.collect::<Result<_, _>>()?;
+        let row = |bytes: Option<&proto::Value>| {
+            bytes.map(|bytes| unpack(bytes, table.columns().len())).transpose()
+        };
+        Ok(Note {
+            old: row(writes.first().and_then(|(old, ..)| old.as_ref()))?,
+            new: row(writes.last().and_then(|(_, new, _)| new.as_ref()))?,
+            assigned: writes.iter().flat_map(|(.., assigned)| assigned).copied().collect(),
+            is_replaced: writes.iter().any(|(old, ..)| old.is_none()),
+            table,
+        })
+    }
+
     /// The record of this change alone, unless the stream leaves it out.
     fn record(&self, watch: &Watch, author: &Author) -> Result<Option<Record>> {
         let [no_inserts, no_updates, no_deletes, no_expiries, is_optional] = watch.switches;
@@ -214,43 +213,78 @@ impl Record {
     }
 }
 
-/// Adds a record, or its row to the last one. `bytes` is the size of the last record.
-fn append(records: &mut Vec<Record>, bytes: &mut usize, record: Record) {
-    let more: usize = record.rows.iter().flatten().map(Vec::len).sum();
-    let is_like = |last: &&mut Record| {
-        (&last.table, last.kind, &last.columns) == (&record.table, record.kind, &record.columns)
-    };
-    match records.last_mut().filter(is_like) {
-        Some(last) if *bytes < CHUNK_BYTES => last.rows.extend(record.rows),
-        _ => {
-            *bytes = 0;
-            records.push(record);
-        }
-    }
-    *bytes += more;
+/// The records for one stream. Each chunk has their number, so all come before the first chunk.
+#[derive(Default)]
+struct Records {
+    closed: Spool<Record>,
+    /// The number and the size of the closed records.
+    count: u32,
+    bytes: usize,
+    /// The record that takes further rows, and their size.
+    last: Option<(Record, usize)>,
 }
 
-fn chunks(txn: &ReadWrite, author: &Author, records: Vec<Record>) -> Vec<Chunk> {
-    let total = records.len() as u32;
-    let mut chunks: Vec<Chunk> = Vec::new();
-    let mut bytes = 0;
-    for (record, earlier) in records.into_iter().zip(0..) {
-        let more = record.bytes();
-        match chunks.last_mut() {
-            Some(last) if bytes + more <= CHUNK_BYTES => last.records.push(record),
+impl Records {
+    /// Adds a record, or its row to the last one.
+    fn append(&mut self, txn: &ReadWrite, record: Record) -> Result<()> {
+        let more: usize = record.rows.iter().flatten().map(Vec::len).sum();
+        let is_like = |last: &Record| {
+            (&last.table, last.kind, &last.columns) == (&record.table, record.kind, &record.columns)
+        };
+        match &mut self.last {
+            Some((last, bytes)) if *bytes < CHUNK_BYTES && is_like(last) => {
+                last.rows.extend(record.rows);
+                *bytes += more;
+            }
             _ => {
-                bytes = 0;
-                chunks.push(Chunk {
-                    transaction: (txn.id().client, txn.id().seq),
-                    tag: author.tag.clone(),
-                    is_system: author.is_system,
-                    earlier,
-                    total,
-                    records: vec![record],
-                });
+                self.close_last(txn)?;
+                self.last = Some((record, more));
             }
         }
-        bytes += more;
+        Ok(())
     }
-    chunks
+
+    fn close_last(&mut self, txn: &ReadWrite) -> Result<()> {
+        let Some((last, _)) = self.last.take() else { return Ok(()) };
+        self.count += 1;
+        self.bytes += last.bytes();
+        self.closed.push(txn, &[], &last)
+    }
+
+    async fn buffer(
+        mut self,
+        txn: &ReadWrite,
+        author: &Author,
+        keys: Keys,
+        lane: u32,
+    ) -> Result<()> {
+        let mut chunk = Chunk {
+            transaction: (txn.id().client, txn.id().seq),
+            tag: author.tag.clone(),
+            is_system: author.is_system,
+            earlier: 0,
+            total: self.count,
+            records: Vec::new(),
+        };
+        let (mut closed, mut number, mut bytes) = (self.closed.drain(txn)?, 0, 0);
+        let mut put = |chunk: &mut Chunk| {
+            let (key, place) = keys.chunk(lane, number);
+            txn.put_stamped(key, codec::encode(chunk).into(), vec![place]);
+            chunk.earlier += std::mem::take(&mut chunk.records).len() as u32;
+            number += 1;
+        };
+        while let Some(portion) = closed.portion().await? {
+            for (_, record) in portion {
+                if bytes > 0 && bytes + record.bytes() > CHUNK_BYTES {
+                    put(&mut chunk);
+                    bytes = 0;
+                }
+                bytes += record.bytes();
+                chunk.records.push(record);
+            }
+            txn.spill().await?;
+        }
+        put(&mut chunk);
+        Ok(())
+    }
 }

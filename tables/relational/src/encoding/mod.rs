@@ -76,3 +76,17 @@ impl fmt::Display for Prefix {
         }
     }
 }
+
+/// Encodes the values of a row for a temporary file.
+pub(crate) fn pack(values: &[crate::value::Value]) -> crate::error::Result<proto::Value> {
+    Ok(row::encode((0..).zip(values))?.into())
+}
+
+/// Decodes the result of [`pack`] for `width` values.
+pub(crate) fn unpack(bytes: &[u8], width: usize) -> crate::error::Result<Vec<crate::value::Value>> {
+    let (mut cells, mut values) = (row::Cells::new(bytes)?, vec![crate::value::Value::Null; width]);
+    while let Some(id) = cells.read_id()? {
+        *values.get_mut(id as usize).ok_or_else(txn::sorter::damaged)? = cells.read_exact()?;
+    }
+    Ok(values)
+}

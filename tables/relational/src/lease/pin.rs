@@ -5,11 +5,12 @@ use crate::capture::{self, Author};
 use crate::catalog::{Catalog, Rights, store};
 use crate::error::{Code, Error, ErrorKind, Result};
 use crate::plants;
+use futures::future::BoxFuture;
 use proto::plant::has_fault;
 use std::sync::Arc;
 use std::time::Duration;
 use truetime::Timestamp;
-use txn::client::{LONG_BYTES, ReadWrite};
+use txn::client::{Binder, LONG_BYTES, ReadWrite};
 
 /// A commit refreshes the catalog first if less than 1 / `COMMIT_NEEDS` of the lease is left.
 const COMMIT_NEEDS: u32 = 4;
@@ -97,12 +98,18 @@ impl SchemaPin {
     /// The same as for [`bind`](Self::bind).
     #[doc(hidden)]
     pub async fn bind_as(&self, txn: &ReadWrite, author: &Author) -> Result<()> {
-        let notes = txn.take_notes();
-        if !notes.is_empty() {
+        if let Some(notes) = txn.take_notes() {
             Box::pin(capture::record(&self.schema.lanes, self.schema.prefix(), txn, notes, author))
                 .await?;
         }
-        let is_long = txn.written_bytes() > LONG_BYTES;
+        if txn.bind_with(Arc::new(self.clone())) {
+            return self.check().await; // the commit stages or waits first (Z19)
+        }
+        self.bind_now(txn, false).await
+    }
+
+    async fn bind_now(&self, txn: &ReadWrite, is_large: bool) -> Result<()> {
+        let is_long = is_large || txn.written_bytes() > LONG_BYTES;
         let before = match self.schema.settings.lease {
             None => {
                 return self
@@ -236,6 +243,30 @@ impl SchemaPin {
         }
         let (newest, era) = self.schema.current().await?;
         if Arc::ptr_eq(&era, &self.era) { self.limited(newest) } else { Err(changed()) }
+    }
+}
+
+impl Binder for SchemaPin {
+    fn bind<'a>(
+        &'a self,
+        txn: &'a ReadWrite,
+        is_large: bool,
+    ) -> BoxFuture<'a, Result<(), proto::Error>> {
+        Box::pin(async move { self.bind_now(txn, is_large).await.map_err(of_kernel) })
+    }
+
+    fn allow_staging(&self) -> BoxFuture<'_, Result<(), proto::Error>> {
+        Box::pin(async move { self.schema.raise(proto::staging::LEVEL).await.map_err(of_kernel) })
+    }
+}
+
+fn of_kernel(error: Error) -> proto::Error {
+    let message = error.message().to_owned();
+    match error.kind() {
+        ErrorKind::Aborted => proto::Error::aborted(message),
+        ErrorKind::DeadlineExceeded => proto::Error::DeadlineExceeded(message),
+        ErrorKind::Unavailable => proto::Error::ResourceExhausted(message),
+        _ => proto::Error::FailedPrecondition(message),
     }
 }
 

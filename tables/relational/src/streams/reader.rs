@@ -25,6 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use truetime::Timestamp;
 use txn::client::{Snapshot, TimestampBound};
+use txn::sizes::PORTIONS;
 
 /// The pause between two steps of a reader that has caught up.
 const POLL_EVERY: Duration = Duration::from_millis(100);
@@ -47,6 +48,10 @@ pub struct Reader {
     first_lanes: u32,
     /// The chunks that the next step asks of each lane. It grows while the reader is behind.
     page_rows: u32,
+    /// Whether a large timestamp comes in several batches.
+    is_paged: bool,
+    /// The unread chunks of the timestamp after `position`, lane by lane, and that timestamp.
+    rest: VecDeque<(KeyRange, Timestamp)>,
 }
 
 impl Reader {
@@ -75,12 +80,19 @@ impl Reader {
             has_caught_up: false,
             first_lanes: 0,
             page_rows: 2,
+            is_paged: false,
+            rest: VecDeque::new(),
         };
         let snapshot = schema.client().snapshot(TimestampBound::Strong)?;
         let (stream, state) = reader.look_up(&snapshot).await?;
         reader.check_start(&stream, schema.client().now()?.earliest())?;
         reader.first_lanes = state.lanes;
         Ok(reader)
+    }
+
+    /// Lets the changes of one timestamp come in several batches, if they are large (Z7).
+    pub fn in_pages(&mut self) {
+        self.is_paged = true;
     }
 
     /// The id of the stream.
@@ -117,6 +129,9 @@ impl Reader {
         let now = client.now()?.earliest();
         let snapshot = client.snapshot(TimestampBound::ReadTimestamp(now))?;
         let (_, state) = self.look_up(&snapshot).await?;
+        if let Some((range, at)) = self.rest.front().cloned() {
+            return self.continue_timestamp(&snapshot, range, at).await;
+        }
         let limit = now.min(self.until);
         if limit <= self.position {
             self.has_caught_up = true;
@@ -127,6 +142,15 @@ impl Reader {
         let mut complete = pages.iter().map(|(_, complete)| *complete).min().unwrap_or(limit);
         if has_fault(plants::PAGE_OVERTAKEN) {
             complete = limit;
+        }
+        let (at, keys) = (complete.next(), self.keys);
+        if pages.iter().any(|(rows, upto)| {
+            *upto == complete && rows.first().is_some_and(|first| first.0 == at)
+        }) {
+            let of_lane = |lane| {
+                (KeyRange { start: keys.from(lane, at), end: keys.from(lane, at.next()) }, at)
+            };
+            self.rest = (0..lanes).map(of_lane).collect();
         }
         let mut chunks: Vec<(Timestamp, Row)> =
             pages.into_iter().flat_map(|(rows, _)| rows).collect();
@@ -150,8 +174,34 @@ impl Reader {
         Ok(())
     }
 
+    /// Reads the next page of a large timestamp.
+    async fn continue_timestamp(
+        &mut self,
+        snapshot: &Snapshot,
+        range: KeyRange,
+        at: Timestamp,
+    ) -> Result<()> {
+        let page = pages::first(snapshot, &range, PAGE_ROWS_MAX).await?;
+        let mut batch = ChangeBatch::empty(at);
+        for row in page.rows {
+            batch.records.extend(Chunk::read(&row.value, at)?);
+        }
+        match page.next.filter(|next| *next < range.end) {
+            Some(next) => self.rest[0].0.start = next,
+            None => drop(self.rest.pop_front()),
+        }
+        batch.continues = !self.rest.is_empty();
+        if !batch.continues {
+            self.position = at;
+        }
+        if !batch.continues || !batch.records.is_empty() {
+            self.ready.push_back(batch);
+        }
+        Ok(())
+    }
+
     /// Reads the next chunks of a lane. Also returns the timestamp up to which none is missing,
-    /// which is beyond the position.
+    /// which is beyond the position unless the next timestamp is large.
     async fn page(
         &self,
         snapshot: &Snapshot,
@@ -163,7 +213,7 @@ impl Reader {
         let mut chunks: Vec<(Timestamp, Row)> = Vec::new();
         while let Some(start) = next {
             if let (Some((first, _)), Some((last, _))) = (chunks.first(), chunks.last())
-                && first < last
+                && (first < last || self.is_paged && chunks.len() >= PORTIONS)
             {
                 let complete = last.minus(Duration::from_micros(1));
                 return Ok((chunks, complete));

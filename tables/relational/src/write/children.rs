@@ -19,9 +19,12 @@ pub(super) struct Below {
     pub keys: Vec<Key>,
     /// The rows whose tables have indexes or change streams, or are referenced by foreign keys.
     pub related: Vec<(Arc<Table>, Key, Row)>,
+    /// Where further rows may begin.
+    pub resume: Option<Key>,
 }
 
-/// Finds all rows interleaved in one row. Locks their range, so that no new row can appear.
+/// Finds about a page of the rows interleaved in one row, from `resume` on.
+/// Locks their range, so that no new row can appear.
 ///
 /// # Errors
 /// `ChildrenExist` if one of the rows is in a table with `ON DELETE NO ACTION`. `Unsupported` if
@@ -31,15 +34,20 @@ pub(super) async fn below(
     catalog: &Catalog,
     table: &Table,
     key: &Key,
+    resume: Option<Key>,
 ) -> Result<Below> {
     let tables = catalog.descendants(table.id());
     let kept = independent(catalog, &tables);
     let mut range = KeyRange::prefix(key);
-    range.start = proto::keys::key_after(key);
+    range.start = resume.unwrap_or_else(|| proto::keys::key_after(key));
     let mut below = Below::default();
     for (group, piece) in txn.pieces_of(&range) {
         let mut rest = Some(piece.clone());
         while let Some(part) = rest.take() {
+            if below.keys.len() >= txn.sizes().portion_keys {
+                below.resume = below.resume.into_iter().chain([part.start]).min();
+                break;
+            }
             let page = txn.scan_page(group, &part, PAGE_ROWS, LockMode::Exclusive).await?;
             for row in page.rows {
                 if kept.iter().any(|path| path.layout().is_own(&row.key)) {

@@ -14,19 +14,26 @@ use super::stamped;
 use crate::catalog::{Phase, Table, TableIndex};
 use crate::error::{Code, Error, Result};
 use crate::plants;
+use crate::spool::Spool;
 use crate::value::Value;
 use futures::future::try_join;
 use proto::Key;
 use proto::claim::Columns;
 use proto::plant::has_fault;
 use proto::request::LockMode;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use txn::client::ReadWrite;
 
 /// The entries that a batch of changes removes and adds, indexed by entry key.
 #[derive(Default)]
-pub(super) struct Entries(BTreeMap<Key, Entry>);
+pub(super) struct Entries {
+    changed: BTreeMap<Key, Entry>,
+    /// Earlier changes: the ids of a table and its index, and the two lists of an [`Entry`].
+    spool: Spool<(u32, usize, Vec<Key>, Vec<Holder>)>,
+    tables: BTreeMap<u32, Arc<Table>>,
+}
 
 /// The changes to one entry.
 struct Entry {
@@ -40,12 +47,20 @@ struct Entry {
     holders: Vec<Holder>,
 }
 
+#[derive(Serialize, Deserialize)]
 struct Holder {
     row: Key,
     value: proto::Value,
 }
 
 impl Entry {
+    fn release(&mut self, row: Key) {
+        match self.holders.iter().position(|holder| holder.row == row) {
+            Some(holder) => drop(self.holders.remove(holder)),
+            None => self.released_by.push(row),
+        }
+    }
+
     fn index(&self) -> &TableIndex {
         &self.table.indexes()[self.index]
     }
@@ -86,11 +101,7 @@ impl Entries {
                 if has_fault(plants::OLD_ENTRY_STAYS) {
                     break;
                 }
-                let entry = self.entry(table, place, key.clone());
-                match entry.holders.iter().position(|holder| holder.row == *row) {
-                    Some(holder) => drop(entry.holders.remove(holder)),
-                    None => entry.released_by.push(row.clone()),
-                }
+                self.entry(table, place, key.clone()).release(row.clone());
             }
             for (key, value) in new.into_iter().filter(|entry| old.binary_search(entry).is_err()) {
                 self.entry(table, place, key).holders.push(Holder { row: row.clone(), value });
@@ -114,7 +125,7 @@ impl Entries {
     }
 
     fn entry(&mut self, table: &Arc<Table>, index: usize, key: Key) -> &mut Entry {
-        self.0.entry(key).or_insert_with(|| Entry {
+        self.changed.entry(key).or_insert_with(|| Entry {
             table: table.clone(),
             index,
             released_by: Vec::new(),
@@ -122,14 +133,48 @@ impl Entries {
         })
     }
 
+    pub fn len(&self) -> usize {
+        self.changed.len()
+    }
+
+    /// Moves the changes so far out of memory.
+    pub fn spill(&mut self, txn: &ReadWrite) -> Result<()> {
+        for (key, Entry { table, index, released_by, holders }) in std::mem::take(&mut self.changed)
+        {
+            self.spool.push(txn, &key, &(table.id(), index, released_by, holders))?;
+            self.tables.insert(table.id(), table);
+        }
+        Ok(())
+    }
+
     /// Checks uniqueness, and buffers all deletions and writes.
     ///
     /// # Errors
     /// `AlreadyExists` if two rows have the same values in a UNIQUE index.
-    pub async fn write(self, txn: &ReadWrite) -> Result<()> {
+    pub async fn write(mut self, txn: &ReadWrite) -> Result<()> {
+        if self.spool.is_empty() {
+            return Entries::write_some(self.changed, txn).await;
+        }
+        self.spill(txn)?;
+        let mut spooled = self.spool.drain(txn)?;
+        while let Some(portion) = spooled.portion().await? {
+            for (key, (table, index, released_by, holders)) in portion {
+                let entry = self.entry(&self.tables[&table].clone(), index, key);
+                released_by.into_iter().for_each(|row| entry.release(row));
+                entry.holders.extend(holders);
+            }
+            // The next portion may have further changes of the last entry.
+            let open = spooled.key().map(|next| self.changed.split_off(next)).unwrap_or_default();
+            Box::pin(Entries::write_some(std::mem::replace(&mut self.changed, open), txn)).await?;
+            Box::pin(txn.spill()).await?;
+        }
+        Ok(())
+    }
+
+    async fn write_some(changed: BTreeMap<Key, Entry>, txn: &ReadWrite) -> Result<()> {
         let must_read = |entry: &Entry| entry.must_be_read() && !has_fault(plants::UNIQUE_UNREAD);
         let (mut new, mut old, mut stored) = (Vec::new(), Vec::new(), BTreeMap::new());
-        for (key, entry) in self.0.iter().filter(|(_, entry)| must_read(entry)) {
+        for (key, entry) in changed.iter().filter(|(_, entry)| must_read(entry)) {
             if stamped::is_pending(&entry.table, entry.index().path(), key) {
                 stored.extend(txn.written(key).map(|value| (key.clone(), value)));
             } else if entry.is_building() {
@@ -145,7 +190,7 @@ impl Entries {
             stored.extend(found.filter_map(|(key, value)| Some((key, value?))));
         }
         let mut writes = Vec::new();
-        for (key, mut entry) in self.0 {
+        for (key, mut entry) in changed {
             let owner = match stored.get(&key) {
                 Some(value) => owner(&entry, &key, value)?,
                 None => None,

@@ -150,6 +150,7 @@ impl Writer<'_> {
                     self.delete(table, keys).await?;
                 }
             }
+            self.relieve().await?;
         }
         Ok(())
     }

@@ -8,6 +8,8 @@
 //! As a result, a transaction that adds a reference conflicts with one that deletes the referenced
 //! row (W8).
 
+mod spilled;
+
 use crate::catalog::{Catalog, ForeignKey, OnDelete, Path, Table};
 use crate::error::{Error, ErrorKind, Result, Subject};
 use crate::lease::Schema;
@@ -18,6 +20,7 @@ use proto::claim::{Claim, Columns};
 use proto::plant::has_fault;
 use proto::request::LockMode;
 use proto::{Key, KeyRange};
+use spilled::{Gone, Spilled};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use txn::client::{ReadWrite, Snapshot};
@@ -42,6 +45,7 @@ pub(super) struct References {
     cascade_after: Option<u64>,
     /// The number of the last write that the running cascade has deleted, or 0.
     last_deleted: u64,
+    spilled: Spilled,
 }
 
 /// A referenced key that must exist at the end of the batch.
@@ -183,18 +187,20 @@ impl References {
     }
 
     /// Takes the referenced keys that the batch may have removed. All cascades must have ended.
-    pub fn take_released(&mut self) -> Vec<Released> {
-        std::mem::take(&mut self.released).into_values().collect()
+    pub fn take_released(&mut self, txn: &ReadWrite) -> Result<Gone> {
+        let rest = std::mem::take(&mut self.released).into_values().collect();
+        Ok(Gone { spilled: self.spilled.released.drain(txn)?, rest })
     }
 
     /// Whether the batch has deleted a key whose referring rows must be deleted too.
     pub fn has_cascades(&self) -> bool {
-        !self.cascading.is_empty()
+        !self.cascading.is_empty() || !self.spilled.cascading.is_empty()
     }
 
     /// Takes the deleted keys whose referring rows must be deleted too.
-    pub fn take_cascades(&mut self) -> Vec<Released> {
-        std::mem::take(&mut self.cascading).into_values().collect()
+    pub fn take_cascades(&mut self, txn: &ReadWrite) -> Result<Gone> {
+        let rest = std::mem::take(&mut self.cascading).into_values().collect();
+        Ok(Gone { spilled: self.spilled.cascading.drain(txn)?, rest })
     }
 
     /// Notes that the next deletions follow from `gone`, until [`end_cascade`](Self::end_cascade).
@@ -215,7 +221,15 @@ impl References {
     ///
     /// # Errors
     /// `ForeignKey` if a needed key does not exist.
-    pub async fn check(self, txn: &ReadWrite, schema: Option<&Schema>) -> Result<()> {
+    pub async fn check(
+        mut self,
+        txn: &ReadWrite,
+        catalog: &Catalog,
+        schema: Option<&Schema>,
+    ) -> Result<()> {
+        if !self.spilled.needed.is_empty() {
+            Box::pin(self.check_spilled(txn, catalog)).await?;
+        }
         let needed = self.needed.into_values().map(|of| ((of.path, of.key.clone()), of));
         let needed: Vec<Needed> = needed.collect::<BTreeMap<_, _>>().into_values().collect();
         let mut reads = Vec::new();
@@ -252,9 +266,16 @@ async fn read_needed(
 /// Finds and locks the rows that refer to a removed key, so that they can be deleted too. If the
 /// foreign key does not allow that, finding such a row is an error.
 ///
+/// Returns about a page of rows from `resume` on, and sets `resume` if more may follow.
+///
 /// # Errors
 /// `ForeignKey`.
-pub(super) async fn referring(txn: &ReadWrite, gone: &Released) -> Result<Vec<Row>> {
+pub(super) async fn referring(
+    txn: &ReadWrite,
+    gone: &Released,
+    resume: &mut Option<Key>,
+) -> Result<Vec<Row>> {
+    let start = resume.take();
     let found = txn.get_many(std::slice::from_ref(&gone.key), LockMode::Shared).await?;
     let restrict = gone.from.definition().restrict(gone.foreign_key());
     let is_restricted = if gone.is_deleted { restrict.delete } else { restrict.update };
@@ -265,13 +286,18 @@ pub(super) async fn referring(txn: &ReadWrite, gone: &Released) -> Result<Vec<Ro
     let constraint = gone.foreign_key();
     let path = referring_path(from, constraint)?;
     let values = in_order(from, path, &constraint.columns, &gone.values);
-    let range = KeyRange::prefix(&path.layout().encode_prefix(&values));
+    let KeyRange { start: first, end } = KeyRange::prefix(&path.layout().encode_prefix(&values));
+    let range = KeyRange { start: start.unwrap_or(first), end };
     let is_followed = gone.cascades();
     let mode = if is_followed { LockMode::Exclusive } else { LockMode::Shared };
     let mut keys: Vec<Key> = Vec::new();
     for (group, piece) in txn.pieces_of(&range) {
         let mut rest = Some(piece.clone());
         while let Some(part) = rest.take() {
+            if keys.len() >= txn.sizes().portion_keys {
+                *resume = resume.take().into_iter().chain([part.start]).min();
+                break;
+            }
             let page = txn.scan_page(group, &part, PAGE_ROWS, mode).await?;
             for row in page.rows.iter() {
                 // Keys that the path cannot decode belong to rows of interleaved tables.

@@ -2,38 +2,33 @@
 
 mod checks;
 mod conflicts;
+mod deletions;
 mod keys;
 mod moves;
 mod shared_keys;
 mod sorted;
 
 use super::ahead::{self, Ahead};
-use super::children::{Below, below};
 use super::entries::Entries;
-use super::references::{References, referring};
+use super::references::References;
 use super::stamped;
 use crate::capture;
 use crate::catalog::formula::NoFormulas;
 use crate::catalog::{Access, Catalog, Rules, Table};
 use crate::error::{Code, Error, ErrorKind, Result, Subject};
 use crate::lease::Schema;
-use crate::plants;
+use crate::spool::Spool;
 use crate::value::{Row, Value};
 use checks::Suspects;
-use futures::future::try_join_all;
 use keys::{check_kept, decides_key};
 use proto::Key;
-use proto::claim::{Claim, Columns, Need};
-use proto::plant::has_fault;
+use proto::claim::{Claim, Columns};
 use proto::request::LockMode;
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use truetime::Timestamp;
 use txn::client::ReadWrite;
-
-/// The number of parent rows to search for children concurrently.
-const PARENTS_AT_ONCE: usize = 32;
 
 /// How an `INSERT` treats rows that already exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,6 +69,8 @@ pub struct Writer<'t> {
     /// The keys of the rows that `insert` has got, or `None` if they may repeat.
     inserted_keys: Option<BTreeSet<Key>>,
     checks_shared_stamps: bool,
+    /// The rows that get their new keys later, or `None` if they get them at once.
+    moved: Option<Spool<proto::Value>>,
 }
 
 impl<'t> Writer<'t> {
@@ -98,6 +95,7 @@ impl<'t> Writer<'t> {
             suspects: None,
             inserted_keys: None,
             checks_shared_stamps: false,
+            moved: None,
         }
     }
 
@@ -181,15 +179,30 @@ impl<'t> Writer<'t> {
         self.check_suspects()?;
         self.cascade().await?;
         self.txn.check_size()?;
+        self.relieve().await?;
         // Foreign keys without `ON DELETE CASCADE` are checked last, because a cascade may have
         // deleted the referring rows.
-        for gone in self.references.take_released() {
-            Box::pin(referring(self.txn, &gone)).await?;
-        }
+        self.check_unreferred().await?;
         if let Some(schema) = self.schema {
             stamped::prepare(self.txn, schema, self.newest).await?;
         }
-        self.references.check(self.txn, self.schema).await
+        self.references.check(self.txn, self.catalog, self.schema).await
+    }
+
+    /// Moves the writes, and what is judged at the end, to files once they are large (Z7).
+    ///
+    /// # Errors
+    /// `Limit` if the disk is full.
+    pub async fn relieve(&mut self) -> Result<()> {
+        if self.txn.must_spill()
+            || self.txn.sizes().is_large(self.entries.len() + self.references.len(), 0)
+                && self.txn.may_spill()
+        {
+            self.entries.spill(self.txn)?;
+            self.references.spill(self.txn)?;
+            Box::pin(self.txn.spill()).await?;
+        }
+        Ok(())
     }
 
     /// Whether deleted rows still have referring rows that must be deleted too.
@@ -199,22 +212,19 @@ impl<'t> Writer<'t> {
 
     /// Writes the index entries, and deletes the rows that refer to deleted rows with `ON DELETE
     /// CASCADE`.
-    pub(super) async fn cascade(&mut self) -> Result<()> {
+    ///
+    /// # Errors
+    /// As for [`finish`](Self::finish).
+    pub async fn cascade(&mut self) -> Result<()> {
         // Deleting a row releases its keys only once, so this loop ends even if the foreign keys
         // form a cycle.
         loop {
             let written = std::mem::take(&mut self.entries).write(self.txn).await;
             written.map_err(|error| self.catalog.conceal(error))?;
-            let cascading = self.references.take_cascades();
-            if cascading.is_empty() {
+            if !self.has_cascades() {
                 return Ok(());
             }
-            for gone in cascading {
-                let rows = Box::pin(referring(self.txn, &gone)).await?;
-                self.references.begin_cascade(&gone);
-                Box::pin(self.remove(&gone.from, rows)).await?;
-                self.references.end_cascade(&gone)?;
-            }
+            Box::pin(self.remove_referring()).await?;
         }
     }
 
@@ -332,7 +342,10 @@ impl<'t> Writer<'t> {
             Box::pin(ahead.read()).await?;
         }
         let keys = keys_of(&rows);
-        let mut found = stamped::read_new(self.txn, table, &keys).await?;
+        let is_vacant =
+            self.continues_a_load(&keys) && Box::pin(self.is_vacant(table, &keys)).await?;
+        let mut found =
+            if is_vacant { Vec::new() } else { stamped::read_new(self.txn, table, &keys).await? };
         if found.iter().any(Option::is_some) && self.has_cascades() {
             // An earlier deletion in the batch may take these rows with it.
             Box::pin(self.cascade()).await?;
@@ -424,7 +437,7 @@ impl<'t> Writer<'t> {
         self.check_parents(table, &keyed).await?;
         for ((key, new), old) in keyed.into_iter().zip(old) {
             check_kept(table, rules, &key, &new)?;
-            capture::note(self.txn, table, &key, old.as_deref(), Some(&new), columns);
+            capture::note(self.txn, table, &key, old.as_deref(), Some(&new), columns)?;
             self.put(table, key, old.as_deref(), &new)?;
         }
         Ok(count)
@@ -497,7 +510,7 @@ impl<'t> Writer<'t> {
         for (old, new) in old.iter().zip(&new) {
             let key = table.encode_key(old)?;
             check_kept(table, self.rules(table)?, &key, new)?;
-            capture::note(self.txn, table, &key, Some(old), Some(new), set);
+            capture::note(self.txn, table, &key, Some(old), Some(new), set)?;
             self.put(table, key, Some(old), new)?;
         }
         Ok(())
@@ -560,7 +573,7 @@ impl<'t> Writer<'t> {
             self.check_rows(table, &rows)?;
         }
         for (key, row) in rows {
-            capture::note(self.txn, table, &key, None, Some(&row), &[]);
+            capture::note(self.txn, table, &key, None, Some(&row), &[])?;
             self.put(table, key, None, &row)?;
         }
         Ok(count)
@@ -606,86 +619,6 @@ impl<'t> Writer<'t> {
         let found = Box::pin(reader.get_many(&keys, LockMode::Shared)).await?;
         let missing = parents.values().zip(found).find(|(_, found)| found.is_none());
         missing.map_or(Ok(()), |(row, _)| Err(orphan(table, parent, row)))
-    }
-
-    /// Deletes the rows with these keys, and all rows interleaved in them. Returns the number of
-    /// deleted rows, not counting interleaved ones.
-    ///
-    /// # Errors
-    /// `ChildrenExist`, `PermissionDenied`, or an error from a read.
-    pub async fn delete(&mut self, table: &Arc<Table>, keys: Vec<Key>) -> Result<u64> {
-        self.catalog.check(table, Access::Delete)?;
-        let keys: Vec<Key> = keys.into_iter().collect::<BTreeSet<Key>>().into_iter().collect();
-        let writer = self.txn.claiming(Need::change(table.path().id(), Columns::ALL));
-        let found = writer.get_many(&keys, LockMode::Exclusive).await?;
-        let mut rows = Vec::new();
-        for (key, value) in keys.into_iter().zip(found) {
-            if let Some(row) = value.map(|value| table.decode(&key, &value)).transpose()?.flatten()
-            {
-                rows.push(row);
-            }
-        }
-        self.remove(table, rows).await
-    }
-
-    /// Deletes rows that the transaction has read under exclusive locks, and all rows interleaved
-    /// in them. Only the primary key and index columns are used.
-    ///
-    /// # Errors
-    /// `ChildrenExist`, `PermissionDenied`, or an error from a read.
-    pub async fn delete_found(&mut self, table: &Arc<Table>, rows: Vec<Row>) -> Result<u64> {
-        self.catalog.check(table, Access::Delete)?;
-        self.remove(table, rows).await
-    }
-
-    /// Deletes rows without checking privileges, because `ON DELETE CASCADE` does not require any.
-    async fn remove(&mut self, table: &Arc<Table>, rows: Vec<Row>) -> Result<u64> {
-        let keyed = rows.into_iter().map(|row| Ok((table.encode_key(&row)?, row)));
-        let mut keyed = keyed.collect::<Result<BTreeMap<Key, Row>>>()?;
-        if !table.definition().watches.is_empty() {
-            Box::pin(self.read_whole(table, &mut keyed)).await?;
-        }
-        let keys: Vec<&Key> = keyed.keys().collect();
-        if self.catalog.children(table.id()).next().is_some() {
-            for some in keys.chunks(PARENTS_AT_ONCE) {
-                let searches = some.iter().map(|key| below(self.txn, self.catalog, table, key));
-                for Below { keys, related } in try_join_all(searches).await? {
-                    for (child, key, row) in related {
-                        if !has_fault(plants::CASCADE_UNRECORDED) {
-                            capture::note(self.txn, &child, &key, Some(&row), None, &[]);
-                        }
-                        self.entries.change(&child, &key, Some(&row), None)?;
-                        self.references.change(self.catalog, &child, &key, Some(&row), None)?;
-                    }
-                    for key in keys {
-                        self.references.forget_write(&key);
-                        self.txn.delete(key);
-                    }
-                }
-            }
-        }
-        let count = keyed.len() as u64;
-        for (key, row) in keyed {
-            self.entries.change(table, &key, Some(&row), None)?;
-            self.references.change(self.catalog, table, &key, Some(&row), None)?;
-            capture::note(self.txn, table, &key, Some(&row), None, &[]);
-            stamped::delete(self.txn, table.path(), key);
-        }
-        self.txn.check_size()?;
-        Ok(count)
-    }
-
-    /// Replaces rows that may lack columns by the stored ones, for the records of a stream (F2).
-    async fn read_whole(&self, table: &Table, rows: &mut BTreeMap<Key, Row>) -> Result<()> {
-        let keys: Vec<Key> = rows.keys().cloned().collect();
-        let found = stamped::get_many(self.txn, table, &keys, Columns::ALL).await?;
-        for ((key, row), value) in rows.iter_mut().zip(found) {
-            if let Some(whole) = value.map(|value| table.decode(key, &value)).transpose()?.flatten()
-            {
-                *row = whole;
-            }
-        }
-        Ok(())
     }
 
     /// Adds entries for `rows` to an index that is being built. The transaction must have read the

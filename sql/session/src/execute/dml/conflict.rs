@@ -131,7 +131,7 @@ impl Resolution {
     }
 
     /// Writes the statement's rows, inserts before updates. Returns for each written row its
-    /// position among the given ones.
+    /// position among the given ones. The statement's earlier rows begin at the write `first_write`.
     pub(super) async fn write(
         &self,
         change: &Change<'_>,
@@ -139,7 +139,12 @@ impl Resolution {
         table: &Arc<Table>,
         columns: &[usize],
         rows: Vec<Row>,
+        first_write: usize,
     ) -> Result<Vec<usize>> {
+        let is_continued = change.txn.visible_writes() > first_write;
+        if is_continued {
+            Box::pin(writer.cascade()).await?; // these rows must find the index entries of the others
+        }
         let (key, set, filter) = match self {
             Resolution::Skip(keys) => {
                 return Ok((0..writer.insert_or_skip(table, columns, rows, keys).await? as usize)
@@ -152,6 +157,15 @@ impl Resolution {
             None => writer.insert_or_find(table, columns, rows).await?,
             Some(index) => writer.insert_or_find_by(table, columns, rows, index).await?,
         };
+        for (stored, _) in conflicts.iter().filter(|_| is_continued) {
+            if change.txn.has_written_since(&table.encode_key(stored)?, first_write)? {
+                let error = Error::new(
+                    tables::ErrorKind::AlreadyExists,
+                    format!("the statement changes a row of `{}` twice", table.name()),
+                );
+                return Err(error.with_state(SqlState::CardinalityViolation));
+            }
+        }
         let mut pairs: Vec<Row> =
             conflicts.into_iter().map(|(stored, excluded)| [stored, excluded].concat()).collect();
         let mut updated = writer.take_conflicts();

@@ -1,10 +1,12 @@
 //! `BEGIN`, `COMMIT` and `ROLLBACK`, and the statements that read or write rows.
 
+use super::timeout::{Timer, cancelling};
 use super::{KeepAlive, Session, State, failed, state_error};
 use crate::parser::TransactionKind;
 use crate::query::Params;
 use crate::query::parsed::Parsed;
 use crate::query::result::{Command, ResultSet};
+use futures::future::{Either, select};
 use language::syntax::session::Characteristics;
 use tables::Error;
 use tables::Result;
@@ -119,6 +121,11 @@ impl Session {
     }
 
     pub(super) async fn commit(&mut self) -> Result<ResultSet> {
+        self.commit_until(self.timer()).await
+    }
+
+    /// Commits. If `timer` fires while the commit stages or waits, the transaction ends without effect.
+    pub(crate) async fn commit_until(&mut self, timer: Timer) -> Result<ResultSet> {
         match std::mem::replace(&mut self.state, State::Idle) {
             State::Idle => {
                 Err(state_error("there is no transaction to commit")
@@ -126,7 +133,12 @@ impl Session {
             }
             State::Begun(_) | State::ReadOnly(_) => Ok(ResultSet::done(Command::Commit)),
             State::ReadWrite(transaction, keep_alive) => {
-                let committed = transaction.commit().await;
+                let committed = match select(transaction.commit(), timer).await {
+                    Either::Left((committed, _)) => committed,
+                    Either::Right((late, commit)) => cancelling(&transaction.txn, commit)
+                        .await
+                        .map_err(|error| if error.is_aborted() { late } else { error }),
+                };
                 drop(keep_alive);
                 let receipt = committed?;
                 self.has_committed(receipt.clone());

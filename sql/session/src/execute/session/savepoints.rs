@@ -45,7 +45,7 @@ impl Session {
         {
             transaction.txn.rollback_to(*writes);
             transaction.ledger.lock().clone_from(ledger);
-            transaction.written.set(transaction.txn.written_bytes())?;
+            transaction.written.set(transaction.txn.bytes_in_memory())?;
         }
         Ok(ResultSet::done(Command::Rollback))
     }

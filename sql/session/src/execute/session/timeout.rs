@@ -1,8 +1,8 @@
 //! `STATEMENT_TIMEOUT`: a time limit for statements that read or write rows.
 //!
 //! When the timeout expires, the statement's future is dropped, which undoes its writes. A commit
-//! in progress is never dropped, because it could still take effect. Instead, the statement waits
-//! for the commit and reports its outcome.
+//! in progress is never dropped, because it could still take effect. Instead, the statement cancels
+//! the commit (X24) and reports its outcome.
 
 use super::Session;
 use crate::execute::show;
@@ -14,12 +14,13 @@ use crate::query::parsed::Parsed;
 use crate::query::result::ResultSet;
 use futures::FutureExt;
 use futures::future::{BoxFuture, Either, Shared, pending, select};
+use parking_lot::Mutex;
 use proto::request::Receipt;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tables::Result;
 use tables::{Error, ErrorKind, Value};
 use txn::client::Client;
+use txn::client::ReadWrite;
 
 /// A future that resolves to the timeout error when the statement's timeout expires. The timer
 /// starts when it is first polled.
@@ -58,8 +59,7 @@ impl Session {
     /// Runs a change in its own transaction.
     ///
     /// The transaction does not call `assume_new_keys`, which would defer locking the inserted keys
-    /// until the commit. The timeout cannot interrupt a commit, so any waiting for those locks has
-    /// to happen earlier.
+    /// until the commit. An older server cannot cancel a commit that waits for them.
     pub(super) fn commit_within<'a, T, W, F>(
         &'a mut self,
         timer: &'a Timer,
@@ -72,24 +72,38 @@ impl Session {
     {
         Box::pin(async move {
             let work = &work;
-            let may_commit = &AtomicBool::new(false);
+            let committing = &Mutex::new(None);
             let run = self.database.run(|txn| {
                 Box::pin(async move {
+                    let attempt = txn.txn.clone();
                     let result = within(timer, work(txn).boxed()).await;
-                    may_commit.store(result.is_ok(), Ordering::Relaxed);
+                    *committing.lock() = result.is_ok().then_some(attempt);
                     result
                 })
             });
             let (result, receipt) = match select(timer.clone(), Box::pin(run)).await {
                 // The timeout has expired, but the commit may have begun, so wait for its outcome. If
                 // the commit is aborted, the next attempt times out immediately.
-                Either::Left((_, run)) if may_commit.load(Ordering::Relaxed) => run.await?,
-                Either::Left((late, _)) => return Err(late),
+                Either::Left((late, run)) => {
+                    let Some(attempt) = committing.lock().take() else { return Err(late) };
+                    cancelling(&attempt, run).await?
+                }
                 Either::Right((done, _)) => done?,
             };
             self.has_committed(receipt.clone());
             Ok((result, receipt))
         })
+    }
+}
+
+/// Cancels a commit, and awaits its own report of the outcome.
+pub(super) async fn cancelling<T>(
+    attempt: &ReadWrite,
+    commit: impl Future<Output = T> + Unpin,
+) -> T {
+    match select(Box::pin(attempt.cancel()), commit).await {
+        Either::Left((_, commit)) => commit.await,
+        Either::Right((outcome, _)) => outcome,
     }
 }
 

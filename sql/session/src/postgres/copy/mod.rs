@@ -156,7 +156,7 @@ impl Connection {
         let work = move |txn: Transaction| async move {
             moment.connection.iter().for_each(|connection| connection.note_writer(&txn.txn));
             txn.write(Writes::Rows { table: to.table.name(), runs }, Some(moment)).await?;
-            txn.written.set(txn.txn.written_bytes())
+            txn.written.set(txn.txn.bytes_in_memory())
         };
         self.session.change_within(call.timer.clone(), work).await.map_err(|error| match error.code() {
             Code::Limit => error.with_hint("SET spanner.autocommit_dml_mode = 'partitioned_non_atomic' lets COPY commit in parts."),

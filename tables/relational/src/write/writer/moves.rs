@@ -3,6 +3,7 @@
 use super::{Keyed, Writer, check_distinct, exists, keys_of};
 use crate::capture;
 use crate::catalog::Table;
+use crate::encoding::{pack, unpack};
 use crate::error::{Error, Result};
 use crate::value::Row;
 use crate::write::children::below;
@@ -33,24 +34,56 @@ impl Writer<'_> {
         for ((key, row), (to, _)) in old.iter().zip(&new) {
             if has_children
                 && key != to
-                && !below(self.txn, self.catalog, table, key).await?.keys.is_empty()
+                && !below(self.txn, self.catalog, table, key, None).await?.keys.is_empty()
             {
                 return Err(Error::unsupported(
                     "a row with interleaved rows cannot get another key",
                 ));
             }
             self.entries.change(table, key, Some(row), None)?;
-            capture::note(self.txn, table, key, Some(row), None, &[]);
+            capture::note(self.txn, table, key, Some(row), None, &[])?;
             stamped::delete(self.txn, table.path(), key.clone());
         }
+        for ((key, row), (_, after)) in old.iter().zip(&new) {
+            self.references.leave(self.catalog, table, key, row, after)?;
+        }
+        match &mut self.moved {
+            Some(moved) => {
+                new.iter().try_for_each(|(key, row)| moved.push(self.txn, key, &pack(row)?))
+            }
+            None => self.arrive(table, new).await,
+        }
+    }
+
+    /// Makes the new rows of [`rekey`](Self::rekey) wait for [`finish_moves`](Self::finish_moves).
+    pub fn defer_moves(&mut self) {
+        self.moved.get_or_insert_default();
+    }
+
+    /// Writes the rows that have waited.
+    ///
+    /// # Errors
+    /// As for [`rekey`](Self::rekey).
+    pub async fn finish_moves(&mut self, table: &Arc<Table>) -> Result<()> {
+        let mut moved = self.moved.take().unwrap_or_default().drain(self.txn)?;
+        while let Some(portion) = moved.portion().await? {
+            let rows = portion
+                .into_iter()
+                .map(|(key, row)| Ok((key, unpack(&row, table.columns().len())?)));
+            let rows = rows.collect::<Result<Vec<Keyed>>>()?;
+            check_distinct(table, &rows)?;
+            self.arrive(table, rows).await?;
+            self.relieve().await?;
+        }
+        Ok(())
+    }
+
+    async fn arrive(&mut self, table: &Arc<Table>, new: Vec<Keyed>) -> Result<()> {
         let found = stamped::get_many(self.txn, table, &keys_of(&new), Columns::ALL).await?;
         if let Some(index) = found.iter().position(Option::is_some) {
             return Err(exists(table, &new[index].1));
         }
         self.check_parents(table, &new).await?;
-        for ((key, row), (_, after)) in old.iter().zip(&new) {
-            self.references.leave(self.catalog, table, key, row, after)?;
-        }
         self.put_new(table, new).map(drop)
     }
 }

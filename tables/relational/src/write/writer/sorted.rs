@@ -17,6 +17,9 @@ use std::sync::Arc;
 /// The scan gives up after this many rows of other tables, such as parents.
 const OTHER_ROWS_MAX: u32 = 256;
 
+/// A batch of a load has more than this fraction of a portion.
+const LOAD_FRACTION: usize = 16;
+
 impl Writer<'_> {
     /// Has the effect of an `INSERT`, and locks the table's keys from the first row to the last.
     pub(in crate::write) async fn insert_sorted(
@@ -61,8 +64,19 @@ impl Writer<'_> {
         Ok(true)
     }
 
+    /// Whether these are many ascending keys of a transaction that locks ranges anyway (Z6).
+    pub(super) fn continues_a_load(&self, keys: &[Key]) -> bool {
+        let (txn, sizes) = (self.txn, self.txn.sizes());
+        keys.len() > sizes.portion_keys / LOAD_FRACTION
+            && txn.visible_writes() >= sizes.escalation_spans
+            && txn.may_spill()
+            && !txn.has_unknown_keys()
+            && txn.snapshot_timestamp().is_none()
+            && keys.is_sorted()
+    }
+
     /// Whether the range of the keys certainly has no row of their table.
-    async fn is_vacant(&self, table: &Table, keys: &[Key]) -> Result<bool> {
+    pub(super) async fn is_vacant(&self, table: &Table, keys: &[Key]) -> Result<bool> {
         let Some((first, last)) = keys.iter().min().zip(keys.iter().max()) else { return Ok(true) };
         if keys.iter().any(|key| stamped::is_pending(table, table.path(), key)) {
             return Ok(false);
