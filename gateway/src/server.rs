@@ -41,8 +41,8 @@ use tonic::transport::server::{Connected, TcpIncoming};
 const MESSAGE_BYTES_MAX: usize = 101 << 20;
 /// The interval between pings. A connection is closed if its client does not answer a ping within
 /// [`PING_ANSWER`].
-const PING_EVERY: Duration = Duration::from_secs(60);
-const PING_ANSWER: Duration = Duration::from_secs(20);
+const PING_EVERY: Duration = Duration::from_secs(3);
+const PING_ANSWER: Duration = Duration::from_secs(10);
 /// Maximum number of calls per connection that the client may cancel before the server has read
 /// them. If there are more, the server closes the connection.
 const CANCELLED_MAX: usize = 10_000;

@@ -368,7 +368,7 @@ mod tests {
         let Stream::Plain(tcp) = &accepted.stream else { panic!("the port has no TLS") };
         let socket = SockRef::from(tcp);
         assert!(socket.keepalive().expect("an option"));
-        assert_eq!(socket.tcp_keepalive_time().expect("an option"), Duration::from_secs(60));
+        assert_eq!(socket.tcp_keepalive_time().expect("an option"), Duration::from_secs(7));
     }
 
     #[tokio::test]

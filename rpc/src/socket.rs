@@ -4,8 +4,11 @@ use crate::limit::{ConnectionLimit, CountedConnection};
 use crate::security::{Caller, Clients, Tls};
 use crate::stream::{Stream, TLS_HANDSHAKE, set_options};
 use std::io;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
+use tokio::io::ReadBuf;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
@@ -49,6 +52,14 @@ impl Socket {
         &mut self.stream
     }
 
+    /// Like [`stream`](Self::stream). A peer that `holds_locks` must accept bytes within 16 s (X4).
+    pub fn watched(
+        &mut self,
+        holds_locks: impl Fn() -> bool + Send + Unpin,
+    ) -> impl AsyncRead + AsyncWrite + Send + Unpin {
+        Watched { stream: &mut self.stream, holds_locks, is_limited: false }
+    }
+
     /// Whether the next byte begins a handshake of TLS.
     pub async fn begins_tls(&self) -> bool {
         let mut first = [0];
@@ -70,5 +81,43 @@ impl Socket {
         let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first).cloned();
         let caller = Caller::checked(caller.address(), certificate).refused(counted.refusal());
         Ok(Socket { stream: Stream::Tls(Box::new(stream.into())), caller, counted })
+    }
+}
+
+struct Watched<'s, F> {
+    stream: &'s mut Stream,
+    holds_locks: F,
+    is_limited: bool,
+}
+
+impl<F: Unpin> AsyncRead for Watched<'_, F> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_read(cx, buffer)
+    }
+}
+
+impl<F: Fn() -> bool + Unpin> AsyncWrite for Watched<'_, F> {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        if (self.holds_locks)() != self.is_limited {
+            self.is_limited = !self.is_limited;
+            self.stream.limit_sending(self.is_limited)?;
+        }
+        Pin::new(&mut self.stream).poll_write(cx, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(cx)
     }
 }

@@ -21,8 +21,8 @@ const UNSENT_BYTES_MAX: u32 = 128 << 10;
 
 /// How long a connection may be idle before the kernel starts probing the peer every
 /// [`PROBE_EVERY`]. The kernel closes the connection after [`PROBES`] unanswered probes.
-const PROBE_AFTER: Duration = Duration::from_secs(60);
-const PROBE_EVERY: Duration = Duration::from_secs(10);
+const PROBE_AFTER: Duration = Duration::from_secs(7);
+const PROBE_EVERY: Duration = Duration::from_secs(3);
 const PROBES: u32 = 3;
 
 /// Sets the socket options. The socket sends without delay and buffers little, so that the send
@@ -44,6 +44,24 @@ pub(crate) fn set_options(tcp: &TcpStream) -> io::Result<()> {
 pub(crate) enum Stream {
     Plain(TcpStream),
     Tls(Box<TlsStream<TcpStream>>),
+}
+
+impl Stream {
+    /// Sets whether the connection ends when the peer accepts no bytes for as long as the probes take.
+    /// The kernel sends no probes while bytes are on their way.
+    pub fn limit_sending(&self, is_limited: bool) -> io::Result<()> {
+        let tcp = match self {
+            Stream::Plain(tcp) => tcp,
+            Stream::Tls(tls) => tls.get_ref().0,
+        };
+        let (socket, limit) =
+            (SockRef::from(tcp), is_limited.then(|| PROBE_AFTER + PROBE_EVERY * PROBES));
+        #[cfg(target_os = "linux")]
+        socket.set_tcp_user_timeout(limit)?;
+        #[cfg(not(target_os = "linux"))]
+        let _ = (socket, limit);
+        Ok(())
+    }
 }
 
 impl AsyncRead for Stream {

@@ -165,7 +165,7 @@ async fn converse(
     output: &mut BytesMut,
     phase: watch::Receiver<Phase>,
 ) -> Result<()> {
-    let (reader, mut writer) = tokio::io::split(socket.stream());
+    let (reader, mut writer) = tokio::io::split(socket.watched(connection.holds_locks()));
     let ((arrived, arrivals), (end, ended)) = (mpsc::channel(READ_AHEAD), watch::channel(None));
     let (interrupt, mut stopped) = (connection.interrupt(), phase.clone());
     let held_up = connection.held_up();

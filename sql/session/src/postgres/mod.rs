@@ -99,6 +99,12 @@ impl Connection {
         self.state.interrupt.clone()
     }
 
+    /// Returns a test whether the connection is in a read-write transaction.
+    pub fn holds_locks(&self) -> impl Fn() -> bool + Send + Unpin + use<> {
+        let state = self.state.clone();
+        move || state.is_read_write()
+    }
+
     /// Completes when a change of this connection waits for a lock, or is repeated.
     pub fn held_up(&self) -> futures::future::BoxFuture<'static, ()> {
         Box::pin(self.state.clone().held_up())

@@ -207,6 +207,10 @@ impl State {
         modes.unwrap_or((current.is_read_only, current.is_repeatable_read))
     }
 
+    pub(super) fn is_read_write(&self) -> bool {
+        matches!(self.changing.lock().settings.modes, Some((false, _)))
+    }
+
     pub(super) fn clear_modes(&self) {
         self.changing.lock().settings.modes = None;
     }
