@@ -60,6 +60,15 @@ impl Voters {
         behind.map(|(group, _)| *group).collect()
     }
 
+    /// Whether a voter knows its leader, and has never caught up with it.
+    pub fn has_newcomer(&self) -> bool {
+        self.0.values().any(|voter| voter.current_at.is_none() && voter.leader.is_some())
+    }
+
+    pub fn have_all_caught_up_once(&self) -> bool {
+        self.0.values().all(|voter| voter.current_at.is_some())
+    }
+
     /// Records the state that all voters had at the time `at` or later.
     fn observe(&mut self, voters: &[Voter], at: Instant) {
         let advance = |voter: &Voter| {
@@ -85,6 +94,10 @@ impl Voters {
     fn expect(&mut self, group: GroupId, slot: Slot, asked: Instant) {
         self.0.entry(group).or_default().target = Some((slot, asked));
     }
+}
+
+pub(crate) async fn follow_connection(inner: Arc<Inner>) {
+    inner.health.follow_connection(inner.root.client.router()).await;
 }
 
 /// Follows the node's voters for as long as the node runs, and reports them to its health monitor.

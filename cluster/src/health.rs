@@ -4,17 +4,24 @@
 use crate::catch_up::Voters;
 use crate::http::Health;
 use parking_lot::Mutex;
+use proto::operation::Operation;
+use proto::staging;
 use proto::universe::NodeState;
 use proto::{GroupId, NodeId};
 use spanserver::Server;
 use spanserver::runtime::Node;
 use std::time::{Duration, Instant};
 use truetime::Interval;
+use txn::client::router::Router;
 
 /// Interval between measurements.
 pub(crate) const MEASURE_EVERY: Duration = Duration::from_millis(500);
 /// The shard threads are considered stuck if the latest measurement is older than this.
 const STUCK_AFTER: Duration = Duration::from_secs(10);
+/// A node can serve for this long after it has reached the root group's leader.
+const CONNECTED_FOR: Duration = Duration::from_secs(3);
+/// For this long after its start, a node expects a leader in each of its groups.
+const STARTING_FOR: Duration = Duration::from_secs(10);
 /// Maximum number of groups that one "not ready" reason lists by name.
 const NAMED_MAX: usize = 5;
 
@@ -42,6 +49,8 @@ pub(crate) struct HealthMonitor {
     voters: Mutex<Option<Voters>>,
     /// The program's own reason for which the node is not ready, such as a port that is not open.
     unready: Mutex<Option<&'static str>>,
+    /// When the node last had no troubled replica, or else reached the root group's leader.
+    connected_at: Mutex<Option<Instant>>,
 }
 
 impl HealthMonitor {
@@ -50,6 +59,7 @@ impl HealthMonitor {
             begun: Instant::now(),
             last: Mutex::default(),
             voters: Mutex::default(),
+            connected_at: Mutex::default(),
             unready: Mutex::new(unready),
         }
     }
@@ -77,6 +87,42 @@ impl HealthMonitor {
         unready.map(str::to_owned).into_iter().chain(behind).collect()
     }
 
+    /// Those shortcomings that keep clients away. A node that can serve must only have caught up
+    /// once with each leader that it hears, so that a rolling restart waits for it.
+    pub fn reasons_to_avoid(&self) -> Vec<String> {
+        if self.can_serve() && !self.voters.lock().as_ref().is_none_or(Voters::has_newcomer) {
+            return Vec::from_iter(self.unready.lock().map(str::to_owned));
+        }
+        self.shortcomings()
+    }
+
+    /// Whether calls from here reach the leaders, whatever the state of this node's replicas (P15).
+    fn can_serve(&self) -> bool {
+        let has_started = self.begun.elapsed() > STARTING_FOR
+            || self.voters.lock().as_ref().is_some_and(Voters::have_all_caught_up_once);
+        has_started && self.connected_at.lock().is_some_and(|at| at.elapsed() < CONNECTED_FOR)
+    }
+
+    /// While a replica is in trouble, asks the root group's leader, if need be through a relay.
+    pub async fn follow_connection(&self, router: &Router) {
+        loop {
+            let Measurement { leaderless, lapsed, .. } = self.last();
+            let is_well =
+                leaderless.is_empty() && lapsed.is_empty() && self.shortcomings().is_empty();
+            // Only a leader with a lease lists locks, and the root group has none of these keys.
+            let ask = || {
+                router.call(
+                    GroupId::ROOT,
+                    Operation::Locks { range: staging::all_keys(), lists_claims: false },
+                )
+            };
+            if is_well || ask().await.is_ok() {
+                *self.connected_at.lock() = Some(Instant::now());
+            }
+            tokio::time::sleep(MEASURE_EVERY).await;
+        }
+    }
+
     /// Takes a measurement now.
     pub async fn measure(&self, node: &Node) {
         let me = node.id();
@@ -102,7 +148,7 @@ impl HealthMonitor {
     }
 
     /// Returns whether the node is live and can serve requests, based on the latest measurement and
-    /// the arguments. A ready node also has no [`shortcomings`](Self::shortcomings).
+    /// the arguments. A ready node also has no [reasons](Self::reasons_to_avoid) to avoid it.
     pub fn health(&self, joined: bool, has_time: bool, state: NodeState, stopping: bool) -> Health {
         let last = self.last.lock().clone();
         let live = last.as_ref().map_or(self.begun, |(at, _)| *at).elapsed() < STUCK_AFTER;
@@ -128,7 +174,7 @@ impl HealthMonitor {
                 ("no known leader for", &last.leaderless),
                 ("the lease has expired for", &last.lapsed),
             ] {
-                if !groups.is_empty() {
+                if !groups.is_empty() && !self.can_serve() {
                     lacks(&format!("{label} {}", named(groups)));
                 }
             }

@@ -294,7 +294,7 @@ impl Inner {
 impl Observed for Inner {
     fn health(&self) -> Health {
         let mut health = self.health_as(self.map_cache.own_state());
-        health.reasons.extend(self.health.shortcomings());
+        health.reasons.extend(self.health.reasons_to_avoid());
         health.reasons.extend(self.ailments());
         if !self.guard.is_ready() {
             health.reasons.push("the node has not read the users".to_owned());

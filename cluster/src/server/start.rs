@@ -2,7 +2,7 @@
 
 use super::{Inner, Server};
 use crate::background::{drain_while_marked, measure_health, update_locations, write_first_map};
-use crate::catch_up::follow_voters;
+use crate::catch_up::{follow_connection, follow_voters};
 use crate::config::{Config, Init};
 use crate::driver;
 use crate::error::StartError;
@@ -410,6 +410,7 @@ impl Start {
             tokio::spawn(probe_all(inner.clone())),
             tokio::spawn(watch_disk(inner.clone())),
             tokio::spawn(follow_voters(inner.clone())),
+            tokio::spawn(follow_connection(inner.clone())),
             tokio::spawn(drain_while_marked(inner.clone(), links)),
             tokio::spawn(keep_level(inner.root.clone())),
             tokio::spawn(follow_lease(inner.root.clone())),
