@@ -7,7 +7,7 @@ use crate::rows;
 use futures::future::join_all;
 use placement::{Action, Group, Node, Situation, Step, plan};
 use proto::control::ControlReply;
-use proto::operation::Operation;
+use proto::operation::{Operation, Question};
 use proto::request::Members;
 use proto::universe::{NodeInfo, NodeState, UniverseMap};
 use proto::{Error, GroupId, Key, NodeId, Slot};
@@ -84,6 +84,9 @@ pub(crate) async fn run(root: Arc<Root>) {
         let situation = situation(&root).await;
         let steps = plan(&situation).into_iter();
         for step in steps.filter(|step| !would_return(&root, &situation, step)) {
+            if would_abort_large_work(&root, &situation, &step).await {
+                continue;
+            }
             last_event = Instant::now();
             start(&root, step);
         }
@@ -214,6 +217,26 @@ fn would_return(root: &Root, situation: &Situation, step: &Step) -> bool {
     let stays = |node: &Node| node.alive && node.state == NodeState::Active;
     leader.and_then(|node| situation.nodes.get(&node)).is_some_and(stays)
         && !root.state.lock().leader_backoff.allows(*group, *to, Instant::now())
+}
+
+/// Whether a step must wait for a large transaction (Z11). A node that is drained waits for none.
+async fn would_abort_large_work(root: &Root, situation: &Situation, step: &Step) -> bool {
+    let (Action::Lead { group, .. } | Action::Move { from: group, .. }) = step.action else {
+        return false;
+    };
+    let is_active = |node: &NodeId| {
+        situation.nodes.get(node).is_some_and(|node| node.state == NodeState::Active)
+    };
+    let Some(leader) =
+        situation.groups.get(&group).and_then(|group| group.leader).filter(is_active)
+    else {
+        return false;
+    };
+    root.client
+        .router()
+        .call_node(leader, group, Operation::Ask(Question::HasLargeWork))
+        .await
+        .is_ok()
 }
 
 /// Starts a step of the plan. If the step fails, it is planned again.

@@ -397,7 +397,9 @@ impl Service {
         let request = open_with(envelope, ours, decode)?;
         let universe = self.handler.level();
         let theirs = speaks(envelope);
-        if theirs < universe && !self.is_foreign(envelope) {
+        // Level 7 changes what servers store. A table that needs it refuses an older client by itself.
+        let needed = if universe == proto::staging::LEVEL { universe - 1 } else { universe };
+        if theirs < needed && !self.is_foreign(envelope) {
             return Err(Status::failed_precondition(format!(
                 "this universe has data of level {universe}, and the caller reads up to {theirs}: upgrade \
                  the caller"
