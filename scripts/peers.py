@@ -469,18 +469,13 @@ def compare_sqlite(speeds: Speeds) -> None:
 # ------------------------------------------------------------------------------------------- pgbench
 
 
-def pgbench(speeds: Speeds, work: str, urls: dict[str, str], cluster: str) -> None:
+def pgbench(speeds: Speeds, work: str, urls: dict[str, str]) -> None:
     """Loads the tables of each program, and runs all rounds of one of pgbench's own scripts."""
     options, logs = speeds.options, speeds.folder / "pgbench"
     program = pathlib.Path(options.postgres) / "pgbench"
     environment = os.environ | {"PGOPTIONS": "-c default_transaction_isolation=serializable"}
-    # The load is one commit of a million rows, which can outlast the default lease.
-    if cluster:
-        run([options.meridian, "admin", "lease", "10s", "--connect", cluster])
     for url in urls.values():
         run([program, "-i", "-I", "dtpg", "-s", PGBENCH_SCALE, url])
-    if cluster:
-        run([options.meridian, "admin", "lease", "500ms", "--connect", cluster])
     for name, url in options.rounds * list(urls.items()):
         logs.mkdir()
         run([program, "-n", "-b", work, "-s", PGBENCH_SCALE, "-M", "prepared", "-c", 16, "-j", os.cpu_count(),
@@ -507,7 +502,7 @@ def compare_pgbench(servers: Servers, speeds: Speeds) -> list[str]:
         log = servers.start(work, [options.meridian, *command, "--data", servers.folder / work, "--pg-listen", address])
         servers.wait(work, lambda log=log, ready=ready: ready in log.read_text())
         urls = {"Meridian": f"postgres://bench@{address}/postgres", "PostgreSQL": postgres.flags()[1]}
-        pgbench(speeds, work, urls, ",".join(re.findall(r"^n\d+ +(\S+)", log.read_text(), re.M)))
+        pgbench(speeds, work, urls)
         servers.stop()
     lines: list[str] = table(PGBENCH_ROWS, speeds)
     if options.document == DOCUMENT:

@@ -212,6 +212,10 @@ impl<T: Network> Network for Faulty<T> {
         self.inner.locate(group)
     }
 
+    fn sizes(&self) -> txn::sizes::Sizes {
+        self.inner.sizes()
+    }
+
     fn lost(&self) {
         self.inner.lost();
     }

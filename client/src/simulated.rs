@@ -206,6 +206,9 @@ impl Simulation {
         });
         let world = ProgramWorld::new(self.seed, options, &self.universe.clocks);
         let mut world = world.map_err(OpenError::Invalid)?;
+        if self.options.is_some() {
+            world.shrink_by_seed(self.seed);
+        }
         if self.is_traced {
             world.print_trace();
         }

@@ -27,7 +27,13 @@ const SPANS_MAX: usize = 200;
 
 pub(crate) struct Service {
     pub inner: Arc<Inner>,
-    pub relay: crate::relay::Relay,
+    relay: crate::relay::Relay,
+}
+
+impl Service {
+    pub fn new(inner: &Arc<Inner>) -> Service {
+        Service { inner: inner.clone(), relay: Default::default() }
+    }
 }
 
 #[async_trait]

@@ -128,7 +128,7 @@ impl Handle {
         let inner = &self.0;
         if node == inner.node.id() {
             let caller = Caller::unchecked(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
-            return Ok(Service { inner: inner.clone() }.control(caller, request).await?);
+            return Ok(Service::new(inner).control(caller, request).await?);
         }
         inner.root.transport.connections.control(&self.target(node)?, &request, REPLY_TIMEOUT).await
     }
@@ -137,7 +137,7 @@ impl Handle {
     pub async fn readiness(&self, node: NodeId) -> Result<Readiness, CallError> {
         let inner = &self.0;
         if node == inner.node.id() {
-            return Ok(Service { inner: inner.clone() }.readiness().await?);
+            return Ok(Service::new(inner).readiness().await?);
         }
         inner.root.transport.connections.readiness(&self.target(node)?, REPLY_TIMEOUT).await
     }

@@ -16,7 +16,6 @@
 //! | `ay` time:u64 id:u64 | a change of a schema; older programs never read it | `access` |
 //! | `az` time:u64 id:u64 | a change of users (level 5) | `access` |
 //! | `b` | progress of a restore | `backup` |
-//! | `c` database:u32 id:u32 | dropped rows that wait for the horizon (level 7) | `tables::jobs` |
 //! | `z` attempt number:u32 | a staged portion; never in the root group (level 7) | `txn::server` |
 //! | `d` mark:u64 | a backup is complete | `backup` |
 //! | `e` | the length of leaders' leases (level 6) | `cluster` |
@@ -82,9 +81,6 @@ pub const SCHEDULE: &[u8] = b"f";
 /// The kind tag for the portions of large commits, in the tablets of the other groups.
 #[doc(hidden)]
 pub const STAGED: &[u8] = b"z";
-/// The kind tag for rows that name a dropped table or index with rows left.
-#[doc(hidden)]
-pub const RETIRED: &[u8] = b"c";
 /// The first letter of every kind tag in the universe map. A second letter completes the tag.
 pub const MAP: &[u8] = b"u";
 /// The kind tag for the row that holds the universe's creation options.

@@ -45,6 +45,8 @@ pub(crate) const LONG_BYTES: usize = 1 << 20;
 
 /// The assumed throughput of a slow disk, in bytes per millisecond.
 const DISK_BYTES_PER_MS: u64 = 16 << 10;
+/// While portions advance, a disk may have so many to flush. A leader then keeps its groups (Z11).
+const PORTIONS_AHEAD: u64 = 64;
 
 /// A message between servers. Any message may be lost, duplicated or delayed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -538,13 +540,14 @@ impl Server {
         // Finish the step for each group that processed events. A group's messages to this server
         // can add more groups to `touched`. The loop still terminates, because each message is
         // delivered only once.
-        let mut persisted = ops;
+        let (mut persisted, mut stages) = (ops, false);
         let mut after: Vec<Waiting> = send_after;
         while let Some((id, mut mine)) = touched.pop_first() {
             if let Some(group) = self.groups.get_mut(&id) {
                 self.wakes.set(id, group.finish(now, &mut out, &mut mine));
                 self.beats.note(now, id, group.replica().asleep());
                 work = work.max(group.take_work());
+                stages |= !mine.apply.is_empty() && !group.manager().staged().is_empty();
                 scans.extend(group.take_scans().into_iter().map(|scan| (id, scan)));
             }
             out.apply.extend(mine.apply);
@@ -563,7 +566,8 @@ impl Server {
             }
         }
         let written = out.apply.iter().chain(&persisted);
-        let bytes: u64 = written.map(WriteOp::payload_bytes).sum();
+        let ahead = if stages { PORTIONS_AHEAD * self.sizes.portion_bytes as u64 } else { 0 };
+        let bytes = ahead + written.map(WriteOp::payload_bytes).sum::<u64>();
         if bytes >= LONG_BYTES as u64 {
             // This step's data will take a long time to write. The other members write the same
             // data, and all groups share the disk, so leaders must tolerate late replies.

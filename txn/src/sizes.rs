@@ -7,6 +7,8 @@ pub struct Sizes {
     pub portion_keys: usize,
     /// The bytes in a portion. Its last row may exceed them.
     pub portion_bytes: usize,
+    /// Work is *large* above this many portions in one group.
+    pub large_portions: usize,
     /// So many locks of one table and claim grow into a range (Z5).
     pub escalation_spans: usize,
     /// The memory of a transaction's writes, beyond which they move to files (Z7).
@@ -15,7 +17,7 @@ pub struct Sizes {
     pub lifts_limits: bool,
 }
 
-/// Work is *large* above this many portions in one group. So many are also in flight at once.
+/// So many portions are in flight at once.
 pub const PORTIONS: usize = 8;
 
 impl Sizes {
@@ -23,6 +25,7 @@ impl Sizes {
     pub const REAL: Sizes = Sizes {
         portion_keys: 1_024,
         portion_bytes: 1 << 20,
+        large_portions: 8,
         escalation_spans: 20_000,
         spill_bytes: 16 << 20,
         lifts_limits: false,
@@ -30,7 +33,8 @@ impl Sizes {
 
     /// Whether so many keys or bytes are large.
     pub fn is_large(&self, keys: usize, bytes: usize) -> bool {
-        keys > PORTIONS * self.portion_keys || bytes > PORTIONS * self.portion_bytes
+        keys > self.large_portions * self.portion_keys
+            || bytes > self.large_portions * self.portion_bytes
     }
 }
 

@@ -23,9 +23,17 @@ pub struct DiskError {
     pub hint: &'static str,
 }
 
+impl std::fmt::Display for DiskError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}; {}", self.message, self.hint)
+    }
+}
+
+impl std::error::Error for DiskError {}
+
 impl From<DiskError> for proto::Error {
-    fn from(DiskError { message, hint }: DiskError) -> proto::Error {
-        proto::Error::InvalidArgument(format!("{message}; {hint}"))
+    fn from(error: DiskError) -> proto::Error {
+        proto::Error::InvalidArgument(error.to_string())
     }
 }
 

@@ -69,7 +69,7 @@ impl Spool {
             }
         }
         self.rows += 1;
-        self.sorter.push(key, &self.record)
+        Ok(self.sorter.push(key, &self.record)?)
     }
 
     fn shape(&mut self, matched: &Arc<Matched>) -> usize {

@@ -90,13 +90,22 @@ impl Recorder {
     pub async fn meters(&self) -> Meters {
         let mut all = Meters::default();
         for node in &self.nodes {
-            let Meters { commits, reads, commit_waits, syncs, tally, follower_lag, .. } =
-                node.meters().await;
+            let Meters {
+                commits,
+                reads,
+                commit_waits,
+                syncs,
+                tally,
+                follower_lag,
+                longest_step_us,
+                ..
+            } = node.meters().await;
             all.commits += commits;
             all.reads += reads;
             all.commit_waits += commit_waits;
             all.syncs += syncs;
             all.tally += tally;
+            all.longest_step_us = all.longest_step_us.max(longest_step_us);
             all.follower_lag = all.follower_lag.max(follower_lag);
         }
         all

@@ -383,7 +383,7 @@ impl Start {
         host: Option<SharedHostTime>,
     ) -> Result<Server, StartError> {
         inner.guard.set_removed(inner.map_cache.removed());
-        let handler = Arc::new(Service { relay: Default::default(), inner: inner.clone() });
+        let handler = Arc::new(Service::new(&inner));
         let security = self.config.security.clone();
         let links = Links::with_backend(
             self.hello(&inner),

@@ -52,12 +52,13 @@ use sim::world::World;
 use std::time::Duration;
 
 /// The planted faults that `everything` must find within [`SEEDS`], with their checkers.
-pub const CONTROLS: [(Fault, &str); 7] = [
+pub const CONTROLS: [(Fault, &str); 8] = [
     (txn::plants::RETRY_WITHOUT_SNAPSHOT, "model"),
     (tables::plants::UNPROVEN_CASCADE, "model"),
     (tables::plants::EARLY_SYNONYM, "model"),
     (tables::plants::SHORT_SCHEMA_LEASE, "progress"),
     (paxos::plants::SPLIT_VOTE, "progress"),
+    (txn::plants::RUN_UNREAD, "statements"),
     (txn::plants::PREFETCH_UNLOCKED, "model"),
     (txn::plants::PREFETCH_HIDES_OWN_WRITE, "model"),
 ];

@@ -106,7 +106,8 @@ impl World {
             Effect::Persist(Persist { batch, ops }) => {
                 let stamped = self.watch.stamps.stored(node, &ops); // `ops` may have snapshot rows
                 self.judge(stamped)?;
-                let sync_ns = self.sync_ns(node);
+                let sync_ns = self.sync_ns(node)
+                    + self.bytes_ns(ops.iter().map(WriteOp::payload_bytes).sum());
                 let installs = ops.iter().filter(|op| matches!(op, WriteOp::InstallStage { .. }));
                 self.tally.snapshots_installed += installs.count() as u64;
                 let this = self.node(node);
@@ -125,8 +126,10 @@ impl World {
                 let message = &envelope.message;
                 self.check_sender(node, message)?;
                 self.record_promises(node, message)?;
+                let Some(sending_ns) = self.sending_ns(message) else { return Ok(()) };
                 let lines = self.network.lines.as_mut().filter(|_| to != node);
-                let leaves = lines.map_or(0, |lines| lines.take(now_ns, node, message));
+                let leaves =
+                    sending_ns + lines.map_or(0, |lines| lines.take(now_ns, node, message));
                 let delays = self.delays(Party::Server(node), Party::Server(to));
                 if delays.is_empty() && node != to {
                     self.record(|recording| recording.message(node, to, message, now_ns..now_ns));

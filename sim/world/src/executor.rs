@@ -10,12 +10,14 @@ use futures::channel::oneshot;
 use futures::future::BoxFuture;
 use futures::task::{ArcWake, waker};
 use parking_lot::Mutex;
+use proto::level::NEWEST;
 use proto::operation::Call;
+use proto::operation::TERMS_LEVEL;
 use proto::request::{Members, Reply};
 use proto::universe::Descriptor;
 use proto::{Error, GroupId, NodeId};
 use spanserver::Levels;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll};
@@ -23,6 +25,7 @@ use std::time::Duration;
 use truetime::{Interval, TrueTime};
 use txn::client::ClientClock;
 use txn::client::network::{Network, Sent};
+use txn::sizes::Sizes;
 
 pub use crate::released::Wishes;
 
@@ -71,8 +74,9 @@ pub(crate) struct Calls {
     /// `None` unless the world records.
     pub recording: Option<Recording>,
     pub absolute_ns: Arc<AtomicU64>,
-    /// The nodes whose programs read terms.
-    pub accepting: BTreeSet<NodeId>,
+    /// The newest level that each node's program reads.
+    pub programs: BTreeMap<NodeId, u32>,
+    pub sizes: Sizes,
 }
 
 /// A client's connection to the world, which provides its transport and its clock.
@@ -141,7 +145,15 @@ impl Network for ClientPort {
     }
 
     fn accepts_terms(&self, node: NodeId) -> bool {
-        self.calls.lock().accepting.contains(&node)
+        self.calls.lock().programs.get(&node).is_some_and(|level| *level >= TERMS_LEVEL)
+    }
+
+    fn level(&self, node: NodeId) -> u32 {
+        self.calls.lock().programs.get(&node).map_or(NEWEST, |level| TERMS_LEVEL.max(*level))
+    }
+
+    fn sizes(&self) -> Sizes {
+        self.calls.lock().sizes
     }
 
     fn nodes(&self) -> Vec<NodeId> {

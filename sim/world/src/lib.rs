@@ -88,6 +88,7 @@ mod shrink;
 mod shutdowns;
 #[doc(hidden)]
 pub mod sickness;
+mod sizes;
 pub mod stage;
 mod state;
 mod step_checks;

@@ -67,7 +67,7 @@ impl Network {
         copies
     }
 
-    fn is_cut(&self, from: NodeId, to: NodeId) -> bool {
+    pub(crate) fn is_cut(&self, from: NodeId, to: NodeId) -> bool {
         let across = self.side.contains(&from) != self.side.contains(&to);
         self.cut.contains_key(&(from, to)) || (across && !self.side.is_empty())
     }

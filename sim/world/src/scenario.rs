@@ -214,16 +214,12 @@ pub fn run_with(options: Options, seed: u64, trace: bool) -> Result<Report, Viol
     if trace {
         println!("seed {seed}: {options}");
     }
+    let mut world = World::new(seed, options.clone(), trace);
+    world.shrink_by_seed(seed, true);
     if scenario.workload() == Kind::Tables {
-        return schema::run_in(
-            &mut World::new(seed, options.clone(), trace),
-            scenario,
-            seed,
-            options,
-        );
+        return schema::run_in(&mut world, scenario, seed, options);
     }
     let workload = workloads::of(&options);
-    let mut world = World::new(seed, options, trace);
     world.listen_to(plants::only(scenario));
     play(&mut world, seed, workload)
 }

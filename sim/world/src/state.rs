@@ -6,6 +6,7 @@ use crate::history::Violation;
 use crate::world::World;
 use paxos::{Configuration, Payload, Position, Replica};
 use proto::keys::Write;
+use proto::staging::{self, Action, Logged, Portion, Step};
 use proto::{Command, GroupId, NodeId, Seat, Slot, TxnId, codec};
 use spanserver::meta;
 use spanserver::storage::{Engine, Pinned};
@@ -163,11 +164,18 @@ impl World {
 
     /// All applied commands, ordered by group and slot.
     fn commands(&self) -> Vec<(GroupId, Slot, Command)> {
-        let commands = self.watch.agreement.all().filter_map(|(group, slot, entry)| {
-            let Payload::Command(bytes) = &entry.payload else { return None };
-            Some((group, slot, codec::decode(bytes).expect("an applied entry is a command")))
+        let commands = self.logged().filter_map(|(group, slot, logged)| match logged {
+            Logged::Command(command) => Some((group, slot, command)),
+            Logged::Step(_) => None,
         });
         commands.collect()
+    }
+
+    fn logged(&self) -> impl Iterator<Item = (GroupId, Slot, Logged)> {
+        self.watch.agreement.all().filter_map(|(group, slot, entry)| {
+            let Payload::Command(bytes) = &entry.payload else { return None };
+            Some((group, slot, Logged::decode(bytes).expect("an applied entry can be read")))
+        })
     }
 
     /// The timestamp and writes of each committed transaction.
@@ -184,6 +192,15 @@ impl World {
                     prepared.push(record);
                 }
                 _ => {}
+            }
+        }
+        for (.., logged) in self.logged() {
+            if let Logged::Step(Step { txn, action: Action::Stage { portion, .. } }) = logged
+                && let Some((at, writes)) = commits.get_mut(&txn)
+            {
+                let Portion { mut rows, stamps, .. } = codec::decode(&portion).expect("a portion");
+                proto::stamp::fill(&mut rows, &stamps, *at);
+                writes.extend(rows);
             }
         }
         for record in prepared {
@@ -224,6 +241,7 @@ impl World {
     /// The violation, if there is one.
     pub fn check_atomicity(&self) -> Result<(), Violation> {
         atomicity::check(&self.commands())?;
+        atomicity::check_portions(self.logged())?;
         let tables = self.servers().flat_map(|(_, server)| server.groups());
         atomicity::check_tables(tables.flat_map(|(id, group)| {
             let outcomes = group.manager().replicated().outcomes.iter();
@@ -245,10 +263,17 @@ impl World {
             return Err(missing("P8", format!("{group} has no leader")));
         };
         let replicated = led.manager().replicated();
-        let left = replicated.prepared.len() + led.manager().lock_holders();
+        let stored = self.nodes[&node]
+            .engine
+            .scan(group, &staging::all_keys(), Timestamp::MAX, 1, 1)
+            .expect("memory reads");
+        let left = replicated.prepared.len()
+            + led.manager().staged().len()
+            + stored.rows.len()
+            + led.manager().lock_holders();
         if left > 0 {
             let message =
-                format!("{group}: {left} transactions are left prepared or holding locks");
+                format!("{group}: {left} transactions are left prepared, staged or holding locks");
             return Err(Violation::new("locks", "X4/X10", message));
         }
         self.watch

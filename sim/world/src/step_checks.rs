@@ -134,7 +134,11 @@ impl Watch {
         let stamps = &manager.replicated().stamps;
         let undecided = undecided
             .map(|record| (record, stamps.get(&record.txn).map_or(&[][..], Vec::as_slice)));
-        let held = locks::check_claims(&manager.claims(SPANS_MAX), undecided);
+        let mut claims = manager.claims(SPANS_MAX);
+        // The record of portions has only their ranges. A new leader locks those beside other prepared keys.
+        claims.retain(|held| !held.immune || !manager.staged().contains_key(&held.txn));
+        let undecided = undecided.filter(|(record, _)| !manager.staged().contains_key(&record.txn));
+        let held = locks::check_claims(&claims, undecided);
         self.verdicts.take(absolute_ns, held)
     }
 

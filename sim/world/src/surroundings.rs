@@ -82,6 +82,7 @@ impl World {
     pub(crate) fn delays(&mut self, from: Party, to: Party) -> Vec<u64> {
         match (&self.surroundings, from, to) {
             (Some(surroundings), ..) if from != to => Vec::from_iter(surroundings.carry(from, to)),
+            _ if self.is_cut_for_client(from, to) => Vec::new(),
             (_, Party::Server(from), Party::Server(to)) => {
                 self.network.carry(&self.options, Some((from, to)))
             }

@@ -2,16 +2,24 @@
 //! from [`scenario::Scenario`] and its list, which is frozen.
 
 use crate::history::Violation;
+use crate::options::Options;
 use crate::plants;
 use crate::run::guarded;
 use crate::scenario::{self, Report};
+use crate::sizes::SCALED;
 use crate::workloads::Workload;
+use crate::workloads::bulk::Bulk;
 use crate::workloads::ranges::Ranges;
 use crate::workloads::yielding::Yielding;
 use crate::world::World;
+use proto::GroupId;
 use proto::operation::TERMS_LEVEL;
 use proto::plant::{Fault, has_fault};
 use std::sync::Arc;
+
+/// The turns of each client beside large transactions.
+const LARGE_TURNS_MAX: u32 = 14;
+const ELECTED_WITHIN_US: u64 = 3_000_000;
 
 /// A scenario with terms. In the first three, clients read ranges page by page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +35,10 @@ pub enum Scenario {
     Yielding,
     /// Like `Moving`, and servers load versions in parts, as they do for large commits.
     Loading,
+    /// Transactions of a hundred portions, among faults and moves.
+    Size,
+    /// The same without faults, so no leader may change. Clients reach one node only through relays.
+    Steady,
 }
 
 impl Scenario {
@@ -37,6 +49,8 @@ impl Scenario {
         Scenario::Mixed,
         Scenario::Yielding,
         Scenario::Loading,
+        Scenario::Size,
+        Scenario::Steady,
     ];
 }
 
@@ -52,6 +66,14 @@ pub const CONTROLS: &[(Fault, Scenario, &str)] = &[
     (txn::plants::NEWER_ROW_ACCEPTED, Scenario::Yielding, "history"),
     (spanserver::plants::REFUSED_RUN_LOST, Scenario::Loading, "agreement"),
     (spanserver::plants::APPLIED_BEFORE_LOAD, Scenario::Loading, "agreement"),
+    (txn::plants::WALKS_ALL, Scenario::Steady, "steps"),
+    (txn::plants::ESCALATION_SKIPS_CONFLICTS, Scenario::Moving, "history"),
+    (txn::plants::WAIT_OUTLIVES_CALLER, Scenario::Steady, "history"),
+    (txn::plants::STAGE_VISIBLE, Scenario::Steady, "visibility"),
+    (txn::plants::PORTION_MISSING, Scenario::Steady, "atomicity"),
+    (txn::plants::READ_BEFORE_UNSTAGE, Scenario::Steady, "snapshot"),
+    (txn::plants::CLEAR_BEFORE_HORIZON, Scenario::Steady, "pins"),
+    (txn::plants::STAGE_AT_ONCE, Scenario::Steady, "progress"),
     (plants::SENT_BEFORE_SYNC, Scenario::Hashed, "durability"),
 ];
 
@@ -60,14 +82,21 @@ pub const CONTROLS: &[(Fault, Scenario, &str)] = &[
 /// # Errors
 /// The first violation.
 pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violation> {
+    let checker =
+        CONTROLS.iter().find(|(fault, ..)| has_fault(*fault)).map(|(.., checker)| *checker);
     let like = match scenario {
+        Scenario::Size | Scenario::Steady => {
+            return run_large(scenario == Scenario::Steady, seed, checker, trace);
+        }
         Scenario::Hashed => scenario::Scenario::FollowerReads,
         Scenario::Moving | Scenario::Mixed | Scenario::Yielding | Scenario::Loading => {
             scenario::Scenario::SplitMerge
         }
     };
     let mut options = scenario::options(like, seed);
-    options.level = TERMS_LEVEL - 1;
+    if scenario == Scenario::Mixed {
+        options.level = TERMS_LEVEL - 1;
+    }
     let workload: Arc<dyn Workload> = match scenario {
         Scenario::Yielding => Arc::new(Yielding::new(&options)),
         _ => Arc::new(Ranges::new(&options)),
@@ -79,9 +108,55 @@ pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violati
             world.install(node, TERMS_LEVEL - 1);
         }
     }
-    let control = CONTROLS.iter().find(|(fault, ..)| has_fault(*fault));
-    world.listen_to(control.map(|(.., checker)| *checker));
+    world.shrink_by_seed(seed, true);
+    world.listen_to(checker);
     guarded(|| scenario::play(&mut world, seed, workload))
+}
+
+fn run_large(
+    is_steady: bool,
+    seed: u64,
+    checker: Option<&'static str>,
+    trace: bool,
+) -> Result<Report, Violation> {
+    let mut options = scenario::options(scenario::Scenario::SplitMerge, seed);
+    if is_steady {
+        let Options { clients, operations, keys, think_us, .. } = options;
+        options = Options {
+            lease_ms: 500,
+            groups: 1 + seed as u32 % 2,
+            clients,
+            operations,
+            keys,
+            think_us,
+            safety_us: 60_000_000,
+            ..Options::quiet()
+        };
+    }
+    options.operations = options.operations.min(LARGE_TURNS_MAX);
+    let workload = Arc::new(Bulk::new(&options));
+    let mut world = World::new(seed, options, trace);
+    world.set_sizes(SCALED);
+    world.contents_every = u64::MAX;
+    world.listen_to(checker);
+    guarded(|| {
+        if is_steady {
+            world.run_for(ELECTED_WITHIN_US)?;
+            world.hidden = world.leader(GroupId(1));
+        }
+        let elections = world.watch.elections;
+        let report = scenario::play(&mut world, seed, workload.clone())?;
+        workload.violations().into_iter().try_for_each(|violation| world.judge(Err(violation)))?;
+        let (elections, rewritten) =
+            (world.watch.elections - elections, *workload.rewritten.lock());
+        if is_steady && (elections > 0 || rewritten.is_none()) {
+            let message = format!(
+                "{elections} elections without a fault; the last large commit: {rewritten:?}"
+            );
+            world.judge(Err(Violation::new("progress", "P15/Z18", message)))?;
+        }
+        Ok(report)
+    })
 }
 
 #[cfg(test)]

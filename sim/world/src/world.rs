@@ -21,7 +21,7 @@ use crate::trace::{self, Filter};
 use crate::workloads::settling::Asked;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use proto::operation::{Call, Operation, TERMS_LEVEL};
+use proto::operation::{Call, Operation};
 use proto::plant::has_fault;
 use proto::request::{Reply, ReplyBody};
 use proto::{Error, GroupId, NodeId, TxnId};
@@ -37,6 +37,7 @@ use truetime::internal::SmallRng;
 use truetime::providers::{Drift, Simulated};
 use truetime::{ClockError, Interval, Timestamp, TrueTime};
 use txn::server::{Origin, ReadJob, RequestId, Scan};
+use txn::sizes::Sizes;
 
 /// The number of events after which a run is considered an infinite loop. A run of a few seconds
 /// has tens of thousands of events.
@@ -104,6 +105,11 @@ pub struct World {
     /// Whether events are described and hashed, which takes much of the time of a run.
     #[doc(hidden)]
     pub hashes_trace: bool,
+    pub(crate) sizes: Sizes,
+    /// A node that clients reach only through a relay.
+    pub(crate) hidden: Option<NodeId>,
+    /// The node that has passed each relayed request on.
+    pub(crate) relays: BTreeMap<RequestId, NodeId>,
     trace_hash: u64,
     trace: bool,
     filter: Option<Filter>,
@@ -228,6 +234,9 @@ impl World {
             contents_every: CONTENTS_EVERY,
             loads: false,
             hashes_trace: true,
+            sizes: Sizes::REAL,
+            hidden: None,
+            relays: BTreeMap::new(),
             trace_hash: 0xcbf2_9ce4_8422_2325,
             trace: false,
             filter: Filter::of_this_thread(),
@@ -271,12 +280,7 @@ impl World {
     /// Gives a node a program that reads levels up to `program`. The node must be down.
     pub(crate) fn install(&mut self, node: NodeId, program: u32) {
         self.node(node).levels.program = program;
-        let accepting = &mut self.calls.lock().accepting;
-        if program >= TERMS_LEVEL {
-            accepting.insert(node);
-        } else {
-            accepting.remove(&node);
-        }
+        self.calls.lock().programs.insert(node, program);
     }
 
     /// Spawns a client task.
@@ -437,6 +441,10 @@ impl World {
                 self.advance(to, vec![Input::Envelope(from, envelope)])
             }
             Action::Request { to, id, call } if self.up(to) => {
+                if let Some(onward) = call.onward {
+                    self.relay(to, onward, id, call);
+                    return Ok(());
+                }
                 let Some(call) = self.admit(to, id, call) else { return Ok(()) };
                 self.note_about(self.caller(id).txn.as_slice(), || {
                     format!("client -> {to} r{} {} {}", id.0, call.group, trace::call(&call))
@@ -626,9 +634,10 @@ impl World {
             }
         }
         self.schedule_wake(node, now, actions.output.wake_after);
+        let work = actions.work;
         let mut effects = in_order(actions, self.loads);
         if self.disturb_after_step(node, heard, &mut effects) {
-            self.carry_out(node, effects)
+            self.after_work(node, work, effects)
         } else {
             Ok(())
         }
@@ -666,6 +675,7 @@ impl World {
         let mut server = server;
         server.set_places(self.places.clone());
         server.may_write(self.options.level);
+        server.set_sizes(self.sizes);
         let now_ns = self.now_ns();
         if !self.has_old_disk(node) {
             self.watch.restarted(now_ns, node, &server)?;
@@ -781,8 +791,18 @@ impl World {
         }
         let Caller { client, txn } = self.caller(id);
         let label = answer_label(&answer);
-        for delay in self.hop(Party::Server(node), Party::Client(client), label, txn) {
-            self.schedule(delay, Action::Reply { id, answer: answer.clone() });
+        let (last, first_ns) = match self.relays.get(&id).copied() {
+            Some(relay) => (
+                relay,
+                self.delays(Party::Server(node), Party::Server(relay))
+                    .pop()
+                    .filter(|_| self.up(relay)),
+            ),
+            None => (node, Some(0)),
+        };
+        let Some(first_ns) = first_ns else { return };
+        for delay in self.hop(Party::Server(last), Party::Client(client), label, txn) {
+            self.schedule(first_ns + delay, Action::Reply { id, answer: answer.clone() });
         }
     }
 

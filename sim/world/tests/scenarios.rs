@@ -181,6 +181,10 @@ fn terms_hold(seeds: u64) {
         }
         let Summary { committed, snapshots, operator, .. } = summary;
         assert!(committed > 5 * seeds && snapshots > 5 * seeds, "{scenario:?}: idle");
-        assert_eq!(operator.moves > 0, *scenario != terms::Scenario::Hashed, "{scenario:?}: moves");
+        assert_eq!(
+            operator.moves > 0,
+            !matches!(scenario, terms::Scenario::Hashed | terms::Scenario::Steady),
+            "{scenario:?}: moves"
+        );
     }
 }

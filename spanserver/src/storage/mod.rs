@@ -184,7 +184,8 @@ impl WriteOp {
     }
 
     /// The size of the keys and values that the operation writes, in bytes.
-    pub(crate) fn payload_bytes(&self) -> u64 {
+    #[doc(hidden)]
+    pub fn payload_bytes(&self) -> u64 {
         let bytes = match self {
             WriteOp::PutLog { bytes, .. } => bytes.len(),
             WriteOp::PutLongLog { head, command, .. } => head.len() + command.len(),

@@ -12,6 +12,7 @@
 //! farm          the fingerprint of FarmHash
 //! value         types and values
 //! kernel_error  the errors of transactions, in the words of SQL
+//! spool         the temporary files of a large statement
 //! encoding      the bytes of keys and rows
 //! search        the stored form of tokens, and the terms of a search index
 //! catalog       the tables and objects at a timestamp

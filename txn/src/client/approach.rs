@@ -171,6 +171,9 @@ impl ReadWrite {
             let work = async {
                 if is_large {
                     let allowed = match &binder {
+                        _ if !self.shared.inner.router.can_stage() => {
+                            Err(Error::FailedPrecondition("upgrade the servers first".into()))
+                        }
                         Some(binder) => binder.allow_staging().await,
                         None => Ok(()),
                     };

@@ -176,7 +176,7 @@ impl State {
     /// in `range`.
     pub(super) fn has_unknown_in(&self, range: &KeyRange, count: usize) -> bool {
         let unknown = |(key, write)| self.as_of(write, count)?.unknown(key);
-        self.spilled.unknown.iter().any(|(first, keys)| *first < count && keys.overlaps(range))
+        self.spilled.has_unknown_in(range, count)
             || self.unknown.iter().any(|keys| keys.overlaps(range))
                 && self.writes.iter().filter_map(unknown).any(|keys| keys.overlaps(range))
     }
@@ -280,7 +280,7 @@ impl ReadWrite {
             state.clear_memory();
             state.spilled.count = savepoint.0;
             state.spilled.runs.roll_back(savepoint.0);
-            state.spilled.unknown.retain(|(first, _)| *first < savepoint.0);
+            state.spilled.unknown.retain(|of| of.first < savepoint.0);
         }
         while state.count() > savepoint.0 {
             let Some((key, mut before)) = state.undo.pop() else { break };

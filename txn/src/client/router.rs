@@ -387,6 +387,15 @@ impl Router {
         self.transport.nodes()
     }
 
+    /// Whether portions can reach any node. The transport of a released program carries none.
+    pub(crate) fn can_stage(&self) -> bool {
+        let reads = |node| {
+            self.transport.accepts_terms(node)
+                && self.transport.level(node) >= proto::staging::LEVEL
+        };
+        self.nodes().into_iter().any(reads)
+    }
+
     /// The newest level that a group's leader can read, or 0 if unknown.
     pub(crate) fn level_of_leader(&self, group: GroupId) -> u32 {
         self.transport.level(self.leader(group).node)

@@ -3,10 +3,13 @@
 use super::batch::turn;
 use super::read_write::{ReadWrite, State};
 use super::runs::{Entry, Run, RunWriter, Runs};
-use crate::server::staged::cover;
+use crate::server::locks::escalation::{table_of, widen};
 use crate::sizes::Sizes;
 use crate::sorter::{Disk, NoDisk, Sorter};
+use proto::Key;
+use proto::stamp::IN_KEY;
 use proto::{Error, KeyRange, Span};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A sort holds this fraction of the memory for writes.
@@ -22,13 +25,41 @@ pub(super) struct Spilled {
     pub runs: Runs,
     /// The number of writes before those in memory.
     pub count: usize,
-    /// The ranges of their stamped keys, each with a position at or before its first write.
-    pub unknown: Vec<(usize, KeyRange)>,
+    /// Where their stamped keys lie.
+    pub unknown: Vec<Unknown>,
     /// A failed read that its caller could not report. The commit does.
     pub failure: Option<Error>,
 }
 
+/// The stamped keys of one table in one run.
+pub(super) struct Unknown {
+    /// The position of the first write.
+    pub first: usize,
+    /// The fewest bytes that a key has before its timestamp.
+    known_bytes: usize,
+    keys: KeyRange,
+}
+
 impl Spilled {
+    /// Like [`State::has_unknown_in`]. A file that cannot be read counts as such a key.
+    pub fn has_unknown_in(&self, range: &KeyRange, count: usize) -> bool {
+        let near = self.unknown.iter().filter(|of| of.first < count && of.keys.overlaps(range));
+        let Some(known) = near.map(|of| of.known_bytes).min() else { return false };
+        let start = range.start.slice(..known.min(range.start.len()));
+        let end = if range.end.len() > known {
+            KeyRange::prefix(&range.end[..known]).end
+        } else {
+            range.end.clone()
+        };
+        self.runs.merged(&KeyRange { start, end }, false, count, std::iter::empty()).any(|next| {
+            let Ok((key, writes)) = next else { return true };
+            writes
+                .last()
+                .and_then(|write| write.unknown(&key))
+                .is_some_and(|keys| keys.overlaps(range))
+        })
+    }
+
     pub fn new(sizes: Sizes) -> Spilled {
         let disk =
             sizes.lifts_limits.then(|| (Arc::new(NoDisk) as Arc<dyn Disk>, sizes.spill_bytes));
@@ -56,14 +87,21 @@ impl State {
         let notes = write_run(disk, self.notes.entries.clone())?;
         writes.into_iter().for_each(|run| self.spilled.runs.add(run));
         notes.into_iter().for_each(|run| self.notes.runs.add(run));
-        let (mut first, mut ranges) = (usize::MAX, Vec::new());
+        let mut tables: BTreeMap<Key, Unknown> = BTreeMap::new();
         for (key, write) in &self.writes {
-            if let Some(range) = write.unknown(key) {
-                first = first.min(write.position);
-                cover(&mut ranges, &Span::Range(range));
-            }
+            let Some(keys) = write.unknown(key) else { continue };
+            let in_key = write.places.iter().find_map(|place| place.checked_sub(IN_KEY));
+            let (first, known_bytes) = (write.position, in_key.unwrap_or(0) as usize);
+            let table = tables.entry(table_of(key)).or_insert_with(|| Unknown {
+                first,
+                known_bytes,
+                keys: keys.clone(),
+            });
+            (table.first, table.known_bytes) =
+                (table.first.min(first), table.known_bytes.min(known_bytes));
+            widen(&mut table.keys, &Span::Range(keys));
         }
-        self.spilled.unknown.extend(ranges.into_iter().map(|range| (first, range)));
+        self.spilled.unknown.extend(tables.into_values());
         self.spilled.count += self.undo.len();
         self.notes.clear_memory();
         self.clear_memory();

@@ -47,7 +47,7 @@ impl Staged {
 }
 
 /// Extends the range of a span's table.
-pub(crate) fn cover(ranges: &mut Vec<KeyRange>, span: &Span) {
+pub(super) fn cover(ranges: &mut Vec<KeyRange>, span: &Span) {
     let (table, is_full) = (table_of(span.start()), ranges.len() >= RANGES_MAX);
     match ranges.iter_mut().rfind(|range| is_full || range.start.starts_with(&table)) {
         Some(range) => widen(range, span),

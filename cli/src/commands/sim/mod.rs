@@ -109,6 +109,9 @@ pub enum Command {
     /// Give servers old disks, damaged blocks, wrong clocks, closed ports or full disks, or salvage
     /// a lost majority; no acknowledged commit may be lost.
     Sickness(Arguments),
+    /// Commit transactions of a hundred portions among faults; each takes effect whole, and every
+    /// step stays short (unstable).
+    Size(Arguments),
     /// Mix sessions, the Cloud Spanner API, imports, backups and schema changes under all faults,
     /// with round trips of up to 400 ms; everything must agree with a simple model.
     Everything(Arguments),
@@ -203,6 +206,7 @@ pub fn run(command: Command) -> Result<(), Exit> {
         Command::Columns(arguments) => (vec![AnyScenario::Drill(Drill::Columns)], arguments),
         Command::Streams(arguments) => (vec![AnyScenario::Drill(Drill::Streams)], arguments),
         Command::Upserts(arguments) => (vec![AnyScenario::Drill(Drill::Upserts)], arguments),
+        Command::Size(arguments) => (vec![AnyScenario::Size], arguments),
         Command::Sickness(arguments) => (vec![AnyScenario::Sickness], arguments),
         Command::Everything(arguments) => (vec![AnyScenario::Everything], arguments),
         Command::ListPlants => {

@@ -5,6 +5,7 @@ use sim::history::Violation;
 use sim::internal::{Case, shrink};
 use sim::scenario::{Report, Scenario};
 use sim::sickness;
+use sim::terms;
 
 /// A scenario of any crate.
 #[derive(Clone, Copy, Debug)]
@@ -17,6 +18,8 @@ pub enum AnyScenario {
     Everything,
     /// Servers that are partly wrong.
     Sickness,
+    /// Large transactions. Even seeds have no faults.
+    Size,
 }
 
 impl AnyScenario {
@@ -25,7 +28,7 @@ impl AnyScenario {
             .into_iter()
             .map(AnyScenario::Keys)
             .chain(Drill::ALL.map(AnyScenario::Drill))
-            .chain([AnyScenario::Sickness, AnyScenario::Everything])
+            .chain([AnyScenario::Sickness, AnyScenario::Size, AnyScenario::Everything])
             .collect()
     }
 
@@ -35,6 +38,7 @@ impl AnyScenario {
             AnyScenario::Drill(drill) => drill.name(),
             AnyScenario::Everything => "everything",
             AnyScenario::Sickness => "sickness",
+            AnyScenario::Size => "size",
         }
     }
 
@@ -44,6 +48,7 @@ impl AnyScenario {
             AnyScenario::Keys(scenario) => sim::scenario::options(scenario, seed).to_string(),
             AnyScenario::Drill(drill) => Plan::of_drill(drill, seed).summary(),
             AnyScenario::Everything => Plan::draw(seed).summary(),
+            AnyScenario::Size => format!("{:?}", of_size(seed)),
             AnyScenario::Sickness => format!("ailment {:?}", sickness::Ailment::of(seed)),
         }
     }
@@ -61,7 +66,9 @@ impl AnyScenario {
                 simplest(Plan::of_drill(drill, seed), trace, meridian_sim_sql::run)
             }
             AnyScenario::Everything => simplest(Plan::draw(seed), trace, meridian_sim_sql::run),
-            AnyScenario::Sickness => Some((self.options(seed), self.run(seed, trace).err()?)),
+            AnyScenario::Size | AnyScenario::Sickness => {
+                Some((self.options(seed), self.run(seed, trace).err()?))
+            }
         }
     }
 
@@ -71,8 +78,13 @@ impl AnyScenario {
             AnyScenario::Drill(drill) => meridian_sim_sql::run(&Plan::of_drill(drill, seed), trace),
             AnyScenario::Everything => meridian_sim_sql::run(&Plan::draw(seed), trace),
             AnyScenario::Sickness => sickness::one(seed, trace),
+            AnyScenario::Size => terms::run(of_size(seed), seed / 2, trace),
         }
     }
+}
+
+fn of_size(seed: u64) -> terms::Scenario {
+    if seed.is_multiple_of(2) { terms::Scenario::Steady } else { terms::Scenario::Size }
 }
 
 fn simplest<C: Case + ToString>(

@@ -14,6 +14,7 @@ use crate::workloads::stamped;
 use proto::command::{CommitRecord, PrepareRecord};
 use proto::keys::Write;
 use proto::request::Outcome;
+use proto::staging::{self, Action, Step};
 use proto::{Command, GroupId, Slot, TxnId};
 use std::collections::BTreeMap;
 
@@ -67,6 +68,38 @@ pub fn check(log: &[(GroupId, Slot, Command)]) -> Result<(), Violation> {
         }
     }
     all.iter().try_for_each(|(txn, logged)| logged.judge(*txn))
+}
+
+/// Z9, Z10: a group writes the portions of a transaction only after its commit, and skips none.
+pub(crate) fn check_portions(
+    log: impl Iterator<Item = (GroupId, Slot, staging::Logged)>,
+) -> Result<(), Violation> {
+    let mut written: BTreeMap<(GroupId, TxnId), u32> = BTreeMap::new();
+    for (group, slot, logged) in log {
+        match logged {
+            staging::Logged::Command(
+                Command::Commit(CommitRecord { txn, .. })
+                | Command::Decide { txn, outcome: Outcome::Committed(_) },
+            ) => {
+                written.entry((group, txn)).or_default();
+            }
+            staging::Logged::Step(Step { txn, action: Action::Unstage(number, _) }) => {
+                match written.get_mut(&(group, txn)) {
+                    Some(next) if *next == number => *next += 1,
+                    next => {
+                        return broken(
+                            "Z9",
+                            format!(
+                                "{group} {slot} writes portion {number} of {txn}, not {next:?}"
+                            ),
+                        );
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+    Ok(())
 }
 
 /// Checks that every value written by an attempt identifies that attempt as its writer.

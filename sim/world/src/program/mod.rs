@@ -92,6 +92,12 @@ pub struct ProgramWorld {
 }
 
 impl ProgramWorld {
+    /// For some seeds, lets small transactions take the paths of large ones (Z18). Call it first.
+    #[doc(hidden)]
+    pub fn shrink_by_seed(&mut self, seed: u64) {
+        self.world.shrink_by_seed(seed, false);
+    }
+
     /// Creates the servers, without faults.
     ///
     /// # Errors

@@ -80,6 +80,10 @@ impl Network for Port {
         self.port.post(node, call);
     }
 
+    fn sizes(&self) -> txn::sizes::Sizes {
+        self.port.sizes()
+    }
+
     fn nodes(&self) -> Vec<NodeId> {
         self.port.nodes()
     }

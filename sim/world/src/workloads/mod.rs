@@ -25,6 +25,7 @@
 //! neighbouring keys therefore usually spans two groups.
 
 pub mod bank;
+pub(crate) mod bulk;
 pub mod causal_reverse;
 pub mod follower_reads;
 pub mod hot_row;

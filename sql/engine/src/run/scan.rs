@@ -31,8 +31,8 @@ use tables::{Error, ErrorKind};
 const SPANS_MAX: usize = 1_024;
 /// A request counts as the work of this many rows.
 const REQUEST_ROWS: usize = 64;
-/// After a statement has locked this many spans of a table, it locks the whole table. A
-/// transaction may hold only 100,000 locks in a group.
+/// After a statement has locked this many spans of a table, it locks the whole table. A server
+/// below level 7 lacks Z5, and refuses more than 100,000 locks.
 const LOCKS_TO_ESCALATE: usize = 20_000;
 /// The pages of a long scan at a snapshot hold this many batches.
 const BATCHES_PER_PAGE: usize = 4;

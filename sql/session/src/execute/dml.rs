@@ -32,7 +32,6 @@ use search::{Statement, heading};
 use sqlparser::ast::Expr;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use tables::Result;
 use tables::catalog::{Access, Catalog, Table};

@@ -197,6 +197,7 @@ impl Partitioned<'_> {
             if self.is_excluded {
                 txn.exclude_from_change_streams();
             }
+            txn.inner().keep_whole();
             let before = txn.inner().savepoint();
             let rows = txn.run_any(parsed, params).await?.affected.unwrap_or(0);
             let bytes = txn.inner().written_bytes();

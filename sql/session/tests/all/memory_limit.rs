@@ -59,11 +59,12 @@ async fn spilling_changes_neither_rows_nor_their_order() {
 }
 
 #[tokio::test]
-async fn writes_count_until_their_transaction_ends() {
+async fn without_a_disk_writes_count_until_their_transaction_ends() {
     let (_, database) = database().await;
     let mut s = database.session();
     run_script(&mut s, "CREATE TABLE t (id INT64, v STRING(MAX)) PRIMARY KEY (id)").await;
     database.set_query_memory_limit(2 << 20);
+    database.databases().query_memory().set_disk_limit(0);
     let insert = |id: usize| format!("INSERT INTO t (id, v) VALUES ({id}, REPEAT('x', 100000))");
     for end in ["ROLLBACK", "COMMIT"] {
         run_script(&mut s, "BEGIN").await;

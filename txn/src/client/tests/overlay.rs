@@ -49,6 +49,8 @@ enum Step {
     Back,
     /// Takes a handle that must not see later writes.
     Freeze,
+    /// Moves the writes to a file.
+    Spill,
     Scan(u8, u8, u32),
     Get(u8),
 }
@@ -61,6 +63,7 @@ fn step() -> impl Strategy<Value = Step> {
         1 => Just(Step::Savepoint),
         1 => Just(Step::Back),
         1 => Just(Step::Freeze),
+        4 => Just(Step::Spill),
         3 => (n.clone(), n.clone(), 1..9u32).prop_map(|(a, b, max)| Step::Scan(a, b, max)),
         2 => n.prop_map(Step::Get),
     ]
@@ -74,7 +77,7 @@ proptest! {
     #[test]
     fn a_transaction_sees_its_own_writes(
         stored in prop::collection::btree_set(0..30u8, 0..20),
-        steps in prop::collection::vec(step(), 1..30),
+        steps in prop::collection::vec(step(), 1..120),
     ) {
         let world = World::new(0, 1, 1);
         let client = world.client(1);
@@ -86,6 +89,7 @@ proptest! {
             before.commit().await.expect("commits");
 
             let txn = client.begin().expect("a clock");
+            txn.allow_large(Some(Arc::new(crate::sorter::NoDisk)), 0);
             let mut twin = stored;
             let mut saved = Vec::new();
             let mut frozen: Vec<(ReadWrite, BTreeMap<Key, Bytes>)> = Vec::new();
@@ -112,6 +116,7 @@ proptest! {
                             frozen.truncate(counts.len());
                         }
                     }
+                    Step::Spill => txn.spill().await.expect("memory has room"),
                     Step::Freeze => {
                         counts.push(txn.visible_writes());
                         frozen.push((txn.as_of(txn.visible_writes()), twin.clone()));

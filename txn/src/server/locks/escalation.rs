@@ -56,7 +56,7 @@ pub(in crate::server) fn range_of(span: &Span) -> KeyRange {
 }
 
 /// Extends a range until it covers a span.
-pub(in crate::server) fn widen(hull: &mut KeyRange, span: &Span) {
+pub(crate) fn widen(hull: &mut KeyRange, span: &Span) {
     if matches!(span, Span::Key(key) if hull.contains(key)) {
         return;
     }
@@ -70,7 +70,7 @@ pub(in crate::server) fn widen(hull: &mut KeyRange, span: &Span) {
 }
 
 /// The start of a key that names its database and its root table or index.
-pub(in crate::server) fn table_of(key: &Key) -> Key {
+pub(crate) fn table_of(key: &Key) -> Key {
     let length = if key.first().is_some_and(|first| *first >= 0x80) { 8 } else { 4 };
     key.slice(..key.len().min(length))
 }

@@ -84,7 +84,7 @@
 //! ```
 
 mod by_claim;
-pub(super) mod escalation;
+pub(crate) mod escalation;
 mod grant_order;
 mod report;
 mod spans;

@@ -133,9 +133,14 @@ impl LockTable {
 
     /// The claims on at most `spans_max` spans.
     pub(in crate::server) fn claims(&self, spans_max: usize) -> Vec<Held> {
-        let all = self.held.iter().take(spans_max).flat_map(|(place, holders)| {
-            holders.iter().map(move |(txn, claim, _)| (place.span(), *txn, claim))
-        });
+        let all = self
+            .held
+            .iter()
+            .filter(|(_, holders)| self.has_owner(holders))
+            .take(spans_max)
+            .flat_map(|(place, holders)| {
+                holders.iter().map(move |(txn, claim, _)| (place.span(), *txn, claim))
+            });
         all.filter_map(|(span, txn, claim)| {
             Some(Held { span, txn, claim, immune: self.owners.get(&txn)?.immune })
         })

@@ -3,7 +3,6 @@
 use super::Change;
 use super::columns::assigned;
 use super::search::Statement;
-use super::size::Written;
 use crate::execute::transaction::Transaction;
 use crate::parser::dml::is_default;
 use crate::parser::{Ast, Dml, Insert, InsertSource};
@@ -54,7 +53,9 @@ impl Change<'_> {
         if !is_plain || !values.plan.can_run_ahead() {
             return Some(());
         }
-        let rows = self.new_rows(insert, table, &columns).await.ok()?;
+        let mut found = self.found(&values).await.ok()?;
+        let rows = found.all().await.ok()?;
+        self.fit(table, &columns, rows).ok()?;
         rows.iter().try_for_each(|row| ahead.insert(table, &columns, row, insert.kind))
     }
 
@@ -74,7 +75,7 @@ impl Change<'_> {
             }
         };
         if search.plan.can_run_ahead() {
-            self.found(&search, Written::default()).await.ok()?;
+            self.found(&search).await.ok()?;
         }
         Some(())
     }

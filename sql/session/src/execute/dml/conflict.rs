@@ -142,7 +142,11 @@ impl Resolution {
         first_write: usize,
     ) -> Result<Vec<usize>> {
         let is_continued = change.txn.visible_writes() > first_write;
-        if is_continued {
+        let reads_indexes = match self {
+            Resolution::Skip(keys) => keys.iter().any(Option::is_some),
+            Resolution::Update { key, .. } => key.is_some(),
+        };
+        if is_continued && reads_indexes {
             Box::pin(writer.cascade()).await?; // these rows must find the index entries of the others
         }
         let (key, set, filter) = match self {

@@ -410,6 +410,8 @@ impl Groups {
             Operation::Rollback { .. } | Operation::KeepAlive { .. } | Operation::Retain(_) => {
                 ReplyBody::Done
             }
+            // These groups keep no outcomes. The commit itself reports its own.
+            Operation::Resolve { .. } => std::future::pending().await,
             Operation::Locks { .. } if group.0 == 1 => {
                 ReplyBody::Locks(self.state.lock().locks.clone())
             }
