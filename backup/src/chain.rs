@@ -15,9 +15,12 @@ use crate::error::{BackupError, Result};
 use crate::folder::{check_sizes, manifest, read_part};
 use crate::manifest::{About, Extras, Manifest};
 use crate::part::Record;
+use crate::plants;
 use crate::store::Store;
 use crate::time::{span_text, text};
 use proto::keys::Row;
+use proto::plant::has_fault;
+use proto::retired;
 use proto::{Key, KeyRange};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -179,8 +182,16 @@ impl Chain {
 
     /// Returns the rows as of the backup's timestamp, starting at `start`.
     pub fn rows_from(&self, start: &Key) -> Rows<'_> {
-        let cursors = (0..self.links.len()).map(|index| Cursor::new(self, index, start));
+        // The marker of a table lies before its rows.
+        let may_retire =
+            self.links.iter().any(|link| link.manifest.about.level >= proto::staging::LEVEL);
+        let marker = retired::table_of(start).map(retired::marker).filter(|marker| {
+            may_retire && marker < start && !proto::directory::is_of_system(start)
+        });
+        let first = marker.as_ref().unwrap_or(start);
+        let cursors = (0..self.links.len()).map(|index| Cursor::new(self, index, first));
         Rows {
+            start: start.clone(),
             cursors: cursors.collect(),
             heads: BinaryHeap::new(),
             unread: (0..self.links.len()).collect(),
@@ -306,6 +317,9 @@ impl<'a> Cursor<'a> {
     /// Skips the rows below `key`. Parts that lie entirely below `key` are not read, and no part is
     /// read twice.
     fn skip_to(&mut self, key: &Key) {
+        if *key <= self.start {
+            return;
+        }
         let later = Cursor::new(self.chain, self.index, key);
         if later.next_part >= self.next_part {
             *self = later;
@@ -330,6 +344,8 @@ pub struct Rows<'a> {
     heads: BinaryHeap<Reverse<(Key, usize)>>,
     /// The cursors whose next key is not in `heads` yet.
     unread: Vec<usize>,
+    /// The first key to return.
+    start: Key,
 }
 
 impl Rows<'_> {
@@ -340,7 +356,12 @@ impl Rows<'_> {
 
     /// Skips the rows below `key`.
     pub(crate) fn skip_to(&mut self, key: &Key) {
-        self.cursors.iter_mut().for_each(|cursor| cursor.skip_to(key));
+        self.skip_from(0, key);
+    }
+
+    /// Skips the rows below `key` in one backup and its bases.
+    fn skip_from(&mut self, link: usize, key: &Key) {
+        self.cursors[link..].iter_mut().for_each(|cursor| cursor.skip_to(key));
         self.heads.clear();
         self.unread = (0..self.cursors.len()).collect();
     }
@@ -364,13 +385,23 @@ impl Iterator for Rows<'_> {
                 Ok(first) => first?,
                 Err(error) => return Some(Err(error)),
             };
-            let mut newest = None;
+            let (mut newest, mut newest_with_row) = (None, None);
             while let Some(head) = self.heads.peek_mut().filter(|head| head.0.0 == first) {
                 let Reverse((_, index)) = PeekMut::pop(head);
-                newest = newest.or(self.cursors[index].next_if(&first));
+                let record = self.cursors[index].next_if(&first);
+                newest_with_row = newest_with_row
+                    .or(record.as_ref().and_then(|of| of.value.as_ref()).map(|_| index));
+                newest = newest.or(record);
                 self.unread.push(index);
             }
-            if let Some(row) = newest.filter(|row| row.value.is_some()) {
+            if let Some((range, link)) = retired::range_of(&first).zip(newest_with_row) {
+                // No later backup has deletions for these rows (Z13).
+                if !has_fault(plants::RESTORE_REVIVES) {
+                    self.skip_from(link, &range.end);
+                }
+            } else if first < self.start {
+                self.skip_to(&self.start.clone());
+            } else if let Some(row) = newest.filter(|row| row.value.is_some()) {
                 return Some(Ok(row));
             }
         }

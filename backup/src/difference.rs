@@ -31,6 +31,23 @@ pub(crate) struct Changes {
     pub resume: Option<Key>,
 }
 
+impl Changes {
+    /// Omits the rows after a marker, and resumes after its table (Z13). `read` was the range to read.
+    pub fn skip_retired(&mut self, read: &KeyRange) {
+        let mut from = read.start.clone();
+        self.records.retain(|record| {
+            let is_kept = record.key >= from;
+            if let Some(range) =
+                proto::retired::range_of(&record.key).filter(|_| record.value.is_some())
+            {
+                from = range.end;
+            }
+            is_kept
+        });
+        self.resume = self.resume.take().map(|resume| resume.max(from));
+    }
+}
+
 impl From<Page> for Changes {
     fn from(page: Page) -> Changes {
         let read = page.rows.len() as u64;
@@ -107,6 +124,8 @@ impl<'a> Difference<'a> {
         let Page { rows, resume } = source::page(client, snapshot, &part).await?;
         let read = rows.len() as u64;
         let rest = self.rest.get_or_insert_with(|| BaseRows::of(self.base, &range.start));
+        // Pass the base's rows of a retired table.
+        while rest.next_if(|key| *key < range.start)?.is_some() {}
         let records = rest.compare(&rows, resume.as_ref().unwrap_or(&part.end))?;
         Ok(Changes { records, read, resume: resume.or(near) })
     }

@@ -220,11 +220,10 @@ impl Work<'_> {
             let what = format!("it has tables: {}", names.join(", "));
             return Err(BackupError::NotEmpty { what });
         }
-        let snapshot = source::now(self.client)?;
         let mut first = None;
         for range in self.unused.as_ref().map_or(vec![tables()], |unused| tables().without(unused))
         {
-            first = first.or(source::first(self.client, &snapshot, range).await?);
+            first = first.or(self.first_in_use(range).await?);
         }
         let Some(row) = first else { return Ok(()) };
         let what = match row.key.first() {
@@ -232,6 +231,43 @@ impl Work<'_> {
             _ => "rows of a table that was dropped are still being deleted",
         };
         Err(BackupError::NotEmpty { what: what.into() })
+    }
+
+    /// Returns the first row of a range. It deletes retired rows before that one, because restored
+    /// tables may get their keys.
+    async fn first_in_use(&self, range: KeyRange) -> Result<Option<Row>> {
+        loop {
+            let Some(row) =
+                source::first(self.client, &source::now(self.client)?, range.clone()).await?
+            else {
+                return Ok(None);
+            };
+            let Some(retired) = proto::retired::range_of(&row.key) else { return Ok(Some(row)) };
+            let mut next = Some(retired.start);
+            while let Some(start) = next {
+                let (marker, rest) = (&row.key, &KeyRange { start, end: retired.end.clone() });
+                next = self.client.run(|txn| self.delete_retired(txn, marker, rest)).await?.0;
+            }
+        }
+    }
+
+    /// Deletes a page of retired rows, and the marker with the last one. Returns the next page's start.
+    async fn delete_retired(
+        &self,
+        txn: ReadWrite,
+        marker: &Key,
+        rest: &KeyRange,
+    ) -> Result<Option<Key>> {
+        if txn.get(marker).await?.is_none() {
+            return Ok(None);
+        }
+        let group = source::group_of(self.client, &rest.start);
+        let page = txn.scan_page(group, rest, BATCH_ROWS as u32, LockMode::Exclusive).await?;
+        page.rows.into_iter().for_each(|row| txn.delete(row.key));
+        if page.resume.is_none() {
+            txn.delete(marker.clone());
+        }
+        Ok(page.resume)
     }
 
     /// Records the progress, then writes `rows`. Returns the deadline for any transactions that may

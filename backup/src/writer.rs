@@ -68,7 +68,11 @@ impl<'a> Writer<'a> {
     }
 
     /// Adds the rows at the start of the range that [`next_range`](Self::next_range) has returned.
-    pub fn add(&mut self, range: KeyRange, found: Changes) -> Result<()> {
+    pub fn add(&mut self, range: KeyRange, mut found: Changes) -> Result<()> {
+        // With history, a restore may choose a time before the drop.
+        if !self.stored.extras.has_history {
+            found.skip_retired(&range);
+        }
         let end = found.resume.unwrap_or(range.end);
         // After the last key to back up, use the empty key, which means "no end". The last part is
         // always unbounded, even if keys from other databases follow.

@@ -67,6 +67,8 @@ pub mod reduction;
 #[doc(hidden)]
 pub mod released;
 pub mod request;
+#[doc(hidden)]
+pub mod retired;
 pub mod root_rows;
 #[doc(hidden)]
 pub mod round_trip;

@@ -17,6 +17,7 @@
 //! | `az` time:u64 id:u64 | a change of users (level 5) | `access` |
 //! | `b` | progress of a restore | `backup` |
 //! | `z` attempt number:u32 | a staged portion; never in the root group (level 7) | `txn::server` |
+//! | `c`, `c` database:u32 id:u32 | the last clear; keys that wait for one (level 7) | `tables::jobs` |
 //! | `d` mark:u64 | a backup is complete | `backup` |
 //! | `e` | the length of leaders' leases (level 6) | `cluster` |
 //! | `f` name | a schedule of backups (level 6) | [`schedule`](crate::schedule) |
@@ -81,6 +82,9 @@ pub const SCHEDULE: &[u8] = b"f";
 /// The kind tag for the portions of large commits, in the tablets of the other groups.
 #[doc(hidden)]
 pub const STAGED: &[u8] = b"z";
+/// The kind tag for rows about retired keys.
+#[doc(hidden)]
+pub const RETIRED: &[u8] = b"c";
 /// The first letter of every kind tag in the universe map. A second letter completes the tag.
 pub const MAP: &[u8] = b"u";
 /// The kind tag for the row that holds the universe's creation options.

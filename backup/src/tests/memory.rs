@@ -69,6 +69,11 @@ impl World {
         at
     }
 
+    /// Removes a range with all its versions.
+    pub fn clear(&self, range: &KeyRange) {
+        self.state.lock().rows.retain(|key, _| !range.contains(key));
+    }
+
     /// Returns the rows at a timestamp.
     pub fn at(&self, at: Timestamp) -> BTreeMap<Key, Value> {
         let state = self.state.lock();

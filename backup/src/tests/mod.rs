@@ -4,6 +4,7 @@ mod damage;
 mod histories;
 mod kills;
 mod memory;
+mod retired;
 mod schedules;
 mod writers;
 

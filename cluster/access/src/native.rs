@@ -240,7 +240,9 @@ fn keys_at(key: &[u8]) -> (Keys, &[u8]) {
     let Some(tagged) = prefix(1) else { return (Keys::Closed, key) };
     match (&tagged[ROOT_PREFIX.len()..], prefix(5)) {
         (MAP | LEVEL_ROW | DATABASE | KEPT, _) => (Keys::Common, tagged),
-        (JOB | BATCH, Some(own)) => (Keys::Of(DatabaseId::of(&own[tagged.len()..])), own),
+        (JOB | BATCH | root_rows::RETIRED, Some(own)) => {
+            (Keys::Of(DatabaseId::of(&own[tagged.len()..])), own)
+        }
         (tag, _) if (NEXT_TABLE..=TABLE).contains(&tag) => (MAIN, CATALOG_END),
         _ => (Keys::Closed, key),
     }

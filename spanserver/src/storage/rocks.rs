@@ -557,6 +557,13 @@ impl Engine for Rocks {
             return Ok(false);
         }
         let Some(part) = self.garbage.lock().take() else { return Ok(false) };
+        // A pinned view may be older than the drop, and a crash must not undo the drop.
+        if self.pins.load(Ordering::Acquire) == 0
+            && let Some([first, last]) = garbage::own_files(&self.db, &part)?
+        {
+            self.make_durable(Durability::Synced)?;
+            self.space.lock().delete_files(&self.db, &first, &last)?;
+        }
         // Do not hold the lock here: skipping deleted rows is slow, and writers need the lock.
         let rest = garbage::sweep(&self.db, part, SWEPT_ROWS_MAX)?;
         let mut garbage = self.garbage.lock();

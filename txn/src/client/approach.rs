@@ -1,7 +1,7 @@
 //! The way to a commit: staging, and long waits for locks (Z8, Z19).
 //!
 //! ```text
-//!   stage what is large ── lock the rest ── bind the schema ── send the commit ── outcome
+//!   stage large writes ─── lock the rest ── bind the schema ── send the commit ── outcome
 //!   └───── no time limit, keep-alives ─┘▲                            │
 //!                                       └──── returned after a wait ─┘
 //! ```
@@ -20,6 +20,7 @@ use futures::stream::{FuturesOrdered, TryStreamExt};
 use proto::claim::Claim;
 use proto::operation::{Intent, Operation, Stage, unsupported};
 use proto::plant::has_fault;
+use proto::retired;
 use proto::{Error, GroupId, Key, KeyRange, stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,7 +30,7 @@ use truetime::Timestamp;
 /// How long a portion is repeated while a disk is busy (Z2).
 const PORTION_TIME: Duration = Duration::from_secs(60);
 
-/// What a higher layer does for a commit.
+/// The steps of a commit that a higher layer performs.
 pub trait Binder: Send + Sync {
     /// Limits the commit timestamp anew (S1). `is_large` tells that an abort would lose much work.
     fn bind<'a>(&'a self, txn: &'a ReadWrite, is_large: bool) -> BoxFuture<'a, Result<(), Error>>;
@@ -115,6 +116,8 @@ impl ReadWrite {
             self.send_stage(group, Vec::new(), Intent::Clear { ranges, unused_from }).await?;
             self.shared.state.lock().approach.portions.insert(group, 1);
         }
+        // The copy of an unfinished move may still have the rows. Its mover reads this.
+        self.put_stamped(retired::last_clear(), vec![0; 8].into(), vec![0]);
         Ok(())
     }
 

@@ -269,6 +269,12 @@ impl Client {
         &self.inner.config
     }
 
+    /// The sizes at which work counts as large.
+    #[doc(hidden)]
+    pub fn sizes(&self) -> Sizes {
+        self.inner.sizes
+    }
+
     /// The placement that this client uses.
     pub fn placement(&self) -> &dyn Placement {
         self.inner.placement.as_ref()

@@ -24,6 +24,7 @@ use proto::keys::{Row, Versions};
 use proto::operation::Operation;
 use proto::plant::has_fault;
 use proto::request::{Found, LockMode, ReadAt, ReadSet, ReplyBody};
+use proto::retired;
 use proto::{Error, Fragment, GroupId, Key, KeyRange, Layout, Version, codec};
 use std::pin::pin;
 use std::time::Duration;
@@ -280,7 +281,8 @@ impl Piece<'_> {
 
     /// Runs the last step of the move in `txn`, without committing.
     async fn hand_over(&self, txn: &ReadWrite) -> Result<(), StepError> {
-        if !is_whole(&self.copied().await?) {
+        let copy = self.copied().await?;
+        if !is_whole(&copy) {
             return Err(StepError::Uncopied);
         }
         let range = self.range();
@@ -290,8 +292,17 @@ impl Piece<'_> {
             let message = format!("{} no longer holds all of the range", self.from);
             return Err(Error::FailedPrecondition(message).into());
         }
+        let (retention, cleared) =
+            future::try_join(self.client.retention_in(txn), txn.get(&retired::last_clear()))
+                .await?;
+        let cleared =
+            cleared.and_then(|at| at.first_chunk().copied()).map_or(0, u64::from_le_bytes);
+        if copy.id <= cleared {
+            // The copy is older than a clear, which leaves no deletions to catch up with (Z12).
+            self.put(&copy, Vec::new(), Progress::default(), None).await?;
+            return Err(StepError::Uncopied);
+        }
         // Send the retention to the new group, so that it keeps all pinned snapshots (R5).
-        let retention = self.client.retention_in(txn).await?;
         self.client.tell_retention(self.to, &retention).await?;
         let began = self.client.now()?.latest();
         self.note(|done| done.step = MoveStep::Locked);
@@ -392,7 +403,7 @@ impl Piece<'_> {
                 // needs may have been collected.
                 Err(Error::SnapshotTooOld { .. }) if begun < BEGUN_MAX && !locked => {
                     (begun, bytes) = (begun + 1, 0);
-                    let id = progress.id.max(self.client.now()?.latest().micros()) + 1;
+                    let id = progress.id.max(at.micros()) + 1;
                     (Vec::new(), Progress { id, window: at, ..Progress::default() })
                 }
                 part => part?,

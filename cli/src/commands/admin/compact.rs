@@ -61,6 +61,9 @@ async fn compact(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
     let nodes = chosen(opened, arguments.node)?;
     let retention = opened.database().client().retention().await.map_err(Exit::failed)?;
     let mut failures = advance_horizons(opened).await;
+    if let Err(error) = opened.database().databases().stored().clear_retired().await {
+        failures.push(format!("the rows of dropped tables may stay: {error}"));
+    }
     wait_for_replicas(opened, &nodes).await;
     for node in nodes {
         let began = Instant::now();

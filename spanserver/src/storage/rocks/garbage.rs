@@ -2,6 +2,7 @@
 
 use super::keys::{TabletId, timestamp, versioned};
 use super::parts::Part;
+use super::space::without_timestamp;
 use super::tablets::Tablets;
 use super::{Cursor, Db, VERSIONS, beyond_repair, family, finish, storage_error};
 use crate::storage::StorageError;
@@ -67,6 +68,19 @@ impl Garbage {
     pub fn take(&mut self) -> Option<Part> {
         self.parts.pop_front()
     }
+}
+
+/// The first and the last key of the files that have only rows of a part. RocksDB can delete such
+/// files without reading them, except in level 0.
+pub fn own_files(db: &Db, part: &Part) -> Result<Option<[Vec<u8>; 2]>, StorageError> {
+    let (start, end) = part.stored_range();
+    let files = db.live_files().map_err(storage_error)?.into_iter();
+    let files = files.filter(|file| file.column_family_name == VERSIONS && file.level > 0);
+    let spans = files.filter_map(|file| {
+        Some((without_timestamp(file.start_key?), without_timestamp(file.end_key?)))
+    });
+    let own = spans.filter(|(first, last)| *first >= start && last[..] < end[..]);
+    Ok(own.map(|(_, last)| last).max().map(|last| [start, last]))
 }
 
 /// Removes up to `max` rows of an unused part; returns the rest.

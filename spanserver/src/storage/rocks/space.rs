@@ -135,6 +135,15 @@ impl Space {
         Ok(last.map(|last| [&last[..], &[0]].concat()))
     }
 
+    /// Deletes the files that have only keys from `first` to `last`.
+    pub fn delete_files(&mut self, db: &Db, first: &[u8], last: &[u8]) -> Result<(), StorageError> {
+        let bytes = || files(db).map(|all| all.iter().map(|file| file.bytes).sum::<u64>());
+        let before = bytes()?;
+        db.delete_file_in_range_cf(family(db, VERSIONS), first, last).map_err(storage_error)?;
+        self.freed_bytes += before.saturating_sub(bytes()?);
+        Ok(())
+    }
+
     /// Flushes all families, so that RocksDB can delete the write-ahead log. With `compacts`, also
     /// compacts the families other than `versions`.
     fn tidy(&mut self, db: &Db, compacts: bool) -> Result<(), StorageError> {

@@ -137,3 +137,18 @@ fn a_full_compaction_also_removes_replaced_versions() {
     assert_returned(&engine, full);
     assert_eq!(rows_at(&engine, 21), ROWS as usize);
 }
+
+#[test]
+fn the_files_of_a_dropped_range_go_without_deletions() {
+    for (end, is_pinned) in [(ROWS, false), (ROWS, true), (ROWS - 1, false)] {
+        let folder = tempfile::tempdir().unwrap();
+        let (engine, _) = filled(folder.path());
+        engine.settle(true);
+        let _view = is_pinned.then(|| engine.pin().unwrap());
+        let range = KeyRange { start: Key::new(), end: Key::copy_from_slice(&end.to_be_bytes()) };
+        engine.write(&[WriteOp::DropRange { group: G, range }], Durability::Buffered).unwrap();
+        let has_more = engine.sweep().unwrap();
+        assert_eq!(has_more, is_pinned || end < ROWS);
+        assert_eq!(rows_at(&engine, 10), (ROWS - end) as usize);
+    }
+}

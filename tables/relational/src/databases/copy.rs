@@ -224,7 +224,8 @@ impl Copy<'_> {
                 pace.begin(self.client);
                 let range = &KeyRange { start, end: end.clone() };
                 let read = || pages::first(snapshot, range, PAGE_ROWS).err_into();
-                let page = persist(self.client, until, read).await?;
+                let mut page = persist(self.client, until, read).await?;
+                page.skip_retired();
                 next = page.next;
                 writing.push_back(self.write(self.moved(page.rows), until));
             }

@@ -90,6 +90,9 @@ impl Databases {
             if let Err(error) = self.clear().await {
                 failures.add("delete the rows of dropped databases", &error);
             }
+            if let Err(error) = self.clear_retired().await {
+                failures.add("remove the rows of dropped tables", &error);
+            }
             if let Err(error) = claim::expire(&self.client).await {
                 failures.add("delete the records of old jobs", &error);
             }
@@ -150,6 +153,14 @@ impl Databases {
     /// The list of these databases cannot be read, or rows cannot be deleted.
     pub fn clear(&self) -> BoxFuture<'_, Result<()>> {
         clear::all(&self.client)
+    }
+
+    /// Removes the large dropped tables and indexes that no snapshot can read any more (Z12).
+    ///
+    /// # Errors
+    /// A group is unavailable, or still keeps the versions.
+    pub fn clear_retired(&self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(jobs::retire::clear_due(&self.client))
     }
 
     /// Searches all catalogs for jobs. Runs only the jobs that already existed at the previous

@@ -3,62 +3,81 @@
 //! Every commit that can write to the table or index has a timestamp earlier than the drop. This
 //! job reads at later timestamps, so it finds all rows, and no row can appear later (J7).
 
-use super::Job;
 use super::claim::Claim;
+use super::retire::retire;
+use super::{Job, Kind};
 use crate::catalog::Path;
 use crate::error::{Error, Result};
 use crate::lease::Schema;
 use crate::read::pages;
-use futures::future::BoxFuture;
-use proto::Key;
+use proto::{Key, KeyRange};
 use std::sync::Arc;
+use txn::client::{Client, TimestampBound};
 
 /// The maximum number of rows that one transaction deletes.
 const PAGE_ROWS: u32 = 1_000;
 
+/// Whether a job deletes so many rows one by one that no statement should wait for it.
+pub(super) async fn is_long(schema: &Schema, job: &Job) -> bool {
+    let is_child =
+        job.kind == Kind::Clear && job.element.is_none() && job.table.interleave().is_some();
+    is_child && pages::is_large(schema.client(), job.table.range()).await.unwrap_or(false)
+}
+
 pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> Result<()> {
     let table = &job.table;
-    for index in table.indexes() {
-        if job.element.is_none_or(|id| index.definition().id == id) {
-            clear(schema, index.path(), claim).await?;
-            if index.definition().interleaved_in.is_none() {
-                schema.client().forget_placements_in(&index.path().range()).await?;
-            }
+    let indexes = table
+        .indexes()
+        .iter()
+        .filter(|index| job.element.is_none_or(|id| index.definition().id == id));
+    let mut paths = Vec::from_iter(
+        indexes.map(|index| (index.path(), index.definition().interleaved_in.is_some())),
+    );
+    paths.extend(job.element.is_none().then(|| (table.path(), table.interleave().is_some())));
+    for (path, is_interleaved) in paths {
+        if is_interleaved {
+            Box::pin(clear_interleaved(schema.client(), path, claim)).await?;
+        } else {
+            Box::pin(clear_range(schema, path.id(), claim)).await?;
         }
-    }
-    if job.element.is_some() {
-        return Ok(());
-    }
-    clear(schema, table.path(), claim).await?;
-    if table.interleave().is_none() {
-        schema.client().forget_placements_in(&table.range()).await?;
     }
     Ok(())
 }
 
-fn clear<'a>(
-    schema: &'a Arc<Schema>,
-    path: &'a Path,
-    claim: &'a mut Claim,
-) -> BoxFuture<'a, Result<()>> {
-    Box::pin(clear_pages(schema, path, claim))
+/// Removes all rows that begin with a key id.
+async fn clear_range(schema: &Schema, id: u32, claim: &mut Claim) -> Result<()> {
+    let client = schema.client();
+    let range = KeyRange::prefix(&schema.prefix().key(&id.to_be_bytes()));
+    let mut next = (!retire(schema, &range.start).await?).then(|| range.start.clone());
+    while let Some(start) = next {
+        let rest = KeyRange { start, end: range.end.clone() };
+        let mut page =
+            pages::first(&client.snapshot(TimestampBound::Strong)?, &rest, PAGE_ROWS).await?;
+        page.skip_retired(); // by another worker
+        next = delete(client, page, claim).await?.filter(|next| range.contains(next));
+    }
+    Ok(client.forget_placements_in(&range).await?)
 }
 
-async fn clear_pages(schema: &Arc<Schema>, path: &Path, claim: &mut Claim) -> Result<()> {
+async fn clear_interleaved(client: &Client, path: &Path, claim: &mut Claim) -> Result<()> {
     let mut next = Some(path.range().start);
-    while let Some(from) = next.take() {
-        let page = pages::next(schema.client(), path, &from, PAGE_ROWS).await?;
-        let keys: &Vec<Key> = &page.rows.iter().map(|row| row.key.clone()).collect();
-        if !keys.is_empty() {
-            // A transaction that was open at the drop may hold locks, but it can no longer commit.
-            let batch = schema.client().run_as_oldest(|txn| async move {
-                keys.iter().for_each(|key| txn.delete(key.clone()));
-                Ok::<(), Error>(())
-            });
-            batch.await?;
-        }
-        claim.advance(keys.len(), None).await?;
-        next = page.next;
+    while let Some(from) = next {
+        next = delete(client, pages::next(client, path, &from, PAGE_ROWS).await?, claim).await?;
     }
     Ok(())
+}
+
+/// Deletes the rows of a page, and returns the start of the next one.
+async fn delete(client: &Client, page: pages::Page, claim: &mut Claim) -> Result<Option<Key>> {
+    let rows = &page.rows;
+    if !rows.is_empty() {
+        // A transaction that was open at the drop may hold locks, but it can no longer commit.
+        let batch = client.run_as_oldest(|txn| async move {
+            rows.iter().for_each(|row| txn.delete(row.key.clone()));
+            Ok::<(), Error>(())
+        });
+        batch.await?;
+    }
+    claim.advance(rows.len(), None).await?;
+    Ok(page.next)
 }

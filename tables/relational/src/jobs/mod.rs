@@ -6,9 +6,9 @@
 //! | compute | a new column with computed values | writes them into all rows | queries see the column |
 //! | check | a column with a stricter rule | reads all rows | the rule holds for all rows |
 //! | validate | a constraint that is `Building` | reads all rows | the constraint is `Public` |
-//! | clear | a dropped table or index | deletes its rows or entries | it leaves the catalog |
+//! | clear | a dropped table or index | deletes or retires its rows or entries | it leaves the catalog |
 //!
-//! The statement that made the change waits for its jobs.
+//! The statement that made the change waits for its jobs, unless it drops a large interleaved table.
 //!
 //! Each element's phase determines the remaining work (J5), so a worker can stop at any point and
 //! the next one continues. A [record](Progress) holds a job's progress, and identifies the worker
@@ -29,6 +29,7 @@ mod fill;
 mod list;
 pub(crate) mod pace;
 mod place;
+pub(crate) mod retire;
 mod validate;
 mod wait;
 
@@ -152,6 +153,10 @@ impl Schema {
     pub(crate) async fn complete_all(self: &Arc<Self>, jobs: &[Job]) -> Result<()> {
         let mut broken = Ok(());
         for job in jobs {
+            if Box::pin(clear::is_long(self, job)).await {
+                start(self);
+                continue;
+            }
             match self.complete(job).await {
                 // Ignore the error. The dropped table or index is no longer in use, and the next
                 // worker deletes its remaining rows.

@@ -18,6 +18,18 @@ pub(crate) struct Page {
     pub next: Option<Key>,
 }
 
+impl Page {
+    /// Ends the page before its first marker. The next page begins after the retired keys (Z13).
+    pub fn skip_retired(&mut self) {
+        let marked =
+            |(index, row): (usize, &Row)| Some((index, proto::retired::range_of(&row.key)?));
+        if let Some((index, range)) = self.rows.iter().enumerate().find_map(marked) {
+            self.rows.truncate(index);
+            self.next = Some(range.end);
+        }
+    }
+}
+
 /// Reads the next page of a path's rows, starting at `from`. Each page uses its own snapshot, so a
 /// long job does not depend on how long old versions are kept.
 pub(crate) async fn next(client: &Client, path: &Path, from: &Key, rows: u32) -> Result<Page> {
@@ -85,4 +97,19 @@ pub async fn marks(
         marks.push(next);
     }
     Ok(marks)
+}
+
+/// Whether a range has more rows than a commit without staging. Reads only that many.
+pub(crate) async fn is_large(client: &Client, mut range: KeyRange) -> Result<bool> {
+    let (snapshot, sizes) = (client.snapshot(TimestampBound::Strong)?, client.sizes());
+    let (mut keys, mut bytes) = (0, 0);
+    loop {
+        let page = first(&snapshot, &range, sizes.portion_keys as u32).await?;
+        keys += page.rows.len();
+        bytes += page.rows.iter().map(|row| row.key.len() + row.value.len()).sum::<usize>();
+        match page.next {
+            Some(next) if !sizes.is_large(keys, bytes) => range.start = next,
+            _ => return Ok(sizes.is_large(keys, bytes)),
+        }
+    }
 }

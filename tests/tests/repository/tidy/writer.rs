@@ -33,6 +33,7 @@ const WRITERS: &[(&str, &str)] = &[
     ("tables/relational/src/batch/record.rs", "the records of batches"),
     ("tables/relational/src/jobs/claim.rs", "the records of jobs"),
     ("tables/relational/src/jobs/clear.rs", "deletions in dropped tables and indexes"),
+    ("tables/relational/src/jobs/retire.rs", "the markers of dropped tables and indexes"),
     ("tables/relational/src/databases/clear.rs", "deletions in dropped databases"),
     (
         "tables/relational/src/databases/copy.rs",
