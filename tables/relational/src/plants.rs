@@ -27,6 +27,8 @@ proto::faults! {
         CLEARED_TOO_EARLY "cleared-too-early" "J7",
     }
     Schema {
+        /// After a `TRUNCATE`, the entries of indexes keep their old key ids.
+        OLD_KEY_ID_WRITTEN "old-key-id-written" "Z14",
         /// A sorted batch of new rows does not lock the range that it has found empty.
         RANGE_UNLOCKED "range-unlocked" "I3",
         /// An index fill writes entries that have changed since its snapshot.

@@ -102,6 +102,7 @@ async fn advance_ids(schema: &Arc<Schema>, used: &Used) -> Result<Vec<String>> {
 impl Used {
     async fn scan(&mut self, snapshot: &Snapshot, catalog: &Catalog) -> Result<()> {
         let prefix = catalog.prefix;
+        let tables = BTreeMap::from_iter(catalog.tables().map(|table| (table.path().id(), table)));
         // The id 0 is that of the catalog.
         let mut next = Some(prefix.key(&1_u32.to_be_bytes()));
         while let Some(start) = next {
@@ -110,7 +111,7 @@ impl Used {
             for row in page.rows.iter().filter(|row| !is_of_streams(&row.key)) {
                 let Some(id) = owner(&row.key[prefix.as_bytes().len()..]) else { continue };
                 *self.keys.entry(id).or_default() += 1;
-                catalog.by_id(id).map_or(Ok(()), |table| self.add(catalog, table, row))?;
+                tables.get(&id).map_or(Ok(()), |table| self.add(catalog, table, row))?;
             }
             next = page.next;
         }

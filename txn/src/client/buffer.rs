@@ -104,6 +104,7 @@ impl State {
 
     /// Buffers a write, replacing any earlier write to the same key.
     pub fn buffer(&mut self, key: Key, mut write: Buffered) {
+        self.touch(&key);
         self.unknown.extend(write.unknown(&key));
         self.isolated.iter_mut().for_each(|isolated| isolated.note_write(&key));
         write.position = self.count();

@@ -192,17 +192,24 @@ impl ReadWrite {
         operation: impl FnOnce(bool) -> Operation,
         limits: Limits,
     ) -> Result<Option<ReplyBody>, Error> {
-        let held = {
+        let (held, operation) = {
             let mut state = self.open_state()?;
             state.asked.insert(group);
-            state.locked.get(&group).copied()
+            let held = state.locked.get(&group).copied();
+            let operation = operation(held.is_some());
+            match operation.selection() {
+                Some(Selection::Plain(ReadSet::Keys(keys))) => {
+                    keys.iter().for_each(|key| state.touch(key))
+                }
+                Some(Selection::Plain(ReadSet::Range { range, .. })) => state.touch(&range.start),
+                Some(Selection::Ranges(read)) => {
+                    read.ranges.iter().for_each(|range| state.touch(&range.start))
+                }
+                _ => {}
+            }
+            (held, operation)
         };
-        let answer = self
-            .shared
-            .inner
-            .router
-            .call_within(group, operation(held.is_some()), held, limits)
-            .await;
+        let answer = self.shared.inner.router.call_within(group, operation, held, limits).await;
         let mut state = self.shared.state.lock();
         state.is_unanswered =
             matches!(answer, Err(Error::DeadlineExceeded(_) | Error::ClockUnavailable { .. }));

@@ -82,6 +82,8 @@ pub(super) struct State {
     pub locked: BTreeMap<GroupId, Ballot>,
     /// The groups that were asked for locks, including those that have not answered.
     pub asked: BTreeSet<GroupId>,
+    /// The key ids of the root tables in which the attempt has locked or written keys (Z14).
+    touched: BTreeSet<u32>,
     /// Whether the client has started to commit or roll back. If so, no further operations are
     /// allowed.
     pub ended: bool,
@@ -112,6 +114,12 @@ pub(super) struct State {
 }
 
 impl State {
+    /// Notes the table of a key.
+    pub fn touch(&mut self, key: &[u8]) {
+        let id = proto::retired::table_of(key).and_then(|table| table.last_chunk());
+        self.touched.extend(id.copied().map(u32::from_be_bytes));
+    }
+
     /// Notes that the attempt has lost locks. Further reads ask the groups, which refuse them.
     /// Returns `error`.
     pub fn note_abort(&mut self, error: Error) -> Error {
@@ -165,6 +173,12 @@ impl ReadWrite {
     #[doc(hidden)]
     pub fn earlier_abort(&self) -> Option<Error> {
         self.shared.state.lock().earlier_abort.clone()
+    }
+
+    /// Whether the attempt has locked or written keys of a root table with one of these key ids.
+    #[doc(hidden)]
+    pub fn has_touched(&self, ids: &[u32]) -> bool {
+        ids.iter().any(|id| self.shared.state.lock().touched.contains(id))
     }
 
     /// The id of this attempt.

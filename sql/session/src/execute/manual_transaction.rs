@@ -155,8 +155,13 @@ impl Transaction {
         Box::pin(async move {
             let mut pause = SCHEMA_CHECK_EVERY;
             while !txn.has_ended() {
-                if let Some(pin) = pins.used.get()
-                    && pin.check().await.is_err_and(|error| error.kind() == ErrorKind::Aborted)
+                if let Some(used) = pins.used.get()
+                    && used
+                        .last()
+                        .pin
+                        .follow(&txn)
+                        .await
+                        .is_err_and(|error| error.kind() == ErrorKind::Aborted)
                 {
                     txn.give_up_locks();
                     pause = GIVE_UP_AGAIN;

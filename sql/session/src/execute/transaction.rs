@@ -59,7 +59,23 @@ pub(super) struct Pins {
     /// The schema when the transaction began.
     pub begun: SchemaPin,
     /// The schema that the transaction relies on.
-    pub used: OnceLock<SchemaPin>,
+    pub used: OnceLock<Used>,
+}
+
+/// A pin in use, and its successor after the `TRUNCATE` of other tables (Z14).
+pub(super) struct Used {
+    pub pin: SchemaPin,
+    next: OnceLock<Box<Used>>,
+}
+
+impl Used {
+    fn new(pin: SchemaPin) -> Used {
+        Used { pin, next: OnceLock::new() }
+    }
+
+    pub fn last(&self) -> &Used {
+        self.next.get().map_or(self, |next| next.last())
+    }
 }
 
 /// A read-only transaction. All its reads use the same timestamp and take no locks.
@@ -197,17 +213,18 @@ impl Transaction {
 
     /// The schema that the transaction relies on from now on.
     pub(super) fn pin(&self) -> &SchemaPin {
-        self.pins.used.get_or_init(|| self.pins.begun.clone())
+        &self.pins.used.get_or_init(|| Used::new(self.pins.begun.clone())).last().pin
     }
 
     /// Like [`pin`](Self::pin), but a transaction that has done nothing gets the current schema.
     /// Any other transaction fails with `Aborted` if the schema has changed.
     pub(super) async fn enter(&self) -> Result<&SchemaPin> {
-        if let Some(used) = self.pins.used.get() {
-            return used.check().await.map(|()| used);
+        if let Some(used) = self.pins.used.get().map(Used::last) {
+            let Some(next) = used.pin.follow(&self.txn).await? else { return Ok(&used.pin) };
+            return Ok(&used.next.get_or_init(|| Box::new(Used::new(next))).pin);
         }
         let current = Box::pin(self.pins.begun.renewed()).await?;
-        Ok(self.pins.used.get_or_init(|| current))
+        Ok(&self.pins.used.get_or_init(|| Used::new(current)).pin)
     }
 
     /// Gives the transaction snapshot isolation, if its database has that option (X29). Call it

@@ -628,6 +628,12 @@ pub struct Definition {
     /// Whether the table is interleaved without `PARENT`, so that its rows need no parent row.
     #[serde(rename = "without_parent", default, skip_serializing_if = "is_default")]
     pub is_loose: bool,
+    /// The ids of the table and its indexes, each with the id that its keys have instead (level 7).
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) key_ids: Vec<(u32, u32)>,
+    /// The key ids from before a `TRUNCATE`, each with its successor. A job removes their rows.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) old_keys: Vec<(u32, u32)>,
     /// See [`Unknown`].
     #[serde(flatten)]
     pub unknown: Unknown,
@@ -655,6 +661,8 @@ impl Definition {
             spellings: Spellings::new(),
             watches: Vec::new(),
             is_loose: false,
+            key_ids: Vec::new(),
+            old_keys: Vec::new(),
             unknown: Unknown::new(),
         }
     }
@@ -664,7 +672,7 @@ impl Definition {
     /// any JSON record.
     pub fn level(&self) -> u32 {
         let is_in_own_table = |index: &Index| index.interleaved_in == Some(self.id);
-        if self.all_formulas().any(|formula| is_marked(&formula.text)) {
+        if !self.key_ids.is_empty() || self.all_formulas().any(|formula| is_marked(&formula.text)) {
             LEVEL_7
         } else if self.needs_level_6() {
             LEVEL_6
@@ -686,6 +694,11 @@ impl Definition {
         self.columns.iter().any(Column::needs_level_6)
             || self.indexes.iter().any(|index| index.is_constraint)
             || self.names().any(|name| !name.is_ascii())
+    }
+
+    /// The id in the keys of the table, or of one of its indexes (Z14).
+    pub(crate) fn key_id(&self, id: u32) -> u32 {
+        self.key_ids.iter().find(|(of, _)| *of == id).map_or(id, |(_, key_id)| *key_id)
     }
 
     /// The dialect of the table's database.
@@ -799,6 +812,7 @@ impl Definition {
             (column.unchecked, column.missing, column.filling) = (None, None, false);
         }
         self.parent_rule = None;
+        (self.key_ids, self.old_keys) = Default::default();
         self
     }
 
@@ -817,6 +831,7 @@ impl Definition {
         let columns = plain.columns.iter_mut().filter(|column| column.is_only_tightened());
         columns.for_each(|column| column.unchecked = None);
         plain.parent_rule = None;
+        plain.old_keys.clear();
         if has_fault(plants::EARLY_SYNONYM) {
             plain.synonyms.clear();
         }

@@ -62,7 +62,7 @@ impl TableIndex {
         }
         let placed: usize = above.iter().map(|level| level.parts.len()).sum();
         let parts = key[placed..].iter().map(|part| part.desc).collect();
-        above.push(Level { table: index.id, parts });
+        above.push(Level { table: table.key_id(index.id), parts });
         let layout = KeyLayout::new(above).within(prefix).with_nulls_last(index.has_nulls_last);
         let mut used = index.key.iter().map(|part| &part.column).chain(&index.storing);
         if !index.is_written() && used.any(|id| table.column(*id).is_none()) {

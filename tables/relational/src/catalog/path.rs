@@ -62,7 +62,7 @@ impl Path {
         &self.layout
     }
 
-    /// The id of the table or index, by which a lock names the path (X17).
+    /// The key id of the table or index, by which a lock names the path (X17).
     #[doc(hidden)]
     pub fn id(&self) -> u32 {
         self.layout.id()

@@ -34,7 +34,7 @@ pub(crate) const LEVEL_5: u32 = 5;
 /// The encoding level at which stored expressions can use the names of protocol buffer types. It
 /// also introduced precisions, `UNIQUE` constraints, ascending sequences and names in any script.
 pub(crate) const LEVEL_6: u32 = 6;
-/// The encoding level at which stored texts can have a [mark](super::meaning).
+/// The encoding level at which stored texts can have a [mark](super::meaning), and tables key ids.
 pub(crate) const LEVEL_7: u32 = 7;
 
 /// The levels that a program must support.

@@ -65,7 +65,7 @@ pub(super) fn levels(tables: &[&Definition]) -> Vec<Level> {
     let level = |table: &&Definition| {
         let parts = table.key.iter().skip(placed).map(|part| part.desc).collect();
         placed = table.key.len();
-        Level { table: table.id, parts }
+        Level { table: table.key_id(table.id), parts }
     };
     tables.iter().map(level).collect()
 }

@@ -35,7 +35,7 @@ impl fmt::Display for Kind {
 
 /// Returns the kind and the element of each job that a table in use needs.
 pub(crate) fn pending(table: &Definition) -> Vec<(Kind, u32)> {
-    let mut jobs = Vec::new();
+    let mut jobs = Vec::from_iter((!table.old_keys.is_empty()).then_some((Kind::Clear, table.id)));
     for index in &table.indexes {
         match index.phase {
             Phase::Building => jobs.push((Kind::Fill, index.id)),

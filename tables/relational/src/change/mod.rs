@@ -35,6 +35,7 @@ mod search;
 mod statement;
 mod stream;
 mod table;
+mod truncate;
 mod unique;
 
 pub use crate::catalog::changes::Changes;

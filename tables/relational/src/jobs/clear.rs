@@ -26,6 +26,12 @@ pub(super) async fn is_long(schema: &Schema, job: &Job) -> bool {
 
 pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> Result<()> {
     let table = &job.table;
+    for (old, new) in
+        table.definition().old_keys.iter().filter(|_| job.element.is_none_or(|id| id == table.id()))
+    {
+        Box::pin(super::place::follow_keys(schema, *old, *new)).await?;
+        Box::pin(clear_range(schema, *old, claim)).await?;
+    }
     let indexes = table
         .indexes()
         .iter()

@@ -30,6 +30,7 @@ mod list;
 pub(crate) mod pace;
 mod place;
 pub(crate) mod retire;
+mod truncate;
 mod validate;
 mod wait;
 
@@ -67,7 +68,8 @@ pub struct Job {
     pub kind: Kind,
     /// The table.
     pub table: Arc<Table>,
-    /// The id of the index, column or constraint, or `None` for the table itself.
+    /// The id of the index, column or constraint, or `None` for the table itself. The table's own id
+    /// means its rows from before a `TRUNCATE`.
     pub element: Option<u32>,
 }
 
@@ -292,6 +294,9 @@ fn settle(draft: &mut Draft<'_>, job: &Job, satisfied: bool) -> bool {
     match (job.kind, satisfied) {
         (Kind::Fill, true) => draft.advance_index(element, Phase::Building, Some(Phase::Public)),
         (Kind::Fill, false) => draft.advance_index(element, Phase::Building, Some(Phase::Leaving)),
+        (Kind::Clear, _) if element == job.table.id() => {
+            draft.forget_old_keys(job.table.definition())
+        }
         (Kind::Clear, _) => draft.advance_index(element, Phase::Leaving, None),
         (Kind::Check, _) => draft.end_check(job.table.id(), element, satisfied),
         (Kind::Compute, _) => draft.end_filling(job.table.id(), element, satisfied),

@@ -1,8 +1,9 @@
-//! Gives a new index the placement of its table.
+//! Gives a new index the placement of its table, and new keys that of the old ones.
 
 use super::{Job, Kind};
 use crate::error::Result;
 use crate::lease::Schema;
+use proto::{Key, KeyRange};
 
 /// Assigns the placement of its root table to each index that these jobs fill. An interleaved index
 /// has no range of its own.
@@ -26,6 +27,23 @@ pub(crate) async fn place_new_indexes(schema: &Schema, jobs: &[Job]) -> Result<(
         });
         if let (Some(assigned), Some(index)) = (assigned, index) {
             let range = index.path().range();
+            schema.client().assign_placement(&range, Some(&assigned.placement)).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Repeats the assignments within one key id for its successor (Z14).
+pub(super) async fn follow_keys(schema: &Schema, old: u32, new: u32) -> Result<()> {
+    let [old, new] = [old, new].map(|id| KeyRange::prefix(&schema.prefix().key(&id.to_be_bytes())));
+    let moved = |key: &Key| {
+        key.strip_prefix(&old.start[..])
+            .map_or(new.end.clone(), |rest| [&new.start, rest].concat().into())
+    };
+    for assigned in schema.client().placements().await?.assigned {
+        if old.covers(&assigned.range) {
+            let range =
+                KeyRange { start: moved(&assigned.range.start), end: moved(&assigned.range.end) };
             schema.client().assign_placement(&range, Some(&assigned.placement)).await?;
         }
     }

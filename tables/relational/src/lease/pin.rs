@@ -28,11 +28,13 @@ pub struct SchemaPin {
     schema: Arc<Schema>,
     /// The session's role.
     role: Option<Arc<str>>,
+    /// The key ids of its earlier pins that are out of use. A result may still read them (Z14).
+    replaced: Vec<u32>,
 }
 
 impl SchemaPin {
     pub(super) fn new(catalog: Arc<Catalog>, era: Arc<Era>, schema: Arc<Schema>) -> SchemaPin {
-        SchemaPin { catalog, era, schema, role: None }
+        SchemaPin { catalog, era, schema, role: None, replaced: Vec::new() }
     }
 
     /// Restricts the transaction to a role's privileges.
@@ -56,6 +58,45 @@ impl SchemaPin {
             }
             checked => Ok(checked.map(|()| self.clone())?),
         }
+    }
+
+    /// Like [`check`](Self::check). But if only other tables than those of the transaction have got
+    /// new key ids, returns the pin with which it continues (Z14).
+    ///
+    /// # Errors
+    /// The same as for `check`.
+    pub async fn follow(&self, txn: &ReadWrite) -> Result<Option<SchemaPin>> {
+        match self.check().await {
+            Ok(()) => Ok(None),
+            Err(error) => Box::pin(self.successor(txn, error)).await.map(Some),
+        }
+    }
+
+    async fn successor(&self, txn: &ReadWrite, error: Error) -> Result<SchemaPin> {
+        // A snapshot from before a `TRUNCATE` has no rows under the new keys.
+        if error.kind() != ErrorKind::Aborted || txn.snapshot_timestamp().is_some() {
+            return Err(error);
+        }
+        let Ok(next) = self.schema.enter().await else { return Err(error) };
+        let replaced = next
+            .catalog
+            .replaced_keys(&self.catalog)
+            .map(|ids| [ids, self.replaced.clone()].concat());
+        let replaced = replaced.filter(|ids| !txn.has_touched(ids)).ok_or(error)?;
+        SchemaPin { replaced, ..next }.for_role(self.role.as_ref())
+    }
+
+    /// Waits for announced key ids that would otherwise overtake the commit, and abort it.
+    async fn await_new_keys(&self, txn: &ReadWrite, is_large: bool) -> Result<()> {
+        let (client, last) = (&self.schema.client, self.schema.last());
+        let margin = self.schema.settings.lease.unwrap_or_default() / COMMIT_NEEDS;
+        if (is_large || last.since <= plus(client.now()?.latest(), margin))
+            && last.replaced_keys(&self.catalog).is_some_and(|ids| !txn.has_touched(&ids))
+        {
+            client.passed(last.since).await?;
+            self.check().await?;
+        }
+        Ok(())
     }
 
     /// Returns the same catalog, restricted to the role's rights.
@@ -103,12 +144,27 @@ impl SchemaPin {
                 .await?;
         }
         if txn.bind_with(Arc::new(self.clone())) {
-            return self.check().await; // the commit stages or waits first (Z19)
+            return self.follow(txn).await.map(drop); // the commit stages or waits first (Z19)
         }
         self.bind_now(txn, false).await
     }
 
     async fn bind_now(&self, txn: &ReadWrite, is_large: bool) -> Result<()> {
+        match self.bind_in_era(txn, is_large).await {
+            Err(error) => {
+                Box::pin(async {
+                    self.successor(txn, error).await?.bind_in_era(txn, is_large).await
+                })
+                .await
+            }
+            bound => bound,
+        }
+    }
+
+    async fn bind_in_era(&self, txn: &ReadWrite, is_large: bool) -> Result<()> {
+        if txn.has_touched(&self.replaced) {
+            return Err(changed());
+        }
         let is_long = is_large || txn.written_bytes() > LONG_BYTES;
         let before = match self.schema.settings.lease {
             None => {
@@ -119,6 +175,9 @@ impl SchemaPin {
             Some(_) if is_long => Box::pin(self.lock(txn)).await?,
             Some(lease) => self.bound(txn, lease).await?,
         };
+        if before <= self.schema.known.load().timeline.last().since {
+            Box::pin(self.await_new_keys(txn, is_long)).await?;
+        }
         if !has_fault(plants::SCHEMA_BOUND_IGNORED) {
             txn.commit_before(before);
         }

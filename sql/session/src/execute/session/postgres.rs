@@ -1,7 +1,7 @@
 //! The statements of PostgreSQL's dialect that change schemas, databases or whole tables.
 
 use super::Session;
-use super::timeout::Timer;
+use super::timeout::{Timer, within};
 use crate::execute::transaction::Transaction;
 use crate::parser::{Ast, CreateTableAs, Name};
 use crate::query::parsed::Parsed;
@@ -187,7 +187,7 @@ impl Session {
         if error.code() == Code::Schema { Ok(false) } else { Err(error) }
     }
 
-    /// Deletes all rows of the tables in one transaction.
+    /// Empties the tables at one timestamp.
     pub(crate) async fn truncate_all(
         &mut self,
         timer: Timer,
@@ -214,9 +214,34 @@ impl Session {
                 other.name()
             )));
         }
+        let (schema, ids) =
+            (self.database.schema.clone(), Vec::from_iter(tables.iter().map(|table| table.id())));
+        if !self.in_transaction() {
+            // This checks the privileges, and that the session may write.
+            let done = self.delete_from(timer.clone(), &tables, " WHERE false").await?;
+            if !self.in_transaction()
+                && within(&timer, Box::pin(schema.should_truncate(&ids))).await?
+                && let Some(receipt) = Box::pin(schema.truncate(&ids)).await?
+            {
+                self.has_committed(receipt.clone());
+                return Ok(done.committed(receipt));
+            }
+        }
+        self.delete_from(timer, &tables, "").await
+    }
+
+    async fn delete_from(
+        &mut self,
+        timer: Timer,
+        tables: &[&Arc<Table>],
+        condition: &str,
+    ) -> Result<ResultSet> {
         let deletion = |table: &&Arc<Table>| {
             let schema = if table.name().contains('.') { "" } else { "public." };
-            Parsed::in_postgres(&format!("DELETE FROM {schema}{}", quote_path(table.name())))
+            Parsed::in_postgres(&format!(
+                "DELETE FROM {schema}{}{condition}",
+                quote_path(table.name())
+            ))
         };
         let deletions = &tables.iter().map(deletion).collect::<Result<Vec<Parsed>>>()?;
         let work = move |txn: Transaction| async move {
