@@ -7,6 +7,7 @@ mod clocks;
 mod folds;
 mod isolation;
 mod jobs;
+mod large_schemas;
 mod levels;
 mod locks;
 mod manual;

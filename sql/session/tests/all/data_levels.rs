@@ -27,7 +27,7 @@ async fn add_newer_feature(txn: ReadWrite, table: &str) -> Result<(), Error> {
     let locked = store::lock(&txn, Prefix::MAIN).await?;
     let catalog = locked.timeline.last();
     let id = catalog.table(table)?.id();
-    let mut record = locked.stored.records[&id].clone();
+    let mut record = (*locked.stored.records[&id]).clone();
     record.needs.write = proto::level::NEWEST + 1;
     record.unknown.insert("triggers".into(), true.into());
     let mut changes = Draft::new(catalog, locked.stored.head.next_id).finish(Timestamp::MIN);

@@ -7,6 +7,7 @@
 //! before and after an announced change in chronological order, and [`transfer`] copies a catalog
 //! to another universe. [`v1`] defines the row format that the first release reads.
 
+mod advance;
 mod bundle;
 pub(crate) mod changes;
 mod claims;
@@ -38,6 +39,7 @@ pub mod store;
 pub(crate) mod stream;
 mod switch;
 mod table;
+mod tables;
 pub mod timeline;
 pub mod transfer;
 pub(crate) mod uses;
@@ -73,8 +75,9 @@ pub use v1::{Descriptor, TableState};
 
 use crate::encoding::Prefix;
 use crate::error::{Error, Result, nearest};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use tables::Tables;
 use truetime::Timestamp;
 
 /// A database's tables at a given timestamp. Clones share the tables.
@@ -104,21 +107,6 @@ pub struct Catalog {
     switches: [bool; Switch::ALL.len()],
 }
 
-/// The tables of a catalog.
-#[derive(Debug, Default)]
-struct Tables {
-    by_name: BTreeMap<String, Arc<Table>>,
-    /// The tables, keyed by lowercase synonym.
-    synonyms: BTreeMap<String, Arc<Table>>,
-    /// The tables with enforced foreign keys, keyed by the referenced table's id.
-    referring: BTreeMap<u32, Vec<Arc<Table>>>,
-    by_id: BTreeMap<u32, Arc<Table>>,
-    /// Maps each lowercase index name to the index's table.
-    indexes: BTreeMap<String, Arc<Table>>,
-    /// Dropped tables, which are kept until their rows are deleted.
-    dropping: Vec<Arc<Table>>,
-}
-
 impl Catalog {
     /// Creates the catalog of a database at a timestamp.
     ///
@@ -146,35 +134,7 @@ impl Catalog {
         let newest: BTreeMap<u32, &Definition> = newest.collect();
         let mut tables = Tables::default();
         for record in records {
-            let (definition, is_used) = match (record.at(since), &record.before) {
-                (Some(definition), _) => (definition, true),
-                (None, Some(dropped)) if since >= record.from => (dropped, false),
-                (None, _) => continue, // not in use yet
-            };
-            let ancestors = ancestors(definition, &newest)?;
-            let mut table = Table::new(prefix, definition.clone(), &ancestors)?;
-            table.needs = record.needs.write;
-            table.state = TableState::of(record);
-            table.time_zone = time_zone.clone();
-            let table = Arc::new(table);
-            if !is_used {
-                tables.dropping.push(table);
-                continue;
-            }
-            for index in table.indexes().iter().filter(|index| index.definition().is_written()) {
-                tables.indexes.insert(index.name().to_lowercase(), table.clone());
-                let synonym = index.definition().synonym.iter();
-                tables.indexes.extend(synonym.map(|name| (name.to_lowercase(), table.clone())));
-            }
-            for synonym in &table.definition().synonyms {
-                tables.synonyms.insert(synonym.to_lowercase(), table.clone());
-            }
-            let enforced = table.definition().foreign_keys.iter().filter(|key| key.is_enforced());
-            for referenced in enforced.map(|key| key.table).collect::<BTreeSet<u32>>() {
-                tables.referring.entry(referenced).or_default().push(table.clone());
-            }
-            tables.by_name.insert(table.name().to_lowercase(), table.clone());
-            tables.by_id.insert(table.id(), table);
+            tables.add(record, (prefix, since, &time_zone), &|id| newest.get(&id).copied())?;
         }
         let tables = Arc::new(tables);
         Ok(Catalog { prefix, since, time_zone, tables, ..Catalog::default() })
@@ -265,9 +225,21 @@ impl Catalog {
         self.tables.by_name.values()
     }
 
+    /// Returns the tables in use that need a job, ordered by name.
+    pub(crate) fn with_jobs(&self) -> impl Iterator<Item = &Arc<Table>> {
+        self.tables.with_jobs.values()
+    }
+
+    /// Returns a catalog that lists only some tables, and finds the others only by id.
+    pub fn listing(&self, is_listed: impl Fn(&Table) -> bool) -> Catalog {
+        let mut tables = Tables::clone(&self.tables);
+        tables.by_name.retain(|_, table| is_listed(table));
+        Catalog { tables: Arc::new(tables), ..self.clone() }
+    }
+
     /// Returns the dropped tables that still have rows to delete, children before parents.
     pub fn dropping(&self) -> Vec<Arc<Table>> {
-        let mut tables = self.tables.dropping.clone();
+        let mut tables = Vec::from_iter(self.tables.dropping.values().cloned());
         tables.sort_by_key(|table| std::cmp::Reverse(table.depth));
         tables
     }
@@ -276,7 +248,7 @@ impl Catalog {
     pub fn find(&self, name: &str) -> Option<&Arc<Table>> {
         self.tables.by_name.get(name).or_else(|| {
             let name = name.to_lowercase();
-            self.tables.by_name.get(&name).or_else(|| self.tables.synonyms.get(&name))
+            self.tables.by_name.get(&*name).or_else(|| self.tables.synonyms.get(&*name))
         })
     }
 
@@ -290,7 +262,7 @@ impl Catalog {
 
     /// Returns the table that owns the index `name`, if that index exists.
     pub fn table_of_index(&self, name: &str) -> Option<&Arc<Table>> {
-        self.tables.indexes.get(&name.to_lowercase())
+        self.tables.indexes.get(&*name.to_lowercase())
     }
 
     /// Returns a table by id.
@@ -310,10 +282,7 @@ impl Catalog {
 
     /// Returns the direct children of a table.
     pub fn children(&self, table: u32) -> impl Iterator<Item = &Arc<Table>> {
-        self.tables
-            .by_id
-            .values()
-            .filter(move |child| child.interleave().is_some_and(|i| i.parent == table))
+        self.tables.children.get(&table).into_iter().flatten()
     }
 
     /// Returns all descendants of a table.
@@ -326,26 +295,6 @@ impl Catalog {
         }
         found
     }
-}
-
-/// Returns the ancestors of an interleaved table, root first.
-fn ancestors<'d>(
-    table: &Definition,
-    by_id: &BTreeMap<u32, &'d Definition>,
-) -> Result<Vec<&'d Definition>> {
-    let mut ancestors = Vec::new();
-    let mut parent = table.parent;
-    while let Some(interleave) = parent {
-        let above = by_id.get(&interleave.parent).copied().ok_or_else(|| {
-            Error::internal(format!("the parent of table `{}` is missing", table.name))
-        })?;
-        if ancestors.len() > by_id.len() {
-            return Err(Error::internal(format!("table `{}` is its own ancestor", table.name)));
-        }
-        ancestors.insert(0, above);
-        parent = above.parent;
-    }
-    Ok(ancestors)
 }
 
 /// The error for a table that does not exist.

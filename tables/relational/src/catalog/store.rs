@@ -30,7 +30,7 @@ use proto::request::LockMode;
 use proto::{Key, KeyRange, codec, level, root_rows};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use truetime::Timestamp;
 use txn::client::{ReadWrite, Snapshot};
 
@@ -186,13 +186,16 @@ pub fn rows_range(prefix: Prefix) -> KeyRange {
     KeyRange { start: head_key(prefix), end: prefix_end(&records) }
 }
 
+/// Records by the id of their table.
+pub type Records = BTreeMap<u32, Arc<Record>>;
+
 /// The decoded rows of a catalog.
 #[derive(Clone, Debug, Default)]
 pub struct Stored {
     /// The head.
     pub head: Head,
     /// The records, keyed by table id.
-    pub records: BTreeMap<u32, Record>,
+    pub records: Records,
     /// Views, sequences, named schemas and roles.
     pub objects: Objects,
 }
@@ -215,7 +218,7 @@ impl Stored {
             } else {
                 let record = Record::decode(&row.value)?;
                 if let Some(table) = record.newest() {
-                    stored.records.insert(table.id, record);
+                    stored.set(table.id, Some(record));
                 }
             }
         }
@@ -223,8 +226,18 @@ impl Stored {
         Ok(stored)
     }
 
+    /// Replaces or removes a record.
+    pub(crate) fn set(&mut self, id: u32, record: Option<Record>) {
+        self.records.remove(&id);
+        self.records.extend(record.map(|record| (id, Arc::new(record))));
+    }
+
+    pub(crate) fn all_records(&self) -> Vec<Record> {
+        self.records.values().map(|record| Record::clone(record)).collect()
+    }
+
     pub(crate) fn timeline(&self, prefix: Prefix, rows: &[Row]) -> Result<Timeline> {
-        let mut records: Vec<Record> = self.records.values().cloned().collect();
+        let mut records = self.all_records();
         let repairs = repair::mend_records(&mut records);
         let zone = self.head.time_zone.as_deref();
         let former = self.head.former.clone();
@@ -244,16 +257,17 @@ impl Stored {
 
 /// Decodes the rows of a catalog. If only the head is valid, the timeline is marked as damaged. The
 /// database can then be dropped, and does not keep its folder from opening (J11).
-fn decode(prefix: Prefix, rows: &[Row]) -> Result<(Stored, Timeline)> {
+fn decode(prefix: Prefix, rows: &[Row]) -> Result<(Arc<Stored>, Timeline)> {
     let whole = |rows: &[Row]| {
-        let stored = Stored::decode(prefix, rows)?;
-        let timeline = stored.timeline(prefix, rows)?;
+        let stored = Arc::new(Stored::decode(prefix, rows)?);
+        let mut timeline = stored.timeline(prefix, rows)?;
+        timeline.stored = Some(stored.clone());
         Ok((stored, timeline))
     };
     whole(rows).or_else(|damage| {
         let head: Vec<Row> = rows.iter().filter(|r| r.key == head_key(prefix)).cloned().collect();
         let (stored, mut timeline) = whole(&head)?;
-        timeline.damage = Some(damage);
+        (timeline.damage, timeline.stored) = (Some(damage), None);
         Ok((stored, timeline))
     })
 }
@@ -302,7 +316,7 @@ pub(crate) async fn load_unchecked(snapshot: &Snapshot, prefix: Prefix) -> Resul
 pub struct Locked {
     prefix: Prefix,
     /// The decoded rows.
-    pub stored: Stored,
+    pub stored: Arc<Stored>,
     /// The catalogs that the rows describe. The transaction must not change the rows while a change
     /// is [pending](Timeline::pending), because only one change at a time may be waiting to take
     /// effect.
@@ -330,6 +344,11 @@ pub(crate) async fn lock_unchecked(txn: &ReadWrite, prefix: Prefix) -> Result<Lo
     Ok(Locked { prefix, stored, timeline, note: None, switch: OnceLock::new() })
 }
 
+/// Locks only the head, which keeps other changes out (Z15). Returns when it was written.
+pub(crate) async fn lock_head(txn: &ReadWrite, prefix: Prefix) -> Result<Timestamp> {
+    Ok(newest(&txn.scan_all(&KeyRange::prefix(&head_key(prefix)), LockMode::Exclusive).await?))
+}
+
 /// Checks that the first catalog of a database is valid (J11).
 pub(crate) fn check_new(changes: &Changes) -> Result<()> {
     let (stored, timeline) = decode(Prefix::MAIN, &[])?;
@@ -338,14 +357,30 @@ pub(crate) fn check_new(changes: &Changes) -> Result<()> {
 }
 
 impl Locked {
+    /// The catalog under a [locked head](lock_head), if `timeline` was read from that version.
+    pub(crate) fn of(timeline: &Timeline, written: Timestamp) -> Option<Locked> {
+        let stored = timeline.stored.clone().filter(|_| timeline.since() == written)?;
+        Some(Locked {
+            prefix: timeline.last().prefix,
+            stored,
+            timeline: timeline.clone(),
+            note: None,
+            switch: OnceLock::new(),
+        })
+    }
+
     /// Loads the catalog that a change would leave, and fails if it is invalid (J11).
     pub(crate) fn check(&self, changes: &Changes) -> Result<()> {
         if changes.records.is_empty() {
             return Ok(());
         }
-        let kept = self.stored.records.iter().filter(|(id, _)| !changes.records.contains_key(id));
-        let records = kept.map(|(_, record)| record).chain(changes.records.values().flatten());
-        let mut records: Vec<Record> = records.cloned().collect();
+        let mut stored = Stored::clone(&self.stored);
+        changes.records.iter().for_each(|(id, record)| stored.set(*id, record.clone()));
+        let ids = changes.records.keys().copied().collect();
+        if self.timeline.with_records(&stored, ids, self.timeline.last().since).is_some() {
+            return Ok(());
+        }
+        let mut records = stored.all_records();
         let repairs = repair::mend_records(&mut records);
         let is_new = |repair: &&repair::Repair| {
             changes.records.contains_key(&repair.table) || !self.timeline.repairs.contains(repair)

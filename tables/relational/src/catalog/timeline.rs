@@ -18,7 +18,7 @@
 use super::former::Former;
 use super::object::Objects;
 use super::repair::Repair;
-use super::store::Head;
+use super::store::{Head, Stored};
 use super::{Catalog, Record, Switch, Table};
 use crate::encoding::Prefix;
 use crate::{Error, Result};
@@ -38,6 +38,8 @@ pub struct Timeline {
     pub(crate) former: Option<Former>,
     /// Why the rows describe no catalog. The entries are then empty.
     pub(super) damage: Option<Error>,
+    /// The rows, if the timeline was read from valid ones.
+    pub(super) stored: Option<Arc<Stored>>,
 }
 
 impl Timeline {
@@ -85,8 +87,23 @@ impl Timeline {
         time_zone: Option<&str>,
         former: Option<Former>,
     ) -> Result<Timeline> {
-        let turns = records.iter().map(|record| record.from);
-        let turns = turns.chain(former.as_ref().map(|former| former.until));
+        let turns = records.iter().map(|record| record.from).collect();
+        let tables = |start, zone: Option<&str>| {
+            Catalog::in_zone(prefix, start, records, zone.map(Arc::from))
+        };
+        Timeline::build(since, turns, objects, time_zone, former, &tables)
+    }
+
+    /// `tables` makes the catalog for a timestamp and a zone. Records take effect at `turns`.
+    pub(super) fn build(
+        since: Timestamp,
+        turns: Vec<Timestamp>,
+        objects: &Objects,
+        time_zone: Option<&str>,
+        former: Option<Former>,
+        tables: &dyn Fn(Timestamp, Option<&str>) -> Result<Catalog>,
+    ) -> Result<Timeline> {
+        let turns = turns.into_iter().chain(former.as_ref().map(|former| former.until));
         let turns: BTreeSet<Timestamp> = turns.filter(|turn| *turn > since).collect();
         let starts = [since].into_iter().chain(turns);
         let catalog = |start| {
@@ -94,11 +111,17 @@ impl Timeline {
                 Some(former) => (former.objects(objects), former.time_zone.as_deref()),
                 None => (objects.clone(), time_zone),
             };
-            let catalog = Catalog::in_zone(prefix, start, records, zone.map(Arc::from))?;
-            Ok(Arc::new(Catalog { objects, ..catalog }))
+            Ok(Arc::new(Catalog { objects, ..tables(start, zone)? }))
         };
         let entries = starts.map(catalog).collect::<Result<_>>()?;
-        Ok(Timeline { entries, database: String::new(), repairs: Vec::new(), former, damage: None })
+        Ok(Timeline {
+            entries,
+            database: String::new(),
+            repairs: Vec::new(),
+            former,
+            damage: None,
+            stored: None,
+        })
     }
 
     /// Gives the entries the dialect of a head, and its switches or the former ones.

@@ -15,6 +15,7 @@ use crate::Result;
 use crate::encoding::Prefix;
 use proto::Key;
 use proto::keys::{Row, Write};
+use std::sync::Arc;
 use truetime::Timestamp;
 
 /// Returns the names of all tables in the catalog's rows, whether or not they are in use.
@@ -50,7 +51,7 @@ pub fn adopt(there: &[Row], restored: &[Row], at: Timestamp) -> Result<Vec<Write
     let next_id = there.head.next_id.max(restored.head.next_id);
     let mut writes = vec![main_head(Head { next_id, ..restored.head })];
     for (id, record) in restored.records {
-        if let Some(adopted) = adopted(record, at) {
+        if let Some(adopted) = adopted(&record, at) {
             writes.push(write(record_key(Prefix::MAIN, id), adopted.encode().1));
         }
     }
@@ -82,13 +83,13 @@ pub fn without_policies(prefix: Prefix, rows: &[Row]) -> Result<Vec<Row>> {
 }
 
 /// Returns a table's record as of `at`, or `None` if the table was not in use yet.
-fn adopted(record: Record, at: Timestamp) -> Option<Record> {
+fn adopted(record: &Record, at: Timestamp) -> Option<Record> {
     let adopted = match (record.at(at), record.after.is_none()) {
         (Some(table), _) => Record::new(None, Timestamp::MIN, Some(table.clone())),
         (None, true) => Record::new(record.before.clone(), Timestamp::MIN, None),
         (None, false) => return None,
     };
-    Some(adopted.copy_of(&record))
+    Some(adopted.copy_of(record))
 }
 
 /// Returns the writes that create a copy's catalog. It equals `stored` as of `at`, with a different
@@ -116,7 +117,7 @@ fn moved(
     let head = Head { name: name.to_owned(), dropped: None, ..head };
     let mut writes = vec![write(head_key(prefix), head.encode(prefix))];
     for (id, record) in records {
-        let Some(old) = adopted(record, at) else { continue };
+        let Some(old) = adopted(&record, at) else { continue };
         let after = old.after.clone().map(change);
         let record = Record::new(old.before.clone(), old.from, after).copy_of(&old);
         writes.push(write(record_key(prefix, id), record.encode().1));
@@ -140,9 +141,9 @@ pub(crate) fn settle(
     let stored = Stored::decode(prefix, rows)?;
     let written = stored.objects.clone();
     let Stored { head, records, objects } = stored.with_objects_at(at);
-    let settled = |(id, record): (u32, Record)| Write {
+    let settled = |(id, record): (u32, Arc<Record>)| Write {
         key: record_key(prefix, id),
-        value: adopted(record, at).map(|record| record.encode().1.into()),
+        value: adopted(&record, at).map(|record| record.encode().1.into()),
     };
     let mut writes: Vec<Write> = records.into_iter().map(settled).collect();
     let now = rows.iter().map(|row| row.written).max().unwrap_or(at);
@@ -200,10 +201,10 @@ mod tests {
         let mut record = Record::new(None, Timestamp::MIN, Some(table(1, "t")));
         record.needs.write = proto::level::NEWEST + 1;
         let mut stored = Stored::decode(Prefix::MAIN, &rows(2, &[])).expect("they are whole");
-        stored.records.insert(1, record.clone());
+        stored.set(1, Some(record.clone()));
         let writes = copied(&stored, Timestamp::from_micros(9), Prefix::MAIN, "main");
         let copy: Vec<Row> = writes.into_iter().map(row).collect();
-        assert_eq!(Stored::decode(Prefix::MAIN, &copy).expect("whole").records[&1], record);
+        assert_eq!(Stored::decode(Prefix::MAIN, &copy).expect("whole").all_records(), [record]);
     }
 
     #[test]

@@ -107,7 +107,7 @@ impl Draft<'_> {
         });
         indexed.try_for_each(check_decided)?;
         let before = Draft::new(&self.catalog, self.next_id);
-        for table in self.catalog.tables().map(|table| table.definition()) {
+        for table in self.catalog.with_jobs().map(|table| table.definition()) {
             let is_used = |column: &&Column| {
                 self.is_named_elsewhere(table, column) && !before.is_named_elsewhere(table, column)
             };

@@ -54,12 +54,12 @@ impl Schema {
             match record {
                 Some(record) => {
                     let bytes = record.encode().1;
-                    self.stored.records.insert(id, Record::decode(&bytes).expect("own bytes"));
+                    self.stored.set(id, Some(Record::decode(&bytes).expect("own bytes")));
                 }
                 None => drop(self.stored.records.remove(&id)),
             }
         }
-        let records: Vec<Record> = self.stored.records.values().cloned().collect();
+        let records: Vec<Record> = self.stored.all_records();
         self.timeline = Timeline::new(Prefix::MAIN, at, &records)?;
         Ok((at_once, level))
     }
@@ -326,8 +326,8 @@ fn a_dropped_parent_is_forgotten_after_its_children() {
     let dropped = |table: Definition| Record::new(Some(table), Timestamp::MIN, None);
     let child = Definition { parent: Some(above), ..table(2, "child") };
     let mut stored = Stored::default();
-    stored.records.insert(1, dropped(table(1, "parent")));
-    stored.records.insert(2, dropped(child));
+    stored.records.insert(1, dropped(table(1, "parent")).into());
+    stored.records.insert(2, dropped(child).into());
     assert!(stored.forget(1).is_none() && stored.forget(2).is_some());
     stored.records.remove(&2);
     assert!(stored.forget(1).is_some());

@@ -4,6 +4,7 @@
 
 use super::{Databases, Named, clear, names};
 use crate::batch;
+use crate::catalog::timeline::Timeline;
 use crate::catalog::{Catalog, store};
 use crate::change::Draft;
 use crate::encoding::Prefix;
@@ -69,6 +70,8 @@ struct Seen {
     batches: Vec<Key>,
     /// Whether anything was left to do, including work that is not a job.
     has_work: bool,
+    /// The catalog, until a search finds it idle and unchanged.
+    timeline: Option<Timeline>,
 }
 
 impl Databases {
@@ -192,9 +195,13 @@ impl Databases {
         let written = store::written(&snapshot, named.prefix).await?;
         let known = before.filter(|seen| seen.written == written);
         if let Some(idle) = known.filter(|known| !known.has_work) {
-            return Ok(Some(idle.clone()));
+            return Ok(Some(Seen { timeline: None, ..idle.clone() }));
         }
-        let timeline = store::load(&snapshot, named.prefix).await?;
+        let timeline = match before.and_then(|seen| seen.timeline.as_ref()) {
+            Some(old) => old.reread(&self.client, &snapshot, old.since()).await?,
+            None => store::load_unchecked(&snapshot, named.prefix).await?,
+        };
+        timeline.check_valid()?;
         let catalog = timeline.last();
         let jobs: Vec<String> = jobs::possible(catalog).iter().map(Job::id).collect();
         let unfinished = batch::unfinished(&self.client, named.prefix, timeline.database()).await?;
@@ -237,7 +244,7 @@ impl Databases {
             || !jobs.is_empty()
             || !batches.is_empty()
             || must_release;
-        Ok(Some(Seen { written, jobs, batches, has_work }))
+        Ok(Some(Seen { written, jobs, batches, has_work, timeline: Some(timeline) }))
     }
 }
 

@@ -126,7 +126,7 @@ pub fn needed(catalog: &Catalog) -> Vec<Job> {
     for table in catalog.dropping() {
         jobs.push(Job { kind: Kind::Clear, table, element: None });
     }
-    for table in catalog.tables() {
+    for table in catalog.with_jobs() {
         let job = |(kind, element)| Job { kind, table: table.clone(), element: Some(element) };
         jobs.extend(pending(table.definition()).into_iter().map(job));
     }

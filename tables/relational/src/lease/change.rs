@@ -33,7 +33,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 use truetime::{Interval, Timestamp};
-use txn::client::ReadWrite;
+use txn::client::{ReadWrite, TimestampBound};
 
 /// An announced change must commit within the lease divided by `COMMIT_TIME`, or within
 /// `COMMIT_TIME_MIN` if that is longer. This limit doubles with each retry, at most `DOUBLINGS_MAX`
@@ -307,6 +307,21 @@ impl Schema {
         Ok(Some(closed))
     }
 
+    /// Locks the catalog. Of a large one, it reads only the rows that this process lacks (Z15).
+    async fn lock(&self, txn: &ReadWrite) -> Result<Locked> {
+        if self.known.load().timeline.large_rows(&self.client).is_some() {
+            let written = store::lock_head(txn, self.prefix).await?;
+            if self.known.load().timeline.since() < written {
+                self.client.passed(written).await?;
+                self.learn(&self.client.snapshot(TimestampBound::Strong)?).await?;
+            }
+            if let Some(locked) = Locked::of(&self.known.load().timeline, written) {
+                return Ok(locked);
+            }
+        }
+        store::lock_unchecked(txn, self.prefix).await
+    }
+
     /// Changes the catalog's rows in one transaction. `tries` counts the attempts of an announced
     /// change.
     async fn step(
@@ -316,7 +331,7 @@ impl Schema {
         work: Work<'_>,
     ) -> Result<(Step, Receipt)> {
         let change = |txn: ReadWrite| async move {
-            let mut locked = store::lock_unchecked(&txn, self.prefix).await?;
+            let mut locked = Box::pin(self.lock(&txn)).await?;
             if locked.stored.head.name != self.name {
                 return Err(dropped()); // the rows are gone, or belong to another database
             }

@@ -502,8 +502,11 @@ impl Schema {
     async fn learn(&self, snapshot: &Snapshot) -> Result<()> {
         let at = snapshot.timestamp();
         let written = store::written(snapshot, self.prefix).await?;
-        let newer = if written > self.known.load().timeline.since() {
-            Some(self.own(store::load_unchecked(snapshot, self.prefix).await?)?)
+        let old = self.known.load_full();
+        let newer = if written > old.timeline.since() {
+            Some(self.own(
+                Box::pin(old.timeline.reread(&self.client, snapshot, old.read_at.get())).await?,
+            )?)
         } else {
             None
         };

@@ -69,7 +69,10 @@ impl Default for Head {
 impl ToLive for Stored {
     type Live = live::catalog::store::Stored;
     fn to_live(&self) -> Self::Live {
-        let (head, records) = (self.head.to_live(), self.records.to_live());
+        let (head, records) = (
+            self.head.to_live(),
+            self.records.iter().map(|(id, record)| (*id, record.to_live().into())).collect(),
+        );
         live::catalog::store::Stored { head, records, objects: self.objects.live().clone() }
     }
 }
@@ -78,7 +81,11 @@ impl FromLive<live::catalog::store::Stored> for Stored {
     fn from_live(live: live::catalog::store::Stored) -> Stored {
         Stored {
             head: live.head.release(),
-            records: live.records.release(),
+            records: live
+                .records
+                .iter()
+                .map(|(id, record)| (*id, (**record).clone().release()))
+                .collect(),
             objects: live.objects.release(),
         }
     }
@@ -87,7 +94,7 @@ impl FromLive<live::catalog::store::Stored> for Stored {
 impl FromLive<live::catalog::store::Locked> for Locked {
     fn from_live(live: live::catalog::store::Locked) -> Locked {
         Locked {
-            stored: live.stored.clone().release(),
+            stored: (*live.stored).clone().release(),
             timeline: live.timeline.clone().release(),
             live,
         }
@@ -119,7 +126,7 @@ impl Locked {
     /// Writes the changed records and [objects](Objects), and the head.
     pub fn write(&self, txn: &ReadWrite, changes: &Changes) {
         let mut live = self.live.clone();
-        live.stored = self.stored.to_live();
+        live.stored = self.stored.to_live().into();
         live.write(txn, &changes.to_live());
     }
 }

@@ -248,7 +248,20 @@ impl Groups {
                 };
                 Found::Size(rows.map(bytes).sum())
             }
-            ReadSet::History { .. } => unreachable!("keys of fake groups do not move"),
+            ReadSet::History { range, after, .. } => {
+                let rows = state.rows.iter().filter(|(key, _)| range.contains(key));
+                let versions = rows.flat_map(|(key, versions)| {
+                    versions.range(after.next()..=at).map(|(at, value)| proto::keys::Version {
+                        key: key.clone(),
+                        at: *at,
+                        value: value.clone(),
+                    })
+                });
+                Found::History(proto::keys::Versions {
+                    versions: versions.collect(),
+                    ..Default::default()
+                })
+            }
             ReadSet::Cuts { .. } if !state.are_ranges_cut => Found::Cuts(Vec::new()),
             ReadSet::Cuts { range, parts } => {
                 let is_inside =

@@ -14,6 +14,7 @@ use crate::catalog::spelling::Spellings;
 use crate::catalog::stream::Stream;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 const DATABASE_OPTIONS: &str = "$options";
 const GROUP_PREFIX: &str = "$group ";
@@ -117,12 +118,13 @@ impl From<Stored> for Object {
 }
 
 /// Tells `EXECUTE` from `USAGE` in stored roles, by the kind of object that each grant is on.
-pub(super) fn restore_execute(objects: &mut BTreeMap<u32, Object>) {
-    let is_called = |object: &&Object| object.function().is_some() || object.stream().is_some();
+pub(super) fn restore_execute(objects: &mut BTreeMap<u32, Arc<Object>>) {
+    let is_called =
+        |object: &&Arc<Object>| object.function().is_some() || object.stream().is_some();
     let called: BTreeSet<u32> =
         objects.values().filter(is_called).map(|object| object.id).collect();
-    for object in objects.values_mut() {
-        let ObjectKind::Role(role) = &mut object.kind else { continue };
+    for object in objects.values_mut().filter(|object| object.role().is_some()) {
+        let ObjectKind::Role(role) = &mut Arc::make_mut(object).kind else { continue };
         for grant in &mut role.grants {
             if grant.privilege == Privilege::Usage && called.contains(&grant.on) {
                 grant.privilege = Privilege::Execute;

@@ -388,33 +388,44 @@ impl Object {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Objects(Arc<All>);
 
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct All {
-    by_id: BTreeMap<u32, Object>,
+    by_id: BTreeMap<u32, Arc<Object>>,
     /// Maps lowercase names to ids.
-    names: BTreeMap<(Namespace, String), u32>,
+    names: BTreeMap<(Namespace, Arc<str>), u32>,
 }
 
 impl FromIterator<Object> for Objects {
     fn from_iter<I: IntoIterator<Item = Object>>(objects: I) -> Objects {
-        let mut by_id: BTreeMap<u32, Object> =
-            objects.into_iter().map(|object| (object.id, object)).collect();
-        codec::restore_execute(&mut by_id);
-        let named =
-            |object: &Object| Some(((object.namespace()?, object.name.to_lowercase()), object.id));
-        let names = by_id.values().filter_map(named).collect();
-        Objects(Arc::new(All { by_id, names }))
+        Objects::default()
+            .with(objects.into_iter().map(|object| (object.id, Some(object))).collect())
     }
 }
 
 impl Objects {
+    /// Replaces or removes some objects, and shares the others.
+    pub(super) fn with(&self, changed: BTreeMap<u32, Option<Object>>) -> Objects {
+        let All { mut by_id, mut names } = All::clone(&self.0);
+        let name =
+            |object: &Object| Some((object.namespace()?, Arc::from(object.name.to_lowercase())));
+        for old in changed.keys().filter_map(|id| name(&*by_id.remove(id)?)) {
+            names.remove(&old);
+        }
+        for new in changed.into_values().flatten() {
+            names.extend(name(&new).map(|name| (name, new.id)));
+            by_id.insert(new.id, Arc::new(new));
+        }
+        codec::restore_execute(&mut by_id);
+        Objects(Arc::new(All { by_id, names }))
+    }
+
     /// Returns the objects in creation order.
     pub fn iter(&self) -> impl Iterator<Item = &Object> {
-        self.0.by_id.values()
+        self.0.by_id.values().map(Arc::as_ref)
     }
 
     fn named(&self, namespace: Namespace, name: &str) -> Option<&Object> {
-        self.0.by_id.get(self.0.names.get(&(namespace, name.to_lowercase()))?)
+        self.by_id(*self.0.names.get(&(namespace, name.to_lowercase().into()))?)
     }
 
     /// Looks up an object that shares its namespace with tables, ignoring case.
@@ -444,7 +455,10 @@ impl Objects {
 
     /// Whether each statement that is valid with the `earlier` objects means the same with these.
     pub(crate) fn extend(&self, earlier: &Objects) -> bool {
-        let is_kept = |old: &Object| self.by_id(old.id) == Some(old) || old.has_no_effect();
+        let is_kept = |old: &Object| {
+            self.by_id(old.id).is_some_and(|new| std::ptr::eq(new, old) || new == old)
+                || old.has_no_effect()
+        };
         // A new function can hide a built-in one.
         let hides = |new: &Object| earlier.by_id(new.id).is_none() && new.function().is_some();
         earlier.iter().all(is_kept) && !self.iter().any(hides)
@@ -452,7 +466,7 @@ impl Objects {
 
     /// Returns an object by id.
     pub fn by_id(&self, id: u32) -> Option<&Object> {
-        self.0.by_id.get(&id)
+        self.0.by_id.get(&id).map(Arc::as_ref)
     }
 
     /// Returns a view by name.
