@@ -8,7 +8,7 @@ use super::profile::Profile;
 use super::result::{Command, ResultSet, RowStream};
 use super::statistics::Plans;
 use crate::postgres::State;
-use crate::system;
+use crate::system::{self, wanted::Wanted};
 use engine::{Inputs, Plan, Run, Settings, Statistics};
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
@@ -41,6 +41,7 @@ pub(crate) struct Program {
     pub(crate) parameters: Vec<(usize, scalar::Type)>,
     /// See [`Bound::system`].
     pub(crate) system: Vec<[String; 2]>,
+    wanted: Wanted,
     /// The positions in a given row that the plan uses.
     pub(crate) used: Vec<usize>,
     /// The table whose ranges divide the result, if there is one.
@@ -72,6 +73,7 @@ impl Program {
         let Bound { mut tree, columns, privileges, is_for_update, searches_unhinted, system } =
             bound;
         let parameters = parameter_uses(&tree.rel);
+        let wanted = if system.is_empty() { Wanted::default() } else { Wanted::of(&tree.rel) };
         let divisible = tree.rel.driving_scan().map(|scan| scan.table.clone());
         let plan = Arc::new(Plan::informed(&tree, settings, Statistics::default())?);
         let is_settled = plan.tables().is_empty() || plan.reads_single_key();
@@ -85,6 +87,7 @@ impl Program {
             searches_unhinted,
             parameters,
             system,
+            wanted,
             used,
             divisible,
         })
@@ -127,10 +130,11 @@ impl Program {
         given: Vec<Vec<Datum>>,
     ) -> Result<Arc<Run>> {
         let StatementContext { engine, catalog, params, connection, is_measured, .. } = context;
-        let mut system = Vec::new();
+        let (mut system, inputs) = (Vec::new(), engine.ambient.inputs(params));
         if !self.system.is_empty() {
             system = Box::pin(system::load(
                 &self.system,
+                (&self.wanted, &inputs.parameters),
                 catalog,
                 &engine.activity,
                 connection,
@@ -139,8 +143,7 @@ impl Program {
             .await?;
         }
         let connection = connection.map(|state| state.clone() as _);
-        let inputs =
-            Inputs { given, system, connection, is_measured, ..engine.ambient.inputs(params) };
+        let inputs = Inputs { given, system, connection, is_measured, ..inputs };
         let host = Transactional::new(context, plan.has_subqueries());
         Ok(Run::new(plan, Box::new(host), inputs))
     }

@@ -29,6 +29,7 @@ mod sizes;
 pub(crate) mod statements;
 mod streams;
 mod unmeasured;
+pub(crate) mod wanted;
 
 use crate::parser::{INFORMATION_SCHEMA, SPANNER_SYS, is_system_schema};
 use crate::postgres::State;
@@ -135,6 +136,7 @@ pub(crate) fn columns(schema: &str, name: &str) -> Result<&'static [Column]> {
 /// Fails if a group does not respond, or with `PermissionDenied`.
 pub(crate) async fn load(
     named: &[[String; 2]],
+    (wanted, parameters): (&wanted::Wanted, &[Datum]),
     catalog: &Catalog,
     activity: &Activity,
     connection: Option<&Arc<State>>,
@@ -142,7 +144,8 @@ pub(crate) async fn load(
 ) -> Result<Vec<Vec<Vec<Datum>>>> {
     let mut loaded = Vec::with_capacity(named.len());
     let closed = || Error::internal("the database of this query is not open");
-    for [schema, name] in named {
+    for (index, [schema, name]) in named.iter().enumerate() {
+        let only = wanted.names(index, parameters);
         if schema == STEPS {
             let (_, rows) = steps.iter().find(|(own, _)| own == name).ok_or_else(|| {
                 Error::unsupported(
@@ -153,12 +156,18 @@ pub(crate) async fn load(
             continue;
         }
         if schema.eq_ignore_ascii_case(CATALOG) {
-            loaded.push(postgres::load(&name.to_lowercase(), catalog, activity, connection).await?);
+            loaded.push(
+                postgres::load(&name.to_lowercase(), only, catalog, activity, connection).await?,
+            );
             continue;
         }
         let table = find(schema, name)?;
         privileges::check(table, catalog)?;
         let mut rows = match table.rows {
+            Rows::Schema(rows) if let Some(only) = &only => rows(
+                &catalog
+                    .listing(|table| only.iter().any(|name| name == in_schema(table.name())[1])),
+            ),
             Rows::Schema(rows) => rows(catalog),
             Rows::Activity(rows) => rows(activity, catalog.prefix),
             Rows::Stored(rows) => {

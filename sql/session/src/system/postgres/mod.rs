@@ -38,6 +38,8 @@ struct Source<'s> {
     connection: Option<&'s State>,
     /// The names of the databases. Outside the port, a statement sees only its own.
     databases: Vec<String>,
+    /// The names of the relations that the statement asks about, if they are known.
+    only: Option<Vec<String>>,
 }
 
 struct SystemTable {
@@ -111,6 +113,7 @@ pub(super) fn columns(name: &str) -> Result<&'static [Column]> {
 
 pub(super) async fn load(
     name: &str,
+    only: Option<Vec<String>>,
     catalog: &Catalog,
     activity: &Activity,
     connection: Option<&Arc<State>>,
@@ -133,7 +136,7 @@ pub(super) async fn load(
             .map(|constant| constant.clone().or_else(|| given.next()).unwrap_or(Datum::Null))
             .collect()
     };
-    let source = Source { catalog, connection: connection.map(|state| &**state), databases };
+    let source = Source { catalog, connection: connection.map(|state| &**state), databases, only };
     Ok((table.rows)(&source).into_iter().map(complete).collect())
 }
 
@@ -147,7 +150,10 @@ impl Source<'_> {
     }
 
     fn tables(&self) -> impl Iterator<Item = &Arc<Table>> {
-        self.catalog.tables().filter(|table| self.knows(table.id(), None))
+        let is_wanted = |table: &Table| {
+            self.only.as_ref().is_none_or(|only| only.iter().any(|name| may_own(table, name)))
+        };
+        self.catalog.tables().filter(move |table| is_wanted(table) && self.knows(table.id(), None))
     }
 
     /// The OID of the schema of an element.
@@ -170,6 +176,14 @@ pub(crate) fn column_number(table: &Table, position: usize) -> i64 {
     } else {
         0
     }
+}
+
+/// Whether a relation may be this table, or one of its indexes or sequences.
+fn may_own(table: &Table, name: &str) -> bool {
+    let definition = table.definition();
+    let indexes = definition.indexes.iter().map(|index| &index.name);
+    let mut names = indexes.chain(&definition.key_name).chain([&definition.name]);
+    name.ends_with("_seq") || name.ends_with("_pkey") || names.any(|own| short(own) == name)
 }
 
 fn short(name: &str) -> &str {
