@@ -55,7 +55,7 @@ pub(super) fn cover(ranges: &mut Vec<KeyRange>, span: &Span) {
     }
 }
 
-/// What one log entry has changed. It must be stored in one batch.
+/// The changes of one log entry. They must be stored in one batch.
 #[derive(Debug, Default)]
 pub struct Changed {
     /// The changes of rows and records.

@@ -33,6 +33,8 @@ pub(super) struct Entries {
     /// Earlier changes: the ids of a table and its index, and the two lists of an [`Entry`].
     spool: Spool<(u32, usize, Vec<Key>, Vec<Holder>)>,
     tables: BTreeMap<u32, Arc<Table>>,
+    /// The key id of an index that is written in parts. Its changes stay in memory until then.
+    early: Option<u32>,
 }
 
 /// The changes to one entry.
@@ -137,10 +139,18 @@ impl Entries {
         self.changed.len()
     }
 
+    /// Writes the changes of one index. The first call must precede them.
+    pub async fn write_early(&mut self, txn: &ReadWrite, index: &TableIndex) -> Result<()> {
+        let id = *self.early.insert(index.path().id());
+        let own = self.changed.extract_if(.., |_, entry| entry.index().path().id() == id).collect();
+        Entries::write_some(own, txn).await
+    }
+
     /// Moves the changes so far out of memory.
     pub fn spill(&mut self, txn: &ReadWrite) -> Result<()> {
-        for (key, Entry { table, index, released_by, holders }) in std::mem::take(&mut self.changed)
-        {
+        let late =
+            self.changed.extract_if(.., |_, entry| Some(entry.index().path().id()) != self.early);
+        for (key, Entry { table, index, released_by, holders }) in late {
             self.spool.push(txn, &key, &(table.id(), index, released_by, holders))?;
             self.tables.insert(table.id(), table);
         }
@@ -155,6 +165,7 @@ impl Entries {
         if self.spool.is_empty() {
             return Entries::write_some(self.changed, txn).await;
         }
+        self.early = None;
         self.spill(txn)?;
         let mut spooled = self.spool.drain(txn)?;
         while let Some(portion) = spooled.portion().await? {

@@ -189,7 +189,17 @@ impl<'t> Writer<'t> {
         self.references.check(self.txn, self.catalog, self.schema).await
     }
 
-    /// Moves the writes, and what is judged at the end, to files once they are large (Z7).
+    /// Buffers the entries of one index, so that the next rows of the statement find them. Call it
+    /// before the first rows too. The other indexes are judged at the end (W5).
+    ///
+    /// # Errors
+    /// Two rows need the same entry.
+    pub async fn write_index(&mut self, table: &Table, index: usize) -> Result<()> {
+        let written = self.entries.write_early(self.txn, &table.indexes()[index]).await;
+        written.map_err(|error| self.catalog.conceal(error))
+    }
+
+    /// Moves the writes and the pending checks to files once they are large (Z7).
     ///
     /// # Errors
     /// `Limit` if the disk is full.

@@ -142,12 +142,15 @@ impl Resolution {
         first_write: usize,
     ) -> Result<Vec<usize>> {
         let is_continued = change.txn.visible_writes() > first_write;
-        let reads_indexes = match self {
-            Resolution::Skip(keys) => keys.iter().any(Option::is_some),
-            Resolution::Update { key, .. } => key.is_some(),
-        };
-        if is_continued && reads_indexes {
-            Box::pin(writer.cascade()).await?; // these rows must find the index entries of the others
+        // These rows must find the index entries of the earlier ones.
+        match self {
+            Resolution::Skip(keys) if is_continued && keys.iter().any(Option::is_some) => {
+                Box::pin(writer.cascade()).await?
+            }
+            Resolution::Update { key: Some(index), .. } => {
+                Box::pin(writer.write_index(table, *index)).await?
+            }
+            _ => {}
         }
         let (key, set, filter) = match self {
             Resolution::Skip(keys) => {
