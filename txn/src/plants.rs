@@ -74,6 +74,10 @@ proto::faults! {
         /// With snapshot isolation, a write replaces a row that is newer than the snapshot.
         NEWER_ROW_ACCEPTED "newer-row-accepted" "X29",
     }
+    Schema {
+        /// A move hands over a copy with rows that were cleared meanwhile.
+        MOVE_REVIVES "move-revives" "Z12",
+    }
     Sickness {
         /// A commit whose caller has left keeps waiting for its locks, and then takes effect.
         ABANDONED_COMMIT_WAITS "abandoned-commit-waits" "X32",

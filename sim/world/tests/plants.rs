@@ -47,7 +47,9 @@ fn every_planted_fault_is_caught() {
     }
     for fault in meridian_world::plants::of(Suite::Schema) {
         plant_fault(Some(fault));
-        catch(fault.name(), "index_equals_table", |seed| run::one(Scenario::Schema, seed, false));
+        let checker =
+            if fault == txn::plants::MOVE_REVIVES { "nothing_left" } else { "index_equals_table" };
+        catch(fault.name(), checker, |seed| run::one(Scenario::Schema, seed, false));
     }
     plant_fault(Some(tables::plants::FAR_COMMIT_UNLOCKED));
     catch(tables::plants::FAR_COMMIT_UNLOCKED.name(), "one_schema", far_apart);

@@ -297,7 +297,7 @@ impl Piece<'_> {
                 .await?;
         let cleared =
             cleared.and_then(|at| at.first_chunk().copied()).map_or(0, u64::from_le_bytes);
-        if copy.id <= cleared {
+        if copy.id <= cleared && !has_fault(plants::MOVE_REVIVES) {
             // The copy is older than a clear, which leaves no deletions to catch up with (Z12).
             self.put(&copy, Vec::new(), Progress::default(), None).await?;
             return Err(StepError::Uncopied);

@@ -94,6 +94,12 @@ impl SchemaScenario for Changes {
 async fn change(mut process: Process, rows: u32) {
     for _ in 0..process.options.operations {
         process.think().await;
+        if process.has_large_tables() && process.rng.random_bool(0.15) {
+            let truncate = process.risk(|_, databases| async move {
+                super::retired::truncate(&databases.open(MAIN).await?.1, TABLE).await
+            });
+            let _: Option<Result<()>> = truncate.await;
+        }
         if process.rng.random_bool(0.1) {
             part_twins(&mut process, rows).await;
             continue;
@@ -267,14 +273,15 @@ async fn judge(mut process: Process, commits: Commits, notes: SharedNotes) {
             notes.lock().violate("index_equals_table", "W2", error.to_string());
         }
     }
-    if let Err(error) = nothing_left(&process).await {
-        notes.lock().violate("nothing_left", "J7", error.to_string());
-    }
+
     let every = commits.len().div_ceil(COMPARED_MAX).max(1);
     for (at, used) in commits.into_iter().step_by(every) {
         if let Err(error) = same_schema(&process, at, &used, &notes).await {
             notes.lock().violate("one_schema", "J1", error.to_string());
         }
+    }
+    if let Err(error) = nothing_left(&process).await {
+        notes.lock().violate("nothing_left", "J7", error.to_string());
     }
 }
 
@@ -317,12 +324,13 @@ async fn compare(process: &Process, at: Option<Timestamp>, notes: &Mutex<Notes>)
 
 /// Checks that all keys belong to the table or to an index that still exists.
 async fn nothing_left(process: &Process) -> Result<()> {
+    process.clear_during_move().await?;
     let (_, schema) = process.databases.open(MAIN).await?;
     let snapshot = process.client.snapshot(TimestampBound::Strong)?;
     let catalog = schema.fresh_at(&snapshot).await?;
     let table = catalog.table(TABLE)?;
-    let indexes = table.indexes().iter().map(|index| index.definition().id);
-    let known: BTreeSet<u32> = indexes.chain([table.id()]).collect();
+    let indexes = table.indexes().iter().map(|index| index.path().id());
+    let known: BTreeSet<u32> = indexes.chain([table.path().id()]).collect();
     let all = KeyRange { start: Key::from_static(&[0, 0, 0, 1]), end: Key::new() };
     for row in snapshot.scan_all(&all).await? {
         let id = row.key.first_chunk().map_or(0, |id| u32::from_be_bytes(*id));

@@ -9,6 +9,7 @@ use futures::future::{BoxFuture, join};
 use proto::Key;
 use rand::Rng;
 use std::sync::Arc;
+use std::time::Duration;
 use tables::change::{Change, ColumnDefinition, CreateTable};
 use tables::databases::MAIN;
 use tables::lease::Schema;
@@ -24,7 +25,13 @@ pub(super) struct Databases;
 
 impl SchemaScenario for Databases {
     fn open<'a>(&'a self, process: &'a Process) -> BoxFuture<'a, Result<()>> {
-        async move { process.databases.list().await.map(drop) }.boxed()
+        async move {
+            if process.has_large_tables() {
+                process.client.set_retention(Duration::from_secs(1)).await?;
+            }
+            process.databases.list().await.map(drop)
+        }
+        .boxed()
     }
 
     fn work(&self, process: Process, notes: SharedNotes) -> BoxFuture<'static, ()> {
@@ -33,6 +40,7 @@ impl SchemaScenario for Databases {
 
     fn judge(&self, process: Process, notes: SharedNotes) -> BoxFuture<'static, ()> {
         async move {
+            while process.client.set_retention(Duration::from_secs(3_600)).await.is_err() {}
             if let Err(error) = check_all(&process.client, &process.databases, &notes).await {
                 notes.lock().violate("foreign_rows", "D1", error.to_string());
             }
@@ -52,11 +60,15 @@ async fn work(mut process: Process, notes: SharedNotes) {
         let action = process.rng.random_range(0..10);
         let index = process.rng.random_range(0..100);
         let id = process.rng.random_range(0..ROWS);
+        let is_large = process.has_large_tables();
         let done = process.risk(|client, databases| async move {
             if action < 3 {
                 return databases.create(&name, &[table()]).await.map(drop);
             }
             if action == 6 {
+                if is_large {
+                    databases.clear_retired().await?;
+                }
                 return databases.clear().await;
             }
             let all = databases.list().await?;
@@ -78,6 +90,12 @@ async fn work(mut process: Process, notes: SharedNotes) {
                 }
                 _ => {
                     let (_, schema) = databases.open(&named.name).await?;
+                    if is_large && action == 7 {
+                        for id in 1..ROWS {
+                            insert(&client, &schema, id, owner(&named.name)).await?;
+                        }
+                        super::retired::truncate(&schema, TABLE).await?;
+                    }
                     insert(&client, &schema, id, owner(&named.name)).await
                 }
             }

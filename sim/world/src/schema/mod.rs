@@ -16,6 +16,7 @@ pub mod databases;
 pub mod events;
 mod process;
 pub mod references;
+mod retired;
 
 use crate::checkers::progress::Bounds;
 use crate::history::Violation;
