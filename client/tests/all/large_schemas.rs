@@ -27,7 +27,14 @@ async fn truncate_deletes_no_rows_and_spares_other_transactions() -> Outcome {
         session.execute(statement).await?;
     }
 
-    admin.execute("TRUNCATE big").await?;
+    let mut late = shop.session();
+    late.execute("BEGIN").await?;
+    late.execute("INSERT INTO small VALUES (2)").await?;
+    admin.execute("CREATE TABLE newer (id int PRIMARY KEY)").await?;
+    late.execute("INSERT INTO newer VALUES (2)").await?;
+
+    admin.execute("TRUNCATE big, newer").await?;
+    assert!(late.execute("COMMIT").await.is_err_and(|error| error.is_retryable()));
     assert!(reader.execute("COMMIT").await.is_err_and(|error| error.is_retryable()));
     other.execute("INSERT INTO big VALUES (7, 7)").await?;
     other.execute("COMMIT").await?;

@@ -175,10 +175,10 @@ impl ReadWrite {
         self.shared.state.lock().earlier_abort.clone()
     }
 
-    /// Whether the attempt has locked or written keys of a root table with one of these key ids.
+    /// Whether the attempt has locked or written keys of a root table with such a key id.
     #[doc(hidden)]
-    pub fn has_touched(&self, ids: &[u32]) -> bool {
-        ids.iter().any(|id| self.shared.state.lock().touched.contains(id))
+    pub fn has_touched(&self, is_meant: impl Fn(&u32) -> bool) -> bool {
+        self.shared.state.lock().touched.iter().any(is_meant)
     }
 
     /// The id of this attempt.

@@ -17,7 +17,7 @@ use txn::client::{Client, TimestampBound};
 /// The maximum number of rows that one transaction deletes.
 const PAGE_ROWS: u32 = 1_000;
 
-/// Whether a job deletes so many rows one by one that no statement should wait for it.
+/// Whether a job must search so many rows of a root table that no statement should wait for it.
 pub(super) async fn is_long(schema: &Schema, job: &Job) -> bool {
     let is_child =
         job.kind == Kind::Clear && job.element.is_none() && job.table.interleave().is_some();
@@ -30,7 +30,7 @@ pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> R
         table.definition().old_keys.iter().filter(|_| job.element.is_none_or(|id| id == table.id()))
     {
         Box::pin(super::place::follow_keys(schema, *old, *new)).await?;
-        Box::pin(clear_range(schema, *old, claim)).await?;
+        Box::pin(clear_range(schema, table.id(), *old, claim)).await?;
     }
     let indexes = table
         .indexes()
@@ -44,17 +44,17 @@ pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> R
         if is_interleaved {
             Box::pin(clear_interleaved(schema.client(), path, claim)).await?;
         } else {
-            Box::pin(clear_range(schema, path.id(), claim)).await?;
+            Box::pin(clear_range(schema, table.id(), path.id(), claim)).await?;
         }
     }
     Ok(())
 }
 
 /// Removes all rows that begin with a key id.
-async fn clear_range(schema: &Schema, id: u32, claim: &mut Claim) -> Result<()> {
+async fn clear_range(schema: &Schema, table: u32, id: u32, claim: &mut Claim) -> Result<()> {
     let client = schema.client();
     let range = KeyRange::prefix(&schema.prefix().key(&id.to_be_bytes()));
-    let mut next = (!retire(schema, &range.start).await?).then(|| range.start.clone());
+    let mut next = (!retire(schema, table, id).await?).then(|| range.start.clone());
     while let Some(start) = next {
         let rest = KeyRange { start, end: range.end.clone() };
         let mut page =

@@ -40,11 +40,14 @@ pub(super) async fn follow_keys(schema: &Schema, old: u32, new: u32) -> Result<(
         key.strip_prefix(&old.start[..])
             .map_or(new.end.clone(), |rest| [&new.start, rest].concat().into())
     };
-    for assigned in schema.client().placements().await?.assigned {
+    let all = schema.client().placements().await?.assigned;
+    for assigned in &all {
         if old.covers(&assigned.range) {
             let range =
                 KeyRange { start: moved(&assigned.range.start), end: moved(&assigned.range.end) };
-            schema.client().assign_placement(&range, Some(&assigned.placement)).await?;
+            if all.iter().all(|newer| newer.range != range) {
+                schema.client().assign_placement(&range, Some(&assigned.placement)).await?;
+            }
         }
     }
     Ok(())

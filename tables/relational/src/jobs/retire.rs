@@ -1,6 +1,7 @@
 //! Removes a large range without a deletion for each row (Z12). [`proto::retired`] has the steps.
 
-use crate::catalog::store::{Head, head_key};
+use crate::catalog::Record;
+use crate::catalog::store::{Head, head_key, record_key};
 use crate::error::{Error, Result};
 use crate::lease::Schema;
 use crate::read::pages;
@@ -9,9 +10,10 @@ use proto::request::LockMode;
 use proto::{KeyRange, retired};
 use txn::client::{Client, ReadWrite, TimestampBound};
 
-/// Retires the unused keys that begin with `table`. Returns `false` if their rows must be deleted
+/// Retires a key id of the table `owner`. Returns `false` if their rows must be deleted
 /// instead: they are few, or the universe cannot get the level.
-pub(super) async fn retire(schema: &Schema, table: &[u8]) -> Result<bool> {
+pub(super) async fn retire(schema: &Schema, owner: u32, id: u32) -> Result<bool> {
+    let table = &schema.prefix().key(&id.to_be_bytes())[..];
     let (client, marker) = (schema.client(), &retired::marker(table));
     // The one row of a table without key columns lies before the marker.
     let keyed = KeyRange { start: [table, &[1]].concat().into(), ..KeyRange::prefix(table) };
@@ -23,13 +25,25 @@ pub(super) async fn retire(schema: &Schema, table: &[u8]) -> Result<bool> {
         // The prefix of a dropped database passes to another one (D3).
         let head = txn.get(&head_key(schema.prefix())).await?;
         let head = head.map(|head| Head::decode(&head)).transpose()?;
-        if head.is_some_and(|head| head.name == schema.name() && head.dropped.is_none()) {
+        // A slow worker may come after a restore, which uses the same ids again.
+        let record = txn.get(&record_key(schema.prefix(), owner)).await?;
+        let record = record.map(|record| Record::decode(&record)).transpose()?;
+        if record.is_some_and(|record| is_unused(&record, id))
+            && head.is_some_and(|head| head.name == schema.name() && head.dropped.is_none())
+        {
             txn.put(marker.clone(), proto::Value::new());
             txn.put(retired::root_row(table), marker.clone());
         }
         Ok::<_, Error>(true)
     };
     Ok(client.run(mark).await?.0)
+}
+
+fn is_unused(record: &Record, id: u32) -> bool {
+    record.after.as_ref().is_none_or(|table| {
+        table.old_keys.iter().any(|(old, _)| *old == id)
+            || table.indexes.iter().any(|index| table.key_id(index.id) == id && !index.is_written())
+    })
 }
 
 /// Clears the retired ranges that no snapshot can read any more.

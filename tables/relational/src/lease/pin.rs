@@ -6,6 +6,7 @@ use crate::catalog::{Catalog, Rights, store};
 use crate::error::{Code, Error, ErrorKind, Result};
 use crate::plants;
 use futures::future::BoxFuture;
+use proto::directory::STREAMS_TABLE;
 use proto::plant::has_fault;
 use std::sync::Arc;
 use std::time::Duration;
@@ -78,12 +79,19 @@ impl SchemaPin {
             return Err(error);
         }
         let Ok(next) = self.schema.enter().await else { return Err(error) };
-        let replaced = next
-            .catalog
-            .replaced_keys(&self.catalog)
-            .map(|ids| [ids, self.replaced.clone()].concat());
-        let replaced = replaced.filter(|ids| !txn.has_touched(ids)).ok_or(error)?;
+        let replaced = self.unused_keys(&next.catalog, txn).ok_or(error)?;
         SchemaPin { replaced, ..next }.for_role(self.role.as_ref())
+    }
+
+    /// The key ids that are replaced in a later catalog, if the transaction can continue with it.
+    fn unused_keys(&self, later: &Catalog, txn: &ReadWrite) -> Option<Vec<u32>> {
+        let replaced = [later.replaced_keys(&self.catalog)?, self.replaced.clone()].concat();
+        // A statement may have used a table that is newer than this pin. It may have changed in any way.
+        let paths = self.catalog.tables().flat_map(|table| {
+            table.indexes().iter().map(|index| index.path()).chain([table.path()])
+        });
+        let newer = paths.map(|path| path.id()).max()? + 1..STREAMS_TABLE;
+        (!txn.has_touched(|id| replaced.contains(id) || newer.contains(id))).then_some(replaced)
     }
 
     /// Waits for announced key ids that would otherwise overtake the commit, and abort it.
@@ -91,7 +99,7 @@ impl SchemaPin {
         let (client, last) = (&self.schema.client, self.schema.last());
         let margin = self.schema.settings.lease.unwrap_or_default() / COMMIT_NEEDS;
         if (is_large || last.since <= plus(client.now()?.latest(), margin))
-            && last.replaced_keys(&self.catalog).is_some_and(|ids| !txn.has_touched(&ids))
+            && self.unused_keys(&last, txn).is_some()
         {
             client.passed(last.since).await?;
             self.check().await?;
@@ -162,7 +170,7 @@ impl SchemaPin {
     }
 
     async fn bind_in_era(&self, txn: &ReadWrite, is_large: bool) -> Result<()> {
-        if txn.has_touched(&self.replaced) {
+        if !self.replaced.is_empty() && txn.has_touched(|id| self.replaced.contains(id)) {
             return Err(changed());
         }
         let is_long = is_large || txn.written_bytes() > LONG_BYTES;
