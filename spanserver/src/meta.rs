@@ -489,6 +489,18 @@ pub(crate) fn staged_op(group: GroupId, txn: TxnId, staged: Option<&Staged>) -> 
     }
 }
 
+/// The lowest timestamp of a commit that a tablet has only in part (Z10).
+///
+/// # Errors
+/// The disk cannot be read.
+#[doc(hidden)]
+pub fn unwritten_from(
+    engine: &dyn Engine,
+    group: GroupId,
+) -> Result<Option<Timestamp>, StorageError> {
+    Ok(staged(engine, group)?.values().filter_map(|staged| staged.committed).min())
+}
+
 /// The attempts that have portions in a tablet.
 pub(crate) fn staged(
     from: &(impl Records + ?Sized),

@@ -11,7 +11,8 @@
 //! In both cases, log entries that both replicas have applied must be equal (P2). Old versions that
 //! one of the replicas may already have removed are not compared.
 
-use proto::{GroupId, Key, NodeId, Slot, Value};
+use proto::keys::key_after;
+use proto::{GroupId, Key, KeyRange, NodeId, Slot, Value};
 use spanserver::meta::{self, Applied, Recovered};
 use spanserver::storage::{Engine, Pinned, StorageError, VersionPage};
 use std::collections::VecDeque;
@@ -23,7 +24,8 @@ use truetime::Timestamp;
 const PAGE_BYTES: usize = 1 << 20;
 
 /// The versions of a key, oldest first.
-type History = Vec<(Timestamp, Option<Value>)>;
+type History = Vec<Version>;
+type Version = (Timestamp, Option<Value>);
 
 /// A replica's row in the printed table.
 pub struct Line {
@@ -46,6 +48,7 @@ struct Replica<'a> {
     node: NodeId,
     applied: Applied,
     recovered: Recovered,
+    unwritten_from: Option<Timestamp>,
     versions: Versions<'a>,
     count: u64,
     digest: DefaultHasher,
@@ -99,6 +102,7 @@ pub fn compare(
             node: *node,
             applied,
             recovered,
+            unwritten_from: meta::unwritten_from(*engine, group).map_err(on)?,
             versions: Versions::of(view.as_ref(), group).map_err(on)?,
             count: 0,
             digest: DefaultHasher::new(),
@@ -183,7 +187,8 @@ impl Group<'_> {
                 let b = &histories[*other];
                 let a = &a[..visible(a)];
                 let b = &b[..visible(b)];
-                if a != b {
+                if a != b && !(matches!(with, Partner::Ahead(_)) && self.may_differ(*i, &key, a, b))
+                {
                     let key = key.escape_ascii();
                     let description = format!(
                         "key '{key}': {} against {}",
@@ -199,6 +204,16 @@ impl Group<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Whether the entries that a replica lacks can have changed the past of a key. A move, a staged
+    /// portion and a clear do so.
+    fn may_differ(&self, behind: usize, key: &Key, own: &[Version], ahead: &[Version]) -> bool {
+        let states = [behind, 0].map(|i| &self.replicas[i].recovered.replicated);
+        let alone = KeyRange { start: key.clone(), end: key_after(key) };
+        proto::staging::all_keys().contains(key)
+            || states.iter().flat_map(|state| &state.holdings).any(|held| !held.covers(&alone))
+            || ahead.is_empty() && own.iter().all(|(at, _)| *at <= states[1].horizon)
     }
 
     fn differ(&mut self, i: usize, other: usize, description: &str) {
@@ -245,7 +260,11 @@ impl Replica<'_> {
     /// (R1).
     fn safe_time(&self) -> Timestamp {
         let prepared = self.recovered.replicated.prepared.values();
-        let before = prepared.map(|record| record.timestamp.minus(Duration::from_micros(1))).min();
+        let before = prepared
+            .map(|record| record.timestamp)
+            .chain(self.unwritten_from)
+            .map(|at| at.minus(Duration::from_micros(1)))
+            .min();
         before.map_or(self.applied.at, |before| before.min(self.applied.at))
     }
 }
