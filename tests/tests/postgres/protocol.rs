@@ -150,6 +150,18 @@ fn a_statement_whose_columns_have_changed_is_refused_before_it_writes() {
 }
 
 #[test]
+fn copy_judges_references_at_its_end() {
+    let (_emulator, mut wire) = with_table();
+    wire.run("CREATE TABLE tree (id int PRIMARY KEY, up int REFERENCES tree)");
+    for (up, answer) in [(5_001, "ERROR 23503; ready I"), (5_000, "COPY 5000; ready I")] {
+        let rows = String::from_iter((2..=5_000).map(|id| format!("{id},\n")));
+        wire.run("COPY tree FROM STDIN CSV");
+        let data = message("d", format!("1,{up}\n{rows}").as_bytes());
+        assert_eq!(wire.ask(&[data, message("c", &[])]).join("; "), answer);
+    }
+}
+
+#[test]
 fn copy_is_atomic_and_its_data_can_be_cut_anywhere() {
     let (_emulator, mut wire) = with_table();
     let mut copy = |data: &str, end: Vec<u8>| {

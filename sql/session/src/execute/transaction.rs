@@ -27,7 +27,7 @@ use tables::catalog::{Access, Catalog, Statements, Switch, Table};
 use tables::formula::Moment;
 use tables::lease::{SchemaPin, SnapshotSchema};
 use tables::read::{Reader, TableRows};
-use tables::write::{Mutation, NewRows, Writer};
+use tables::write::{Mutation, NewRows, Unchecked, Writer};
 use tables::{Error, ErrorKind};
 use tables::{Row, Value};
 use truetime::Timestamp;
@@ -165,8 +165,17 @@ impl Transaction {
                 let written = match writes {
                     Writes::Mutations(mutations) => writer.apply(mutations).await,
                     Writes::Rows { table, runs } => writer.insert_rows(table, runs).await,
+                    Writes::Part { table, runs, unchecked } => {
+                        if catalog.find(table).is_some() {
+                            writer.resume(std::mem::take(&mut unchecked.lock()));
+                        }
+                        writer.insert_rows(table, runs).await
+                    }
                 };
                 let applied = match written {
+                    Ok(()) if let Writes::Part { runs: [_, ..], unchecked, .. } = writes => {
+                        Box::pin(writer.suspend()).await.map(|rest| *unchecked.lock() = rest)
+                    }
                     Ok(()) => writer.finish().await,
                     Err(error) => Err(error),
                 };
@@ -394,7 +403,16 @@ async fn reported(txn: ReadWrite, aborted: Aborted, error: Error) -> Error {
 #[derive(Clone, Copy)]
 pub(crate) enum Writes<'a> {
     Mutations(&'a [Mutation]),
-    Rows { table: &'a str, runs: &'a [NewRows<'a>] },
+    Rows {
+        table: &'a str,
+        runs: &'a [NewRows<'a>],
+    },
+    /// Rows that may refer to those of a later part. A part without rows ends the statement.
+    Part {
+        table: &'a str,
+        runs: &'a [NewRows<'a>],
+        unchecked: &'a Mutex<Unchecked>,
+    },
 }
 
 /// A drop guard that discards any writes buffered since it was created, unless they are

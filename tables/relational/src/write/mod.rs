@@ -29,4 +29,4 @@ pub use mutation::{Mutation, MutationKind};
 pub(crate) use references::missing_references;
 pub(crate) use stamped::past;
 pub(crate) use writer::orphan;
-pub use writer::{InsertKind, Writer};
+pub use writer::{InsertKind, Unchecked, Writer};

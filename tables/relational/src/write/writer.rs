@@ -73,6 +73,10 @@ pub struct Writer<'t> {
     moved: Option<Spool<proto::Value>>,
 }
 
+/// The foreign keys of the earlier rows of a statement.
+#[derive(Default)]
+pub struct Unchecked(References);
+
 impl<'t> Writer<'t> {
     /// Begins a batch of changes.
     pub fn new(txn: &'t ReadWrite, catalog: &'t Catalog) -> Writer<'t> {
@@ -173,6 +177,22 @@ impl<'t> Writer<'t> {
     pub async fn finish(self) -> Result<()> {
         let catalog = self.catalog;
         self.check_all().await.map_err(|error| catalog.conceal(error))
+    }
+
+    /// Continues a statement after [`suspend`](Self::suspend).
+    pub fn resume(&mut self, earlier: Unchecked) {
+        self.references = earlier.0;
+    }
+
+    /// Like [`finish`](Self::finish), but leaves the foreign keys to the writer of the statement's
+    /// next rows. The statement must only insert.
+    ///
+    /// # Errors
+    /// The same as for `finish`.
+    pub async fn suspend(mut self) -> Result<Unchecked> {
+        self.relieve().await?;
+        let unchecked = Unchecked(std::mem::take(&mut self.references));
+        self.finish().await.map(|()| unchecked)
     }
 
     async fn check_all(mut self) -> Result<()> {

@@ -16,12 +16,13 @@ use crate::query::parsed::Parsed;
 use crate::query::stored::Writing;
 use decode::{Decoder, Fields};
 use language::postgres::parse::{CopyFormat, CopyOptions};
+use parking_lot::Mutex;
 use scalar::postgres::text;
 use scalar::{Context, Datum, Type};
 use std::sync::Arc;
 use tables::catalog::{Access, Table};
 use tables::postgres::{SqlState, quote_ident, quote_path};
-use tables::write::NewRows;
+use tables::write::{NewRows, Unchecked};
 use tables::{Code, Error, Result, Row, Value};
 
 /// The first bytes of the binary format.
@@ -54,6 +55,8 @@ struct Destination {
     table: Arc<Table>,
     names: Vec<String>,
     types: Vec<Type>,
+    /// Present if a row may refer to a later one.
+    unchecked: Option<Mutex<Unchecked>>,
 }
 
 impl Destination {
@@ -115,6 +118,9 @@ impl Connection {
                 rows.clear();
             }
             if data.is_none() {
+                if to.unchecked.is_some() {
+                    self.write_part(&to, &[], call).await?;
+                }
                 return Ok(count);
             }
         }
@@ -138,7 +144,10 @@ impl Connection {
             insert_columns(columns, &table)?.into_iter().map(|position| &table.columns()[position]);
         let (names, types) =
             columns.map(|column| (column.name.clone(), Type::of_column(column))).unzip();
-        Ok(Destination { table, names, types })
+        let refers_to_itself =
+            catalog.referring(table.id()).iter().any(|other| other.id() == table.id());
+        let unchecked = (refers_to_itself && self.session.in_transaction()).then(Mutex::default);
+        Ok(Destination { table, names, types, unchecked })
     }
 
     async fn write_part(
@@ -155,7 +164,10 @@ impl Connection {
         };
         let work = move |txn: Transaction| async move {
             moment.connection.iter().for_each(|connection| connection.note_writer(&txn.txn));
-            txn.write(Writes::Rows { table: to.table.name(), runs }, Some(moment)).await?;
+            let (table, runs) = (to.table.name(), &runs[..rows.len().min(1)]);
+            let part =
+                to.unchecked.as_ref().map(|unchecked| Writes::Part { table, runs, unchecked });
+            txn.write(part.unwrap_or(Writes::Rows { table, runs }), Some(moment)).await?;
             txn.written.set(txn.txn.bytes_in_memory())
         };
         self.session.change_within(call.timer.clone(), work).await.map_err(|error| match error.code() {
