@@ -90,7 +90,11 @@ impl Housekeeper<'_> {
                 self.collect();
                 collected = Instant::now();
             }
-            pause = if self.step() { STEP_EVERY } else { idle_pause };
+            pause = match self.step() {
+                true if self.compaction.is_some() => Duration::ZERO, // its caller waits
+                true => STEP_EVERY,
+                false => idle_pause,
+            };
         }
     }
 
