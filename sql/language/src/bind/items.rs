@@ -3,6 +3,7 @@
 use super::parts::{by_fields, construct, field};
 use super::scope::{Level, Locals, Named};
 use super::{Binder, Form, Operand, Output, Relation, TYPE_PARTS_MAX, is_same, refusal};
+use crate::googlesql::parse::hints;
 use crate::googlesql::parse::position;
 use engine::tree::{Col, Expr, ExprKind, JoinKind, Rel};
 use scalar::order::Comparison;
@@ -49,7 +50,8 @@ impl Binder<'_> {
         let proto = column.and_then(|named| named.proto.as_deref()).or(self.proto_of(&value.expr));
         let proto = proto.map(str::to_owned);
         let table = column.map_or("", |named| &named.table);
-        let text = name.map_or_else(|| expr.to_string(), |name| name.value.clone());
+        let text =
+            name.map_or_else(|| hints::unmarked(&expr.to_string()), |name| name.value.clone());
         let has_tokens = column.is_some_and(|named| named.has_tokens);
         Ok(Named { is_named: name.is_some(), proto, has_tokens, ..Named::new(table, &text, value) })
     }

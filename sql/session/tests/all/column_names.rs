@@ -23,6 +23,10 @@ async fn columns_are_named_as_written_or_as_declared() {
             "SELECT a.NAME AS Full_, a.carrier, COUNT(*), COUNT(*) FROM airlines a GROUP BY 1, 2",
             "Full_ carrier COUNT(*) COUNT(*)",
         ),
+        (
+            "SELECT (SELECT MAX(Name) FROM airlines@{FORCE_INDEX=_BASE_TABLE})",
+            "(SELECT MAX(Name) FROM `airlines` AS `airlines`)",
+        ),
         ("SELECT *, Name FROM airlines", "Carrier Name Name"),
     ] {
         let result = s.execute(sql).await.expect("runs");

@@ -100,6 +100,13 @@ pub(crate) fn split(name: &str) -> (&str, Option<&str>) {
     name.split_once(MARK).map_or((name, None), |(table, index)| (table, Some(index)))
 }
 
+/// Removes the forced indexes from the printed form of a syntax tree.
+pub(crate) fn unmarked(text: &str) -> String {
+    let is_of_index = |c: char| c.is_alphanumeric() || ['_', '.', UNCHECKED].contains(&c);
+    let mut parts = text.split(MARK);
+    parts.next().into_iter().chain(parts.map(|part| part.trim_start_matches(is_of_index))).collect()
+}
+
 /// Removes the hints from a statement.
 pub(super) fn take(
     tokens: Vec<TokenWithSpan>,
