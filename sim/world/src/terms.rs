@@ -20,6 +20,8 @@ use std::sync::Arc;
 /// The turns of each client beside large transactions.
 const LARGE_TURNS_MAX: u32 = 14;
 const ELECTED_WITHIN_US: u64 = 3_000_000;
+/// By then, the groups have forgotten the outcomes of a run (X9).
+const FORGOTTEN_WITHIN_US: u64 = 340_000_000;
 
 /// A scenario with terms. In the first three, clients read ranges page by page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -154,6 +156,9 @@ fn run_large(
                 "{elections} elections without a fault; the last large commit: {rewritten:?}"
             );
             world.judge(Err(Violation::new("progress", "P15/Z18", message)))?;
+        }
+        if is_steady && seed.is_multiple_of(4) {
+            world.run_for(FORGOTTEN_WITHIN_US)?;
         }
         Ok(report)
     })

@@ -19,12 +19,15 @@ use truetime::Timestamp;
 use txn::client::{Client, TimestampBound};
 
 const ROWS: usize = 100 * SCALED.portion_keys;
+/// With portions of the real size, these would be over 10,000.
+const OUTCOMES: usize = 11 * SCALED.portion_keys;
 /// A commit waits this long, which is beyond the time after which a group returns it.
 const HELD_FOR: Duration = Duration::from_millis(1_500);
 
 pub(crate) struct Bulk {
     small: Yielding,
     is_rewriting: AtomicBool,
+    has_outcomes: AtomicBool,
     /// The timestamp of the last acknowledged rewrite.
     pub rewritten: Mutex<Option<Timestamp>>,
     violations: Mutex<Vec<Violation>>,
@@ -32,8 +35,8 @@ pub(crate) struct Bulk {
 
 impl Bulk {
     pub fn new(options: &Options) -> Bulk {
-        let (is_rewriting, rewritten, violations) = Default::default();
-        Bulk { small: Yielding::new(options), is_rewriting, rewritten, violations }
+        let (is_rewriting, has_outcomes, rewritten, violations) = Default::default();
+        Bulk { small: Yielding::new(options), is_rewriting, has_outcomes, rewritten, violations }
     }
 
     fn report(&self, checker: &'static str, rule: &str, message: String) {
@@ -47,6 +50,16 @@ impl Bulk {
     /// The rows lie behind the first small row, so that they move with it.
     fn key(&self, rest: &str) -> Key {
         [&self.small.opening()[0].0[..], b"/", rest.as_bytes()].concat().into()
+    }
+
+    /// Leaves so many outcomes that a step cannot handle them all (Z4).
+    async fn leave_outcomes(&self, client: &Client) -> Result<(), Error> {
+        for _ in 0..OUTCOMES {
+            let txn = client.begin()?;
+            txn.put(self.key("outcome"), Value::new());
+            txn.commit().await?;
+        }
+        Ok(())
     }
 
     async fn rewrite(&self, client: &Client) -> Result<(), Error> {
@@ -143,6 +156,9 @@ impl Workload for Bulk {
                 4 | 5 => drop(self.read_all(client).await),
                 6 => drop(self.leave(client).await),
                 7 => drop(self.clear(client).await),
+                8 if !self.has_outcomes.swap(true, Ordering::Relaxed) => {
+                    drop(self.leave_outcomes(client).await)
+                }
                 _ => self.small.turn(worker).await,
             }
         }
