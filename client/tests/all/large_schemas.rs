@@ -1,6 +1,7 @@
 //! Large tables that are dropped or truncated, and catalogs with many tables (Z12 to Z15).
 
 use client::{TimestampBound, Universe};
+use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -82,5 +83,23 @@ async fn a_change_shares_the_other_tables_and_equals_a_whole_load() -> Outcome {
         assert_eq!(format!("{advanced:?}"), format!("{:?}", whole.last().live()), "{statement}");
         assert!(Arc::ptr_eq(advanced.table("t19")?, &unchanged), "{statement}");
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_stored_marker_leads_to_its_clear() -> Outcome {
+    let folder = tempfile::tempdir()?;
+    let packed = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/levels/7/retired.tar.gz");
+    assert!(Command::new("tar").args(["xzf", packed, "-C"]).arg(folder.path()).status()?.success());
+    let universe = Universe::open(folder.path().join("retired")).await?;
+    let databases = universe.databases().live();
+    let shop = databases.open("shop").await?;
+    shop.client().set_retention(Duration::from_secs(60)).await?;
+    databases.stored().clear_retired().await?;
+    let stored =
+        shop.client().snapshot(TimestampBound::Strong)?.scan_all(&shop.prefix().range()).await?;
+    assert_eq!(stored.len(), 4, "the head, the table, one row and its entry");
+    let found = shop.session().execute("SELECT id FROM t WHERE code = 2").await?.collect().await?;
+    assert_eq!(found, [[1_i64.into()]]);
     Ok(())
 }
