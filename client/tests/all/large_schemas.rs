@@ -17,6 +17,7 @@ async fn truncate_deletes_no_rows_and_spares_other_transactions() -> Outcome {
     admin.execute("CREATE TABLE big (id int PRIMARY KEY, code int UNIQUE)").await?;
     admin.execute("CREATE TABLE small (id int PRIMARY KEY)").await?;
     admin.execute("INSERT INTO big SELECT n, n FROM generate_series(1, 8200) n").await?;
+    admin.execute("MOVE TABLE big TO GROUP 2").await?;
     let (client, old) = (shop.client(), shop.catalog().await.table("big")?.range());
     let stored = async || client.snapshot(TimestampBound::Strong)?.scan_all(&old).await;
     let before = shop.read_only(TimestampBound::Strong).await?;
@@ -36,7 +37,8 @@ async fn truncate_deletes_no_rows_and_spares_other_transactions() -> Outcome {
 
     admin.execute("TRUNCATE big, newer").await?;
     assert!(late.execute("COMMIT").await.is_err_and(|error| error.is_retryable()));
-    assert!(reader.execute("COMMIT").await.is_err_and(|error| error.is_retryable()));
+    let new = shop.catalog().await.table("big")?.range();
+    assert_eq!(client.placement().group_of(&new.start), proto::GroupId(2));
     other.execute("INSERT INTO big VALUES (7, 7)").await?;
     other.execute("COMMIT").await?;
 
@@ -49,6 +51,7 @@ async fn truncate_deletes_no_rows_and_spares_other_transactions() -> Outcome {
     databases.stored().clear_retired().await?;
     client.set_retention(Duration::from_secs(3_600)).await?;
     assert!(stored().await?.is_empty());
+    assert!(reader.execute("COMMIT").await.is_err_and(|error| error.is_retryable()));
     assert_eq!(admin.execute("SELECT * FROM big, small").await?.collect().await?.len(), 1);
     Ok(())
 }

@@ -33,21 +33,29 @@ pub(crate) async fn place_new_indexes(schema: &Schema, jobs: &[Job]) -> Result<(
     Ok(())
 }
 
-/// Repeats the assignments within one key id for its successor (Z14).
+/// Gives the successor of a key id the same placements and groups (Z14).
 pub(super) async fn follow_keys(schema: &Schema, old: u32, new: u32) -> Result<()> {
+    let client = schema.client();
     let [old, new] = [old, new].map(|id| KeyRange::prefix(&schema.prefix().key(&id.to_be_bytes())));
-    let moved = |key: &Key| {
-        key.strip_prefix(&old.start[..])
+    let key = |of: &Key| {
+        of.strip_prefix(&old.start[..])
             .map_or(new.end.clone(), |rest| [&new.start, rest].concat().into())
     };
-    let all = schema.client().placements().await?.assigned;
-    for assigned in &all {
-        if old.covers(&assigned.range) {
-            let range =
-                KeyRange { start: moved(&assigned.range.start), end: moved(&assigned.range.end) };
-            if all.iter().all(|newer| newer.range != range) {
-                schema.client().assign_placement(&range, Some(&assigned.placement)).await?;
-            }
+    let successor = |of: &KeyRange| KeyRange { start: key(&of.start), end: key(&of.end) };
+    let all = client.placements().await?.assigned;
+    for assigned in all.iter().filter(|assigned| old.covers(&assigned.range)) {
+        let range = successor(&assigned.range);
+        if all.iter().all(|newer| newer.range != range) {
+            client.assign_placement(&range, Some(&assigned.placement)).await?;
+        }
+    }
+    client.look_up_layout().await?;
+    let pieces = client.placement().pieces_of(&old);
+    let is_hashed = pieces.windows(2).any(|two| two[0].1.start == two[1].1.start);
+    for (group, piece) in pieces.iter().filter(|_| !is_hashed) {
+        // New transactions may keep the range busy. The placement driver then moves it if it must.
+        if client.move_range(&successor(piece), *group, &|_| {}).await.is_err() {
+            break;
         }
     }
     Ok(())

@@ -34,9 +34,16 @@ pub(super) async fn retire(schema: &Schema, owner: u32, id: u32) -> Result<bool>
             txn.put(marker.clone(), proto::Value::new());
             txn.put(retired::root_row(table), marker.clone());
         }
-        Ok::<_, Error>(true)
+        Ok::<_, Error>(())
     };
-    Ok(client.run(mark).await?.0)
+    client.run(mark).await?;
+    // A transaction with locks in the range can no longer commit, so nobody should wait for it.
+    client
+        .run_as_oldest(|txn| async move {
+            txn.lock(&KeyRange::prefix(table), LockMode::Exclusive).await
+        })
+        .await?;
+    Ok(true)
 }
 
 fn is_unused(record: &Record, id: u32) -> bool {
@@ -58,7 +65,7 @@ pub(crate) async fn clear_due(client: &Client) -> Result<()> {
     let mut result = Ok(());
     for row in rows.iter().filter(|row| row.written < horizon) {
         let cleared = async {
-            client.run(|txn| clear(txn, row)).await?;
+            client.run_as_oldest(|txn| clear(txn, row)).await?;
             // A read waits until the groups have applied the clear (Z10).
             if let Some(range) = retired::range_of(&row.value) {
                 pages::is_large(client, range).await?;
