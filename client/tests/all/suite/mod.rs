@@ -22,6 +22,7 @@ mod transactions;
 
 use client::{Cluster, ConnectOptions, Database, Universe};
 use futures::future::BoxFuture;
+use proto::control::ControlRequest;
 use servers::Servers;
 use std::sync::Arc;
 
@@ -117,6 +118,8 @@ async fn connected() {
     let servers = Servers::three().await;
     let cluster = Cluster::connect(servers.addresses(), ConnectOptions::default()).await;
     let cluster = cluster.expect("the servers answer");
+    // A new leader would abort open transactions, and could miss the release of their locks.
+    cluster.control(None, ControlRequest::Pause(true)).await.expect("placement pauses");
     let mut running = Vec::new();
     for (number, (name, test)) in SUITE.iter().enumerate() {
         let db = cluster.databases().create(&format!("test{number}"), &[]).await;
