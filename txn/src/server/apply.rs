@@ -92,6 +92,9 @@ impl Manager {
                 assert_eq!(first, Some(at), "entries are applied in the order they were proposed");
             }
         }
+        // The part of a copy is limited only by its bytes, and counts as one portion (Z1).
+        let work_max =
+            if matches!(command, Command::Copy(_)) { self.sizes.portion_keys } else { usize::MAX };
         let changes = match command {
             Command::Noop => Vec::new(),
             Command::Commit(record) => self.apply_commit(now, record, out),
@@ -115,7 +118,7 @@ impl Manager {
                 txns.into_iter().map(StateChange::Forgotten).collect()
             }
         };
-        self.work += changes.len();
+        self.work += changes.len().min(work_max);
         self.serve_reads(now, out);
         self.as_leader(|leader| leader.answer_reading(now, out));
         changes
