@@ -207,11 +207,11 @@ pub struct Stage {
     pub holds_locks: bool,
     /// The group locks them as a commit does.
     pub writes: Writes,
-    /// What follows.
+    /// The step after the locks.
     pub intent: Intent,
 }
 
-/// What a group does with a [`Stage`].
+/// The purpose of a [`Stage`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Intent {
     /// It only takes the locks.
@@ -227,7 +227,7 @@ pub enum Intent {
     },
 }
 
-/// What only a leader knows.
+/// A question for a leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Question {
     /// Does this attempt wait for a lock (Z19)?

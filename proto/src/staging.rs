@@ -34,7 +34,7 @@ pub struct Portion {
 pub struct Step {
     /// The attempt.
     pub txn: TxnId,
-    /// What happens.
+    /// The change of its portions.
     pub action: Action,
 }
 

@@ -1,4 +1,4 @@
-//! What a large statement judges at its end, kept in a temporary file until then (Z7).
+//! A temporary file for the checks at the end of a large statement (Z7).
 
 use crate::error::Result;
 use proto::{Key, codec};

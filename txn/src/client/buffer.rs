@@ -53,7 +53,7 @@ impl Buffered {
         Some(write)
     }
 
-    /// Takes over what the commit must know of an earlier write of the key.
+    /// Keeps the condition and the changed columns of an earlier write of the key.
     pub fn after(mut self, before: &Buffered) -> Buffered {
         self.is_new |= before.is_new;
         if let Some((_, columns)) = &mut self.changed {

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use truetime::Timestamp;
 
-/// What many notes refer to, such as a table.
+/// An item that many notes refer to, such as a table.
 type Topic = Arc<dyn Any + Send + Sync>;
 
 /// The notes of a transaction. Each has the number of writes before it as its position.
@@ -25,7 +25,7 @@ pub(super) struct Notes {
     pub entries: Vec<Entry>,
     /// The size of `entries`.
     pub bytes: usize,
-    /// For each entry, what it and the earlier ones count towards the limit of a commit.
+    /// For each entry, the bytes up to it that count towards the limit of a commit.
     counted: Vec<usize>,
     pub runs: Runs,
     topics: BTreeMap<[u8; 4], Topic>,

@@ -70,7 +70,7 @@ struct Search {
     full_because: String,
     /// The number of unanswered requests.
     silent: u32,
-    /// What the leader has last confirmed.
+    /// The last wait that the leader has confirmed.
     waits: Option<Question>,
 }
 

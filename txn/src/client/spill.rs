@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// A sort holds this fraction of the memory for writes.
 const SORT_FRACTION: usize = 4;
 
-/// What a transaction has moved to files.
+/// The writes that a transaction has moved to files.
 #[derive(Default)]
 pub(super) struct Spilled {
     /// Whether the transaction may exceed one commit request (Z8).

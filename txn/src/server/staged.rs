@@ -1,4 +1,4 @@
-//! What every replica knows about staged portions, and how log entries change it (Z8 to Z10).
+//! The records of staged portions at every replica, and their changes (Z8 to Z10).
 
 use super::locks::escalation::{table_of, widen};
 use super::{Effects, Manager, StateChange};
@@ -71,7 +71,7 @@ impl Manager {
         &self.staged
     }
 
-    /// Sets what the tablet has, after a start or a snapshot.
+    /// Sets the records of the tablet, after a start or a snapshot.
     pub fn set_staged(&mut self, staged: AllStaged) {
         self.staged = staged;
     }

@@ -23,7 +23,7 @@ const COUNTED_FROM: usize = 16;
 /// How many of a transaction's last locks a new range is compared with.
 const NEIGHBOURS_MAX: usize = 32;
 
-/// What a transaction has locked, for each claim and table.
+/// The locks of a transaction, for each claim and table.
 #[derive(Debug, Default)]
 pub(super) struct Reaches {
     all: BTreeMap<(Claim, Key), Reach>,
