@@ -150,6 +150,15 @@ fn a_statement_whose_columns_have_changed_is_refused_before_it_writes() {
 }
 
 #[test]
+fn a_query_is_prepared_with_the_schema_of_its_snapshot() {
+    let (emulator, mut wire) = with_table();
+    wire.rows("BEGIN READ ONLY; SELECT * FROM t");
+    emulator.wire().rows("DROP TABLE t");
+    let lines = wire.ask(&[unnamed("SELECT name FROM t"), sync()]).join("; ");
+    assert!(lines.ends_with("SELECT 0; ready T"), "{lines}");
+}
+
+#[test]
 fn copy_judges_references_at_its_end() {
     let (_emulator, mut wire) = with_table();
     wire.run("CREATE TABLE tree (id int PRIMARY KEY, up int REFERENCES tree)");

@@ -291,6 +291,14 @@ impl Connection {
     async fn plan(&mut self, parsed: &Parsed, types: &[Option<Type>]) -> Result<Statement> {
         let pin = self.session.database().enter().await?;
         let mut catalog = pin.catalog().clone();
+        // A query that fails in the past may be meant for a later transaction.
+        let bound = self.state.values().staleness;
+        if matches!(parsed.statement(), Ast::Query(_))
+            && let Some(past) = self.session.catalog_before(catalog.since, bound).await
+            && let Ok(statement) = by_first_uses(parsed, &past, types)
+        {
+            return Ok(statement);
+        }
         loop {
             match by_first_uses(parsed, &catalog, types) {
                 Err(error) => catalog = Box::pin(pin.newer(&catalog, error)).await?,

@@ -8,9 +8,13 @@ use crate::query::parsed::Parsed;
 use crate::query::result::{Command, ResultSet};
 use futures::future::{Either, select};
 use language::syntax::session::Characteristics;
+use std::sync::Arc;
 use tables::Error;
 use tables::Result;
+use tables::catalog::Catalog;
+use truetime::Timestamp;
 use txn::client::Retryable;
+use txn::client::TimestampBound;
 
 impl Session {
     /// Starts the transaction that `BEGIN` has announced.
@@ -31,6 +35,27 @@ impl Session {
             _ => {}
         }
         Ok(())
+    }
+
+    /// The catalog of the next query, if that reads at a timestamp before `since` (R6).
+    pub(crate) async fn catalog_before(
+        &self,
+        since: Timestamp,
+        bound: TimestampBound,
+    ) -> Option<Arc<Catalog>> {
+        let is_exact =
+            matches!(bound, TimestampBound::ReadTimestamp(_) | TimestampBound::ExactStaleness(_));
+        let reads = match &self.state {
+            State::ReadOnly(transaction) => (**transaction).clone(),
+            State::Idle
+            | State::Begun(Characteristics { kind: Some(TransactionKind::ReadOnly), .. })
+                if is_exact =>
+            {
+                Box::pin(self.database.begin_read_only(bound)).await.ok()?
+            }
+            _ => return None,
+        };
+        (reads.snapshot.fixed()? < since).then(|| reads.catalog().clone())
     }
 
     /// Runs a statement that reads or writes rows, or shows the schema.
