@@ -42,7 +42,7 @@ pub(crate) struct Receiving {
 
 impl Replica {
     pub(crate) fn on_gap(&mut self, now: Interval, from: NodeId, gap: Gap, out: &mut Output) {
-        let Gap { ballot, prev, hint, .. } = gap;
+        let Gap { ballot, prev, hint, sent } = gap;
         let Role::Leader(leading) = &mut self.role else { return };
         if leading.ballot != ballot {
             return;
@@ -53,6 +53,8 @@ impl Replica {
         // flight. Ignore stale replies, because responding to each one would multiply the traffic.
         // Also ignore all replies while a snapshot is being sent.
         let current = match &peer.mode {
+            // A late acceptance can end a probe while more gaps of the same window are under way.
+            Mode::Replicate if (Timestamp::MIN.next()..peer.probed_at).contains(&sent) => false,
             Mode::Replicate => prev >= peer.accepted,
             Mode::Probe { .. } => prev == peer.next.prev(),
             Mode::Snapshot(_) => false,
@@ -66,6 +68,7 @@ impl Replica {
             None => hint.slot.next().min(log.base().slot),
         };
         peer.probe(next);
+        peer.probed_at = now.earliest();
         self.send_accept(now, from, None, out);
     }
 

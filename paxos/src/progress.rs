@@ -59,6 +59,8 @@ pub(crate) struct Progress {
     /// When the member last replied. Until its first reply, this is when the `Progress` was
     /// created.
     pub heard: Timestamp,
+    /// When the leader last acted on a gap.
+    pub probed_at: Timestamp,
     /// Whether the member has ever answered.
     pub answered: bool,
     /// Number of snapshots that were outdated on arrival, because the log had been truncated
@@ -83,6 +85,7 @@ impl Progress {
             next,
             asleep: false,
             heard: now,
+            probed_at: Timestamp::MIN,
             answered: false,
             outdated_snapshots: 0,
             wants_tablet: false,

@@ -188,3 +188,9 @@ fn terms_hold(seeds: u64) {
         );
     }
 }
+
+/// In this seed, a replica lacks 140 entries, which arrive in any order.
+#[test]
+fn reordered_entries_cause_no_storm() {
+    assert_eq!(terms::run(terms::Scenario::Size, 5_173, false).map(drop), Ok(()));
+}
