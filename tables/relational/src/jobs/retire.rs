@@ -37,7 +37,7 @@ pub(super) async fn retire(schema: &Schema, owner: u32, id: u32) -> Result<bool>
         Ok::<_, Error>(())
     };
     client.run(mark).await?;
-    // A transaction with locks in the range can no longer commit, so nobody should wait for it.
+    // Abort the transactions with locks in the range. They cannot commit, but they block others.
     client
         .run_as_oldest(|txn| async move {
             txn.lock(&KeyRange::prefix(table), LockMode::Exclusive).await
