@@ -69,6 +69,14 @@ pub enum Operation {
     Ask(Question),
     /// Report that the client with this id has lost its connection to a relay (X25). A required term.
     Left(u64),
+    /// Report that a patient attempt has waited long for a lock, or no longer does (G23). A required
+    /// term.
+    Stall {
+        /// The attempt.
+        txn: TxnId,
+        /// Whether older patient transactions may wound it.
+        is_stalled: bool,
+    },
     /// Release the locks of an attempt, unless it is prepared, validated (X6) or being decided.
     Rollback {
         /// The attempt.
@@ -129,6 +137,20 @@ pub struct Read {
     pub claim: Claim,
     /// The keys.
     pub what: Selection,
+    /// The answer to a conflict. A term.
+    pub manner: Manner,
+}
+
+/// How a request treats the holders of the locks that it needs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Manner {
+    /// It wounds the younger ones (X2).
+    #[default]
+    Wounding,
+    /// It also waits for a younger one, if that is patient and not stalled (G23).
+    Patient,
+    /// It is patient, but fails with `FailedPrecondition` instead of waiting or wounding (G25).
+    NoWait,
 }
 
 /// The keys of a read.
@@ -209,6 +231,8 @@ pub struct Stage {
     pub writes: Writes,
     /// The step after the locks.
     pub intent: Intent,
+    /// The answer to a conflict.
+    pub manner: Manner,
 }
 
 /// The purpose of a [`Stage`].
@@ -264,6 +288,7 @@ impl Operation {
             | Operation::Stage(Stage { txn, .. })
             | Operation::Ask(Question::Waits(txn))
             | Operation::Rollback { txn }
+            | Operation::Stall { txn, .. }
             | Operation::KeepAlive { txn, .. }
             | Operation::Resolve { txn, .. } => Some(*txn),
             Operation::Ask(_)
@@ -303,6 +328,7 @@ impl Operation {
     pub fn level(&self) -> u32 {
         let or_term = |level, is_term| if is_term { TERMS_LEVEL } else { level };
         match self {
+            Operation::Read(read) if read.manner != Manner::Wounding => staging::LEVEL,
             Operation::Read(Read { claim, what, .. }) => {
                 or_term(what.level(), *claim != claim.mode().into())
             }
@@ -310,6 +336,7 @@ impl Operation {
             Operation::Stage(_)
             | Operation::Ask(_)
             | Operation::Left(_)
+            | Operation::Stall { .. }
             | Operation::Commit(Commit { yields: true, .. }) => staging::LEVEL,
             _ if self.writes().is_some_and(|writes| writes.portions > 0) => staging::LEVEL,
             Operation::SafeTime { what } => level_of(what),
@@ -357,6 +384,9 @@ impl Operation {
         if let Operation::Commit(commit) = self {
             commit.yields = false;
         }
+        if let Operation::Read(Read { manner: manner @ Manner::Patient, .. }) = self {
+            *manner = Manner::Wounding;
+        }
     }
 
     /// Removes the terms, for an older server. Returns `false` if one of them is required: the
@@ -364,7 +394,11 @@ impl Operation {
     pub fn drop_terms(&mut self) -> bool {
         self.drop_newer_terms();
         match self {
-            Operation::Stage(_) | Operation::Ask(_) | Operation::Left(_) => return false,
+            Operation::Stage(_)
+            | Operation::Ask(_)
+            | Operation::Stall { .. }
+            | Operation::Read(Read { manner: Manner::NoWait, .. })
+            | Operation::Left(_) => return false,
             Operation::Read(Read { claim, what, .. }) => {
                 *claim = claim.mode().into();
                 return what.drop_terms();

@@ -11,6 +11,8 @@
 //! | `j` database:u32 table:u32 … | the progress of a job (level 2) | `tables::jobs` |
 //! | `k` database:u32 | how long a database asks to keep old versions (level 2) | `tables::databases` |
 //! | `m` database:u32 name | a batch of schema statements; older programs never read it | `tables` |
+//! | `i` | no row; the changes of a catalog lock it | `tables::lease` |
+//! | `v` number | an advisory lock; older programs never read it | `tables::lease` |
 //! | `ag` database:u32 user | what a user may do in a database (level 5) | `access` |
 //! | `au` name | a user (level 5) | `access` |
 //! | `ay` time:u64 id:u64 | a change of a schema; older programs never read it | `access` |
@@ -64,6 +66,12 @@ pub const JOB: &[u8] = b"j";
 pub const KEPT: &[u8] = b"k";
 /// The kind tag for rows that track a batch of schema statements.
 pub const BATCH: &[u8] = b"m";
+/// The key that each change of a catalog locks first (G29). It has no row.
+#[doc(hidden)]
+pub const TURN: &[u8] = b"i";
+/// An advisory lock, by its number (G26).
+#[doc(hidden)]
+pub const ADVISORY: &[u8] = b"v";
 /// The kind tag for rows that hold a user's rights in one database.
 #[doc(hidden)]
 pub const GRANT: &[u8] = b"ag";

@@ -82,6 +82,7 @@ pub fn check_call(account: &Account, call: &Call) -> Result<(), Error> {
         }
         Operation::Rollback { .. }
         | Operation::KeepAlive { .. }
+        | Operation::Stall { .. }
         | Operation::Resolve { .. }
         | Operation::Ask(_)
         | Operation::Status => Ok(()),
@@ -127,6 +128,7 @@ pub fn describe(operation: &Operation) -> &'static str {
         Operation::Commit(_) | Operation::Prepare(_) | Operation::Stage(_) => "write",
         Operation::Rollback { .. }
         | Operation::KeepAlive { .. }
+        | Operation::Stall { .. }
         | Operation::Left(_)
         | Operation::Resolve { .. } => "transaction",
         Operation::Status | Operation::Ask(_) => "status",
@@ -153,6 +155,7 @@ pub fn administration(operation: &Operation, is_node: bool) -> Option<&'static s
         | Operation::Locks { .. }
         | Operation::Rollback { .. }
         | Operation::KeepAlive { .. }
+        | Operation::Stall { .. }
         | Operation::Resolve { .. }
         | Operation::Status
         | Operation::Copy(_)

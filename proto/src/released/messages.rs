@@ -14,6 +14,7 @@ use crate::filter::Filter;
 use crate::ids::{GroupId, NodeId};
 use crate::keys::KeyRange;
 use crate::level::Encoded;
+use crate::operation::Manner;
 use crate::operation::{
     Call, Commit, Intent, NodeOperation, Operation, Prepare, Question, Read, Readiness, Selection,
     Stage, TERMS_LEVEL, Writes,
@@ -72,6 +73,10 @@ pub enum Term {
     Left(u64),
     /// The receiver passes the call on to this node (Z20).
     Onward(NodeId),
+    /// A locking read or a stage does not wound as usual (G23, G25).
+    Manner(Manner),
+    /// A keep-alive stands for [`Operation::Stall`].
+    Stall(bool),
 }
 
 impl Term {
@@ -84,6 +89,8 @@ impl Term {
             | Term::Stage(_)
             | Term::Ask(_)
             | Term::Left(_)
+            | Term::Manner(_)
+            | Term::Stall(_)
             | Term::Onward(_) => staging::LEVEL,
             _ => TERMS_LEVEL,
         }
@@ -150,7 +157,14 @@ impl From<Body> for Operation {
         match body {
             Body::Read { txn, age, holds_locks, mode, what } => {
                 let (claim, what) = (mode.into(), what.into());
-                Operation::Read(Read { txn, age, holds_locks, claim, what })
+                Operation::Read(Read {
+                    txn,
+                    age,
+                    holds_locks,
+                    claim,
+                    what,
+                    manner: Manner::Wounding,
+                })
             }
             Body::Snapshot { at, what } => Operation::Snapshot { at, what: what.into() },
             Body::SafeTime { what } => Operation::SafeTime { what },
@@ -215,9 +229,10 @@ impl From<Body> for Operation {
 /// Returns the oldest body that fits, and appends the terms that it lacks.
 fn body_of(operation: Operation, terms: &mut Vec<Term>) -> Body {
     match operation {
-        Operation::Read(Read { txn, age, holds_locks, claim, what }) => {
+        Operation::Read(Read { txn, age, holds_locks, claim, what, manner }) => {
             let (what, mode) = (read_set_of(what, terms), claim.mode());
             terms.extend((claim != mode.into()).then_some(Term::Claim(claim)));
+            terms.extend((manner != Manner::Wounding).then_some(Term::Manner(manner)));
             Body::Read { txn, age, holds_locks, mode, what }
         }
         Operation::Snapshot { at, what } => Body::Snapshot { at, what: read_set_of(what, terms) },
@@ -235,12 +250,17 @@ fn body_of(operation: Operation, terms: &mut Vec<Term>) -> Body {
                 |writes| Body::Commit { txn, age, holds_locks, writes, participants, before };
             with_writes(body, writes, is_stamped, terms)
         }
-        Operation::Stage(Stage { txn, age, holds_locks, writes, intent }) => {
+        Operation::Stage(Stage { txn, age, holds_locks, writes, intent, manner }) => {
             let (coordinator, handover) = (GroupId::ROOT, None);
             let prepare = Prepare { txn, age, holds_locks, coordinator, writes, handover };
             let body = body_of(Operation::Prepare(prepare), terms);
             terms.push(Term::Stage(intent));
+            terms.extend((manner != Manner::Wounding).then_some(Term::Manner(manner)));
             body
+        }
+        Operation::Stall { txn, is_stalled } => {
+            terms.push(Term::Stall(is_stalled));
+            Body::KeepAlive { txn }
         }
         Operation::Left(client) => {
             terms.push(Term::Left(client));
@@ -331,7 +351,22 @@ fn add_term(operation: &mut Operation, term: Term) -> bool {
             }),
         ) => {
             let writes = std::mem::take(writes);
-            *operation = Operation::Stage(Stage { txn, age, holds_locks, writes, intent });
+            *operation = Operation::Stage(Stage {
+                txn,
+                age,
+                holds_locks,
+                writes,
+                intent,
+                manner: Manner::Wounding,
+            });
+            true
+        }
+        (
+            Term::Manner(wanted),
+            Operation::Read(Read { manner, .. }) | Operation::Stage(Stage { manner, .. }),
+        ) => wanted != Manner::Wounding && std::mem::replace(manner, wanted) == Manner::Wounding,
+        (Term::Stall(is_stalled), &mut Operation::KeepAlive { txn, is_idle: false }) => {
+            *operation = Operation::Stall { txn, is_stalled };
             true
         }
         (Term::Left(client), Operation::Status) => {

@@ -183,6 +183,7 @@ pub(crate) fn operation(operation: &Operation) -> String {
         }
         Operation::Ask(_)
         | Operation::Left(_)
+        | Operation::Stall { .. }
         | Operation::Rollback { .. }
         | Operation::Collect
         | Operation::Status => {

@@ -38,10 +38,19 @@ pub trait Binder: Send + Sync {
     fn allow_staging(&self) -> BoxFuture<'_, Result<(), Error>>;
 }
 
+/// A lease that the commits of a session rely on (G26).
+pub trait Fence: Send + Sync {
+    /// Announces a commit request, and returns the exclusive bound on its timestamp, if it has one.
+    fn begin_commit(&self) -> Option<Timestamp>;
+    /// Reports that the outcome of that request is known.
+    fn end_commit(&self);
+}
+
 /// How far an attempt has come on the way to its commit.
 #[derive(Default)]
 pub(super) struct Approach {
     binder: Option<Arc<dyn Binder>>,
+    pub fence: Option<Arc<dyn Fence>>,
     /// Whether the work is repeated after an abort.
     pub is_repeatable: bool,
     /// Whether the commit of this attempt or an earlier one has waited in vain.
@@ -102,6 +111,19 @@ impl ReadWrite {
         self.must_approach(&mut state)
     }
 
+    /// Makes the commit call `binder` once all writes are staged or locked (G28).
+    #[doc(hidden)]
+    pub fn bind_late(&self, binder: Arc<dyn Binder>) {
+        let approach = &mut self.shared.state.lock().approach;
+        (approach.binder, approach.is_needed) = (Some(binder), Some(true));
+    }
+
+    /// Gives the commit a further bound.
+    #[doc(hidden)]
+    pub fn set_fence(&self, fence: Arc<dyn Fence>) {
+        self.shared.state.lock().approach.fence = Some(fence);
+    }
+
     /// Removes all versions of a range with the commit (Z12). Call it once, in a small transaction.
     ///
     /// # Errors
@@ -147,6 +169,9 @@ impl ReadWrite {
     /// In several groups, a conflict shows only when others have prepared. Work that is repeated
     /// after an abort takes that risk once, and saves a round trip.
     fn locks_first(&self, state: &State) -> bool {
+        if state.is_read_committed() {
+            return state.unclaimed().next().is_some(); // G23
+        }
         let Approach { binder, is_repeatable, has_waited, .. } = &state.approach;
         let is_explicit =
             !is_repeatable && !state.has_assumed && (binder.is_some() || self.sizes().lifts_limits);
@@ -260,7 +285,12 @@ impl ReadWrite {
         Ok((self.shared.inner.placement.group_of(&key), key))
     }
 
-    async fn lock_writes(&self) -> Result<(), Error> {
+    /// Takes the locks that the commit needs for the writes so far.
+    ///
+    /// # Errors
+    /// As for a read.
+    #[doc(hidden)]
+    pub async fn lock_writes(&self) -> Result<(), Error> {
         let now = self.shared.inner.clock.now()?.latest();
         let mut groups: BTreeMap<GroupId, Vec<Entry>> = BTreeMap::new();
         for (key, write) in self.open_state()?.unclaimed() {
@@ -295,7 +325,9 @@ impl ReadWrite {
         if limits.is_patient && !only_locks && !self.sizes().lifts_limits {
             limits.operation = PORTION_TIME;
         }
-        let stage = |holds_locks| Operation::Stage(Stage { txn, age, holds_locks, writes, intent });
+        let manner = self.manner();
+        let stage =
+            |holds_locks| Operation::Stage(Stage { txn, age, holds_locks, writes, intent, manner });
         match self.call_locking(group, stage, limits).await {
             // An older leader takes the locks with the commit.
             Ok(None) if !only_locks => Err(unsupported()),

@@ -1,6 +1,8 @@
 //! Finds the keys of a range that have changed since a snapshot, and keeps them from changing again.
 
+use super::isolation::View;
 use super::{ReadWrite, Snapshot};
+use proto::claim::{Claim, Need};
 use proto::request::LockMode;
 use proto::{Error, Key, KeyRange};
 use std::collections::BTreeSet;
@@ -16,6 +18,23 @@ impl ReadWrite {
     pub async fn freeze(&self, range: &KeyRange) -> Result<(), Error> {
         self.lock(range, LockMode::Exclusive).await?;
         self.shared.inner.passed(self.newest_seen()).await
+    }
+
+    /// Like [`freeze`](Self::freeze). Under snapshot isolation, the range must be as in the snapshot.
+    ///
+    /// # Errors
+    /// `Aborted` if it has changed, and as for a read.
+    #[doc(hidden)]
+    pub async fn freeze_unchanged(&self, range: &KeyRange) -> Result<(), Error> {
+        let writer = self.claiming(Need { claim: Claim::EXCLUSIVE, is_change: true });
+        match writer.view(LockMode::Exclusive)? {
+            View::Unchanged(snapshot) => {
+                writer
+                    .verify_ranges(&snapshot, std::slice::from_ref(range), LockMode::Exclusive)
+                    .await
+            }
+            _ => self.freeze(range).await,
+        }
     }
 }
 

@@ -205,11 +205,15 @@ impl ReadWrite {
                     self.approach().await.inspect_err(|_| self.note_settled())?;
                 }
                 let when_settled = self.shared.state.lock().when_settled.take();
+                let fence = self.shared.state.lock().approach.fence.clone();
+                if let Some(bound) = fence.as_ref().and_then(|fence| fence.begin_commit()) {
+                    let before = &mut self.shared.state.lock().before;
+                    *before = Some(before.map_or(bound, |before| before.min(bound)));
+                }
                 let answer = self.send_commit(self.shared.limits.is_patient && !waits).await;
-                if !matches!(answer, Err(Error::OutcomeUnknown { .. }))
-                    && let Some(on_settled) = when_settled
-                {
-                    on_settled();
+                if !matches!(answer, Err(Error::OutcomeUnknown { .. })) {
+                    fence.iter().for_each(|fence| fence.end_commit());
+                    when_settled.into_iter().for_each(|on_settled| on_settled());
                 }
                 match answer? {
                     Some(receipt) => return Ok(receipt),

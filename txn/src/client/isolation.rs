@@ -6,9 +6,14 @@
 //! | the same, for update or share | of the snapshot | yes | yes |
 //! | of rows to change, and of each written key | newest | yes | yes |
 //! | any other, such as the check of a constraint | newest | yes | no |
+//!
+//! At READ COMMITTED, each statement has its own snapshot, and a changed key fails only the
+//! statement (G22).
 
+use super::Conflict;
 use super::read_only::{Snapshot, TimestampBound};
 use super::read_write::ReadWrite;
+use super::read_write::State;
 use crate::plants;
 use futures::future::try_join_all;
 use proto::claim::{Claim, Need};
@@ -28,6 +33,13 @@ pub(super) struct Isolated {
     verified: BTreeSet<Key>,
     /// The other keys that the attempt has written.
     unverified: BTreeSet<Key>,
+    is_read_committed: bool,
+}
+
+impl State {
+    pub fn is_read_committed(&self) -> bool {
+        self.isolated.as_ref().is_some_and(|isolated| isolated.is_read_committed)
+    }
 }
 
 impl Isolated {
@@ -58,6 +70,54 @@ impl ReadWrite {
         self.shared.state.lock().isolated.get_or_insert_default();
     }
 
+    /// Gives this attempt the level READ COMMITTED. Call it before the first read or write.
+    #[doc(hidden)]
+    pub fn isolate_statements(&self) {
+        self.be_patient();
+        self.shared.state.lock().isolated.get_or_insert_default().is_read_committed = true;
+    }
+
+    /// Whether the attempt has that level.
+    #[doc(hidden)]
+    pub fn is_read_committed(&self) -> bool {
+        self.shared.state.lock().is_read_committed()
+    }
+
+    /// Takes the snapshot of the next statement at READ COMMITTED, and returns its timestamp.
+    ///
+    /// # Errors
+    /// `ClockUnavailable`.
+    #[doc(hidden)]
+    pub async fn begin_statement(&self) -> Result<Timestamp, Error> {
+        // Locks are released early, so a locked row can be newer than the clock.
+        self.shared.inner.passed(self.newest_seen()).await?;
+        let (snapshot, mut state) = (self.strong_snapshot()?, self.open_state()?);
+        state.patience.conflict = None;
+        Ok(state.isolated.get_or_insert_default().snapshot.insert(snapshot).timestamp())
+    }
+
+    /// At READ COMMITTED, lets the next writes rely on the newest rows instead of a snapshot.
+    ///
+    /// # Errors
+    /// `Aborted` after a lost lock, and `ClockUnavailable`.
+    #[doc(hidden)]
+    pub async fn end_statement(&self) -> Result<(), Error> {
+        let Some(snapshot) = self.statement_snapshot() else { return Ok(()) };
+        self.open_state()?.isolated.get_or_insert_default().snapshot = None;
+        self.leave_snapshot(snapshot.timestamp()).await
+    }
+
+    pub(super) fn statement_snapshot(&self) -> Option<Snapshot> {
+        self.shared
+            .state
+            .lock()
+            .isolated
+            .as_ref()
+            .filter(|of| of.is_read_committed)?
+            .snapshot
+            .clone()
+    }
+
     /// The timestamp of the snapshot, once an attempt with snapshot isolation has taken it.
     #[doc(hidden)]
     pub fn snapshot_timestamp(&self) -> Option<Timestamp> {
@@ -68,11 +128,11 @@ impl ReadWrite {
     pub(super) fn view(&self, mode: LockMode) -> Result<View, Error> {
         let mut state = self.open_state()?;
         let Some(Isolated { snapshot, .. }) = &mut state.isolated else { return Ok(View::Newest) };
-        if self.is_viewing && snapshot.is_none() {
+        if self.is_viewing && snapshot.is_none() && self.statement.is_none() {
             *snapshot = Some(self.strong_snapshot()?);
         }
         let need = self.need(mode);
-        Ok(match snapshot.clone() {
+        Ok(match self.statement.clone().or_else(|| snapshot.clone()) {
             Some(snapshot) if self.is_viewing && !need.is_asked_for() => View::Snapshot(snapshot),
             Some(snapshot) if self.is_viewing || need.is_change => View::Unchanged(snapshot),
             _ => View::Newest,
@@ -145,7 +205,7 @@ impl ReadWrite {
     /// `Aborted` if one of them has changed since the snapshot.
     #[doc(hidden)]
     pub async fn verify_writes(&self) -> Result<(), Error> {
-        if self.snapshot_timestamp().is_none() {
+        if self.snapshot_timestamp().is_none() && !self.is_read_committed() {
             return Ok(());
         }
         self.lock_unverified().await
@@ -157,7 +217,13 @@ impl ReadWrite {
             let stored = self.locking().as_of(0).claiming(Need { claim, is_change: true });
             stored.get_many(&keys, LockMode::Exclusive).await
         };
-        try_join_all(self.unverified().into_iter().map(verify)).await.map(drop)
+        try_join_all(self.unverified().into_iter().map(verify)).await?;
+        if let Some(isolated) = &mut self.shared.state.lock().isolated
+            && isolated.is_read_committed
+        {
+            isolated.unverified.clear();
+        }
+        Ok(())
     }
 
     /// The written keys that may have changed since the snapshot, by the claim that they need.
@@ -184,9 +250,15 @@ impl ReadWrite {
         self.shared.inner.passed(at).await
     }
 
-    /// Ends the attempt's chance to commit, even if the caller ignores the error.
+    /// Ends the attempt's chance to commit, even if the caller ignores the error. At READ COMMITTED,
+    /// it ends only the statement.
     fn outdated(&self) -> Error {
         let error = Error::aborted("another transaction has changed a row since the snapshot");
-        self.shared.state.lock().note_abort(error)
+        let mut state = self.shared.state.lock();
+        if !state.is_read_committed() {
+            return state.note_abort(error);
+        }
+        state.patience.conflict = Some(Conflict::Outdated);
+        error
     }
 }

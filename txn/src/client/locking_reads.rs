@@ -126,7 +126,11 @@ impl ReadWrite {
         };
         let txn = self.clone();
         let send = move |keys| async move { txn.read_keys(group, mode, keys).await };
-        let values = self.shared.batches.read((group, self.need(mode).claim), keys, send).await?;
+        let values = if self.may_wait {
+            self.shared.batches.read((group, self.need(mode).claim), keys, send).await?
+        } else {
+            Box::pin(send(keys)).await?
+        };
         if let Some((snapshot, keys)) = verify {
             Box::pin(self.verify_keys(snapshot, keys, mode, &values)).await?;
         }
@@ -181,7 +185,9 @@ impl ReadWrite {
         limits: Limits,
     ) -> Result<Option<ReplyBody>, Error> {
         let (txn, age, claim) = (self.id(), self.age(), self.need(mode).claim);
-        let read = |holds_locks| Operation::Read(Read { txn, age, holds_locks, claim, what });
+        let manner = self.manner();
+        let read =
+            |holds_locks| Operation::Read(Read { txn, age, holds_locks, claim, what, manner });
         self.call_locking(group, read, limits).await
     }
 
@@ -209,7 +215,8 @@ impl ReadWrite {
             }
             (held, operation)
         };
-        let answer = self.shared.inner.router.call_within(group, operation, held, limits).await;
+        let call = self.shared.inner.router.call_within(group, operation, held, limits);
+        let answer = self.await_locks(group, call).await;
         let mut state = self.shared.state.lock();
         state.is_unanswered =
             matches!(answer, Err(Error::DeadlineExceeded(_) | Error::ClockUnavailable { .. }));

@@ -37,6 +37,7 @@ pub mod network;
 mod notes;
 mod options;
 mod part;
+mod patience;
 mod pins;
 mod placement;
 mod placements;
@@ -51,7 +52,7 @@ mod token;
 
 pub use crate::released::transport::Transport;
 #[doc(hidden)]
-pub use approach::Binder;
+pub use approach::{Binder, Fence};
 #[doc(hidden)]
 pub use batch::turn;
 pub use buffer::Savepoint;
@@ -61,6 +62,8 @@ pub use mover::{MoveStep, MovedRange, Watcher};
 #[doc(hidden)]
 pub use notes::TakenNotes;
 pub use options::TransactionOptions;
+#[doc(hidden)]
+pub use patience::Conflict;
 pub use pins::{ChoosePeriod, Pinned};
 pub use placement::{HashPlacement, Placement, SharedLayout};
 pub use placements::{Assignment, Placements};

@@ -97,6 +97,11 @@ impl ReadWrite {
         notes.entries.push((key, note));
     }
 
+    /// Whether the transaction has made a note with the topic `id`.
+    pub fn has_notes_on(&self, id: u32) -> bool {
+        self.shared.state.lock().notes.topics.contains_key(&id.to_be_bytes())
+    }
+
     /// Takes the notes, if there are any.
     pub fn take_notes(&self) -> Option<TakenNotes> {
         let notes = Some(std::mem::take(&mut self.shared.state.lock().notes));

@@ -4,6 +4,7 @@
 //! buffered (`buffer.rs`) until the commit (`commit.rs`), but the attempt's own reads see them.
 
 use super::Inner;
+use super::Snapshot;
 use super::approach::Approach;
 use super::batch::Batches;
 use super::buffer::Buffered;
@@ -12,6 +13,7 @@ use super::commit::Coordinator;
 use super::isolation::Isolated;
 use super::notes::Notes;
 use super::options::{Limits, TransactionOptions};
+use super::patience::Patience;
 use super::spill::Spilled;
 use parking_lot::Mutex;
 use proto::claim::{Claim, Need};
@@ -41,6 +43,9 @@ pub struct ReadWrite {
     pub(super) need: Option<Need>,
     /// Whether reads through this handle see the snapshot, if the attempt has snapshot isolation.
     pub(super) is_viewing: bool,
+    /// The snapshot of the statement that made this handle. Its rows may be read after the next one.
+    pub(super) statement: Option<Snapshot>,
+    pub(super) may_wait: bool,
 }
 
 pub(super) struct Shared {
@@ -66,6 +71,7 @@ pub(super) struct State {
     pub held_bytes: usize,
     pub spilled: Spilled,
     pub approach: Approach,
+    pub patience: Patience,
     /// The undo log for savepoints. It lists every change to `writes`, oldest first, as the key and
     /// its previous entry.
     pub undo: Vec<(Key, Option<Buffered>)>,
@@ -116,8 +122,7 @@ pub(super) struct State {
 impl State {
     /// Notes the table of a key.
     pub fn touch(&mut self, key: &[u8]) {
-        let id = proto::retired::table_of(key).and_then(|table| table.last_chunk());
-        self.touched.extend(id.copied().map(u32::from_be_bytes));
+        self.touched.extend(table_id(key));
     }
 
     /// Notes that the attempt has lost locks. Further reads ask the groups, which refuse them.
@@ -127,6 +132,10 @@ impl State {
         self.cache = Cache::default();
         self.abort.insert(error).clone()
     }
+}
+
+fn table_id(key: &[u8]) -> Option<u32> {
+    proto::retired::table_of(key)?.last_chunk().copied().map(u32::from_be_bytes)
 }
 
 impl Drop for Shared {
@@ -154,7 +163,14 @@ impl ReadWrite {
         let state = Mutex::new(State { spilled: Spilled::new(inner.sizes), ..State::default() });
         let batches = Batches::default();
         let shared = Shared { inner, txn, age, options, limits, is_first, state, batches };
-        ReadWrite { shared: Arc::new(shared), visible: usize::MAX, need: None, is_viewing: false }
+        ReadWrite {
+            shared: Arc::new(shared),
+            visible: usize::MAX,
+            need: None,
+            is_viewing: false,
+            statement: None,
+            may_wait: true,
+        }
     }
 
     /// Begins a new attempt at this aborted transaction, with a new id but the same age (X2),
@@ -179,6 +195,16 @@ impl ReadWrite {
     #[doc(hidden)]
     pub fn has_touched(&self, is_meant: impl Fn(&u32) -> bool) -> bool {
         self.shared.state.lock().touched.iter().any(is_meant)
+    }
+
+    /// Whether the attempt may have written a key of this range, which lies in one root table.
+    #[doc(hidden)]
+    pub fn has_written_in(&self, range: &KeyRange) -> bool {
+        let state = self.shared.state.lock();
+        // Staged writes have left the buffer.
+        !state.approach.portions.is_empty()
+            && table_id(&range.start).is_none_or(|id| state.touched.contains(&id))
+            || state.own_in(range, false, usize::MAX).next().is_some()
     }
 
     /// The id of this attempt.
@@ -209,7 +235,8 @@ impl ReadWrite {
     #[doc(hidden)]
     #[must_use]
     pub fn viewing(self) -> ReadWrite {
-        ReadWrite { is_viewing: true, ..self }
+        let statement = self.statement.clone().or_else(|| self.statement_snapshot());
+        ReadWrite { is_viewing: true, statement, ..self }
     }
 
     /// The opposite of [`viewing`](Self::viewing).

@@ -1,5 +1,6 @@
 //! The entry of clients' operations into the transaction manager.
 
+use super::locks::Changes;
 use super::reads::LockedRead;
 use super::scans::Wanted;
 use super::tally::Cause;
@@ -112,6 +113,15 @@ impl Leader<'_> {
                 out.reply.push((id, answer));
                 self.set_idle(now, txn, is_idle, out);
             }
+            Operation::Stall { txn, is_stalled } => {
+                let mut changes = Changes::default();
+                self.leading.locks.set_stalled(txn, is_stalled, now.latest(), &mut changes);
+                self.after_locks(now, changes, out);
+                if self.leading.active.get(&txn).is_some_and(|active| active.wounded) {
+                    return Err(Error::aborted("wounded by an older transaction"));
+                }
+                return Ok(Some(ReplyBody::Done));
+            }
             Operation::Resolve { txn, cancels } => self.on_resolve(now, id, txn, cancels, out),
             Operation::Copy(part) => self.on_copy(now, id, part, out),
             Operation::Copied(range) => {
@@ -171,7 +181,7 @@ impl Leader<'_> {
 
     fn begin_read(&mut self, arrival: Arrival, read: Read, out: &mut Effects) -> Result<(), Error> {
         let Arrival { now, id, deadline, named, .. } = arrival;
-        let Read { txn, age, holds_locks, claim, what } = read;
+        let Read { txn, age, holds_locks, claim, what, manner } = read;
         if holds_locks {
             self.check_locks_kept(arrival, txn)?;
         }
@@ -180,7 +190,7 @@ impl Leader<'_> {
         }
         self.usage.note_read(&what);
         let what = what.into();
-        let read = LockedRead { id, age, holds_locks, what, claim, deadline, stale: None };
+        let read = LockedRead { id, age, holds_locks, what, claim, manner, deadline, stale: None };
         self.on_read(now, txn, read, out);
         Ok(())
     }

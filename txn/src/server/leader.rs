@@ -16,6 +16,7 @@ use crate::sizes::Sizes;
 use proto::claim::{Change, Claim, Columns};
 use proto::command::Progress;
 use proto::keys::{Span, Write};
+use proto::operation::Manner;
 use proto::peer::{PeerBody, PeerMessage};
 use proto::plant::has_fault;
 use proto::request::{Age, Outcome};
@@ -82,6 +83,14 @@ pub(super) enum Then {
 }
 
 impl Then {
+    fn manner(&self) -> Manner {
+        match self {
+            Then::Read(read) => read.manner,
+            Then::Store(storing) => storing.manner,
+            Then::Prepare(_) | Then::Decide => Manner::Wounding,
+        }
+    }
+
     /// The request and its deadline, unless it is a part of the commit.
     pub fn before_commit(&self) -> Option<(RequestId, Timestamp)> {
         match self {
@@ -220,6 +229,11 @@ impl Leader<'_> {
         then: Then,
         out: &mut Effects,
     ) -> Result<(), Error> {
+        let manner = then.manner();
+        let busy = || Error::FailedPrecondition("another transaction holds the lock".into());
+        if manner == Manner::NoWait && !self.leading.locks.is_free(txn, &spans) {
+            return Err(busy());
+        }
         // The request of a commit is the last one, and a message limits its size.
         if !matches!(then, Then::Prepare(_) | Then::Decide) {
             self.leading.active.entry(txn).and_modify(|active| active.keys += spans.len());
@@ -237,17 +251,21 @@ impl Leader<'_> {
         let ticket = self.leading.ticket;
         self.leading.waiting.insert((txn, ticket), then);
         let mut changes = Changes::default();
-        self.leading.locks.claim(ticket, txn, age, spans, now.latest(), &mut changes);
+        self.leading.locks.claim_as(ticket, (txn, age, manner), spans, now.latest(), &mut changes);
         // If too many requests are waiting, reject this one, but only if it would also wait. A
         // request that got its locks must continue, so that its transaction ends and unblocks
         // others.
         let max = self.config.waiting_max;
-        let refused = self.leading.locks.waiting() > max && self.leading.locks.waits(ticket);
+        let refused = (manner == Manner::NoWait || self.leading.locks.waiting() > max)
+            && self.leading.locks.waits(ticket);
         if refused {
             self.leading.waiting.remove(&(txn, ticket));
             self.leading.locks.withdraw(ticket, now.latest(), &mut changes);
         }
         self.after_locks(now, changes, out);
+        if refused && manner == Manner::NoWait {
+            return Err(busy());
+        }
         if refused {
             let message =
                 format!("{max} requests wait for locks in {}; try again later", self.group);

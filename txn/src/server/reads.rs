@@ -7,6 +7,7 @@ use super::{Effects, Leader, Manager, Replicated, RequestId, Then, tickets_of};
 use crate::plants;
 use proto::claim::Claim;
 use proto::keys::Write;
+use proto::operation::Manner;
 use proto::plant::has_fault;
 use proto::request::{Age, Found, ReadAt, ReadSet, ReplyBody};
 use proto::{Ballot, Error, NodeId, TxnId};
@@ -76,6 +77,7 @@ pub(super) struct LockedRead {
     pub holds_locks: bool,
     pub what: Wanted,
     pub claim: Claim,
+    pub manner: Manner,
     pub deadline: Timestamp,
     /// The result of the probe. Only a planted fault keeps it.
     pub stale: Option<Found>,

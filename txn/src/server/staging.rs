@@ -13,6 +13,7 @@ use super::{
 use crate::plants;
 use crate::sizes::PORTIONS;
 use proto::claim::Claim;
+use proto::operation::Manner;
 use proto::operation::{Intent, Stage, Writes};
 use proto::plant::has_fault;
 use proto::request::{Found, ReadSet, ReplyBody};
@@ -29,6 +30,7 @@ const MISSING_MAX: usize = 8 * PORTIONS;
 pub(super) struct Storing {
     pub id: RequestId,
     pub deadline: Timestamp,
+    pub manner: Manner,
     /// The keys that must have no rows.
     pub absent: Vec<Key>,
     /// `None` if the request only locks.
@@ -88,7 +90,7 @@ impl Leader<'_> {
         stage: Stage,
         out: &mut Effects,
     ) -> Result<(), Error> {
-        let Stage { txn, age, holds_locks, writes, intent } = stage;
+        let Stage { txn, age, holds_locks, writes, intent, manner } = stage;
         let absent = writes.check()?;
         let Writes { rows, stamps, changes, .. } = writes;
         let (number, cleared) = match intent {
@@ -99,8 +101,14 @@ impl Leader<'_> {
                 (Some(0), ranges)
             }
         };
-        let storing =
-            Storing { id, deadline, absent, number, portion: Portion { rows, stamps, cleared } };
+        let storing = Storing {
+            id,
+            deadline,
+            manner,
+            absent,
+            number,
+            portion: Portion { rows, stamps, cleared },
+        };
         self.may_store(txn, &storing)?;
         self.touch(now, txn, holds_locks)?;
         if number.is_some() && self.leading.staging.is_congested {

@@ -91,7 +91,7 @@ impl LockTable {
         let mut blocked = false;
         for other in conflicting {
             let Some(owner) = self.owners.get(&other) else { continue }; // it was just wounded
-            let senior = rank.who < owner.who;
+            let senior = rank.who < owner.who && !self.spares(txn, owner);
             let yields = owner.is_idle && !has_fault(plants::IDLE_KEEPS_LOCKS);
             if (senior || yields) && !owner.immune {
                 self.wound(other, turn);
@@ -103,7 +103,8 @@ impl LockTable {
             blocked = true;
         }
         // Older transactions waiting for the same span go first. Otherwise they could starve.
-        blocked |= self.seniors_waiting(rank.who, span, claim).next().is_some();
+        blocked |=
+            self.seniors_waiting(rank.who, span, claim).any(|senior| !self.may_pass(txn, senior));
         if blocked { Availability::Blocked } else { Availability::Free }
     }
 
@@ -262,6 +263,9 @@ impl LockTable {
             let after = (Bound::Excluded(rank), Bound::Unbounded);
             let next = group.range(after).map(|(next, ())| *next).next();
             due.extend(next.filter(|next| !stays || next.who == rank.who));
+            if stays {
+                due.extend(self.passing(rank, &span));
+            }
         }
     }
 }

@@ -41,7 +41,7 @@
 //! that same senior in the coordinator's group. The coordinator is therefore told that a senior is
 //! waiting (`PeerBody::Wound`), and aborts the prepared transaction unless it has already decided.
 //! The lock table itself never wounds a prepared transaction (X2). An *idle* holder is wounded by
-//! any request that conflicts with it, which only removes waits (X25).
+//! any request that conflicts with it, which only removes waits (X25). `patience.rs` has the one exception.
 //!
 //! # Why a release costs little
 //! A release retries only the queues that overlap the freed span, starting with the most senior
@@ -86,6 +86,7 @@
 mod by_claim;
 pub(crate) mod escalation;
 mod grant_order;
+mod patience;
 mod report;
 mod spans;
 #[cfg(test)]
@@ -102,6 +103,7 @@ use escalation::Reaches;
 use grant_order::Turn;
 use proto::claim::{Claim, Columns};
 use proto::keys::Span;
+use proto::operation::Manner;
 use proto::request::{Age, LockMode};
 use proto::{Key, KeyRange, TxnId};
 use spans::SpanMap;
@@ -207,6 +209,10 @@ struct Owner {
     immune: bool,
     /// Whether even a junior may wound the transaction (X25). An idle one has no tickets.
     is_idle: bool,
+    /// Whether it spares patient juniors, and patient seniors spare it (G23).
+    is_patient: bool,
+    /// Whether it has waited so long that they no longer spare it.
+    is_stalled: bool,
     /// The locked spans. Each occurs once.
     held: Vec<Span>,
     /// Their size.
@@ -219,7 +225,17 @@ struct Owner {
 impl Owner {
     fn new(who: Seniority, immune: bool) -> Owner {
         let (held, reaches, tickets) = Default::default();
-        Owner { who, immune, is_idle: false, held, bytes: 0, reaches, tickets }
+        Owner {
+            who,
+            immune,
+            is_idle: false,
+            is_patient: false,
+            is_stalled: false,
+            held,
+            bytes: 0,
+            reaches,
+            tickets,
+        }
     }
 }
 
@@ -310,6 +326,18 @@ impl LockTable {
         ticket: Ticket,
         txn: TxnId,
         age: Age,
+        spans: Vec<(Span, Claim)>,
+        now: Timestamp,
+        changes: &mut Changes,
+    ) {
+        self.claim_as(ticket, (txn, age, Manner::Wounding), spans, now, changes);
+    }
+
+    /// Like [`claim`](Self::claim). One patient request makes its transaction patient.
+    pub(super) fn claim_as(
+        &mut self,
+        ticket: Ticket,
+        (txn, age, manner): (TxnId, Age, Manner),
         mut spans: Vec<(Span, Claim)>,
         now: Timestamp,
         changes: &mut Changes,
@@ -323,6 +351,7 @@ impl LockTable {
         }
         let Some(owner) = self.owners.get_mut(&txn) else { return };
         owner.is_idle = false;
+        owner.is_patient |= manner != Manner::Wounding;
         let rank = Rank { who: owner.who, ticket };
         spans.reverse();
         self.advance(Waiting { rank, rest: spans, since: now, queued: false }, &mut turn);
@@ -421,11 +450,16 @@ impl LockTable {
         let Some(owner) = self.owners.get_mut(&txn) else { return };
         let was_idle = std::mem::replace(&mut owner.is_idle, is_idle && owner.tickets.is_empty());
         if owner.is_idle && !was_idle {
-            let is_large = owner.held.len() > self.sizes.portion_keys;
-            let freed =
-                if is_large { vec![Span::Range(KeyRange::all())] } else { owner.held.clone() };
-            self.wake(Turn { now, changes, freed });
+            self.retry_blocked_by(txn, now, changes);
         }
+    }
+
+    /// Tries the requests that wait for a transaction's locks again.
+    fn retry_blocked_by(&mut self, txn: TxnId, now: Timestamp, changes: &mut Changes) {
+        let held = &self.owners[&txn].held;
+        let is_large = held.len() > self.sizes.portion_keys;
+        let freed = if is_large { vec![Span::Range(KeyRange::all())] } else { held.clone() };
+        self.wake(Turn { now, changes, freed });
     }
 
     /// Releases a transaction's locks, cancels its waiting requests, and wakes the requests that
@@ -545,7 +579,9 @@ impl LockTable {
     pub fn hinders_senior(&self, txn: TxnId) -> bool {
         let Some(owner) = self.owners.get(&txn) else { return false };
         if self.waiting.len() < owner.held.len() {
-            let seniors = self.waiting.values().filter(|waiting| waiting.rank.who < owner.who);
+            let seniors = self.waiting.values().filter(|waiting| {
+                waiting.rank.who < owner.who && !self.spares(waiting.rank.who.txn(), owner)
+            });
             return seniors.filter_map(|waiting| waiting.rest.last()).any(|(span, claim)| {
                 let mut own = self.held.overlapping(span).flat_map(|(_, of)| of.claims_of(txn));
                 own.any(|(own, _)| own.conflicts(claim))
@@ -553,7 +589,10 @@ impl LockTable {
         }
         owner.held.iter().any(|span| {
             let mut claims = self.own_claims(txn, span);
-            claims.any(|claim| self.seniors_waiting(owner.who, span, claim).next().is_some())
+            claims.any(|claim| {
+                self.seniors_waiting(owner.who, span, claim)
+                    .any(|senior| !self.spares(senior, owner))
+            })
         })
     }
 

@@ -59,8 +59,14 @@ impl Leader {
     fn ask(&mut self, id: u64, read: &RangeRead) -> Option<Scan> {
         let what = Selection::ranges(read.clone()).unwrap();
         let age = Age { start: ms(0), first: TXN };
-        let body =
-            Operation::Read(Read { txn: TXN, age, holds_locks: false, claim: Claim::SHARED, what });
+        let body = Operation::Read(Read {
+            txn: TXN,
+            age,
+            holds_locks: false,
+            claim: Claim::SHARED,
+            what,
+            manner: Default::default(),
+        });
         self.manager.call(now(1), RequestId(id), (None, ms(1_000)), body, &mut self.out);
         self.manager.take_scans().pop()
     }

@@ -1,0 +1,67 @@
+//! Patient transactions, which wait for each other whatever their ages (G23).
+//!
+//! Such waits can form a cycle. In each cycle, a senior waits for a junior that waits too. After a
+//! second, the junior's client marks it as *stalled* in all its groups. The senior then wounds it.
+
+use super::{Changes, LockTable, Owner, Rank};
+use proto::TxnId;
+use proto::claim::Claim;
+use proto::keys::Span;
+use truetime::Timestamp;
+
+impl LockTable {
+    fn is_patient(&self, txn: TxnId) -> bool {
+        self.owners.get(&txn).is_some_and(|owner| owner.is_patient)
+    }
+
+    /// Whether a senior waits for a holder, instead of wounding it.
+    pub(super) fn spares(&self, senior: TxnId, holder: &Owner) -> bool {
+        holder.is_patient && !holder.is_stalled && self.is_patient(senior)
+    }
+
+    /// The transactions with a lock that conflicts with a claim.
+    fn blockers<'a>(&'a self, (span, claim): &'a (Span, Claim)) -> impl Iterator<Item = TxnId> {
+        let groups = self.held.overlapping(span).flat_map(|(_, of)| of.conflicting(*claim));
+        groups.flat_map(|group| group.keys().copied())
+    }
+
+    /// Whether a transaction need not queue behind a senior, because that waits for it anyway.
+    pub(super) fn may_pass(&self, txn: TxnId, senior: TxnId) -> bool {
+        let tickets = self.owners.get(&senior).into_iter().flat_map(|owner| &owner.tickets);
+        let mut wanted = tickets.filter_map(|ticket| self.waiting.get(ticket)?.rest.last());
+        self.is_patient(txn) && wanted.any(|wanted| self.blockers(wanted).any(|of| of == txn))
+    }
+
+    /// The later requests that [may pass](Self::may_pass) one that waits for this span.
+    pub(super) fn passing(&self, rank: Rank, span: &Span) -> Vec<Rank> {
+        if !self.is_patient(rank.who.txn()) {
+            return Vec::new();
+        }
+        let wanted = (span.clone(), Claim::EXCLUSIVE);
+        let holders = self.blockers(&wanted).filter_map(|txn| self.owners.get(&txn));
+        let ranks = holders
+            .flat_map(|of| of.tickets.iter().map(|ticket| Rank { who: of.who, ticket: *ticket }));
+        ranks.filter(|later| *later > rank).collect()
+    }
+
+    /// Whether no other transaction that is in use holds one of these locks (G25).
+    pub(in crate::server) fn is_free(&self, txn: TxnId, spans: &[(Span, Claim)]) -> bool {
+        let mut blockers = spans.iter().flat_map(|wanted| self.blockers(wanted));
+        blockers.all(|other| other == txn || self.owners.get(&other).is_none_or(|of| of.is_idle))
+    }
+
+    /// Sets or removes the mark. A senior that already waits wounds the transaction at once.
+    pub(in crate::server) fn set_stalled(
+        &mut self,
+        txn: TxnId,
+        is_stalled: bool,
+        now: Timestamp,
+        changes: &mut Changes,
+    ) {
+        let Some(owner) = self.owners.get_mut(&txn) else { return };
+        owner.is_stalled = is_stalled;
+        if is_stalled {
+            self.retry_blocked_by(txn, now, changes);
+        }
+    }
+}
