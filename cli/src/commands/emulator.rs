@@ -71,6 +71,9 @@ pub struct Arguments {
     /// Also serve psql and the drivers of PostgreSQL on this address.
     #[arg(long, value_name = "HOST:PORT")]
     pg_listen: Option<String>,
+    /// The default isolation level at --pg-listen, such as read-committed.
+    #[arg(long, value_name = "LEVEL", requires = "pg_listen", value_parser = sql::postgres::isolation_level)]
+    pg_isolation: Option<String>,
     /// Keep the data in this folder, which is created if necessary.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
@@ -200,6 +203,9 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     let mut postgres = future::pending().boxed();
     if let Some(address) = &arguments.pg_listen {
         let databases = universe.databases().live().clone();
+        if let Some(level) = &arguments.pg_isolation {
+            databases.postgres_isolation.get_or_init(|| level.clone());
+        }
         let open = Postgres::open(
             address,
             (Security::Plaintext, true),

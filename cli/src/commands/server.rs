@@ -100,6 +100,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     let options = Options {
         spanner_listen: settings.spanner_listen.clone(),
         pg_listen: settings.pg_listen.clone(),
+        pg_isolation: settings.pg_isolation.clone(),
         origins: settings.allow_origin.clone(),
         query_memory: settings.query_memory,
         query_disk: settings.query_disk,

@@ -246,6 +246,7 @@ fn keys_at(key: &[u8]) -> (Keys, &[u8]) {
         (JOB | BATCH | root_rows::RETIRED, Some(own)) => {
             (Keys::Of(DatabaseId::of(&own[tagged.len()..])), own)
         }
+        (root_rows::TURN, _) => (MAIN, tagged),
         (tag, _) if (NEXT_TABLE..=TABLE).contains(&tag) => (MAIN, CATALOG_END),
         _ => (Keys::Closed, key),
     }

@@ -48,6 +48,8 @@ pub struct Options {
     pub spanner_listen: Option<String>,
     /// The address of the PostgreSQL port, if the node serves it.
     pub pg_listen: Option<String>,
+    /// The default isolation level of that port.
+    pub pg_isolation: Option<String>,
     /// The origins of the web pages that may use the Cloud Spanner API.
     pub origins: Vec<Origin>,
     /// The memory limit of all statements together, in bytes.
@@ -177,6 +179,9 @@ async fn serve(
     let mut lines =
         Vec::from_iter(console.iter().map(|console| format!("console: {}", console.link())));
     if let Some(address) = &options.pg_listen {
+        if let Some(level) = &options.pg_isolation {
+            databases.postgres_isolation.get_or_init(|| level.clone());
+        }
         let (security, limit) =
             ((config.security.clone(), config.insecure), server.connection_limit());
         let open =

@@ -147,6 +147,7 @@ async fn open(
         })?;
         log.allowed(visit, &action);
     }
+    opened.catalog().await; // another server may have changed the settings of the database
     let start = Start {
         process_id,
         user: &user,
@@ -237,6 +238,7 @@ impl Wire<'_> {
             if is_ready {
                 self.check_user()?;
             }
+            connection.check_locks()?;
             let Some(message) = self.inbox.pop_front() else { continue };
             let Message { kind, ref body, .. } = message;
             let is_last = kind == b'E' && self.is_before_sync().await?;

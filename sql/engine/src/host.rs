@@ -4,6 +4,7 @@ use crate::sorter::Disk;
 use futures::future::BoxFuture;
 use proto::claim::Need;
 use proto::{GroupId, Key, KeyRange, Page, Value};
+use scalar::{Datum, Request};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
@@ -83,14 +84,12 @@ pub trait Host: Send + Sync {
     /// Reports rows that a scan has read.
     fn count_rows(&self, rows: usize);
 
-    /// Takes `count` numbers from the sequence with this id.
-    fn numbers(&self, _sequence: u32, _count: usize) -> BoxFuture<'_, Result<Vec<i64>>> {
-        no_tables()
-    }
-
-    /// Returns the first counter value of a sequence that no process has reserved, or `None` if the
-    /// counter is still at its start.
-    fn counter(&self, _sequence: u32) -> BoxFuture<'_, Result<Option<i64>>> {
+    /// Returns the result of each call, which is a list of arguments.
+    fn answer<'a>(
+        &'a self,
+        _request: Request,
+        _calls: &'a [Vec<Datum>],
+    ) -> BoxFuture<'a, Result<Vec<Datum>>> {
         no_tables()
     }
 }

@@ -26,6 +26,37 @@ pub struct Function {
     pub can_fail: bool,
     /// What the result depends on.
     pub volatility: Volatility,
+    /// Set if the engine's host computes the result. The body then never runs.
+    pub request: Option<Request>,
+}
+
+/// A function that needs the database or the connection. The documentation names its arguments.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Request {
+    /// The id of a sequence.
+    NextValue,
+    /// The id of a sequence. The result is the first value that no process has reserved.
+    Counter,
+    /// The id of a table, whether the lock is shared, and the key of a row (G25).
+    LockRow(IfLocked),
+    /// The numbers of an advisory lock.
+    AdvisoryLock {
+        /// Whether it waits for another holder, instead of returning false.
+        waits: bool,
+        /// Whether the lock ends with the transaction.
+        is_local: bool,
+    },
+    /// The numbers of an advisory lock, or none for all.
+    AdvisoryUnlock,
+}
+
+/// What a query does with a row that another transaction has locked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[allow(missing_docs, reason = "the names say it")]
+pub enum IfLocked {
+    Wait,
+    Fail,
+    Skip,
 }
 
 /// What the result of a function depends on.
@@ -65,7 +96,20 @@ pub struct Context<'c> {
 impl Function {
     /// A strict and immutable function that can fail.
     pub const fn new(name: &'static str, body: Body) -> Function {
-        Function { name, body, is_strict: true, can_fail: true, volatility: Volatility::Immutable }
+        Function {
+            name,
+            body,
+            is_strict: true,
+            can_fail: true,
+            volatility: Volatility::Immutable,
+            request: None,
+        }
+    }
+
+    /// A volatile function that the engine's host computes.
+    pub const fn asked(name: &'static str, request: Request) -> Function {
+        let function = Function::new(name, |_, _| Err(crate::functions::unchecked()));
+        Function { request: Some(request), volatility: Volatility::Volatile, ..function }
     }
 
     /// Declares that the body handles NULL arguments itself.

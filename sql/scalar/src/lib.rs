@@ -42,7 +42,7 @@ mod types;
 mod zone;
 
 pub use datum::Datum;
-pub use function::{Body, Call, Context, Function, Volatility};
+pub use function::{Body, Call, Context, Function, IfLocked, Request, Volatility};
 pub use tables::{Interval, Timestamp};
 pub use types::{Field, Type};
 pub use zone::Zone;

@@ -125,6 +125,14 @@ pub const FIELDS: &[Field] = &[
                certificates as --listen",
     },
     Field {
+        name: "pg-isolation",
+        placeholder: "LEVEL",
+        kind: Text,
+        default: None,
+        heading: NODE,
+        help: "The default isolation level at --pg-listen, such as read-committed",
+    },
+    Field {
         name: "query-memory-mib",
         placeholder: "N",
         kind: Number,

@@ -32,6 +32,7 @@ pub struct Settings {
     pub zone: String,
     pub spanner_listen: Option<String>,
     pub pg_listen: Option<String>,
+    pub pg_isolation: Option<String>,
     /// In bytes.
     pub query_memory: usize,
     pub query_disk: usize,
@@ -84,6 +85,7 @@ impl Settings {
             zone: parser.required("zone", zone)?,
             spanner_listen: parser.optional("spanner-listen", address)?,
             pg_listen: parser.optional("pg-listen", address)?,
+            pg_isolation: parser.optional("pg-isolation", sql::postgres::isolation_level)?,
             query_memory: parser.required("query-memory-mib", query_memory)?,
             query_disk: parser.required("query-disk-mib", query_disk)?,
             disk_reserve: parser

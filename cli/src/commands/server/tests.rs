@@ -45,6 +45,7 @@ const SAMPLES: &[(&str, &str, &str)] = &[
     ("join", "a:1,b:2", "[\"a:1\", \"b:2\"]"),
     ("zone", "b", "\"b\""),
     ("spanner-listen", "127.0.0.1:9010", "\"127.0.0.1:9010\""),
+    ("pg-isolation", "read-committed", "\"read-committed\""),
     ("pg-listen", "127.0.0.1:5432", "\"127.0.0.1:5432\""),
     ("query-memory-mib", "64", "64"),
     ("query-disk-mib", "64", "64"),

@@ -114,6 +114,7 @@ impl Universe {
         };
         let options = Options {
             config,
+            pg_isolation: None,
             pg_listen: Some(format!("127.0.0.1:{postgres}")),
             spanner_listen: Some(format!("127.0.0.1:{api}")),
             origins: Vec::new(),

@@ -232,6 +232,11 @@ impl Planner {
             Rel::Filter { input, conditions: written } if written.is_empty() => {
                 self.fenced(input, &conditions, goal)
             }
+            // Only the rows that pass all conditions are locked, in their order (G25).
+            Rel::Filter { input, conditions: written } if written[0].locks_row() => {
+                let (rows, locks) = (self.plan(input, conditions, goal)?, self.derived(written)?);
+                self.filter(rows, &locks)
+            }
             Rel::Filter { input, conditions: written } => {
                 let mut all = self.derived(written)?;
                 all.extend(conditions);

@@ -8,7 +8,7 @@
 use super::batch::{Batch, size};
 use super::members::{self, Members, SHORT};
 use super::memory::{Meter, Reservation};
-use super::sequences::Requests;
+use super::requests::Requests;
 use super::{Cell, Outer, Run, Share, Start};
 use crate::plan::node::{Call, Code, Subplan, SubplanResult};
 use crate::tree::Col;
@@ -67,7 +67,7 @@ struct Questions<'c> {
 struct Awaited<'c> {
     /// The questions for each subquery, by the id of its plan.
     subqueries: BTreeMap<usize, Questions<'c>>,
-    sequences: Requests,
+    requests: Requests,
 }
 
 struct Evaluator<'e, 'c, 'r> {
@@ -135,7 +135,7 @@ impl Run {
             if again.is_empty() {
                 return Ok((Batch::from_values(codes.len(), rows.len(), values), meter.kept));
             }
-            awaited.sequences.answer(&*self.host).await?;
+            awaited.requests.answer(&*self.host).await?;
             for questions in awaited.subqueries.values_mut() {
                 self.answer(questions, &mut meter.kept).await?;
             }
@@ -318,7 +318,7 @@ impl<'e, 'c, 'r> Evaluator<'e, 'c, 'r> {
             Code::Once(cell, code) => self.once(*cell, code)?,
             Code::Try(code) => self.or_else(code, || Datum::Struct(FAILED_KEY.clone()))?,
             Code::Early(code) => self.or_else(code, || true.into())?,
-            Code::Call(call) if Requests::include(call) => self.sequence(call)?,
+            Code::Call(call) if call.function.request.is_some() => self.request(call)?,
             Code::Call(call) => super::stack::with_room(|| self.call(call))?,
             Code::Compare(..) | Code::All(_) => self.truth(code)?.into(),
             Code::In(cell, pair) => self.is_in(*cell, pair)?,
@@ -446,9 +446,10 @@ impl<'e, 'c, 'r> Evaluator<'e, 'c, 'r> {
         }
     }
 
-    fn sequence(&mut self, call: &'c Call) -> Evaluated {
-        let id = self.value(&call.arguments[0])?;
-        self.awaited.sequences.ask(call, self.seed, &id)?.ok_or(Stop::Suspended)
+    fn request(&mut self, call: &'c Call) -> Evaluated {
+        let arguments =
+            call.arguments.iter().map(|code| self.value(code)).collect::<Result<_, _>>()?;
+        self.awaited.requests.ask(call, self.seed, arguments).ok_or(Stop::Suspended)
     }
 
     fn is_in(&mut self, cell: Option<usize>, pair: &'c [Code; 2]) -> Evaluated {

@@ -31,8 +31,8 @@ mod memory;
 mod pace;
 mod parts;
 mod recursion;
+mod requests;
 mod scan;
-mod sequences;
 mod sort;
 pub(crate) mod spans;
 mod spill;
@@ -249,6 +249,9 @@ impl Run {
             Operator::Given => self.given(node.columns.len()),
             Operator::System { index, positions, .. } => self.system(*index, positions),
             Operator::Unnest(array) => self.unnest(array, outer),
+            Operator::Filter { input, condition } if requests::tries_locks(condition) => {
+                self.filter_singly(condition, self.open(input, outer, start), outer)
+            }
             Operator::Filter { input, condition } => {
                 let filter = move |batch| self.filter(condition, batch, outer);
                 self.open(input, outer, start).and_then(filter).boxed()
@@ -346,6 +349,22 @@ impl Run {
                 self.pause(part.len()).await?;
                 let rows = part.iter().zip(&mut offsets);
                 yield Batch::of(2, rows.map(|(element, offset)| [element.clone(), offset.into()]));
+            }
+        })
+    }
+
+    fn filter_singly<'r>(
+        &'r self,
+        condition: &'r Code,
+        mut batches: Batches<'r>,
+        outer: &'r Outer,
+    ) -> Batches<'r> {
+        Box::pin(try_stream! {
+            while let Some(batch) = batches.try_next().await? {
+                for index in 0..batch.len() {
+                    let row = batch.row(index).to_vec();
+                    yield self.filter(condition, Batch::from_values(row.len(), 1, row), outer).await?;
+                }
             }
         })
     }

@@ -99,6 +99,11 @@ impl PartialEq for Subquery {
 
 #[allow(missing_docs, reason = "see `ExprKind`")]
 impl Expr {
+    /// Whether this is the condition that locks a row of `FOR UPDATE`.
+    pub(crate) fn locks_row(&self) -> bool {
+        matches!(self.kind, ExprKind::Call(function, _) if matches!(function.request, Some(scalar::Request::LockRow(_))))
+    }
+
     pub fn column(column: Col, data_type: Type) -> Expr {
         Expr { kind: ExprKind::Column(column), data_type }
     }

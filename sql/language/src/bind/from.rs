@@ -299,6 +299,9 @@ impl Binder<'_> {
                 .map(|read| (read.column, Type::of_column(&table.columns()[read.position])));
             self.dependencies.push((key.collect(), all.collect()));
         }
+        if let Some(first) = columns.first().filter(|_| self.lock != Lock::Read) {
+            self.locked_aliases.insert(first.column, alias.to_owned());
+        }
         let table = table.clone();
         (
             Scan {

@@ -42,6 +42,7 @@ mod precision;
 mod privileges;
 mod query;
 mod repeats;
+mod row_locks;
 mod sample;
 pub(crate) mod scope;
 mod select;
@@ -173,6 +174,8 @@ pub(crate) struct Binder<'b> {
     /// The locks for the tables of the current `FROM` clause.
     lock: Lock,
     is_for_update: bool,
+    /// The alias of each locking scan, by its first column.
+    locked_aliases: BTreeMap<Col, String>,
     /// Whether the statement calls `SEARCH` or a relative.
     pub(crate) searches: bool,
     privileges: Privileges,
@@ -304,6 +307,7 @@ impl<'b> Binder<'b> {
             recorder: None,
             lock: Lock::Read,
             is_for_update: false,
+            locked_aliases: BTreeMap::new(),
             searches: false,
             privileges: Privileges::default(),
             system: Vec::new(),

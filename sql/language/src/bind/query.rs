@@ -84,7 +84,11 @@ impl Binder<'_> {
             if !outer.is_empty() {
                 return Ok((relation, keys));
             }
-            relation.rel = binder.limited(relation.rel, keys, limit_clause)?;
+            relation.rel = if binder.locks_rows() && !locks.is_empty() {
+                binder.locked(relation.rel, keys, limit_clause, locks)?
+            } else {
+                binder.limited(relation.rel, keys, limit_clause)?
+            };
             Ok((binder.piped(relation, pipe_operators)?, Vec::new()))
         });
         self.with_queries.truncate(visible);
@@ -95,7 +99,7 @@ impl Binder<'_> {
         Ok((relation, keys))
     }
 
-    fn limited(
+    pub(super) fn limited(
         &mut self,
         rel: Rel,
         keys: Vec<SortKey>,
@@ -142,8 +146,10 @@ impl Binder<'_> {
         for ast::LockClause { lock_type, of: table, nonblock } in clauses {
             let refused = match (lock_type, table, nonblock) {
                 (ast::LockType::Update, None, None) => continue,
-                (ast::LockType::Share, None, None) if self.environment.postgres.is_some() => {
-                    continue;
+                _ if self.locks_rows() => continue,
+                (_, _, None) if self.environment.postgres.is_some() => continue,
+                (_, _, Some(option)) if self.environment.postgres.is_some() => {
+                    format!("{option} at a level other than READ COMMITTED")
                 }
                 (ast::LockType::Share, ..) => "FOR SHARE".to_owned(),
                 (_, Some(_), _) => "FOR UPDATE OF".to_owned(),
@@ -295,7 +301,8 @@ fn as_limit(fetch: &ast::Fetch, before: Option<&ast::LimitClause>) -> Result<ast
 }
 
 fn is_unordered(query: &ast::Query) -> bool {
-    query.fetch.is_none()
+    query.locks.iter().all(|clause| clause.nonblock.is_none())
+        && query.fetch.is_none()
         && query.order_by.is_none()
         && query.limit_clause.is_none()
         && query.pipe_operators.is_empty()

@@ -37,6 +37,8 @@ pub struct Options {
     pub has_all_types: bool,
     /// Whether operators compute with 64 bits, whatever the types of their integers (G35).
     pub has_wide_integers: bool,
+    /// Whether the statement runs at READ COMMITTED, where queries lock single rows (G25).
+    pub is_read_committed: bool,
 }
 
 impl Default for Options {
@@ -45,6 +47,7 @@ impl Default for Options {
             search_path: vec![PUBLIC.to_owned()],
             has_all_types: false,
             has_wide_integers: false,
+            is_read_committed: false,
         }
     }
 }

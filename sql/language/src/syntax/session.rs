@@ -17,6 +17,8 @@ pub struct Characteristics {
     pub kind: Option<TransactionKind>,
     /// Whether the isolation level is `REPEATABLE READ`, and not `SERIALIZABLE`.
     pub is_repeatable_read: Option<bool>,
+    /// Whether a level other than `REPEATABLE READ` is `READ COMMITTED` (G21).
+    pub is_read_committed: bool,
 }
 
 /// A variable that `SHOW VARIABLE` can display.

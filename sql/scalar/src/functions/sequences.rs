@@ -1,9 +1,8 @@
 //! The functions of sequences. Their argument is the id of a sequence. The engine asks its host for
 //! their results, so their bodies never run.
 
-use super::unchecked;
 use crate::declarations::Declaration;
-use crate::{Function, Volatility};
+use crate::{Function, Request};
 
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;
@@ -15,11 +14,7 @@ pub(crate) static DECLARATIONS: &[Declaration] = {
 };
 
 /// Takes the next number.
-pub static NEXT_VALUE: Function = asked("GET_NEXT_SEQUENCE_VALUE");
+pub static NEXT_VALUE: Function = Function::asked("GET_NEXT_SEQUENCE_VALUE", Request::NextValue);
 
 /// Reads the counter.
-pub static COUNTER: Function = asked("GET_INTERNAL_SEQUENCE_STATE");
-
-const fn asked(name: &'static str) -> Function {
-    Function::new(name, |_, _| Err(unchecked())).with_volatility(Volatility::Volatile)
-}
+pub static COUNTER: Function = Function::asked("GET_INTERNAL_SEQUENCE_STATE", Request::Counter);

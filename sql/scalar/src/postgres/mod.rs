@@ -15,6 +15,7 @@ pub mod binary;
 pub mod casts;
 mod decimals;
 pub mod json;
+pub mod locks;
 pub mod numbers;
 pub mod order;
 mod patterns;

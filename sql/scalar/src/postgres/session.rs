@@ -72,8 +72,6 @@ pub(super) static ROWS: &[Row] = &[
         connection(c)?.sleep(a[0].float().unwrap_or(0.0));
         Ok("".into())
     }),
-    // No connection can take an advisory lock, so none has one to release.
-    strict("pg_advisory_unlock_all", "> void", |_, _| Ok("".into())),
     lax("format_type", "oid int4 > text", |_, a| {
         Ok(a[0].int().ok().map(|oid| text::type_name(oid, a[1].int().ok())).into())
     }),

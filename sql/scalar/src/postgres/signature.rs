@@ -63,6 +63,11 @@ pub(super) const fn varying(
     Row { name, types, implementation: Implementation::Own(function) }
 }
 
+/// Declares a function that the engine's host computes.
+pub(super) const fn asked(name: &'static str, types: &'static str, request: crate::Request) -> Row {
+    Row { name, types, implementation: Implementation::Own(Function::asked(name, request)) }
+}
+
 pub(super) const fn shared(
     name: &'static str,
     types: &'static str,
@@ -171,6 +176,7 @@ static TABLE: LazyLock<BTreeMap<&'static str, Vec<Signature>>> = LazyLock::new(|
         aggregates::ROWS,
         arrays::ROWS,
         json::ROWS,
+        super::locks::ROWS,
         json::changes::ROWS,
         numbers::ROWS,
         patterns::ROWS,

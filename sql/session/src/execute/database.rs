@@ -386,13 +386,6 @@ impl Database {
         self.schema.enter().await?.for_role(self.role.as_ref())
     }
 
-    /// Begins a read-write transaction that the caller must end.
-    pub(crate) async fn begin(&self) -> Result<Transaction> {
-        let pin = self.enter().await?;
-        let txn = self.client.begin()?;
-        Ok(self.wrap(txn, pin))
-    }
-
     /// Wraps a transaction-layer attempt in a [`Transaction`], and lists it in `SPANNER_SYS`.
     pub(super) fn wrap(&self, txn: ReadWrite, pin: SchemaPin) -> Transaction {
         let engine = self.engine.clone();

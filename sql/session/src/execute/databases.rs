@@ -26,6 +26,8 @@ use txn::client::Client;
 ///
 /// Databases are independent of each other, and no statement spans more than one.
 pub struct Databases {
+    /// The isolation level of the PostgreSQL port, for databases without that setting (G21).
+    pub postgres_isolation: std::sync::OnceLock<String>,
     client: Client,
     pub(crate) engine: Arc<SharedEngine>,
     pub(crate) known: databases::Databases,
@@ -98,6 +100,7 @@ impl Databases {
             known,
             users: Mutex::default(),
             connections: Mutex::default(),
+            postgres_isolation: Default::default(),
             servers: Mutex::default(),
         })
     }

@@ -86,7 +86,7 @@ impl Transaction {
             let committed = self.txn.commit().await;
             self.written.clear();
             commit.end(committed.as_ref().is_err_and(|error| error.is_aborted()));
-            Ok(committed?)
+            committed.map_err(|error| super::transaction::explained(&self.txn, error.into()))
         })
     }
 

@@ -145,6 +145,9 @@ impl Database {
             Ast::Database(_) | Ast::Placement(_) | Ast::Operator(_) => {
                 user.check_rank(Rank::Admin).map_err(|error| denied(&error))?;
             }
+            Ast::Postgres(command) if let Command::SetForDatabase { database, .. } = &**command => {
+                owns(database).await?
+            }
             Ast::Postgres(command) if matches!(**command, Command::CreateDatabase(_)) => {
                 user.check_rank(Rank::Admin).map_err(|error| denied(&error))?;
             }
@@ -164,9 +167,10 @@ impl Database {
             | Ast::Dml(..)
             | Ast::Partitioned(_)
             | Ast::Session(_) => true,
-            Ast::Postgres(command) => {
-                !matches!(**command, Command::Ddl(_) | Command::CreateDatabase(_))
-            }
+            Ast::Postgres(command) => !matches!(
+                **command,
+                Command::Ddl(_) | Command::CreateDatabase(_) | Command::SetForDatabase { .. }
+            ),
             Ast::Show(_) | Ast::Schema(SchemaCommand::ShowJobs) => {
                 role.split(ROLE_SEPARATOR).any(|role| role == ALL_READER)
             }

@@ -41,6 +41,7 @@ use engine::Settings;
 use futures::future::BoxFuture;
 use language::syntax::session::Characteristics;
 pub use progress::{JobProgress, JobWatcher};
+use proto::request::Age;
 use proto::request::Receipt;
 use savepoints::Savepoint;
 use std::sync::Arc;
@@ -104,6 +105,10 @@ pub struct Session {
     watcher: Option<MoveWatcher>,
     job_watcher: Option<JobWatcher>,
     batch: Option<Batch>,
+    /// The age of the last transaction, if that was aborted. The next one inherits it (X2).
+    age: Option<Age>,
+    /// The connection to the PostgreSQL port that the session belongs to.
+    pub(crate) connection: Option<Arc<crate::postgres::State>>,
     /// `STATEMENT_TIMEOUT`.
     timeout: Option<Duration>,
     /// How statements are planned. Only the checker changes this.
@@ -129,6 +134,8 @@ impl Session {
             watcher: None,
             job_watcher: None,
             batch: None,
+            age: None,
+            connection: None,
             timeout: None,
             settings: Settings::default(),
         }
@@ -243,6 +250,7 @@ impl Session {
         let State::ReadWrite(transaction, _) = &self.state else { return };
         let reason = transaction.aborted.lock().take();
         if let Some(reason) = reason {
+            self.age = Some(transaction.age());
             self.state = State::Failed(reason);
         }
     }

@@ -1,5 +1,6 @@
 //! Transactions for Rust programs.
 
+mod read_committed;
 mod steps;
 
 use super::dml::Change;
@@ -26,11 +27,13 @@ use tables::Result;
 use tables::catalog::{Access, Catalog, Statements, Switch, Table};
 use tables::formula::Moment;
 use tables::lease::{SchemaPin, SnapshotSchema};
+use tables::postgres::SqlState;
 use tables::read::{Reader, TableRows};
 use tables::write::{Mutation, NewRows, Unchecked, Writer};
 use tables::{Error, ErrorKind};
 use tables::{Row, Value};
 use truetime::Timestamp;
+use txn::client::{Conflict, Retryable};
 use txn::client::{ReadWrite, Savepoint, Snapshot};
 
 /// A read-write transaction, from [`Database::run`](super::Database::run) or
@@ -156,6 +159,7 @@ impl Transaction {
         moment: Moment<'a>,
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
+            self.txn.end_statement().await?;
             self.enter().await?;
             let mut catalog = self.pin().catalog().clone();
             loop {
@@ -178,6 +182,12 @@ impl Transaction {
                     }
                     Ok(()) => writer.finish().await,
                     Err(error) => Err(error),
+                };
+                let applied = match applied {
+                    Ok(()) if self.txn.is_read_committed() => {
+                        Box::pin(self.txn.verify_writes()).await.map_err(Error::from)
+                    }
+                    other => other,
                 };
                 let Err(error) = applied else {
                     undo.keep();
@@ -247,7 +257,13 @@ impl Transaction {
 
     /// See [`SchemaPin::newer`].
     pub(super) async fn newer(&self, catalog: &Catalog, error: Error) -> Result<Arc<Catalog>> {
-        self.as_old_as_rows(self.pin().newer(catalog, error).await?)
+        if !self.txn.is_read_committed() || error.is_aborted() {
+            return self.as_old_as_rows(self.pin().newer(catalog, error).await?);
+        }
+        match self.pin().newer(catalog, error).await {
+            Err(error) if !error.is_aborted() => Err(error),
+            _ => Ok(self.enter().await?.catalog().clone()),
+        }
     }
 
     /// Aborts if the catalog is newer than the snapshot, in which a new index would lack entries.
@@ -307,6 +323,9 @@ impl Transaction {
     }
 
     async fn run_newest(&self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
+        if self.txn.is_read_committed() {
+            return Box::pin(self.run_committed(parsed, params)).await;
+        }
         self.enter().await?;
         let mut catalog = if parsed.shows_schema {
             self.as_old_as_rows(self.pin().newest().await?)?
@@ -389,6 +408,7 @@ impl Transaction {
 
 /// See [`Transaction::reported`]. Stores the reason for an abort in `aborted`.
 async fn reported(txn: ReadWrite, aborted: Aborted, error: Error) -> Error {
+    let error = explained(&txn, error);
     let error = match error.kind() {
         ErrorKind::Aborted | ErrorKind::DeadlineExceeded | ErrorKind::Unavailable => error,
         _ => txn.confirm_reads().await.map_or_else(Error::from, |()| error),
@@ -397,6 +417,17 @@ async fn reported(txn: ReadWrite, aborted: Aborted, error: Error) -> Error {
         *aborted.lock() = Some(error.message().to_owned());
     }
     error
+}
+
+/// Gives the error of a wait for a lock its cause.
+pub(super) fn explained(txn: &ReadWrite, error: Error) -> Error {
+    if txn.has_met(Conflict::Deadlock) {
+        SqlState::DeadlockDetected.error("deadlock detected")
+    } else if txn.has_met(Conflict::Busy) {
+        SqlState::LockNotAvailable.error("could not obtain lock: another transaction holds it")
+    } else {
+        error
+    }
 }
 
 /// Changes that need no statement.

@@ -8,6 +8,7 @@
 //!     └───────────────────────── COMMIT, ROLLBACK ────────────────────┘
 //! ```
 
+use super::settings::Level;
 use super::state::Settings;
 use super::{Client, Connection, Reply, Report, Status};
 use crate::execute::session::postgres::ddl_in_block;
@@ -130,21 +131,32 @@ impl Connection {
         let known = self.state.modes();
         let is_read_only = wanted.kind.map_or(known.0, |kind| kind == TransactionKind::ReadOnly);
         let has_snapshots = self.session.database().schema.last().has(Switch::SnapshotIsolation);
-        let is_repeatable_read = wanted.is_repeatable_read.unwrap_or(known.1) && has_snapshots;
+        let level = match self.state.granted(Level::of(wanted).unwrap_or(known.1)) {
+            Level::RepeatableRead if !has_snapshots => Level::Serializable,
+            level => level,
+        };
         if !self.block.has_read {
-            let only_reads = is_read_only || self.dialect == Dialect::GoogleSql;
+            let is_read_committed = level == Level::ReadCommitted;
+            // A read-only transaction of the session has one snapshot for all its statements.
+            let needs_snapshots = is_read_committed
+                && self.state.values().staleness == txn::client::TimestampBound::Strong;
+            let only_reads = is_read_only && !needs_snapshots || self.dialect == Dialect::GoogleSql;
             let kind = Some(if only_reads {
                 TransactionKind::ReadOnly
             } else {
                 TransactionKind::ReadWrite
             });
-            let modes = Characteristics { kind, is_repeatable_read: Some(is_repeatable_read) };
+            let modes = Characteristics {
+                kind,
+                is_repeatable_read: Some(level == Level::RepeatableRead),
+                is_read_committed,
+            };
             self.session.session_command(&SessionCommand::SetTransaction(modes)).await?;
-        } else if is_repeatable_read != known.1 || known.0 && !is_read_only {
+        } else if level != known.1 || known.0 && !is_read_only {
             return Err(SqlState::ActiveSqlTransaction
                 .error("SET TRANSACTION must be called before any query"));
         }
-        self.state.set_modes(is_read_only, is_repeatable_read);
+        self.state.set_modes(is_read_only, level);
         Ok(())
     }
 
@@ -167,6 +179,7 @@ impl Connection {
         if committed.is_ok() {
             self.block = Block::default();
             self.state.end_transaction(true);
+            self.state.advisory.unlock_from(0).await;
             self.portals.values_mut().for_each(|portal| portal.level = None);
         } else {
             self.roll_back().await;
@@ -186,6 +199,7 @@ impl Connection {
             // A rollback fails only without a transaction.
             let _ = Box::pin(self.session.session_command(&SessionCommand::Rollback)).await;
         }
+        self.state.advisory.unlock_from(0).await;
     }
 
     /// Applies an error to the transaction.
@@ -194,7 +208,11 @@ impl Connection {
             Phase::None | Phase::Implicit => return self.roll_back().await,
             Phase::Explicit => {
                 self.block.phase = Phase::Failed(
-                    (error.state() == SqlState::SerializationFailure).then(|| error.clone()),
+                    matches!(
+                        error.state(),
+                        SqlState::SerializationFailure | SqlState::DeadlockDetected
+                    )
+                    .then(|| error.clone()),
                 )
             }
             Phase::Failed(_) => {}
@@ -258,6 +276,7 @@ impl Connection {
             | SessionCommand::Release(name)
             | SessionCommand::RollbackTo(name) => {
                 self.savepoint(command, name).await?;
+                self.state.set_savepoints(self.block.level());
             }
             _ if status != Status::Idle => {
                 return Err(Error::unsupported(
@@ -307,6 +326,7 @@ impl Connection {
         } else {
             self.session.session_command(&SessionCommand::RollbackTo(numbered(index))).await?;
             savepoints.truncate(index + 1);
+            self.state.advisory.unlock_from(index + 1).await;
             self.state.restore(savepoints[index].1.clone());
             self.portals.retain(|_, portal| portal.level <= Some(index));
             self.block.phase = Phase::Explicit;

@@ -24,6 +24,8 @@ mod transcript;
 
 pub use messages::{Client, Column, Formats, Reply, Request, Status, Target};
 pub use report::Report;
+pub use settings::isolation_level;
+pub(crate) use settings::stored_setting;
 pub use state::Interrupt;
 pub(crate) use state::{Named, State};
 pub(crate) use statements::declared_of;
@@ -41,6 +43,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tables::catalog::Dialect;
 use tables::{Error, Result};
+
+const RETRY_HINT: &str = "Run the transaction again, or choose READ COMMITTED with ALTER DATABASE … SET \
+    default_transaction_isolation, or with the server's flag --pg-isolation.";
 
 /// The user and the settings of a new connection.
 pub struct Start<'s> {
@@ -80,10 +85,12 @@ impl Connection {
     pub fn new(database: Arc<Database>, start: &Start<'_>) -> Result<Connection> {
         let state = Arc::new(State::new(database.clone(), start)?);
         state.register();
+        let mut session = database.session();
+        session.connection = Some(state.clone());
         Ok(Connection {
             state,
             dialect: database.dialect(),
-            session: database.session(),
+            session,
             block: Block::default(),
             statements: BTreeMap::new(),
             portals: BTreeMap::new(),
@@ -148,6 +155,15 @@ impl Connection {
     /// Rolls the open transaction back, so that its locks are free at once.
     pub async fn close(mut self) {
         self.roll_back().await;
+        self.state.advisory.unlock_all().await;
+    }
+
+    /// Checks that the connection still has its advisory locks (G26).
+    ///
+    /// # Errors
+    /// The reason for which the connection must end.
+    pub fn check_locks(&self) -> Result<()> {
+        self.state.advisory.check()
     }
 
     async fn answer(&mut self, request: Request<'_>, client: &mut dyn Client) -> Result<()> {
@@ -222,6 +238,11 @@ impl Connection {
             &self.source.0,
             self.source.1,
         );
+        if report.state == tables::postgres::SqlState::SerializationFailure
+            && !self.state.is_read_committed()
+        {
+            report.hint = Some(RETRY_HINT.to_owned());
+        }
         if self.has_defined {
             report.context = Some(
                 "Earlier statements of this batch have changed the schema. Those changes stay."

@@ -2,6 +2,7 @@
 
 use super::report::CACHED_PLAN;
 use super::settings::on_or_off;
+use super::settings::{ISOLATION, Level};
 use super::state::Named;
 use super::statements::{Portal, Statement, no_portal};
 use super::{Client, Column, Connection, Formats, Reply, Report, Status};
@@ -369,12 +370,7 @@ impl Connection {
                 drop(self.state.set(name, value.as_deref(), *is_local)?)
             }
             Command::SetDefaults(modes) => {
-                let level = modes.is_repeatable_read.map(|is_it| {
-                    (
-                        "default_transaction_isolation",
-                        if is_it { "repeatable read" } else { "serializable" },
-                    )
-                });
+                let level = Level::of(*modes).map(|level| (ISOLATION, level.name()));
                 let kind = modes.kind.map(|kind| {
                     ("default_transaction_read_only", on_or_off(kind == TransactionKind::ReadOnly))
                 });
@@ -394,6 +390,7 @@ impl Connection {
                 self.state.set_role(None)?;
                 self.state.reset_all()?;
                 self.statements.clear();
+                self.state.advisory.unlock_all().await;
                 self.portals.clear();
             }
             Command::Prepare { name, types, statement } => {
@@ -471,7 +468,20 @@ impl Connection {
                     )
                     .await?;
             }
-            Command::CreateDatabase(_) | Command::Ddl(_) => {
+            Command::Lock { tables, excludes_writers, may_wait } => {
+                self.enter(excludes_writers.then(|| tag_of(parsed)), call.is_last).await?;
+                let (attached, may_wait) =
+                    (self.attached(parsed), excludes_writers.then_some(*may_wait));
+                self.session
+                    .lock_tables(
+                        call.timer.clone(),
+                        tables,
+                        may_wait,
+                        attached.as_ref().unwrap_or(parsed),
+                    )
+                    .await?;
+            }
+            Command::SetForDatabase { .. } | Command::CreateDatabase(_) | Command::Ddl(_) => {
                 return self.administer(parsed, &portal.params, call).await;
             }
         }

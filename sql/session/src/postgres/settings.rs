@@ -1,5 +1,6 @@
 //! The settings of a connection. A setting that would change results is obeyed or refused.
 
+use crate::parser::Characteristics;
 use crate::parser::session::staleness;
 use crate::query::postgres::Scope;
 use language::postgres::Options;
@@ -35,8 +36,8 @@ const ON: Kind = Kind::Choice(&[("on", "on"), ("true", "on")]);
 const LEVELS: Kind = Kind::Choice(&[
     ("serializable", "serializable"),
     ("repeatableread", "repeatable read"),
-    ("readcommitted", "serializable"),
-    ("readuncommitted", "serializable"),
+    ("readcommitted", "read committed"),
+    ("readuncommitted", "read committed"),
 ]);
 
 /// The settings that a client is told about whenever they change.
@@ -74,13 +75,13 @@ pub(super) const KNOWN: &[(&str, &str, Kind)] = &[
     ("default_table_access_method", "heap", Kind::Free),
     ("default_tablespace", "", Kind::Free),
     ("default_transaction_deferrable", "off", Kind::Bool),
-    ("default_transaction_isolation", "serializable", LEVELS),
+    (ISOLATION, "serializable", LEVELS),
     ("extra_float_digits", "1", Kind::Free),
     ("idle_in_transaction_session_timeout", "0", Kind::Duration),
     ("jit", "off", Kind::Bool),
     ("lc_collate", "C", Kind::Fixed),
     ("lc_ctype", "C", Kind::Fixed),
-    ("lock_timeout", "0", Kind::Choice(&[("0", "0")])),
+    ("lock_timeout", "0", Kind::Duration),
     ("max_identifier_length", "63", Kind::Fixed),
     ("max_index_keys", "16", Kind::Fixed),
     ("plan_cache_mode", "auto", Kind::Free),
@@ -108,6 +109,35 @@ pub(super) const KNOWN: &[(&str, &str, Kind)] = &[
 
 pub(super) const NO_ROLE: &str = "none";
 
+pub(super) const ISOLATION: &str = "default_transaction_isolation";
+
+/// An isolation level.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Level {
+    ReadCommitted,
+    RepeatableRead,
+    Serializable,
+}
+
+impl Level {
+    /// The level that a statement names.
+    pub fn of(modes: Characteristics) -> Option<Level> {
+        Some(match (modes.is_repeatable_read?, modes.is_read_committed) {
+            (true, _) => Level::RepeatableRead,
+            (_, true) => Level::ReadCommitted,
+            _ => Level::Serializable,
+        })
+    }
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Level::ReadCommitted => "read committed",
+            Level::RepeatableRead => "repeatable read",
+            Level::Serializable => "serializable",
+        }
+    }
+}
+
 /// The milliseconds of each unit of time.
 const UNITS: [(&str, u64); 5] =
     [("d", 86_400_000), ("h", 3_600_000), ("min", 60_000), ("s", 1_000), ("ms", 1)];
@@ -118,11 +148,14 @@ pub(super) struct Values {
     /// Those that differ from [`KNOWN`], by their names in lower case.
     changed: BTreeMap<String, String>,
     pub scope: Arc<Scope>,
+    /// The same at READ COMMITTED.
+    pub committed_scope: Arc<Scope>,
+    pub lock_timeout: Option<Duration>,
     pub timeout: Option<Duration>,
     pub idle_in_transaction: Option<Duration>,
     pub staleness: TimestampBound,
     pub is_read_only: bool,
-    pub is_repeatable_read: bool,
+    pub level: Level,
     pub is_partitioned: bool,
 }
 
@@ -171,6 +204,21 @@ pub(super) fn checked(name: &str, value: &str) -> Result<String> {
             spelled(name)
         ))
     })
+}
+
+/// Checks a change of a database's setting. `None` removes it.
+pub(crate) fn stored_setting(name: &str, value: Option<&str>) -> Result<Option<String>> {
+    let default = known(name).map_or("", |(_, default, _)| default);
+    Ok(Some(checked(name, value.unwrap_or(default))?).filter(|_| value.is_some()))
+}
+
+/// Checks the name of an isolation level, such as `read-committed`.
+///
+/// # Errors
+/// With the names, if it is none of them.
+pub fn isolation_level(text: &str) -> Result<String, String> {
+    checked(ISOLATION, text)
+        .map_err(|_| "expected read-committed, repeatable-read or serializable".to_owned())
 }
 
 fn milliseconds(text: &str) -> Option<u64> {
@@ -225,19 +273,22 @@ impl Values {
             .flat_map(name_parts)
             .map(|schema| if schema == "$user" { user.to_owned() } else { schema })
             .filter(|schema| !schema.is_empty());
-        let options = Options {
-            search_path: schemas.collect(),
-            has_all_types: true,
-            has_wide_integers: false,
-        };
+        let options =
+            Options { search_path: schemas.collect(), has_all_types: true, ..Options::default() };
+        let scope = |options| Arc::new(Scope { options, zone: Zone::of_setting(get("timezone")) });
         Ok(Values {
-            scope: Arc::new(Scope { options, zone: Zone::of_setting(get("timezone")) }),
+            committed_scope: scope(Options { is_read_committed: true, ..options.clone() }),
+            scope: scope(options),
+            lock_timeout: limit("lock_timeout"),
             timeout: limit("statement_timeout"),
             idle_in_transaction: limit("idle_in_transaction_session_timeout"),
             staleness: staleness(get("spanner.read_only_staleness"))?,
             is_read_only: get("default_transaction_read_only") == "on"
                 || read_bool(get("spanner.readonly")) == Some(true),
-            is_repeatable_read: get("default_transaction_isolation") == "repeatable read",
+            level: [Level::ReadCommitted, Level::RepeatableRead]
+                .into_iter()
+                .find(|level| level.name() == get(ISOLATION))
+                .unwrap_or(Level::Serializable),
             is_partitioned: get("spanner.autocommit_dml_mode") != "transactional",
             changed,
         })

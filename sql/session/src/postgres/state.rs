@@ -1,6 +1,7 @@
 //! What a connection shares with the functions of its statements, and with other tasks.
 
 use super::Start;
+use super::settings::{ISOLATION, Level};
 use super::settings::{KNOWN, NO_ROLE, REPORTED, Values, checked, on_or_off};
 use crate::execute::Database;
 use crate::execute::session::timeout::Timer;
@@ -13,6 +14,7 @@ use std::fmt;
 use std::pin::pin;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
+use tables::lease::AdvisoryLocks;
 use tables::postgres::SqlState;
 use tables::{Error, Result};
 use tokio::sync::watch;
@@ -52,8 +54,8 @@ pub(super) struct Settings {
     current: Arc<Values>,
     /// The same without the effects of `SET LOCAL`.
     lasting: Arc<Values>,
-    /// Whether the open transaction is read-only, and whether it reads a snapshot.
-    modes: Option<(bool, bool)>,
+    /// Whether the open transaction is read-only, and its isolation level.
+    modes: Option<(bool, Level)>,
 }
 
 impl Settings {
@@ -80,6 +82,8 @@ struct Changing {
     /// The transaction of the last change, and whether it repeats an earlier one.
     writer: Option<(TxnId, bool)>,
     named: Named,
+    /// The number of savepoints.
+    level: usize,
 }
 
 const ASKS_FOR_LOCKS_EVERY: std::time::Duration = std::time::Duration::from_millis(20);
@@ -91,6 +95,9 @@ pub(crate) struct State {
     defaults: Arc<Values>,
     pub(super) interrupt: Arc<Interrupt>,
     changing: Mutex<Changing>,
+    pub(crate) advisory: Arc<AdvisoryLocks>,
+    /// Whether the database or the server names a level. Otherwise READ COMMITTED is serializable.
+    has_read_committed: bool,
 }
 
 impl State {
@@ -124,6 +131,14 @@ impl State {
         ];
         let mut values =
             BTreeMap::from_iter(own.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        let isolation = database.databases.postgres_isolation.get();
+        values.extend(isolation.map(|level| (ISOLATION.to_owned(), level.clone())));
+        let catalog = database.schema.last();
+        values.extend(
+            catalog.objects.settings().map(|(name, value)| (name.to_owned(), value.to_owned())),
+        );
+        let has_read_committed =
+            values.contains_key(ISOLATION) && catalog.dialect == tables::catalog::Dialect::Postgres;
         for (name, value) in start.settings {
             values.insert(name.to_ascii_lowercase(), checked(name, value)?);
         }
@@ -137,8 +152,11 @@ impl State {
             start: None,
             sleep: 0.0,
             named: Named::default(),
+            level: 0,
         };
         Ok(State {
+            advisory: AdvisoryLocks::new(database.schema.clone())?,
+            has_read_committed,
             database,
             process_id: start.process_id,
             defaults,
@@ -197,14 +215,56 @@ impl State {
         Ok(())
     }
 
-    pub(super) fn set_modes(&self, is_read_only: bool, is_repeatable_read: bool) {
-        self.changing.lock().settings.modes = Some((is_read_only, is_repeatable_read));
+    pub(super) fn set_modes(&self, is_read_only: bool, level: Level) {
+        self.changing.lock().settings.modes = Some((is_read_only, level));
     }
 
     /// See [`Settings::modes`]. Without a transaction, those that one would have.
-    pub(super) fn modes(&self) -> (bool, bool) {
+    pub(super) fn modes(&self) -> (bool, Level) {
         let Settings { modes, current, .. } = &self.changing.lock().settings;
-        modes.unwrap_or((current.is_read_only, current.is_repeatable_read))
+        modes.unwrap_or((current.is_read_only, self.granted(current.level)))
+    }
+
+    /// The level of a transaction that asks for this one (G21).
+    pub(super) fn granted(&self, level: Level) -> Level {
+        if level == Level::ReadCommitted && !self.has_read_committed {
+            Level::Serializable
+        } else {
+            level
+        }
+    }
+
+    pub(crate) fn is_read_committed(&self) -> bool {
+        self.modes().1 == Level::ReadCommitted
+    }
+
+    /// Gives a transaction the connection's limit on waits, and the bound of its advisory locks.
+    pub(crate) fn equip(&self, txn: &ReadWrite) {
+        txn.limit_waits(self.values().lock_timeout);
+        txn.set_fence(self.advisory.clone());
+    }
+
+    pub(super) fn set_savepoints(&self, count: usize) {
+        self.changing.lock().level = count;
+        self.advisory.merge_into(count);
+    }
+
+    /// Takes an advisory lock, and returns whether it did.
+    pub(crate) async fn lock(&self, numbers: &[i64], waits: bool, is_local: bool) -> Result<bool> {
+        if self.database.dialect() != tables::catalog::Dialect::Postgres {
+            return Err(Error::unsupported("a database in GoogleSQL has no advisory locks"));
+        }
+        let level = is_local.then(|| self.changing.lock().level);
+        let Some(limit) = self.values().lock_timeout.filter(|_| waits) else {
+            return self.advisory.lock(numbers, level, waits).await;
+        };
+        if self.advisory.lock(numbers, level, false).await? {
+            return Ok(true);
+        }
+        let late = self.database.client.pause(limit).map(|()| {
+            Err(SqlState::LockNotAvailable.error("canceling statement due to lock timeout"))
+        });
+        select(pin!(self.advisory.lock(numbers, level, true)), pin!(late)).await.factor_first().0
     }
 
     pub(super) fn is_read_write(&self) -> bool {
@@ -221,7 +281,7 @@ impl State {
             changing.committed = changing.settings.lasting.clone();
         }
         changing.settings = Settings::of(&changing.committed);
-        (changing.start, changing.sleep) = (None, 0.0);
+        (changing.start, changing.sleep, changing.level) = (None, 0.0, 0);
     }
 
     /// The settings that the client must be told about now.
@@ -294,10 +354,11 @@ impl scalar::postgres::Connection for State {
     }
 
     fn setting(&self, name: &str) -> Option<String> {
-        let (is_read_only, is_repeatable_read) = self.modes();
+        let (is_read_only, level) = self.modes();
         Some(match &name.to_ascii_lowercase()[..] {
             "transaction_read_only" => on_or_off(is_read_only).to_owned(),
-            "transaction_isolation" if is_repeatable_read => "repeatable read".to_owned(),
+            "transaction_isolation" => level.name().to_owned(),
+            ISOLATION => self.granted(self.values().level).name().to_owned(),
             _ => self.values().get(name)?.to_owned(),
         })
     }

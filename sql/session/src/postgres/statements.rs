@@ -190,12 +190,19 @@ fn by_first_uses(
 impl Connection {
     /// Returns the statement with the present settings of the connection.
     pub(super) fn attached(&self, parsed: &Parsed) -> Option<Parsed> {
-        let facts = parsed.postgres.as_ref()?.facts.clone();
-        Some(parsed.with_postgres(Postgres {
-            facts,
-            scope: self.state.values().scope.clone(),
-            connection: Some(self.state.clone()),
-        }))
+        let (facts, values) = (parsed.postgres.as_ref()?.facts.clone(), self.state.values());
+        Some(
+            parsed.with_postgres(Postgres {
+                facts,
+                scope: if self.state.is_read_committed() {
+                    &values.committed_scope
+                } else {
+                    &values.scope
+                }
+                .clone(),
+                connection: Some(self.state.clone()),
+            }),
+        )
     }
 
     pub(super) async fn prepare_named(

@@ -1,6 +1,8 @@
 //! Gives the engine a transaction to read from.
 
-use crate::parser::sequence::NEXT_VALUE;
+mod requests;
+
+use crate::postgres::State;
 use crate::query::memory::Share;
 use crate::query::place::leave_connection;
 use crate::query::program::StatementContext;
@@ -8,19 +10,21 @@ use engine::Host;
 use engine::sorter::Disk;
 use futures::FutureExt;
 use futures::future::{BoxFuture, try_join_all};
+use parking_lot::Mutex;
 use proto::claim::Need;
 use proto::{GroupId, Key, KeyRange, Page, Value};
+use scalar::{Datum, Request};
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 use tables::Result;
-use tables::catalog::{Catalog, Object};
+use tables::catalog::Catalog;
 use tables::internal::RangeRead;
 use tables::lease::Schema;
 use tables::read::Reader;
-use tables::{Error, ErrorKind};
 use tokio::runtime::Handle;
 use txn::client::Snapshot;
 
@@ -41,16 +45,14 @@ pub(super) struct Transactional {
     /// Whether other reads of the run may join a read's request.
     gathers_reads: bool,
     ticket: Option<super::admission::Ticket>,
+    connection: Option<Arc<State>>,
+    /// The rows that `SKIP LOCKED` has dropped.
+    skipped: Mutex<BTreeSet<Key>>,
 }
 
 impl Transactional {
-    fn sequence(&self, id: u32) -> Result<&Object> {
-        let object = self.catalog.objects.by_id(id);
-        object.ok_or_else(|| Error::internal("the plan names a sequence that does not exist"))
-    }
-
     pub(super) fn new(context: StatementContext<'_>, gathers_reads: bool) -> Transactional {
-        let StatementContext { engine, catalog, schema, reader, .. } = context;
+        let StatementContext { engine, catalog, schema, reader, connection, .. } = context;
         Transactional {
             ticket: engine.admission.ticket(matches!(reader, Reader::ReadWrite(..))),
             reader,
@@ -60,6 +62,8 @@ impl Transactional {
             rows_read: engine.rows_read.clone(),
             started: (!engine.ambient.is_simulated()).then(Instant::now),
             gathers_reads,
+            connection: connection.cloned(),
+            skipped: Mutex::default(),
         }
     }
 
@@ -181,34 +185,12 @@ impl Host for Transactional {
         self.rows_read.fetch_add(rows as u64, Relaxed);
     }
 
-    fn numbers(&self, sequence: u32, count: usize) -> BoxFuture<'_, Result<Vec<i64>>> {
-        Box::pin(async move {
-            let Some(schema) = &self.schema else {
-                let message = format!("{NEXT_VALUE} needs a read-write transaction");
-                return Err(Error::new(ErrorKind::TransactionState, message));
-            };
-            if let Some(rights) = &self.catalog.rights {
-                rights.check_numbers(self.sequence(sequence)?)?;
-            }
-            schema.numbers(&self.catalog, sequence, count).await
-        })
-    }
-
-    fn counter(&self, sequence: u32) -> BoxFuture<'_, Result<Option<i64>>> {
-        Box::pin(async move {
-            // A lock on a counter would block the transaction that reserves its next numbers.
-            let Reader::Snapshot(snapshot) = &self.reader else {
-                let message = "only a read-only query can read the counter of a sequence";
-                return Err(Error::unsupported(message));
-            };
-            let object = self.sequence(sequence)?;
-            self.catalog.rights.iter().try_for_each(|rights| rights.check_view(object))?;
-            let counters = tables::sequence::counters(snapshot, &self.catalog).await?;
-            let start = object.sequence().map_or(1, |options| options.start.max(1));
-            let next = counters.get(&sequence).filter(|next| **next > start);
-            // The counter of an exhausted sequence is 2^63.
-            Ok(next.map(|next| i64::try_from(*next).unwrap_or(i64::MAX)))
-        })
+    fn answer<'a>(
+        &'a self,
+        request: Request,
+        calls: &'a [Vec<Datum>],
+    ) -> BoxFuture<'a, Result<Vec<Datum>>> {
+        Box::pin(self.answer_all(request, calls))
     }
 }
 

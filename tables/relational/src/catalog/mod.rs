@@ -76,6 +76,7 @@ pub use v1::{Descriptor, TableState};
 use crate::encoding::Prefix;
 use crate::error::{Error, Result, nearest};
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::Tables;
 use truetime::Timestamp;
@@ -218,6 +219,30 @@ impl Catalog {
         self.extends_if(earlier, is_kept)
             .then_some(replaced)
             .filter(|replaced| !replaced.is_empty())
+    }
+
+    /// Whether writes of a table that were right in an earlier catalog are right in this one (G31).
+    pub(crate) fn keeps(&self, earlier: &Catalog, old: &Arc<Table>) -> bool {
+        self.by_id(old.id()).is_some_and(|new| {
+            (Arc::ptr_eq(old, new)
+                || old.definition().for_writers() == new.definition().for_writers())
+                && self.ties(new) == earlier.ties(old)
+        })
+    }
+
+    /// All that the writer of a table uses of other tables: their rules about its rows, and the key
+    /// ids under which it locks the rows that it refers to.
+    fn ties(&self, table: &Table) -> impl PartialEq + use<> {
+        let keys =
+            self.referring(table.id()).iter().flat_map(|from| &from.definition().foreign_keys);
+        let keys = keys.filter(|key| key.table == table.id()).map(|key| (key.id, key.cascades()));
+        let children = self.children(table.id()).map(|child| child.id());
+        let referenced = table.definition().related().filter_map(|id| self.by_id(id));
+        let paths = referenced.flat_map(|to| {
+            let unique = to.indexes().iter().filter(|of| of.definition().serves_foreign_key(true));
+            unique.map(|index| index.path().id()).chain([to.path().id()])
+        });
+        (BTreeMap::from_iter(keys), BTreeSet::from_iter(children.chain(paths)))
     }
 
     /// Returns the tables in use, ordered by name.

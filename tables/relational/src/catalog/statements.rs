@@ -398,8 +398,10 @@ impl<'c> Statements<'c> {
             ObjectKind::LocalityGroup(options) if !options.is_empty() => {
                 format!("ALTER LOCALITY GROUP `default` SET{}", options_clause(options))
             }
-            ObjectKind::DatabaseOptions(options) if !options.is_empty() && !self.is_google => {
-                format!("ALTER DATABASE SET{}", options_clause(options))
+            ObjectKind::DatabaseOptions(_) if !self.is_google => {
+                let options =
+                    Some(self.catalog.objects.database_options()).filter(|all| !all.is_empty())?;
+                format!("ALTER DATABASE SET{}", options_clause(&options))
             }
             ObjectKind::LocalityGroup(_)
             | ObjectKind::DatabaseOptions(_)

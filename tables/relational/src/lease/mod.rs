@@ -28,6 +28,7 @@
 //!
 //! See `docs/internals/decisions/0010-schema-leases.md` for the rationale.
 
+mod advisory;
 pub(crate) mod blocks;
 mod change;
 mod draws;
@@ -37,6 +38,7 @@ mod renewal;
 mod running;
 mod snapshot;
 
+pub use advisory::AdvisoryLocks;
 pub use change::{Made, Raise};
 pub(crate) use change::{remembered, start_of};
 pub use pin::SchemaPin;

@@ -62,12 +62,18 @@ impl SchemaPin {
     }
 
     /// Like [`check`](Self::check). But if only other tables than those of the transaction have got
-    /// new key ids, returns the pin with which it continues (Z14).
+    /// new key ids, returns the pin with which it continues (Z14). At READ COMMITTED, those tables
+    /// may change in any way (G31).
     ///
     /// # Errors
     /// The same as for `check`.
     pub async fn follow(&self, txn: &ReadWrite) -> Result<Option<SchemaPin>> {
         match self.check().await {
+            // Its next check must know all tables that it may write.
+            Ok(()) if txn.is_read_committed() && self.catalog.since < self.schema.last().since => {
+                let next = Box::pin(self.successor(txn, changed())).await?;
+                Ok(Some(next).filter(|next| next.catalog.since > self.catalog.since))
+            }
             Ok(()) => Ok(None),
             Err(error) => Box::pin(self.successor(txn, error)).await.map(Some),
         }
@@ -75,7 +81,8 @@ impl SchemaPin {
 
     async fn successor(&self, txn: &ReadWrite, error: Error) -> Result<SchemaPin> {
         // A snapshot from before a `TRUNCATE` has no rows under the new keys.
-        if error.kind() != ErrorKind::Aborted || txn.snapshot_timestamp().is_some() {
+        let has_snapshot = txn.snapshot_timestamp().is_some() && !txn.is_read_committed();
+        if error.kind() != ErrorKind::Aborted || has_snapshot {
             return Err(error);
         }
         let Ok(next) = self.schema.enter().await else { return Err(error) };
@@ -85,6 +92,10 @@ impl SchemaPin {
 
     /// The key ids that are replaced in a later catalog, if the transaction can continue with it.
     fn unused_keys(&self, later: &Catalog, txn: &ReadWrite) -> Option<Vec<u32>> {
+        if txn.is_read_committed() {
+            let mut changed = self.catalog.tables().filter(|old| !later.keeps(&self.catalog, old));
+            return changed.all(|table| !txn.has_written_in(&table.range())).then(Vec::new);
+        }
         let replaced = [later.replaced_keys(&self.catalog)?, self.replaced.clone()].concat();
         // A statement may have used a table that is newer than this pin. It may have changed in any way.
         let paths = self.catalog.tables().flat_map(|table| {
@@ -147,6 +158,7 @@ impl SchemaPin {
     /// The same as for [`bind`](Self::bind).
     #[doc(hidden)]
     pub async fn bind_as(&self, txn: &ReadWrite, author: &Author) -> Result<()> {
+        txn.end_statement().await?;
         if let Some(notes) = txn.take_notes() {
             Box::pin(capture::record(&self.schema.lanes, self.schema.prefix(), txn, notes, author))
                 .await?;

@@ -42,8 +42,8 @@ const NAMED: [(&str, &[(&str, &str)]); 3] = [
     ),
 ];
 /// Functions of PostgreSQL that Meridian lacks, or has only for some types.
-const ABSENT: &str = "currval setval lastval nextval pg_notify pg_advisory_lock pg_try_advisory_lock pg_advisory_unlock \
-    pg_advisory_xact_lock pg_try_advisory_xact_lock to_char to_number gcd lcm hashtext txid_current pg_current_xact_id \
+const ABSENT: &str = "currval setval lastval nextval pg_notify pg_advisory_lock_shared pg_try_advisory_lock_shared \
+    pg_advisory_unlock_shared pg_advisory_xact_lock_shared pg_try_advisory_xact_lock_shared to_char to_number gcd lcm txid_current pg_current_xact_id \
     pg_size_pretty pg_table_size pg_relation_size pg_total_relation_size pg_database_size pg_cancel_backend \
     pg_terminate_backend jsonb_path_query jsonb_path_query_first jsonb_path_query_array jsonb_path_exists to_tsvector \
     to_tsquery plainto_tsquery regr_slope regr_intercept regr_r2 regr_count";

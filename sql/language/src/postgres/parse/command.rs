@@ -11,7 +11,8 @@ use tables::postgres::SqlState;
 use tables::{Error, Result};
 
 /// The statements of PostgreSQL that Meridian lacks.
-const ABSENT: &str = "call cluster comment do import listen load lock merge notify reassign refresh reindex security";
+const ABSENT: &str =
+    "call cluster comment do import listen load merge notify reassign refresh reindex security";
 
 /// A statement that only PostgreSQL's dialect has.
 #[derive(Clone)]
@@ -59,6 +60,18 @@ pub enum Command {
     Truncate {
         tables: Vec<Name>,
         cascades: bool,
+    },
+    /// `LOCK TABLE`. Without `excludes_writers`, it only checks the names.
+    Lock {
+        tables: Vec<Name>,
+        excludes_writers: bool,
+        may_wait: bool,
+    },
+    /// `ALTER DATABASE … SET` and `RESET`. No database means the current one.
+    SetForDatabase {
+        database: Option<Name>,
+        name: String,
+        value: Option<String>,
     },
     CreateDatabase(String),
     Ddl(Ddl),
@@ -154,6 +167,7 @@ impl Parser<'_> {
                 )
             })?,
             "copy" => ("COPY", command(Command::Copy(self.copy()?))),
+            "lock" => ("LOCK TABLE", command(self.lock_tables()?)),
             "truncate" => ("TRUNCATE TABLE", command(self.truncate()?)),
             "analyze" | "analyse" => {
                 ("ANALYZE", (self.skip_rest(), Ast::Schema(SchemaCommand::Analyze)).1)
@@ -199,10 +213,9 @@ impl Parser<'_> {
         loop {
             if self.eat("isolation level") {
                 modes.is_repeatable_read = Some(self.eat("repeatable read"));
-                if modes.is_repeatable_read == Some(false)
-                    && !self.eat("read committed")
-                    && !self.eat("read uncommitted")
-                {
+                modes.is_read_committed =
+                    self.eat("read committed") || self.eat("read uncommitted");
+                if modes.is_repeatable_read == Some(false) && !modes.is_read_committed {
                     self.expect("serializable")?;
                 }
             } else if self.eat("read") {
@@ -254,6 +267,12 @@ impl Parser<'_> {
                 role.map(|text| Name { text, position: None }),
             )));
         }
+        let (name, value) = self.assignment_of_setting()?;
+        Ok(command(Command::Set { name, value, is_local }))
+    }
+
+    /// `name = value`, or one of its short forms.
+    pub(super) fn assignment_of_setting(&mut self) -> Result<(String, Option<String>)> {
         let short =
             [("time zone", "timezone"), ("names", "client_encoding"), ("schema", "search_path")]
                 .into_iter()
@@ -288,7 +307,7 @@ impl Parser<'_> {
             ),
             _ => Some(self.list(Self::plain_value)?.join(", ")),
         };
-        Ok(command(Command::Set { name, value, is_local }))
+        Ok((name, value))
     }
 
     /// A word, a string or a number.
@@ -353,6 +372,26 @@ impl Parser<'_> {
         self.eat("continue identity");
         self.refuse("restart identity")?;
         Ok(Command::Truncate { tables, cascades: self.cascades() })
+    }
+
+    fn lock_tables(&mut self) -> Result<Command> {
+        self.eat("table");
+        let tables = self.list(|parser| (parser.eat("only"), parser.name()).1)?;
+        let excludes_writers = !self.eat("in access share mode");
+        if excludes_writers && self.eat("in") {
+            let modes = [
+                "row share",
+                "row exclusive",
+                "share update exclusive",
+                "share row exclusive",
+                "share",
+                "exclusive",
+                "access exclusive",
+            ];
+            modes.iter().find(|mode| self.eat(mode)).ok_or_else(|| self.unexpected())?;
+            self.expect("mode")?;
+        }
+        Ok(Command::Lock { tables, excludes_writers, may_wait: !self.eat("nowait") })
     }
 
     pub(super) fn cascades(&mut self) -> bool {

@@ -73,6 +73,8 @@ pub struct Facts {
     pub reads_catalog: bool,
     /// Whether it is a query that needs a read-write transaction.
     pub needs_locks: bool,
+    /// Whether it has `FOR UPDATE` or `FOR SHARE`.
+    pub locks_rows: bool,
     /// Whether `DROP DATABASE` has `FORCE`.
     pub is_forced: bool,
     /// The hints that its tree has no place for.

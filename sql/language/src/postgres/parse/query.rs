@@ -199,23 +199,28 @@ impl Parser<'_> {
         self.refuse("with ties").and_then(|()| self.expect("only")).map(|()| count)
     }
 
-    /// A clause locks whole rows of all tables, also with `KEY` or `OF`.
-    fn lock(&mut self) -> Result<Option<ast::LockClause>> {
+    /// A clause locks whole rows, also with `KEY`. The tree has one for each name after `OF`.
+    fn lock(&mut self) -> Result<Vec<ast::LockClause>> {
         if self.eat("read only") {
-            return Ok(None);
+            return Ok(Vec::new());
         }
         let is_exclusive = self.eat("update") || self.eat("no key update");
         if !(is_exclusive || self.eat("share") || self.eat("key share")) {
             return Err(self.unexpected());
         }
-        self.clause("of", |parser| parser.list(Self::name))?;
-        self.refuse("nowait").and(self.refuse("skip locked"))?;
-        self.facts.needs_locks |= is_exclusive;
-        Ok(Some(ast::LockClause {
-            lock_type: if is_exclusive { ast::LockType::Update } else { ast::LockType::Share },
-            of: None,
-            nonblock: None,
-        }))
+        let names =
+            self.clause("of", |parser| parser.list(|parser| Ok(Some(parser.path()?.into()))))?;
+        let options =
+            [("nowait", ast::NonBlock::Nowait), ("skip locked", ast::NonBlock::SkipLocked)];
+        let nonblock = options.into_iter().find(|(words, _)| self.eat(words)).map(|(_, of)| of);
+        self.facts.needs_locks |= is_exclusive || nonblock.is_some();
+        self.facts.locks_rows = true;
+        let lock_type = if is_exclusive { ast::LockType::Update } else { ast::LockType::Share };
+        Ok(names
+            .unwrap_or(vec![None])
+            .into_iter()
+            .map(|of| ast::LockClause { lock_type, of, nonblock })
+            .collect())
     }
 
     /// `INTERSECT` binds more tightly than the other two.

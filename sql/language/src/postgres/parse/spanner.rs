@@ -1,5 +1,6 @@
 //! What Cloud Spanner adds to this dialect: change streams, options of a database, and hints (G36).
 
+use super::{Command, command};
 use super::{Ddl, Kind, Parser};
 use crate::googlesql::parse::hints::Hints;
 use crate::googlesql::parse::placement::{Setting, alter_database};
@@ -54,13 +55,24 @@ impl Parser<'_> {
         (!self.eat_any("null default")).then(|| self.plain_value()).transpose()
     }
 
-    /// `name SET spanner.option = value` and `name RESET spanner.option`.
+    /// `name SET setting = value` and `name RESET setting`. A dump leaves the name out.
     pub(super) fn alter_database(&mut self) -> Result<Ast> {
-        let (database, refusal) =
-            (self.column_name()?, self.refusal("this form of ALTER DATABASE"));
+        let is_unnamed = self.is("set") && !matches!(self.word_at(1), "set" | "reset");
+        let database = (!is_unnamed).then(|| self.column_name()).transpose()?;
+        let refusal = self.refusal("this form of ALTER DATABASE");
+        self.facts.tag = "ALTER DATABASE";
+        if self.eat("owner to") {
+            return self.label().map(|_| command(Command::Nothing));
+        }
         let is_set = self.is("set");
         if !self.eat_any("set reset") {
             return Err(refusal);
+        }
+        if !self.token().text.starts_with("spanner") {
+            self.refuse("all")?;
+            let (name, value) =
+                if is_set { self.assignment_of_setting()? } else { (self.setting()?, None) };
+            return Ok(command(Command::SetForDatabase { database, name, value }));
         }
         let position = position(self.token().span);
         let text = self.setting()?.strip_prefix("spanner.").ok_or(refusal)?.to_owned();
@@ -68,11 +80,7 @@ impl Parser<'_> {
             return Err(self.unexpected());
         }
         let value = is_set.then(|| self.option_value()).transpose()?.flatten();
-        self.facts.tag = "ALTER DATABASE";
-        alter_database(
-            Some(database),
-            vec![Setting { name: Name { text, position }, value, position }],
-        )
+        alter_database(database, vec![Setting { name: Name { text, position }, value, position }])
     }
 
     /// The hints in a comment `/*@ … */` before the next token.

@@ -25,14 +25,21 @@ impl Session {
                 self.state = State::ReadOnly(Box::new(transaction));
             }
             State::Begun(wanted) => {
-                let transaction = self.database.begin().await?;
+                let transaction = self.database.begin_transaction(self.age.take()).await?;
                 if wanted.is_repeatable_read == Some(true) {
                     transaction.ask_for_repeatable_read();
+                } else if wanted.is_read_committed && self.connection.is_some() {
+                    transaction.txn.isolate_statements();
                 }
                 let keep_alive = KeepAlive::start(transaction.txn.clone());
                 self.state = State::ReadWrite(Box::new(transaction), keep_alive);
             }
             _ => {}
+        }
+        if let (State::ReadWrite(transaction, _), Some(connection)) =
+            (&self.state, &self.connection)
+        {
+            connection.equip(&transaction.txn);
         }
         Ok(())
     }
@@ -87,6 +94,7 @@ impl Session {
         };
         if let State::ReadWrite(transaction, _) = &self.state {
             transaction.txn.rollback().await;
+            self.age = Some(transaction.age());
             self.state = State::Failed(error.message().to_owned());
         }
         Err(error)
@@ -134,6 +142,7 @@ impl Session {
         match &mut self.state {
             State::Begun(known) => {
                 known.kind = wanted.kind.or(known.kind);
+                known.is_read_committed = wanted.is_read_committed;
                 known.is_repeatable_read = wanted.is_repeatable_read.or(known.is_repeatable_read);
                 Ok(ResultSet::done(Command::Set))
             }
@@ -165,6 +174,8 @@ impl Session {
                         .map_err(|error| if error.is_aborted() { late } else { error }),
                 };
                 drop(keep_alive);
+                self.age =
+                    committed.as_ref().is_err_and(Error::is_aborted).then(|| transaction.age());
                 let receipt = committed?;
                 self.has_committed(receipt.clone());
                 Ok(ResultSet::done(Command::Commit).committed(receipt))

@@ -10,7 +10,9 @@ use crate::query::{NO_PARAMS, Params};
 use language::postgres::parse::{Alteration, Command as Statement, Ddl};
 use language::postgres::{PUBLIC, ddl, find, reverted};
 use std::sync::Arc;
+use tables::catalog::{Access, Dialect, object::SETTING};
 use tables::catalog::{Catalog, Table};
+use tables::change::Element;
 use tables::change::{Change, CreateTable, Expression, NewCheck, NewUnique, TableChange};
 use tables::postgres::{SqlState, quote_path};
 use tables::{Code, Error, Result};
@@ -43,6 +45,18 @@ impl Session {
                 let at = self.database.client.now()?.latest();
                 self.database.note_schema_change(at, format!("CREATE DATABASE {name}")).await;
                 Ok(ResultSet::done(Command::CreateDatabase))
+            }
+            Statement::Lock { tables, excludes_writers, may_wait } => {
+                self.lock_tables(
+                    self.timer(),
+                    tables,
+                    excludes_writers.then_some(*may_wait),
+                    parsed,
+                )
+                .await
+            }
+            Statement::SetForDatabase { database, name, value } => {
+                self.set_for_database(database.as_ref(), name, value.as_deref()).await
             }
             Statement::Ddl(_) if self.in_transaction() => Err(ddl_in_block()),
             Statement::Ddl(ddl) => self.define(ddl, parsed, params).await,
@@ -185,6 +199,67 @@ impl Session {
         )])
         .await?;
         if error.code() == Code::Schema { Ok(false) } else { Err(error) }
+    }
+
+    async fn set_for_database(
+        &mut self,
+        database: Option<&Name>,
+        name: &str,
+        value: Option<&str>,
+    ) -> Result<ResultSet> {
+        self.check_idle()?;
+        let value = crate::postgres::stored_setting(name, value)?;
+        let database = match database {
+            Some(name) => self.database.databases.open(&name.text).await?,
+            None => self.database.clone(),
+        };
+        if database.dialect() != Dialect::Postgres {
+            return Err(Error::unsupported("a database in GoogleSQL has no settings"));
+        }
+        let change =
+            Change::SetOptions(Element::Database, vec![(format!("{SETTING}{name}"), value)]);
+        let made = database.schema.change(&|draft| draft.apply(&change)).await?;
+        Ok(ResultSet::done(Command::Alter).committed(made.effective_receipt()))
+    }
+
+    /// `LOCK TABLE`. `may_wait` is `None` for `ACCESS SHARE`: a snapshot keeps its schema anyway (R6).
+    pub(crate) async fn lock_tables(
+        &mut self,
+        timer: Timer,
+        names: &[Name],
+        may_wait: Option<bool>,
+        parsed: &Parsed,
+    ) -> Result<ResultSet> {
+        if !self.in_transaction() {
+            return Err(SqlState::NoActiveSqlTransaction
+                .error("LOCK TABLE can only be used in transaction blocks"));
+        }
+        let catalog = self.database.catalog().await;
+        let names = &names
+            .iter()
+            .map(|name| parsed.table_name(&catalog, name))
+            .collect::<Result<Vec<_>>>()?;
+        let Some(may_wait) = may_wait else { return Ok(ResultSet::done(Command::Set)) };
+        let work = move |txn: Transaction| async move {
+            let locking =
+                if may_wait { txn.txn.clone() } else { txn.txn.clone().without_waiting() };
+            for name in names {
+                let mut locked = None;
+                // The table can get other keys during the wait.
+                while let table = txn.table(name).await?
+                    && locked.replace(table.range()) != Some(table.range())
+                {
+                    txn.catalog()
+                        .check(&table, Access::Update(&[]))
+                        .or_else(|_| txn.catalog().check(&table, Access::Delete))?;
+                    if let Err(error) = locking.freeze(&table.range()).await {
+                        return Err(txn.reported(error.into()).await);
+                    }
+                }
+            }
+            Ok(ResultSet::done(Command::Set))
+        };
+        self.change_within(timer, work).await
     }
 
     /// Empties the tables at one timestamp.

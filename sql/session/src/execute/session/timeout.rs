@@ -71,11 +71,17 @@ impl Session {
         F: Future<Output = Result<T>> + Send + 'a,
     {
         Box::pin(async move {
-            let work = &work;
+            let (work, connection) = (&work, self.connection.as_deref());
             let committing = &Mutex::new(None);
             let run = self.database.run(|txn| {
                 Box::pin(async move {
                     let attempt = txn.txn.clone();
+                    if let Some(connection) = connection {
+                        connection.equip(&attempt);
+                        if connection.is_read_committed() {
+                            attempt.isolate_statements();
+                        }
+                    }
                     let result = within(timer, work(txn).boxed()).await;
                     *committing.lock() = result.is_ok().then_some(attempt);
                     result

@@ -19,6 +19,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
+/// What precedes the name of a [setting](Objects::settings) among the options of a database.
+pub const SETTING: &str = "pg_";
+
 /// A part of a catalog that has no rows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "codec::Stored", into = "codec::Stored")]
@@ -446,8 +449,19 @@ impl Objects {
 
     /// The options of the database that have no effect.
     pub fn database_options(&self) -> Options {
+        self.options().iter().filter(|(name, _)| !name.starts_with(SETTING)).cloned().collect()
+    }
+
+    /// The settings with which the connections to a database in PostgreSQL's dialect begin.
+    pub fn settings(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.options()
+            .iter()
+            .filter_map(|(name, value)| Some((name.strip_prefix(SETTING)?, &value[..])))
+    }
+
+    fn options(&self) -> &[(String, String)] {
         let options = self.iter().find_map(|object| match &object.kind {
-            ObjectKind::DatabaseOptions(options) => Some(options.clone()),
+            ObjectKind::DatabaseOptions(options) => Some(&options[..]),
             _ => None,
         });
         options.unwrap_or_default()

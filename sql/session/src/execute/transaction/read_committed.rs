@@ -1,0 +1,54 @@
+//! Runs a statement at READ COMMITTED (G22, G31).
+
+use super::{Transaction, Undo};
+use crate::query::parsed::Parsed;
+use crate::{Params, ResultSet};
+use tables::{Error, ErrorKind, Result};
+use txn::client::Conflict;
+
+/// Each run keeps its locks, so only ever new rows can make a statement run this often.
+const RUNS_MAX: usize = 1_000;
+
+impl Transaction {
+    /// Runs a statement with a new snapshot, until no row or table that it locks has changed since.
+    pub(super) async fn run_committed(
+        &self,
+        parsed: &Parsed,
+        params: &Params,
+    ) -> Result<ResultSet> {
+        let has_row_locks = parsed.postgres.as_ref().is_some_and(|of| of.facts.locks_rows);
+        let locks = parsed.is_dml() || parsed.has_steps() || has_row_locks;
+        if parsed.shows_schema {
+            self.pins.begun.schema().newest().await;
+        }
+        for _ in 0..RUNS_MAX {
+            let at = self.txn.begin_statement().await?;
+            let pin = self.enter().await?;
+            if pin.catalog().since > at {
+                pin.schema().client().passed(pin.catalog().since).await?;
+                continue;
+            }
+            let undo = Undo::new(&self.txn);
+            let result = match self.run_under(pin.catalog(), parsed, params).await {
+                Ok(result) if has_row_locks && !parsed.is_dml() => {
+                    Box::pin(result.gathered(self.engine.memory.share())).await
+                }
+                other => other,
+            };
+            // The statement may have waited for the locks of a migration.
+            if result.is_err() && self.txn.has_met(Conflict::Outdated)
+                || locks && pin.check().await.is_err()
+            {
+                continue;
+            }
+            match result {
+                Ok(result) => {
+                    undo.keep();
+                    return Ok(result);
+                }
+                Err(error) => drop(Box::pin(self.newer(pin.catalog(), error)).await?),
+            }
+        }
+        Err(Error::new(ErrorKind::Aborted, "other transactions keep changing the statement's rows"))
+    }
+}

@@ -1,0 +1,135 @@
+//! Computes the functions that need the database or the connection.
+
+use super::Transactional;
+use crate::postgres::State;
+use engine::Host;
+use proto::claim::{Claim, Columns, Need};
+use scalar::{Datum, IfLocked, Request, Type};
+use tables::catalog::Object;
+use tables::read::Reader;
+use tables::{Error, ErrorKind, Result};
+use txn::client::Conflict;
+
+impl Transactional {
+    pub(super) async fn answer_all(
+        &self,
+        request: Request,
+        calls: &[Vec<Datum>],
+    ) -> Result<Vec<Datum>> {
+        self.rest();
+        let mut answers = Vec::with_capacity(calls.len());
+        let is_joint = |one: &Vec<Datum>, next: &Vec<Datum>| match request {
+            Request::NextValue | Request::Counter => one == next,
+            Request::LockRow(IfLocked::Wait | IfLocked::Fail) => one[..2] == next[..2],
+            _ => false,
+        };
+        for joint in calls.chunk_by(is_joint) {
+            let first = &joint[0];
+            let numbers = || first.iter().map(Datum::int).collect::<Result<Vec<i64>>>();
+            let answer = match request {
+                Request::NextValue => {
+                    answers.extend(
+                        self.numbers(self.sequence(&first[0])?, joint.len())
+                            .await?
+                            .into_iter()
+                            .map(Datum::Int64),
+                    );
+                    continue;
+                }
+                Request::Counter => self.counter(self.sequence(&first[0])?).await?.into(),
+                Request::LockRow(if_locked) => self.lock_rows(joint, if_locked).await?.into(),
+                Request::AdvisoryLock { waits, is_local } => {
+                    let is_held = self.connection()?.lock(&numbers()?, waits, is_local).await?;
+                    if waits { "".into() } else { is_held.into() }
+                }
+                Request::AdvisoryUnlock if first.is_empty() => {
+                    if let Some(connection) = &self.connection {
+                        connection.advisory.unlock_all().await;
+                    }
+                    "".into()
+                }
+                Request::AdvisoryUnlock => {
+                    self.connection()?.advisory.unlock(&numbers()?).await.into()
+                }
+            };
+            answers.resize(answers.len() + joint.len(), answer);
+        }
+        Ok(answers)
+    }
+
+    fn connection(&self) -> Result<&State> {
+        self.connection.as_deref().ok_or_else(|| {
+            Error::unsupported("this function needs a connection to the PostgreSQL port")
+        })
+    }
+
+    /// Locks rows of one table. Returns `false` if the only one is skipped.
+    async fn lock_rows(&self, calls: &[Vec<Datum>], if_locked: IfLocked) -> Result<bool> {
+        let Reader::ReadWrite(txn, _) = &self.reader else { return Ok(true) };
+        let table = self
+            .catalog
+            .by_id(calls[0][0].int()? as u32)
+            .ok_or_else(|| Error::internal("the plan names a table that does not exist"))?;
+        let mut keys = Vec::new();
+        // An outer join gives NULL for a row that it lacks.
+        for call in calls.iter().filter(|call| !call.iter().any(Datum::is_null)) {
+            let types =
+                table.key().iter().map(|part| Type::of_column(&table.columns()[part.column]));
+            keys.push(table.layout().encode(&Vec::from_iter(
+                call[2..].iter().zip(types).map(|(value, of)| value.to_value(&of)),
+            ))?);
+        }
+        if if_locked == IfLocked::Skip && keys.iter().any(|key| self.skipped.lock().contains(key)) {
+            return Ok(false);
+        }
+        let path = table.path().id();
+        let need = if calls[0][1].is_true() {
+            Need::share(path)
+        } else {
+            Claim::writer(path, Columns::ALL).into()
+        };
+        let locking = txn.claiming(need);
+        let locking = if if_locked == IfLocked::Wait { locking } else { locking.without_waiting() };
+        match locking.get_many(&keys, need.claim.mode()).await {
+            Err(_) if if_locked == IfLocked::Skip && txn.has_met(Conflict::Busy) => {
+                self.skipped.lock().extend(keys);
+                Ok(false)
+            }
+            locked => Ok(locked.map(|_| true)?),
+        }
+    }
+
+    fn sequence(&self, id: &Datum) -> Result<&Object> {
+        let object = u32::try_from(id.int()?).ok().and_then(|id| self.catalog.objects.by_id(id));
+        object.filter(|object| object.sequence().is_some()).ok_or_else(|| {
+            tables::postgres::SqlState::WrongObjectType.error("the relation is not a sequence")
+        })
+    }
+
+    async fn numbers(&self, sequence: &Object, count: usize) -> Result<Vec<i64>> {
+        let Some(schema) = &self.schema else {
+            let message = format!(
+                "{} needs a read-write transaction",
+                scalar::functions::sequences::NEXT_VALUE.name
+            );
+            return Err(Error::new(ErrorKind::TransactionState, message));
+        };
+        self.catalog.rights.iter().try_for_each(|rights| rights.check_numbers(sequence))?;
+        schema.numbers(&self.catalog, sequence.id, count).await
+    }
+
+    async fn counter(&self, object: &Object) -> Result<Option<i64>> {
+        // A lock on a counter would block the transaction that reserves its next numbers.
+        let Reader::Snapshot(snapshot) = &self.reader else {
+            return Err(Error::unsupported(
+                "only a read-only query can read the counter of a sequence",
+            ));
+        };
+        self.catalog.rights.iter().try_for_each(|rights| rights.check_view(object))?;
+        let counters = tables::sequence::counters(snapshot, &self.catalog).await?;
+        let start = object.sequence().map_or(1, |options| options.start.max(1));
+        let next = counters.get(&object.id).filter(|next| **next > start);
+        // The counter of an exhausted sequence is 2^63.
+        Ok(next.map(|next| i64::try_from(*next).unwrap_or(i64::MAX)))
+    }
+}
