@@ -1,6 +1,6 @@
 //! Applies numbered files of statements once.
 //!
-//! A schema change cannot be part of a transaction, so a file is not atomic. Its row in
+//! A file is atomic only if it stands between `BEGIN` and `COMMIT`. Its row in
 //! `meridian_migrations` counts the statements that are done. A transaction, or changes of rows that
 //! follow each other, commit together with that count. The row also names the process that is applying the file, with
 //! a lease.
@@ -221,7 +221,7 @@ impl Work<'_> {
             }
             let result = run(session, statement.sql).await;
             result.map_err(|error| in_script(error, statement, &self.migration.script))?;
-            has_changes |= is(statement, Parsed::is_dml);
+            has_changes |= is(statement, Parsed::is_dml) || is(statement, Parsed::changes_schema);
             if done == first + changes {
                 return self.commit(session, done).await;
             }

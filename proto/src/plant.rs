@@ -98,6 +98,8 @@ pub enum Suite {
     Columns,
     /// The scenario `streams`.
     Streams,
+    /// The scenario `migrations`.
+    Migrations,
     /// The scenario `everything`.
     Everything,
     /// The tests of access, on real servers.

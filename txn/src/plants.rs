@@ -94,6 +94,12 @@ proto::faults! {
         /// The notes of undone writes become records.
         NOTES_SURVIVE_ROLLBACK "notes-survive-rollback" "F2",
     }
+    Migrations {
+        /// At READ COMMITTED, a statement uses a row that has changed since its snapshot.
+        STATEMENT_NOT_REPEATED "statement-not-repeated" "G22",
+        /// A patient transaction never wounds another one, so a deadlock lasts.
+        STALLED_SPARED "stalled-spared" "G23",
+    }
     Everything {
         /// A read of a key misses the writes in temporary files.
         RUN_UNREAD "run-unread" "Z7",

@@ -118,6 +118,7 @@ impl<'p> Cast<'p> {
             Work::Exercise(ref exercise) => {
                 Box::pin(self.exercise(&database().await?, exercise)).await
             }
+            Work::Request(ref request) => Box::pin(self.request(task, request)).await,
             Work::Replicate { batches } => {
                 Box::pin(self.replicate(&database().await?, batches)).await
             }
@@ -144,7 +145,7 @@ impl<'p> Cast<'p> {
                 }
                 Ok(())
             }
-            Work::Blackout => self.black_out().await,
+            Work::Blackout => self.black_out(BLACKOUT).await,
             Work::Fault(mishap, seed) => {
                 if let Some(work) =
                     self.universe.with_world(|world| world.suffer(mishap, seed, &self.done))
@@ -156,10 +157,11 @@ impl<'p> Cast<'p> {
         }
     }
 
-    async fn black_out(&self) -> Result<(), Violation> {
+    /// Stops all servers for a time.
+    pub async fn black_out(&self, time: Duration) -> Result<(), Violation> {
         self.universe
             .with_world(|world| world.nodes().into_iter().for_each(|node| world.kill(node)));
-        self.pause(BLACKOUT).await;
+        self.pause(time).await;
         self.universe
             .with_world(|world| world.nodes().into_iter().try_for_each(|node| world.revive(node)))
     }

@@ -10,7 +10,7 @@
 //! - `plan` is a run as data. `draw` and `scripts` make one from a seed, and `stored` helps to write it as JSON.
 //! - `cast` does its tasks, with `transactions`, `changes`, `stream` and `copies`.
 //! - `judge` has the model, and `text` says the same in SQL.
-//! - `drills` has four smaller scenarios, with their own tables and tasks.
+//! - `drills` has five smaller scenarios, with their own tables and tasks.
 //!
 //! `docs/internals/simulation.md` lists the checkers.
 
@@ -91,8 +91,9 @@ pub fn run(plan: &Plan, trace: bool) -> Result<Report, Violation> {
     let (records, mut journal, operator) = run.value?;
     let (committed, snapshots, unknown) = if plan.drill.is_some() {
         let (committed, snapshots) = journal.check()?;
-        // `everything` also has snapshot isolation, which this checker would report.
-        if let Some(story) = run.anomalies.first() {
+        // `everything` and `migrations` have weaker levels, which this checker would report.
+        if let Some(story) = run.anomalies.first().filter(|_| plan.drill != Some(Drill::Migrations))
+        {
             return Err(Violation::new("history", story.anomaly.rule(), story.to_string()));
         }
         (committed, snapshots, journal.unknown)

@@ -117,6 +117,7 @@ pub struct Task {
 pub enum Work {
     Script(Script),
     Exercise(Exercise),
+    Request(crate::drills::Request),
     /// Drops a part if the schema has it, and adds it otherwise.
     Toggle(Part, Front),
     /// Moves the keys between some of the places at which tables can be split.

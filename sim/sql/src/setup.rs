@@ -58,7 +58,7 @@ fn places(catalog: &Catalog, plan: &Plan) -> Result<Vec<Key>, Stop> {
         let indexes = table.indexes().iter().map(|index| index.path());
         let is_cut = plan.drill.is_some() || table.interleave().is_none();
         for path in indexes.chain(is_cut.then(|| table.path())) {
-            if plan.drill.is_some() {
+            if plan.drill.is_some() && plan.dialect == Dialect::GoogleSql {
                 for owner in 0..5 {
                     places.push(path.encode_key(&[2 * owner, owner, 0].map(Value::Int64))?);
                 }

@@ -106,3 +106,20 @@ fn the_checkers_catch_the_faults_of_the_drills() {
         catch(fault.name(), Drill::Streams, 200, &["replay", "once"]);
     }
 }
+
+#[test]
+fn the_checkers_catch_the_faults_of_migrations() {
+    let _turn = TURN.lock();
+    let faults = [
+        (txn::plants::STATEMENT_NOT_REPEATED, "conservation"),
+        (txn::plants::STALLED_SPARED, "deadlock"),
+        (tables::plants::LAPSED_HOLDER_COMMITS, "holders"),
+        (tables::plants::PAUSE_IGNORED, "indexes"),
+        (tables::plants::OWN_ROWS_UNINDEXED, "indexes"),
+    ];
+    assert_eq!(sim::plants::of(Suite::Migrations).count(), faults.len());
+    for (fault, checker) in faults {
+        plant_fault(Some(fault));
+        catch(fault.name(), Drill::Migrations, 200, &[checker]);
+    }
+}

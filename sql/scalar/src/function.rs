@@ -37,6 +37,18 @@ pub enum Request {
     NextValue,
     /// The id of a sequence. The result is the first value that no process has reserved.
     Counter,
+    /// The id of a sequence, a value, and perhaps whether that counts as used.
+    SetValue,
+    /// The id of a sequence, or none for any. The result is the connection's last number.
+    CurrentValue,
+    /// The id of a sequence. With a second argument, an unused one gives its next number, not NULL.
+    LastValue,
+    /// The OID of a relation, and whether its rows and its indexes count.
+    RelationSize,
+    /// The name of a database.
+    DatabaseSize,
+    /// The OID of a relation or a schema, and the names of privileges.
+    HasPrivilege,
     /// The id of a table, whether the lock is shared, and the key of a row (G25).
     LockRow(IfLocked),
     /// The numbers of an advisory lock.

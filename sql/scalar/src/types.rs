@@ -22,7 +22,7 @@ pub enum Type {
     Interval,
     Json,
     Uuid,
-    /// A type of PostgreSQL without a counterpart above. Only `char(n)` keeps its modifier.
+    /// A type of PostgreSQL without a counterpart above. Only `char(n)` and enums keep their modifiers.
     Postgres(Declared),
     Array(Arc<Type>),
     Struct(Arc<[Field]>),
@@ -123,6 +123,11 @@ impl Type {
         }
     }
 
+    /// The labels and the name, if this is an enum.
+    pub fn as_enum(&self) -> Option<&'static tables::postgres::Enum> {
+        if let Type::Postgres(declared) = self { declared.as_enum() } else { None }
+    }
+
     /// The type of GoogleSQL that has the same [`Datum`](crate::Datum)s and the same order, or else
     /// the type itself.
     #[must_use]
@@ -205,7 +210,7 @@ impl From<Declared> for Type {
             | B::Timestamptz
             | B::Interval
             | B::Uuid => (&declared.base.facts().stored).into(),
-            B::Bpchar => Type::Postgres(declared),
+            B::Bpchar | B::Enum => Type::Postgres(declared),
             base => Type::Postgres(base.into()),
         }
     }

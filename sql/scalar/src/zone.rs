@@ -18,6 +18,8 @@ use tables::{Element, Error, Type, Value};
 pub struct Zone {
     name: Arc<str>,
     pub(crate) clocks: Clocks,
+    /// Whether the connection with this zone has the `IntervalStyle` `iso_8601`.
+    pub has_iso_intervals: bool,
 }
 
 impl Zone {
@@ -38,14 +40,14 @@ impl Zone {
             let hint = "use a name such as 'UTC' or 'America/Los_Angeles'";
             Error::schema(format!("unknown time zone `{name}`")).with_hint(hint)
         })?;
-        Ok((name != "UTC").then(|| Zone { name: name.into(), clocks }))
+        Ok((name != "UTC").then(|| Zone { name: name.into(), clocks, has_iso_intervals: false }))
     }
 
     /// Looks up the value of PostgreSQL's setting `TimeZone`.
     pub fn of_setting(name: &str) -> Option<Zone> {
         let clocks = crate::postgres::time::zones::find(name)?;
         let name = if let Clocks::Named(zone) = clocks { zone.name() } else { name };
-        Some(Zone { name: name.into(), clocks })
+        Some(Zone { name: name.into(), clocks, has_iso_intervals: false })
     }
 
     /// The name.

@@ -6,6 +6,7 @@ use crate::catalog::formula::Formulas;
 use crate::catalog::{Catalog, Table};
 use crate::error::{Error, Result};
 use crate::jobs::{check_parents, is_violation};
+use crate::read::Reader;
 use crate::read::pages;
 use crate::value::Row;
 use crate::write::missing_references;
@@ -127,7 +128,7 @@ impl Auditor<'_> {
         let mut computed = rows.to_vec();
         computed.iter_mut().try_for_each(|row| table.check_row(row))?;
         let Some(rules) = table.rules(self.formulas)? else { return Ok(()) };
-        rules.check(table, rows)?;
+        rules.check_stored(table, rows)?;
         rules.generate(&mut computed)?;
         let columns = table.columns().iter().enumerate();
         for (position, column) in
@@ -153,11 +154,24 @@ impl Auditor<'_> {
 
     async fn check_references(&self, rows: &[Row]) -> Result<()> {
         let Auditor { snapshot, catalog, table, .. } = *self;
-        for key in table.definition().foreign_keys.iter().filter(|key| key.is_enforced()) {
-            missing_references(snapshot, catalog, table, key, rows).await?;
+        for key in table
+            .definition()
+            .foreign_keys
+            .iter()
+            .filter(|key| key.is_enforced() && !table.definition().unproven.contains(&key.id))
+        {
+            missing_references(
+                &Reader::Snapshot(Snapshot::clone(snapshot)),
+                catalog,
+                table,
+                key,
+                rows,
+            )
+            .await?;
         }
         if !table.definition().is_loose {
-            check_parents(snapshot, catalog, table, rows).await?;
+            check_parents(&Reader::Snapshot(Snapshot::clone(snapshot)), catalog, table, rows)
+                .await?;
         }
         Ok(())
     }

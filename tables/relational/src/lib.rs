@@ -27,6 +27,7 @@
 //! write         rows, index entries, parents, children
 //! jobs          background work that adapts stored data to a new schema
 //! batch         runs a list of statements as a series of changes and jobs
+//! migration     changes the schema inside a transaction
 //! databases     create, drop and list the databases of a universe
 //! audit         compares rows and objects with the schema
 //! ```
@@ -60,6 +61,7 @@ mod kernel_error;
 pub mod lease;
 #[cfg(test)]
 mod level_tests;
+pub mod migration;
 #[doc(hidden)]
 pub mod plants;
 pub mod read;
@@ -103,12 +105,14 @@ pub mod internal {
 
 /// The types and the error codes of PostgreSQL's dialect.
 pub mod postgres {
-    pub use crate::catalog::postgres::{STREAM_FUNCTION, quote_ident, quote_path, type_text};
+    pub use crate::catalog::postgres::{
+        KEYWORDS, STREAM_FUNCTION, quote_ident, quote_path, type_text,
+    };
     pub use crate::change::default_name;
     pub use crate::error::SqlState;
     pub use crate::value::{
-        BaseType, Decimal, Declared, EPOCH_MICROS, Jsonb, Modifier, NAME_BYTES_MAX, RawJson,
-        Rounding,
+        BaseType, Decimal, Declared, EPOCH_MICROS, Enum, Inet, Jsonb, Modifier, NAME_BYTES_MAX,
+        RawJson, Rounding,
     };
 }
 

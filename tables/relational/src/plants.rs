@@ -60,6 +60,14 @@ proto::faults! {
         /// The transactions of one timestamp become several batches.
         TIMESTAMP_SPLIT "timestamp-split" "F18",
     }
+    Migrations {
+        /// A session commits after the lease of its advisory lock has ended.
+        LAPSED_HOLDER_COMMITS "lapsed-holder-commits" "G26",
+        /// A schema lease reaches into a pause.
+        PAUSE_IGNORED "pause-ignored" "G28",
+        /// An index that a transaction creates lacks the rows of that transaction.
+        OWN_ROWS_UNINDEXED "own-rows-unindexed" "G30",
+    }
     Everything {
         /// A foreign key cascades while a job still checks it.
         UNPROVEN_CASCADE "unproven-cascade" "J12",

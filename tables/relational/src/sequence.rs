@@ -11,6 +11,8 @@
 //! small, and grow with the number of values that the process has used. In PostgreSQL's dialect,
 //! processes that share a universe keep no blocks of such a sequence (G15).
 
+use crate::catalog::Object;
+use crate::catalog::clauses::Counting;
 use crate::catalog::counter::counter_key;
 use crate::catalog::store::{Head, head_key};
 use crate::catalog::{Catalog, Dialect, Sequence};
@@ -81,6 +83,13 @@ fn exhausted() -> Error {
     crate::error::SqlState::SequenceExhausted.error("the sequence has no more numbers")
 }
 
+/// Takes values from a counter.
+fn advance(counter: &mut u64, count: u64) -> Result<Range<u64>> {
+    let taken = *counter..counter.saturating_add(count).min(COUNTER_MAX);
+    *counter = taken.end;
+    if taken.is_empty() { Err(exhausted()) } else { Ok(taken) }
+}
+
 /// No statement sees the numbers of a hidden key, so they need no order (G13).
 fn fills_hidden_key(catalog: &Catalog, id: u32, sequence: &Sequence) -> bool {
     let table = sequence.identity_of.and_then(|table| catalog.by_id(table));
@@ -102,9 +111,11 @@ impl Schema {
         count: usize,
     ) -> BoxFuture<'a, Result<Vec<i64>>> {
         Box::pin(async move {
-            let object =
-                catalog.objects.by_id(id).and_then(|of| Some((of.sequence()?, of.ascends)));
-            let (sequence, ascends) =
+            let object = catalog
+                .objects
+                .by_id(id)
+                .and_then(|of| Some((of.sequence()?, of.ascends, Counting::of(of, None))));
+            let (sequence, ascends, counting) =
                 object.ok_or_else(|| Error::schema("the sequence does not exist"))?;
             let mut numbers = Vec::with_capacity(count);
             let mut skipped = 0;
@@ -112,8 +123,10 @@ impl Schema {
                 // Another process may have restarted the sequence.
                 self.blocks().forget_older(id, catalog.since);
             }
+            let (step, own) =
+                (counting.increment, catalog.draft.as_ref().and_then(|all| all.get(&id)));
             let is_ordered = ascends
-                && self.is_shared()
+                && (self.is_shared() || step > 1)
                 && catalog.dialect == Dialect::Postgres
                 && !fills_hidden_key(catalog, id, sequence);
             while numbers.len() < count {
@@ -122,8 +135,14 @@ impl Schema {
                     return Err(Error::new(ErrorKind::Limit, message)
                         .with_hint("make the range smaller with ALTER SEQUENCE"));
                 }
-                let expected = (count - numbers.len()) as u64;
-                let values = match self.blocks().take(id, expected) {
+                let expected =
+                    ((count - numbers.len()) as u64).saturating_mul(step).min(COUNTER_MAX);
+                let at_hand = match own {
+                    Some(counter) => Some(advance(&mut counter.lock(), expected)?),
+                    None if is_ordered => None,
+                    None => self.blocks().take(id, expected),
+                };
+                let values = match at_hand {
                     Some(values) => values,
                     None if is_ordered => {
                         self.complete_restart(id, catalog.since).await?;
@@ -142,8 +161,16 @@ impl Schema {
                 if limit.is_some_and(|(first, _)| i128::from(values.end) > i128::from(first)) {
                     return Err(exhausted());
                 }
+                let values = values.step_by(step as usize);
+                if values
+                    .clone()
+                    .nth(values.size_hint().0.saturating_sub(1))
+                    .is_some_and(|last| last > counting.greatest() as u64)
+                {
+                    return Err(exhausted());
+                }
                 let before = numbers.len();
-                let tried = values.end - values.start;
+                let tried = values.size_hint().0 as u64;
                 numbers.extend(values.filter_map(|value| number(sequence, ascends, value)));
                 skipped = if numbers.len() == before { skipped + tried } else { 0 };
             }
@@ -152,20 +179,76 @@ impl Schema {
         })
     }
 
-    async fn take_block(&self, id: u32, values: u64) -> Result<(Range<u64>, Timestamp)> {
+    /// The counter value that this process would use next.
+    ///
+    /// # Errors
+    /// Those of a read.
+    pub async fn counter(&self, catalog: &Catalog, id: u32) -> Result<u64> {
+        if let Some(counter) = catalog.draft.as_ref().and_then(|all| all.get(&id)) {
+            return Ok(*counter.lock());
+        }
+        if let Some(unused) = self.blocks().take(id, 0).filter(|_| !self.is_shared()) {
+            return Ok(unused.start);
+        }
+        let row = self.read_unlocked(&[counter_key(self.prefix(), id)]).await?.pop().flatten();
+        codec::decode(&row.ok_or_else(changed)?).map_err(|_| damaged())
+    }
+
+    /// `setval`. Like a draw, it is no part of the caller's transaction.
+    ///
+    /// # Errors
+    /// For a value outside the sequence's range, and those of a commit.
+    pub async fn set_counter(
+        &self,
+        catalog: &Catalog,
+        object: &Object,
+        value: i64,
+        is_used: bool,
+    ) -> Result<()> {
+        let counting = catalog
+            .named_sequence(object)
+            .filter(|_| object.ascends)
+            .ok_or_else(|| Error::unsupported("setval is not supported for this sequence"))?
+            .counting;
+        if !(counting.min..=counting.greatest()).contains(&value) {
+            return Err(crate::error::SqlState::NumericValueOutOfRange
+                .error(format!("setval: value {value} is out of bounds for the sequence")));
+        }
+        let next =
+            u64::try_from(i128::from(value) + i128::from(counting.increment * u64::from(is_used)))
+                .ok()
+                .filter(|next| *next > 0);
+        let next = next
+            .ok_or_else(|| Error::unsupported("numbers below 1 are not supported in a sequence"))?
+            .min(COUNTER_MAX);
+        if let Some(counter) = catalog.draft.as_ref().and_then(|all| all.get(&object.id)) {
+            *counter.lock() = next;
+            return Ok(());
+        }
+        self.complete_restart(object.id, catalog.since).await?;
+        let key = &counter_key(self.prefix(), object.id);
+        let set = |txn: ReadWrite| async move {
+            let exists = txn.get(key).await?.is_some();
+            if exists {
+                txn.put(key.clone(), codec::encode(&next).into());
+            }
+            Ok::<_, Error>(exists)
+        };
+        let set = self.client().run(set).await;
+        self.blocks().forget(object.id);
+        if set?.0 { Ok(()) } else { Err(changed()) }
+    }
+
+    pub(crate) async fn take_block(&self, id: u32, values: u64) -> Result<(Range<u64>, Timestamp)> {
         let key = &counter_key(self.prefix(), id);
         let take = |txn: ReadWrite| async move {
             let found = txn.get_many(std::slice::from_ref(key), LockMode::Exclusive).await?;
             let Some(row) = found.into_iter().flatten().next() else {
                 return Ok(None);
             };
-            let first: u64 = codec::decode(&row).map_err(|_| damaged())?;
-            let end = first.saturating_add(values).min(COUNTER_MAX);
-            if first >= end {
-                return Err(exhausted());
-            }
-            txn.put(key.clone(), codec::encode(&end).into());
-            Ok(Some(first..end))
+            let block = advance(&mut codec::decode(&row).map_err(|_| damaged())?, values)?;
+            txn.put(key.clone(), codec::encode(&block.end).into());
+            Ok::<_, Error>(Some(block))
         };
         match self.client().run(take).await? {
             (Some(block), receipt) => Ok((block, receipt.timestamp)),

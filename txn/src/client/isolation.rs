@@ -15,6 +15,7 @@ use super::read_only::{Snapshot, TimestampBound};
 use super::read_write::ReadWrite;
 use super::read_write::State;
 use crate::plants;
+use futures::future::BoxFuture;
 use futures::future::try_join_all;
 use proto::claim::{Claim, Need};
 use proto::keys::Value;
@@ -155,7 +156,9 @@ impl ReadWrite {
         let absent = keys.iter().zip(newest).filter(|(_, found)| found.is_none());
         let absent: Vec<Key> = absent.map(|(key, _)| key.clone()).collect();
         let is_newer = newest.iter().flatten().any(|(at, _)| *at > snapshot.timestamp());
-        if is_newer && !has_fault(plants::NEWER_ROW_ACCEPTED)
+        if is_newer
+            && !has_fault(plants::NEWER_ROW_ACCEPTED)
+            && !(has_fault(plants::STATEMENT_NOT_REPEATED) && self.is_read_committed())
             || snapshot.get_many(&absent).await?.iter().any(Option::is_some)
         {
             return Err(self.outdated());
@@ -212,18 +215,20 @@ impl ReadWrite {
     }
 
     /// Without a snapshot, this only locks. The keys then cannot change after a later snapshot.
-    pub(super) async fn lock_unverified(&self) -> Result<(), Error> {
-        let verify = |(claim, keys): (Claim, Vec<Key>)| async move {
-            let stored = self.locking().as_of(0).claiming(Need { claim, is_change: true });
-            stored.get_many(&keys, LockMode::Exclusive).await
-        };
-        try_join_all(self.unverified().into_iter().map(verify)).await?;
-        if let Some(isolated) = &mut self.shared.state.lock().isolated
-            && isolated.is_read_committed
-        {
-            isolated.unverified.clear();
-        }
-        Ok(())
+    pub(super) fn lock_unverified(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let verify = |(claim, keys): (Claim, Vec<Key>)| async move {
+                let stored = self.locking().as_of(0).claiming(Need { claim, is_change: true });
+                stored.get_many(&keys, LockMode::Exclusive).await
+            };
+            try_join_all(self.unverified().into_iter().map(verify)).await?;
+            if let Some(isolated) = &mut self.shared.state.lock().isolated
+                && isolated.is_read_committed
+            {
+                isolated.unverified.clear();
+            }
+            Ok(())
+        })
     }
 
     /// The written keys that may have changed since the snapshot, by the claim that they need.

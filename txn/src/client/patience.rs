@@ -1,6 +1,7 @@
 //! Waits for locks: those of patient transactions, and those with a time limit (G23, G25).
 
 use super::ReadWrite;
+use futures::future::BoxFuture;
 use futures::future::{Either, join_all, pending, select};
 use proto::operation::{Manner, Operation, Question};
 use proto::{Error, GroupId};
@@ -131,31 +132,35 @@ impl ReadWrite {
     }
 
     /// Completes when the leader confirms a wait after `period`. A slow answer is no wait.
-    async fn still_waiting(&self, group: GroupId, period: Duration) {
-        let (inner, limits) = (&self.shared.inner, self.shared.limits.at_most(STALLED_AFTER));
-        loop {
-            inner.clock.sleep(period).await;
-            let question = Operation::Ask(Question::Waits(self.id()));
-            if inner.router.call_within(group, question, None, limits).await.is_ok() {
-                return;
+    fn still_waiting(&self, group: GroupId, period: Duration) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let (inner, limits) = (&self.shared.inner, self.shared.limits.at_most(STALLED_AFTER));
+            loop {
+                inner.clock.sleep(period).await;
+                let question = Operation::Ask(Question::Waits(self.id()));
+                if inner.router.call_within(group, question, None, limits).await.is_ok() {
+                    return;
+                }
             }
-        }
+        })
     }
 
     /// A lost mark is sent again. One that stays can only cause an abort.
-    async fn mark(&self, is_stalled: bool) -> Result<(), Error> {
-        let asked = self.shared.state.lock().asked.clone();
-        let (txn, limits) = (self.id(), self.shared.limits.at_most(STALLED_AFTER));
-        let mark = |group| {
-            self.shared.inner.router.call_within(
-                group,
-                Operation::Stall { txn, is_stalled },
-                None,
-                limits,
-            )
-        };
-        let answers = join_all(asked.into_iter().map(mark)).await;
-        let wound = answers.into_iter().filter_map(Result::err).find(Error::is_aborted);
-        wound.map_or(Ok(()), |error| Err(self.met(Conflict::Deadlock, error)))
+    fn mark(&self, is_stalled: bool) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let asked = self.shared.state.lock().asked.clone();
+            let (txn, limits) = (self.id(), self.shared.limits.at_most(STALLED_AFTER));
+            let mark = |group| {
+                self.shared.inner.router.call_within(
+                    group,
+                    Operation::Stall { txn, is_stalled },
+                    None,
+                    limits,
+                )
+            };
+            let answers = join_all(asked.into_iter().map(mark)).await;
+            let wound = answers.into_iter().filter_map(Result::err).find(Error::is_aborted);
+            wound.map_or(Ok(()), |error| Err(self.met(Conflict::Deadlock, error)))
+        })
     }
 }

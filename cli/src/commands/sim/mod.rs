@@ -106,6 +106,9 @@ pub enum Command {
     /// Run upserts on a unique index and changes that join tables under the same faults; every
     /// answer must equal that of a simple model.
     Upserts(Arguments),
+    /// Run READ COMMITTED, advisory locks and DDL in transactions under the same faults; no update
+    /// may be lost, and no migration half done.
+    Migrations(Arguments),
     /// Give servers old disks, damaged blocks, wrong clocks, closed ports or full disks, or salvage
     /// a lost majority; no acknowledged commit may be lost.
     Sickness(Arguments),
@@ -205,6 +208,7 @@ pub fn run(command: Command) -> Result<(), Exit> {
         Command::Sql(arguments) => (vec![AnyScenario::Drill(Drill::Sql)], arguments),
         Command::Columns(arguments) => (vec![AnyScenario::Drill(Drill::Columns)], arguments),
         Command::Streams(arguments) => (vec![AnyScenario::Drill(Drill::Streams)], arguments),
+        Command::Migrations(arguments) => (vec![AnyScenario::Drill(Drill::Migrations)], arguments),
         Command::Upserts(arguments) => (vec![AnyScenario::Drill(Drill::Upserts)], arguments),
         Command::Size(arguments) => (vec![AnyScenario::Size], arguments),
         Command::Sickness(arguments) => (vec![AnyScenario::Sickness], arguments),

@@ -1,6 +1,7 @@
 //! Draws the plan of a drill from a seed.
 
 use super::exercise::{Exercise, Reading};
+use super::migrations::{Kind, Request};
 use super::model::{ACCOUNTS, OWNERS};
 use super::statements::Arguments;
 use super::{Drill, streams};
@@ -9,6 +10,7 @@ use crate::plan::{Actor, Noise, Plan, Servers, Task, Work};
 use crate::{GROUPS, SETUP_STREAM, pick};
 use rand::Rng;
 use rand::rngs::SmallRng;
+use sim::internal::Death;
 use sim::internal::Mishap;
 use sim::options::Lasting;
 use sim::world::stream;
@@ -23,13 +25,18 @@ impl Plan {
     /// Draws the plan of a seed for a drill.
     pub fn of_drill(drill: Drill, seed: u64) -> Plan {
         let rng = &mut stream(seed, SETUP_STREAM);
-        let round_ms = pick(rng, &[100, 300]);
+        // A deadlock and a pause take about a second each.
+        let round_ms = pick(rng, &[100, 300]) * if drill == Drill::Migrations { 3 } else { 1 };
         let lead_in = if drill == Drill::Streams { STREAM_BEGINS_MS / round_ms } else { 0 };
         let rounds = lead_in + rng.random_range(8..=16);
         let mut plan = Plan {
             seed,
             drill: Some(drill),
-            dialect: Dialect::GoogleSql,
+            dialect: if drill == Drill::Migrations {
+                Dialect::Postgres
+            } else {
+                Dialect::GoogleSql
+            },
             servers: Servers { nodes: 3, ..servers(rng, ROUND_TRIP) },
             has_near_clients: false,
             parts: Default::default(),
@@ -44,6 +51,9 @@ impl Plan {
         if drill == Drill::Streams {
             plan.add_replication(rng);
         }
+        if drill == Drill::Migrations {
+            plan.add_deaths(rng);
+        }
         plan.tasks.sort_by_key(|task| task.at);
         plan
     }
@@ -51,7 +61,7 @@ impl Plan {
     /// Narrow locks matter only while transactions overlap, so all writers begin a round together.
     fn add_exercises(&mut self, rng: &mut SmallRng, drill: Drill, rounds: u32) {
         let (writers, spreads_ms) = match drill {
-            Drill::Sql => (2..=4, [2, 10, 50]),
+            Drill::Sql | Drill::Migrations => (2..=4, [2, 10, 50]),
             Drill::Streams => (1..=3, [2, 10, 50]),
             Drill::Columns | Drill::Upserts => (4..=6, [1, 3, 10]),
         };
@@ -59,7 +69,10 @@ impl Plan {
         for writer in 0..rng.random_range(writers) {
             for round in 0..rounds {
                 let at = self.span / rounds * round + rng.random_range(Duration::ZERO..spread);
-                let work = Work::Exercise(Exercise::draw(rng, drill));
+                let work = match drill {
+                    Drill::Migrations => Work::Request(Request::draw(rng, self.tasks.len())),
+                    _ => Work::Exercise(Exercise::draw(rng, drill)),
+                };
                 self.tasks.push(Task { actor: Actor::Writer(writer), at, work, death: None });
             }
         }
@@ -82,6 +95,28 @@ impl Plan {
             count: rng.random_range(1..=5),
             group: rng.random_range(1..=GROUPS),
         });
+    }
+
+    /// Some clients die in their transactions, and the holder of an advisory lock may be cut off.
+    fn add_deaths(&mut self, rng: &mut SmallRng) {
+        for task in &mut self.tasks {
+            let Work::Request(Request { kind, .. }) = task.work else { continue };
+            let (chance, messages) =
+                if matches!(kind, Kind::Migration { .. }) { (0.15, 60) } else { (0.01, 15) };
+            task.death = rng.random_bool(chance).then(|| {
+                (rng.random_range(1..messages), pick(rng, &[Death::OfTheProcess, Death::OfTheTask]))
+            });
+        }
+        if rng.random_bool(0.25) {
+            let mut request = Request::draw(rng, self.tasks.len());
+            request.kind = Kind::Turn { is_local: rng.random(), has_outage: true };
+            self.tasks.push(Task {
+                actor: Actor::Chance,
+                at: self.span / 3,
+                work: Work::Request(request),
+                death: None,
+            });
+        }
     }
 
     /// The stream begins among the first writes, and gets lanes while they go on. Its reader stops and

@@ -1,4 +1,4 @@
-//! The drills: `meridian sim sql`, `columns`, `streams` and `upserts`.
+//! The drills: `meridian sim sql`, `columns`, `streams`, `upserts` and `migrations`.
 //!
 //! A drill has its own small tables and a fixed list of statements, so that its transactions meet in
 //! one feature. Its plans have the servers and actors of `everything`, and some of its faults.
@@ -7,10 +7,12 @@
 //! - [`draw`] makes a plan, and [`exercise`] runs its transactions and snapshots.
 //! - [`model`] runs the same statements in the order of the timestamps, and must give the same answers.
 //! - [`replica`] rebuilds the tables of `streams` from their change stream.
+//! - [`migrations`] has its own transactions and checkers.
 
 mod columns;
 mod draw;
 mod exercise;
+mod migrations;
 mod model;
 mod replica;
 mod statements;
@@ -18,6 +20,7 @@ mod streams;
 mod upserts;
 
 pub use exercise::Exercise;
+pub use migrations::Request;
 
 use crate::cast::Cast;
 use crate::fronts::Stop;
@@ -40,12 +43,16 @@ pub enum Drill {
     Streams,
     /// Upserts on a unique index, changes that join tables, and a table without a key.
     Upserts,
+    /// READ COMMITTED, advisory locks and DDL in transactions, through the port (G22 to G31).
+    Migrations,
 }
 
 /// What the actors of a drill have recorded.
 #[derive(Default)]
 pub struct Journal {
     entries: Vec<Entry>,
+    /// The id of each transaction of `migrations`, and whether it has committed.
+    outcomes: Vec<(usize, bool)>,
     /// The number of commits whose outcome was learned later.
     pub unknown: usize,
     replica: Option<Replica>,
@@ -53,7 +60,8 @@ pub struct Journal {
 
 impl Drill {
     /// All drills.
-    pub const ALL: [Drill; 4] = [Drill::Sql, Drill::Columns, Drill::Streams, Drill::Upserts];
+    pub const ALL: [Drill; 5] =
+        [Drill::Sql, Drill::Columns, Drill::Streams, Drill::Upserts, Drill::Migrations];
 
     /// The name of its scenario on the command line.
     pub fn name(self) -> &'static str {
@@ -62,6 +70,7 @@ impl Drill {
             Drill::Columns => "columns",
             Drill::Streams => "streams",
             Drill::Upserts => "upserts",
+            Drill::Migrations => "migrations",
         }
     }
 
@@ -72,6 +81,11 @@ impl Drill {
             Drill::Columns => columns::SCHEMA,
             Drill::Streams => streams::SCHEMA,
             Drill::Upserts => upserts::SCHEMA,
+            Drill::Migrations => migrations::SCHEMA,
+        };
+        let database = &match self {
+            Drill::Migrations => database.databases().create_postgres("postgres").await?,
+            _ => database.clone(),
         };
         let mut session = database.session();
         for sql in schema {
@@ -86,6 +100,7 @@ impl Drill {
             Drill::Columns => columns::QUERIES,
             Drill::Streams => streams::QUERIES,
             Drill::Upserts => upserts::QUERIES,
+            Drill::Migrations => &[],
         }
     }
 
@@ -96,6 +111,7 @@ impl Drill {
             Drill::Columns => columns::CHANGES,
             Drill::Streams => streams::CHANGES,
             Drill::Upserts => upserts::CHANGES,
+            Drill::Migrations => &[],
         }
     }
 
@@ -108,6 +124,9 @@ impl Drill {
 impl Cast<'_> {
     /// Runs every query on the newest rows, and reads the change stream to its end.
     pub async fn audit_drill(&self, drill: Drill) -> Result<(), Violation> {
+        if drill == Drill::Migrations {
+            return self.audit_migrations().await;
+        }
         self.exercise(&self.database, &Exercise::of_all_queries(drill, self.plan.seed)).await?;
         self.audit_replica().await
     }
@@ -119,7 +138,11 @@ impl Journal {
         model::check(&mut self.entries)?;
         let snapshots = self.entries.iter().filter(|entry| entry.is_snapshot).count();
         let replayed = self.replica.as_ref().map_or(0, Replica::batches);
-        Ok((self.entries.len() - snapshots, snapshots + replayed))
+        Ok((
+            self.entries.len() - snapshots
+                + self.outcomes.iter().filter(|(_, has_committed)| *has_committed).count(),
+            snapshots + replayed,
+        ))
     }
 }
 

@@ -10,7 +10,7 @@ use sql::{Database, Type, Value, timestamp_text};
 use std::sync::Arc;
 use tables::postgres::SqlState;
 
-struct Client {
+pub struct Client {
     connection: Connection,
     manners: Manners,
 }
@@ -18,7 +18,7 @@ struct Client {
 pub async fn run(call: &Call<'_>, manners: Manners) -> Result<Ending, Stop> {
     let mut client = Client::connect(&call.database, manners)?;
     let ending = client.run(call).await;
-    client.connection.close().await;
+    client.close().await;
     ending
 }
 
@@ -34,7 +34,7 @@ pub async fn change_schema(
 }
 
 impl Client {
-    fn connect(database: &Arc<Database>, manners: Manners) -> Result<Client, Stop> {
+    pub fn connect(database: &Arc<Database>, manners: Manners) -> Result<Client, Stop> {
         let start = Start { process_id: 1, user: "postgres", is_admin: true, settings: &[] };
         Ok(Client { connection: Connection::new(database.clone(), &start)?, manners })
     }
@@ -112,7 +112,24 @@ impl Client {
         )
     }
 
-    async fn ask(&mut self, statements: &[&str]) -> Result<Transcript, Stop> {
+    pub async fn close(self) {
+        self.connection.close().await;
+    }
+
+    /// The first value of a query, or `NULL`.
+    pub async fn value(&mut self, query: &str) -> Result<String, Stop> {
+        Ok(self
+            .ask(&[query])
+            .await?
+            .rows
+            .concat()
+            .into_iter()
+            .flatten()
+            .next()
+            .unwrap_or("NULL".into()))
+    }
+
+    pub async fn ask(&mut self, statements: &[&str]) -> Result<Transcript, Stop> {
         checked(if self.manners.is_extended {
             Box::pin(self.connection.ask_extended(statements)).await
         } else {
@@ -142,7 +159,7 @@ fn checked(mut answer: Transcript) -> Result<Transcript, Stop> {
         S::UndefinedColumn | S::UndefinedObject | S::ObjectNotInPrerequisiteState => {
             &[Refusal::UnknownName]
         }
-        S::SerializationFailure => return Err(Stop::Aborted(report.message)),
+        S::SerializationFailure | S::DeadlockDetected => return Err(Stop::Aborted(report.message)),
         S::InsufficientResources | S::QueryCanceled => {
             return Err(Stop::Unavailable(report.message));
         }

@@ -14,6 +14,8 @@ type Use = (usize, u64);
 #[derive(Default)]
 pub(super) struct Requests {
     answers: BTreeMap<Use, Datum>,
+    /// The last number that each row has taken from each sequence.
+    drawn: BTreeMap<(u64, i64), Datum>,
     /// The uses without an answer, in their order, and their arguments.
     open: BTreeMap<Request, (Vec<Use>, Vec<Vec<Datum>>)>,
 }
@@ -28,13 +30,26 @@ impl Requests {
         if call.function.is_strict && arguments.iter().any(Datum::is_null) {
             return Some(Datum::Null);
         }
+        // The host knows only the number of the batch's last row.
+        if let (Request::CurrentValue, [Datum::Int64(id)]) = (request, &arguments[..])
+            && let Some(number) = self.drawn.get(&(seed, *id))
+        {
+            return Some(self.answers.entry(own).or_insert(number.clone()).clone());
+        }
         self.open.entry(request).or_default().extend([(own, arguments)]);
         None
     }
 
     pub(super) async fn answer(&mut self, host: &dyn Host) -> Result<()> {
         for (request, (uses, calls)) in std::mem::take(&mut self.open) {
-            self.answers.extend(uses.into_iter().zip(host.answer(request, &calls).await?));
+            for ((own, call), answer) in
+                uses.into_iter().zip(&calls).zip(host.answer(request, &calls).await?)
+            {
+                if request == Request::NextValue {
+                    self.drawn.insert((own.1, call[0].int()?), answer.clone());
+                }
+                self.answers.insert(own, answer);
+            }
         }
         Ok(())
     }

@@ -34,6 +34,8 @@ pub struct Target<'t> {
     pub within: Option<&'t KeyRange>,
     /// The columns that change. A deletion changes all.
     pub changes: Columns,
+    /// Whether the rows end with the columns of the other tables, each named `table.column`.
+    pub returns_others: bool,
 }
 
 /// Columns of the rows that the caller of a plan supplies.
@@ -169,6 +171,19 @@ pub fn changed_rows(
     names.extend(others.iter().flat_map(|others| others.names.clone()));
     let (filter, _) = binder.within(Level::of(names), |binder| {
         outputs.extend(binder.new_values(values, &mut computed)?);
+        let joined = others.iter().flat_map(|others| &others.names);
+        for named in joined
+            .filter(|named| target.returns_others && !named.is_hidden && !named.table.is_empty())
+        {
+            let path = [&named.table, &named.name];
+            let value = binder
+                .expr(&ast::Expr::CompoundIdentifier(
+                    path.map(|part| ast::Ident::with_quote('"', part)).into(),
+                ))?
+                .expr;
+            let item = Named::new("", &format!("{}.{}", path[0], path[1]), value);
+            outputs.push(binder.output(item, &Locals::all(), &mut computed));
+        }
         binder.condition(target.filter, "WHERE")
     })?;
     let rel = match others {

@@ -167,8 +167,21 @@ impl Binder<'_> {
             return Ok(self.source_of(relation, Some(alias)));
         }
         let name = &self.dialect.table_name(self, short)?[..];
-        if let Some(text) = self.environment.postgres.and_then(|_| postgres::catalog_view(name)) {
-            let Ast::Query(query) = crate::postgres::parse::parse(text)?.0 else {
+        let built_in = || {
+            let of_sequence = || {
+                Some(postgres::sequence_query(
+                    postgres::sequence(catalog, name, &[postgres::PUBLIC.to_owned()]).ok()?.object,
+                ))
+            };
+            postgres::catalog_view(name).map(str::to_owned).or_else(of_sequence)
+        };
+        if let Some(text) = self
+            .environment
+            .postgres
+            .filter(|_| catalog.find(name).is_none())
+            .and_then(|_| built_in())
+        {
+            let Ast::Query(query) = crate::postgres::parse::parse(&text)?.0 else {
                 return Err(Error::internal("a view of the catalog is not a query"));
             };
             // The places in this text are not those of the view that is recorded.
@@ -199,6 +212,12 @@ impl Binder<'_> {
         let table = catalog
             .table(name)
             .map_err(|error| if is_file { error.with_hint(FROM_FILE) } else { error })?;
+        if table.definition().materialized.is_some_and(|of| !of.is_populated) && self.view.is_none()
+        {
+            return Err(Error::schema(format!(
+                "materialized view \"{name}\" has not been populated"
+            )));
+        }
         let (mut scan, names) = self.scan(table, alias);
         if !self.has_all_rights() {
             self.privileges.add_table(table, positions(&scan), true);

@@ -85,7 +85,7 @@ impl Binder<'_> {
         self.recorder.as_deref_mut().filter(|_| self.expanded.len() == 1)
     }
 
-    pub(super) fn note_id(&mut self, id: u32) {
+    pub(crate) fn note_id(&mut self, id: u32) {
         if let Some(recorder) = self.recording() {
             recorder.uses.ids.insert(id);
         }

@@ -3,15 +3,22 @@
 //! Names get their schemas here. What PostgreSQL drops with a column or with `CASCADE` becomes a
 //! change of its own, ahead of the others.
 
+mod alter;
 mod cascades;
+mod indexes;
+mod objects;
+
+pub use objects::setting;
 mod foreign_keys;
 
 use super::restate::qualified;
-use super::{PUBLIC, find, full_name, numbered_by, object, relation};
-use crate::postgres::parse::{Alteration, Ddl, ObjectClass};
+use super::{PUBLIC, find, full_name, object, relation};
+use super::{enum_type, sequence};
+use crate::postgres::parse::{Ddl, ObjectClass};
 use crate::syntax::dml::Name;
 use crate::syntax::with_nanos;
 use tables::catalog::{Catalog, Dialect, ElementKind, Object, Table};
+use tables::change::edit::ObjectEdit;
 use tables::change::{
     AlterIndex, Change, ColumnDefinition, CreateObject, CreateTable, GrantOrRevoke, Granted,
     NewObject, TableChange,
@@ -63,9 +70,13 @@ pub fn add_to(
     path: &[String],
     formulas: &dyn Formulas,
 ) -> Result<Vec<Change>> {
-    let (mut longer, changes) =
-        (batch.clone(), plan(ddl, &batch.catalog()?, path, formulas)?.changes);
-    changes.iter().try_for_each(|change| longer.add(change, formulas).map(drop))?;
+    let (mut longer, mut changes) = (batch.clone(), Vec::new());
+    for step in ddl.steps() {
+        for change in plan(&step, &longer.catalog()?, path, formulas)?.changes {
+            longer.add(&change, formulas)?;
+            changes.push(change);
+        }
+    }
     *batch = longer;
     Ok(changes)
 }
@@ -75,8 +86,7 @@ pub fn add_to(
 /// # Errors
 /// No schema of the path exists.
 pub fn new_name(catalog: &Catalog, written: &str, path: &[String]) -> Result<String> {
-    let exists =
-        |schema: &&str| *schema == PUBLIC || object(catalog, schema).is_some_and(Object::is_schema);
+    let exists = |schema: &&str| has_schema(catalog, schema);
     let (schema, name) = match written.split_once('.') {
         Some((schema, name)) => (Some(schema).filter(exists), name),
         None => (path.iter().map(String::as_str).find(exists), written),
@@ -97,6 +107,20 @@ pub fn new_name(catalog: &Catalog, written: &str, path: &[String]) -> Result<Str
         return Err(differs_in_case());
     }
     Ok(name)
+}
+
+/// The schema `public` is no object, so a setting of the database says that it is dropped.
+const PUBLIC_DROPPED: &str = "meridian.public_dropped";
+/// The setting with its comment.
+pub const PUBLIC_COMMENT: &str = "meridian.public_comment";
+
+/// Whether a schema exists.
+pub fn has_schema(catalog: &Catalog, name: &str) -> bool {
+    if name == PUBLIC {
+        catalog.objects.settings().all(|(setting, _)| setting != PUBLIC_DROPPED)
+    } else {
+        object(catalog, name).is_some_and(Object::is_schema)
+    }
 }
 
 fn differs_in_case() -> Error {
@@ -131,6 +155,15 @@ fn check_declared(table: &CreateTable, name: &str) -> Result<()> {
     wrong.map_or(Ok(()), |column| Err(Error::unknown_column(name, column)))
 }
 
+/// The name of the materialized view that a hidden view belongs to. Any other name stays.
+fn shown_name<'c>(catalog: &'c Catalog, name: &'c str) -> &'c str {
+    catalog
+        .objects
+        .find(name)
+        .and_then(|view| catalog.materialized_from(view))
+        .map_or(name, Table::name)
+}
+
 /// A change of one table.
 pub fn altered(table: &str, change: TableChange) -> Change {
     Change::AlterTable { name: table.to_owned(), change, clauses: Clauses::default() }
@@ -139,17 +172,7 @@ pub fn altered(table: &str, change: TableChange) -> Change {
 impl Planner<'_> {
     fn push(&mut self, change: Change) {
         let change = with_nanos(change);
-        if let Change::AlterTable {
-            change:
-                TableChange::AddUnique(_)
-                | TableChange::AddPrimaryKey(_)
-                | TableChange::ReplaceKey { .. },
-            ..
-        } = change
-        {
-            // An earlier clause may refer to this key.
-            self.plan.objection.take_if(|error| error.code() != tables::Code::Unsupported);
-        }
+
         // Several paths of a `CASCADE` can reach one object.
         let may_repeat = matches!(&change, Change::AlterTable { change, .. } if !matches!(change, TableChange::DropConstraint { .. }));
         if may_repeat || !self.plan.changes.contains(&change) {
@@ -165,7 +188,7 @@ impl Planner<'_> {
     fn created(&mut self, written: &str, if_not_exists: bool) -> Result<Option<String>> {
         let name = new_name(self.catalog, written, self.path)?;
         let public = &[PUBLIC.to_owned()];
-        let is_numbering = numbered_by(self.catalog, &name, public).is_some();
+        let is_numbering = sequence(self.catalog, &name, public).is_ok();
         if is_numbering && !if_not_exists {
             return Err(
                 SqlState::DuplicateTable.error(format!("relation \"{written}\" already exists"))
@@ -191,29 +214,19 @@ impl Planner<'_> {
     fn statement(&mut self, ddl: Ddl) -> Result<()> {
         match ddl {
             Ddl::CreateTable(table) => self.create_table(table)?,
-            Ddl::CreateTableAs { .. } => {
-                return Err(Error::unsupported("CREATE TABLE AS needs a session"));
+            Ddl::CreateTableAs { .. } | Ddl::Temporary(..) | Ddl::Refresh { .. } => {
+                return Err(Error::unsupported("this statement needs a session"));
             }
-            Ddl::CreateIndex(mut index) => {
-                index.table = self.existing(&index.table)?;
-                let schema = index.table.split_once('.').map_or(PUBLIC, |(schema, _)| schema);
-                let name = full_name(schema, &index.name);
-                if self.catalog.table_of_index(&name).is_some()
-                    && find(self.catalog, &name, &[PUBLIC.to_owned()]).is_none()
-                {
-                    return Err(differs_in_case());
-                }
-                check_exact(
-                    self.catalog.table(&index.table)?,
-                    index.columns.iter().map(|(name, _)| name).chain(&index.storing),
-                )?;
-                index.interleave_in =
-                    index.interleave_in.map(|name| self.existing(&name)).transpose()?;
-                self.push(Change::CreateIndex(index));
-            }
+            Ddl::CreateIndex(index) => self.create_index(index)?,
+            Ddl::CreateType { name, labels } => self.push(Change::Edit(
+                new_name(self.catalog, &name.text, self.path)?,
+                ObjectEdit::CreateType(labels),
+            )),
+            Ddl::AlterType(name, change) => self.alter_type(&name.text, change)?,
+            Ddl::Comment { class, name, part, text } => self.comment(class, &name, part, text)?,
             Ddl::CreateView { name, or_replace, is_definer, query } => {
                 let name = new_name(self.catalog, &name.text, self.path)?;
-                let (query, tables) = qualified(self.catalog, self.path, &name, &query)?;
+                let (query, tables) = self.stored_query(&name, &query)?;
                 let view = NewObject::View { query, is_definer, tables, names: Vec::new() };
                 self.object(name, view, or_replace, Clauses::default());
             }
@@ -221,22 +234,16 @@ impl Planner<'_> {
                 name: self.existing(&index.name)?,
                 ..index
             })),
-            Ddl::AlterSequence { name, start, skip, .. }
-                if let Some((table, column)) = numbered_by(self.catalog, &name.text, self.path) =>
+            Ddl::AlterSequence { name, if_exists: true, .. }
+            | Ddl::AlterTable { name, if_exists: true, .. }
+                if self.any_relation(&name.text).is_err() =>
             {
-                let change = TableChange::AlterIdentity { name: column.name.clone(), start, skip };
-                self.push(altered(table.name(), change));
+                self.plan
+                    .notices
+                    .push(format!("relation \"{}\" does not exist, skipping", name.text))
             }
-            Ddl::AlterSequence { name, if_exists, start, skip } => {
-                match self.existing(&name.text) {
-                    Err(_) if if_exists => self
-                        .plan
-                        .notices
-                        .push(format!("relation \"{}\" does not exist, skipping", name.text)),
-                    name => {
-                        self.push(Change::AlterSequence { name: name?, start, skip, if_exists })
-                    }
-                }
+            Ddl::AlterSequence { name, options, skip, .. } => {
+                self.alter_sequence(&name.text, options, skip)?
             }
             Ddl::CreateStream { name, if_not_exists, watched, options } => {
                 if let Some(name) = self.created(&name.text, if_not_exists)? {
@@ -258,19 +265,21 @@ impl Planner<'_> {
                 });
             }
             Ddl::Grant(grant) => self.grant(grant)?,
-            Ddl::CreateSequence { name, if_not_exists, sequence, ascends } => {
+            Ddl::CreateSequence { name, if_not_exists, sequence, ascends, options } => {
                 if let Some(name) = self.created(&name.text, if_not_exists)? {
                     self.object(
                         name,
                         NewObject::Sequence(sequence),
                         false,
-                        Clauses { ascends, ..Clauses::default() },
+                        Clauses {
+                            ascends,
+                            counting: self.with_owner(options)?,
+                            ..Clauses::default()
+                        },
                     );
                 }
             }
-            Ddl::CreateSchema { name, if_not_exists } => match name == PUBLIC
-                || object(self.catalog, &name).is_some_and(Object::is_schema)
-            {
+            Ddl::CreateSchema { name, if_not_exists } => match has_schema(self.catalog, &name) {
                 true if if_not_exists => {
                     self.plan.notices.push(format!("schema \"{name}\" already exists, skipping"))
                 }
@@ -281,29 +290,40 @@ impl Planner<'_> {
                 false if self.catalog.objects.find(&name).is_some_and(Object::is_schema) => {
                     return Err(differs_in_case());
                 }
+                false if name == PUBLIC => self.push(setting(PUBLIC_DROPPED, None)),
                 false => self.object(name, NewObject::Schema, false, Clauses::default()),
             },
             Ddl::Drop { class, names, if_exists, cascades } => {
                 self.drop(class, &names, if_exists, cascades)?
             }
-            Ddl::AlterTable { name, if_exists, alterations } => match self.existing(&name.text) {
-                Err(_) if if_exists => self
-                    .plan
-                    .notices
-                    .push(format!("relation \"{}\" does not exist, skipping", name.text)),
-                name => {
-                    let table = self.catalog.table(&name?)?;
-                    alterations
-                        .into_iter()
-                        .try_for_each(|alteration| self.alter(table, alteration))?;
+            Ddl::AlterTable { name, alterations, .. } => {
+                let name = self.any_relation(&name.text)?;
+                for clause in alterations {
+                    match self.catalog.find(&name) {
+                        Some(table) => self.alter(table, clause)?,
+                        None => self.alter_object(&name, clause)?,
+                    }
                 }
-            },
+            }
         }
         Ok(())
     }
 
-    fn resolve_column(&self, column: &mut ColumnDefinition) -> Result<()> {
-        column.sequence = column.sequence.take().map(|name| self.existing(&name)).transpose()?;
+    /// Gives the tables and enums of a view their schemas. Also returns the tables.
+    fn stored_query(&self, view: &str, text: &str) -> Result<(String, Vec<String>)> {
+        let text = super::texts::with_types(text, |written| {
+            Some(enum_type(self.catalog, written, self.path).ok()?.as_enum()?.name.clone())
+                .filter(|name| name.contains('.'))
+        });
+        qualified(self.catalog, self.path, view, &text)
+    }
+
+    fn resolve_column(&mut self, column: &mut ColumnDefinition) -> Result<()> {
+        column.sequence =
+            column.sequence.take().map(|name| self.named_sequence(&name)).transpose()?;
+        if let Some(own) = column.proto.take() {
+            column.declared = Some(enum_type(self.catalog, &own, self.path)?);
+        }
         Ok(())
     }
 
@@ -350,7 +370,8 @@ impl Planner<'_> {
                 ElementKind::Schema => written == PUBLIC,
                 _ => {
                     *kind == ElementKind::Sequence
-                        && numbered_by(self.catalog, written, self.path).is_some()
+                        && sequence(self.catalog, written, self.path)
+                            .is_ok_and(|of| of.object.is_unnamed())
                 }
             };
             if is_open {
@@ -383,21 +404,19 @@ impl Planner<'_> {
         if_exists: bool,
         cascades: bool,
     ) -> Result<()> {
-        let kind = format!("{class:?}").to_lowercase();
+        let kind = format!("{class:?}").replace("dView", "d view").to_lowercase();
         let mut found = Vec::new();
         for Name { text, .. } in names {
-            if class == ObjectClass::Schema
-                && text == PUBLIC
-                && !(if_exists && self.is_public_empty())
+            if class == ObjectClass::Sequence
+                && let Ok(name) = self.named_sequence(text)
             {
-                return Err(Error::unsupported("dropping the schema public is not supported"));
+                found.push(name);
+                continue;
             }
-            let schema = object(self.catalog, text)
-                .filter(|object| object.is_schema())
-                .map(|object| object.name.clone());
+            let schema = has_schema(self.catalog, text).then(|| text.clone());
             let state = match class {
                 ObjectClass::Schema => SqlState::InvalidSchemaName,
-                ObjectClass::Index => SqlState::UndefinedObject,
+                ObjectClass::Type | ObjectClass::Index => SqlState::UndefinedObject,
                 _ => SqlState::UndefinedTable,
             };
             match if class == ObjectClass::Schema {
@@ -405,6 +424,9 @@ impl Planner<'_> {
             } else {
                 find(self.catalog, text, self.path)
             } {
+                Some(name) if class == ObjectClass::Schema && name == PUBLIC => {
+                    self.drop_public(cascades)?
+                }
                 Some(name) if self.class_of(&name) == class => found.push(name),
                 Some(_) => {
                     return Err(
@@ -425,35 +447,45 @@ impl Planner<'_> {
         found.iter().try_for_each(|name| self.drop_one(name, &together, cascades))
     }
 
-    fn is_public_empty(&self) -> bool {
-        let objects =
-            self.catalog.objects.iter().filter(|of| of.element().is_some() && !of.is_schema());
-        let tables = self.catalog.tables().map(|table| table.name());
-        tables.chain(objects.map(|object| &object.name[..])).all(|name| name.contains('.'))
-    }
-
     fn class_of(&self, name: &str) -> ObjectClass {
         match self.catalog.objects.find(name) {
+            _ if self
+                .catalog
+                .find(name)
+                .is_some_and(|table| table.definition().materialized.is_some()) =>
+            {
+                ObjectClass::MaterializedView
+            }
+            Some(object) if object.declared().is_some() => ObjectClass::Type,
             _ if self.catalog.find(name).is_some() => ObjectClass::Table,
             Some(object) if object.is_schema() => ObjectClass::Schema,
             Some(object) if object.view().is_some() => ObjectClass::View,
             Some(object) if object.stream().is_some() => ObjectClass::Stream,
             Some(_) => ObjectClass::Sequence,
+            None if sequence(self.catalog, name, &[PUBLIC.to_owned()]).is_ok() => {
+                ObjectClass::Sequence
+            }
             None => ObjectClass::Index,
         }
     }
 
     /// `together` are the names that the same statement drops.
     fn drop_one(&mut self, name: &str, together: &[String], cascades: bool) -> Result<()> {
+        let name = shown_name(self.catalog, name);
         let (catalog, class) = (self.catalog, self.class_of(name));
-        let goes = |other: &str| cascades || together.iter().any(|name| name == other);
+        let goes = |other: &str| {
+            cascades || together.iter().any(|name| name == shown_name(catalog, other))
+        };
         let id = catalog
             .find(name)
             .map(|table| table.id())
             .or(catalog.objects.find(name).map(|object| object.id));
         let reads_it = |object: &&Object| {
-            object.view().zip(id).is_some_and(|(view, id)| view.uses.contains(&id))
-                && goes(&object.name)
+            object.view().zip(id).is_some_and(|(view, id)| {
+                view.uses.contains(&id)
+                    || class == ObjectClass::Type
+                        && object.resolved.iter().any(|ids| ids.contains(&id))
+            }) && goes(&object.name)
         };
         // Earlier releases have stored the schema of a table in any letter case.
         let is_inside = |other: &&str| {
@@ -471,7 +503,13 @@ impl Planner<'_> {
         let elements = catalog
             .tables()
             .map(|table| table.name())
-            .chain(catalog.objects.iter().map(|object| &object.name[..]))
+            .chain(
+                catalog
+                    .objects
+                    .iter()
+                    .filter(|of| of.owning_table().is_none())
+                    .map(|object| &object.name[..]),
+            )
             .filter(is_inside);
         for other in catalog
             .objects
@@ -503,10 +541,15 @@ impl Planner<'_> {
         }
         if cascades {
             self.release(name);
+            self.drop_columns_of(name)?;
         }
+        let of_index = self.hidden_columns_of(name);
         let name = name.to_owned();
         self.push(match class {
-            ObjectClass::Table => Change::DropTableAndIndexes { name, if_exists: false },
+            ObjectClass::Type => Change::Edit(name, ObjectEdit::DropType),
+            ObjectClass::MaterializedView | ObjectClass::Table => {
+                Change::DropTableAndIndexes { name, if_exists: false }
+            }
             ObjectClass::Index => Change::DropIndex { name, if_exists: false },
             ObjectClass::View => {
                 Change::DropObject { what: ElementKind::View, name, if_exists: false }
@@ -521,130 +564,7 @@ impl Planner<'_> {
                 Change::DropObject { what: ElementKind::Schema, name, if_exists: false }
             }
         });
+        of_index.into_iter().for_each(|change| self.push(change));
         Ok(())
-    }
-
-    fn alter(&mut self, table: &Table, alteration: Alteration) -> Result<()> {
-        let mut change = match alteration {
-            Alteration::Change(change) => change,
-            Alteration::UnlessColumn(name, _)
-                if has_column(table, &name)
-                    && !self.plan.changes.contains(&with_nanos(altered(
-                        table.name(),
-                        TableChange::DropColumn { name: name.clone() },
-                    ))) =>
-            {
-                self.plan.notices.push(format!(
-                    "column \"{name}\" of relation \"{}\" already exists, skipping",
-                    table.name()
-                ));
-                return Ok(());
-            }
-            Alteration::UnlessColumn(_, clauses) => {
-                return clauses.into_iter().try_for_each(|clause| self.alter(table, clause));
-            }
-            Alteration::AddForeignKey(key, restrict) => {
-                return self.add_foreign_key(table, key, restrict);
-            }
-            Alteration::DropConstraint { name, if_exists, cascades } => {
-                if cascades {
-                    self.release(&full_name(
-                        table.name().split_once('.').map_or(PUBLIC, |(schema, _)| schema),
-                        &name,
-                    ));
-                }
-                let change = TableChange::DropConstraint { name };
-                if if_exists { TableChange::IfExists(change.into()) } else { change }
-            }
-            Alteration::AddPrimaryKey(key) => {
-                for name in &key.columns {
-                    self.push(altered(
-                        table.name(),
-                        TableChange::SetNotNull { name: name.clone(), not_null: true },
-                    ));
-                }
-                TableChange::AddPrimaryKey(key)
-            }
-            Alteration::DropColumn { name, if_exists: true, .. } if !has_column(table, &name) => {
-                self.plan.notices.push(format!(
-                    "column \"{name}\" of relation \"{}\" does not exist, skipping",
-                    table.name()
-                ));
-                return Ok(());
-            }
-            Alteration::DropColumn { name, cascades, .. } => {
-                let column = table.columns()[table.column(&name)?].id;
-                if cascades {
-                    self.drop_dependents(table, column)?;
-                }
-                self.drop_users(table, column);
-                TableChange::DropColumn { name }
-            }
-        };
-        match &change {
-            TableChange::AddColumn { column, .. }
-                if table.column(&column.name).is_ok() && !has_column(table, &column.name) =>
-            {
-                return Err(differs_in_case());
-            }
-            TableChange::DropColumn { name }
-            | TableChange::RenameColumn { name, .. }
-            | TableChange::SetDeletion(Some((name, _)))
-            | TableChange::SetDefault { name, .. }
-            | TableChange::SetSequence { name, .. }
-            | TableChange::SetNotNull { name, .. }
-            | TableChange::AlterIdentity { name, .. }
-            | TableChange::SetType(ColumnDefinition { name, .. }) => check_exact(table, [name])?,
-            TableChange::AddUnique(key) | TableChange::AddPrimaryKey(key) => {
-                check_exact(table, &key.columns)?
-            }
-
-            _ => {}
-        }
-        match &mut change {
-            TableChange::AddColumn { column, .. } => self.resolve_column(column)?,
-
-            TableChange::SetSequence { sequence, .. } => *sequence = self.existing(sequence)?,
-            TableChange::Rename { to, .. } => {
-                *to =
-                    full_name(table.name().split_once('.').map_or(PUBLIC, |(schema, _)| schema), to)
-            }
-            _ => {}
-        }
-        self.push(altered(table.name(), change));
-        Ok(())
-    }
-
-    /// Drops the table's own constraints and indexes that use a column.
-    fn drop_users(&mut self, table: &Table, column: u32) {
-        let definition = table.definition();
-        let checks = definition
-            .checks
-            .iter()
-            .filter(|check| check.formula.uses.contains(&column))
-            .map(|check| &check.name);
-        let keys = definition
-            .foreign_keys
-            .iter()
-            .filter(|key| key.columns.contains(&column))
-            .map(|key| &key.name);
-        for name in checks.chain(keys) {
-            self.push(altered(table.name(), TableChange::DropConstraint { name: name.clone() }));
-        }
-        for index in table
-            .declared_indexes()
-            .map(|index| index.definition())
-            .filter(|index| !index.is_managed)
-        {
-            let name = index.name.clone();
-            if index.key.iter().any(|part| part.column == column) || index.storing.contains(&column)
-            {
-                self.push(if index.is_constraint {
-                    altered(table.name(), TableChange::DropConstraint { name })
-                } else {
-                    Change::DropIndex { name, if_exists: false }
-                });
-            }
-        }
     }
 }

@@ -9,15 +9,15 @@ pub mod ddl;
 pub mod parse;
 pub(crate) mod resolve;
 pub mod restate;
-mod steps;
 pub(crate) mod strict;
+pub mod texts;
 mod views;
 
-pub use steps::reverted;
 pub use views::{catalog_view, catalog_views};
 
-use tables::catalog::{Catalog, Column, Dialect, Numbering, Object, Table};
-use tables::postgres::default_name;
+use tables::catalog::clauses::NamedSequence;
+use tables::catalog::{Catalog, Dialect, Object};
+use tables::postgres::{Declared, SqlState};
 use tables::{Error, Result};
 
 /// The schema of the system tables.
@@ -48,6 +48,17 @@ impl Default for Options {
             has_all_types: false,
             has_wide_integers: false,
             is_read_committed: false,
+        }
+    }
+}
+
+impl Options {
+    /// The options for the expressions of a table, with a catalog from [`Catalog::around`].
+    pub fn of_stored(catalog: &Catalog) -> Options {
+        let schemas = catalog.objects.iter().filter_map(|of| Some(of.name.split_once('.')?.0));
+        Options {
+            search_path: [PUBLIC].into_iter().chain(schemas).map(str::to_owned).collect(),
+            ..Options::default()
         }
     }
 }
@@ -108,38 +119,38 @@ pub fn relation(catalog: &Catalog, written: &str, path: &[String]) -> Result<Str
     find(catalog, written, path).ok_or_else(|| Error::unknown_table(written))
 }
 
-/// The name under which clients see the sequence of a `serial` or identity column.
-pub fn sequence_name(table: &str, column: &str) -> String {
-    let schema = table.split_once('.').map_or(PUBLIC, |(schema, _)| schema);
-    full_name(schema, &default_name(table, column, "seq"))
-}
-
-/// Finds a `serial` or identity column by the name of its sequence.
-fn numbered_by<'c>(
+/// The sequence that a name means, also that of a `serial` or identity column.
+pub(crate) fn sequence<'c>(
     catalog: &'c Catalog,
     written: &str,
     path: &[String],
-) -> Option<(&'c Table, &'c Column)> {
-    let names = meanings(written, path).into_iter();
-    names.take_while(|name| object(catalog, name).is_none()).find_map(|name| {
-        let columns = |table: &'c Table| table.columns().iter().map(move |column| (table, column));
-        let mut all = catalog.tables().flat_map(|table| columns(table));
-        all.find(|(table, column)| {
-            column.numbering.is_some() && sequence_name(table.name(), &column.name) == name
-        })
+) -> Result<NamedSequence<'c>> {
+    let find = |name: &String| match object(catalog, name) {
+        Some(found) => catalog.named_sequence(found),
+        None if name.ends_with("_seq") => catalog.named_sequences().find(|of| of.name == *name),
+        None => None,
+    };
+    meanings(written, path).iter().find_map(find).ok_or_else(|| {
+        match self::find(catalog, written, path) {
+            Some(_) => SqlState::WrongObjectType.error(format!("\"{written}\" is not a sequence")),
+            None => Error::unknown_table(written),
+        }
     })
 }
 
-/// The id of the sequence that a name means.
-pub(crate) fn sequence(catalog: &Catalog, written: &str, path: &[String]) -> Result<u32> {
-    let found = match numbered_by(catalog, written, path) {
-        Some((_, column)) => {
-            column.sequence.filter(|_| column.numbering != Some(Numbering::Always))
-        }
-        None => meanings(written, path)
-            .iter()
-            .find_map(|name| object(catalog, name).filter(|found| found.sequence().is_some()))
-            .map(|found| found.id),
-    };
-    found.ok_or_else(|| Error::unknown_table(written))
+/// The query for the one row of a sequence.
+pub(crate) fn sequence_query(sequence: &Object) -> String {
+    let oid = scalar::postgres::FIRST_OID + sequence.id;
+    format!(
+        "SELECT pg_sequence_last_value({oid}, true) AS last_value, 0::int8 AS log_cnt, pg_sequence_last_value({oid}) IS NOT NULL AS is_called"
+    )
+}
+
+/// The enum that a name means.
+pub(crate) fn enum_type(catalog: &Catalog, written: &str, path: &[String]) -> Result<Declared> {
+    let found = meanings(written, path).iter().find_map(|name| object(catalog, name)?.declared());
+    found.ok_or_else(|| match find(catalog, written, path) {
+        Some(_) => Error::unsupported("the row of a table is not supported as a type"),
+        None => SqlState::UndefinedObject.error(format!("type \"{written}\" does not exist")),
+    })
 }

@@ -31,7 +31,11 @@ pub(crate) fn is_same(left: &Type, right: &Type) -> bool {
             left.len() == right.len()
                 && left.iter().zip(right.iter()).all(|(left, right)| is_same(&left.of, &right.of))
         }
-        _ => left.base().is_some() && left.base() == right.base(),
+        _ => {
+            left.base().is_some()
+                && left.base() == right.base()
+                && left.as_enum().map(|of| of.id) == right.as_enum().map(|of| of.id)
+        }
     }
 }
 

@@ -27,9 +27,8 @@ pub fn check_postgres(ddl: &Ddl) -> Result<()> {
                 other => other,
             });
             clauses.into_iter().try_for_each(|clause| match clause {
-                Alteration::Change(
-                    TableChange::AddColumn { column, .. } | TableChange::SetType(column),
-                ) => check_column(column, false),
+                Alteration::Change(TableChange::AddColumn { column, .. })
+                | Alteration::Retype(column, _) => check_column(column, false),
                 _ => Ok(()),
             })
         }

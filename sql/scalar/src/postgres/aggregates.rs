@@ -121,16 +121,8 @@ pub(super) static ROWS: &[Row] = &[
     ),
     aggregate("min", ORDERED, &MIN),
     aggregate("max", ORDERED, &MAX),
-    aggregate(
-        "min",
-        KEYED,
-        own!("min", true, |_| Extreme { best: Datum::Null, is_greatest: false }),
-    ),
-    aggregate(
-        "max",
-        KEYED,
-        own!("max", true, |_| Extreme { best: Datum::Null, is_greatest: true }),
-    ),
+    aggregate("min", KEYED, own!("min", true, |_| Extreme::new(false))),
+    aggregate("max", KEYED, own!("max", true, |_| Extreme::new(true))),
     aggregate("bool_and every", "bool > bool", &LOGICAL_AND),
     aggregate("bool_or", "bool > bool", &LOGICAL_OR),
     aggregate("bit_and", BITS, &BIT_AND),
@@ -139,6 +131,8 @@ pub(super) static ROWS: &[Row] = &[
     aggregate("corr", PAIRS, &CORR),
     aggregate("covar_pop", PAIRS, &COVAR_POP),
     aggregate("covar_samp", PAIRS, &COVAR_SAMP),
+    aggregate("min_by_key", "element bytea > element", own!("min", true, |_| Extreme::new(false))),
+    aggregate("max_by_key", "element bytea > element", own!("max", true, |_| Extreme::new(true))),
     aggregate("array_agg", "element > array", &ARRAY_AGG),
     aggregate(
         "string_agg",
@@ -318,14 +312,31 @@ impl Accumulator for Floats {
     }
 }
 
+/// Values are compared by the last argument.
 struct Extreme {
+    key: Datum,
     best: Datum,
     is_greatest: bool,
 }
 
+impl Extreme {
+    fn new(is_greatest: bool) -> Extreme {
+        Extreme { key: Datum::Null, best: Datum::Null, is_greatest }
+    }
+}
+
 impl Accumulator for Extreme {
     fn add(&mut self, arguments: &[Datum]) -> Result<usize> {
-        self.best = order::extreme(&[self.best.clone(), arguments[0].clone()], self.is_greatest)?;
+        let key = &arguments[arguments.len() - 1];
+        let best = order::extreme(
+            &[self.key.clone(), key.clone()],
+            &crate::Type::Bytes,
+            self.is_greatest,
+        )?;
+        if best != self.key {
+            self.best = if arguments.len() > 1 { &arguments[0] } else { &best }.clone();
+            self.key = best;
+        }
         Ok(0)
     }
 

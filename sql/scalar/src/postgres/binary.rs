@@ -44,6 +44,10 @@ pub fn read(mut bytes: &[u8], data_type: &Type, context: &Context<'_>) -> Result
     let rest = &mut bytes;
     let value = match data_type.base() {
         None => read_array(rest, data_type.element().ok_or_else(invalid)?, context)?,
+        Some(B::Inet) => read_inet(rest, context)?,
+        Some(B::Enum | B::Trigger | B::RegProcedure) => {
+            super::text::read(utf8(std::mem::take(rest))?, data_type, context)?
+        }
         Some(B::Bool) => (take(rest)? != [0]).into(),
         Some(B::Int2) => Datum::Int64(i16::from_be_bytes(take(rest)?).into()),
         Some(B::Int4) => Datum::Int64(i32::from_be_bytes(take(rest)?).into()),
@@ -163,9 +167,18 @@ fn write(to: &mut Vec<u8>, value: &Datum, data_type: &Type) -> Result<()> {
             let length = base.map_or(8, |base| base.facts().length) as usize;
             to.extend(&int.to_be_bytes()[8 - length..]);
         }
-        (Datum::String(_), Some(B::RegClass | B::RegNamespace | B::RegProc)) => {
+        (
+            Datum::String(_),
+            None | Some(B::RegClass | B::RegNamespace | B::RegProcedure | B::RegType | B::RegProc),
+        ) => {
             let message = format!("the binary format of {data_type} is not supported");
             return Err(Error::unsupported(message).with_hint("cast the value to text or oid"));
+        }
+        (Datum::String(text), Some(B::Inet)) => {
+            let inet = tables::postgres::Inet::parse(text)?;
+            let length = inet.width() / 8;
+            to.extend([2 + u8::from(inet.address.is_ipv6()), inet.bits, 0, length]);
+            to.extend(&inet.prefix(128).to_be_bytes()[..length.into()]);
         }
         (Datum::String(text), Some(B::Char)) => to.push(text.bytes().next().unwrap_or(0)),
         (Datum::String(text), Some(B::Bpchar)) => to.extend(padded(text, data_type).bytes()),
@@ -206,6 +219,13 @@ fn write(to: &mut Vec<u8>, value: &Datum, data_type: &Type) -> Result<()> {
         }
     }
     Ok(())
+}
+
+fn read_inet(rest: &mut &[u8], context: &Context<'_>) -> Result<Datum> {
+    let [_family, bits, _is_network, length] = take(rest)?;
+    let address: std::net::IpAddr =
+        if length == 4 { take::<4>(rest)?.into() } else { take::<16>(rest)?.into() };
+    super::text::read(&format!("{address}/{bits}"), &BaseType::Inet.into(), context)
 }
 
 fn write_array(to: &mut Vec<u8>, elements: &[Datum], element: &Type, first: u32) -> Result<()> {

@@ -30,6 +30,9 @@ pub fn place(from: &Type, to: &Type) -> Option<Place> {
                 Some(most.max(place(&from.of, &to.of)?))
             })
         }
+        (.., Some(B::Enum), Some(B::Enum)) => {
+            (super::oid_of(from) == super::oid_of(to)).then_some(Place::Implicit)
+        }
         (_, Type::Array(to), Some(B::Int2Vector), _) => place(&B::Int2.into(), to),
         (_, Type::Array(to), Some(B::OidVector), _) => place(&B::Oid.into(), to),
         (.., Some(from), Some(to)) if between_bases(from, to).is_some() => between_bases(from, to),
@@ -54,6 +57,8 @@ fn between_bases(from: BaseType, to: BaseType) -> Option<Place> {
         | (Text | Varchar, RegClass)
         | (Date, Timestamp | Timestamptz)
         | (Timestamp, Timestamptz)
+        | (RegProc, RegProcedure)
+        | (RegProcedure, RegProc)
         | (Time, Interval) => Place::Implicit,
         (Oid | RegClass | RegType | RegNamespace, Int4 | Int8)
         | (Text | Varchar | Bpchar, Char)
@@ -147,6 +152,9 @@ pub fn cast(value: &Datum, from: &Type, to: &Type, context: &Context<'_>) -> Res
             };
             let parts = parts.iter().enumerate().map(part).collect::<Result<_>>()?;
             if to.element().is_some() { Datum::Array(parts) } else { Datum::Struct(parts) }
+        }
+        (Datum::String(text), _) if from.base() == Some(B::Inet) && !text.contains('/') => {
+            format!("{text}/{}", tables::postgres::Inet::parse(text)?.bits).into()
         }
         (Datum::String(text), _) => text::read(text, to, context)?,
         (Datum::Bool(truth), Some(B::Int4)) => i64::from(*truth).into(),

@@ -13,8 +13,11 @@ pub mod aggregates;
 pub mod arrays;
 pub mod binary;
 pub mod casts;
+mod catalog;
 mod decimals;
+mod digits;
 pub mod json;
+mod labels;
 pub mod locks;
 pub mod numbers;
 pub mod order;
@@ -35,9 +38,17 @@ use tables::{Error, Result};
 /// The OIDs of `record` and of its array.
 pub const RECORD_OIDS: [u32; 2] = [2249, 2287];
 
+/// The OID of an element of a catalog is its id plus this.
+pub const FIRST_OID: u32 = 16_384;
+/// The distance between the OIDs of an enum and of its array.
+const ARRAY_OIDS: u32 = 1 << 28;
+
 /// The OID of a type.
 pub fn oid_of(data_type: &Type) -> u32 {
     let element = data_type.element().unwrap_or(data_type);
+    if let Some(of) = element.as_enum() {
+        return FIRST_OID + of.id + if data_type.element().is_some() { ARRAY_OIDS } else { 0 };
+    }
     let oids =
         element.base().map_or(RECORD_OIDS, |base| [base.facts().oid, base.facts().array_oid]);
     oids[usize::from(data_type.element().is_some())]
@@ -56,6 +67,7 @@ pub fn type_of(oid: u32) -> Option<Type> {
 pub fn name_of(data_type: &Type) -> String {
     match data_type.element() {
         Some(element) => name_of(element) + "[]",
+        None if let Some(of) = data_type.as_enum() => tables::postgres::quote_path(&of.name),
         None => data_type.base().map_or("record", |base| base.facts().sql_name).to_owned(),
     }
 }

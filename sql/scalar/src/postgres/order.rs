@@ -13,9 +13,34 @@ pub fn needs_key(data_type: &Type) -> bool {
     matches!(data_type.base(), None | Some(BaseType::Float4 | BaseType::Float8 | BaseType::Jsonb))
 }
 
+/// Whether a type is stored as a text with another order. Equality needs no key.
+pub fn is_ranked(data_type: &Type) -> bool {
+    matches!(data_type.base(), Some(BaseType::Enum | BaseType::Inet))
+}
+
+/// Replaces the values of such types by ones that have their order.
+fn ranked(value: &Datum, of: &Type) -> Result<Datum> {
+    Ok(match value {
+        Datum::String(label) if let Some(of) = of.as_enum() => Datum::Int64(of.rank(label)? as i64),
+        Datum::String(text) if of.base() == Some(BaseType::Inet) => {
+            tables::postgres::Inet::parse(text)?.sort_key().into()
+        }
+        Datum::Array(parts) | Datum::Struct(parts) if of.base().is_none() => Datum::Array(
+            parts
+                .iter()
+                .enumerate()
+                .map(|(index, part)| ranked(part, super::text::part_type(of, index)))
+                .collect::<Result<_>>()?,
+        ),
+        other => other.clone(),
+    })
+}
+
 /// Bytes that sort as the argument does.
-pub static KEY: Function =
-    Function::new("ORDER_KEY", |_, values| key_of(&values[0]).map(Datum::from)).infallible();
+pub static KEY: Function = Function::new("ORDER_KEY", |call, values| {
+    key_of(&ranked(&values[0], &call.arguments[0])?).map(Datum::from)
+})
+.infallible();
 
 /// The key of a document, in which `1` and `1.0` are equal. A text that is no `jsonb` is its own key.
 pub(crate) fn document_key(text: &str) -> Vec<u8> {
@@ -74,14 +99,14 @@ fn write_document(key: &mut Vec<u8>, document: &Jsonb) {
 
 /// `GREATEST` and `LEAST`, which ignore NULL.
 pub static EXTREMES: [Function; 2] = [
-    Function::new("GREATEST", |_, values| extreme(values, true)).taking_null(),
-    Function::new("LEAST", |_, values| extreme(values, false)).taking_null(),
+    Function::new("GREATEST", |call, values| extreme(values, call.result, true)).taking_null(),
+    Function::new("LEAST", |call, values| extreme(values, call.result, false)).taking_null(),
 ];
 
-pub(super) fn extreme(values: &[Datum], is_greatest: bool) -> Result<Datum> {
+pub(super) fn extreme(values: &[Datum], of: &Type, is_greatest: bool) -> Result<Datum> {
     let mut best: Option<(Vec<u8>, &Datum)> = None;
     for value in values.iter().filter(|value| !value.is_null()) {
-        let key = key_of(value)?;
+        let key = key_of(&ranked(value, of)?)?;
         if best
             .as_ref()
             .is_none_or(|(known, _)| if is_greatest { key > *known } else { key < *known })

@@ -29,6 +29,12 @@ pub(super) static ROWS: &[Row] = &[
             &[subject(c, a)?.to_ascii_lowercase().into(), a[1].text()?.to_ascii_lowercase().into()],
         )
     }),
+    strict("~~*.utf8", MATCHES, |c, a| {
+        LIKE.call(
+            c,
+            &[&subject(c, a)?, a[1].text()?].map(|text| super::strings::lower(text).into()),
+        )
+    }),
     sql("!~~", MATCHES, "NOT a1 ~~ a2"),
     sql("!~~", "bytea bytea > bool", "NOT a1 ~~ a2"),
     sql("!~~*", MATCHES, "NOT a1 ~~* a2"),

@@ -83,7 +83,7 @@ pub(super) static ROWS: &[Row] = &[
     sql("pg_is_other_temp_schema pg_relation_is_publishable", "oid > bool", "a1 IS NULL"),
     sql("pg_table_is_visible", "oid > bool", VISIBLE),
     sql(
-        "pg_type_is_visible pg_function_is_visible pg_collation_is_visible pg_opclass_is_visible",
+        "pg_function_is_visible pg_collation_is_visible pg_opclass_is_visible",
         "oid > bool",
         "a1 < 16384",
     ),
@@ -96,7 +96,8 @@ pub(super) static ROWS: &[Row] = &[
     sql(
         "pg_get_expr",
         "text oid bool > text",
-        "CASE WHEN a3 THEN coalesce((SELECT pretty FROM pg_catalog.pg_attrdef WHERE adrelid = a2 AND adbin = a1 LIMIT 1), a1) ELSE a1 END",
+        "CASE WHEN a3 THEN coalesce((SELECT pretty FROM pg_catalog.pg_attrdef WHERE adrelid = a2 AND adbin = a1 LIMIT 1), \
+         (SELECT pretty_predicate FROM pg_catalog.pg_index WHERE indrelid = a2 AND indpred = a1 LIMIT 1), a1) ELSE a1 END",
     ),
     sql("pg_get_indexdef", "oid > text", "pg_get_indexdef(a1, 0, false)"),
     sql(
@@ -120,12 +121,12 @@ pub(super) static ROWS: &[Row] = &[
         "pg_get_serial_sequence",
         "text text > text",
         "(SELECT c.qualified FROM pg_catalog.pg_depend d, pg_catalog.pg_attribute t, \
-        pg_catalog.pg_class c WHERE t.attrelid = a1::regclass AND t.attname = a2 AND d.refobjid = t.attrelid AND d.refobjsubid = t.attnum AND c.oid = d.objid)",
+        pg_catalog.pg_class c WHERE t.attrelid = a1::regclass AND t.attname = a2 AND d.refobjid = t.attrelid AND d.refobjsubid = t.attnum AND c.oid = d.objid AND c.relkind = 'S' LIMIT 1)",
     ),
     sql(
         "to_regclass",
         "text > regclass",
-        "(SELECT oid::regclass FROM pg_catalog.pg_class WHERE qualified = normalized_name(a1) \
+        "(SELECT oid::regclass FROM pg_catalog.pg_class WHERE normalized_name(a1) IN (qualified, quote_ident(current_database()) || '.' || qualified) \
         OR quote_ident(relname) = normalized_name(a1) AND pg_table_is_visible(oid) LIMIT 1)",
     ),
     sql(
@@ -136,7 +137,8 @@ pub(super) static ROWS: &[Row] = &[
     sql(
         "to_regtype",
         "text > regtype",
-        "(SELECT oid::regtype FROM pg_catalog.pg_type WHERE lower(btrim(a1, '\"')) IN (typname, 'pg_catalog.' || typname, format_type(oid, NULL)))",
+        "(SELECT oid::regtype FROM pg_catalog.pg_type WHERE lower(btrim(a1, '\"')) IN (typname, 'pg_catalog.' || typname, format_type(oid, NULL)) AND oid < 16384 \
+         OR normalized_name(a1) IN (qualified, shown) OR (lower(a1), typname::text) IN (('int', 'int4'), ('decimal', 'numeric'), ('float', 'float8')) LIMIT 1)",
     ),
     strict("normalized_name", "text > text", |_, a| {
         Ok(Vec::from_iter(
@@ -145,12 +147,10 @@ pub(super) static ROWS: &[Row] = &[
         .join(".")
         .into())
     }),
-    // Meridian has no comments, triggers, functions, partitions or extended statistics.
-    sql("obj_description shobj_description", "oid name? > text", "NULL::text"),
-    sql("col_description", "oid int4 > text", "NULL::text"),
+    // Meridian has no triggers, functions, partitions or extended statistics.
     sql("pg_get_triggerdef pg_get_ruledef", "oid bool? > text", "NULL::text"),
     sql(
-        "pg_get_partkeydef pg_get_statisticsobjdef_columns pg_get_function_arguments pg_get_function_result pg_tablespace_location",
+        "pg_get_partkeydef pg_get_statisticsobjdef_columns pg_get_function_arguments pg_get_function_result pg_get_function_identity_arguments pg_get_functiondef pg_get_statisticsobjdef pg_tablespace_location",
         "oid > text",
         "NULL::text",
     ),
@@ -189,7 +189,13 @@ pub fn name_parts(text: &str) -> Vec<String> {
             Some(quoted) => quoted.replace("\"\"", "\""),
             None => part.trim().to_ascii_lowercase(),
         };
-    text.split('.').map(part).collect()
+    let mut is_quoted = false;
+    text.split(|char| {
+        is_quoted ^= char == '"';
+        char == '.' && !is_quoted
+    })
+    .map(part)
+    .collect()
 }
 
 fn connection<'c>(call: &Call<'c>) -> Result<&'c dyn Connection> {

@@ -29,7 +29,15 @@ pub(super) static ROWS: &[Row] = &[
     strict("bit_length", "text > int4", |_, a| Ok((a[0].text()?.len() as i64 * 8).into())),
     strict("lower", TEXT, |_, a| Ok(a[0].text()?.to_ascii_lowercase().into())),
     strict("upper", TEXT, |_, a| Ok(a[0].text()?.to_ascii_uppercase().into())),
-    strict("initcap", TEXT, |_, a| Ok(initcap(a[0].text()?).into())),
+    strict("initcap", TEXT, |_, a| Ok(initcap(a[0].text()?, char::is_ascii_alphanumeric).into())),
+    // A database with the locale C.UTF-8 gets these instead (G40).
+    strict("lower.utf8", TEXT, |_, a| Ok(lower(a[0].text()?).into())),
+    strict("upper.utf8", TEXT, |_, a| {
+        Ok(String::from_iter(a[0].text()?.chars().map(|char| cased(char, true))).into())
+    }),
+    strict("initcap.utf8", TEXT, |_, a| {
+        Ok(initcap(a[0].text()?, |char| char.is_alphanumeric()).into())
+    }),
     strict("btrim", TRIM, |_, a| Ok(a[0].text()?.trim_matches(trimmed(a)?).into())),
     strict("ltrim", TRIM, |_, a| Ok(a[0].text()?.trim_start_matches(trimmed(a)?).into())),
     strict("rtrim", TRIM, |_, a| Ok(a[0].text()?.trim_end_matches(trimmed(a)?).into())),
@@ -114,11 +122,25 @@ pub(super) fn length(text: &str) -> i64 {
     text.chars().count() as i64
 }
 
-fn initcap(text: &str) -> String {
+/// One character gives one character, so `ß` has no capital.
+fn cased(char: char, is_upper: bool) -> char {
+    let mapped = if is_upper {
+        Some(char.to_uppercase()).filter(|all| all.len() == 1).and_then(|mut all| all.next())
+    } else {
+        char.to_lowercase().next()
+    };
+    mapped.unwrap_or(char)
+}
+
+pub(super) fn lower(text: &str) -> String {
+    text.chars().map(|char| cased(char, false)).collect()
+}
+
+fn initcap(text: &str, is_of_word: fn(&char) -> bool) -> String {
     let mut is_inside = false;
     let changed = |char: char| {
-        let follows_letter = std::mem::replace(&mut is_inside, char.is_ascii_alphanumeric());
-        if follows_letter { char.to_ascii_lowercase() } else { char.to_ascii_uppercase() }
+        let follows_letter = std::mem::replace(&mut is_inside, is_of_word(&char));
+        if is_inside { cased(char, !follows_letter) } else { char }
     };
     text.chars().map(changed).collect()
 }

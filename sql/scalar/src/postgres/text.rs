@@ -32,8 +32,12 @@ pub fn read(text: &str, data_type: &Type, context: &Context<'_>) -> Result<Datum
         B::Float4 => read_float::<f32>(text, data_type)?.into(),
         B::Float8 => read_float::<f64>(text, data_type)?.into(),
         B::Numeric => Decimal::parse(text)?.into(),
-        B::Text | B::Varchar | B::Void => text.into(),
-        B::RegProc => text.trim_start_matches("pg_catalog.").into(),
+        B::Enum => data_type.as_enum().ok_or_else(invalid)?.rank(text).map(|_| text.into())?,
+        B::Inet => tables::postgres::Inet::parse(text)?.to_string().into(),
+        B::Trigger | B::Text | B::Varchar | B::Void => text.into(),
+        B::RegProc | B::RegProcedure => {
+            text.trim_start_matches("pg_catalog.").split('(').next().into()
+        }
         B::Bpchar | B::Name | B::Char => Declared::from(base).fit_text(text, true)?.into(),
         B::Bytea => read_bytes(text)?.into(),
         B::Date | B::Time | B::Timestamp | B::Timestamptz => {
@@ -162,6 +166,12 @@ pub fn write(to: &mut String, value: &Datum, data_type: &Type, zone: Option<&Zon
             let clocks = (base != Some(BaseType::Timestamp)).then(|| time::clocks(zone));
             put(&time::show(at.micros, clocks, false)?)
         }
+        (Datum::Interval(span), _) if zone.is_some_and(|zone| zone.has_iso_intervals) => {
+            put(&time::intervals::in_iso_8601(*span))
+        }
+        (Datum::Array(rows), _) if let Some(row @ Type::Array(_)) = data_type.element() => {
+            put(&matrix(rows, row, zone)?)
+        }
         (Datum::Interval(span), _) => put(&time::intervals::show(*span)),
         (Datum::Date(_) | Datum::Time(_) | Datum::Uuid(_) | Datum::Numeric(_), _) => put(value),
         (Datum::Array(numbers), Some(_)) => {
@@ -194,6 +204,17 @@ fn float_text(shortest: &str, digits: i32) -> String {
         Ok(number) if mantissa != "-0" => number.to_string(),
         _ => mantissa.to_owned(),
     }
+}
+
+/// The text of an array of arrays. They must have one length.
+fn matrix(rows: &[Datum], row_type: &Type, zone: Option<&Zone>) -> Result<String> {
+    let length = |row: &Datum| if let Datum::Array(all) = row { all.len() } else { 0 };
+    if rows.iter().any(|row| length(row) == 0 || length(row) != length(&rows[0])) {
+        return Err(SqlState::ArraySubscriptError
+            .error("cannot accumulate arrays that are NULL, empty or of different lengths"));
+    }
+    let texts = rows.iter().map(|row| show(row, row_type, zone)).collect::<Result<Vec<_>>>()?;
+    Ok(format!("{{{}}}", texts.join(",")))
 }
 
 /// `format_type`. With a modifier of -1, `character` is `bpchar`.

@@ -399,6 +399,9 @@ impl Database {
             written.allow_large(&txn, engine.ambient.is_simulated());
         }
         Transaction {
+            draft: None,
+            deferred: (pins.begun.catalog().dialect == tables::catalog::Dialect::Postgres)
+                .then(Arc::default),
             txn,
             pins,
             engine,

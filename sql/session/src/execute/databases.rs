@@ -14,6 +14,7 @@ use proto::request::Receipt;
 use scalar::Zone;
 use std::sync::Arc;
 use std::time::Duration;
+use tables::catalog::clauses::ALL_LETTERS;
 use tables::catalog::{Catalog, Dialect, Switch};
 use tables::change::Change;
 use tables::databases::{self, CopyProgress, Named, SavedDatabase};
@@ -193,7 +194,10 @@ impl Databases {
         name: &'a str,
     ) -> BoxFuture<'a, Result<Arc<Database>>> {
         Box::pin(async move {
-            let (named, schema) = self.known.create_in(name, Dialect::Postgres, None, &[]).await?;
+            let locale =
+                [language::postgres::ddl::setting(ALL_LETTERS.0, Some(ALL_LETTERS.1.to_owned()))];
+            let (named, schema) =
+                self.known.create_in(name, Dialect::Postgres, None, &locale).await?;
             schema.set_switch(Switch::SnapshotIsolation, true).await?;
             self.database(named, schema)
         })

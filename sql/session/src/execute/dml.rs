@@ -7,6 +7,7 @@ mod conflict;
 mod found;
 pub(crate) mod search;
 
+use super::Transaction;
 use super::locate::name_column;
 use super::returning::Returned;
 use crate::parser::Dml;
@@ -37,6 +38,7 @@ use tables::Result;
 use tables::catalog::{Access, Catalog, Table};
 use tables::lease::Schema;
 use tables::read::Reader;
+use tables::write::Deferred;
 use tables::write::{InsertKind, Writer};
 use tables::{Code, Error, ErrorKind, Row, Type, Value};
 use txn::client::ReadWrite;
@@ -49,6 +51,7 @@ pub(crate) struct Change<'c> {
     pub(crate) schema: &'c Arc<Schema>,
     pub(crate) parsed: &'c Parsed,
     pub(crate) params: &'c Params,
+    deferred: Option<&'c Arc<Deferred>>,
     /// The transaction without the statement's own writes.
     before: ReadWrite,
     /// See [`StatementContext::steps`].
@@ -81,11 +84,10 @@ impl<'s> Statement<'s> {
 
 impl<'c> Change<'c> {
     pub(crate) fn new(
-        engine: &'c Engine,
-        txn: &'c ReadWrite,
-        schema: &'c Arc<Schema>,
+        transaction: &'c Transaction,
         Statement { parsed, catalog, params }: Statement<'c>,
     ) -> Change<'c> {
+        let Transaction { engine, txn, deferred, .. } = transaction;
         parsed.connection().inspect(|connection| connection.note_writer(txn));
         let before = txn.as_of(txn.visible_writes()).viewing();
         let held = engine.memory.share();
@@ -93,7 +95,8 @@ impl<'c> Change<'c> {
             engine,
             catalog,
             txn,
-            schema,
+            schema: transaction.pin().schema(),
+            deferred: deferred.as_ref(),
             parsed,
             params,
             before,
@@ -184,7 +187,10 @@ impl<'c> Change<'c> {
     }
 
     fn writer(&self) -> Writer<'_> {
-        Writer::new(self.txn, self.catalog).with(self.schema).at(Some(&self.moment))
+        Writer::new(self.txn, self.catalog)
+            .with(self.schema)
+            .at(Some(&self.moment))
+            .deferring(self.deferred)
     }
 
     fn statement(&self) -> Statement<'c> {
@@ -359,8 +365,20 @@ impl<'c> Change<'c> {
         if defers {
             writer.defer_moves();
         }
-        let (mut written, mut count) = (Vec::new(), 0);
-        while let Some(rows) = found.next(part_rows).await? {
+        let joined = returned.as_ref().map_or(0, |returned| returned.joined);
+        if defers && joined > 0 {
+            return Err(Error::unsupported(
+                "a large change of keys cannot return columns of other tables",
+            ));
+        }
+        let (mut written, mut partners, mut count) = (Vec::new(), Vec::new(), 0);
+        while let Some(mut rows) = found.next(part_rows).await? {
+            if joined > 0 {
+                let others =
+                    Vec::from_iter(rows.iter_mut().map(|row| row.split_off(row.len() - joined)));
+                self.returned.hold_for_change(&others)?;
+                partners.extend(others);
+            }
             if rows.is_empty() && self.parsed.postgres.is_none() {
                 self.check_constants(table, &set, &values, &search)?;
             }
@@ -376,6 +394,7 @@ impl<'c> Change<'c> {
             written.extend(writer.take_written());
         }
         writer.finish().await?;
+        written.iter_mut().zip(partners).for_each(|(row, others)| row.extend(others));
         match returned {
             Some(returned) => returned.result(self, Command::Update, written).await,
             None => Ok(ResultSet::changed(Command::Update, count)),

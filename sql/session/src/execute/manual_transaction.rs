@@ -81,6 +81,13 @@ impl Transaction {
     /// that the coordinator did not respond in time. Call `inner().outcome()` to ask it again.
     pub fn commit(&self) -> BoxFuture<'_, Result<Receipt>> {
         Box::pin(async move {
+            if let Err(error) = self.check_deferred(true).await {
+                self.rollback().await;
+                return Err(error);
+            }
+            if self.draft.is_some() {
+                return Box::pin(self.clone().commit_draft()).await;
+            }
             self.enter().await?.bind_as(&self.txn, &self.active.author()).await?;
             let commit = Commit::begin(self.active.clone(), self.txn.written_bytes());
             let committed = self.txn.commit().await;
@@ -136,7 +143,7 @@ impl Transaction {
     /// an error, the caller must roll the transaction back.
     #[doc(hidden)]
     pub fn writer<'t>(&'t self, catalog: &'t Catalog) -> Writer<'t> {
-        Writer::new(&self.txn, catalog).with(self.pin().schema())
+        Writer::new(&self.txn, catalog).with(self.pin().schema()).deferring(self.deferred.as_ref())
     }
 
     /// Returns a handle for queries that see only the first `count` writes of the transaction.

@@ -169,7 +169,10 @@ impl Database {
             | Ast::Session(_) => true,
             Ast::Postgres(command) => !matches!(
                 **command,
-                Command::Ddl(_) | Command::CreateDatabase(_) | Command::SetForDatabase { .. }
+                Command::Truncate { restarts: true, .. }
+                    | Command::Ddl(_)
+                    | Command::CreateDatabase(_)
+                    | Command::SetForDatabase { .. }
             ),
             Ast::Show(_) | Ast::Schema(SchemaCommand::ShowJobs) => {
                 role.split(ROLE_SEPARATOR).any(|role| role == ALL_READER)

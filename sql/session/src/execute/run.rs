@@ -227,6 +227,7 @@ impl TransactionBuilder<'_> {
                     let message = "the transaction was aborted, and its closure ignored the error";
                     return Err(Error::new(ErrorKind::Aborted, message).into());
                 }
+                transaction.check_deferred(true).await?;
                 transaction
                     .enter()
                     .await?

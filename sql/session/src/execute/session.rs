@@ -17,7 +17,7 @@ mod batch;
 mod bulk;
 mod calls;
 mod control;
-mod create_as;
+pub(super) mod create_as;
 pub(crate) mod postgres;
 mod progress;
 mod savepoints;
@@ -276,6 +276,9 @@ impl Session {
             ) => Box::pin(self.session_command(command)).await,
             _ if self.in_batch() => Box::pin(self.add_to_batch(parsed)).await,
             Ast::Session(command) => Box::pin(self.session_command(command)).await,
+            _ if self.in_transaction() && parsed.changes_schema() => {
+                Box::pin(self.define_inside(parsed, params)).await
+            }
             Ast::Schema(SchemaCommand::ShowJobs) => {
                 Box::pin(show::jobs(&self.database.schema)).await
             }

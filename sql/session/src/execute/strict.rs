@@ -83,6 +83,11 @@ impl Database {
         self.engine.is_strict(&self.schema.last())
     }
 
+    /// Whether a transaction may have DDL. Cloud Spanner refuses that.
+    pub(crate) fn has_atomic_ddl(&self) -> bool {
+        !self.is_strict() && !self.engine.has_strict_schema(&self.schema.last())
+    }
+
     /// In strict mode, examines a schema change in PostgreSQL's dialect.
     pub(super) fn check_postgres(&self, ddl: &language::postgres::parse::Ddl) -> Result<()> {
         let is_strict = self.engine.has_strict_schema(&self.schema.last());

@@ -1,7 +1,11 @@
 //! Transactions for Rust programs.
 
+mod draft;
 mod read_committed;
 mod steps;
+pub(super) mod truncate;
+
+pub(super) use draft::Draft;
 
 use super::dml::Change;
 use super::dml::search::{Statement, heading};
@@ -29,7 +33,8 @@ use tables::formula::Moment;
 use tables::lease::{SchemaPin, SnapshotSchema};
 use tables::postgres::SqlState;
 use tables::read::{Reader, TableRows};
-use tables::write::{Mutation, NewRows, Unchecked, Writer};
+use tables::write::Deferred;
+use tables::write::{Mutation, NewRows, Unchecked};
 use tables::{Error, ErrorKind};
 use tables::{Row, Value};
 use truetime::Timestamp;
@@ -52,6 +57,10 @@ pub struct Transaction {
     pub(super) ledger: Arc<Mutex<Ledger>>,
     /// Why a statement has failed with `Aborted`.
     pub(super) aborted: Aborted,
+    /// The transaction's own schema, once it has DDL. Only a session gives it one.
+    pub(super) draft: Option<Arc<Draft>>,
+    /// The foreign keys that it has broken for now. GoogleSQL defers none.
+    pub(super) deferred: Option<Arc<Deferred>>,
     /// The tag for statements that run through this handle.
     pub(super) request_tag: RequestTag,
 }
@@ -164,8 +173,7 @@ impl Transaction {
             let mut catalog = self.pin().catalog().clone();
             loop {
                 let undo = Undo::new(&self.txn);
-                let mut writer =
-                    Writer::new(&self.txn, &catalog).with(self.pin().schema()).at(moment);
+                let mut writer = self.writer(&catalog).at(moment);
                 let written = match writes {
                     Writes::Mutations(mutations) => writer.apply(mutations).await,
                     Writes::Rows { table, runs } => writer.insert_rows(table, runs).await,
@@ -232,18 +240,47 @@ impl Transaction {
 
     /// The schema that the transaction relies on from now on.
     pub(super) fn pin(&self) -> &SchemaPin {
+        if let Some(draft) = &self.draft {
+            return draft.migration.pin();
+        }
         &self.pins.used.get_or_init(|| Used::new(self.pins.begun.clone())).last().pin
     }
 
     /// Like [`pin`](Self::pin), but a transaction that has done nothing gets the current schema.
     /// Any other transaction fails with `Aborted` if the schema has changed.
     pub(super) async fn enter(&self) -> Result<&SchemaPin> {
+        if self.draft.is_some() {
+            return Ok(self.pin());
+        }
         if let Some(used) = self.pins.used.get().map(Used::last) {
             let Some(next) = used.pin.follow(&self.txn).await? else { return Ok(&used.pin) };
             return Ok(&used.next.get_or_init(|| Box::new(Used::new(next))).pin);
         }
         let current = Box::pin(self.pins.begun.renewed()).await?;
         Ok(&self.pins.used.get_or_init(|| Used::new(current)).pin)
+    }
+
+    /// Checks the foreign keys that are no longer deferred, or all before a commit (G33).
+    pub(super) async fn check_deferred(&self, commits: bool) -> Result<()> {
+        match self.deferred.as_ref().filter(|keys| !keys.is_empty()) {
+            Some(deferred) => self.check_notes(deferred, commits).await,
+            None => Ok(()),
+        }
+    }
+
+    fn check_notes<'a>(
+        &'a self,
+        deferred: &'a Deferred,
+        commits: bool,
+    ) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            self.txn.end_statement().await?;
+            let catalog = self.enter().await?.newest().await?;
+            match deferred.check(&self.txn, &catalog, commits).await {
+                Err(error) => Err(self.reported(error).await),
+                checked => checked,
+            }
+        })
     }
 
     /// Gives the transaction snapshot isolation, if its database has that option (X29). Call it
@@ -385,7 +422,7 @@ impl Transaction {
         let undo = Undo::new(&self.txn);
         let active =
             begin(&self.engine, statement.catalog, statement.parsed, true, &self.request_tag);
-        let change = Change::new(&self.engine, &self.txn, self.pin().schema(), statement);
+        let change = Change::new(self, statement);
         let result = unless(&mut active.cancelled(), Box::pin(adjust(change).run())).await;
         // These checks compare rows of the snapshot with the newest rows (X29).
         let is_mixed = |error: &Error| {

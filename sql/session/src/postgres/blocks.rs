@@ -11,7 +11,7 @@
 use super::settings::Level;
 use super::state::Settings;
 use super::{Client, Connection, Reply, Report, Status};
-use crate::execute::session::postgres::ddl_in_block;
+use crate::execute::session::postgres::in_block;
 use crate::parser::{Ast, Name, SessionCommand, TransactionKind};
 use crate::query::parsed::Parsed;
 use language::syntax::session::Characteristics;
@@ -97,14 +97,16 @@ impl Connection {
         }
     }
 
-    /// Prepares for a statement that cannot be a part of a transaction. No write is committed early.
+    /// Prepares for a statement that cannot be a part of a transaction. No row is committed early.
     pub(super) async fn leave_transaction(&mut self) -> Result<()> {
         if self.status() != Status::Idle || self.block.has_written {
-            return Err(ddl_in_block());
+            return Err(in_block());
         }
-        // The batch has only read. Its settings go on until it ends.
+        // The batch has written no rows. Its settings go on until it ends.
         if self.session.in_transaction() {
+            let has_ddl = self.session.draft().is_some();
             Box::pin(self.session.commit_until(self.state.timer())).await?;
+            self.has_defined |= has_ddl;
             self.portals.retain(|_, portal| portal.holds);
         }
         self.block = Block::default();
@@ -172,7 +174,8 @@ impl Connection {
             committed = if self.session.is_failed() {
                 Err(Error::new(Code::Aborted, "the transaction was aborted"))
             } else {
-                Box::pin(self.session.session_command(&SessionCommand::Commit)).await.map(drop)
+                self.last_draft = self.session.draft();
+                Box::pin(self.session.commit_until(self.state.timer())).await.map(drop)
             };
             self.portals.retain(|_, portal| portal.holds);
         }
@@ -220,6 +223,30 @@ impl Connection {
         if self.block.savepoints.is_empty() || matches!(self.block.phase, Phase::Failed(Some(_))) {
             self.free_locks().await;
         }
+    }
+
+    /// `COMMIT AND CHAIN` and `ROLLBACK AND CHAIN`.
+    pub(super) async fn chain(
+        &mut self,
+        command: &SessionCommand,
+        client: &mut dyn Client,
+    ) -> Result<Option<&'static str>> {
+        if self.status() == Status::Idle {
+            return Err(SqlState::NoActiveSqlTransaction
+                .error("AND CHAIN can only be used in transaction blocks"));
+        }
+        let (is_read_only, level) = self.state.modes();
+        let tag = self.control(command, false, client).await?;
+        self.state.set_modes(is_read_only, level);
+        self.begin(Phase::Explicit).await.map(|()| tag)
+    }
+
+    /// Whether a name in `SET ROLE` stands for the user of the connection.
+    fn is_own_role(&self, role: Option<&Name>) -> bool {
+        role.is_none_or(|role| {
+            self.state.values().get("session_authorization") == Some(&role.text)
+                && self.session.database().schema.last().objects.role(&role.text).is_none()
+        })
     }
 
     /// Runs a statement about the transaction. Returns its tag, if that is not the usual one.
@@ -277,6 +304,13 @@ impl Connection {
             | SessionCommand::RollbackTo(name) => {
                 self.savepoint(command, name).await?;
                 self.state.set_savepoints(self.block.level());
+            }
+            SessionCommand::SetRole(role)
+                if self.is_own_role(role.as_ref())
+                    && self.state.values().get("role") == Some(super::settings::NO_ROLE) => {}
+            SessionCommand::SetRole(role @ Some(_)) if self.is_own_role(role.as_ref()) => {
+                return Box::pin(self.control(&SessionCommand::SetRole(None), is_last, client))
+                    .await;
             }
             _ if status != Status::Idle => {
                 return Err(Error::unsupported(

@@ -71,8 +71,10 @@ pub struct Connection {
     is_ready: bool,
     /// Whether an error has made the connection skip requests until `Sync`.
     skips: bool,
-    /// Whether an earlier statement of the batch has changed the schema.
+    /// Whether the batch has committed a change of the schema, because of a statement such as `CREATE USER`.
     has_defined: bool,
+    /// The schema of the last commit with DDL in the batch. Its error may name a new table.
+    last_draft: Option<Arc<tables::catalog::Catalog>>,
     /// The text that positions of errors refer to, and the characters before it.
     source: (Arc<str>, usize),
 }
@@ -97,6 +99,7 @@ impl Connection {
             is_ready: false,
             skips: false,
             has_defined: false,
+            last_draft: None,
             source: ("".into(), 0),
         })
     }
@@ -234,7 +237,11 @@ impl Connection {
     async fn report(&mut self, error: &Error, client: &mut dyn Client) {
         let mut report = Report::of_statement(
             error,
-            &self.session.database().schema.last(),
+            &self
+                .session
+                .draft()
+                .or(self.last_draft.take())
+                .unwrap_or_else(|| self.session.database().schema.last()),
             &self.source.0,
             self.source.1,
         );
@@ -262,6 +269,7 @@ impl Connection {
             client.send(Reply::Setting(name, &value));
         }
         (self.is_ready, self.skips, self.has_defined) = (true, false, false);
+        self.last_draft = None;
         client.send(Reply::Ready(self.status()));
     }
 }

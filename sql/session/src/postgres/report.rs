@@ -81,7 +81,15 @@ impl Report {
         let constraint =
             error.constraint().map_or_else(|| key_name(table), |name| short(name).to_owned());
         let key = |table: &Table, columns: &[u32]| {
-            format!("Key ({})={}", table.column_names(columns), error.key().unwrap_or("(…)"))
+            let columns = columns.iter().filter_map(|id| table.definition().column(*id));
+            let names = columns.map(|column| {
+                column
+                    .generated
+                    .as_ref()
+                    .filter(|_| column.serves_index())
+                    .map_or(&column.name[..], |formula| &formula.text)
+            });
+            format!("Key ({})={}", Vec::from_iter(names).join(", "), error.key().unwrap_or("(…)"))
         };
         let foreign = table
             .definition()

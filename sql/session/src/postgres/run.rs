@@ -8,6 +8,7 @@ use super::statements::{Portal, Statement, no_portal};
 use super::{Client, Column, Connection, Formats, Reply, Report, Status};
 use crate::execute::session::timeout::{Timer, within};
 use crate::parser::{Ast, DatabaseCommand, SchemaCommand, TransactionKind};
+use crate::query::NO_PARAMS;
 use crate::query::Params;
 use crate::query::parsed::{Parsed, StatementKind};
 use crate::query::result::{self, ResultSet};
@@ -284,7 +285,12 @@ impl Connection {
                 Ok(Rows::of(result).map_or(Outcome::Tag(tag), Outcome::Rows))
             }
             Ast::Session(command) => {
-                let tag = Box::pin(self.control(command, call.is_last, call.client)).await?;
+                let tag = if parsed.postgres.as_ref().is_some_and(|postgres| postgres.facts.chains)
+                {
+                    Box::pin(self.chain(command, call.client)).await?
+                } else {
+                    Box::pin(self.control(command, call.is_last, call.client)).await?
+                };
                 Ok(tag.map_or(Outcome::Done, |tag| Outcome::Tag(tag.to_owned())))
             }
             Ast::Postgres(command) => {
@@ -317,7 +323,11 @@ impl Connection {
         {
             self.check_writable(tag_of(parsed))?;
         }
-        self.leave_transaction().await?;
+        if parsed.changes_schema() && self.session.database().has_atomic_ddl() {
+            self.enter(None, call.is_last).await?;
+        } else {
+            self.leave_transaction().await?;
+        }
         if let Ast::Database(DatabaseCommand::Drop { name, .. }) = parsed.statement()
             && parsed.postgres.as_ref().is_some_and(|postgres| !postgres.facts.is_forced)
         {
@@ -325,9 +335,17 @@ impl Connection {
             within(&call.timer, Box::pin(self.state.check_unused(&name.text))).await?;
         }
         let attached = self.attached(parsed);
+        let copies = match parsed.postgres_ddl() {
+            Some(Ddl::Temporary(ddl, _)) => Some(&**ddl),
+            ddl => ddl,
+        };
+        // A transaction watches the timer itself, because it must not leave a commit.
+        let is_timed =
+            matches!(parsed.postgres_ddl(), Some(Ddl::CreateTableAs { materialized: None, .. }))
+                && !self.state.advisory.has_any();
         let run = self.session.run_parsed(attached.as_ref().unwrap_or(parsed), params);
-        let copies = matches!(parsed.command(), Some(Command::Ddl(Ddl::CreateTableAs { .. })));
-        let result = if copies { within(&call.timer, run).await } else { run.await }?;
+
+        let result = if is_timed { within(&call.timer, run).await } else { run.await }?;
         self.has_defined |= result.receipt.is_some();
         call.client.send(Reply::Administered(parsed.text()));
         let hears = matches!(
@@ -342,14 +360,13 @@ impl Connection {
         }
         let tag = match (result.affected, tag_of(parsed)) {
             (Some(count), _)
-                if matches!(
-                    parsed.postgres_ddl(),
-                    Some(Ddl::CreateTableAs { has_data: true, .. })
-                ) =>
+                if matches!(copies, Some(Ddl::CreateTableAs { has_data: true, .. })) =>
             {
                 counted("SELECT", count)
             }
-            _ if copies => "CREATE TABLE AS".to_owned(),
+            _ if matches!(copies, Some(Ddl::CreateTableAs { materialized: None, .. })) => {
+                "CREATE TABLE AS".to_owned()
+            }
             (_, "") => result.command.to_string(),
             (_, tag) => tag.to_owned(),
         };
@@ -390,14 +407,24 @@ impl Connection {
                 self.state.set_role(None)?;
                 self.state.reset_all()?;
                 self.statements.clear();
+                self.state.forget_numbers();
                 self.state.advisory.unlock_all().await;
                 self.portals.clear();
             }
             Command::Prepare { name, types, statement } => {
-                let types = types.iter().map(|name| Some(name.data_type())).collect();
+                let (catalog, values) = (self.session.catalog().await, self.state.values());
+                let resolved = types.iter().map(|name| {
+                    Ok(Some(
+                        name.clone()
+                            .resolved(&catalog, &values.scope.options.search_path)?
+                            .data_type(),
+                    ))
+                });
+                let types = resolved.collect::<Result<_>>()?;
                 self.prepare_as(name, statement, types).await.map_err(Error::without_position)?;
             }
             Command::Execute { name, arguments } => {
+                self.check_current(name).await?;
                 let statement = self.statement(name)?.clone();
                 let params = self.arguments(&statement, arguments).await?;
                 let mut portal = self.portal(statement.clone(), params, Formats::default());
@@ -456,7 +483,16 @@ impl Connection {
                     self.copy_out(query, options, call).await?,
                 )));
             }
-            Command::Truncate { tables, cascades } => {
+            Command::SetConstraints { .. } | Command::Truncate { restarts: true, .. } => {
+                self.enter(
+                    matches!(command, Command::Truncate { .. }).then(|| tag_of(parsed)),
+                    call.is_last,
+                )
+                .await?;
+                let attached = self.attached(parsed);
+                self.session.run_parsed(attached.as_ref().unwrap_or(parsed), &NO_PARAMS).await?;
+            }
+            Command::Truncate { tables, cascades, .. } => {
                 self.enter(Some(tag_of(parsed)), call.is_last).await?;
                 let attached = self.attached(parsed);
                 self.session

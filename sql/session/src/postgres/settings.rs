@@ -62,7 +62,11 @@ pub(super) const KNOWN: &[(&str, &str, Kind)] = &[
     ("default_transaction_read_only", "off", Kind::Bool),
     ("in_hot_standby", "off", Kind::Fixed),
     ("integer_datetimes", "on", Kind::Fixed),
-    ("IntervalStyle", "postgres", Kind::Choice(&[("postgres", "postgres")])),
+    (
+        "IntervalStyle",
+        "postgres",
+        Kind::Choice(&[("postgres", "postgres"), ("iso8601", "iso_8601")]),
+    ),
     ("is_superuser", "off", Kind::Fixed),
     ("server_encoding", "UTF8", Kind::Fixed),
     ("server_version", SERVER_VERSION, Kind::Fixed),
@@ -76,12 +80,25 @@ pub(super) const KNOWN: &[(&str, &str, Kind)] = &[
     ("default_tablespace", "", Kind::Free),
     ("default_transaction_deferrable", "off", Kind::Bool),
     (ISOLATION, "serializable", LEVELS),
+    ("default_with_oids", "off", Kind::Choice(&[("off", "off"), ("false", "off")])),
+    ("enable_bitmapscan", "on", Kind::Bool),
+    ("enable_hashagg", "on", Kind::Bool),
+    ("enable_hashjoin", "on", Kind::Bool),
+    ("enable_indexonlyscan", "on", Kind::Bool),
+    ("enable_indexscan", "on", Kind::Bool),
+    ("enable_material", "on", Kind::Bool),
+    ("enable_mergejoin", "on", Kind::Bool),
+    ("enable_nestloop", "on", Kind::Bool),
+    ("enable_seqscan", "on", Kind::Bool),
+    ("enable_sort", "on", Kind::Bool),
+    ("escape_string_warning", "on", Kind::Bool),
     ("extra_float_digits", "1", Kind::Free),
     ("idle_in_transaction_session_timeout", "0", Kind::Duration),
     ("jit", "off", Kind::Bool),
     ("lc_collate", "C", Kind::Fixed),
     ("lc_ctype", "C", Kind::Fixed),
     ("lock_timeout", "0", Kind::Duration),
+    ("maintenance_work_mem", "64MB", Kind::Free),
     ("max_identifier_length", "63", Kind::Fixed),
     ("max_index_keys", "16", Kind::Fixed),
     ("plan_cache_mode", "auto", Kind::Free),
@@ -103,6 +120,7 @@ pub(super) const KNOWN: &[(&str, &str, Kind)] = &[
     ("synchronous_commit", "on", Kind::Free),
     ("transaction_isolation", "serializable", Kind::Fixed),
     ("transaction_read_only", "off", Kind::Fixed),
+    ("transaction_timeout", "0", Kind::Choice(&[("0", "0")])),
     ("work_mem", "4MB", Kind::Free),
     ("xmloption", "content", Kind::Free),
 ];
@@ -275,7 +293,10 @@ impl Values {
             .filter(|schema| !schema.is_empty());
         let options =
             Options { search_path: schemas.collect(), has_all_types: true, ..Options::default() };
-        let scope = |options| Arc::new(Scope { options, zone: Zone::of_setting(get("timezone")) });
+        let mut zone = Zone::of_setting(get("timezone"));
+        zone.iter_mut()
+            .for_each(|zone| zone.has_iso_intervals = get("intervalstyle") == "iso_8601");
+        let scope = |options| Arc::new(Scope { options, zone: zone.clone() });
         Ok(Values {
             committed_scope: scope(Options { is_read_committed: true, ..options.clone() }),
             scope: scope(options),

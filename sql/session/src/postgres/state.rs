@@ -84,6 +84,8 @@ struct Changing {
     named: Named,
     /// The number of savepoints.
     level: usize,
+    /// The last number from each sequence, and under `None` that from any.
+    numbers: BTreeMap<Option<u32>, i64>,
 }
 
 const ASKS_FOR_LOCKS_EVERY: std::time::Duration = std::time::Duration::from_millis(20);
@@ -153,6 +155,7 @@ impl State {
             sleep: 0.0,
             named: Named::default(),
             level: 0,
+            numbers: BTreeMap::new(),
         };
         Ok(State {
             advisory: AdvisoryLocks::new(database.schema.clone())?,
@@ -303,6 +306,40 @@ impl State {
         KNOWN.iter().map(|(name, ..)| (*name, value(name))).collect()
     }
 
+    /// Notes a number for `currval`. Only one that `is_drawn` counts for `lastval`.
+    pub(crate) fn note_number(&self, sequence: u32, number: i64, is_drawn: bool) {
+        let keys = [Some(sequence)].into_iter().chain(is_drawn.then_some(None));
+        self.changing.lock().numbers.extend(keys.map(|key| (key, number)));
+    }
+
+    pub(crate) fn last_number(&self, sequence: Option<u32>) -> Option<i64> {
+        self.changing.lock().numbers.get(&sequence).copied()
+    }
+
+    pub(super) fn forget_numbers(&self) {
+        self.changing.lock().numbers.clear();
+    }
+
+    pub(crate) fn search_path(&self) -> Vec<String> {
+        self.values().scope.options.search_path.clone()
+    }
+
+    /// The estimated bytes of a database. Only an administrator can ask about another one.
+    pub(crate) async fn size_of(&self, database: &str) -> Result<u64> {
+        if database != self.database.name() && self.values().get("is_superuser") != Some("on") {
+            return Err(Error::new(
+                tables::ErrorKind::PermissionDenied,
+                format!("permission denied for database {database}"),
+            ));
+        }
+        let schema = self.database.databases.open(database).await?.schema.clone();
+        let mut bytes = 0;
+        for table in schema.newest().await.tables() {
+            bytes += crate::system::sizes::of_table(&schema, table, |_| true).await?;
+        }
+        Ok(bytes)
+    }
+
     pub(super) fn set_named(&self, named: Named) {
         self.changing.lock().named = named;
     }
@@ -311,8 +348,16 @@ impl State {
         self.changing.lock().named.clone()
     }
 
-    pub(crate) async fn databases(&self) -> Result<Vec<String>> {
-        self.database.databases.list().await
+    /// The names and the locales of all databases.
+    pub(crate) async fn databases(&self) -> Result<Vec<(String, &'static str)>> {
+        let (databases, mut all) = (&self.database.databases, Vec::new());
+        for name in databases.list().await? {
+            match databases.open(&name).await {
+                Err(error) if error.state() == SqlState::InvalidCatalogName => {}
+                opened => all.push((name, crate::system::postgres::locale(&opened?.schema.last()))),
+            }
+        }
+        Ok(all)
     }
 
     /// Waits as long as calls of `pg_sleep` have asked for since the last call of this function.
@@ -324,7 +369,7 @@ impl State {
     }
 
     /// Fires when the statement that begins now is interrupted or has taken too long.
-    pub(super) fn timer(&self) -> Timer {
+    pub(crate) fn timer(&self) -> Timer {
         let interrupt = self.interrupt.clone();
         let Some(timeout) = self.values().timeout else {
             return async move { interrupt.raised().await }.boxed().shared();

@@ -13,7 +13,7 @@ use crate::query::{NO_PARAMS, Params};
 use crate::system::postgres::{column_number, oid};
 use language::bind::{Declared, ResultColumn};
 use language::postgres::parse::Command;
-use parking_lot::Mutex;
+use scalar::postgres::FIRST_OID;
 use scalar::postgres::{binary, oid_of, text, type_of};
 use scalar::{Context, Type};
 use std::collections::BTreeMap;
@@ -35,7 +35,7 @@ pub(super) struct Statement {
     /// The columns that the client was told about. `None` means no rows.
     pub columns: Option<Arc<[Column]>>,
     /// For a query or a change, the catalog in which it last had these columns.
-    pub checked: Option<Mutex<Timestamp>>,
+    pub checked: Option<Timestamp>,
 }
 
 pub(super) struct Portal {
@@ -117,6 +117,12 @@ impl Column {
     }
 }
 
+/// The enum or the array of an enum with this OID.
+fn enum_of(catalog: &Catalog, oid: u32) -> Option<Type> {
+    let enums = catalog.objects.iter().filter_map(|object| object.declared().map(Type::from));
+    enums.flat_map(|element| [element.clone().array(), element]).find(|known| oid_of(known) == oid)
+}
+
 fn parameter_name(index: usize) -> String {
     format!("p{}", index + 1)
 }
@@ -160,7 +166,7 @@ fn planned(parsed: &Parsed, catalog: &Arc<Catalog>, given: &[Option<Type>]) -> R
         parsed: Arc::new(parsed),
         parameters,
         columns,
-        checked: Some(catalog.since.into()),
+        checked: Some(if catalog.is_draft() { Timestamp::MIN } else { catalog.since }),
     })
 }
 
@@ -211,11 +217,16 @@ impl Connection {
         text: &str,
         oids: Vec<u32>,
     ) -> Result<()> {
+        let catalog = if oids.iter().any(|oid| *oid >= FIRST_OID) {
+            Some(self.session.catalog().await)
+        } else {
+            None
+        };
         let declared = |oid: u32| match oid {
             0 | UNKNOWN_OID => Ok(None),
-            _ => type_of(oid).map(Some).ok_or_else(|| {
-                Error::unsupported(format!("the type with OID {oid} is not supported"))
-            }),
+            _ => type_of(oid).or_else(|| enum_of(catalog.as_ref()?, oid)).map(Some).ok_or_else(
+                || Error::unsupported(format!("the type with OID {oid} is not supported")),
+            ),
         };
         if name.is_empty() {
             self.statements.remove(name);
@@ -296,6 +307,9 @@ impl Connection {
     }
 
     async fn plan(&mut self, parsed: &Parsed, types: &[Option<Type>]) -> Result<Statement> {
+        if let Some(draft) = self.session.draft() {
+            return by_first_uses(parsed, &draft, types);
+        }
         let pin = self.session.database().enter().await?;
         let mut catalog = pin.catalog().clone();
         // A query that fails in the past may be meant for a later transaction.
@@ -317,15 +331,23 @@ impl Connection {
     /// Refuses a statement whose columns a change of the schema has made others.
     pub(super) async fn check_current(&mut self, name: &str) -> Result<()> {
         let statement = self.statement(name)?.clone();
-        let (Some(checked), Some(_)) = (&statement.checked, &statement.columns) else {
+        let has_enums = || statement.parameters.iter().any(|known| oid_of(known) >= FIRST_OID);
+        let Some(checked) =
+            statement.checked.as_ref().filter(|_| statement.columns.is_some() || has_enums())
+        else {
             return Ok(());
         };
-        let since = self.session.database().schema.last().since;
-        if *checked.lock() < since && self.status() != Status::Failed {
-            let types = statement.parameters.iter().cloned().map(Some).collect();
+        let catalog = self.session.draft().unwrap_or_else(|| self.session.database().schema.last());
+        if (*checked < catalog.since || catalog.is_draft()) && self.status() != Status::Failed {
+            // An enum may have new labels.
+            let types = statement
+                .parameters
+                .iter()
+                .map(|known| enum_of(&catalog, oid_of(known)).or_else(|| Some(known.clone())))
+                .collect();
             let now = Box::pin(self.prepare(statement.parsed.clone(), types)).await?;
-            check_columns(&statement, now.columns.as_deref().unwrap_or_default())?;
-            *checked.lock() = since;
+            now.columns.iter().try_for_each(|columns| check_columns(&statement, columns))?;
+            self.statements.insert(name.to_owned(), Arc::new(now));
         }
         Ok(())
     }
@@ -423,8 +445,16 @@ impl Connection {
             return Err(Error::syntax("wrong number of parameters for prepared statement"));
         }
         let cast = |(argument, of): (&String, &Type)| {
-            let name = of.element().unwrap_or(of).base().map_or("record", |base| base.facts().name);
-            format!("({argument})::\"{name}\"{}", if of.element().is_some() { "[]" } else { "" })
+            let element = of.element().unwrap_or(of);
+            let name = match element.as_enum() {
+                Some(own) => {
+                    postgres::quote_path(&language::postgres::texts::with_schema(&own.name))
+                }
+                None => {
+                    format!("\"{}\"", element.base().map_or("record", |base| base.facts().name))
+                }
+            };
+            format!("({argument})::{name}{}", if of.element().is_some() { "[]" } else { "" })
         };
         let casts = Vec::from_iter(arguments.iter().zip(&statement.parameters).map(cast));
         if casts.is_empty() {

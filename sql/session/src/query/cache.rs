@@ -21,6 +21,8 @@ pub(crate) enum Part {
     /// A query, or the search for the rows of a change.
     Rows,
     Returning,
+    /// The same over the columns of joined tables too.
+    JoinedReturning,
     /// The condition of `DO UPDATE`.
     ConflictFilter,
     /// The value of `DO UPDATE` for the column at this position.
@@ -99,6 +101,10 @@ impl Cache {
         key: Key<'_>,
         compile: impl FnOnce(&Parameters) -> Result<Program>,
     ) -> Result<Arc<Program>> {
+        // A draft has the timestamp of the catalog that it began with (G29).
+        if key.catalog.is_draft() {
+            return compile(&Parameters::declared(key.params, key.declared)).map(Arc::new);
+        }
         let fits = |entry: &&Entry| entry.part == part && entry.fits(key);
         if let Some(entry) = self.entries.lock().iter().find(fits) {
             return entry.program.clone();

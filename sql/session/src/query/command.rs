@@ -118,6 +118,7 @@ impl Command {
                 Command::CreateIndex
             }
             C::DropIndex { .. } => Command::DropIndex,
+            C::Edit(..) => Command::Alter,
             C::CreateObject(object) => match object.kind {
                 NewObject::View { .. } => Command::CreateView,
                 NewObject::Sequence(_) => Command::CreateSequence,

@@ -1,11 +1,13 @@
 //! Gives the engine a transaction to read from.
 
+mod catalog;
 mod requests;
 
 use crate::postgres::State;
 use crate::query::memory::Share;
 use crate::query::place::leave_connection;
 use crate::query::program::StatementContext;
+use crate::system::activity::Activity;
 use engine::Host;
 use engine::sorter::Disk;
 use futures::FutureExt;
@@ -38,6 +40,7 @@ pub(super) struct Transactional {
     catalog: Arc<Catalog>,
     /// See [`StatementContext::schema`].
     schema: Option<Arc<Schema>>,
+    activity: Arc<Activity>,
     memory: Share,
     rows_read: Arc<AtomicU64>,
     /// `None` in a simulated universe, whose runs must not depend on real time.
@@ -58,6 +61,7 @@ impl Transactional {
             reader,
             catalog: catalog.clone(),
             schema: schema.cloned(),
+            activity: engine.activity.clone(),
             memory: engine.memory.share(),
             rows_read: engine.rows_read.clone(),
             started: (!engine.ambient.is_simulated()).then(Instant::now),

@@ -32,7 +32,8 @@ pub(crate) struct Scope {
 
 impl PartialEq for Scope {
     fn eq(&self, other: &Scope) -> bool {
-        let [own, others] = [self, other].map(|scope| scope.zone.as_ref().map(Zone::name));
+        let [own, others] = [self, other]
+            .map(|scope| scope.zone.as_ref().map(|zone| (zone.name(), zone.has_iso_intervals)));
         self.options == other.options && own == others
     }
 }
@@ -74,6 +75,28 @@ impl Parsed {
             .or_else(requoted)
             .filter(|own| own.administers() && !is_setting(own));
         own.map_or(parsed, Ok)
+    }
+
+    /// Parses a statement that runs with the settings and the connection of this one.
+    pub(crate) fn beside(&self, sql: &str) -> Result<Parsed> {
+        let parsed = Parsed::in_postgres(sql)?;
+        let (Some(own), Some(new)) = (&self.postgres, &parsed.postgres) else { return Ok(parsed) };
+        Ok(parsed.with_postgres(Postgres { facts: new.facts.clone(), ..own.clone() }))
+    }
+
+    /// Whether the statement is DDL that a transaction can have.
+    pub fn changes_schema(&self) -> bool {
+        match self.statement() {
+            Ast::Schema(command) => !matches!(
+                command,
+                SchemaCommand::ShowJobs | SchemaCommand::CancelJob(_) | SchemaCommand::Analyze
+            ),
+            _ => self.postgres_ddl().is_some() && !self.is_concurrent(),
+        }
+    }
+
+    pub(crate) fn is_concurrent(&self) -> bool {
+        self.postgres.as_ref().is_some_and(|postgres| postgres.facts.is_concurrent)
     }
 
     fn administers(&self) -> bool {

@@ -97,6 +97,12 @@ impl Program {
         self.columns.iter().map(|column| column.field.clone()).collect()
     }
 
+    /// The result of a query that is not run.
+    pub(crate) fn without_rows(&self) -> ResultSet {
+        ResultSet::of_query(Command::Select, self.fields(), RowStream::Ready(Vec::new()))
+            .of_program(self)
+    }
+
     /// Prepares a run. `given` are the rows of a plan from `bind::over_rows`.
     pub(crate) async fn start(
         &self,

@@ -70,6 +70,14 @@ impl Formulas for SharedEngine {
         stack::parsing(|| Ok(Arc::new(Stored::new(ambient, zone, columns, texts)?) as _))
     }
 
+    fn note_number(&self, moment: Moment<'_>, sequence: u32, number: i64) {
+        if let Some(Writing { connection: Some(connection), .. }) =
+            moment.and_then(|moment| moment.downcast_ref())
+        {
+            connection.note_number(sequence, number, true);
+        }
+    }
+
     fn is_always_strict(&self) -> bool {
         self.engine.get().is_some_and(|engine| engine.is_strict(&Catalog::default()))
     }
@@ -81,7 +89,7 @@ impl Formulas for SharedEngine {
             let (Ok(expr), Dialect::GoogleSql) = (parse(text.text), Dialect::of(columns)) else {
                 return Vec::new();
             };
-            without_tables(Dialect::GoogleSql, None, &NO_PARAMS, |environment| {
+            without_tables(&Catalog::empty(Dialect::GoogleSql), None, &NO_PARAMS, |environment| {
                 bind::proto_names(environment, &given, &expr, &receiver(&text))
             })
         })
@@ -122,7 +130,10 @@ impl Stored {
         let mut exprs = texts.iter().map(|text| parse(text.text)).collect::<Result<Vec<Expr>>>()?;
         if matches!(columns, [only] if only.name == NEXT_NUMBER) {
             let _: ControlFlow<()> = walk::expressions_mut(&mut exprs, |part| {
-                if parser::sequence::sequence_of(part).is_some() {
+                if parser::sequence::sequence_of(part)
+                    .or_else(|| language::postgres::parse::sequence_of(part))
+                    .is_some()
+                {
                     *part = Expr::Identifier(NEXT_NUMBER.into());
                 }
                 ControlFlow::Continue(())
@@ -132,7 +143,11 @@ impl Stored {
         let targets: Vec<Option<Type>> = texts.iter().map(|text| text.column).collect();
         let values: Vec<_> = exprs.iter().zip(texts.iter().map(receiver)).collect();
         let given = [Given { name: None, columns, table: None, needs_name: false }];
-        let bound = without_tables(dialect, zone.as_ref(), &NO_PARAMS, |of| {
+        let catalog = Catalog::around(
+            dialect,
+            columns.iter().chain(texts.iter().filter_map(|text| text.target)),
+        );
+        let bound = without_tables(&catalog, zone.as_ref(), &NO_PARAMS, |of| {
             bind::over_rows(of, &given, &[], &values)
         });
         // A position would refer to the stored text, and not to the statement.
@@ -212,16 +227,17 @@ pub(crate) fn constant(
     params: &Params,
 ) -> Result<Option<Value>> {
     let rows = [vec![expr.clone()]];
-    let bound: Bound = match without_tables(Dialect::GoogleSql, zone, params, |environment| {
-        bind::values(environment, &rows, &[bind::Receiver::of(of)])
-    }) {
-        Err(error)
-            if matches!(error.kind(), ErrorKind::UnknownColumn | ErrorKind::UnknownTable) =>
-        {
-            return Ok(None);
-        }
-        bound => bound?,
-    };
+    let bound: Bound =
+        match without_tables(&Catalog::empty(Dialect::GoogleSql), zone, params, |environment| {
+            bind::values(environment, &rows, &[bind::Receiver::of(of)])
+        }) {
+            Err(error)
+                if matches!(error.kind(), ErrorKind::UnknownColumn | ErrorKind::UnknownTable) =>
+            {
+                return Ok(None);
+            }
+            bound => bound?,
+        };
     let mut is_constant = true;
     bound
         .tree
@@ -241,15 +257,16 @@ pub(crate) fn constant(
 }
 
 pub(crate) fn without_tables<T>(
-    dialect: Dialect,
+    catalog: &Catalog,
     zone: Option<&Zone>,
     params: &Params,
     bind: impl FnOnce(Environment<'_>) -> T,
 ) -> T {
     let parameters = &Parameters::of(params);
     bind(Environment {
-        catalog: &Catalog::empty(dialect),
-        postgres: (dialect == Dialect::Postgres).then_some(&language::postgres::Options::default()),
+        catalog,
+        postgres: (catalog.dialect == Dialect::Postgres)
+            .then_some(&language::postgres::Options::of_stored(catalog)),
         zone,
         parameters,
         hints: &StatementHints::default(),

@@ -139,7 +139,7 @@ impl Activity {
     }
 
     /// Returns the schema of an open database.
-    pub(super) fn schema(&self, database: Prefix) -> Option<Arc<Schema>> {
+    pub(crate) fn schema(&self, database: Prefix) -> Option<Arc<Schema>> {
         self.schemas.lock().get(&database)?.0.upgrade()
     }
 

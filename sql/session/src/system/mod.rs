@@ -25,7 +25,7 @@ pub(crate) mod postgres;
 mod privileges;
 mod relations;
 mod routines;
-mod sizes;
+pub(crate) mod sizes;
 pub(crate) mod statements;
 mod streams;
 mod unmeasured;

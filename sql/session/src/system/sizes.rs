@@ -6,6 +6,7 @@ use proto::KeyRange;
 use std::sync::Arc;
 use tables::Result;
 use tables::catalog::Catalog;
+use tables::catalog::Table;
 use tables::lease::Schema;
 use tables::{Row, Value};
 use txn::client::TimestampBound;
@@ -44,4 +45,23 @@ pub(super) fn rows<'a>(
         }
         Ok(rows)
     })
+}
+
+/// The estimated bytes of those parts of a table that count: its rows and its indexes, by their ids.
+pub(crate) async fn of_table(
+    schema: &Schema,
+    table: &Table,
+    counts: impl Fn(u32) -> bool,
+) -> Result<u64> {
+    let indexes =
+        table.indexes().iter().filter(|index| index.definition().interleaved_in.is_none());
+    let mut ranges =
+        Vec::from_iter(indexes.map(|index| (index.definition().id, index.path().range())));
+    ranges.extend(table.interleave().is_none().then(|| (table.id(), table.range())));
+    ranges.retain(|(id, _)| counts(*id));
+    let (snapshot, mut bytes) = (schema.client().snapshot(TimestampBound::Strong)?, 0);
+    for (_, range) in ranges {
+        bytes += snapshot.size(&range).await?;
+    }
+    Ok(bytes)
 }

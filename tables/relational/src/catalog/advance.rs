@@ -65,6 +65,20 @@ impl Timeline {
         Some(timeline)
     }
 
+    /// The timeline that a transaction sees after it has changed the records with these ids (G29).
+    pub(crate) fn drafted(&self, stored: &Stored, ids: BTreeSet<u32>) -> Result<Timeline> {
+        let Catalog { prefix, since, ref time_zone, .. } = **self.last();
+        if let Some(timeline) = self.with_records(stored, ids, since) {
+            return Ok(timeline);
+        }
+        let mut records = stored.all_records();
+        repair::mend_records(&mut records);
+        let mut timeline =
+            Timeline::in_zone(prefix, since, &records, &stored.objects, time_zone.as_deref())?;
+        timeline.set_options(&stored.head);
+        Ok(timeline)
+    }
+
     /// The timeline of rows in which only the records with these ids have changed. Returns `None`
     /// unless it is certainly valid.
     pub(super) fn with_records(

@@ -57,7 +57,7 @@ impl Changes {
     }
 
     /// Whether the counter of a changed sequence is reset or deleted.
-    pub(super) fn resets_counter(&self, id: u32) -> bool {
+    pub(crate) fn resets_counter(&self, id: u32) -> bool {
         self.objects.get(&id).is_some_and(|new| new.is_none() || !self.continued.contains(&id))
     }
 

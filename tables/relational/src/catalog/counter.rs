@@ -21,3 +21,6 @@ pub(crate) fn restart(txn: &ReadWrite, prefix: Prefix, id: u32, object: Option<&
         None => txn.delete(counter_key(prefix, id)),
     }
 }
+
+/// The counters of the sequences that a transaction has created or restarted, by their ids (G29).
+pub(crate) type Counters = std::collections::BTreeMap<u32, std::sync::Arc<parking_lot::Mutex<u64>>>;

@@ -3,6 +3,7 @@
 //! Definitions refer to columns by id, because positions change when a column is dropped.
 //! [`Table`](super::Table) uses positions.
 
+use super::clauses::{Commented, Conduct, Materialized, Shape};
 use super::codec::{is_default, sorted};
 use super::meaning::is_marked;
 use super::options::Options;
@@ -95,6 +96,9 @@ pub struct Column {
     /// How such a column got its own sequence.
     #[serde(default, skip_serializing_if = "is_default")]
     pub numbering: Option<Numbering>,
+    /// See [`Catalog::has_all_letters`](super::Catalog::has_all_letters). Expressions see only columns.
+    #[serde(rename = "letters", default, skip_serializing_if = "is_default")]
+    pub has_all_letters: bool,
     /// `OPTIONS` that have no effect.
     #[serde(default, skip_serializing_if = "is_default")]
     pub options: Options,
@@ -190,6 +194,7 @@ impl Column {
             has_mixed_arrays: false,
             declared: None,
             numbering: None,
+            has_all_letters: false,
             options: Options::new(),
             unknown: Unknown::new(),
         }
@@ -257,7 +262,9 @@ impl Column {
             && self.declared.is_none_or(|declared| match value {
                 Value::Int64(int) => declared.base.check_int(*int).is_ok(),
                 Value::String(text) => {
-                    declared.fit_text(text, false) == Ok(text) && !text.contains('\0')
+                    declared.base != crate::value::BaseType::Inet
+                        && declared.fit_text(text, false) == Ok(text)
+                        && !text.contains('\0')
                 }
                 _ => declared.modifier.is_none(),
             })
@@ -544,23 +551,6 @@ impl ForeignKey {
     }
 }
 
-/// The actions of a foreign key that are `RESTRICT`: no other row may take over a referenced key.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Restrict {
-    /// `ON UPDATE RESTRICT`.
-    pub update: bool,
-    /// `ON DELETE RESTRICT`.
-    pub delete: bool,
-}
-
-impl Restrict {
-    /// The clauses, each after a space.
-    pub fn clauses(self) -> String {
-        let all = [(self.update, " ON UPDATE RESTRICT"), (self.delete, " ON DELETE RESTRICT")];
-        all.into_iter().filter_map(|(is_set, clause)| is_set.then_some(clause)).collect()
-    }
-}
-
 /// `ROW DELETION POLICY (OLDER_THAN(column, INTERVAL n DAY))`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Deletion {
@@ -598,10 +588,21 @@ pub struct Definition {
     /// The `FOREIGN KEY` constraints.
     #[serde(default, skip_serializing_if = "is_default")]
     pub foreign_keys: Vec<ForeignKey>,
-    /// The ids of those with `RESTRICT`. Earlier releases read that as `NO ACTION` here, as they do in
-    /// a statement. So it needs no level.
+    /// The further clauses of some of them, by their ids.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub restricted: Vec<(u32, Restrict)>,
+    pub restricted: Vec<(u32, Conduct)>,
+    /// The ids of the constraints that are `NOT VALID`, so that older rows may break them (level 7).
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub unproven: Vec<u32>,
+    /// The declarations of some indexes, by their ids.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) shapes: Vec<(u32, Shape)>,
+    /// `COMMENT ON`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub comments: Vec<(Commented, String)>,
+    /// Set for a materialized view (level 7).
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub materialized: Option<Materialized>,
     /// Alternative names for the table.
     #[serde(default, skip_serializing_if = "is_default")]
     pub synonyms: Vec<String>,
@@ -631,7 +632,7 @@ pub struct Definition {
     /// The ids of the table and its indexes, each with the id that its keys have instead (level 7).
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) key_ids: Vec<(u32, u32)>,
-    /// The key ids from before a `TRUNCATE`, each with its successor. A job removes their rows.
+    /// The key ids that are out of use, each with its successor or itself. A job removes their rows.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) old_keys: Vec<(u32, u32)>,
     /// See [`Unknown`].
@@ -654,6 +655,10 @@ impl Definition {
             checks: Vec::new(),
             foreign_keys: Vec::new(),
             restricted: Vec::new(),
+            unproven: Vec::new(),
+            shapes: Vec::new(),
+            comments: Vec::new(),
+            materialized: None,
             synonyms: Vec::new(),
             deletion: None,
             options: Options::new(),
@@ -672,7 +677,11 @@ impl Definition {
     /// any JSON record.
     pub fn level(&self) -> u32 {
         let is_in_own_table = |index: &Index| index.interleaved_in == Some(self.id);
-        if !self.key_ids.is_empty() || self.all_formulas().any(|formula| is_marked(&formula.text)) {
+        if !self.key_ids.is_empty()
+            || !self.old_keys.is_empty()
+            || self.has_clauses_of_level_7()
+            || self.all_formulas().any(|formula| is_marked(&formula.text))
+        {
             LEVEL_7
         } else if self.needs_level_6() {
             LEVEL_6
@@ -779,15 +788,6 @@ impl Definition {
         parent.into_iter().chain(enforced.map(|key| key.table))
     }
 
-    /// Which actions of a foreign key are `RESTRICT`.
-    pub fn restrict(&self, key: &ForeignKey) -> Restrict {
-        self.restricted
-            .iter()
-            .find(|(id, _)| *id == key.id)
-            .map(|(_, found)| *found)
-            .unwrap_or_default()
-    }
-
     /// Returns a column by id.
     pub fn column(&self, id: u32) -> Option<&Column> {
         self.columns.iter().find(|column| column.id == id)
@@ -826,12 +826,16 @@ impl Definition {
         plain.indexes.retain(Index::is_written);
         plain.indexes.iter_mut().for_each(|index| index.phase = Phase::Public);
         plain.checks.iter_mut().for_each(|check| check.phase = Phase::Public);
-        let keys = plain.foreign_keys.iter_mut().filter(|key| key.on_delete != OnDelete::Cascade);
+        let keys = plain
+            .foreign_keys
+            .iter_mut()
+            .filter(|key| key.on_delete != OnDelete::Cascade && !self.conduct(key).needs_level_7());
         keys.for_each(|key| key.phase = Phase::Public);
         let columns = plain.columns.iter_mut().filter(|column| column.is_only_tightened());
         columns.for_each(|column| column.unchecked = None);
         plain.parent_rule = None;
         plain.old_keys.clear();
+        plain.comments.clear();
         if has_fault(plants::EARLY_SYNONYM) {
             plain.synonyms.clear();
         }

@@ -117,6 +117,7 @@ impl Dump {
         }
         after.extend(tables.iter().flat_map(|table| statements.references(table)));
         after.extend(tables.iter().filter_map(|table| statements.add_deletion(table)));
+        after.extend(tables.iter().flat_map(|table| Statements::last_of(table)));
         [tables.iter().map(|table| statements.table_to_load(table)).collect(), after]
     }
 
@@ -126,7 +127,12 @@ impl Dump {
         let readers = statements.readers();
         let reader_ids: BTreeSet<u32> = readers.iter().map(|object| object.id).collect();
         let others = self.catalog.objects.iter().filter(|object| !reader_ids.contains(&object.id));
-        let others = others.filter_map(|object| statements.object(object));
+        // An object can have moved into a newer schema.
+        let mut others = Vec::from_iter(others);
+        others.sort_by_key(|object| {
+            !object.is_schema() && self.catalog.dialect == super::Dialect::Postgres
+        });
+        let others = others.into_iter().filter_map(|object| statements.object(object));
         let [tables, mut after] = self.of_tables(&self.tables());
         let before = statements.time_zone().into_iter().chain(others).chain(tables).collect();
 
@@ -139,7 +145,9 @@ impl Dump {
             after.extend(unsupported.into_iter().filter_map(|object| statements.object(object)));
             after.push("RUN BATCH".to_owned());
         }
+        after.extend(statements.last_of_objects());
         after.extend(statements.grants());
+        after.extend(statements.settings());
         // These options come last, because the objects above may be older than `strict`.
         let switches = self.catalog.switches().map(|switch| switch.name());
         after.extend(switches.map(|name| format!("ALTER DATABASE SET OPTIONS ({name} = true)")));

@@ -43,6 +43,9 @@ pub trait Formulas: Send + Sync {
         Vec::new()
     }
 
+    /// Reports the last number that a default has taken from a sequence, for `currval`.
+    fn note_number(&self, _moment: Moment<'_>, _sequence: u32, _number: i64) {}
+
     /// Whether all databases of this process are in strict mode.
     fn is_always_strict(&self) -> bool {
         false

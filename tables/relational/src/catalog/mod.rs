@@ -11,6 +11,7 @@ mod advance;
 mod bundle;
 pub(crate) mod changes;
 mod claims;
+pub mod clauses;
 pub(crate) mod codec;
 pub(crate) mod counter;
 mod definition;
@@ -49,7 +50,7 @@ pub(crate) mod work;
 pub use bundle::{Bundle, ProtoKind};
 pub use definition::{
     Check, Column, Defaults, Definition, Deletion, ForeignKey, Formula, Index, Interleave,
-    KeyColumn, Numbering, OnDelete, ParentRule, Phase, Restrict, Rule, Search, Unknown,
+    KeyColumn, Numbering, OnDelete, ParentRule, Phase, Rule, Search, Unknown,
 };
 pub use dialect::Dialect;
 pub use index::TableIndex;
@@ -104,6 +105,8 @@ pub struct Catalog {
     tables: Arc<Tables>,
     /// Whether the database has been dropped, in which case it has no tables.
     pub is_dropped: bool,
+    /// Set if only one transaction sees the catalog (G29). `since` then does not identify it.
+    pub(crate) draft: Option<Arc<counter::Counters>>,
     /// Whether each of [`Switch::ALL`] is on.
     switches: [bool; Switch::ALL.len()],
 }
@@ -144,6 +147,11 @@ impl Catalog {
     /// The catalog of a database without tables.
     pub fn empty(dialect: Dialect) -> Catalog {
         Catalog { dialect, ..Catalog::default() }
+    }
+
+    /// Whether the catalog has changes that are not committed yet.
+    pub fn is_draft(&self) -> bool {
+        self.draft.is_some()
     }
 
     /// Whether the option `strict` is set. Statements must then be valid in Cloud Spanner.

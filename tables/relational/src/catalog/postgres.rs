@@ -1,5 +1,6 @@
 //! The statements that recreate a schema in PostgreSQL's dialect (G37).
 
+use super::clauses::{ALL_LETTERS, Commented, Counting};
 use super::stream::Stream;
 use super::{
     Column, Dialect, ForeignKey, Grant, Index, Numbering, Object, ObjectKind, OnDelete, Privilege,
@@ -12,7 +13,7 @@ use crate::value::{Declared, Type};
 pub const STREAM_FUNCTION: &str = "read_json_";
 
 /// The keywords that are not `unreserved`, and so need quotes as names.
-const KEYWORDS: &str = "all analyse analyze and any array as asc asymmetric authorization between bigint binary \
+pub const KEYWORDS: &str = "all analyse analyze and any array as asc asymmetric authorization between bigint binary \
     bit boolean both case cast char character check coalesce collate collation column concurrently \
     constraint create cross current_catalog current_date current_role current_schema current_time \
     current_timestamp current_user dec decimal default deferrable desc distinct do else end except exists \
@@ -45,6 +46,8 @@ fn own_name(name: &str) -> String {
 /// The type that stands for a stored type, as a statement declares it.
 pub fn type_text(stored: Type, declared: Option<Declared>) -> String {
     let declared = declared.unwrap_or_else(|| Declared::of_stored(stored));
+    let declared =
+        declared.as_enum().map_or_else(|| declared.to_string(), |of| quote_path(&of.name));
     format!("{declared}{}", if matches!(stored, Type::Array(_)) { "[]" } else { "" })
 }
 
@@ -74,9 +77,13 @@ impl Statements<'_> {
                 .iter()
                 .map(|name| format!("CONSTRAINT {} PRIMARY KEY ({key})", own_name(name))),
         );
-        items.extend(definition.checks.iter().map(|check| {
-            format!("CONSTRAINT {} CHECK ({})", own_name(&check.name), check.formula.text)
-        }));
+        items.extend(
+            definition.checks.iter().filter(|check| !definition.unproven.contains(&check.id)).map(
+                |check| {
+                    format!("CONSTRAINT {} CHECK ({})", own_name(&check.name), check.formula.text)
+                },
+            ),
+        );
         items.extend(
             definition
                 .foreign_keys
@@ -118,7 +125,7 @@ impl Statements<'_> {
                     self.postgres_sequence(object, sequence)
                 ))
             }
-            (_, Some((object, _))) => Some(format!(
+            (_, Some((object, _))) if column.default.is_none() => Some(format!(
                 " DEFAULT nextval({})",
                 Dialect::Postgres.string(&quote_path(&object.name))
             )),
@@ -139,9 +146,25 @@ impl Statements<'_> {
     fn postgres_sequence(&self, object: &Object, sequence: &Sequence) -> String {
         let skip = sequence.skip.map(|(first, last)| format!(" SKIP RANGE {first} {last}"));
         let start = self.counters.get(&object.id).copied().unwrap_or(sequence.start).max(1);
-        let words =
-            if object.ascends { "START WITH" } else { "BIT_REVERSED_POSITIVE START COUNTER WITH" };
-        format!("{words} {start}{}", skip.unwrap_or_default())
+        let name = (sequence.identity_of.is_some() && !object.is_unnamed())
+            .then(|| format!(" SEQUENCE NAME {}", own_name(&object.name)));
+        let own = Counting::of(object, None);
+        let options = [
+            (own.base != crate::value::BaseType::Int8)
+                .then(|| format!(" AS {}", own.base.facts().sql_name)),
+            (own.increment != 1).then(|| format!(" INCREMENT BY {}", own.increment)),
+            (own.min != 1).then(|| format!(" MINVALUE {}", own.min)),
+            own.max.map(|max| format!(" MAXVALUE {max}")),
+            (object.ascends && start != own.start).then(|| format!(" RESTART WITH {start}")),
+            name,
+            skip,
+        ];
+        let options = String::from_iter(options.into_iter().flatten());
+        if object.ascends {
+            format!("START WITH {}{options}", own.start)
+        } else {
+            format!("BIT_REVERSED_POSITIVE START COUNTER WITH {start}{options}")
+        }
     }
 
     /// The statements that give `serial` columns their counters, which their type cannot say.
@@ -170,6 +193,87 @@ impl Statements<'_> {
             .collect()
     }
 
+    /// The statements about a table that follow its rows and foreign keys.
+    pub(super) fn last_of(table: &Table) -> Vec<String> {
+        let (definition, name) = (table.definition(), quote_path(table.name()));
+        let checks =
+            definition.checks.iter().filter(|check| definition.unproven.contains(&check.id));
+        let checks = checks.map(|check| {
+            format!(
+                "ALTER TABLE {name} ADD CONSTRAINT {} CHECK ({}) NOT VALID",
+                own_name(&check.name),
+                check.formula.text
+            )
+        });
+        let part = |id: u32| {
+            let indexes = definition.indexes.iter().map(|of| (of.id, &of.name));
+            let checks = definition.checks.iter().map(|of| (of.id, &of.name));
+            let mut all = indexes
+                .chain(checks)
+                .chain(definition.foreign_keys.iter().map(|of| (of.id, &of.name)));
+            all.find(|(own, _)| *own == id)
+                .map(|(_, name)| name)
+                .or(definition.key_name.as_ref())?
+                .rsplit('.')
+                .next()
+        };
+        let comments = definition.comments.iter().filter_map(|(subject, text)| {
+            let subject = match *subject {
+                Commented::Table => format!("TABLE {name}"),
+                Commented::Column(id) => format!("COLUMN {name}.{}", names(table, [id])),
+                Commented::Index(id) => format!(
+                    "INDEX {}",
+                    quote_path(&super::clauses::in_schema_of(table.name(), part(id)?))
+                ),
+                Commented::Constraint(id) => {
+                    format!("CONSTRAINT {} ON {name}", quote_ident(part(id)?))
+                }
+            };
+            Some(format!("COMMENT ON {subject} IS {}", Dialect::Postgres.string(text)))
+        });
+        checks.chain(comments).collect()
+    }
+
+    /// The statements about objects that need all tables: owners of sequences, and comments.
+    pub(super) fn last_of_objects(&self) -> Vec<String> {
+        let mut all = Vec::new();
+        for object in self.catalog.objects.iter() {
+            let sequence = self.catalog.named_sequence(object);
+            let name = quote_path(sequence.as_ref().map_or(&object.name, |of| &of.name));
+            let owner = sequence.filter(|of| of.counting.owner.is_some()).and_then(|of| of.owner);
+            all.extend(owner.map(|(table, column)| {
+                format!(
+                    "ALTER SEQUENCE {name} OWNED BY {}.{}",
+                    quote_path(table.name()),
+                    quote_ident(&column.name)
+                )
+            }));
+            all.extend(object.comment.iter().map(|text| {
+                format!(
+                    "COMMENT ON {} {name} IS {}",
+                    object.what().to_uppercase(),
+                    Dialect::Postgres.string(text)
+                )
+            }));
+        }
+        all
+    }
+
+    /// The statements that give a database its settings.
+    pub(super) fn settings(&self) -> impl Iterator<Item = String> {
+        self.catalog.objects.settings().filter(|setting| *setting != ALL_LETTERS).map(
+            |(name, value)| {
+                // A path is stored as a list of quoted names.
+                let value = if name == "search_path" && value != "\"\"" {
+                    value.to_owned()
+                } else {
+                    Dialect::Postgres.string(value)
+                };
+                format!("ALTER DATABASE SET {} = {value}", quote_path(name))
+            },
+        )
+    }
+
     pub(super) fn postgres_deletion(table: &Table) -> Option<String> {
         let deletion = table.definition().deletion?;
         Some(format!(
@@ -186,16 +290,23 @@ impl Statements<'_> {
         let (name, to) = (own_name(&key.name), quote_path(to.name()));
         Some(format!(
             "CONSTRAINT {name} FOREIGN KEY ({own}) REFERENCES {to} ({referenced}){}{}",
-            table.definition().restrict(key).clauses(),
-            action(key.on_delete)
+            table.definition().conduct(key).clauses(key),
+            if table.definition().unproven.contains(&key.id) { " NOT VALID" } else { "" }
         ))
     }
 
     pub(super) fn postgres_index(table: &Table, index: &Index, parent: Option<&str>) -> String {
-        let parts = index
-            .key
-            .iter()
-            .map(|part| names(table, [part.column]) + if part.desc { " DESC" } else { "" });
+        let shape = table.definition().shape(index);
+        let parts = index.key.iter().zip(&shape.parts).map(|(part, declared)| {
+            let own = declared
+                .expression
+                .as_ref()
+                .map_or_else(|| names(table, [part.column]), |text| format!("({text})"));
+            own + &declared.clauses(part.desc)
+        });
+        let is_shown =
+            |id: &u32| table.definition().column(*id).is_some_and(|column| !column.hidden);
+        let included = names(table, index.storing.iter().copied().filter(is_shown));
         let (name, on, key) =
             (own_name(&index.name), quote_path(table.name()), Vec::from_iter(parts).join(", "));
         if index.is_constraint {
@@ -208,11 +319,9 @@ impl Statements<'_> {
             "CREATE {}INDEX {name} ON {on} ({key})",
             if index.unique { "UNIQUE " } else { "" }
         );
-        text.extend(
-            (!index.storing.is_empty())
-                .then(|| format!(" INCLUDE ({})", names(table, index.storing.clone()))),
-        );
+        text.extend((!included.is_empty()).then(|| format!(" INCLUDE ({included})")));
         text.extend(parent.map(|parent| format!(" INTERLEAVE IN {}", quote_path(parent))));
+        text.extend(shape.predicate.map(|predicate| format!(" WHERE {predicate}")));
         text
     }
 
@@ -262,6 +371,23 @@ impl Statements<'_> {
     pub(super) fn postgres_object(&self, object: &Object) -> Option<String> {
         let name = quote_path(&object.name);
         match &object.kind {
+            ObjectKind::View(view) if let Some(table) = self.catalog.materialized_from(object) => {
+                let data = if table.definition().materialized?.is_populated {
+                    ""
+                } else {
+                    " WITH NO DATA"
+                };
+                Some(format!(
+                    "ALTER TABLE {} SET MATERIALIZED AS {}{data}",
+                    quote_path(table.name()),
+                    view.query
+                ))
+            }
+            ObjectKind::Enum(labels) => {
+                let labels =
+                    Vec::from_iter(labels.iter().map(|label| Dialect::Postgres.string(label)));
+                Some(format!("CREATE TYPE {name} AS ENUM ({})", labels.join(", ")))
+            }
             ObjectKind::View(view) => {
                 let security = if view.is_definer { "" } else { " SQL SECURITY INVOKER" };
                 Some(format!("CREATE VIEW {name}{security} AS {}", view.query))

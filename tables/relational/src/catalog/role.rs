@@ -192,7 +192,8 @@ impl Rights {
         roles.filter_map(|role| self.objects.role(role)).flat_map(|(_, role)| &role.grants)
     }
 
-    fn has(&self, privilege: Privilege, on: u32, column: Option<u32>) -> bool {
+    /// Whether the role has a privilege on a table or an object. Without a `column`, any one counts.
+    pub fn has(&self, privilege: Privilege, on: u32, column: Option<u32>) -> bool {
         if self.reads_all
             && matches!(privilege, Privilege::Select | Privilege::Usage | Privilege::Execute)
         {
@@ -272,13 +273,15 @@ impl Rights {
     }
 
     /// Checks that the role may take a number from a sequence. Any privilege on it is enough, but
-    /// not the right to read everything.
+    /// not the right to read everything. So is `INSERT` on the table that owns it.
     ///
     /// # Errors
     /// `PermissionDenied`.
     pub fn check_numbers(&self, sequence: &Object) -> Result<()> {
         self.check_schema(&sequence.name)?;
-        if self.grants().any(|grant| grant.on == sequence.id) {
+        let inserts =
+            sequence.owning_table().is_some_and(|id| self.has(Privilege::Insert, id, None));
+        if inserts && sequence.ascends || self.grants().any(|grant| grant.on == sequence.id) {
             return Ok(());
         }
         Err(self.refuse("sequence", &sequence.name, "SELECT or UPDATE"))
@@ -314,6 +317,10 @@ impl Catalog {
     /// # Errors
     /// `PermissionDenied` if the session's role lacks a privilege.
     pub fn check(&self, table: &Table, access: Access<'_>) -> Result<()> {
+        if table.definition().materialized.is_some() && !matches!(access, Access::Select(_)) {
+            return Err(crate::error::SqlState::WrongObjectType
+                .error(format!("cannot change materialized view \"{}\"", table.name())));
+        }
         self.rights.as_ref().map_or(Ok(()), |rights| rights.check(table, access))
     }
 

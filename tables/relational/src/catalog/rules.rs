@@ -262,11 +262,23 @@ impl Rules {
     /// # Errors
     /// `CheckFailed` if a condition is false. NULL counts as true.
     pub fn check(&self, table: &super::Table, rows: &[Row]) -> Result<()> {
+        self.check_except(table, rows, &[])
+    }
+
+    /// Like [`check`](Self::check), for stored rows. They may break a constraint that is `NOT VALID`.
+    pub(crate) fn check_stored(&self, table: &super::Table, rows: &[Row]) -> Result<()> {
+        self.check_except(table, rows, &table.definition().unproven)
+    }
+
+    fn check_except(&self, table: &super::Table, rows: &[Row], ids: &[u32]) -> Result<()> {
         if self.checks.places.is_empty() {
             return Ok(());
         }
         for (row, values) in rows.iter().zip(self.checks.evaluate(rows, None)?) {
-            let failed = values.iter().position(|value| *value == Value::Bool(false));
+            let failed =
+                values.iter().zip(&table.definition().checks).position(|(value, check)| {
+                    *value == Value::Bool(false) && !ids.contains(&check.id)
+                });
             if let Some(index) = failed {
                 let check = &table.definition().checks[self.checks.places[index]];
                 let key = table.key_text(&table.key_values(row));

@@ -94,7 +94,9 @@ impl<'c> Statements<'c> {
         for table in tables {
             listed.insert(table.id());
             let references = &table.definition().foreign_keys;
-            if references.iter().all(|key| listed.contains(&key.table)) {
+            if references.iter().all(|key| listed.contains(&key.table))
+                && table.definition().unproven.is_empty()
+            {
                 all.push(self.table(&table));
             } else {
                 all.push(self.table_alone(&table));
@@ -108,7 +110,9 @@ impl<'c> Statements<'c> {
             all.extend(indexes.into_iter().map(|index| self.index(&table, index)));
         }
         all.extend(later);
+        all.extend(catalog.tables().flat_map(|table| Self::last_of(table)));
         all.extend(self.readers().into_iter().filter_map(|object| self.object(object)));
+        all.extend(self.last_of_objects());
         all.extend(self.grants());
         all
     }
@@ -405,6 +409,7 @@ impl<'c> Statements<'c> {
             }
             ObjectKind::LocalityGroup(_)
             | ObjectKind::DatabaseOptions(_)
+            | ObjectKind::Enum(_)
             | ObjectKind::DroppedStream => return None,
             ObjectKind::Role(_) if is_system(&object.name) => return None,
             ObjectKind::Role(_) => format!("CREATE ROLE {name}"),
@@ -620,6 +625,7 @@ fn follows_tables(object: &Object) -> bool {
         | K::Bundle(_)
         | K::DroppedStream
         | K::LocalityGroup(_)
+        | K::Enum(_)
         | K::DatabaseOptions(_) => false,
     }
 }

@@ -58,6 +58,9 @@ pub struct Head {
     /// What an announced change replaces.
     #[serde(default, skip_serializing_if = "is_default", serialize_with = "sorted")]
     pub(crate) former: Option<Former>,
+    /// Set while a transaction with DDL commits (level 7).
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) pause: Option<Pause>,
     /// [`Switch::SnapshotIsolation`].
     #[serde(default, skip_serializing_if = "is_default")]
     pub snapshot_isolation: bool,
@@ -67,6 +70,15 @@ pub struct Head {
     /// Fields written by newer programs.
     #[serde(flatten)]
     pub unknown: super::Unknown,
+}
+
+/// A time into which no schema lease reaches (G28).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Pause {
+    pub from: Timestamp,
+    pub until: Timestamp,
+    /// The levels that the head needs without the pause.
+    needs: Option<Needs>,
 }
 
 /// The levels required by a head that sets `default_time_zone`. An older program would ignore the
@@ -86,6 +98,7 @@ impl Default for Head {
             time_zone: None,
             dialect: Dialect::GoogleSql,
             former: None,
+            pause: None,
             snapshot_isolation: false,
             strict: false,
             unknown: super::Unknown::new(),
@@ -103,6 +116,10 @@ impl Head {
             (None, needs) => needs.filter(|needs| *needs != ZONED || !self.has_only_zone()),
         };
         Head { needs, time_zone, ..self }
+    }
+
+    fn without_pause(self) -> Head {
+        Head { pause: None, needs: self.pause.map_or(self.needs, |pause| pause.needs), ..self }
     }
 
     /// Whether nothing but the time zone can need a level.
@@ -392,6 +409,17 @@ impl Locked {
         loaded.map(drop).map_err(|error| error.within("the change would damage the catalog"))
     }
 
+    /// Writes the head with a pause. An older program would ignore that, so it cannot read the head.
+    pub(crate) fn write_pause(&self, txn: &ReadWrite, from: Timestamp, until: Timestamp) {
+        let (head, level) = (self.stored.head.clone().without_pause(), super::record::LEVEL_7);
+        let head = Head {
+            pause: Some(Pause { from, until, needs: head.needs }),
+            needs: Some(Needs { read: level, write: level }),
+            ..head
+        };
+        txn.put(head_key(self.prefix), head.encode(self.prefix).into());
+    }
+
     /// Writes the changed records and [objects](Objects), and the head.
     pub fn write(&self, txn: &ReadWrite, changes: &Changes) {
         self.write_from(txn, changes, Timestamp::MIN);
@@ -400,7 +428,7 @@ impl Locked {
     /// Like [`write`](Self::write), for objects that take effect at `from`. Also completes the
     /// previous change, which must be in effect.
     pub(crate) fn write_from(&self, txn: &ReadWrite, changes: &Changes, from: Timestamp) {
-        let mut head = self.stored.head.clone();
+        let mut head = self.stored.head.clone().without_pause();
         for id in head.take_former().into_iter().flat_map(|former| former.counters) {
             counter::restart(txn, self.prefix, id, self.stored.objects.by_id(id));
         }

@@ -134,6 +134,10 @@ impl Timeline {
         }
     }
 
+    pub(crate) fn pause(&self) -> Option<super::store::Pause> {
+        self.stored.as_ref()?.head.pause
+    }
+
     /// Fails if the stored catalog is invalid, so that the entries must not be used.
     pub(crate) fn check_valid(&self) -> Result<()> {
         self.damage.clone().map_or(Ok(()), Err)

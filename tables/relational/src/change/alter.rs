@@ -30,8 +30,16 @@ impl Draft<'_> {
                 }
                 let is_new = self.is_new(table.id);
                 let column = &self.resolved(column)?;
-                add_column(&mut table, column, is_new)?;
+                add_column(&mut table, column, is_new || self.is_transactional)?;
                 let index = table.columns.len() - 1;
+                if column.not_null && !is_new && !column.has_value() {
+                    table.columns[index].unchecked = Some(Rule {
+                        data_type: column.data_type,
+                        not_null: false,
+                        has_future: false,
+                        defaults: None,
+                    });
+                }
                 self.complete_column(&mut table, index, column)?;
             }
             TableChange::DropColumn { name } => {
@@ -41,6 +49,7 @@ impl Draft<'_> {
                     let message = format!("cannot drop column `{name}`: {user} uses it");
                     return Err(Error::schema(message).with_column(name));
                 }
+                self.revoke_on(table.id, column);
                 self.check_not_granted("column", name, table.id, column)?;
                 drop_column(&mut table, name)?;
                 self.drop_identities(table.id, Some(&table));
@@ -70,8 +79,13 @@ impl Draft<'_> {
                 self.redeclare(&mut table, expected)?;
                 self.note_defaults(&mut table, &expected.name)?;
             }
-            TableChange::RenameColumn { name, to } => self.rename_column(&mut table, name, to)?,
+            TableChange::RenameColumn { name, to } => {
+                self.check_unused(&table, name)?;
+                self.rename_column(&mut table, name, to)?;
+            }
+            TableChange::Edit(edit) => self.edit_table(&mut table, edit)?,
             TableChange::Rename { to, synonym } => {
+                self.name_sequences(&mut table);
                 self.rename_table(&mut table, to, synonym.as_deref())?;
             }
             TableChange::SetOnDelete(action) => set_on_delete(&mut table, *action)?,
@@ -178,7 +192,9 @@ impl Draft<'_> {
         let id = table.columns[column(table, name)?].id;
         let Some(user) = self.user_of_column(table, id) else { return Ok(()) };
         let message = format!("cannot drop or rename column `{name}`: {user} uses it");
-        Err(Error::schema(message).with_column(name))
+        Err(Error::schema(message)
+            .with_state(SqlState::DependentObjectsStillExist)
+            .with_column(name))
     }
 
     /// Describes a generated column, a constraint or a row deletion policy that uses a column.
@@ -225,16 +241,15 @@ impl Draft<'_> {
         Err(Error::schema(message).with_column(&old.name))
     }
 
-    fn rename_column(&self, table: &mut Definition, name: &str, to: &str) -> Result<()> {
+    pub(super) fn rename_column(&self, table: &mut Definition, name: &str, to: &str) -> Result<()> {
         check_name_in(self.catalog.dialect, "column", to)?;
-        self.check_unused(table, name)?;
         let column = column(table, name)?;
         if table.columns[column].name != to
             && !table.columns[column].name.is_same_name(to)
             && table.column_named(to).is_some()
         {
             let message = format!("table `{}` already has a column `{to}`", table.name);
-            return Err(Error::schema(message));
+            return Err(Error::schema(message).with_state(SqlState::DuplicateColumn));
         }
         if self.is_shared_key(table, column) {
             let message = format!(
@@ -350,11 +365,8 @@ fn add_column(table: &mut Definition, added: &ColumnDefinition, is_new: bool) ->
     if table.columns.len() >= COLUMNS_MAX {
         return Err(limit(format!("a table can have at most {COLUMNS_MAX} columns")));
     }
-    let has_value = added.default.is_some()
-        || added.generated.is_some()
-        || added.sequence.is_some()
-        || added.identity.is_some();
-    if added.not_null && !is_new && !has_value {
+
+    if added.not_null && !is_new && !added.has_value() {
         let message =
             format!("a new column cannot be NOT NULL: the rows of `{}` lack it", table.name);
         return Err(Error::new(Code::NewColumnNotNull, message)

@@ -26,7 +26,9 @@ impl Draft<'_> {
         ];
         if sources.into_iter().filter(|source| *source).count() > 1 {
             let message = format!("column `{name}` can have one of DEFAULT, AS and IDENTITY only");
-            return Err(Error::new(Code::InvalidDefinition, message).with_column(name));
+            return Err(Error::new(Code::InvalidDefinition, message)
+                .with_state(crate::error::SqlState::SyntaxError)
+                .with_column(name));
         }
         let default =
             declared.default.as_ref().map(|text| constant(table, name, text)).transpose()?;
@@ -44,7 +46,7 @@ impl Draft<'_> {
             return Err(Error::schema(message)
                 .with_hint("write TOKENLIST AS (TOKENIZE_FULLTEXT(text)) HIDDEN"));
         }
-        if sequence.is_some() && default.is_none() {
+        if sequence.is_some() && default.is_none() && declared.numbering.is_none() {
             check_numbered(name, data_type)?;
         }
         check_commit_timestamp(name, data_type, declared.commit_timestamp)?;
@@ -63,9 +65,11 @@ impl Draft<'_> {
             precision: declared.precision,
             synonym: declared.synonym.clone(),
             numbering: declared.numbering,
+            has_all_letters: self.catalog.has_all_letters(),
             ..column.clone()
         };
-        Ok(())
+        self.with_present_type(column)?;
+        self.complete_identity(table, index, &declared.counting)
     }
 
     /// Returns the sequence of an identity column. `None` for other columns.
@@ -81,7 +85,7 @@ impl Draft<'_> {
     }
 
     /// Creates the sequence for an identity column.
-    fn identity(&mut self, table: u32, options: &Sequence, ascends: bool) -> u32 {
+    pub(super) fn identity(&mut self, table: u32, options: &Sequence, ascends: bool) -> u32 {
         let id = self.take_id();
         let sequence = Sequence { identity_of: Some(table), ..options.clone() };
         // Declared names never contain a dollar sign, so this name is unused.
@@ -90,16 +94,20 @@ impl Draft<'_> {
         id
     }
 
-    /// Drops the sequences that belonged to identity columns removed from a table.
+    /// Drops the sequences that belonged to the columns removed from a table.
     pub(super) fn drop_identities(&mut self, table: u32, kept: Option<&Definition>) {
-        let is_kept = |id: u32| {
-            kept.is_some_and(|table| table.columns.iter().any(|c| c.sequence == Some(id)))
+        let is_kept = |object: &Object| {
+            kept.is_some_and(|table| match object.counting.and_then(|of| of.owner) {
+                Some((_, column)) => table.column(column).is_some(),
+                None => table.columns.iter().any(|column| column.sequence == Some(object.id)),
+            })
         };
-        let own = self.all_objects().filter(|object| {
-            object.sequence().is_some_and(|sequence| sequence.identity_of == Some(table))
-        });
-        let dropped: Vec<u32> = own.map(|object| object.id).filter(|id| !is_kept(*id)).collect();
-        dropped.into_iter().for_each(|id| drop(self.objects.insert(id, None)));
+        let dropped =
+            self.all_objects().filter(|of| of.owning_table() == Some(table) && !is_kept(of));
+        for id in Vec::from_iter(dropped.map(|object| object.id)) {
+            self.revoke_on(id, None);
+            self.objects.insert(id, None);
+        }
     }
 }
 

@@ -107,7 +107,7 @@ impl Draft<'_> {
 
     /// Ensures that a table has the index that a constraint needs. Returns whether `table` has
     /// changed.
-    fn need(&mut self, table: &mut Definition, need: &Need<'_>) -> bool {
+    pub(super) fn need(&mut self, table: &mut Definition, need: &Need<'_>) -> bool {
         let is_planned = |(owner, index): &(u32, Index)| {
             let columns = index.key.iter().map(|part| &part.column);
             *owner == table.id && index.unique == need.is_unique && columns.eq(need.columns)
@@ -195,7 +195,7 @@ impl Draft<'_> {
         let count = table.checks.len() + table.foreign_keys.len();
         table.checks.retain(|check| !is_named(&check.name));
         let gone = Vec::from_iter(table.foreign_keys.extract_if(.., |key| is_named(&key.name)));
-        table.restricted.retain(|(id, _)| gone.iter().all(|key| key.id != *id));
+
         if table.checks.len() + table.foreign_keys.len() == count {
             let message = format!("table `{}` has no constraint `{name}`", table.name);
             return Err(Error::new(Code::UnknownObject, message)
@@ -424,7 +424,7 @@ pub(super) fn constraint_name(
     Ok(name.to_owned())
 }
 
-fn check_types(
+pub(super) fn check_types(
     name: &str,
     table: &Definition,
     columns: &[u32],
@@ -435,7 +435,7 @@ fn check_types(
         let found = columns.len();
         let expected = referenced.len();
         let message = format!("foreign key `{name}` has {found} columns, but refers to {expected}");
-        return Err(Error::schema(message));
+        return Err(Error::schema(message).with_state(crate::error::SqlState::InvalidForeignKey));
     }
     for (own, expected) in columns.iter().zip(referenced) {
         let (Some(own), Some(expected)) = (table.column(*own), other.column(*expected)) else {
@@ -446,7 +446,7 @@ fn check_types(
                 "column `{}` is {}, but refers to `{}` of table `{}`, which is {}",
                 own.name, own.data_type, expected.name, other.name, expected.data_type
             );
-            return Err(Error::schema(message));
+            return Err(Error::schema(message).with_state(crate::error::SqlState::DatatypeMismatch));
         }
     }
     Ok(())

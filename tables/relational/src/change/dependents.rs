@@ -176,6 +176,7 @@ impl Draft<'_> {
     /// Returns the start of the error for a statement that can break a view or a function.
     fn refusal(&self, change: &Change) -> Option<Error> {
         let action = match change {
+            Change::Edit(name, _) => format!("change `{name}`"),
             Change::RenameTables(_) => "rename a table".to_owned(),
             Change::SetNumberedDefault { column, .. } => format!("change column `{column}`"),
             Change::CreateFunction { name, .. } => match self.object(name) {

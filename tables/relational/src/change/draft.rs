@@ -42,6 +42,10 @@ pub struct Draft<'c> {
     pub(super) older_uses: Arc<OnceLock<BTreeMap<u32, BTreeSet<u32>>>>,
     /// Whether the database is in strict mode, where unnamed constraints get other names.
     pub(super) is_strict: bool,
+    /// Whether a transaction does the work on stored rows itself (G30).
+    pub(crate) is_transactional: bool,
+    /// The table that it must write anew, perhaps with a column and the expression for its values.
+    pub(crate) rewritten: Option<(u32, Option<(u32, String)>)>,
     first_id: u32,
     pub(super) next_id: u32,
     notes: Vec<Write>,
@@ -69,9 +73,22 @@ impl<'c> Draft<'c> {
             replaced: BTreeMap::new(),
             older_uses: Arc::default(),
             is_strict: false,
+            is_transactional: false,
+            rewritten: None,
             first_id: next_id,
             next_id,
             notes: Vec::new(),
+        }
+    }
+
+    /// Adds the differences between its catalog and a later one, in the elements with these ids.
+    pub(crate) fn follow(&mut self, later: &Catalog, ids: &BTreeSet<u32>) {
+        for id in ids {
+            let [old, new] =
+                [&self.catalog, later].map(|of| of.by_id(*id).map(|table| table.definition()));
+            self.changed.extend((old != new).then(|| (*id, new.cloned())));
+            let [old, new] = [&self.catalog, later].map(|of| of.objects.by_id(*id));
+            self.objects.extend((old != new).then(|| (*id, new.cloned())));
         }
     }
 
@@ -82,6 +99,7 @@ impl<'c> Draft<'c> {
         self.continued.clear();
         self.time_zone = None;
         self.notes.clear();
+        self.rewritten = None;
         self.next_id = self.first_id;
     }
 
@@ -159,6 +177,7 @@ impl<'c> Draft<'c> {
             Change::DropObject { what, name, if_exists } => {
                 self.drop_object(*what, name, *if_exists)
             }
+            Change::Edit(name, edit) => self.edit_object(name, edit),
             Change::CreateRole(name) => self.create_role(name),
             Change::DropRole(name) => self.drop_role(name, false),
             Change::DropRoleIfExists(name) => self.drop_role(name, true),
@@ -225,6 +244,18 @@ impl<'c> Draft<'c> {
         if before.as_ref() == Some(&after) && !is_altered {
             return Ok(()); // IF NOT EXISTS
         }
+        if clauses.is_unproven {
+            let checks = after.checks.iter_mut().map(|check| (check.id, &mut check.phase));
+            let all =
+                checks.chain(after.foreign_keys.iter_mut().map(|key| (key.id, &mut key.phase)));
+            if let Some((id, phase)) = all.max_by_key(|(id, _)| *id) {
+                *phase = crate::catalog::Phase::Public;
+                after.unproven.push(id);
+            }
+        }
+        after.shapes.extend(
+            after.indexes.last().map(|index| index.id).zip(clauses.shape.as_deref().cloned()),
+        );
         if clauses.has_nanos {
             self.give_nanos(&mut after, before.map_or(0, |before| before.next_column));
         }
@@ -428,6 +459,7 @@ impl<'c> Draft<'c> {
         if self.is_new(id) {
             table.indexes.retain(Index::is_written); // there are no entries to delete
         }
+        table.prune();
         let previous = self.changed.insert(id, Some(table)).flatten();
         self.replaced.entry(id).or_insert(previous);
     }

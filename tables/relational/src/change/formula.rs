@@ -50,7 +50,7 @@ impl Draft<'_> {
         let mut table = table.clone();
         for (index, default) in defaults.into_iter().enumerate() {
             let column = &mut table.columns[index];
-            if before.column(column.id).is_none() {
+            if before.column(column.id).is_none() && self.rewritten.is_none() {
                 complete(column, default, rules.is_volatile(index));
             }
         }

@@ -100,6 +100,11 @@ impl Draft<'_> {
         let id = table.column_named(column).map(|column| column.id);
         let id = id.ok_or_else(|| unknown_column(&table.name, column, names))?;
         super::unique::check_alterable(old)?;
+        if table.shapes.iter().any(|(id, _)| *id == old.id) {
+            return Err(Error::unsupported(
+                "ALTER INDEX is not supported for an index with these clauses",
+            ));
+        }
         if old.search.is_some() {
             let new = super::search::altered(&table, old, id, *is_added)?;
             self.replace_index(table, old.id, new);
@@ -251,6 +256,9 @@ fn stored_columns(statement: &CreateIndex, table: &Definition) -> Result<Vec<u32
             .ok_or_else(|| super::table::in_definition(unknown_column(&table.name, name, names)))?;
         let is_indexed = statement.columns.iter().any(|(indexed, _)| indexed.is_same_name(name));
         let is_key = table.key.iter().any(|part| part.column == column.id);
+        if (is_indexed || is_key) && column.declared.is_some() {
+            continue;
+        }
         if is_indexed || is_key || stored.contains(&column.id) {
             let message = format!("index `{}` contains column `{name}` anyway", statement.name);
             return Err(Error::new(ErrorKind::Schema, message)

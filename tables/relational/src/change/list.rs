@@ -62,6 +62,9 @@ impl Draft<'_> {
                 self.check_computed(before)?;
             }
         }
+        if self.catalog.dialect == crate::catalog::Dialect::Postgres {
+            self.check_sequences_kept()?;
+        }
         self.check_prerequisites()
     }
 

@@ -18,6 +18,7 @@ mod constraint;
 mod defaults;
 mod dependents;
 mod draft;
+pub mod edit;
 mod fields;
 mod formula;
 mod function;

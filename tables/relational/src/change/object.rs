@@ -9,6 +9,7 @@ use crate::catalog::{
     Column, Definition, ElementKind, Namespace, Object, ObjectKind, Objects, Sequence, View,
     unknown_table,
 };
+use crate::error::SqlState;
 use crate::error::{Code, Error, Result};
 
 impl Draft<'_> {
@@ -101,12 +102,21 @@ impl Draft<'_> {
                 self.take_id()
             }
         };
-        self.objects.insert(id, Some(Object { id, ..expected }));
-        Ok(())
+        let object = Object {
+            id,
+            comment: self.object_by_id(id).and_then(|old| old.comment.clone()),
+            ..expected
+        };
+        self.objects.insert(id, Some(object.clone()));
+        if statement.clauses.counting.is_empty() {
+            Ok(())
+        } else {
+            self.set_counting(object, None, &statement.clauses.counting)
+        }
     }
 
     /// Returns the id of a table or view that a query reads.
-    fn id_of_source(&self, name: &str) -> Result<u32> {
+    pub(super) fn id_of_source(&self, name: &str) -> Result<u32> {
         let view = || self.object(name).filter(|object| object.view().is_some());
         let id = self.find(name).map(|table| table.id).or_else(|| Some(view()?.id));
         let names = self.tables().map(|table| &table.name[..]);
@@ -161,7 +171,7 @@ impl Draft<'_> {
         let is_schema = object.is_schema();
         if let Some(user) = self.numbered_by(id) {
             let message = format!("cannot drop {kind} `{name}`: {user} uses it");
-            return Err(Error::schema(message));
+            return Err(Error::schema(message).with_state(SqlState::DependentObjectsStillExist));
         }
         let prefix = format!("{}.", name.to_lowercase());
         let is_inside = |name: &str| is_schema && name.to_lowercase().starts_with(&prefix);
@@ -173,16 +183,17 @@ impl Draft<'_> {
         );
         if let Some(inside) = names.find(|name| is_inside(name)) {
             let message = format!("cannot drop schema `{name}`: it contains `{inside}`");
-            return Err(Error::schema(message));
+            return Err(Error::schema(message).with_state(SqlState::DependentObjectsStillExist));
         }
         drop(names);
+        self.revoke_on(id, None);
         self.check_not_granted(kind.words(), name, id, None)?;
         self.objects.insert(id, None);
         Ok(())
     }
 
     /// Describes a column that takes numbers from the sequence `id`, if there is one.
-    fn numbered_by(&self, id: u32) -> Option<String> {
+    pub(super) fn numbered_by(&self, id: u32) -> Option<String> {
         let takes_numbers = |column: &&Column| {
             let former = column.former_defaults().and_then(|former| former.sequence);
             column.sequence == Some(id) || former == Some(id)

@@ -4,26 +4,9 @@ use super::alter::column;
 use super::draft::Draft;
 use super::statement::{ColumnDefinition, CreateIndex, NewUnique};
 use super::table::key_columns;
+pub use crate::catalog::clauses::{default_name, in_schema_of};
 use crate::catalog::{Definition, Dialect, Object, ObjectKind, Phase, SameName, Sequence};
 use crate::error::{Code, Error, Result};
-use crate::value::NAME_BYTES_MAX;
-
-/// The full name of an index with this name in the schema of a table.
-pub(super) fn in_schema_of(table: &str, name: &str) -> String {
-    table.split_once('.').map_or_else(|| name.to_owned(), |(schema, _)| format!("{schema}.{name}"))
-}
-
-/// Joins a table's name, its columns and a suffix. The longer part is cut until the name fits.
-pub fn default_name(table: &str, columns: &str, suffix: &str) -> String {
-    let (mut table, mut columns) = (table.rsplit('.').next().unwrap_or(table), columns);
-    let room = NAME_BYTES_MAX - suffix.len() - 1 - usize::from(!columns.is_empty());
-    while table.len() + columns.len() > room {
-        let longer = if table.len() > columns.len() { &mut table } else { &mut columns };
-        *longer = &longer[..longer.floor_char_boundary(longer.len() - 1)];
-    }
-    let parts = [table, columns, suffix].into_iter().filter(|part| !part.is_empty());
-    Vec::from_iter(parts).join("_")
-}
 
 impl Draft<'_> {
     /// A name such as `users_mail_key`, without a schema. `more` are tables outside the draft.
@@ -62,20 +45,27 @@ impl Draft<'_> {
 
     pub(super) fn index_name_of(
         &self,
-        CreateIndex { name, table, columns, storing, .. }: &CreateIndex,
+        CreateIndex { name, table, columns, storing, clauses, .. }: &CreateIndex,
     ) -> String {
         match self.catalog.dialect {
             Dialect::GoogleSql => name.clone(),
             Dialect::Postgres if name.is_empty() => {
-                let columns =
-                    Vec::from_iter(columns.iter().map(|(name, _)| name).chain(storing).cloned());
+                // The name of a hidden column ends with a dollar sign and a number.
+                let label = |name: &String| {
+                    name.rsplit_once('$')
+                        .filter(|_| clauses.shape.is_some())
+                        .map_or(&name[..], |(label, _)| label)
+                        .to_owned()
+                };
+                let columns = columns.iter().map(|(name, _)| name).chain(storing).map(label);
+                let columns = Vec::from_iter(columns.filter(|label| !label.is_empty()));
                 in_schema_of(table, &self.free_name(table, &columns, "idx", &[]))
             }
             Dialect::Postgres => in_schema_of(table, name),
         }
     }
 
-    fn key_name(&self, table: &Definition, key: &NewUnique) -> Result<String> {
+    pub(super) fn key_name(&self, table: &Definition, key: &NewUnique) -> Result<String> {
         if table.key_name.is_some() || table.unique_constraints().any(|index| index.is_primary) {
             let message =
                 format!("multiple primary keys for table `{}` are not allowed", table.name);

@@ -4,6 +4,8 @@
 
 #![allow(missing_docs, reason = "variants and fields are named after statements and clauses")]
 
+use super::edit::{ObjectEdit, SequenceOption, TableEdit};
+use crate::catalog::clauses::{Conduct, Shape};
 use crate::catalog::codec::is_default;
 use crate::catalog::record::LEVEL_5;
 use crate::catalog::spelling::Spellings;
@@ -122,6 +124,8 @@ pub enum Change {
         if_not_exists: bool,
         function: Function,
     },
+    /// A change of the object with this name.
+    Edit(String, ObjectEdit),
     /// `DROP TABLE … CASCADE`.
     DropTableAndIndexes {
         name: String,
@@ -154,9 +158,18 @@ pub struct Clauses {
     /// Whether a new sequence gives 1, 2, 3.
     #[serde(default, skip_serializing_if = "is_default")]
     pub ascends: bool,
-    /// `RESTRICT` of the last new foreign keys, in their order.
+    /// The further clauses of the last new foreign keys, in their order.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub restricts: Vec<crate::catalog::Restrict>,
+    pub restricts: Vec<Conduct>,
+    /// Whether the new constraint is `NOT VALID`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_unproven: bool,
+    /// The declaration of the new index.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub shape: Option<Box<Shape>>,
+    /// The options of the new sequence.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub counting: Vec<SequenceOption>,
     /// The first spelling that Cloud Spanner lacks, and what to write there instead.
     #[serde(skip)]
     pub extension: Option<Box<(String, String)>>,
@@ -391,7 +404,7 @@ pub struct ColumnDefinition {
     #[serde(with = "type_text")]
     pub data_type: Type,
     /// The full name of a protocol buffer type. If it is set, `data_type` only indicates whether
-    /// the column is an array of this type.
+    /// the column is an array of this type. PostgreSQL's parser puts the name of an enum here.
     pub proto: Option<String>,
     /// The `vector_length` of an array.
     pub vector_length: Option<u32>,
@@ -428,6 +441,9 @@ pub struct ColumnDefinition {
     /// How that dialect has declared the `identity`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub numbering: Option<Numbering>,
+    /// The further options of that sequence.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub counting: Vec<SequenceOption>,
 }
 
 impl ColumnDefinition {
@@ -452,7 +468,16 @@ impl ColumnDefinition {
             synonym: None,
             declared: None,
             numbering: None,
+            counting: Vec::new(),
         }
+    }
+
+    /// Whether a row that lacks the column gets a value.
+    pub(super) fn has_value(&self) -> bool {
+        self.default.is_some()
+            || self.generated.is_some()
+            || self.sequence.is_some()
+            || self.identity.is_some()
     }
 
     fn needs_level_6(&self) -> bool {
@@ -600,7 +625,9 @@ pub enum TableChange {
     },
     /// `ADD PRIMARY KEY`, as a unique index over columns that are `NOT NULL` (G13).
     AddPrimaryKey(NewUnique),
-    /// `ADD PRIMARY KEY`, in place of the hidden key of a table without rows.
+    Edit(TableEdit),
+    /// `ADD PRIMARY KEY`, in place of the hidden key of a table without rows. Only the unfinished
+    /// batch of an earlier release has this.
     ReplaceKey {
         /// The new key.
         key: NewUnique,
@@ -619,6 +646,7 @@ impl Change {
             }
             Change::AlterTable { name, .. } => format!("ALTER TABLE {name}"),
             Change::CreateIndex(index) => format!("CREATE INDEX {}", index.name),
+            Change::Edit(name, _) => format!("ALTER {name}"),
             Change::AlterIndex(index) => format!("ALTER INDEX {}", index.name),
             Change::DropIndex { name, .. } => format!("DROP INDEX {name}"),
             Change::CreateObject(object) => {
@@ -739,6 +767,7 @@ impl Change {
             | C::AlterBundle(_)
             | C::DropBundle => false,
             C::DropTableAndIndexes { .. }
+            | C::Edit(..)
             | C::RenameTables(_)
             | C::SetInterleave { .. }
             | C::SetNumberedDefault { .. }
@@ -756,7 +785,7 @@ impl Change {
 impl Clauses {
     /// Whether the record of a batch has something to store beside the statement.
     pub(crate) fn are_stored(&self) -> bool {
-        self.set_properties() || self.if_exists || self.ascends
+        self.set_properties() || self.if_exists || self.ascends || self.need_level_7()
     }
 
     /// Whether the clauses add something to a table's definition, or depend on it.
@@ -765,7 +794,19 @@ impl Clauses {
     }
 
     fn set_properties(&self) -> bool {
-        self.has_nanos || self.is_loose || !self.restricts.is_empty() || !self.options.is_empty()
+        self.is_unproven
+            || self.shape.is_some()
+            || self.has_nanos
+            || self.is_loose
+            || !self.restricts.is_empty()
+            || !self.options.is_empty()
+    }
+
+    pub(super) fn need_level_7(&self) -> bool {
+        self.is_unproven
+            || self.shape.is_some()
+            || !self.counting.is_empty()
+            || self.restricts.iter().any(|conduct| conduct.needs_level_7())
     }
 
     /// Notes a spelling that strict mode refuses.

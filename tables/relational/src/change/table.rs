@@ -150,9 +150,10 @@ impl Draft<'_> {
                 table.name
             )));
         }
-        self.check_not_granted("table", &table.name, table.id, None)?;
-        let id = table.id;
-        let referenced = table.foreign_keys.clone();
+        let Definition { id, name, foreign_keys: referenced, materialized, .. } = table.clone();
+        self.revoke_on(id, None);
+        self.check_not_granted("table", &name, id, None)?;
+        self.objects.extend(materialized.map(|of| (of.view, None)));
         self.remove(id);
         self.drop_identities(id, None);
         for key in &referenced {

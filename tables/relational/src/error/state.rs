@@ -82,6 +82,7 @@ states! {
     StatementCompletionUnknown "40003" OutcomeUnknown,
     InsufficientPrivilege "42501" PermissionDenied,
     SyntaxError "42601" Syntax,
+    InvalidName "42602" InvalidDefinition,
     DuplicateColumn "42701" AmbiguousColumn,
     AmbiguousColumn "42702" AmbiguousColumn,
     UndefinedColumn "42703" UnknownColumn,

@@ -29,7 +29,9 @@ pub(super) async fn run(schema: &Arc<Schema>, job: &Job, claim: &mut Claim) -> R
     for (old, new) in
         table.definition().old_keys.iter().filter(|_| job.element.is_none_or(|id| id == table.id()))
     {
-        Box::pin(super::place::follow_keys(schema, *old, *new)).await?;
+        if old != new {
+            Box::pin(super::place::follow_keys(schema, *old, *new)).await?;
+        }
         Box::pin(clear_range(schema, table.id(), *old, claim)).await?;
     }
     let indexes = table

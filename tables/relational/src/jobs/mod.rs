@@ -34,9 +34,10 @@ mod truncate;
 mod validate;
 mod wait;
 
+pub(crate) use check::check_value;
 pub use list::list;
 pub(crate) use place::place_new_indexes;
-pub(crate) use validate::check_parents;
+pub(crate) use validate::{check_parents, check_rows};
 pub use wait::Watcher;
 pub(crate) use wait::{Current, is_temporary, persist};
 
@@ -289,7 +290,7 @@ impl Schema {
 
 /// Moves a job's element to its next phase. Returns `false` if the element has already left its
 /// phase, or no longer exists.
-fn settle(draft: &mut Draft<'_>, job: &Job, satisfied: bool) -> bool {
+pub(crate) fn settle(draft: &mut Draft<'_>, job: &Job, satisfied: bool) -> bool {
     let Some(element) = job.element else { return false };
     match (job.kind, satisfied) {
         (Kind::Fill, true) => draft.advance_index(element, Phase::Building, Some(Phase::Public)),

@@ -6,7 +6,9 @@
 
 use super::{Schema, plus};
 use crate::error::{Error, Result, SqlState};
+use crate::plants;
 use parking_lot::Mutex;
+use proto::plant::has_fault;
 use proto::request::LockMode;
 use proto::{Key, TxnId, root_rows};
 use serde::{Deserialize, Serialize};
@@ -215,6 +217,11 @@ impl AdvisoryLocks {
         self.state.lock().held.values().map(|held| held.until).min()
     }
 
+    /// Whether the session holds a lock.
+    pub fn has_any(&self) -> bool {
+        self.until().is_some()
+    }
+
     /// Checks that no lease has ended. After an error, the session must end.
     ///
     /// # Errors
@@ -230,7 +237,7 @@ impl AdvisoryLocks {
 
 impl Fence for AdvisoryLocks {
     fn begin_commit(&self) -> Option<Timestamp> {
-        let until = self.until()?;
+        let until = self.until().filter(|_| !has_fault(plants::LAPSED_HOLDER_COMMITS))?;
         let state = &mut *self.state.lock();
         state.doubtful = state.doubtful.max(std::mem::replace(&mut state.committing, until));
         Some(until)

@@ -19,7 +19,7 @@ use crate::catalog::repair::Repair;
 use crate::catalog::store::{self, Locked};
 use crate::catalog::timeline::Timeline;
 use crate::change::{Changes, Draft};
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::plants;
 use futures::FutureExt;
 use futures::future::{BoxFuture, Either, select};
@@ -202,7 +202,7 @@ impl Schema {
             let head = &locked.stored.head;
             Ok(head.dropped.is_none().then(|| Changes::drop(head.next_id, from(false))))
         };
-        Box::pin(self.write_unchecked(None, &end)).await.map(drop)
+        Box::pin(self.write_unchecked(None, &end, false)).await.map(drop)
     }
 
     /// Commits a change, and waits until it takes effect. The transaction also locks the row `note`,
@@ -219,7 +219,7 @@ impl Schema {
                 changes.iter().try_for_each(|changes| locked.check(changes))?;
                 Ok(changes)
             };
-            let made = self.write_unchecked(note, &checked).await?;
+            let made = self.write_unchecked(note, &checked, true).await?;
             if let Some(from) = made.from {
                 // The change is in effect. After an error, the next writer completes it.
                 let _ = self.complete_change(from).await;
@@ -230,7 +230,7 @@ impl Schema {
 
     /// If a change of objects is in effect at `at`, resets the counters of its sequences, and
     /// removes the [former objects](crate::catalog::former) from the head, which all clients poll.
-    async fn complete_change(&self, at: Timestamp) -> Result<()> {
+    pub(super) async fn complete_change(&self, at: Timestamp) -> Result<()> {
         let is_due =
             |timeline: &Timeline| timeline.former.as_ref().is_some_and(|former| former.until <= at);
         if !is_due(&self.known.load().timeline) {
@@ -241,7 +241,7 @@ impl Schema {
             let rewrite_head = || Changes::of(BTreeMap::new(), locked.stored.head.next_id);
             Ok(is_due(&locked.timeline).then(rewrite_head))
         };
-        Box::pin(self.write_unchecked(None, &complete)).await.map(drop)
+        Box::pin(self.write_unchecked(None, &complete, false)).await.map(drop)
     }
 
     /// Ensures that a sequence's counter is reset, if a restart is in effect at `at`.
@@ -254,16 +254,31 @@ impl Schema {
         Ok(())
     }
 
-    /// Like [`write`](Self::write), whether or not the catalog is valid.
-    async fn write_unchecked(&self, note: Option<&Key>, work: Work<'_>) -> Result<Made> {
+    /// Like [`write`](Self::write), whether or not the catalog is valid. Unless it
+    /// `takes_turn`, it aborts an open transaction with DDL instead of waiting for it.
+    async fn write_unchecked(
+        &self,
+        note: Option<&Key>,
+        work: Work<'_>,
+        takes_turn: bool,
+    ) -> Result<Made> {
         let tries = AtomicU32::new(0);
         loop {
-            let closed = self.close_gate().await?;
-            // The change may have committed even after an error, or if this future is dropped.
-            self.is_doubtful.store(true, Ordering::Release);
-            let step = self.step(&tries, note, work).await;
+            let (closed, tries) = (&Mutex::new(None), &tries);
+            let attempt = |txn: ReadWrite| async move {
+                drop(closed.lock().take());
+                if takes_turn {
+                    self.take_turn(&txn).await?;
+                }
+                let gate = self.close_gate().await?;
+                *closed.lock() = gate;
+                // The change may have committed even after an error, or if this future is dropped.
+                self.is_doubtful.store(true, Ordering::Release);
+                self.step(txn, tries, note, work).await
+            };
+            let step = self.client.run(attempt).await;
             let renewed = self.renew().await;
-            drop(closed);
+            drop(closed.lock().take());
             let (step, receipt) = step?;
             renewed?;
             match step {
@@ -286,7 +301,7 @@ impl Schema {
     /// If there is no schema lease, blocks new commits and waits for the commits in flight. This
     /// ensures that no commit and no read relies on the old schema at or after the change's
     /// timestamp.
-    async fn close_gate(&self) -> Result<Option<Closed>> {
+    pub(super) async fn close_gate(&self) -> Result<Option<Closed>> {
         if self.settings.lease.is_some() {
             return Ok(None);
         }
@@ -305,6 +320,20 @@ impl Schema {
         let now = self.client.now()?.latest();
         self.client.passed(now.max(given_up_below)).await?;
         Ok(Some(closed))
+    }
+
+    /// Bounds a commit, and returns the time by which every client has read its writes (S1).
+    pub(super) fn announce(
+        &self,
+        txn: &ReadWrite,
+        now: Interval,
+        lease: Duration,
+        tries: &AtomicU32,
+    ) -> Timestamp {
+        let before = commit_before(now, lease, tries.fetch_add(1, Ordering::Relaxed));
+        let before = plus(before, self.client.router().round_trip(GroupId::ROOT));
+        txn.commit_before(before);
+        plus(before, lease)
     }
 
     /// Locks the catalog. Of a large one, it reads only the rows that this process lacks (Z15).
@@ -326,46 +355,41 @@ impl Schema {
     /// change.
     async fn step(
         &self,
+        txn: ReadWrite,
         tries: &AtomicU32,
         note: Option<&Key>,
         work: Work<'_>,
-    ) -> Result<(Step, Receipt)> {
-        let change = |txn: ReadWrite| async move {
-            let mut locked = Box::pin(self.lock(&txn)).await?;
-            if locked.stored.head.name != self.name {
-                return Err(dropped()); // the rows are gone, or belong to another database
+    ) -> Result<Step> {
+        let mut locked = Box::pin(self.lock(&txn)).await?;
+        if locked.stored.head.name != self.name {
+            return Err(dropped()); // the rows are gone, or belong to another database
+        }
+        let now = self.client.now()?;
+        if let Some(at) = locked.timeline.pending(now) {
+            return Ok(Step::Wait(at));
+        }
+        if let Some(key) = note {
+            let range = KeyRange { start: key.clone(), end: key_after(key) };
+            locked.note = txn.scan_all(&range, LockMode::Exclusive).await?.pop();
+        }
+        let begins = Mutex::new(Timestamp::MIN);
+        let from = |at_once: bool| {
+            let is_decided = at_once || *begins.lock() != Timestamp::MIN;
+            if let (Some(lease), false) = (self.settings.lease, is_decided) {
+                // Checking many statements takes time, which must not count for the commit.
+                let now = self.client.now().unwrap_or(now);
+                *begins.lock() = self.announce(&txn, now, lease, tries);
             }
-            let now = self.client.now()?;
-            if let Some(at) = locked.timeline.pending(now) {
-                return Ok(Step::Wait(at));
-            }
-            if let Some(key) = note {
-                let range = KeyRange { start: key.clone(), end: key_after(key) };
-                locked.note = txn.scan_all(&range, LockMode::Exclusive).await?.pop();
-            }
-            let begins = Mutex::new(Timestamp::MIN);
-            let from = |at_once: bool| {
-                let is_decided = at_once || *begins.lock() != Timestamp::MIN;
-                if let (Some(lease), false) = (self.settings.lease, is_decided) {
-                    // Checking many statements takes time, which must not count for the commit.
-                    let now = self.client.now().unwrap_or(now);
-                    let before = commit_before(now, lease, tries.fetch_add(1, Ordering::Relaxed));
-                    let before = plus(before, self.client.router().round_trip(GroupId::ROOT));
-                    txn.commit_before(before);
-                    *begins.lock() = plus(before, lease);
-                }
-                *begins.lock()
-            };
-            let Some(changes) = work(&locked, &from)? else { return Ok(Step::Nothing) };
-            let level = changes.level();
-            if level > self.level.load(Ordering::Relaxed) {
-                return Ok(Step::Raise(level));
-            }
-            let begins = begins.into_inner();
-            locked.write_from(&txn, &changes, begins);
-            Ok::<_, Error>(Step::Made(begins))
+            *begins.lock()
         };
-        self.client.run(change).await
+        let Some(changes) = work(&locked, &from)? else { return Ok(Step::Nothing) };
+        let level = changes.level();
+        if level > self.level.load(Ordering::Relaxed) {
+            return Ok(Step::Raise(level));
+        }
+        let begins = begins.into_inner();
+        locked.write_from(&txn, &changes, begins);
+        Ok(Step::Made(begins))
     }
 }
 

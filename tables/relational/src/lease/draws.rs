@@ -38,7 +38,9 @@ impl Draws {
         drop(receiver);
         let mut others = std::mem::take(&mut *queue.waiting.lock());
         others.retain(|(_, sender)| !sender.is_canceled());
-        let mut block = reserve(count + others.iter().map(|(count, _)| count).sum::<u64>()).await?;
+        let mut block =
+            reserve(others.iter().map(|(count, _)| *count).fold(count, u64::saturating_add))
+                .await?;
         let mut take = |count: u64| {
             let values = block.start..block.end.min(block.start.saturating_add(count));
             block.start = values.end;

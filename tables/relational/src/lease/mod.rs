@@ -33,6 +33,7 @@ pub(crate) mod blocks;
 mod change;
 mod draws;
 mod gate;
+mod pause;
 mod pin;
 mod renewal;
 mod running;
@@ -137,7 +138,7 @@ impl Known {
     /// Records that the catalog's rows were unchanged at `read_at`. Each era is then valid until
     /// `before`, or until the next era starts if that is earlier.
     fn confirm(&self, read_at: Timestamp, before: Timestamp) {
-        let entries = self.timeline.entries();
+        let (entries, before) = (self.timeline.entries(), before.min(self.paused_from(read_at)));
         let mut end = before;
         for index in (0..entries.len()).rev() {
             let next = self.eras.get(index + 1);
@@ -154,6 +155,14 @@ impl Known {
     fn end_of(&self, era: &Arc<Era>) -> Option<Timestamp> {
         let last = self.eras.iter().rposition(|known| Arc::ptr_eq(known, era))?;
         Some(self.timeline.entries().get(last + 1).map_or(Timestamp::MAX, |next| next.since))
+    }
+
+    /// The start of the pause that limits a lease from a read at this timestamp (G28).
+    fn paused_from(&self, read_at: Timestamp) -> Timestamp {
+        self.timeline
+            .pause()
+            .filter(|pause| read_at < pause.until && !has_fault(plants::PAUSE_IGNORED))
+            .map_or(Timestamp::MAX, |pause| pause.from)
     }
 
     fn current_era(&self) -> Arc<Era> {
@@ -321,7 +330,7 @@ impl Schema {
         self.settings.fill_rows
     }
 
-    /// Reads keys without locks. Used only by faults that tests plant on purpose.
+    /// Reads keys without locks.
     pub(crate) async fn read_unlocked(&self, keys: &[Key]) -> Result<Vec<Option<proto::Value>>> {
         Ok(self.client.snapshot(TimestampBound::Strong)?.get_many(keys).await?)
     }
@@ -330,6 +339,11 @@ impl Schema {
     fn before(&self, read_at: Timestamp) -> Timestamp {
         let factor = if has_fault(plants::SCHEMA_LEASE_TOO_LONG) { 8 } else { 1 };
         self.settings.lease.map_or(Timestamp::MAX, |lease| plus(read_at, lease * factor))
+    }
+
+    fn lease_end(&self, known: &Known) -> Timestamp {
+        let read_at = known.read_at.get();
+        self.before(read_at).min(known.paused_from(read_at))
     }
 
     /// Returns the current schema, for a statement or a transaction that relies on it.
@@ -380,8 +394,8 @@ impl Schema {
                 return known.current(known.eras.len() - 1);
             }
             let now = self.client.now()?;
-            if now.latest() >= self.before(known.read_at.get()) {
-                Box::pin(self.renew()).await?;
+            if now.latest() >= self.lease_end(&known) {
+                Box::pin(self.renew_after_pause(Duration::ZERO)).await?;
                 continue;
             }
             let index = known.timeline.place_at(now.latest());
@@ -416,7 +430,7 @@ impl Schema {
     fn catalog_from(&self, oldest: Timestamp) -> Option<Arc<Catalog>> {
         let known = self.known.load();
         let last = known.timeline.last();
-        let counts = last.since <= oldest && oldest < self.before(known.read_at.get());
+        let counts = last.since <= oldest && oldest < self.lease_end(&known);
         (counts && known.timeline.check_valid().is_ok()).then(|| last.clone())
     }
 
@@ -430,7 +444,7 @@ impl Schema {
         self.settled().await?;
         let at = snapshot.timestamp();
         let known = self.known.load_full();
-        let catalog = if at >= self.before(known.read_at.get()) {
+        let catalog = if at >= self.lease_end(&known) {
             let catalog = Box::pin(self.reread_at(snapshot)).await?;
             self.renew_soon(&self.known.load(), at);
             catalog

@@ -69,6 +69,7 @@ impl SchemaPin {
     /// The same as for `check`.
     pub async fn follow(&self, txn: &ReadWrite) -> Result<Option<SchemaPin>> {
         match self.check().await {
+            checked if self.catalog.is_draft() => checked.map(|()| None),
             // Its next check must know all tables that it may write.
             Ok(()) if txn.is_read_committed() && self.catalog.since < self.schema.last().since => {
                 let next = Box::pin(self.successor(txn, changed())).await?;
@@ -82,7 +83,7 @@ impl SchemaPin {
     async fn successor(&self, txn: &ReadWrite, error: Error) -> Result<SchemaPin> {
         // A snapshot from before a `TRUNCATE` has no rows under the new keys.
         let has_snapshot = txn.snapshot_timestamp().is_some() && !txn.is_read_committed();
-        if error.kind() != ErrorKind::Aborted || has_snapshot {
+        if error.kind() != ErrorKind::Aborted || has_snapshot || self.catalog.is_draft() {
             return Err(error);
         }
         let Ok(next) = self.schema.enter().await else { return Err(error) };
@@ -158,15 +159,24 @@ impl SchemaPin {
     /// The same as for [`bind`](Self::bind).
     #[doc(hidden)]
     pub async fn bind_as(&self, txn: &ReadWrite, author: &Author) -> Result<()> {
-        txn.end_statement().await?;
-        if let Some(notes) = txn.take_notes() {
-            Box::pin(capture::record(&self.schema.lanes, self.schema.prefix(), txn, notes, author))
-                .await?;
-        }
+        self.end_work(txn, author).await?;
         if txn.bind_with(Arc::new(self.clone())) {
             return self.follow(txn).await.map(drop); // the commit stages or waits first (Z19)
         }
         self.bind_now(txn, false).await
+    }
+
+    /// Buffers the records of change streams (F3).
+    pub(crate) async fn end_work(&self, txn: &ReadWrite, author: &Author) -> Result<()> {
+        txn.end_statement().await?;
+        let Some(notes) = txn.take_notes() else { return Ok(()) };
+        Box::pin(capture::record(&self.schema.lanes, self.schema.prefix(), txn, notes, author))
+            .await
+    }
+
+    /// The same pin with a catalog that only its transaction sees (G29).
+    pub(crate) fn with_draft(&self, catalog: Catalog) -> SchemaPin {
+        SchemaPin { catalog: Arc::new(catalog), ..self.clone() }
     }
 
     async fn bind_now(&self, txn: &ReadWrite, is_large: bool) -> Result<()> {
@@ -192,7 +202,7 @@ impl SchemaPin {
                     .take_off(txn, if is_long { LONG_COMMIT_TIME } else { COMMIT_TIME })
                     .await;
             }
-            Some(_) if is_long => Box::pin(self.lock(txn)).await?,
+            Some(_) if is_long => self.lock(txn).await?,
             Some(lease) => self.bound(txn, lease).await?,
         };
         if before <= self.schema.known.load().timeline.last().since {
@@ -223,7 +233,7 @@ impl SchemaPin {
         if has_fault(plants::FAR_COMMIT_UNLOCKED) {
             return Ok(Timestamp::MAX);
         }
-        Box::pin(self.lock(txn)).await
+        self.lock(txn).await
     }
 
     /// Registers a commit as in flight, so that schema changes in this process wait for it. The
@@ -248,19 +258,24 @@ impl SchemaPin {
     /// Locks the catalog head, for a commit that may take longer than the lease. The lock prevents
     /// new schema changes until the transaction ends. Returns an upper bound on the commit
     /// timestamp, because a previously announced change still imposes one.
-    async fn lock(&self, txn: &ReadWrite) -> Result<Timestamp> {
-        let schema = &self.schema;
-        let written = store::pin(txn, schema.prefix).await?;
-        if schema.known.load().timeline.since() < written {
-            Box::pin(schema.renew()).await?;
-        }
-        self.hold(Duration::ZERO).await?;
-        let known = schema.known.load();
-        if known.timeline.since() == written {
-            known.end_of(&self.era).ok_or_else(changed)
-        } else {
-            Err(changed())
-        }
+    fn lock<'a>(&'a self, txn: &'a ReadWrite) -> BoxFuture<'a, Result<Timestamp>> {
+        Box::pin(async move {
+            let schema = &self.schema;
+            let written = store::pin(txn, schema.prefix).await?;
+            if schema.known.load().timeline.since() < written {
+                Box::pin(schema.renew()).await?;
+            }
+            // The commit that has asked for a pause needs this lock too.
+            if schema.known.load().timeline.pause().is_none() {
+                self.hold(Duration::ZERO).await?;
+            }
+            let known = schema.known.load();
+            if known.timeline.since() == written {
+                known.end_of(&self.era).ok_or_else(changed)
+            } else {
+                Err(changed())
+            }
+        })
     }
 
     async fn hold(&self, rest: Duration) -> Result<()> {
@@ -278,13 +293,13 @@ impl SchemaPin {
                 schema.renew_soon(&known, latest);
                 return Ok(());
             }
-            if latest < schema.before(known.read_at.get()) {
+            if latest < schema.lease_end(&known) {
                 let (_, era) = known.current(known.timeline.place_at(latest))?;
                 if !Arc::ptr_eq(&era, &self.era) {
                     return Err(changed());
                 }
             }
-            Box::pin(schema.renew()).await?;
+            Box::pin(schema.renew_after_pause(rest)).await?;
         }
         Err(too_slow())
     }
@@ -297,7 +312,7 @@ impl SchemaPin {
     /// belongs to another era.
     pub async fn newer(&self, catalog: &Catalog, error: Error) -> Result<Arc<Catalog>> {
         let schema = &self.schema;
-        if !may_be_outdated(catalog, &error) {
+        if catalog.is_draft() || !may_be_outdated(catalog, &error) {
             return Err(error);
         }
         let (mut newest, mut era) = schema.current().await?;
@@ -317,6 +332,9 @@ impl SchemaPin {
     /// # Errors
     /// The same as for [`check`](Self::check).
     pub async fn newest(&self) -> Result<Arc<Catalog>> {
+        if self.catalog.is_draft() {
+            return Ok(self.catalog.clone());
+        }
         if self.schema.settings.lease.is_some() {
             Box::pin(self.schema.renew()).await?;
         }
@@ -339,7 +357,7 @@ impl Binder for SchemaPin {
     }
 }
 
-fn of_kernel(error: Error) -> proto::Error {
+pub(super) fn of_kernel(error: Error) -> proto::Error {
     let message = error.message().to_owned();
     match error.kind() {
         ErrorKind::Aborted => proto::Error::aborted(message),

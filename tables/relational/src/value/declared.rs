@@ -72,6 +72,7 @@ base_types! {
     Json "json" "json" 114 199 (-1) 'U' Type::Json,
     Float4 "float4" "real" 700 1021 4 'N' Type::Float32,
     Float8 "float8" "double precision" 701 1022 8 'N' Type::Float64,
+    Inet "inet" "inet" 869 1041 (-1) 'I' Type::String(None),
     Bpchar "bpchar" "character" 1042 1014 (-1) 'S' Type::String(None),
     Varchar "varchar" "character varying" 1043 1015 (-1) 'S' Type::String(None),
     Date "date" "date" 1082 1182 4 'D' Type::Date,
@@ -80,10 +81,13 @@ base_types! {
     Timestamptz "timestamptz" "timestamp with time zone" 1184 1185 8 'D' Type::Timestamp,
     Interval "interval" "interval" 1186 1187 16 'T' Type::Interval,
     Numeric "numeric" "numeric" 1700 1231 (-1) 'N' Type::Decimal,
+    RegProcedure "regprocedure" "regprocedure" 2202 2207 4 'N' Type::String(None),
     RegClass "regclass" "regclass" 2205 2210 4 'N' Type::Int64,
     RegType "regtype" "regtype" 2206 2211 4 'N' Type::Int64,
     Void "void" "void" 2278 0 4 'P' Type::String(None),
+    Trigger "trigger" "trigger" 2279 0 4 'P' Type::String(None),
     Uuid "uuid" "uuid" 2950 2951 16 'U' Type::Uuid,
+    Enum "anyenum" "anyenum" 3500 0 4 'E' Type::String(None),
     Jsonb "jsonb" "jsonb" 3802 3807 (-1) 'U' Type::Json,
     RegNamespace "regnamespace" "regnamespace" 4089 4090 4 'N' Type::Int64,
 }
@@ -98,6 +102,8 @@ pub enum Modifier {
     Digits(u16, i16),
     /// The digits of a second in `time(p)`, `timestamp(p)` and `interval(p)`.
     Fraction(u8),
+    /// Which enum it is.
+    Enum(super::enums::Interned),
 }
 
 /// The declared type of a value, or of the elements of an array.
@@ -120,6 +126,10 @@ impl BaseType {
     /// Finds a type by its name in the catalog.
     pub fn named(name: &str) -> Option<BaseType> {
         BaseType::ALL.iter().copied().find(|base| base.facts().name == name)
+    }
+
+    pub(crate) fn needs_level_7(self) -> bool {
+        matches!(self, BaseType::Enum | BaseType::Inet)
     }
 
     /// Checks that an integer is in the range of this type.
@@ -169,7 +179,7 @@ impl Declared {
     /// The modifier as `atttypmod` has it.
     pub fn typmod(self) -> i32 {
         match self.modifier {
-            None => -1,
+            None | Some(Modifier::Enum(_)) => -1,
             Some(Modifier::Length(length)) => length as i32 + 4,
             Some(Modifier::Digits(precision, scale)) => {
                 (i32::from(precision) << 16 | i32::from(scale) & 0x7ff) + 4
@@ -231,6 +241,9 @@ impl Declared {
                 return Err(SqlState::CharacterNotInRepertoire
                     .error("invalid byte sequence for encoding \"UTF8\": 0x00"));
             }
+            Value::String(text) if self.base == BaseType::Inet => {
+                Value::String(super::Inet::parse(&text)?.to_string())
+            }
             Value::String(mut text) => {
                 text.truncate(self.fit_text(&text, false)?.len());
                 Value::String(text)
@@ -264,6 +277,7 @@ impl Declared {
     /// The text would lose more than blanks, and `may_cut` is false.
     pub fn fit_text(self, text: &str, may_cut: bool) -> Result<&str> {
         let end = match (self.base, self.modifier) {
+            _ if let Some(of) = self.as_enum() => return of.rank(text).map(|_| text),
             (BaseType::Name, _) => return Ok(&text[..text.floor_char_boundary(NAME_BYTES_MAX)]),
             (BaseType::Char, _) => return Ok(&text[..text.ceil_char_boundary(1)]),
             (_, Some(Modifier::Length(length))) if text.len() > length as usize => {
@@ -313,6 +327,7 @@ impl fmt::Display for Declared {
         match self.modifier {
             None if self.base == BaseType::Bpchar => f.write_str("bpchar"),
             None => f.write_str(name),
+            Some(Modifier::Enum(_)) => f.write_str(self.as_enum().map_or(name, |of| &of.name)),
             Some(Modifier::Length(length)) => write!(f, "{name}({length})"),
             Some(Modifier::Digits(precision, scale)) => write!(f, "{name}({precision},{scale})"),
             Some(Modifier::Fraction(digits)) => {

@@ -14,6 +14,8 @@
 
 mod decimal;
 mod declared;
+mod enums;
+mod inet;
 mod interval;
 pub mod json;
 mod jsonb;
@@ -30,6 +32,8 @@ pub(crate) mod tests;
 
 pub use decimal::{Decimal, Rounding};
 pub use declared::{BaseType, Declared, EPOCH_MICROS, Modifier, NAME_BYTES_MAX};
+pub use enums::Enum;
+pub use inet::Inet;
 pub use interval::Interval;
 pub use jsonb::{Jsonb, Raw as RawJson};
 pub use precision::Precision;

@@ -20,13 +20,14 @@ mod references;
 mod stamped;
 mod writer;
 
-#[doc(hidden)]
 pub use ahead::Ahead;
 pub(crate) use entries::put_filled;
 #[doc(hidden)]
 pub use mutation::NewRows;
 pub use mutation::{Mutation, MutationKind};
 pub(crate) use references::missing_references;
+#[doc(hidden)]
+pub use references::{Deferred, Modes};
 pub(crate) use stamped::past;
 pub(crate) use writer::orphan;
 pub use writer::{InsertKind, Unchecked, Writer};

@@ -8,12 +8,18 @@
 //! As a result, a transaction that adds a reference conflicts with one that deletes the referenced
 //! row (W8).
 
+mod deferred;
 mod spilled;
 
+pub use deferred::{Deferred, Modes};
+
+use crate::catalog::Phase;
+use crate::catalog::clauses::Action;
 use crate::catalog::{Catalog, ForeignKey, OnDelete, Path, Table};
 use crate::error::{Error, ErrorKind, Result, Subject};
 use crate::lease::Schema;
 use crate::plants;
+use crate::read::Reader;
 use crate::value::{Row, Value};
 use futures::future::try_join_all;
 use proto::claim::{Claim, Columns};
@@ -23,7 +29,7 @@ use proto::{Key, KeyRange};
 use spilled::{Gone, Spilled};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use txn::client::{ReadWrite, Snapshot};
+use txn::client::ReadWrite;
 
 /// The maximum number of referring rows to read at a time.
 const PAGE_ROWS: u32 = 1_024;
@@ -36,8 +42,12 @@ pub(super) struct References {
     /// The referenced keys that the batch may have removed, indexed by constraint id and referenced
     /// key.
     released: BTreeMap<(u32, Key), Released>,
-    /// Like `released`, for the keys whose referring rows must be deleted too.
+    /// Like `released`, for the keys that are deleted with an action on their referring rows.
     cascading: BTreeMap<(u32, Key), Released>,
+    /// The same for changed keys, by the id of their constraint (G33).
+    moved: BTreeMap<u32, Vec<Released>>,
+    /// Where the failures of deferred keys go. Without it, all keys are checked at once.
+    pub deferred: Option<Arc<Deferred>>,
     /// The rows that were written while a cascade waited, each with the number of its write.
     written: BTreeMap<Key, u64>,
     writes: u64,
@@ -67,7 +77,10 @@ pub(super) struct Released {
     /// The table whose rows may refer to the key.
     pub from: Arc<Table>,
     constraint: usize,
-    values: Row,
+    pub values: Row,
+    /// The values that the referenced row has now, if it was changed.
+    pub successor: Option<Row>,
+    pub action: Action,
     /// Whether the row with this key was deleted. Otherwise, its referenced values were changed.
     is_deleted: bool,
     /// The number of the last write before the change that has caused this one.
@@ -75,14 +88,37 @@ pub(super) struct Released {
 }
 
 impl Released {
-    fn foreign_key(&self) -> &ForeignKey {
+    pub fn foreign_key(&self) -> &ForeignKey {
         &self.from.definition().foreign_keys[self.constraint]
     }
 
     /// Whether the rows that refer to the key are deleted too.
-    fn cascades(&self) -> bool {
-        self.is_deleted && self.foreign_key().cascades()
+    pub fn cascades(&self) -> bool {
+        self.is_deleted && self.action == Action::Cascade
     }
+
+    /// Whether a row of the referring table has this key.
+    pub fn is_referred_by(&self, to: &Table, row: &Row) -> Result<bool> {
+        let key = self.foreign_key();
+        Ok(referenced_key(to, key, &values_of(&self.from, &key.columns, row))?.1 == self.key)
+    }
+}
+
+/// What a foreign key does now. It changes no row while a job still checks it (J12).
+fn action(from: &Table, constraint: usize, is_deleted: bool) -> Action {
+    let key = &from.definition().foreign_keys[constraint];
+    let action = from.definition().conduct(key).action(key, is_deleted);
+    if key.phase == Phase::Public || key.cascades() || !action.changes_rows() {
+        action
+    } else {
+        Action::NoAction
+    }
+}
+
+/// Whether a row needs a referenced row. With `MATCH FULL`, one with some NULLs finds none.
+fn refers(table: &Table, key: &ForeignKey, values: &[Value]) -> bool {
+    !values.iter().any(Value::is_null)
+        || !values.iter().all(Value::is_null) && table.definition().conduct(key).is_full
 }
 
 impl References {
@@ -126,6 +162,8 @@ impl References {
                     constraint: index,
                     values,
                     is_deleted: new.is_none(),
+                    successor: new.map(|new| values_of(table, &constraint.referenced, new)),
+                    action: action(from, index, new.is_none()),
                     after_write: self.cascade_after.unwrap_or(self.writes),
                 };
                 self.release((constraint.id, key), released);
@@ -153,7 +191,26 @@ impl References {
     fn release(&mut self, id: (u32, Key), gone: Released) {
         self.released.remove(&id);
         self.cascading.remove(&id);
-        if gone.cascades() { &mut self.cascading } else { &mut self.released }.insert(id, gone);
+        match (gone.action.changes_rows(), gone.is_deleted) {
+            (true, false) => self.moved.entry(id.0).or_default().push(gone),
+            (true, true) => drop(self.cascading.insert(id, gone)),
+            (false, _) => drop(self.released.insert(id, gone)),
+        }
+    }
+
+    /// Ends an action. The default that it has set may be the very key that is gone.
+    pub fn end_action(&mut self, gone: Released) {
+        if gone.action == Action::SetDefault {
+            self.release(
+                (gone.foreign_key().id, gone.key.clone()),
+                Released { action: Action::NoAction, ..gone },
+            );
+        }
+    }
+
+    /// Takes the changed keys of one constraint with an action.
+    pub fn take_moved(&mut self) -> Option<Vec<Released>> {
+        self.moved.pop_first().map(|(_, all)| all)
     }
 
     /// Records that a row is deleted, with its parent or by itself.
@@ -176,7 +233,7 @@ impl References {
         let Some(new) = new else { return Ok(()) };
         let values = values_of(table, &definition.columns, new);
         let is_kept = old.is_some_and(|old| values_of(table, &definition.columns, old) == values);
-        if (is_kept && !was_changed) || values.iter().any(Value::is_null) {
+        if (is_kept && !was_changed) || !refers(table, definition, &values) {
             return Ok(());
         }
         let (path, key) = referenced_key(target(catalog, definition)?, definition, &values)?;
@@ -192,9 +249,9 @@ impl References {
         Ok(Gone { spilled: self.spilled.released.drain(txn)?, rest })
     }
 
-    /// Whether the batch has deleted a key whose referring rows must be deleted too.
+    /// Whether the batch has removed a key with an action on its referring rows.
     pub fn has_cascades(&self) -> bool {
-        !self.cascading.is_empty() || !self.spilled.cascading.is_empty()
+        !self.moved.is_empty() || !self.cascading.is_empty() || !self.spilled.cascading.is_empty()
     }
 
     /// Takes the deleted keys whose referring rows must be deleted too.
@@ -230,19 +287,39 @@ impl References {
         if !self.spilled.needed.is_empty() {
             Box::pin(self.check_spilled(txn, catalog)).await?;
         }
-        let needed = self.needed.into_values().map(|of| ((of.path, of.key.clone()), of));
+        let needed = self
+            .needed
+            .into_values()
+            .map(|of| ((of.path, of.key.clone(), of.from.id(), of.constraint), of));
         let needed: Vec<Needed> = needed.collect::<BTreeMap<_, _>>().into_values().collect();
         let mut reads = Vec::new();
         for of_path in needed.chunk_by(|one, next| one.path == next.path) {
             reads.push(read_needed(txn, schema, of_path));
         }
         let found = try_join_all(reads).await?.into_iter().flatten();
-        match needed.iter().zip(found).find(|(_, found)| found.is_none()) {
-            Some((Needed { from, constraint, row, values, .. }, _)) => {
-                let row = from.layout().decode(row).unwrap_or_default();
-                Err(unknown(from, *constraint, &row, values))
+        for (Needed { from, constraint, row, values, .. }, _) in
+            needed.iter().zip(found).filter(|(_, found)| found.is_none())
+        {
+            let error =
+                unknown(from, *constraint, &from.layout().decode(row).unwrap_or_default(), values);
+            deferred::postpone(self.deferred.as_deref(), from, *constraint, values, error)?;
+        }
+        Ok(())
+    }
+
+    /// Fails if a row refers to a key that is gone, unless that can wait for the commit.
+    pub async fn check_unreferred(
+        deferred: Option<&Deferred>,
+        txn: &ReadWrite,
+        gone: &Released,
+    ) -> Result<()> {
+        match referring(txn, gone, &mut None).await {
+            Err(error)
+                if error.kind() == ErrorKind::ForeignKey && gone.action == Action::NoAction =>
+            {
+                deferred::postpone(deferred, &gone.from, gone.constraint, &gone.values, error)
             }
-            None => Ok(()),
+            other => other.map(drop),
         }
     }
 }
@@ -263,7 +340,7 @@ async fn read_needed(
     })
 }
 
-/// Finds and locks the rows that refer to a removed key, so that they can be deleted too. If the
+/// Finds and locks the rows that refer to a removed key, for its action. If the
 /// foreign key does not allow that, finding such a row is an error.
 ///
 /// Returns about a page of rows from `resume` on, and sets `resume` if more may follow.
@@ -277,9 +354,9 @@ pub(super) async fn referring(
 ) -> Result<Vec<Row>> {
     let start = resume.take();
     let found = txn.get_many(std::slice::from_ref(&gone.key), LockMode::Shared).await?;
-    let restrict = gone.from.definition().restrict(gone.foreign_key());
-    let is_restricted = if gone.is_deleted { restrict.delete } else { restrict.update };
-    if !is_restricted && found.into_iter().flatten().next().is_some() {
+    if (gone.action == Action::NoAction || gone.cascades())
+        && found.into_iter().flatten().next().is_some()
+    {
         return Ok(Vec::new()); // the batch has written the key again
     }
     let from = &gone.from;
@@ -288,7 +365,7 @@ pub(super) async fn referring(
     let values = in_order(from, path, &constraint.columns, &gone.values);
     let KeyRange { start: first, end } = KeyRange::prefix(&path.layout().encode_prefix(&values));
     let range = KeyRange { start: start.unwrap_or(first), end };
-    let is_followed = gone.cascades();
+    let is_followed = gone.action.changes_rows();
     let mode = if is_followed { LockMode::Exclusive } else { LockMode::Shared };
     let mut keys: Vec<Key> = Vec::new();
     for (group, piece) in txn.pieces_of(&range) {
@@ -323,7 +400,7 @@ pub(super) async fn referring(
 /// # Errors
 /// `ForeignKey` if a referenced key does not exist.
 pub(crate) async fn missing_references(
-    snapshot: &Snapshot,
+    reader: &Reader,
     catalog: &Catalog,
     table: &Arc<Table>,
     constraint: &ForeignKey,
@@ -333,12 +410,12 @@ pub(crate) async fn missing_references(
     let mut needed: BTreeMap<Key, &Row> = BTreeMap::new();
     for row in rows {
         let values = values_of(table, &constraint.columns, row);
-        if !values.iter().any(Value::is_null) {
+        if refers(table, constraint, &values) {
             needed.entry(referenced_key(to, constraint, &values)?.1).or_insert(row);
         }
     }
     let keys: Vec<Key> = needed.keys().cloned().collect();
-    let found = if keys.is_empty() { Vec::new() } else { snapshot.get_many(&keys).await? };
+    let found = if keys.is_empty() { Vec::new() } else { reader.get_many(&keys).await? };
     let missing = needed.values().zip(found).find(|(_, found)| found.is_none());
     let index = table.definition().foreign_keys.iter().position(|key| key.id == constraint.id);
     match (missing, index) {
@@ -350,7 +427,7 @@ pub(crate) async fn missing_references(
     }
 }
 
-fn target<'c>(catalog: &'c Catalog, constraint: &ForeignKey) -> Result<&'c Arc<Table>> {
+pub(super) fn target<'c>(catalog: &'c Catalog, constraint: &ForeignKey) -> Result<&'c Arc<Table>> {
     catalog.by_id(constraint.table).ok_or_else(|| {
         Error::internal(format!("the table of foreign key `{}` is missing", constraint.name))
     })

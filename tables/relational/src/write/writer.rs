@@ -1,10 +1,12 @@
 //! Changes rows, with the same checks as `INSERT`, `UPDATE` and `DELETE`.
 
+mod actions;
 mod checks;
 mod conflicts;
 mod deletions;
 mod keys;
 mod moves;
+mod rewrite;
 mod shared_keys;
 mod sorted;
 
@@ -146,6 +148,13 @@ impl<'t> Writer<'t> {
         Writer { schema: Some(schema), ..self }
     }
 
+    /// Lets deferred foreign keys wait for the commit.
+    #[must_use]
+    pub fn deferring(mut self, to: Option<&Arc<super::Deferred>>) -> Writer<'t> {
+        self.references.deferred = to.cloned();
+        self
+    }
+
     /// Lets defaults see the time of a statement.
     #[must_use]
     pub fn at(self, moment: crate::formula::Moment<'t>) -> Writer<'t> {
@@ -181,7 +190,8 @@ impl<'t> Writer<'t> {
 
     /// Continues a statement after [`suspend`](Self::suspend).
     pub fn resume(&mut self, earlier: Unchecked) {
-        self.references = earlier.0;
+        let deferred = std::mem::replace(&mut self.references, earlier.0).deferred;
+        self.references.deferred = deferred;
     }
 
     /// Like [`finish`](Self::finish), but leaves the foreign keys to the writer of the statement's
@@ -254,7 +264,10 @@ impl<'t> Writer<'t> {
             if !self.has_cascades() {
                 return Ok(());
             }
-            Box::pin(self.remove_referring()).await?;
+            match self.references.take_moved() {
+                Some(moved) => Box::pin(self.follow_moved(moved)).await?,
+                None => Box::pin(self.remove_referring()).await?,
+            }
         }
     }
 
@@ -268,6 +281,15 @@ impl<'t> Writer<'t> {
         for (index, sequence) in rules.sequences().iter().filter(|(index, _)| is_missing(*index)) {
             let schema = self.schema.ok_or_else(|| Error::internal("no schema is given"))?;
             let numbers = Box::pin(schema.numbers(self.catalog, *sequence, rows.len())).await?;
+            if let Some(last) = numbers.last()
+                && self
+                    .catalog
+                    .objects
+                    .by_id(*sequence)
+                    .is_some_and(|of| of.ascends && self.catalog.named_sequence(of).is_some())
+            {
+                schema.formulas().note_number(self.moment, *sequence, *last);
+            }
             for (row, value) in rows.iter_mut().zip(rules.numbered(*index, numbers)?) {
                 row[*index] = value;
             }
@@ -536,6 +558,15 @@ impl<'t> Writer<'t> {
         rows: Vec<(Row, Row)>,
     ) -> Result<()> {
         self.check_update(table, set)?;
+        self.replace_rows(table, set, rows)
+    }
+
+    fn replace_rows(
+        &mut self,
+        table: &Arc<Table>,
+        set: &[usize],
+        rows: Vec<(Row, Row)>,
+    ) -> Result<()> {
         let (old, new) = self.updated(table, set, rows)?;
         for (old, new) in old.iter().zip(&new) {
             let key = table.encode_key(old)?;

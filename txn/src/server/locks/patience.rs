@@ -4,9 +4,11 @@
 //! second, the junior's client marks it as *stalled* in all its groups. The senior then wounds it.
 
 use super::{Changes, LockTable, Owner, Rank};
+use crate::plants;
 use proto::TxnId;
 use proto::claim::Claim;
 use proto::keys::Span;
+use proto::plant::has_fault;
 use truetime::Timestamp;
 
 impl LockTable {
@@ -16,7 +18,9 @@ impl LockTable {
 
     /// Whether a senior waits for a holder, instead of wounding it.
     pub(super) fn spares(&self, senior: TxnId, holder: &Owner) -> bool {
-        holder.is_patient && !holder.is_stalled && self.is_patient(senior)
+        holder.is_patient
+            && (!holder.is_stalled || has_fault(plants::STALLED_SPARED))
+            && self.is_patient(senior)
     }
 
     /// The transactions with a lock that conflicts with a claim.

@@ -27,8 +27,7 @@ pub(super) fn clause(
         let message = "ON CONFLICT cannot follow INSERT OR UPDATE or INSERT OR IGNORE";
         return Err(Error::syntax(message).at(location));
     }
-    let mut conflict =
-        OnConflict { target: Vec::new(), index: None, set: Vec::new(), filter: None };
+    let mut conflict = OnConflict::default();
     if parser.parse_keywords(&[Keyword::ON, Keyword::UNIQUE, Keyword::CONSTRAINT]) {
         conflict.index = Some(Name::parse(parser)?);
     } else if parser.peek_token().token == Token::LParen {

@@ -15,6 +15,7 @@ use scalar::postgres::signature::{Implementation, Signature, Slot, signatures};
 use scalar::postgres::{name_of, oid_of};
 use scalar::{Datum, Field, Type};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
+use tables::postgres::quote_path;
 use tables::postgres::{BaseType, STREAM_FUNCTION, SqlState};
 use tables::{Error, Result};
 
@@ -42,9 +43,9 @@ const NAMED: [(&str, &[(&str, &str)]); 3] = [
     ),
 ];
 /// Functions of PostgreSQL that Meridian lacks, or has only for some types.
-const ABSENT: &str = "currval setval lastval nextval pg_notify pg_advisory_lock_shared pg_try_advisory_lock_shared \
+const ABSENT: &str = "pg_notify pg_advisory_lock_shared pg_try_advisory_lock_shared \
     pg_advisory_unlock_shared pg_advisory_xact_lock_shared pg_try_advisory_xact_lock_shared to_char to_number gcd lcm txid_current pg_current_xact_id \
-    pg_size_pretty pg_table_size pg_relation_size pg_total_relation_size pg_database_size pg_cancel_backend \
+    has_table_privilege has_schema_privilege has_database_privilege has_column_privilege pg_has_role pg_cancel_backend \
     pg_terminate_backend jsonb_path_query jsonb_path_query_first jsonb_path_query_array jsonb_path_exists to_tsvector \
     to_tsquery plainto_tsquery regr_slope regr_intercept regr_r2 regr_count";
 /// The OID of the type `unknown`.
@@ -150,7 +151,13 @@ impl Binder<'_> {
         mut operands: Vec<Operand>,
         row: Option<Type>,
     ) -> Result<Resolved> {
-        let all = signatures(name);
+        if !name.contains("json") && operands.iter().any(|of| super::is_matrix(&of.expr.data_type))
+        {
+            return Err(crate::bind::refusal("an array with several dimensions"));
+        }
+        let has_cases = matches!(name, "lower" | "upper" | "initcap" | "~~*")
+            && self.environment.catalog.has_all_letters();
+        let all = if has_cases { signatures(&format!("{name}.utf8")) } else { signatures(name) };
         let candidates =
             Vec::from_iter(all.iter().map(|signature| signature.slots(operands.len())));
         let mut chosen = choose(&candidates, &all_given(&operands), is_symbol(name));
@@ -306,11 +313,17 @@ impl Binder<'_> {
                     && list.clauses.is_empty()
                     && list.duplicate_treatment.is_none() =>
             {
-                match sequence_of(whole) {
-                    Some(sequence) => self.next_value(&sequence),
-                    None => self
-                        .arguments(name, &list.args)
-                        .and_then(|operands| self.plain_function(name, operands)),
+                match name {
+                    "grouping" => self.grouping_bits(&plain, list),
+                    _ => {
+                        let mut operands = self.arguments(name, &list.args)?;
+                        if let (Some(written), Some(first)) =
+                            (sequence_of(whole), operands.first_mut())
+                        {
+                            *first = Expr::literal(quote_path(&written), Type::String).into();
+                        }
+                        self.plain_function(name, operands)
+                    }
                 }
             }
             _ if !call.within_group.is_empty() && signatures(name).is_empty() => {
@@ -320,10 +333,37 @@ impl Binder<'_> {
         }
     }
 
-    fn next_value(&mut self, name: &str) -> Result<Expr> {
-        crate::bind::refuse_if(self.view.is_some(), "nextval in a view")?;
-        let id = postgres::sequence(self.environment.catalog, name, self.search_path())?;
-        Ok(Expr::call(&NEXT_VALUE, vec![Expr::literal(i64::from(id), Type::Int64)], Type::Int64))
+    /// The id of the sequence that a name or an OID stands for.
+    fn sequence_id(&mut self, name: Operand) -> Result<Expr> {
+        if let ExprKind::Literal(Datum::String(text)) = &name.expr.kind {
+            let written = scalar::postgres::session::name_parts(text).join(".");
+            let id = postgres::sequence(self.environment.catalog, &written, self.search_path())?
+                .object
+                .id;
+            return Ok(Expr::literal(i64::from(id), Type::Int64));
+        }
+        let oid = self.convert(name, &BaseType::RegClass.into())?;
+        Ok(self
+            .expanded_text(&format!("a1::oid::int8 - {}", scalar::postgres::FIRST_OID), vec![oid])?
+            .expr)
+    }
+
+    /// `GROUPING` has a bit for each argument.
+    fn grouping_bits(
+        &mut self,
+        call: &ast::Function,
+        list: &ast::FunctionArgumentList,
+    ) -> Result<Expr> {
+        let mut bits = Expr::literal(0, BaseType::Int4.into());
+        for argument in &list.args {
+            let args = FunctionArguments::List(ast::FunctionArgumentList {
+                args: vec![argument.clone()],
+                ..list.clone()
+            });
+            let bit = self.grouping(&ast::Function { args, ..call.clone() })?.expr;
+            bits = self.expanded_text("(a1 * 2 + a2)::int4", vec![bits, bit])?.expr;
+        }
+        Ok(bits)
     }
 
     pub(super) fn plain_function(
@@ -338,6 +378,23 @@ impl Binder<'_> {
             ("greatest" | "least", [_, ..], _) => {
                 let (all, data_type) = self.unified(operands, &name.to_uppercase())?;
                 Ok(Expr::call(&EXTREMES[usize::from(name == "least")], all, data_type))
+            }
+            ("nextval", [_], _) => {
+                crate::bind::refuse_if(self.view.is_some(), "nextval in a view")?;
+                Ok(Expr::call(
+                    &NEXT_VALUE,
+                    vec![self.sequence_id(operands.remove(0))?],
+                    Type::Int64,
+                ))
+            }
+            ("setval" | "currval" | "pg_sequence_last_value", [first, ..], _) => {
+                operands[0] = self.sequence_id(first.clone())?.into();
+                self.resolved(name, operands, None).and_then(|call| self.applied(call))
+            }
+            ("format_type", [_, _], _) if self.has_enums() => {
+                let call = self.resolved(name, operands, None)?;
+                let arguments = vec![call.arguments[0].clone(), self.applied(call)?];
+                Ok(self.expanded_text("CASE WHEN a1 < 16384 THEN a2 ELSE coalesce((SELECT shown FROM pg_catalog.pg_type WHERE oid = a1), a2) END", arguments)?.expr)
             }
             ("nullif", [_, _], _) => {
                 let other = operands.remove(1);

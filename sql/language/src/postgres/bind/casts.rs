@@ -19,9 +19,9 @@ const SCHEMA_NAME: &str = "coalesce((SELECT quote_ident(nspname) FROM pg_catalog
 /// Applies the modifier of a type.
 pub(super) fn fitted(value: Expr, declared: Declared, may_cut: bool) -> Expr {
     let data_type =
-        TypeName { declared, is_array: value.data_type.element().is_some() }.data_type();
+        TypeName { own: None, declared, is_array: value.data_type.element().is_some() }.data_type();
     match &value.kind {
-        _ if declared.modifier.is_none() => value,
+        _ if declared.typmod() < 0 => value,
         ExprKind::Literal(literal) if let Ok(fitted) = fit(literal, declared, may_cut) => {
             Expr::literal(fitted, data_type)
         }
@@ -35,6 +35,7 @@ pub(super) fn fitted(value: Expr, declared: Declared, may_cut: bool) -> Expr {
 impl Binder<'_> {
     /// Binds `value::to`.
     pub(super) fn explicit_cast(&mut self, value: &ast::Expr, to: TypeName) -> Result<Expr> {
+        let to = self.known_type(to)?;
         let data_type = to.data_type();
         let value = match (value, data_type.element()) {
             (ast::Expr::Array(array), Some(element)) => {
@@ -102,9 +103,10 @@ impl Binder<'_> {
     fn literal_as(&mut self, content: &str, to: &Type) -> Result<Expr> {
         let is_number = content.parse::<u32>().is_ok();
         match to.base() {
-            Some(BaseType::RegType) if !is_number => {
-                Ok(Expr::literal(i64::from(oid_of(&type_name(content)?.data_type())), to.clone()))
-            }
+            Some(BaseType::RegType) if !is_number => Ok(Expr::literal(
+                i64::from(oid_of(&self.known_type(type_name(content)?)?.data_type())),
+                to.clone(),
+            )),
             Some(BaseType::RegClass | BaseType::RegNamespace) if !is_number => {
                 self.with_type(Expr::literal(content, Type::String), to)
             }
@@ -121,6 +123,9 @@ impl Binder<'_> {
         let lookup = match (value.data_type.base(), to.base()) {
             _ if value.data_type == *to => return Ok(value),
             (Some(B::RegClass), _) if is_text(to) => Some(CLASS_NAME),
+            (Some(B::RegType), _) if is_text(to) && self.has_enums() => {
+                Some("format_type(a1, NULL)")
+            }
             (Some(B::RegNamespace), _) if is_text(to) => Some(SCHEMA_NAME),
             (_, Some(B::RegClass)) if is_text(&value.data_type) => {
                 Some("CASE WHEN a1 ~ '^[0-9]+$' THEN a1::oid::regclass ELSE to_regclass(a1) END")

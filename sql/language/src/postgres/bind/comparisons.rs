@@ -9,6 +9,7 @@ use engine::tree::{Expr, ExprKind, Rel, SubqueryKind};
 use scalar::functions::operators::IS_NOT_DISTINCT;
 use scalar::order::Comparison;
 use scalar::postgres::arrays::QUANTIFIERS;
+use scalar::postgres::order::is_ranked;
 use scalar::postgres::order::needs_key;
 use scalar::postgres::signature::Slot;
 use scalar::{Datum, Field, Type};
@@ -80,6 +81,15 @@ impl Binder<'_> {
     /// Converts two values to the type in which they are compared.
     fn same_typed(&mut self, symbol: &str, operands: [Operand; 2]) -> Result<[Expr; 2]> {
         let types = all_given(&operands);
+        if let Some(own) = types
+            .iter()
+            .flatten()
+            .find(|of| is_ranked(of) || of.base() == Some(BaseType::RegProcedure))
+            && types.iter().flatten().all(|of| crate::postgres::resolve::is_implicit(of, own))
+        {
+            let (own, [left, right]) = ((*own).clone(), operands);
+            return Ok([self.convert(left, &own)?, self.convert(right, &own)?]);
+        }
         let candidates = Vec::from_iter(SIGNATURES.iter().map(|slots| Some(Vec::from_iter(slots))));
         let slots = &SIGNATURES[choose(&candidates, &types, true)
             .map_err(|failure| unresolved(&failure, symbol, &operands))?];
@@ -119,7 +129,9 @@ impl Binder<'_> {
         };
         let is_below =
             |comparison| !matches!(comparison, Comparison::Greater | Comparison::GreaterOrEqual);
-        let is_plain = is_number(&pair[1]) && is_below(comparison)
+        let is_plain = is_ranked(&pair[0].data_type)
+            && matches!(comparison, Comparison::Equal | Comparison::NotEqual)
+            || is_number(&pair[1]) && is_below(comparison)
             || is_number(&pair[0]) && is_below(comparison.swapped());
         Ok(if is_plain { pair } else { pair.map(|side| Postgres.sortable(side)) })
     }

@@ -22,14 +22,7 @@ pub fn deparsed(
     target: Option<&Column>,
 ) -> [String; 2] {
     let mut binder = Binder::new(environment);
-    let named = |column: &Column| {
-        Named::new(
-            "",
-            &column.name,
-            Expr::column(binder.new_column(&column.name), Type::of_column(column)),
-        )
-    };
-    let level = Level { takes_any_table: true, ..Level::of(columns.iter().map(named).collect()) };
+    let level = level_of(&mut binder, columns);
     let to = target.map_or(Receiver::of(Type::Bool), Receiver::from);
     let bound = expression(written).and_then(|expr| {
         binder.within(level, |binder| {
@@ -61,6 +54,42 @@ pub fn deparsed(
             printed.unwrap_or_else(|| written.to_owned())
         }
     })
+}
+
+fn level_of(binder: &mut Binder<'_>, columns: &[Column]) -> Level {
+    let named = |column: &Column| {
+        Named::new(
+            "",
+            &column.name,
+            Expr::column(binder.new_column(&column.name), Type::of_column(column)),
+        )
+    };
+    Level { takes_any_table: true, ..Level::of(columns.iter().map(named).collect()) }
+}
+
+/// Binds a stored expression of a table. Equal results mean equal expressions.
+pub(crate) fn over_columns(columns: &[Column], written: &str) -> tables::Result<Expr> {
+    let catalog =
+        &tables::catalog::Catalog::around(tables::catalog::Dialect::Postgres, columns.iter());
+    let (options, parameters) = (
+        &crate::postgres::Options::of_stored(catalog),
+        &crate::bind::Parameters::of(&Default::default()),
+    );
+    let hints = &Default::default();
+    let mut binder = Binder::new(Environment {
+        catalog,
+        postgres: Some(options),
+        zone: None,
+        parameters,
+        hints,
+        system: crate::bind::no_system_tables,
+    });
+    let (level, expr) = (level_of(&mut binder, columns), expression(written)?);
+    Ok(binder
+        .within(level, |binder| binder.expr(&expr))
+        .map_err(tables::Error::without_position)?
+        .0
+        .expr)
 }
 
 #[derive(Clone, Copy, PartialEq, PartialOrd)]
@@ -101,11 +130,14 @@ impl Printer<'_> {
                 return Some(if is_same { name } else { self.cast(&name, &expr.data_type) });
             }
             ExprKind::Literal(value) => return self.literal(value, &expr.data_type),
+            ExprKind::Call(function, parts) if *function == &scalar::postgres::order::KEY => {
+                return self.print(&parts[0], around);
+            }
             ExprKind::Call(function, parts) if [&CAST, &RELABEL].contains(function) => {
                 return Some(self.cast(&self.print(&parts[0], P::Operand)?, &expr.data_type));
             }
             ExprKind::Call(function, parts) => {
-                let name = function.name.split(' ').next()?;
+                let name = function.name.split([' ', '.']).next()?;
                 match (name, parts.len()) {
                     ("+" | "-", 2) => (all(parts, P::Sum, &format!(" {name} "))?, P::Sum),
                     ("*" | "/" | "%", 2) => {

@@ -426,7 +426,7 @@ pub(super) fn column_name(expr: &ast::Expr) -> Option<(&str, bool)> {
         }
         E::Cast { expr, data_type, .. } => column_name(expr)
             .filter(|(_, is_strong)| *is_strong)
-            .or_else(|| Some((TypeName::of(data_type).ok()?.declared.base.facts().name, false))),
+            .or_else(|| Some((TypeName::label(data_type)?, false))),
         E::Case { else_result, .. } => else_result
             .as_deref()
             .and_then(column_name)

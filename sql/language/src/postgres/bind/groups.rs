@@ -93,7 +93,20 @@ impl Binder<'_> {
             .iter()
             .map(|key| &key.expr)
             .chain(written.arguments.iter().copied());
-        let operands = all.map(|argument| self.expr(argument)).collect::<Result<_>>()?;
+        let mut operands = all.map(|argument| self.expr(argument)).collect::<Result<Vec<_>>>()?;
+        let first = operands.first().map_or(Type::Bool, |first| first.expr.data_type.clone());
+        if let ("array_agg", [_], Some(_), Implementation::Aggregate(function)) = (
+            name,
+            &operands[..],
+            first.element(),
+            scalar::postgres::signature::signatures("array_agg")[0].implementation,
+        ) {
+            return Ok((function, vec![operands.remove(0).expr], first.array()));
+        }
+        let is_ranked = matches!(name, "min" | "max")
+            && scalar::postgres::order::is_ranked(first.element().unwrap_or(&first));
+        operands.extend(is_ranked.then(|| Postgres.sortable(operands[0].expr.clone()).into()));
+        let name = &if is_ranked { format!("{name}_by_key") } else { name.to_owned() }[..];
         let Resolved { signature, mut arguments, result } = self.resolved(name, operands, None)?;
         let Implementation::Aggregate(function) = signature.implementation else {
             return Err(refusal(name));

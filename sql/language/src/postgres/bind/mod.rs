@@ -11,7 +11,9 @@ mod groups;
 mod tables;
 
 pub use deparse::deparsed;
+pub(crate) use deparse::over_columns;
 
+use super::parse::TypeName;
 use crate::bind::aggregate::Written;
 use crate::bind::dialect::{Dialect, RangeBound, Rules};
 use crate::bind::from::Source;
@@ -49,6 +51,21 @@ fn check_order(data_type: &Type) -> Result<()> {
     }
 }
 
+/// Only `array_agg` makes an array of arrays, and only a result can show it.
+fn is_matrix(data_type: &Type) -> bool {
+    data_type.element().and_then(Type::element).is_some()
+}
+
+/// Refuses a system column by its name.
+fn of_system_column(error: Error) -> Error {
+    match error.column().filter(|_| error.kind() == ::tables::ErrorKind::UnknownColumn) {
+        Some(name @ ("ctid" | "xmin" | "xmax" | "cmin" | "cmax" | "tableoid")) => {
+            Error::unsupported(format!("the system column {name} is not supported"))
+        }
+        _ => error,
+    }
+}
+
 fn all_given(operands: &[Operand]) -> Vec<Given<'_>> {
     operands.iter().map(given).collect()
 }
@@ -57,6 +74,21 @@ impl<'b> Binder<'b> {
     fn search_path(&self) -> &[String] {
         let own = self.environment.postgres.map_or(&[][..], |options| &options.search_path);
         self.view.as_ref().map_or(own, |view| &view.path)
+    }
+
+    fn has_enums(&self) -> bool {
+        self.environment
+            .catalog
+            .objects
+            .iter()
+            .any(|of| matches!(of.kind, ::tables::catalog::ObjectKind::Enum(_)))
+    }
+
+    /// Looks up the name of an enum.
+    fn known_type(&mut self, name: TypeName) -> Result<TypeName> {
+        let name = name.resolved(self.environment.catalog, self.search_path())?;
+        name.declared.as_enum().into_iter().for_each(|of| self.note_id(of.id));
+        Ok(name)
     }
 
     fn unified(&mut self, operands: Vec<Operand>, construct: &str) -> Result<(Vec<Expr>, Type)> {
@@ -131,7 +163,12 @@ impl Dialect for Postgres {
                 view.path.chunks(1).filter_map(|schema| postgres::find(catalog, written, schema));
             found.find(|name| catalog.id_of(name).is_some_and(|id| view.uses.contains(&id)))
         });
-        own.map_or_else(|| postgres::relation(catalog, written, binder.search_path()), Ok)
+        let path = binder.search_path();
+        own.map_or_else(|| postgres::relation(catalog, written, path), Ok).or_else(|error| {
+            postgres::sequence(catalog, written, path)
+                .map(|of| of.object.name.clone())
+                .or(Err(error))
+        })
     }
 
     fn imported(&self, value: Expr) -> Expr {
@@ -147,7 +184,7 @@ impl Dialect for Postgres {
     }
 
     fn sortable(&self, key: Expr) -> Expr {
-        if order::needs_key(&key.data_type) {
+        if order::needs_key(&key.data_type) || order::is_ranked(&key.data_type) {
             Expr::call(&order::KEY, vec![key], Type::Bytes)
         } else {
             key
@@ -157,6 +194,7 @@ impl Dialect for Postgres {
     fn expr(&self, binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Operand> {
         binder
             .postgres_expr(expr)
+            .map_err(of_system_column)
             .map_err(|error| error.at(expr::start_of(expr).and_then(position)))
     }
 
@@ -282,7 +320,11 @@ impl Dialect for Postgres {
         let has_all_types =
             binder.environment.postgres.is_some_and(|options| options.has_all_types);
         let element = data_type.element().unwrap_or(&data_type).base();
-        let is_name = matches!(data_type.base(), Some(B::RegClass | B::RegNamespace));
+        let is_name = matches!(data_type.base(), Some(B::RegClass | B::RegNamespace))
+            || data_type.base() == Some(B::RegType) && binder.has_enums()
+            || is_matrix(&data_type);
+        let data_type =
+            data_type.element().filter(|_| is_matrix(&data_type)).unwrap_or(&data_type).clone();
         let is_special = matches!(
             element,
             None | Some(B::RegClass | B::RegNamespace | B::RegType | B::Int2Vector | B::OidVector)

@@ -66,7 +66,7 @@ impl Binder<'_> {
             );
         }
         if *with_ordinality {
-            let offset = offset.ok_or_else(|| refusal("WITH ORDINALITY for several arrays"))?;
+            let offset = offset.ok_or_else(|| refusal("WITH ORDINALITY for this function"))?;
             let number =
                 self.operator("+", vec![offset.into(), Expr::literal(1, Type::Int64).into()])?;
             names.push(Named::new(table, "ordinality", number));
@@ -99,7 +99,7 @@ impl Binder<'_> {
             offset: Some(Expr::literal(0, Type::Int64)),
         };
         if name == "unnest" && operands.len() > 1 {
-            return self.side_by_side(operands);
+            return self.side_by_side(operands, needs_offset);
         }
         if signatures(name).is_empty() {
             return self.plain_function(name, operands).map(|value| single("", value));
@@ -151,7 +151,7 @@ impl Binder<'_> {
         Ok(Rows { rel: starts.rel.cross_join(piece.rel), offset: None, ..piece })
     }
 
-    fn side_by_side(&mut self, operands: Vec<Operand>) -> Result<Rows> {
+    fn side_by_side(&mut self, operands: Vec<Operand>, needs_offset: bool) -> Result<Rows> {
         let (mut arrays, mut values) = (Vec::new(), Vec::new());
         for operand in operands {
             let (resolved, element) =
@@ -159,7 +159,25 @@ impl Binder<'_> {
             values.push(("", Expr::column(element, resolved.result.clone())));
             arrays.push((element, self.applied(resolved)?));
         }
-        Ok(Rows { rel: self.zipped(Rel::unit(), arrays), values, offset: None })
+        let offset = needs_offset.then(|| self.new_column("offset"));
+        if let Some(offset) = offset {
+            let lengths =
+                Vec::from_iter((1..=arrays.len()).map(|number| format!("cardinality(a{number})")));
+            let text = format!(
+                "ARRAY(SELECT generate_series(0::int8, greatest({}) - 1))",
+                lengths.join(", ")
+            );
+            arrays.push((
+                offset,
+                self.expanded_text(&text, arrays.iter().map(|(_, array)| array.clone()).collect())?
+                    .expr,
+            ));
+        }
+        Ok(Rows {
+            rel: self.zipped(Rel::unit(), arrays),
+            values,
+            offset: offset.map(|offset| Expr::column(offset, Type::Int64)),
+        })
     }
 }
 
@@ -177,7 +195,8 @@ fn without_modifier(mut column: Named) -> Named {
     let own = &column.value.expr.data_type;
     if let Type::Postgres(declared) = own.element().unwrap_or(own) {
         column.value.expr.data_type =
-            TypeName { declared: *declared, is_array: own.element().is_some() }.data_type();
+            TypeName { own: None, declared: *declared, is_array: own.element().is_some() }
+                .data_type();
     }
     column
 }
@@ -190,7 +209,10 @@ fn declared_row(alias: &Option<ast::TableAlias>) -> Result<Option<Type>> {
         .filter_map(|column| Some((&column.name.value, column.data_type.as_ref()?)));
     let fields = typed
         .map(|(name, data_type)| {
-            Ok(Field { name: name.clone(), of: with_modifier(TypeName::of(data_type)?) })
+            Ok(Field {
+                name: name.clone(),
+                of: with_modifier(TypeName::of(data_type)?.built_in()?),
+            })
         })
         .collect::<Result<Vec<_>>>()?;
     Ok((!fields.is_empty()).then(|| Type::Struct(fields.into())))

@@ -9,7 +9,10 @@ impl Planner<'_> {
     /// Drops the defaults that use a sequence, or the foreign keys that need a unique index.
     pub(super) fn release(&mut self, name: &str) {
         let catalog = self.catalog;
-        if let Ok((id, _)) = catalog.objects.sequence(name) {
+        if let Ok(id) =
+            crate::postgres::sequence(catalog, name, &[crate::postgres::PUBLIC.to_owned()])
+                .map(|of| of.object.id)
+        {
             for table in catalog.tables() {
                 for column in table.columns().iter().filter(|column| column.sequence == Some(id)) {
                     self.alter_remaining(
@@ -52,7 +55,7 @@ impl Planner<'_> {
         Ok(())
     }
 
-    fn drop_references(&mut self, to: &Table, is_meant: impl Fn(&ForeignKey) -> bool) {
+    pub(super) fn drop_references(&mut self, to: &Table, is_meant: impl Fn(&ForeignKey) -> bool) {
         for from in self.catalog.referring(to.id()) {
             for key in from
                 .definition()
@@ -63,6 +66,22 @@ impl Planner<'_> {
                 self.alter_remaining(from, TableChange::DropConstraint { name: key.name.clone() });
             }
         }
+    }
+
+    /// Drops the columns that have an enum as their type.
+    pub(super) fn drop_columns_of(&mut self, name: &str) -> Result<()> {
+        for table in self.catalog.tables() {
+            let dropped =
+                Change::DropTableAndIndexes { name: table.name().to_owned(), if_exists: false };
+            for column in table.columns().iter().filter(|column| !column.hidden) {
+                if column.declared.and_then(|of| of.as_enum()).is_some_and(|of| of.name == name)
+                    && !self.plan.changes.contains(&dropped)
+                {
+                    self.drop_column(table, &column.name, true)?;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Changes a table, unless the statement has dropped it.

@@ -2,7 +2,7 @@
 
 use super::{Planner, check_exact};
 use std::collections::BTreeSet;
-use tables::catalog::{KeyColumn, Restrict, Table};
+use tables::catalog::{KeyColumn, Table};
 use tables::change::{Change, NewForeignKey, TableChange};
 use tables::internal::Clauses;
 use tables::postgres::{BaseType, Declared, SqlState};
@@ -12,8 +12,12 @@ use tables::{Error, Result};
 pub(super) fn unique_keys(table: &Table, without: &str) -> Vec<BTreeSet<u32>> {
     let ids = |key: &Vec<KeyColumn>| key.iter().map(|part| part.column).collect();
     let indexes = table.declared_indexes().map(|index| index.definition());
-    let indexes =
-        indexes.filter(|index| index.unique && !index.is_managed && index.name != without);
+    let indexes = indexes.filter(|index| {
+        index.unique
+            && !index.is_managed
+            && index.name != without
+            && index.filter.iter().all(|id| index.key.iter().any(|part| part.column == *id))
+    });
     indexes.map(|index| &index.key).chain([&table.definition().key]).map(ids).collect()
 }
 
@@ -22,7 +26,7 @@ impl Planner<'_> {
         &mut self,
         table: &Table,
         mut key: NewForeignKey,
-        restrict: Restrict,
+        clauses: Clauses,
     ) -> Result<()> {
         key.table = self.existing(&key.table)?;
         check_exact(table, &key.columns)?;
@@ -31,9 +35,7 @@ impl Planner<'_> {
         if key.table != table.name() || self.plan.changes.is_empty() {
             self.object_to(&key, |name| table.definition().column_named(name)?.declared);
         }
-        let restricts = Vec::from_iter((restrict != Restrict::default()).then_some(restrict));
-        let (name, clauses) =
-            (table.name().to_owned(), Clauses { restricts, ..Clauses::default() });
+        let name = table.name().to_owned();
         self.push(Change::AlterTable { name, change: TableChange::AddForeignKey(key), clauses });
         Ok(())
     }

@@ -11,11 +11,11 @@ use tables::postgres::SqlState;
 use tables::{Error, Result};
 
 /// The statements of PostgreSQL that Meridian lacks.
-const ABSENT: &str =
-    "call cluster comment do import listen load merge notify reassign refresh reindex security";
+const ABSENT: &str = "call cluster do import listen load merge notify reassign reindex security";
 
 /// A statement that only PostgreSQL's dialect has.
 #[derive(Clone)]
+#[expect(clippy::large_enum_variant, reason = "a statement boxes it")]
 pub enum Command {
     /// An empty statement, or one without an effect here, such as `VACUUM`.
     Nothing,
@@ -29,6 +29,11 @@ pub enum Command {
     SetDefaults(Characteristics),
     /// `None` means `SHOW ALL`.
     Show(Option<String>),
+    /// No names mean `ALL`.
+    SetConstraints {
+        names: Vec<Name>,
+        defers: bool,
+    },
     ResetAll,
     DiscardAll,
     Prepare {
@@ -60,6 +65,7 @@ pub enum Command {
     Truncate {
         tables: Vec<Name>,
         cascades: bool,
+        restarts: bool,
     },
     /// `LOCK TABLE`. Without `excludes_writers`, it only checks the names.
     Lock {
@@ -127,6 +133,11 @@ impl Parser<'_> {
             "begin" | "start" | "commit" | "end" | "rollback" | "abort" | "savepoint"
             | "release" => {
                 self.transaction(&word).map(|(tag, control)| (tag, Ast::Session(control)))?
+            }
+            "set" if self.eat("constraints") => {
+                let names = if self.eat("all") { Vec::new() } else { self.list(Self::name)? };
+                let defers = self.eat("deferred") || self.expect("immediate").map(|()| false)?;
+                ("SET CONSTRAINTS", command(Command::SetConstraints { names, defers }))
             }
             "set" => ("SET", self.set()?),
             "reset" if self.eat("all") => ("RESET", command(Command::ResetAll)),
@@ -205,7 +216,9 @@ impl Parser<'_> {
             _ => return Err(self.unexpected()),
         };
         self.eat("and no chain");
-        self.refuse("and chain").map(|()| found)
+        self.facts.chains = matches!(found.1, SessionCommand::Commit | SessionCommand::Rollback)
+            && self.eat("and chain");
+        Ok(found)
     }
 
     fn modes(&mut self) -> Result<Characteristics> {
@@ -250,9 +263,7 @@ impl Parser<'_> {
         if self.eat("session characteristics as transaction") {
             return Ok(command(Command::SetDefaults(self.modes()?)));
         }
-        self.refuse("session authorization")
-            .and(self.refuse("constraints"))
-            .and(self.refuse("transaction snapshot"))?;
+        self.refuse("session authorization").and(self.refuse("transaction snapshot"))?;
         let is_local = !self.eat("session") && self.eat("local");
         if self.eat("transaction") {
             return Ok(Ast::Session(SessionCommand::SetTransaction(self.modes()?)));
@@ -370,8 +381,11 @@ impl Parser<'_> {
         self.eat("table");
         let tables = self.list(|parser| (parser.eat("only"), parser.name()).1)?;
         self.eat("continue identity");
-        self.refuse("restart identity")?;
-        Ok(Command::Truncate { tables, cascades: self.cascades() })
+        Ok(Command::Truncate {
+            tables,
+            restarts: self.eat("restart identity"),
+            cascades: self.cascades(),
+        })
     }
 
     fn lock_tables(&mut self) -> Result<Command> {

@@ -8,11 +8,12 @@ use crate::syntax::dml::Name;
 use crate::syntax::{Ast, DatabaseCommand};
 use sqlparser::ast::Query;
 use tables::Result;
-use tables::catalog::{Restrict, Sequence};
+use tables::catalog::Sequence;
+use tables::change::edit::{Part, SequenceOption, TableEdit};
 use tables::change::{
-    AlterIndex, CreateIndex, CreateTable, GrantOrRevoke, NewForeignKey, NewUnique, Skip,
-    TableChange,
+    AlterIndex, CreateIndex, CreateTable, GrantOrRevoke, NewUnique, Skip, TableChange,
 };
+use tables::change::{Clauses, ColumnDefinition, Expression};
 use tables::internal::{NewOptions, Watched};
 
 /// A change of the schema.
@@ -25,6 +26,25 @@ pub enum Ddl {
         columns: Vec<String>,
         query: Box<Query>,
         has_data: bool,
+        /// The text of the query, for `CREATE MATERIALIZED VIEW`.
+        materialized: Option<String>,
+    },
+    /// The creation of a temporary table, and whether it has `ON COMMIT DROP`.
+    Temporary(Box<Ddl>, bool),
+    Refresh {
+        name: Name,
+        has_data: bool,
+    },
+    CreateType {
+        name: Name,
+        labels: Vec<String>,
+    },
+    AlterType(Name, LabelChange),
+    Comment {
+        class: ObjectClass,
+        name: String,
+        part: Part,
+        text: Option<String>,
     },
     CreateIndex(CreateIndex),
 
@@ -39,6 +59,7 @@ pub enum Ddl {
         if_not_exists: bool,
         sequence: Sequence,
         ascends: bool,
+        options: Vec<SequenceOption>,
     },
     CreateSchema {
         name: String,
@@ -59,7 +80,7 @@ pub enum Ddl {
     AlterSequence {
         name: Name,
         if_exists: bool,
-        start: Option<u64>,
+        options: Vec<SequenceOption>,
         skip: Option<Skip>,
     },
     CreateStream {
@@ -84,15 +105,35 @@ pub enum ObjectClass {
     Sequence,
     Schema,
     Stream,
+    Type,
+    MaterializedView,
+}
+
+#[derive(Clone)]
+pub enum LabelChange {
+    /// `beside` is another label, and whether the new one follows it.
+    Add {
+        label: String,
+        if_not_exists: bool,
+        beside: Option<(String, bool)>,
+    },
+    Rename(String, String),
 }
 
 /// A clause of `ALTER TABLE`.
 #[derive(Clone)]
-#[expect(clippy::large_enum_variant, reason = "most clauses have the large variant")]
+
 pub enum Alteration {
     Change(TableChange),
     AddPrimaryKey(NewUnique),
-    AddForeignKey(NewForeignKey, Restrict),
+    /// A foreign key or a check, with its further clauses.
+    AddConstraint(TableChange, Clauses),
+    /// `ALTER COLUMN … TYPE`, with the text after `USING`.
+    Retype(ColumnDefinition, Option<String>),
+    /// A column, and a default that computes with this sequence.
+    SetNumberedDefault(String, Expression, String),
+    /// `DROP IDENTITY` or `DROP EXPRESSION`, with `IF EXISTS`.
+    IfExists(TableEdit),
     /// `ADD COLUMN IF NOT EXISTS`, with the constraints of that column.
     UnlessColumn(String, Vec<Alteration>),
     DropConstraint {
@@ -112,6 +153,11 @@ impl Parser<'_> {
         let verb = self.take().text;
         let or_replace = self.eat("or replace");
         self.eat("unlogged");
+        self.eat_any("global local");
+        let is_temporary = self.eat_any("temp temporary");
+        if is_temporary && !(verb == "create" && self.is("table")) {
+            return Err(self.refusal("a temporary view or sequence"));
+        }
         let is_unique = self.eat("unique");
         let is_recursive = self.eat("recursive");
         let feature = self.refusal(&format!("{verb} {}", self.next_word()).to_uppercase());
@@ -127,22 +173,49 @@ impl Parser<'_> {
             ("create", "database") => return self.create_database(),
             ("drop", "database") => return self.drop_database(),
             ("create", "extension") => return self.create_extension(),
-            ("create", "table") => ("CREATE TABLE", self.create_table()?),
+            ("create", "table") => ("CREATE TABLE", self.create_table(is_temporary)?),
+            ("create", "materialized") if self.eat("view") => {
+                ("CREATE MATERIALIZED VIEW", self.create_materialized()?)
+            }
+            ("alter", "materialized") if self.eat("view") => {
+                ("ALTER MATERIALIZED VIEW", self.alter_table()?)
+            }
+            ("drop", "materialized") if self.eat("view") => {
+                ("DROP MATERIALIZED VIEW", self.drop(ObjectClass::MaterializedView)?)
+            }
+            ("create", "type") => ("CREATE TYPE", self.create_type()?),
+            ("alter", "type") => ("ALTER TYPE", self.alter_object(Self::alter_type)?),
+            ("drop", "type") => ("DROP TYPE", self.drop(ObjectClass::Type)?),
+            ("alter", "view") => ("ALTER VIEW", self.alter_object(|_, _, _| Err(feature))?),
+            ("alter", "schema") if self.word_at(1) == "owner" => {
+                self.facts.tag = "ALTER SCHEMA";
+                return Ok(self.skip_rest());
+            }
+            ("drop", "extension") if self.eat("if exists") => {
+                self.facts.tag = "DROP EXTENSION";
+                return Ok(self.skip_rest());
+            }
             ("create", "index") => ("CREATE INDEX", self.create_index(is_unique)?),
             ("create", "view") => ("CREATE VIEW", self.create_view(or_replace, is_recursive)?),
             ("create", "sequence") => {
                 let (if_not_exists, name) = (self.eat("if not exists"), self.name()?);
-                let (sequence, ascends) = self.sequence_options()?;
-                ("CREATE SEQUENCE", Ddl::CreateSequence { name, if_not_exists, sequence, ascends })
+                let (sequence, ascends, options) = self.new_sequence()?;
+                (
+                    "CREATE SEQUENCE",
+                    Ddl::CreateSequence { name, if_not_exists, sequence, ascends, options },
+                )
             }
             ("create", "schema") => (
                 "CREATE SCHEMA",
-                Ddl::CreateSchema { if_not_exists: self.eat("if not exists"), name: self.word()? },
+                Ddl::CreateSchema {
+                    if_not_exists: self.eat("if not exists"),
+                    name: self.schema_name()?,
+                },
             ),
             ("alter", "table") => ("ALTER TABLE", self.alter_table()?),
             ("alter", "database") => return self.alter_database(),
-            ("alter", "index") => ("ALTER INDEX", self.alter_index()?),
-            ("alter", "sequence") => ("ALTER SEQUENCE", self.alter_sequence()?),
+            ("alter", "index") => ("ALTER INDEX", self.alter_object(Self::alter_index)?),
+            ("alter", "sequence") => ("ALTER SEQUENCE", self.alter_object(Self::alter_sequence)?),
             ("create", "change") if self.eat("stream") => {
                 ("CREATE CHANGE STREAM", self.create_stream()?)
             }
@@ -163,6 +236,14 @@ impl Parser<'_> {
         Ok(command(Command::Ddl(ddl)))
     }
 
+    /// Objects have no owners, so `AUTHORIZATION` has no effect.
+    fn schema_name(&mut self) -> Result<String> {
+        self.eat("authorization");
+        let name = self.word()?;
+        self.clause("authorization", Self::label)?;
+        self.refuse_any("create grant").map(|()| name)
+    }
+
     /// The options must ask for what every database has.
     fn create_database(&mut self) -> Result<Ast> {
         let name = self.word()?;
@@ -171,7 +252,10 @@ impl Parser<'_> {
             let (option, _) = (self.take().text, self.eat("="));
             let value = self.token().text.to_ascii_lowercase().replace('-', "");
             if option != "owner"
-                && !super::is_among("template0 template1 utf8 unicode c posix default", &value)
+                && !super::is_among(
+                    "template0 template1 utf8 unicode c c.utf8 libc posix default",
+                    &value,
+                )
             {
                 return Err(self.refusal(&format!("this {} of a database", option.to_uppercase())));
             }
@@ -200,104 +284,13 @@ impl Parser<'_> {
     }
 
     fn drop(&mut self, class: ObjectClass) -> Result<Ddl> {
-        self.eat("concurrently");
+        self.facts.is_concurrent = self.eat("concurrently");
         Ok(Ddl::Drop {
             class,
             if_exists: self.eat("if exists"),
             names: self.list(Self::name)?,
             cascades: self.cascades(),
         })
-    }
-
-    fn create_index(&mut self, unique: bool) -> Result<Ddl> {
-        self.eat("concurrently");
-        let if_not_exists = self.eat("if not exists");
-        let name = if self.is("on") { String::new() } else { self.word()? };
-        self.expect("on")?;
-        self.eat("only");
-        let table = self.name()?.text;
-        if !self.eat("using btree") && self.is("using") {
-            return Err(self.refusal("an index other than btree"));
-        }
-        let columns = self.enclosed(|parser| parser.list(Self::index_column))?;
-        let storing = self.clause("include", Self::words)?.unwrap_or_default();
-        self.eat("nulls distinct");
-        self.refuse("nulls not distinct")?;
-        self.storage_parameters()?;
-        let interleave_in = self.clause("interleave in", Self::name)?.map(|name| name.text);
-        let mut not_null = Vec::new();
-        while self.eat(if not_null.is_empty() { "where" } else { "and" }) {
-            let is_enclosed = self.eat("(");
-            not_null.push(
-                self.word()
-                    .ok()
-                    .filter(|_| self.eat("is not null"))
-                    .ok_or_else(|| self.refusal("a partial index with this condition"))?,
-            );
-            is_enclosed.then(|| self.expect(")")).transpose()?;
-        }
-        // NULLs are distinct, so a unique index has no entries for them (G11).
-        Ok(Ddl::CreateIndex(CreateIndex {
-            name,
-            if_not_exists,
-            table,
-            columns,
-            storing,
-            unique,
-            null_filtered: unique,
-            not_null,
-            interleave_in,
-            ..CreateIndex::default()
-        }))
-    }
-
-    fn alter_index(&mut self) -> Result<Ddl> {
-        let (name, is_added) = (self.name()?.text, self.is("add"));
-        if !self.eat("add include column") && !self.eat("drop include column") {
-            return Err(self.refusal("this form of ALTER INDEX"));
-        }
-        Ok(Ddl::AlterIndex(AlterIndex { name, column: self.word()?, is_added }))
-    }
-
-    fn alter_sequence(&mut self) -> Result<Ddl> {
-        let (if_exists, name) = (self.eat("if exists"), self.name()?);
-        let (mut start, mut skip) = (None, None);
-        loop {
-            if self.eat("restart with") || self.eat("restart counter with") {
-                start = Some(self.start()?);
-            } else if self.eat("skip range") {
-                skip = Some(Skip::Range(self.integer()?, self.integer()?));
-            } else if self.eat("no skip range") {
-                skip = Some(Skip::Nothing);
-            } else if self.token().kind == Kind::Word || (start, skip) == (None, None) {
-                return Err(self.refusal("this form of ALTER SEQUENCE"));
-            } else {
-                return Ok(Ddl::AlterSequence { name, if_exists, start, skip });
-            }
-        }
-    }
-
-    /// The first value of a counter.
-    pub(super) fn start(&mut self) -> Result<u64> {
-        let start = u64::try_from(self.integer()?).ok().filter(|start| *start > 0);
-        start.ok_or_else(|| self.refusal("a start below 1"))
-    }
-
-    fn index_column(&mut self) -> Result<(String, bool)> {
-        if self.is("(") || self.word_at(1) == "(" {
-            return Err(self.refusal("an index on an expression"));
-        }
-        let name = self.word()?;
-        self.collation()?;
-        // With the collation C, all operator classes of a type have one order.
-        self.at += usize::from(self.next_word().ends_with("_ops"));
-        let is_descending = !self.eat("asc") && self.eat("desc");
-        self.eat(if is_descending { "nulls first" } else { "nulls last" });
-        if self.is("nulls") {
-            Err(self.refusal("this order of NULL in an index"))
-        } else {
-            Ok((name, is_descending))
-        }
     }
 
     pub(super) fn collation(&mut self) -> Result<()> {
@@ -332,52 +325,5 @@ impl Parser<'_> {
             query = format!("SELECT * FROM ({query}) AS {own} {columns}");
         }
         Ok(Ddl::CreateView { name, or_replace, is_definer, query })
-    }
-
-    /// Also returns whether the sequence counts 1, 2, 3.
-    pub(super) fn sequence_options(&mut self) -> Result<(Sequence, bool)> {
-        let (mut sequence, mut ascends) = (Sequence { start: 1, ..Sequence::default() }, true);
-        let without_effect = [
-            "no minvalue",
-            "no maxvalue",
-            "no cycle",
-            "increment by 1",
-            "increment 1",
-            "minvalue 1",
-            "as bigint",
-            "owned by none",
-        ];
-        while self.token().kind == Kind::Word {
-            let is_one = |parser: &Self, distance: usize| parser.ahead(distance).text == "1";
-            if let Some(words) = without_effect.iter().find(|words| {
-                words.strip_suffix(" 1").map_or(self.is(words), |before| {
-                    self.is(before) && is_one(self, before.split(' ').count())
-                })
-            }) {
-                self.at += words.split(' ').count();
-            } else if self.eat("start") {
-                self.eat("counter");
-                self.eat("with");
-                sequence.start = self.start()?;
-            } else if self.eat("as integer") {
-                if self.widened.is_none() {
-                    sequence.skip = sequence.skip.or(Some((1 << 31, i64::MAX)));
-                }
-            } else if self.eat("cache") {
-                self.integer()?;
-            } else if self.eat("bit_reversed_positive") {
-                ascends = false;
-            } else if self.eat("skip range") {
-                sequence.skip = Some((self.integer()?, self.integer()?));
-            } else {
-                return Err(self
-                    .refusal(&format!("this {} of a sequence", self.next_word().to_uppercase())));
-            }
-        }
-        // Nearly all bit-reversed numbers need 64 bits.
-        if !ascends && sequence.skip == Some((1 << 31, i64::MAX)) {
-            return Err(self.refusal("a bit-reversed sequence AS integer"));
-        }
-        Ok((sequence, ascends))
     }
 }

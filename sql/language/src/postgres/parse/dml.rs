@@ -125,22 +125,28 @@ impl Parser<'_> {
 
     fn conflict(&mut self) -> Result<OnConflict> {
         let index = self.clause("on constraint", Self::column_name)?;
-        let target = self
-            .is("(")
-            .then(|| self.enclosed(|parser| parser.list(Self::column_name)))
-            .transpose()?
-            .unwrap_or_default();
-        self.refuse("where")?;
-        if self.eat("do nothing") {
-            return Ok(OnConflict { target, index, set: Vec::new(), filter: None });
+        let mut clause = OnConflict { index, ..OnConflict::default() };
+        let has_key = self.is("(");
+        if has_key {
+            for ((text, _), part) in self.enclosed(|parser| parser.list(Self::index_part))? {
+                match part.expression {
+                    Some(expression) => clause.expressions.push(expression),
+                    None => clause.target.push(Name { text, position: None }),
+                }
+            }
+            clause.predicate =
+                self.clause("where", |parser| parser.with_text(Self::expr))?.map(|(_, text)| text);
         }
-        if index.is_none() && target.is_empty() {
+        if self.eat("do nothing") {
+            return Ok(clause);
+        }
+        if clause.index.is_none() && !has_key {
             return Err(self.here(Error::syntax(
                 "ON CONFLICT DO UPDATE requires inference specification or constraint name",
             )));
         }
         let set = self.expect("do update").and_then(|()| self.assignments())?;
-        Ok(OnConflict { target, index, set, filter: self.clause("where", Self::expr)? })
+        Ok(OnConflict { set, filter: self.clause("where", Self::expr)?, ..clause })
     }
 
     fn assigned_column(&mut self) -> Result<Name> {

@@ -5,22 +5,26 @@
 //! | `query`, `recursion` | queries |
 //! | `expr`, `operand`, `types` | their expressions |
 //! | `dml`, `steps` | `INSERT`, `UPDATE` and `DELETE`, also inside `WITH` |
-//! | `ddl`, `tables` | changes of the schema |
+//! | `ddl`, `tables`, `alter`, `indexes`, `sequences`, `objects` | changes of the schema |
 //! | `grants`, `spanner` | privileges, and what Cloud Spanner adds |
 //! | `command` | transactions, settings, prepared statements, cursors and `COPY` |
 //!
 //! As in PostgreSQL's own grammar, special syntax becomes calls: `TRIM(BOTH FROM s)` is `btrim(s)`,
 //! and `a LIKE b` is `a ~~ b`. Names are folded here, so the binder compares them exactly.
 
+mod alter;
 mod command;
 mod ddl;
 mod dml;
 mod expr;
 mod grants;
+mod indexes;
 pub(super) mod lexer;
+mod objects;
 mod operand;
 mod query;
 mod recursion;
+mod sequences;
 mod spanner;
 mod steps;
 mod tables;
@@ -28,7 +32,7 @@ mod types;
 
 pub use self::tables::sequence_of;
 pub use command::{Command, Copy, CopyFormat, CopyOptions};
-pub use ddl::{Alteration, Ddl, ObjectClass};
+pub use ddl::{Alteration, Ddl, LabelChange, ObjectClass};
 pub use lexer::escaped_byte;
 pub use steps::Step;
 pub use types::TypeName;
@@ -77,6 +81,10 @@ pub struct Facts {
     pub locks_rows: bool,
     /// Whether `DROP DATABASE` has `FORCE`.
     pub is_forced: bool,
+    /// Whether `COMMIT` or `ROLLBACK` has `AND CHAIN`.
+    pub chains: bool,
+    /// Whether a statement about an index has `CONCURRENTLY`.
+    pub is_concurrent: bool,
     /// The hints that its tree has no place for.
     pub hints: StatementHints,
     /// The parts of its `WITH` clause that run first (G7).
@@ -90,6 +98,11 @@ struct Parser<'t> {
     depth: usize,
     facts: Facts,
     uses: steps::Uses,
+    /// The start, the end and the name of each enum.
+    types: BTreeMap<usize, (usize, String)>,
+    /// The table of `SELECT … INTO`.
+    into: Option<Name>,
+    may_select_into: bool,
     /// Set if `int` has 64 bits. It has the start and the end of each such word.
     widened: Option<BTreeMap<usize, usize>>,
 }
@@ -140,6 +153,33 @@ pub fn expression(text: &str) -> Result<Expr> {
     expr.map_err(Error::without_position)
 }
 
+/// The place and the name of each enum in a valid expression or query.
+pub(super) fn named_types(text: &str) -> Vec<(std::ops::Range<usize>, String)> {
+    let enclosed = format!("({text}\n)");
+    let Ok(mut parser) = Parser::new(&enclosed) else { return Vec::new() };
+    let is_valid = parser.expr().is_ok();
+    parser
+        .types
+        .into_iter()
+        .filter(|_| is_valid)
+        .map(|(start, (end, name))| (start - 1..end - 1, name))
+        .collect()
+}
+
+/// The keywords that need quotes as names, each with the letter of its category.
+pub fn keywords() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let category = |word| {
+        if is_among(RESERVED, word) {
+            "R"
+        } else if is_among(ONLY_FUNCTIONS, word) {
+            "T"
+        } else {
+            "C"
+        }
+    };
+    ::tables::postgres::KEYWORDS.split_whitespace().map(move |word| (word, category(word)))
+}
+
 /// Parses the name of a type.
 ///
 /// # Errors
@@ -182,6 +222,9 @@ impl<'t> Parser<'t> {
             facts: Facts::default(),
             uses: steps::Uses::default(),
             widened: None,
+            types: BTreeMap::new(),
+            into: None,
+            may_select_into: false,
         })
     }
 
@@ -190,11 +233,24 @@ impl<'t> Parser<'t> {
             return Ok(command(Command::Nothing));
         }
         if self.is("(") || self.is_any("select values table with insert update delete") {
-            return self.query_or_change();
+            self.may_select_into = self.is("select");
+            return Ok(match (self.query_or_change()?, self.into.take()) {
+                (Ast::Query(query), Some(name)) => command(Command::Ddl(Ddl::CreateTableAs {
+                    name,
+                    if_not_exists: false,
+                    columns: Vec::new(),
+                    query,
+                    has_data: true,
+                    materialized: None,
+                })),
+                (ast, _) => ast,
+            });
         }
         match self.next_word() {
             "explain" => self.explain(),
             "create" | "alter" | "drop" => self.ddl(),
+            "comment" => self.comment(),
+            "refresh" => self.refresh(),
             "grant" | "revoke" => self.grant(),
             _ => self.command(),
         }
@@ -379,6 +435,7 @@ impl<'t> Parser<'t> {
             || text.starts_with("to_reg")
             || text.starts_with("reg")
             || text.ends_with("_schema")
+            || text.ends_with("_description")
             || text == "current_schemas";
         Ok(Ident { value: text, quote_style: Some('"'), span })
     }

@@ -59,6 +59,13 @@ impl Parser<'_> {
         let span = self.token().span;
         let value = match (&self.token().kind, self.next_word()) {
             (Kind::Number, _) => Value::Number(self.token().text.clone(), false),
+            (Kind::String, _) if self.text[self.token().bytes.clone()].starts_with(['n', 'N']) => {
+                let literal = self.take();
+                return Ok(cast(
+                    text(literal.text, literal.span),
+                    TypeName { declared: BaseType::Bpchar.into(), is_array: false, own: None },
+                ));
+            }
             (Kind::String, _) => Value::SingleQuotedString(self.token().text.clone()),
             (Kind::Parameter, _) => {
                 return self.parameter().and_then(|parameter| self.steps(parameter));
@@ -184,7 +191,10 @@ impl Parser<'_> {
             _ => BaseType::Timestamptz,
         };
         let modifier = Some(Modifier::Fraction(self.enclosed(Self::integer)?.clamp(0, 6) as u8));
-        Ok(cast(value, TypeName { declared: Declared { base, modifier }, is_array: false }))
+        Ok(cast(
+            value,
+            TypeName { own: None, declared: Declared { base, modifier }, is_array: false },
+        ))
     }
 
     /// Parses a literal such as `date '2020-01-01'`, if one comes next.
@@ -208,7 +218,10 @@ impl Parser<'_> {
             }
             literal.text = format!("{} {}", literal.text, self.take().text);
         }
-        Ok(Some(cast(text(literal.text, literal.span), TypeName { declared, is_array: false })))
+        Ok(Some(cast(
+            text(literal.text, literal.span),
+            TypeName { own: None, declared, is_array: false },
+        )))
     }
 
     /// Parses a column or a call.
@@ -232,7 +245,8 @@ impl Parser<'_> {
     }
 
     pub(super) fn call(&mut self, name: Vec<Ident>) -> Result<ast::Function> {
-        self.facts.needs_locks |= name.last().is_some_and(|name| name.value == "nextval");
+        self.facts.needs_locks |=
+            name.last().is_some_and(|name| matches!(&name.value[..], "nextval" | "setval"));
         let mut call = function(name, FunctionArguments::List(self.enclosed(Self::arguments)?));
         call.within_group = self
             .clause("within group", |parser| parser.enclosed(Self::order_by))?
@@ -323,7 +337,14 @@ impl Parser<'_> {
                 if let Some(count) = length.take_if(|_| arguments.len() == 1) {
                     arguments.extend([
                         Expr::value(Value::Number("1".into(), false)),
-                        cast(count, TypeName { declared: BaseType::Int4.into(), is_array: false }),
+                        cast(
+                            count,
+                            TypeName {
+                                own: None,
+                                declared: BaseType::Int4.into(),
+                                is_array: false,
+                            },
+                        ),
                     ]);
                 }
                 (

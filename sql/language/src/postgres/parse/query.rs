@@ -278,7 +278,31 @@ impl Parser<'_> {
         self.expect("select").and_then(|()| self.select()).map(SetExpr::Select)
     }
 
+    /// An element of `GROUP BY`.
+    fn grouping(&mut self) -> Result<Vec<Expr>> {
+        let lists = |parser: &mut Self| {
+            parser.nested(|parser| {
+                parser.enclosed(|parser| {
+                    parser.list(
+                        |parser| if parser.eat("( )") { Ok(Vec::new()) } else { parser.grouping() },
+                    )
+                })
+            })
+        };
+        Ok(vec![match () {
+            _ if self.eat("( )") => Expr::GroupingSets(vec![Vec::new()]),
+            _ if self.eat("grouping sets") => Expr::GroupingSets(lists(self)?),
+            _ if self.is("rollup (") && self.eat("rollup") => Expr::Rollup(lists(self)?),
+            _ if self.is("cube (") && self.eat("cube") => Expr::Cube(lists(self)?),
+            _ => match self.expr()? {
+                Expr::Tuple(keys) => return Ok(keys),
+                key => key,
+            },
+        }])
+    }
+
     fn select(&mut self) -> Result<Box<ast::Select>> {
+        let may_have_into = std::mem::take(&mut self.may_select_into);
         let distinct = match () {
             _ if self.eat("distinct on") => Some(Distinct::On(self.enclosed(Self::exprs)?)),
             _ => (!self.eat("all") && self.eat("distinct")).then_some(Distinct::Distinct),
@@ -287,22 +311,16 @@ impl Parser<'_> {
             || self.continues_query()
             || self.is_any("from where group having ) ; into");
         let items = if is_empty { Vec::new() } else { self.list(Self::item)? };
-        self.refuse("into")?;
+        if may_have_into && self.eat("into") {
+            self.refuse_any("temp temporary")?;
+            self.eat("table");
+            self.into = Some(self.name()?);
+        }
         let mut select =
             Box::new(select_of(items, self.clause("from", Self::tables)?.unwrap_or_default()));
         select.distinct = distinct;
         select.selection = self.clause("where", Self::expr)?;
-        let keys = self.clause("group by", |parser| {
-            parser.list(|parser| {
-                ["rollup (", "cube (", "grouping sets", "( )"]
-                    .iter()
-                    .try_for_each(|words| parser.refuse(words))?;
-                Ok(match parser.expr()? {
-                    Expr::Tuple(keys) => keys,
-                    key => vec![key],
-                })
-            })
-        })?;
+        let keys = self.clause("group by", |parser| parser.list(Self::grouping))?;
         select.group_by =
             ast::GroupByExpr::Expressions(keys.unwrap_or_default().concat(), Vec::new());
         select.having = self.clause("having", Self::expr)?;

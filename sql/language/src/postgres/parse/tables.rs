@@ -1,14 +1,16 @@
-//! `CREATE TABLE` and `ALTER TABLE`: columns and constraints.
+//! `CREATE TABLE`: columns and constraints.
 
 use super::expr::Power;
-use super::{Alteration, Ddl, Kind, Parser, TypeName};
+use super::{Ddl, Parser, TypeName};
 use crate::syntax::dml::Name;
 use crate::syntax::walk;
 use sqlparser::ast::{self, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Value};
 use std::ops::ControlFlow;
-use tables::catalog::{Numbering, OnDelete, Restrict, Sequence};
+use tables::catalog::clauses::{Action, Conduct, Deferral};
+use tables::catalog::{Numbering, OnDelete, Sequence};
+use tables::change::edit::SequenceOption;
 use tables::change::{
-    ColumnDefinition, CreateTable, Expression, NewCheck, NewForeignKey, NewUnique, TableChange,
+    ColumnDefinition, CreateTable, Expression, NewCheck, NewForeignKey, NewUnique,
 };
 use tables::postgres::{BaseType, Modifier, SqlState};
 use tables::{Error, Result, Type};
@@ -19,11 +21,11 @@ const SERIALS: [(&str, BaseType); 3] = [
     ("bigserial serial8", BaseType::Int8),
 ];
 
-enum Constraint {
+pub(super) enum Constraint {
     PrimaryKey(NewUnique),
     Unique(NewUnique),
     Check(NewCheck),
-    ForeignKey(NewForeignKey, Restrict),
+    ForeignKey(NewForeignKey, Conduct),
 }
 
 impl TypeName {
@@ -35,7 +37,9 @@ impl TypeName {
         use BaseType as B;
         let stored = match (self.declared.base, self.declared.modifier) {
             (
-                B::Void
+                B::Trigger
+                | B::RegProcedure
+                | B::Void
                 | B::Int2Vector
                 | B::OidVector
                 | B::RegClass
@@ -44,6 +48,7 @@ impl TypeName {
                 | B::RegType,
                 _,
             ) => None,
+            (B::Enum, None) if self.own.is_none() => None,
             (_, Some(Modifier::Length(length))) => Some(Type::String(
                 Some(length).filter(|length| *length <= tables::change::STRING_CHARS_MAX),
             )),
@@ -57,6 +62,7 @@ impl TypeName {
         })?;
         Ok(ColumnDefinition {
             declared: Some(self.declared),
+            proto: self.own,
             ..ColumnDefinition::new(name, stored, false)
         })
     }
@@ -83,7 +89,21 @@ pub fn sequence_of(expr: &Expr) -> Option<String> {
 }
 
 impl Parser<'_> {
-    pub(super) fn create_table(&mut self) -> Result<Ddl> {
+    pub(super) fn create_table(&mut self, is_temporary: bool) -> Result<Ddl> {
+        match self.table_and_end()? {
+            (ddl, drops) if is_temporary => Ok(Ddl::Temporary(ddl.into(), drops)),
+            (ddl, false) => Ok(ddl),
+            _ => Err(SqlState::InvalidTableDefinition
+                .error("ON COMMIT can only be used on temporary tables")),
+        }
+    }
+
+    /// Whether `ON COMMIT DROP` comes next. The other forms need a table that outlives its transaction.
+    fn drops_on_commit(&mut self) -> Result<bool> {
+        Ok(self.eat("on commit drop") || self.refuse("on commit").map(|()| false)?)
+    }
+
+    fn table_and_end(&mut self) -> Result<(Ddl, bool)> {
         let (if_not_exists, name) = (self.eat("if not exists"), self.name()?);
         if !self.is("(") || self.word_at(1) != ")" && matches!(self.word_at(2), "," | ")") {
             return self.create_table_as(name, if_not_exists);
@@ -97,14 +117,18 @@ impl Parser<'_> {
             parser.list(|parser| {
                 parser.refuse("like")?;
                 match parser.constraint(None)? {
-                    Some(constraint) => constraints.push(constraint),
+                    // A new table has no rows, so its constraints are valid.
+                    Some(constraint) => {
+                        constraints.push(constraint);
+                        parser.eat("not valid");
+                    }
                     None => table.columns.push(parser.column(&mut constraints)?),
                 }
                 Ok(())
             })
         })?;
         constraints.into_iter().try_for_each(|constraint| add(&mut table, constraint))?;
-        self.refuse_any("inherits partition tablespace using on")?;
+        self.refuse_any("inherits partition tablespace using")?;
         self.storage_parameters()?;
         self.eat("without oids");
         if self.eat("interleave in") {
@@ -118,22 +142,32 @@ impl Parser<'_> {
             return Err(self.refusal("ON DELETE CASCADE without PARENT"));
         }
         table.deletion = self.clause("ttl", Self::time_to_live)?;
-        Ok(Ddl::CreateTable(table))
+        Ok((Ddl::CreateTable(table), self.drops_on_commit()?))
     }
 
-    fn create_table_as(&mut self, name: Name, if_not_exists: bool) -> Result<Ddl> {
+    fn create_table_as(&mut self, name: Name, if_not_exists: bool) -> Result<(Ddl, bool)> {
         let columns = self.is("(").then(|| self.words()).transpose()?.unwrap_or_default();
+        let drops = self.drops_on_commit()?;
         self.refuse_any("of partition")
             .and_then(|()| self.storage_parameters())
             .and_then(|()| self.expect("as"))
             .and_then(|()| self.refuse("execute"))?;
         let query = self.query()?;
-        let has_data = self.eat("with data") || !self.eat("with no data");
-        Ok(Ddl::CreateTableAs { name, if_not_exists, columns, query, has_data })
+        Ok((
+            Ddl::CreateTableAs {
+                name,
+                if_not_exists,
+                columns,
+                query,
+                has_data: self.has_data(),
+                materialized: None,
+            },
+            drops,
+        ))
     }
 
     /// `INTERVAL '3 days' ON column`.
-    fn time_to_live(&mut self) -> Result<(String, u32)> {
+    pub(super) fn time_to_live(&mut self) -> Result<(String, u32)> {
         use scalar::postgres::time::{DAY, SECOND, intervals};
         let span =
             self.expect("interval").and_then(|()| intervals::read(&self.string()?, SECOND))?;
@@ -148,15 +182,16 @@ impl Parser<'_> {
 
     fn column_type(&mut self, name: &str) -> Result<ColumnDefinition> {
         if self.eat("spanner . commit_timestamp") {
-            let column = TypeName { declared: BaseType::Timestamptz.into(), is_array: false }
-                .column(name)?;
+            let column =
+                TypeName { own: None, declared: BaseType::Timestamptz.into(), is_array: false }
+                    .column(name)?;
             return Ok(ColumnDefinition { commit_timestamp: true, ..column });
         }
         let Some((_, base)) = SERIALS.iter().find(|(names, _)| self.eat_any(names)) else {
             return self.type_name()?.column(name);
         };
         let base = if self.widened.is_some() { BaseType::Int8 } else { *base };
-        let column = TypeName { declared: base.into(), is_array: false }.column(name)?;
+        let column = TypeName { own: None, declared: base.into(), is_array: false }.column(name)?;
         let identity = Some(Sequence { start: 1, ..Sequence::default() });
         Ok(ColumnDefinition {
             identity,
@@ -167,9 +202,10 @@ impl Parser<'_> {
         })
     }
 
-    fn column(&mut self, constraints: &mut Vec<Constraint>) -> Result<ColumnDefinition> {
+    pub(super) fn column(&mut self, constraints: &mut Vec<Constraint>) -> Result<ColumnDefinition> {
         let name = self.word()?;
         let mut column = self.column_type(&name)?;
+        let mut is_nullable = false;
         loop {
             self.collation()?;
             if let Some(constraint) = self.constraint(Some(&name))? {
@@ -186,14 +222,20 @@ impl Parser<'_> {
                     self.default(|parser| parser.above(Power::Is))?;
             } else if self.eat("generated") {
                 self.generation(&mut column)?;
-            } else if !self.eat("null") {
+            } else if self.eat("null") {
+                is_nullable = true;
+            } else if is_nullable && column.not_null {
+                return Err(Error::syntax(format!(
+                    "conflicting NULL/NOT NULL declarations for column \"{name}\""
+                )));
+            } else {
                 return Ok(column);
             }
         }
     }
 
     /// A default is an expression or a sequence.
-    fn default(
+    pub(super) fn default(
         &mut self,
         parse: fn(&mut Self) -> Result<Expr>,
     ) -> Result<(Option<Expression>, Option<String>)> {
@@ -209,7 +251,17 @@ impl Parser<'_> {
             None if matches!(&expr, Expr::Value(literal) if literal.value == Value::Null) => {
                 (None, None)
             }
-            None => (Some(expression(&expr, text)), None),
+            None => {
+                let mut sequences = Vec::new();
+                let _ = walk::expressions(&expr, |part| {
+                    sequences.extend(sequence_of(part));
+                    ControlFlow::<()>::Continue(())
+                });
+                if sequences.len() > 1 {
+                    return Err(self.refusal("a default with several calls of nextval"));
+                }
+                (Some(expression(&expr, text)), sequences.pop())
+            }
         })
     }
 
@@ -218,29 +270,44 @@ impl Parser<'_> {
             .map(|(expr, text)| expression(&expr, text))
     }
 
-    fn generation(&mut self, column: &mut ColumnDefinition) -> Result<()> {
-        let numbering = if self.eat("always") {
-            Numbering::Always
+    pub(super) fn numbering(&mut self) -> Result<Numbering> {
+        if self.eat("always") {
+            Ok(Numbering::Always)
         } else {
-            self.expect("by default").map(|()| Numbering::ByDefault)?
-        };
+            self.expect("by default").map(|()| Numbering::ByDefault)
+        }
+    }
+
+    pub(super) fn identity_options(&mut self) -> Result<(Sequence, bool, Vec<SequenceOption>)> {
+        if self.is("(") {
+            self.enclosed(Self::new_sequence)
+        } else {
+            Ok((Sequence { start: 1, ..Sequence::default() }, true, Vec::new()))
+        }
+    }
+
+    fn generation(&mut self, column: &mut ColumnDefinition) -> Result<()> {
+        let numbering = self.numbering()?;
         self.expect("as")?;
+        if column.generated.is_some()
+            || column.identity.is_some()
+            || numbering != Numbering::Always && !self.is("identity")
+        {
+            return Err(self.unexpected());
+        }
         if !self.eat("identity") {
             (column.generated, column.is_stored) = (Some(self.enclosed_expression()?), true);
             return self.refuse("virtual").and_then(|()| self.expect("stored"));
         }
-        let (sequence, ascends) = if self.is("(") {
-            self.enclosed(Self::sequence_options)?
-        } else {
-            (Sequence { start: 1, ..Sequence::default() }, true)
-        };
+        let (sequence, ascends, options) = self.identity_options()?;
+        column.counting = options;
         (column.identity, column.ascends, column.numbering, column.not_null) =
             (Some(sequence), ascends, Some(numbering), true);
         Ok(())
     }
 
     /// Parses a constraint of the table or of this column, if one comes next.
-    fn constraint(&mut self, column: Option<&str>) -> Result<Option<Constraint>> {
+    pub(super) fn constraint(&mut self, column: Option<&str>) -> Result<Option<Constraint>> {
         let name = self.clause("constraint", Self::word)?;
         let columns = |parser: &mut Self| {
             column.map_or_else(|| parser.words(), |name| Ok(vec![name.to_owned()]))
@@ -248,7 +315,7 @@ impl Parser<'_> {
         if column.is_none() && (self.is("exclude (") || self.is("exclude using")) {
             return Err(self.refusal("an exclusion constraint"));
         }
-        let constraint = if self.eat("primary key") {
+        let mut constraint = if self.eat("primary key") {
             Constraint::PrimaryKey(NewUnique { name, columns: columns(self)? })
         } else if self.eat("unique") {
             self.eat("nulls distinct");
@@ -263,10 +330,33 @@ impl Parser<'_> {
             return Ok(None);
         };
         self.storage_parameters()?;
-        while self.eat("not deferrable") || self.eat("initially immediate") {}
-        self.refuse_any("deferrable initially include")
-            .and(self.refuse("not valid"))
-            .map(|()| Some(constraint))
+        match (self.deferral()?, &mut constraint) {
+            (deferral, Constraint::ForeignKey(_, conduct)) => conduct.deferral = deferral,
+            (Deferral::NotDeferrable, _) => {}
+            _ => return Err(self.refusal("a deferrable constraint other than a foreign key")),
+        }
+        self.refuse("include").and(self.refuse("no inherit")).map(|()| Some(constraint))
+    }
+
+    pub(super) fn deferral(&mut self) -> Result<Deferral> {
+        let (mut may_defer, mut defers) = (None, false);
+        loop {
+            match () {
+                _ if self.eat("deferrable") => may_defer = Some(true),
+                _ if self.eat("not deferrable") => may_defer = Some(false),
+                _ if self.eat("initially deferred") => defers = true,
+                _ if self.eat("initially immediate") => {}
+                _ => break,
+            }
+        }
+        match (may_defer, defers) {
+            (Some(false), true) => {
+                Err(Error::syntax("constraint declared INITIALLY DEFERRED must be DEFERRABLE"))
+            }
+            (_, true) => Ok(Deferral::Deferred),
+            (Some(true), _) => Ok(Deferral::Immediate),
+            _ => Ok(Deferral::NotDeferrable),
+        }
     }
 
     fn references(&mut self, name: Option<String>, columns: Vec<String>) -> Result<Constraint> {
@@ -280,135 +370,33 @@ impl Parser<'_> {
             on_delete: OnDelete::NoAction,
             is_enforced: true,
         };
-        self.eat("match simple");
+        let is_full = !self.eat("match simple") && self.eat("match full");
         self.refuse("match")?;
-        let mut restrict = Restrict::default();
-        while self.eat("on") {
-            restrict.delete |= self.is("delete restrict");
-            restrict.update |= self.is("update restrict");
-            if self.eat("delete") {
-                key.on_delete = self.action()?;
-            } else if self.expect("update").and_then(|()| self.action())? == OnDelete::Cascade {
-                return Err(self.refusal("ON UPDATE CASCADE"));
+        let mut actions = [Action::NoAction; 2];
+        while let Some(event) = ["on update", "on delete"].iter().position(|words| self.eat(words))
+        {
+            actions[event] = Action::ALL
+                .into_iter()
+                .find(|action| self.eat(&action.words().to_lowercase()))
+                .ok_or_else(|| self.unexpected())?;
+            if self.is("(") {
+                return Err(self.refusal("an action on some columns of a foreign key"));
             }
         }
-        Ok(Constraint::ForeignKey(key, restrict))
+        if actions[1] == Action::Cascade {
+            key.on_delete = OnDelete::Cascade;
+        }
+        let mut conduct = Conduct::new(actions[0], actions[1]);
+        conduct.is_full = is_full;
+        Ok(Constraint::ForeignKey(key, conduct))
     }
 
-    fn action(&mut self) -> Result<OnDelete> {
+    pub(super) fn action(&mut self) -> Result<OnDelete> {
         self.refuse("set null").and(self.refuse("set default"))?;
         if self.eat("no action") || self.eat("restrict") {
             Ok(OnDelete::NoAction)
         } else {
             self.expect("cascade").map(|()| OnDelete::Cascade)
-        }
-    }
-
-    pub(super) fn alter_table(&mut self) -> Result<Ddl> {
-        let if_exists = self.eat("if exists");
-        self.eat("only");
-        Ok(Ddl::AlterTable {
-            name: self.name()?,
-            if_exists,
-            alterations: self.list(Self::alteration)?.concat(),
-        })
-    }
-
-    fn alteration(&mut self) -> Result<Vec<Alteration>> {
-        let change = if self.eat("add ttl") || self.eat("alter ttl") {
-            TableChange::SetDeletion(Some(self.time_to_live()?))
-        } else if self.eat("drop ttl") {
-            TableChange::SetDeletion(None)
-        } else if self.eat("set on delete") {
-            TableChange::SetOnDelete(self.action()?)
-        } else if self.eat("add") {
-            return self.addition();
-        } else if self.eat("drop constraint") {
-            let (if_exists, name) = (self.eat("if exists"), self.word()?);
-            return Ok(vec![Alteration::DropConstraint {
-                name,
-                if_exists,
-                cascades: self.cascades(),
-            }]);
-        } else if self.eat("drop") {
-            self.eat("column");
-            return Ok(vec![Alteration::DropColumn {
-                if_exists: self.eat("if exists"),
-                name: self.word()?,
-                cascades: self.cascades(),
-            }]);
-        } else if self.eat("alter") {
-            self.eat("column");
-            self.column_change()?
-        } else if self.eat("rename to") {
-            TableChange::Rename { to: self.word()?, synonym: None }
-        } else if !self.is("rename constraint") && self.eat("rename") {
-            self.eat("column");
-            TableChange::RenameColumn {
-                name: self.word()?,
-                to: self.expect("to").and_then(|()| self.word())?,
-            }
-        } else if self.eat("owner to") {
-            return self.label().map(|_| Vec::new());
-        } else if self.token().kind == Kind::Word {
-            return Err(self.refusal(
-                &format!("ALTER TABLE … {} {}", self.word_at(0), self.word_at(1)).to_uppercase(),
-            ));
-        } else {
-            return Err(self.unexpected());
-        };
-        Ok(vec![Alteration::Change(change)])
-    }
-
-    fn addition(&mut self) -> Result<Vec<Alteration>> {
-        let (mut all, mut constraints) = (Vec::new(), Vec::from_iter(self.constraint(None)?));
-        if constraints.is_empty() {
-            self.eat("column");
-            let if_not_exists = self.eat("if not exists");
-            all.push(Alteration::Change(TableChange::AddColumn {
-                column: self.column(&mut constraints)?,
-                if_not_exists,
-            }));
-        }
-        all.extend(constraints.into_iter().map(|constraint| match constraint {
-            Constraint::PrimaryKey(key) => Alteration::AddPrimaryKey(key),
-            Constraint::Unique(key) => Alteration::Change(TableChange::AddUnique(key)),
-            Constraint::Check(check) => Alteration::Change(TableChange::AddCheck(check)),
-            Constraint::ForeignKey(key, restrict) => Alteration::AddForeignKey(key, restrict),
-        }));
-        if let Alteration::Change(TableChange::AddColumn { column, if_not_exists: true }) = &all[0]
-        {
-            return Ok(vec![Alteration::UnlessColumn(column.name.clone(), all)]);
-        }
-        Ok(all)
-    }
-
-    fn column_change(&mut self) -> Result<TableChange> {
-        let name = self.word()?;
-        if self.eat("type") || self.eat("set data type") {
-            let column = self.type_name()?.column(&name)?;
-            return self
-                .collation()
-                .and(self.refuse("using"))
-                .map(|()| TableChange::SetType(column));
-        }
-        if self.eat("set default") {
-            return Ok(match self.default(Self::expr)? {
-                (_, Some(sequence)) => TableChange::SetSequence { name, sequence },
-                (default, None) => TableChange::SetDefault { name, default },
-            });
-        }
-        match () {
-            _ if self.eat("drop default") => Ok(TableChange::SetDefault { name, default: None }),
-            _ if self.eat("restart") => {
-                self.eat("with");
-                Ok(TableChange::AlterIdentity { name, start: Some(self.start()?), skip: None })
-            }
-            _ if self.eat("set not null") => Ok(TableChange::SetNotNull { name, not_null: true }),
-            _ if self.eat("drop not null") => Ok(TableChange::SetNotNull { name, not_null: false }),
-            _ => Err(self.refusal(
-                &format!("ALTER COLUMN … {} {}", self.word_at(0), self.word_at(1)).to_uppercase(),
-            )),
         }
     }
 }
@@ -448,7 +436,7 @@ fn add(table: &mut CreateTable, constraint: Constraint) -> Result<()> {
         Constraint::Check(check) => table.checks.push(check),
         Constraint::ForeignKey(key, restrict) => {
             table.foreign_keys.push(key);
-            if restrict != Restrict::default() || !table.clauses.restricts.is_empty() {
+            if restrict != Conduct::default() || !table.clauses.restricts.is_empty() {
                 table.clauses.restricts.push(restrict);
             }
         }

@@ -3,36 +3,74 @@
 use super::{Kind, Parser};
 use scalar::Type;
 use sqlparser::ast::{ArrayElemTypeDef, DataType, Ident, ObjectName};
+use tables::catalog::Catalog;
 use tables::postgres::{BaseType, Declared, Modifier, SqlState};
 use tables::{Error, Result};
 
 /// The types of PostgreSQL that Meridian lacks.
-const ABSENT: &str = "aclitem bit box cid cidr circle daterange inet int4range int8range jsonpath line lseg macaddr macaddr8 \
-    money numrange path pg_lsn point polygon record refcursor regconfig regoper regoperator regprocedure regrole tid \
+const ABSENT: &str = "aclitem bit box cid cidr circle daterange int4range int8range jsonpath line lseg macaddr macaddr8 \
+    money numrange path pg_lsn point polygon record refcursor regconfig regoper regoperator regrole tid \
     timetz tsquery tsrange tstzrange tsvector txid_snapshot varbit xid xml";
 /// The longest `varchar(n)`.
 const LENGTH_MAX: i64 = 10_485_760;
 
 /// A type as a statement writes it.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct TypeName {
     /// The type, or that of the elements.
     pub declared: Declared,
     /// Whether it is an array.
     pub is_array: bool,
+    /// The written name of an enum, until it is [resolved](Self::resolved).
+    pub own: Option<String>,
 }
 
 impl TypeName {
     /// The type of an expression.
-    pub fn data_type(self) -> Type {
+    pub fn data_type(&self) -> Type {
         let element = Type::from(self.declared);
         if self.is_array { element.array() } else { element }
+    }
+
+    /// Looks up the name of an enum.
+    ///
+    /// # Errors
+    /// If there is no such type.
+    pub fn resolved(self, catalog: &Catalog, path: &[String]) -> Result<TypeName> {
+        let Some(own) = &self.own else { return Ok(self) };
+        Ok(TypeName {
+            declared: crate::postgres::enum_type(catalog, own, path)?,
+            own: None,
+            ..self
+        })
+    }
+
+    pub(crate) fn built_in(self) -> Result<TypeName> {
+        self.own.clone().map_or(Ok(self), |own| {
+            Err(Error::unsupported(format!("type {own} is not supported here")))
+        })
+    }
+
+    /// The name of a column that only a cast describes.
+    pub(crate) fn label(node: &DataType) -> Option<&str> {
+        match node {
+            DataType::Array(ArrayElemTypeDef::SquareBracket(element, _)) => {
+                TypeName::label(element)
+            }
+            DataType::Custom(name, _) => Some(&name.0.last()?.as_ident()?.value),
+            _ => None,
+        }
     }
 
     /// The form in a syntax tree: the name in the catalog, and the modifier as `atttypmod` has it.
     pub(super) fn node(self) -> DataType {
         let name = ObjectName::from(vec![Ident::new(self.declared.base.facts().name)]);
-        let element = DataType::Custom(name, vec![self.declared.typmod().to_string()]);
+        let element = match &self.own {
+            Some(own) => {
+                DataType::Custom(Vec::from_iter(own.split('.').map(Ident::new)).into(), Vec::new())
+            }
+            None => DataType::Custom(name, vec![self.declared.typmod().to_string()]),
+        };
         if self.is_array {
             DataType::Array(ArrayElemTypeDef::SquareBracket(element.into(), None))
         } else {
@@ -56,8 +94,13 @@ impl TypeName {
                 Ok(TypeName { is_array: true, ..TypeName::of(element)? })
             }
             DataType::Custom(name, typmod) if let Some(declared) = declared(name, typmod) => {
-                Ok(TypeName { declared, is_array: false })
+                Ok(TypeName { own: None, declared, is_array: false })
             }
+            DataType::Custom(name, _) => Ok(TypeName {
+                own: Some(name.to_string()),
+                declared: BaseType::Enum.into(),
+                is_array: false,
+            }),
             _ => Err(Error::internal("a type is from another dialect")),
         }
     }
@@ -65,20 +108,38 @@ impl TypeName {
 
 impl Parser<'_> {
     pub(super) fn type_name(&mut self) -> Result<TypeName> {
-        let declared = self.base_type(false)?;
+        let (start, is_qualified) =
+            (self.at, self.word_at(1) == "." && self.token().text != "pg_catalog");
+        let (declared, own) = match self.base_type(false) {
+            found
+                if is_qualified
+                    || found
+                        .as_ref()
+                        .is_err_and(|error| error.state() == SqlState::UndefinedObject) =>
+            {
+                self.at = start;
+                let name = self.name()?.text;
+                self.types.insert(
+                    self.tokens[start].bytes.start,
+                    (self.tokens[self.at - 1].bytes.end, name.clone()),
+                );
+                (BaseType::Enum.into(), Some(name))
+            }
+            found => (found?, None),
+        };
         let mut is_array = self.eat("array");
         while self.eat("[") {
             is_array = true;
             self.at += usize::from(self.token().kind == Kind::Number);
             self.expect("]")?;
         }
-        Ok(TypeName { declared, is_array })
+        Ok(TypeName { own, declared, is_array })
     }
 
     /// Before a string, as in `char 'abc'`, `char` has no default length.
     pub(super) fn base_type(&mut self, is_literal: bool) -> Result<Declared> {
         use BaseType as B;
-        self.eat("pg_catalog .");
+        self.at += 2 * usize::from(self.token().text == "pg_catalog" && self.word_at(1) == ".");
         let is_keyword = self.token().kind == Kind::Word;
         let bytes = self.token().bytes.clone();
         let Ident { value: mut name, span, .. } = self.label()?;

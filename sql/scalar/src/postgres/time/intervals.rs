@@ -221,3 +221,17 @@ pub(in crate::postgres) fn show(span: Interval) -> String {
     }
     parts.join(" ")
 }
+
+/// The text of an interval with the `IntervalStyle` `iso_8601`.
+pub(crate) fn in_iso_8601(span: Interval) -> String {
+    let part =
+        |count: i64, unit: char| if count == 0 { String::new() } else { format!("{count}{unit}") };
+    let (months, minutes, micros) =
+        (i64::from(span.months), span.micros() / 60_000_000, span.micros() % 60_000_000);
+    let date = part(months / 12, 'Y') + &part(months % 12, 'M') + &part(span.days.into(), 'D');
+    let mut time = part(minutes / 60, 'H') + &part(minutes % 60, 'M');
+    if micros != 0 || date.is_empty() && time.is_empty() {
+        time += &format!("{}S", micros as f64 / 1e6);
+    }
+    format!("P{date}{}{time}", if time.is_empty() { "" } else { "T" })
+}

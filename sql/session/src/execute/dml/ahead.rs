@@ -27,7 +27,7 @@ impl Transaction {
             let mut searches = Vec::new();
             for &(parsed, params) in statements {
                 let statement = Statement { parsed, catalog, params };
-                let change = Change::new(&self.engine, &self.txn, pin.schema(), statement);
+                let change = Change::new(self, statement);
                 match parsed.statement() {
                     Ast::Dml(Dml::Insert(insert), _) => {
                         let Some(()) = change.add_keys(insert, &mut ahead).await else { break };

@@ -14,6 +14,7 @@ use crate::plants;
 use crate::query::cache::Part;
 use crate::query::program::Program;
 use language::bind::{self, Given};
+use language::postgres::texts::infers;
 use proto::plant::has_fault;
 use sqlparser::ast::Expr;
 use std::collections::BTreeSet;
@@ -57,7 +58,7 @@ impl Resolution {
         let keys = match &clause.index {
             Some(name) if table.definition().key_name.as_ref() == Some(&name.text) => vec![None],
             Some(name) => vec![Some(unique_index(table, name)?)],
-            None => unique_keys(table, &clause.target)?,
+            None => unique_keys(table, clause)?,
         };
         if clause.set.is_empty() {
             return Ok(Resolution::Skip(keys));
@@ -209,20 +210,32 @@ impl Resolution {
     }
 }
 
-/// Returns the unique keys that consist of the `target` columns, in any order. If `target` is
-/// empty, returns all unique keys.
-fn unique_keys(table: &Table, target: &[Name]) -> Result<Vec<Option<usize>>> {
+/// Returns the unique keys that consist of the clause's columns and expressions, in any order. If it
+/// has none, returns all unique keys.
+fn unique_keys(table: &Table, clause: &OnConflict) -> Result<Vec<Option<usize>>> {
+    let OnConflict { target, expressions, predicate, .. } = clause;
+    let takes_all = target.is_empty() && expressions.is_empty();
     let named = target.iter().map(|name| position_of(table, name));
     let named = named.collect::<Result<BTreeSet<usize>>>()?;
     let is_meant = |columns: &[usize]| {
-        named.is_empty() || named == columns.iter().copied().collect::<BTreeSet<usize>>()
+        takes_all
+            || named
+                == BTreeSet::from_iter(
+                    columns.iter().copied().filter(|at| !table.columns()[*at].serves_index()),
+                )
     };
     let mut keys = Vec::new();
-    if is_meant(table.path().parts()) {
+    if is_meant(table.path().parts()) && expressions.is_empty() {
         keys.push(None);
     }
     for (place, index) in table.indexes().iter().enumerate() {
-        if index.is_public() && index.definition().unique && is_meant(index.indexed()) {
+        if index.is_public()
+            && index.definition().unique
+            && is_meant(index.indexed())
+            && (takes_all
+                || table.definition().dialect() == Dialect::GoogleSql
+                || infers(table, index.definition(), expressions, predicate.as_ref())?)
+        {
             keys.push(Some(place));
         }
     }

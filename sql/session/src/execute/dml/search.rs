@@ -4,6 +4,7 @@ use super::columns::{Assigned, assigned, check_settable, insert_columns, is_list
 use super::conflict::Resolution;
 use super::short_name;
 use crate::execute::returning::Returned;
+use crate::execute::returning::reads_others;
 use crate::parser::dml::is_default;
 use crate::parser::{Ast, Delete, Dml, Insert, InsertSource, Update};
 use crate::query::cache::Part;
@@ -106,7 +107,9 @@ impl<'s> Statement<'s> {
     ) -> Result<Arc<Program>> {
         let changes = table.columns_at(assigned.set.iter().chain(&assigned.reset).copied());
         let target = self.target(table, update.alias.as_deref(), &update.filter);
-        let target = Target { changes, ..target };
+        let returns_others =
+            reads_others(self, table, update.alias.as_deref(), update.returning.as_ref());
+        let target = Target { changes, returns_others, ..target };
         self.search(|environment| {
             let all: Vec<usize> = (0..table.columns().len()).collect();
             let values: Vec<_> = assigned
@@ -129,7 +132,12 @@ impl<'s> Statement<'s> {
             Some(_) => (0..table.columns().len()).collect(),
             None => key_columns(table),
         };
-        let target = self.target(table, delete.alias.as_deref(), &delete.filter);
+        let returns_others =
+            reads_others(self, table, delete.alias.as_deref(), delete.returning.as_ref());
+        let target = Target {
+            returns_others,
+            ..self.target(table, delete.alias.as_deref(), &delete.filter)
+        };
         Ok((self.search(|of| bind::changed_rows(of, &target, &needed, &[]))?, needed))
     }
 
@@ -169,11 +177,12 @@ impl<'s> Statement<'s> {
             clauses: self.parsed.clauses(),
             within: self.parsed.within.as_ref(),
             changes: Columns::ALL,
+            returns_others: false,
         }
     }
 
     /// Returns the table of a change, and the program that finds its rows.
-    fn table_and_search(self) -> Result<(&'s Arc<Table>, Arc<Program>)> {
+    pub(crate) fn table_and_search(self) -> Result<(&'s Arc<Table>, Arc<Program>)> {
         Ok(match self.parsed.statement() {
             Ast::Dml(Dml::Insert(insert), _) => {
                 let table = self.find(&insert.table, Access::Insert(&[]))?;

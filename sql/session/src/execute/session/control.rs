@@ -177,6 +177,12 @@ impl Session {
                 self.age =
                     committed.as_ref().is_err_and(Error::is_aborted).then(|| transaction.age());
                 let receipt = committed?;
+                if let Some(draft) = &transaction.draft {
+                    Box::pin(
+                        self.database.note_schema_change(receipt.timestamp, draft.texts.join("; ")),
+                    )
+                    .await;
+                }
                 self.has_committed(receipt.clone());
                 Ok(ResultSet::done(Command::Commit).committed(receipt))
             }

@@ -1,4 +1,4 @@
-//! `CREATE TABLE … AS`. Its rows can need many commits, so it fills a table with another name, and
+//! `CREATE TABLE … AS` outside a transaction. It takes no locks: it fills a table with another name, and
 //! renames that when it is complete.
 //!
 //! A change stream must not get rows of a query that fails later. So the first pass leaves no
@@ -38,7 +38,6 @@ impl Session {
         parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
-        self.check_idle()?;
         if self.database.is_strict() {
             let hint = "write CREATE TABLE, then INSERT … SELECT";
             return Err(strict::refusal("CREATE TABLE … AS", hint));
@@ -52,11 +51,7 @@ impl Session {
         let reads = self.database.begin_read_only(self.bound()).await?;
         let rows = reads.run_any(&query, params).await?;
         let rows = if has_rows { rows } else { rows.emptied() };
-        let mut table = CreateTable { if_not_exists: false, ..statement.table.clone() };
-        table.columns.extend(match &rows.bound {
-            Some(bound) if parsed.postgres.is_some() => declared_columns(bound, names)?,
-            _ => columns(&rows)?,
-        });
+        let mut table = for_rows(statement, names, &rows, parsed)?;
         // The copy numbers its rows itself, so an ascending sequence would repeat their keys.
         table.ensure_key(false);
         // Errors of the definition come before the copy, and name the final table.
@@ -131,7 +126,22 @@ impl Session {
     }
 }
 
-fn creation(table: &CreateTable) -> Result<Change> {
+/// The table for the rows of a query.
+pub(crate) fn for_rows(
+    statement: &CreateTableAs,
+    names: &[String],
+    rows: &ResultSet,
+    parsed: &Parsed,
+) -> Result<CreateTable> {
+    let mut table = CreateTable { if_not_exists: false, ..statement.table.clone() };
+    table.columns.extend(match &rows.bound {
+        Some(bound) if parsed.postgres.is_some() => declared_columns(bound, names)?,
+        _ => columns(rows)?,
+    });
+    Ok(table)
+}
+
+pub(crate) fn creation(table: &CreateTable) -> Result<Change> {
     let change = Ast::from(Change::CreateTable(table.clone())).schema_change();
     change.ok_or_else(|| Error::internal("not a schema change"))
 }
@@ -196,7 +206,7 @@ fn declared_columns(bound: &[ResultColumn], names: &[String]) -> Result<Vec<Colu
             (names.get(index).unwrap_or(&bound.field.name), scalar::Type::of_field(&bound.field));
         let declared = declared_of(bound)
             .ok_or_else(|| Error::unsupported(format!("column \"{name}\" cannot store a row")))?;
-        TypeName { declared, is_array: data_type.element().is_some() }.column(name)
+        TypeName { own: None, declared, is_array: data_type.element().is_some() }.column(name)
     };
     bound.iter().enumerate().map(column).collect()
 }

@@ -1,25 +1,23 @@
 //! The statements of PostgreSQL's dialect that change schemas, databases or whole tables.
 
 use super::Session;
+use super::State;
 use super::timeout::{Timer, within};
 use crate::execute::transaction::Transaction;
+use crate::execute::transaction::truncate;
 use crate::parser::{Ast, CreateTableAs, Name};
+use crate::query::Params;
 use crate::query::parsed::Parsed;
 use crate::query::result::{Command, ResultSet};
-use crate::query::{NO_PARAMS, Params};
-use language::postgres::parse::{Alteration, Command as Statement, Ddl};
-use language::postgres::{PUBLIC, ddl, find, reverted};
-use std::sync::Arc;
-use tables::catalog::{Access, Dialect, object::SETTING};
-use tables::catalog::{Catalog, Table};
-use tables::change::Element;
-use tables::change::{Change, CreateTable, Expression, NewCheck, NewUnique, TableChange};
-use tables::postgres::{SqlState, quote_path};
-use tables::{Code, Error, Result};
-use txn::client::TimestampBound;
-
-/// The check that keeps a table empty while its key is replaced (G13).
-const EMPTINESS: &str = "empty_until_it_has_a_primary_key";
+use language::postgres::ddl;
+use language::postgres::full_name;
+use language::postgres::parse::{Command as Statement, Ddl};
+use tables::catalog::Catalog;
+use tables::catalog::clauses::{Deferral, in_schema_of};
+use tables::catalog::{Access, Dialect};
+use tables::change::{Change, CreateTable};
+use tables::postgres::SqlState;
+use tables::{Error, Result};
 
 impl Session {
     pub(super) async fn postgres_command(
@@ -31,8 +29,14 @@ impl Session {
         self.notices.clear();
         match command {
             Statement::Nothing => Ok(ResultSet::done(Command::Set)),
-            Statement::Truncate { tables, cascades } => {
+            Statement::Truncate { restarts: true, .. } => {
+                self.define_atomically(parsed, params).await
+            }
+            Statement::Truncate { tables, cascades, .. } => {
                 self.truncate_all(self.timer(), tables, *cascades, parsed).await
+            }
+            Statement::SetConstraints { names, defers } => {
+                self.set_constraints(names, *defers).await
             }
             Statement::CreateDatabase(name) => {
                 self.check_idle()?;
@@ -58,7 +62,7 @@ impl Session {
             Statement::SetForDatabase { database, name, value } => {
                 self.set_for_database(database.as_ref(), name, value.as_deref()).await
             }
-            Statement::Ddl(_) if self.in_transaction() => Err(ddl_in_block()),
+            Statement::Ddl(_) if self.in_transaction() => Err(in_block()),
             Statement::Ddl(ddl) => self.define(ddl, parsed, params).await,
             // The settings of a session without the port have the same statements in both dialects.
             _ if let Ok(own) = Parsed::new(parsed.text())
@@ -72,133 +76,62 @@ impl Session {
         }
     }
 
+    /// Runs DDL outside a transaction. A single change is online, and several are a transaction (G27).
     async fn define(&mut self, ddl: &Ddl, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
-        let (catalog, path) = (self.database.catalog().await, parsed.search_path());
         self.database.check_postgres(ddl)?;
-        match ddl {
-            Ddl::CreateTableAs { name, if_not_exists, columns, query, has_data } => {
-                let name = ddl::new_name(&catalog, &name.text, path)?;
-                let table =
-                    CreateTable { name, if_not_exists: *if_not_exists, ..CreateTable::default() };
-                let statement = CreateTableAs { table, query: query.clone() };
-                return self.create_table_as(&statement, columns, *has_data, parsed, params).await;
-            }
-            Ddl::AlterTable { name, alterations, .. } => {
-                let table = find(&catalog, &name.text, path).and_then(|name| catalog.find(&name));
-                if let (Some(table), [Alteration::AddPrimaryKey(key)]) = (table, &alterations[..])
-                    && key
-                        .columns
-                        .iter()
-                        .all(|name| table.columns().iter().any(|column| column.name == *name))
-                    && self.replace_key(table, key, parsed).await?
-                {
-                    return Ok(ResultSet::done(Command::Alter));
-                }
-            }
-            _ => {}
-        }
-        let schema = self.database.schema.clone();
-        let plan = ddl::plan(ddl, &catalog, path, schema.formulas())?;
-        plan.objection.filter(|_| parsed.connection().is_some()).map_or(Ok(()), Err)?;
-        self.notices = plan.notices;
-        let mut changes = Vec::new();
-        for change in plan.changes {
-            self.check_supported(&change).await?;
-            changes.extend(self.steps_of(change).await?);
-        }
-        let Some(last) = changes.last() else { return Ok(ResultSet::done(Command::Alter)) };
-        let altered = match ddl {
-            Ddl::AlterTable { name, .. } => {
-                find(&catalog, &name.text, path).and_then(|name| catalog.find(&name))
-            }
-            _ => None,
-        };
-        let undo = altered.and_then(|table| reverted(table, &changes));
-        if let (Some(table), None) = (altered, &undo)
-            && !self.is_empty(table.name()).await?
-        {
-            let error = Error::unsupported(
-                "ALTER TABLE with these clauses together is not supported for a table with rows",
-            );
-            return Err(error.with_hint("Write one statement for each clause."));
-        }
-        let applied = self.apply_noted(&changes, std::slice::from_ref(&parsed.text)).await;
-        if let Some(undo) = undo.filter(|_| applied.as_ref().is_err_and(comes_from_rows)) {
-            let undo = ddl::plan(
-                &undo,
-                &*self.database.catalog().await,
-                &[PUBLIC.to_owned()],
-                schema.formulas(),
-            )?
-            .changes;
-            if !undo.is_empty() {
-                self.apply_changes(&undo).await?;
-            }
-        }
-        Ok(ResultSet::done(Command::of(last)).committed(applied?))
-    }
-
-    /// A table without rows can get a column with `NOT NULL` and no default, in two steps.
-    async fn steps_of(&self, mut change: Change) -> Result<Vec<Change>> {
-        if let Change::AlterTable { name, change: TableChange::AddColumn { column, .. }, .. } =
-            &mut change
-            && column.not_null
-            && column.default.is_none()
-            && column.generated.is_none()
-            && self.is_empty(name).await?
-        {
-            column.not_null = false;
-            let second = ddl::altered(
-                name,
-                TableChange::SetNotNull { name: column.name.clone(), not_null: true },
-            );
-            return Ok(vec![change, second]);
-        }
-        Ok(vec![change])
-    }
-
-    async fn is_empty(&self, table: &str) -> Result<bool> {
-        let reads = self.database.read_only(TimestampBound::Strong).await?;
-        let mut rows = reads.rows(&reads.table(table).await?)?;
-        while let Some(page) = rows.next_page_of(1).await? {
-            if !page.is_empty() {
-                return Ok(false);
-            }
-        }
-        Ok(true)
-    }
-
-    /// Makes a primary key the storage key, if the table is empty and nothing refers to it.
-    async fn replace_key(
-        &mut self,
-        table: &Table,
-        key: &NewUnique,
-        parsed: &Parsed,
-    ) -> Result<bool> {
-        let name = table.name();
-        if table.definition().key_name.is_some() || !self.is_empty(name).await? {
-            return Ok(false);
-        }
-        let condition = Expression { text: "false".into(), columns: Vec::new() };
-        let check = TableChange::AddCheck(NewCheck { name: Some(EMPTINESS.into()), condition });
-        match self.apply_changes(&[ddl::altered(name, check)]).await {
-            Err(error) if error.code() == Code::CheckFailed => return Ok(false),
-            added => added?,
-        };
-        let replace = ddl::altered(
-            name,
-            TableChange::ReplaceKey { key: key.clone(), proof: EMPTINESS.into() },
+        // A job could outlast an advisory lock (G26).
+        let is_fenced = !parsed.is_concurrent()
+            && self.connection.as_ref().is_some_and(|connection| connection.advisory.has_any());
+        let needs_draft = matches!(
+            ddl,
+            Ddl::Temporary(..)
+                | Ddl::Refresh { .. }
+                | Ddl::CreateTableAs { materialized: Some(_), .. }
         );
-        let Err(error) = self.apply_noted(&[replace], std::slice::from_ref(&parsed.text)).await
-        else {
-            return Ok(true);
-        };
-        self.apply_changes(&[ddl::altered(
-            name,
-            TableChange::DropConstraint { name: EMPTINESS.into() },
-        )])
-        .await?;
-        if error.code() == Code::Schema { Ok(false) } else { Err(error) }
+        if is_fenced || needs_draft || ddl.steps().len() > 1 {
+            return self.define_atomically(parsed, params).await;
+        }
+        let (catalog, path) = (self.database.catalog().await, parsed.search_path());
+        if let Ddl::CreateTableAs { name, if_not_exists, columns, query, has_data, .. } = ddl {
+            let name = ddl::new_name(&catalog, &name.text, path)?;
+            let table =
+                CreateTable { name, if_not_exists: *if_not_exists, ..CreateTable::default() };
+            let statement = CreateTableAs { table, query: query.clone() };
+            return self.create_table_as(&statement, columns, *has_data, parsed, params).await;
+        }
+        let ddl::Plan { changes, notices, objection } =
+            ddl::plan(ddl, &catalog, path, self.database.schema.formulas())?;
+        // No stored row can refuse a removal or a grant.
+        let has_steps = changes.len() > 1 && !matches!(ddl, Ddl::Drop { .. } | Ddl::Grant(_));
+        if has_steps || changes.iter().any(Change::needs_transaction) {
+            return self.define_atomically(parsed, params).await;
+        }
+        objection.filter(|_| parsed.connection().is_some()).map_or(Ok(()), Err)?;
+        self.notices = notices;
+        let Some(last) = changes.last() else { return Ok(ResultSet::done(Command::Alter)) };
+        self.check_supported(last).await?;
+        let receipt = self.apply_noted(&changes, std::slice::from_ref(&parsed.text)).await?;
+        Ok(ResultSet::done(Command::of(last)).committed(receipt))
+    }
+
+    /// `SET CONSTRAINTS`. No names mean all.
+    async fn set_constraints(&mut self, names: &[Name], defers: bool) -> Result<ResultSet> {
+        let mut ids = Vec::from_iter(names.is_empty().then_some(None));
+        for name in names {
+            ids.extend(
+                deferrable(&*self.catalog().await, &name.text, defers)?.into_iter().map(Some),
+            );
+        }
+        self.start_transaction().await?;
+        if let State::ReadWrite(transaction, _) = &self.state
+            && let Some(deferred) = &transaction.deferred
+        {
+            deferred.modes.lock().retain(|_, _| !names.is_empty());
+            deferred.modes.lock().extend(ids.into_iter().map(|id| (id, defers)));
+            let checked = transaction.check_deferred(false).await;
+            self.fail_on_abort(checked).await?;
+        }
+        Ok(ResultSet::done(Command::Set))
     }
 
     async fn set_for_database(
@@ -216,8 +149,7 @@ impl Session {
         if database.dialect() != Dialect::Postgres {
             return Err(Error::unsupported("a database in GoogleSQL has no settings"));
         }
-        let change =
-            Change::SetOptions(Element::Database, vec![(format!("{SETTING}{name}"), value)]);
+        let change = ddl::setting(name, value);
         let made = database.schema.change(&|draft| draft.apply(&change)).await?;
         Ok(ResultSet::done(Command::Alter).committed(made.effective_receipt()))
     }
@@ -234,7 +166,7 @@ impl Session {
             return Err(SqlState::NoActiveSqlTransaction
                 .error("LOCK TABLE can only be used in transaction blocks"));
         }
-        let catalog = self.database.catalog().await;
+        let catalog = self.catalog().await;
         let names = &names
             .iter()
             .map(|name| parsed.table_name(&catalog, name))
@@ -270,92 +202,61 @@ impl Session {
         cascades: bool,
         parsed: &Parsed,
     ) -> Result<ResultSet> {
-        let catalog = self.database.catalog().await;
-        let named = names.iter().map(|name| catalog.table(&parsed.table_name(&catalog, name)?));
-        let named = named.collect::<Result<Vec<_>>>()?;
-        let mut tables = Vec::new();
-        for table in &named {
-            add_after_dependents(&catalog, table, &mut Vec::new(), &mut tables);
-        }
-        if let Some(other) = tables
-            .iter()
-            .find(|table| !cascades && named.iter().all(|named| named.id() != table.id()))
-        {
-            let error = Error::unsupported(
-                "cannot truncate a table referenced in a foreign key constraint",
-            );
-            return Err(error.with_hint(format!(
-                "Truncate table \"{}\" at the same time, or use TRUNCATE ... CASCADE.",
-                other.name()
-            )));
-        }
+        let catalog = self.catalog().await;
+        let tables = &truncate::tables(&catalog, names, cascades, parsed)?;
         let (schema, ids) =
             (self.database.schema.clone(), Vec::from_iter(tables.iter().map(|table| table.id())));
-        if !self.in_transaction() {
-            // This checks the privileges, and that the session may write.
-            let done = self.delete_from(timer.clone(), &tables, " WHERE false").await?;
+        if !self.in_transaction()
+            && self.connection.as_ref().is_none_or(|connection| !connection.advisory.has_any())
+        {
+            self.change_within(timer.clone(), move |txn: Transaction| async move {
+                txn.check_emptying(tables).await
+            })
+            .await?;
             if !self.in_transaction()
                 && within(&timer, Box::pin(schema.should_truncate(&ids))).await?
                 && let Some(receipt) = Box::pin(schema.truncate(&ids)).await?
             {
                 self.has_committed(receipt.clone());
-                return Ok(done.committed(receipt));
+                return Ok(ResultSet::done(Command::Delete).committed(receipt));
             }
         }
-        self.delete_from(timer, &tables, "").await
+        self.change_within(timer, move |txn: Transaction| async move { txn.empty(tables).await })
+            .await
     }
+}
 
-    async fn delete_from(
-        &mut self,
-        timer: Timer,
-        tables: &[&Arc<Table>],
-        condition: &str,
-    ) -> Result<ResultSet> {
-        let deletion = |table: &&Arc<Table>| {
-            let schema = if table.name().contains('.') { "" } else { "public." };
-            Parsed::in_postgres(&format!(
-                "DELETE FROM {schema}{}{condition}",
-                quote_path(table.name())
-            ))
-        };
-        let deletions = &tables.iter().map(deletion).collect::<Result<Vec<Parsed>>>()?;
-        let work = move |txn: Transaction| async move {
-            let before = txn.txn.savepoint();
-            for deletion in deletions {
-                txn.run_any(deletion, &NO_PARAMS)
-                    .await
-                    .inspect_err(|_| txn.txn.rollback_to(before))?;
+/// The ids of the foreign keys with a name.
+fn deferrable(catalog: &Catalog, written: &str, defers: bool) -> Result<Vec<u32>> {
+    let (schema, name) =
+        written.split_once('.').map_or((None, written), |(schema, name)| (Some(schema), name));
+    let mut ids = Vec::new();
+    for table in catalog.tables().map(|table| table.definition()) {
+        let is_meant =
+            schema.is_none_or(|schema| in_schema_of(&table.name, name) == full_name(schema, name));
+        for key in table
+            .foreign_keys
+            .iter()
+            .filter(|key| is_meant && key.name.rsplit('.').next() == Some(name))
+        {
+            if defers && table.conduct(key).deferral == Deferral::NotDeferrable {
+                return Err(SqlState::WrongObjectType
+                    .error(format!("constraint \"{name}\" is not deferrable")));
             }
-            Ok(ResultSet::done(Command::Delete))
-        };
-        self.change_within(timer, work).await
+            ids.push(key.id);
+        }
     }
+    if ids.is_empty() {
+        return Err(
+            SqlState::UndefinedObject.error(format!("foreign key \"{name}\" does not exist"))
+        );
+    }
+    Ok(ids)
 }
 
-/// Whether stored rows have refused a change: the classes 22 and 23 are about data.
-fn comes_from_rows(error: &Error) -> bool {
-    matches!(&error.state().text()[..2], "22" | "23")
-}
-
-/// Adds a table to `order`, after all tables whose rows depend on its rows.
-fn add_after_dependents<'c>(
-    catalog: &'c Catalog,
-    table: &'c Arc<Table>,
-    open: &mut Vec<u32>,
-    order: &mut Vec<&'c Arc<Table>>,
-) {
-    if open.contains(&table.id()) || order.iter().any(|added| added.id() == table.id()) {
-        return;
-    }
-    open.push(table.id());
-    for other in catalog.children(table.id()).chain(catalog.referring(table.id())) {
-        add_after_dependents(catalog, other, open, order);
-    }
-    order.push(table);
-}
-
-/// The refusal of a schema change inside a transaction.
-pub(crate) fn ddl_in_block() -> Error {
-    Error::unsupported("DDL inside a transaction block is not supported")
+/// The refusal of a statement that cannot be a part of a transaction.
+pub(crate) fn in_block() -> Error {
+    SqlState::ActiveSqlTransaction
+        .error("this statement cannot run inside a transaction block")
         .with_hint("Run the statement by itself, in autocommit mode.")
 }

@@ -2,9 +2,12 @@
 
 use super::{Session, State, failed, state_error};
 use crate::execute::strict::Ledger;
+use crate::execute::transaction::Draft;
 use crate::parser::Name;
 use crate::query::result::{Command, ResultSet};
+use std::sync::Arc;
 use tables::Result;
+use tables::write::Modes;
 use tables::{Error, ErrorKind};
 
 /// The most savepoints that a transaction can have at a time.
@@ -13,26 +16,37 @@ const SAVEPOINTS_MAX: usize = 100_000;
 /// A named place in the open transaction.
 pub(super) struct Savepoint {
     name: String,
-    /// The writes so far, and what strict mode knows of them. `None` in a read-only transaction.
-    writes: Option<(txn::client::Savepoint, Ledger)>,
+    /// `None` in a read-only transaction.
+    work: Option<Work>,
+}
+
+/// All that a rollback restores.
+struct Work {
+    writes: txn::client::Savepoint,
+    ledger: Ledger,
+    draft: Option<Arc<Draft>>,
+    modes: Option<Modes>,
 }
 
 impl Session {
     pub(super) async fn set_savepoint(&mut self, name: &Name) -> Result<ResultSet> {
         self.start_transaction().await?;
-        let writes = match &self.state {
+        let work = match &self.state {
             State::Idle => return Err(no_transaction()),
             State::Failed(reason) => return Err(failed(reason)),
-            State::ReadWrite(transaction, _) => {
-                Some((transaction.txn.savepoint(), transaction.ledger.lock().clone()))
-            }
+            State::ReadWrite(transaction, _) => Some(Work {
+                writes: transaction.txn.savepoint(),
+                ledger: transaction.ledger.lock().clone(),
+                draft: transaction.draft.clone(),
+                modes: transaction.deferred.as_ref().map(|keys| keys.modes.lock().clone()),
+            }),
             State::Begun(_) | State::ReadOnly(_) => None,
         };
         if self.savepoints.len() == SAVEPOINTS_MAX {
             let message = format!("a transaction can have {SAVEPOINTS_MAX} savepoints");
             return Err(Error::new(ErrorKind::Limit, message).with_hint("RELEASE the old ones"));
         }
-        self.savepoints.push(Savepoint { name: name.text.clone(), writes });
+        self.savepoints.push(Savepoint { name: name.text.clone(), work });
         Ok(ResultSet::done(Command::Set))
     }
 
@@ -40,9 +54,13 @@ impl Session {
     pub(super) fn roll_back_to(&mut self, name: &Name) -> Result<ResultSet> {
         let index = self.find_savepoint(name)?;
         self.savepoints.truncate(index + 1);
-        if let (State::ReadWrite(transaction, _), Some((writes, ledger))) =
-            (&self.state, &self.savepoints[index].writes)
+        if let (State::ReadWrite(transaction, _), Some(Work { writes, ledger, draft, modes })) =
+            (&mut self.state, &self.savepoints[index].work)
         {
+            transaction.draft.clone_from(draft);
+            if let (Some(keys), Some(modes)) = (&transaction.deferred, modes) {
+                keys.modes.lock().clone_from(modes);
+            }
             transaction.txn.rollback_to(*writes);
             transaction.ledger.lock().clone_from(ledger);
             transaction.written.set(transaction.txn.bytes_in_memory())?;

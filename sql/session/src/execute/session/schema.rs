@@ -1,23 +1,118 @@
 //! Schema changes.
 
+use super::timeout::{Timer, within};
 use super::{Session, state_error};
+use super::{State, failed};
 use crate::execute::strict;
 use crate::parser::Ast;
+use crate::parser::Characteristics;
 use crate::parser::SchemaCommand;
+use crate::query::Params;
 use crate::query::parsed::Parsed;
 use crate::query::result::{Command, ResultSet};
 use proto::request::Receipt;
 use std::sync::Arc;
 use tables::Error;
 use tables::Result;
+use tables::catalog::Catalog;
 use tables::internal::{Change, Plan};
+use txn::client::Retryable;
+
+/// How often a statement with a transaction of its own runs again after an abort.
+const ABORTS_MAX: usize = 100;
 
 impl Session {
-    pub(super) async fn change_schema(&mut self, parsed: &Parsed) -> Result<ResultSet> {
-        if self.in_transaction() {
-            return Err(state_error("the schema cannot change inside a transaction")
-                .with_hint("run COMMIT or ROLLBACK first"));
+    /// The catalog of the open transaction, if that has changed it.
+    pub(crate) fn draft(&self) -> Option<Arc<Catalog>> {
+        let State::ReadWrite(transaction, _) = &self.state else { return None };
+        transaction.draft.is_some().then(|| transaction.catalog().clone())
+    }
+
+    /// The newest catalog, with the changes of the open transaction.
+    pub async fn catalog(&self) -> Arc<Catalog> {
+        match self.draft() {
+            Some(draft) => draft,
+            None => self.database.catalog().await,
         }
+    }
+
+    /// Runs DDL in the open transaction (G27).
+    pub(super) async fn define_inside(
+        &mut self,
+        parsed: &Parsed,
+        params: &Params,
+    ) -> Result<ResultSet> {
+        if !self.database.has_atomic_ddl() {
+            return Err(state_error(
+                "in strict mode, the schema cannot change inside a transaction",
+            )
+            .with_hint("run COMMIT or ROLLBACK first"));
+        }
+        self.define_atomically(parsed, params).await
+    }
+
+    /// Runs DDL in the open transaction, or in one of its own.
+    pub(super) async fn define_atomically(
+        &mut self,
+        parsed: &Parsed,
+        params: &Params,
+    ) -> Result<ResultSet> {
+        let timer =
+            self.connection.as_ref().map_or_else(|| self.timer(), |connection| connection.timer());
+        if self.in_transaction() {
+            return self.add_to_draft(&timer, parsed, params).await;
+        }
+        // If the caller leaves, the end of this session rolls the transaction back.
+        let mut own = Session { connection: self.connection.clone(), ..self.successor() };
+        let is_read_committed =
+            self.connection.as_ref().is_some_and(|connection| connection.is_read_committed());
+        let mut aborts = 0;
+        loop {
+            own.begin(Characteristics { is_read_committed, ..Characteristics::default() })?;
+            let attempt = async {
+                let result = own.add_to_draft(&timer, parsed, params).await?;
+                own.commit_until(timer.clone()).await.map(|_| result)
+            };
+            let result = Box::pin(attempt).await;
+            if own.in_transaction() {
+                own.rollback().await?;
+            }
+            match (result, own.commit.take()) {
+                (Err(error), _) if error.is_aborted() && aborts < ABORTS_MAX => aborts += 1,
+                (Ok(result), Some(receipt)) => {
+                    self.notices = own.notices;
+                    self.has_committed(receipt.clone());
+                    return Ok(result.committed(receipt));
+                }
+                (result, _) => return result,
+            }
+        }
+    }
+
+    async fn add_to_draft(
+        &mut self,
+        timer: &Timer,
+        parsed: &Parsed,
+        params: &Params,
+    ) -> Result<ResultSet> {
+        self.notices.clear();
+        self.start_transaction().await?;
+        let transaction = match &mut self.state {
+            State::ReadWrite(transaction, _) => transaction,
+            State::Failed(reason) => return Err(failed(reason)),
+            _ => return Err(state_error("cannot change the schema in a read-only transaction")),
+        };
+        let defined =
+            within(timer, Box::pin(transaction.define(parsed, params, &mut self.notices))).await;
+        let result = defined.map(|(next, result)| {
+            **transaction = next;
+            result
+        });
+        self.fail_on_abort(result).await
+    }
+
+    pub(super) async fn change_schema(&mut self, parsed: &Parsed) -> Result<ResultSet> {
+        self.check_idle()?;
         let change = parsed.schema_change();
         let change = change.ok_or_else(|| Error::internal("not a schema change"))?;
         self.check_supported(&change).await?;

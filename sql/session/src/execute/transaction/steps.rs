@@ -6,7 +6,7 @@ use crate::execute::dml::search::Statement;
 use crate::query::parsed::Parsed;
 use crate::query::program::StatementContext;
 use crate::query::result::{Command, ResultSet};
-use tables::catalog::{Access, Catalog, OnDelete};
+use tables::catalog::{Access, Catalog};
 use tables::{Error, Result};
 use txn::client::ReadWrite;
 
@@ -75,25 +75,30 @@ fn check_apart<'p>(
             );
             return Err(Error::unsupported(message).at(name.position));
         }
-        if command == Command::Delete {
-            add_cascades(catalog, table.id(), &mut changed);
+        if command != Command::Insert || parsed.conflict().is_some() {
+            add_cascades(catalog, table.id(), command == Command::Delete, &mut changed);
         }
         changed.push(table.id());
     }
     Ok(())
 }
 
-/// Adds the tables in which a deletion from table `id` may delete rows.
-fn add_cascades(catalog: &Catalog, id: u32, changed: &mut Vec<u32>) {
+/// Adds the tables in which a deletion or an update in table `id` may change rows.
+fn add_cascades(catalog: &Catalog, id: u32, deletes: bool, changed: &mut Vec<u32>) {
     let (mut open, mut seen) = (vec![id], Vec::new());
     while let Some(id) = open.pop() {
         let referring = catalog.referring(id).iter().filter(|from| {
+            let acts = |key, is_deletion| {
+                from.definition().conduct(key).action(key, is_deletion).changes_rows()
+            };
             from.definition()
                 .foreign_keys
                 .iter()
-                .any(|key| key.table == id && key.on_delete == OnDelete::Cascade)
+                .any(|key| key.table == id && (acts(key, false) || acts(key, deletes)))
         });
-        for other in catalog.children(id).chain(referring).map(|table| table.id()) {
+        for other in
+            catalog.children(id).filter(|_| deletes).chain(referring).map(|table| table.id())
+        {
             if !seen.contains(&other) {
                 seen.push(other);
                 open.push(other);

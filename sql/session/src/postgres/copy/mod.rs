@@ -133,7 +133,10 @@ impl Connection {
         columns: Option<&[Name]>,
     ) -> Result<Destination> {
         let (attached, database) = (self.attached(parsed), self.session.database().clone());
-        let catalog = database.enter().await?.newest().await?;
+        let catalog = match self.session.draft() {
+            Some(draft) => draft,
+            None => database.enter().await?.newest().await?,
+        };
         let statement = crate::execute::dml::search::Statement {
             parsed: attached.as_ref().unwrap_or(parsed),
             catalog: &catalog,
@@ -178,7 +181,7 @@ impl Connection {
 
     /// The query for the columns of a table that `COPY … FROM` takes back.
     pub(super) async fn query_of_table(&mut self, parsed: &Parsed, name: &Name) -> Result<String> {
-        let (attached, catalog) = (self.attached(parsed), self.session.database().catalog().await);
+        let (attached, catalog) = (self.attached(parsed), self.session.catalog().await);
         let full = attached.as_ref().unwrap_or(parsed).table_name(&catalog, name)?;
         let other = || {
             SqlState::WrongObjectType

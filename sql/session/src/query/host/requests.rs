@@ -37,6 +37,16 @@ impl Transactional {
                     continue;
                 }
                 Request::Counter => self.counter(self.sequence(&first[0])?).await?.into(),
+                Request::SetValue => self.set_value(first).await?,
+                Request::CurrentValue => self.current_value(first.first())?,
+                Request::LastValue => self.last_value(&first[0], first.len() > 1).await?,
+                Request::RelationSize => {
+                    self.size(&first[0], first[1].is_true(), first[2].is_true()).await?
+                }
+                Request::DatabaseSize => {
+                    (self.connection()?.size_of(first[0].text()?).await? as i64).into()
+                }
+                Request::HasPrivilege => self.has_privilege(&first[0], first[1].text()?)?.into(),
                 Request::LockRow(if_locked) => self.lock_rows(joint, if_locked).await?.into(),
                 Request::AdvisoryLock { waits, is_local } => {
                     let is_held = self.connection()?.lock(&numbers()?, waits, is_local).await?;
@@ -57,7 +67,7 @@ impl Transactional {
         Ok(answers)
     }
 
-    fn connection(&self) -> Result<&State> {
+    pub(super) fn connection(&self) -> Result<&State> {
         self.connection.as_deref().ok_or_else(|| {
             Error::unsupported("this function needs a connection to the PostgreSQL port")
         })
@@ -99,7 +109,7 @@ impl Transactional {
         }
     }
 
-    fn sequence(&self, id: &Datum) -> Result<&Object> {
+    pub(super) fn sequence(&self, id: &Datum) -> Result<&Object> {
         let object = u32::try_from(id.int()?).ok().and_then(|id| self.catalog.objects.by_id(id));
         object.filter(|object| object.sequence().is_some()).ok_or_else(|| {
             tables::postgres::SqlState::WrongObjectType.error("the relation is not a sequence")
@@ -115,7 +125,11 @@ impl Transactional {
             return Err(Error::new(ErrorKind::TransactionState, message));
         };
         self.catalog.rights.iter().try_for_each(|rights| rights.check_numbers(sequence))?;
-        schema.numbers(&self.catalog, sequence.id, count).await
+        let numbers = schema.numbers(&self.catalog, sequence.id, count).await?;
+        if let (Some(connection), Some(last)) = (&self.connection, numbers.last()) {
+            connection.note_number(sequence.id, *last, true);
+        }
+        Ok(numbers)
     }
 
     async fn counter(&self, object: &Object) -> Result<Option<i64>> {

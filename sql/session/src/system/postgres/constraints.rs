@@ -1,9 +1,11 @@
 //! Indexes and constraints, with the texts that PostgreSQL prints for them.
 
 use super::{Declaration, Rows, Source, column_number, list, oid, qualified, row, server, short};
+use language::postgres::texts;
 use language::postgres::{PUBLIC, full_name};
 use scalar::Datum;
 use scalar::postgres::strings::quote_ident;
+use tables::catalog::clauses::{Deferral, IndexPart, Shape};
 use tables::catalog::{ForeignKey, Phase, Table};
 use tables::postgres::{Declared, default_name, quote_path};
 
@@ -11,18 +13,17 @@ pub(super) const TABLES: &[Declaration] = &[
     ("pg_index", "indexrelid oid, indrelid oid, indnatts int2, indnkeyatts int2, indisunique bool, indnullsnotdistinct bool=f,
         indisprimary bool, indisexclusion bool=f, indimmediate bool=t, indisclustered bool=f, indisvalid bool=t, indcheckxmin bool=f,
         indisready bool=t, indislive bool=t, indisreplident bool=f, indkey int2vector, indcollation oidvector, indclass oidvector,
-        indoption int2vector, indexprs text=, indpred text=, *definition text, *pretty text, *columns text[]", index_rows),
-    ("pg_constraint", "oid oid, conname name, connamespace oid, contype char, condeferrable bool=f, condeferred bool=f,
-        convalidated bool=t, conrelid oid, contypid oid=0, conindid oid, conparentid oid=0, confrelid oid, confupdtype char,
+        indoption int2vector, indexprs text, indpred text, *pretty_predicate text, *definition text, *pretty text, *columns text[]", index_rows),
+    ("pg_constraint", "oid oid, conname name, connamespace oid, contype char, condeferrable bool, condeferred bool, convalidated bool, conrelid oid, contypid oid=0, conindid oid, conparentid oid=0, confrelid oid, confupdtype char,
         confdeltype char, confmatchtype char, conislocal bool=t, coninhcount int4=0, connoinherit bool, conkey int2[], confkey int2[],
         conpfeqop oid[]=, conppeqop oid[]=, conffeqop oid[]=, confdelsetcols int2[]=, conexclop oid[]=, conbin text,
         *definition text, *pretty text", constraint_rows),
 ];
 
 /// The number that is added to the OID of a table to give that of its storage key, which has no id.
-const KEY_OIDS: i64 = 1 << 30;
+pub(super) const KEY_OIDS: i64 = 1 << 30;
 /// The number that is added to the OID of an index to give that of its constraint.
-const CONSTRAINT_OIDS: i64 = 1 << 29;
+pub(super) const CONSTRAINT_OIDS: i64 = 1 << 29;
 
 /// An index, or the storage key of a table.
 pub(super) struct Index {
@@ -31,6 +32,7 @@ pub(super) struct Index {
     /// The position of each column, and whether it descends.
     pub key: Vec<(usize, bool)>,
     included: Vec<usize>,
+    shape: Shape,
     is_unique: bool,
     is_primary: bool,
     is_constraint: bool,
@@ -64,6 +66,7 @@ pub(super) fn indexes(table: &Table) -> Vec<Index> {
             name,
             key,
             included: Vec::new(),
+            shape: Shape { parts: vec![IndexPart::default(); table.key().len()], predicate: None },
             is_unique: true,
             is_primary: true,
             is_constraint: true,
@@ -81,7 +84,11 @@ pub(super) fn indexes(table: &Table) -> Vec<Index> {
                 oid: oid(index.id),
                 name: index.name.clone(),
                 key: key.collect(),
-                included: positions(table, &index.storing),
+                included: positions(table, &index.storing)
+                    .into_iter()
+                    .filter(|at| !table.columns()[*at].hidden)
+                    .collect(),
+                shape: table.definition().shape(index),
                 is_unique: index.unique,
                 is_primary: index.is_primary,
                 is_constraint: index.is_constraint,
@@ -99,37 +106,69 @@ fn numbers(table: &Table, positions: impl IntoIterator<Item = usize>) -> Datum {
     list(positions.into_iter().map(|position| column_number(table, position)))
 }
 
-fn index_row(table: &Table, index: &Index) -> Vec<Datum> {
-    let columns = names(table, index.positions());
-    let (key, included) = columns.split_at(index.key.len());
-    let key = Vec::from_iter(key.iter().zip(&index.key).map(|(name, (_, descends))| {
-        if *descends { format!("{name} DESC") } else { name.clone() }
-    }));
-    let included = if included.is_empty() {
-        String::new()
-    } else {
-        format!(" INCLUDE ({})", included.join(", "))
-    };
+/// The statement that creates an index, the text of each column, and that of the predicate.
+fn index_texts(
+    source: &Source<'_>,
+    table: &Table,
+    index: &Index,
+    is_pretty: bool,
+) -> (String, Vec<String>, Option<String>) {
+    let printed = |text: &String| source.printed(table, text, None)[usize::from(is_pretty)].clone();
+    let (mut columns, mut key) = (names(table, index.positions()), Vec::new());
+    for ((column, part), (_, descends)) in
+        columns.iter_mut().zip(&index.shape.parts).zip(&index.key)
+    {
+        if let Some(text) = part.expression.as_ref().map(printed) {
+            *column = if texts::is_call(&text) { text } else { format!("({text})") };
+        }
+        key.push(column.clone() + &part.clauses(*descends));
+    }
     let (unique, name) =
         (if index.is_unique { "UNIQUE " } else { "" }, quote_ident(short(&index.name)));
-    let [text, pretty] = [qualified, quote_path].map(|named| {
-        format!(
-            "CREATE {unique}INDEX {name} ON {} USING btree ({}){included}",
-            named(table.name()),
-            key.join(", ")
-        )
-    });
+    let on =
+        if is_pretty { quote_path(&source.shown(table.name())) } else { qualified(table.name()) };
+    let predicate = index.shape.predicate.as_ref().map(printed);
+    let mut text = format!(
+        "CREATE {unique}INDEX {name} ON {on} USING btree ({}){}",
+        key.join(", "),
+        included(table, index)
+    );
+    text.extend(predicate.as_ref().map(|predicate| format!(" WHERE {predicate}")));
+    (text, columns, predicate)
+}
+
+fn included(table: &Table, index: &Index) -> String {
+    let names = names(table, index.included.iter().copied());
+    if names.is_empty() { String::new() } else { format!(" INCLUDE ({})", names.join(", ")) }
+}
+
+fn index_row(source: &Source<'_>, table: &Table, index: &Index) -> Vec<Datum> {
+    let [(text, _, predicate), (pretty, columns, pretty_predicate)] =
+        [false, true].map(|is_pretty| index_texts(source, table, index, is_pretty));
+    let parts = &index.shape.parts;
+    let expressions = parts
+        .iter()
+        .filter_map(|part| Some(source.printed(table, part.expression.as_ref()?, None)[0].clone()));
+    let expressions = expressions.reduce(|all, next| format!("{all}, {next}"));
     let bases = || {
         index.key.iter().map(|(position, _)| &table.columns()[*position]).map(|column| {
             column.declared.unwrap_or_else(|| Declared::of_stored(column.data_type)).base
         })
     };
-    let (collations, classes) =
-        (list(bases().map(server::collation)), list(bases().map(server::operator_class)));
+    let (collations, classes) = (
+        list(bases().map(server::collation)),
+        list(
+            bases()
+                .zip(parts)
+                .map(|(base, part)| server::operator_class(base, part.class.as_deref())),
+        ),
+    );
     // The two bits mean DESC and NULLS FIRST.
-    let options = list(index.key.iter().map(|(_, descends)| 3 * i64::from(*descends)));
+    let options = list(index.key.iter().zip(parts).map(|((_, descends), part)| {
+        i64::from(*descends) + 2 * i64::from(*descends != part.has_nulls_swapped)
+    }));
     let (all, keys, numbers) =
-        (columns.len() as i64, key.len() as i64, numbers(table, index.positions()));
+        (columns.len() as i64, parts.len() as i64, numbers(table, index.positions()));
     row![
         index.oid,
         oid(table.id()),
@@ -141,6 +180,9 @@ fn index_row(table: &Table, index: &Index) -> Vec<Datum> {
         collations,
         classes,
         options,
+        expressions,
+        predicate,
+        pretty_predicate,
         text,
         pretty,
         list(columns)
@@ -150,8 +192,12 @@ fn index_row(table: &Table, index: &Index) -> Vec<Datum> {
 fn index_rows(source: &Source<'_>) -> Rows {
     source
         .tables()
-        .flat_map(|table| indexes(table).into_iter().map(|index| index_row(table, &index)))
+        .flat_map(|table| indexes(table).into_iter().map(|index| index_row(source, table, &index)))
         .collect()
+}
+
+fn validity(table: &Table, constraint: u32) -> &'static str {
+    if table.definition().unproven.contains(&constraint) { " NOT VALID" } else { "" }
 }
 
 fn foreign_key_row(source: &Source<'_>, table: &Table, key: &ForeignKey) -> Option<Vec<Datum>> {
@@ -159,19 +205,21 @@ fn foreign_key_row(source: &Source<'_>, table: &Table, key: &ForeignKey) -> Opti
     let (own, referenced) = (positions(table, &key.columns), positions(to, &key.referenced));
     let serves = |index: &Index| {
         index.is_unique
+            && index.shape.predicate.is_none()
             && index.key.len() == referenced.len()
             && index.key.iter().all(|(position, _)| referenced.contains(position))
     };
     let index = indexes(to).into_iter().find(serves).map_or(0, |index| index.oid);
-    let restrict = table.definition().restrict(key);
-    let letter = |is_restricted| if is_restricted { "r" } else { "a" };
-    let (action, clause) =
-        if key.cascades() { ("c", " ON DELETE CASCADE") } else { (letter(restrict.delete), "") };
-    let clause = restrict.clauses() + clause;
+    let conduct = table.definition().conduct(key);
+    let [on_update, on_delete] = [false, true]
+        .map(|is_deletion| ["a", "r", "c", "n", "d"][conduct.action(key, is_deletion) as usize]);
+    let clause = conduct.clauses(key) + validity(table, key.id);
     let (from, names) =
         (names(table, own.clone()).join(", "), names(to, referenced.clone()).join(", "));
-    let text =
-        format!("FOREIGN KEY ({from}) REFERENCES {}({names}){clause}", quote_path(to.name()));
+    let text = format!(
+        "FOREIGN KEY ({from}) REFERENCES {}({names}){clause}",
+        quote_path(&source.shown(to.name()))
+    );
     let (namespace, own, referenced) =
         (source.namespace(table.name()), numbers(table, own), numbers(to, referenced));
     Some(row![
@@ -179,12 +227,15 @@ fn foreign_key_row(source: &Source<'_>, table: &Table, key: &ForeignKey) -> Opti
         short(&key.name),
         namespace,
         "f",
+        conduct.deferral != Deferral::NotDeferrable,
+        conduct.deferral == Deferral::Deferred,
+        validity(table, key.id).is_empty(),
         oid(table.id()),
         index,
         oid(to.id()),
-        letter(restrict.update),
-        action,
-        "s",
+        on_update,
+        on_delete,
+        if conduct.is_full { "f" } else { "s" },
         true,
         own,
         referenced,
@@ -202,15 +253,19 @@ fn constraint_rows(source: &Source<'_>) -> Rows {
         for index in indexes(table).iter().filter(|index| index.is_constraint) {
             let (kind, words) =
                 if index.is_primary { ("p", "PRIMARY KEY") } else { ("u", "UNIQUE") };
+            let own = || index.positions().take(index.key.len());
             let (text, key) = (
-                format!("{words} ({})", names(table, index.positions()).join(", ")),
-                numbers(table, index.positions()),
+                format!("{words} ({}){}", names(table, own()).join(", "), included(table, index)),
+                numbers(table, own()),
             );
             rows.push(row![
                 CONSTRAINT_OIDS + index.oid,
                 short(&index.name),
                 namespace,
                 kind,
+                false,
+                false,
+                true,
                 relation,
                 index.oid,
                 0,
@@ -230,13 +285,16 @@ fn constraint_rows(source: &Source<'_>) -> Rows {
                 source.printed(table, &check.formula.text, None),
                 numbers(table, positions(table, &check.formula.uses)),
             );
-            let [definition, pretty] =
-                [&text, &pretty].map(|condition| format!("CHECK ({condition})"));
+            let [definition, pretty] = [&text, &pretty]
+                .map(|condition| format!("CHECK ({condition}){}", validity(table, check.id)));
             rows.push(row![
                 oid(check.id),
                 short(&check.name),
                 namespace,
                 "c",
+                false,
+                false,
+                validity(table, check.id).is_empty(),
                 relation,
                 0,
                 0,

@@ -4,7 +4,9 @@
 //! has this value in all rows. Nothing after `=` is NULL. A row lists only the other columns. A `*`
 //! marks a hidden column, from which a function such as `pg_get_indexdef` reads.
 
+mod comments;
 mod constraints;
+mod dependencies;
 mod empty;
 mod relations;
 mod server;
@@ -24,7 +26,7 @@ use tables::catalog::{Catalog, Column, INFO_READER, Table};
 use tables::{Element, Error, Result};
 
 /// The first OID of the objects of users.
-const FIRST_OID: i64 = 16_384;
+const FIRST_OID: i64 = scalar::postgres::FIRST_OID as i64;
 /// The OID of the one role that owns everything.
 const OWNER: i64 = 10;
 
@@ -36,10 +38,12 @@ type Declaration = (&'static str, &'static str, fn(&Source<'_>) -> Rows);
 struct Source<'s> {
     catalog: &'s Catalog,
     connection: Option<&'s State>,
-    /// The names of the databases. Outside the port, a statement sees only its own.
-    databases: Vec<String>,
+    /// The names and the locales of the databases. Outside the port, a statement sees only its own.
+    databases: Vec<(String, &'static str)>,
     /// The names of the relations that the statement asks about, if they are known.
     only: Option<Vec<String>>,
+    /// The schemas that a printed name can omit.
+    path: Vec<String>,
 }
 
 struct SystemTable {
@@ -58,9 +62,18 @@ static TABLES: LazyLock<Vec<SystemTable>> = LazyLock::new(|| {
     let empty = empty::TABLES
         .iter()
         .map(|(name, columns)| -> Declaration { (name, columns, |_| Vec::new()) });
-    let all =
-        [relations::TABLES, constraints::TABLES, server::TABLES].concat().into_iter().chain(empty);
-    let table = |(name, columns, rows): Declaration| {
+    let all = [
+        relations::TABLES,
+        constraints::TABLES,
+        server::TABLES,
+        comments::TABLES,
+        dependencies::TABLES,
+    ]
+    .concat()
+    .into_iter()
+    .chain(empty);
+    let table = |(index, (name, columns, rows)): (usize, Declaration)| {
+        let columns = format!("{columns}, *tableoid oid={}", relations::system_oid(name, index));
         let columns = columns
             .split(',')
             .zip(1..)
@@ -68,7 +81,7 @@ static TABLES: LazyLock<Vec<SystemTable>> = LazyLock::new(|| {
         let (columns, constants) = columns.unzip();
         SystemTable { name, columns, constants, rows }
     };
-    all.map(table).collect()
+    all.enumerate().map(table).collect()
 });
 
 fn column(id: u32, declaration: &str) -> Option<(Column, Option<Datum>)> {
@@ -120,8 +133,10 @@ pub(super) async fn load(
 ) -> Result<Rows> {
     let table = find(name)?;
     let databases = match connection {
-        Some(connection) if name == "pg_database" => connection.databases().await?,
-        _ => Vec::from_iter(activity.name(catalog.prefix)),
+        Some(connection) if matches!(name, "pg_database" | "pg_db_role_setting") => {
+            connection.databases().await?
+        }
+        _ => Vec::from_iter(activity.name(catalog.prefix).map(|name| (name, locale(catalog)))),
     };
     let complete = |given: Vec<Datum>| {
         debug_assert_eq!(
@@ -136,7 +151,13 @@ pub(super) async fn load(
             .map(|constant| constant.clone().or_else(|| given.next()).unwrap_or(Datum::Null))
             .collect()
     };
-    let source = Source { catalog, connection: connection.map(|state| &**state), databases, only };
+    let source = Source {
+        catalog,
+        connection: connection.map(|state| &**state),
+        databases,
+        only,
+        path: connection.map_or_else(|| vec![PUBLIC.to_owned()], |state| state.search_path()),
+    };
     Ok((table.rows)(&source).into_iter().map(complete).collect())
 }
 
@@ -154,6 +175,18 @@ impl Source<'_> {
             self.only.as_ref().is_none_or(|only| only.iter().any(|name| may_own(table, name)))
         };
         self.catalog.tables().filter(move |table| is_wanted(table) && self.knows(table.id(), None))
+    }
+
+    /// A name without quotes, and without its schema if the search path has that.
+    fn shown(&self, name: &str) -> String {
+        let (schema, own) = name.split_once('.').unwrap_or((PUBLIC, name));
+        let is_hidden = language::postgres::find(self.catalog, own, &self.path)
+            .is_some_and(|first| first != name);
+        if !is_hidden && self.path.iter().any(|listed| listed == schema) {
+            own.to_owned()
+        } else {
+            format!("{schema}.{own}")
+        }
     }
 
     /// The OID of the schema of an element.
@@ -184,6 +217,19 @@ fn may_own(table: &Table, name: &str) -> bool {
     let indexes = definition.indexes.iter().map(|index| &index.name);
     let mut names = indexes.chain(&definition.key_name).chain([&definition.name]);
     name.ends_with("_seq") || name.ends_with("_pkey") || names.any(|own| short(own) == name)
+}
+
+/// The setting `lc_ctype` of a database.
+pub(crate) fn locale(catalog: &Catalog) -> &'static str {
+    if catalog.has_all_letters() { tables::catalog::clauses::ALL_LETTERS.1 } else { "C" }
+}
+
+/// The OID of a system table.
+fn class_oid(name: &str) -> i64 {
+    relations::system_oid(
+        name,
+        TABLES.iter().position(|table| table.name == name).unwrap_or_default(),
+    )
 }
 
 fn short(name: &str) -> &str {

@@ -7,30 +7,33 @@ use super::{
 use crate::execute::dml::columns::is_listed;
 use crate::query::{NO_PARAMS, stack, stored, uses};
 use language::bind::deparsed;
-use language::postgres::{CATALOG, catalog_views, sequence_name};
+use language::postgres::texts;
+use language::postgres::{CATALOG, catalog_views};
 use scalar::postgres::oid_of;
 use scalar::postgres::strings::quote_literal;
 use scalar::{Datum, Type, Zone};
+use tables::catalog::Catalog;
+use tables::catalog::clauses::NamedSequence;
 use tables::catalog::{Column, Dialect, Numbering, Object, OnDelete, Table};
-use tables::postgres::{BaseType, Declared, quote_ident, quote_path};
+use tables::postgres::{Declared, quote_ident, quote_path};
 
 pub(super) const TABLES: &[Declaration] = &[
     ("pg_class", "oid oid, relname name, relnamespace oid, reltype oid=0, reloftype oid=0, relowner oid=10, relam oid,
         relfilenode oid=0, reltablespace oid=0, relpages int4=0, reltuples float4=-1, relallvisible int4=0, reltoastrelid oid=0,
         relhasindex bool, relisshared bool=f, relpersistence char=p, relkind char, relnatts int2, relchecks int2,
         relhasrules bool=f, relhastriggers bool, relhassubclass bool=f, relrowsecurity bool=f, relforcerowsecurity bool=f,
-        relispopulated bool=t, relreplident char=d, relispartition bool=f, relrewrite oid=0, relfrozenxid oid=0, relminmxid oid=0,
+        relispopulated bool, relreplident char=d, relispartition bool=f, relrewrite oid=0, relfrozenxid oid=0, relminmxid oid=0,
         relacl text[]=, reloptions text[]=, relpartbound text=, *qualified text, *definition text,
         *spanner_parent name, *spanner_on_delete varchar, *spanner_interleave varchar, *spanner_ttl varchar", classes),
     ("pg_attribute", "attrelid oid, attname name, atttypid oid, attstattarget int4=-1, attlen int2, attnum int2, attndims int4,
         attcacheoff int4=-1, atttypmod int4, attbyval bool=f, attalign char=i, attstorage char, attcompression char='',
         attnotnull bool, atthasdef bool, atthasmissing bool=f, attidentity char, attgenerated char, attisdropped bool=f,
         attislocal bool=t, attinhcount int4=0, attcollation oid, attacl text[]=, attoptions text[]=, attfdwoptions text[]=,
-        attmissingval text[]=, *spanner_is_stamp bool", attributes),
+        attmissingval text[]=, *spanner_is_stamp bool, *identity_sequence oid", attributes),
     ("pg_attrdef", "oid oid, adrelid oid, adnum int2, adbin text, *pretty text", defaults),
-    ("pg_sequence", "seqrelid oid, seqtypid oid, seqstart int8, seqincrement int8=1, seqmax int8, seqmin int8=1, seqcache int8=1,
+    ("pg_sequence", "seqrelid oid, seqtypid oid, seqstart int8, seqincrement int8, seqmax int8, seqmin int8, seqcache int8=1,
         seqcycle bool=f", sequences),
-    ("pg_depend", "classid oid=1259, objid oid, objsubid int4=0, refclassid oid=1259, refobjid oid, refobjsubid int4, deptype char", dependencies),
+
 ];
 
 /// The OIDs of the system tables that other tables of the catalog refer to.
@@ -48,54 +51,49 @@ const SYSTEM_OIDS: i64 = 12_000;
 /// The rows of `pg_attrdef` have the OIDs from here.
 const DEFAULT_OIDS: i64 = 1 << 31;
 
-/// A sequence, with the table and the position of the column that owns it.
-struct Sequence<'s> {
-    name: String,
-    object: &'s Object,
-    owner: Option<(&'s Table, usize)>,
-}
-
 impl Source<'_> {
-    fn views(&self) -> impl Iterator<Item = &Object> {
-        self.catalog
-            .objects
-            .iter()
-            .filter(|object| object.view().is_some() && self.knows(object.id, None))
+    pub(super) fn views(&self) -> impl Iterator<Item = &Object> {
+        self.catalog.objects.iter().filter(|object| {
+            object.view().is_some() && !object.is_unnamed() && self.knows(object.id, None)
+        })
     }
 
-    fn sequences(&self) -> Vec<Sequence<'_>> {
-        let is_free = |object: &&Object| {
-            object.sequence().is_some_and(|sequence| sequence.identity_of.is_none())
+    pub(super) fn sequences(&self) -> impl Iterator<Item = NamedSequence<'_>> {
+        self.catalog.named_sequences().filter(|sequence| {
+            self.knows(sequence.object.id, None)
+                || sequence
+                    .owner
+                    .is_some_and(|(table, column)| self.knows(table.id(), Some(column.id)))
+        })
+    }
+
+    /// The view that has the query of a materialized view.
+    pub(super) fn view_of(&self, table: &Table) -> Option<&Object> {
+        self.catalog.objects.by_id(table.definition().materialized?.view)
+    }
+
+    /// The query of a view. A dump has an empty search path, and gets all names with their schemas.
+    fn query(&self, view: &Object) -> Option<String> {
+        let qualifies = self.catalog.dialect == Dialect::Postgres && self.path.is_empty();
+        let qualified =
+            qualifies.then(|| stack::parsing(|| texts::qualified_query(self.catalog, view)));
+        qualified.flatten().or_else(|| Some(view.view()?.query.clone()))
+    }
+
+    /// The columns with a row in `pg_attrdef`: its OID, the table and the position.
+    pub(super) fn defaults(&self) -> impl Iterator<Item = (i64, (&Table, usize))> {
+        let own = move |table| {
+            self.columns(table)
+                .filter(|(_, column)| has_default(column))
+                .map(move |(position, _)| (table, position))
         };
-        let free = self
-            .catalog
-            .objects
-            .iter()
-            .filter(is_free)
-            .filter(|object| self.knows(object.id, None));
-        let mut all = Vec::from_iter(free.map(|object| Sequence {
-            name: object.name.clone(),
-            object,
-            owner: None,
-        }));
-        for table in self.tables() {
-            for (position, column) in
-                self.columns(table).filter(|(_, column)| column.numbering.is_some())
-            {
-                let (name, owner) =
-                    (sequence_name(table.name(), &column.name), Some((&**table, position)));
-                all.extend(
-                    column
-                        .sequence
-                        .and_then(|id| self.catalog.objects.by_id(id))
-                        .map(|object| Sequence { name, object, owner }),
-                );
-            }
-        }
-        all
+        (DEFAULT_OIDS..).zip(self.tables().map(|table| &**table).flat_map(own))
     }
 
-    fn columns<'t>(&'t self, table: &'t Table) -> impl Iterator<Item = (usize, &'t Column)> {
+    pub(super) fn columns<'t>(
+        &'t self,
+        table: &'t Table,
+    ) -> impl Iterator<Item = (usize, &'t Column)> {
         table
             .columns()
             .iter()
@@ -115,34 +113,43 @@ impl Source<'_> {
         }
         let zone = Zone::of(self.catalog).ok().flatten();
         stack::parsing(|| {
-            stored::without_tables(Dialect::Postgres, zone.as_ref(), &NO_PARAMS, |of| {
-                deparsed(of, table.columns(), text, target)
+            let around = Catalog::around(Dialect::Postgres, table.columns().iter());
+            let both = stored::without_tables(&around, zone.as_ref(), &NO_PARAMS, |environment| {
+                deparsed(environment, table.columns(), text, target)
+            });
+            let full = |written: &str| {
+                around
+                    .objects
+                    .iter()
+                    .find(|known| known.name == written || short(&known.name) == written)
+            };
+            both.map(|text| {
+                texts::with_types(&text, |written| Some(self.shown(&full(written)?.name)))
             })
         })
     }
 
     fn default(&self, table: &Table, column: &Column) -> Option<[String; 2]> {
-        let sequence =
-            match (column.numbering, column.sequence.and_then(|id| self.catalog.objects.by_id(id)))
-            {
-                (Some(Numbering::Serial), _) => sequence_name(table.name(), &column.name),
-                (None, Some(object)) if object.sequence()?.identity_of.is_none() => {
-                    object.name.clone()
-                }
-                _ => {
-                    return Some(self.printed(
-                        table,
-                        &column.generated.as_ref().or(column.default.as_ref())?.text,
-                        Some(column),
-                    ));
-                }
-            };
-        let text = format!("nextval({}::regclass)", quote_literal(&quote_path(&sequence)));
+        let sequence = column
+            .sequence
+            .and_then(|id| self.catalog.named_sequence(self.catalog.objects.by_id(id)?));
+        let formula = column.generated.as_ref().or(column.default.as_ref());
+        let Some(sequence) = sequence else {
+            return Some(self.printed(table, &formula?.text, Some(column)));
+        };
+        let name = quote_literal(&quote_path(&self.shown(&sequence.name)));
+        let around = formula.and_then(|formula| texts::with_sequence(&formula.text, &name));
+        let text = around.unwrap_or_else(|| format!("nextval({name}::regclass)"));
         Some([text.clone(), text])
     }
 }
 
-fn system_oid(name: &str, index: usize) -> i64 {
+fn has_default(column: &Column) -> bool {
+    (column.default.is_some() || column.generated.is_some() || column.sequence.is_some())
+        && matches!(column.numbering, None | Some(Numbering::Serial))
+}
+
+pub(super) fn system_oid(name: &str, index: usize) -> i64 {
     FIXED_OIDS
         .iter()
         .find(|(known, _)| *known == name)
@@ -159,7 +166,7 @@ struct Class<'c> {
     checks: usize,
     has_index: bool,
     has_triggers: bool,
-    definition: Option<&'c str>,
+    definition: Option<String>,
     table: Option<&'c Table>,
 }
 
@@ -173,7 +180,7 @@ impl Class<'_> {
         let namespace = system.map_or_else(|| source.namespace(name), |(oid, _)| *oid);
         let method = server::METHODS
             .iter()
-            .find(|(_, _, used_by)| *used_by == kind)
+            .find(|(_, _, used_by)| *used_by == kind.replace('m', "r"))
             .map_or(0, |(oid, ..)| *oid);
         let definition = definition.map(|query| format!(" {query};"));
         let own = row![
@@ -186,6 +193,9 @@ impl Class<'_> {
             columns as i64,
             checks as i64,
             has_triggers,
+            table
+                .and_then(|table| table.definition().materialized)
+                .is_none_or(|view| view.is_populated),
             qualified(name),
             definition
         ];
@@ -220,12 +230,12 @@ fn classes(source: &Source<'_>) -> Rows {
             Class {
                 oid: oid(table.id()),
                 name: table.name(),
-                kind: "r",
+                kind: if definition.materialized.is_some() { "m" } else { "r" },
                 columns,
                 checks,
                 has_index,
                 has_triggers,
-                definition: None,
+                definition: source.view_of(table).and_then(|view| source.query(view)),
                 table: Some(table),
             }
             .row(source),
@@ -243,7 +253,7 @@ fn classes(source: &Source<'_>) -> Rows {
         rows.extend(indexes.iter().map(class));
     }
     for object in source.views() {
-        let definition = object.view().map(|view| &view.query[..]);
+        let definition = source.query(object);
         rows.push(
             Class {
                 oid: oid(object.id),
@@ -255,7 +265,7 @@ fn classes(source: &Source<'_>) -> Rows {
             .row(source),
         );
     }
-    for Sequence { name, object, .. } in source.sequences() {
+    for NamedSequence { name, object, .. } in source.sequences() {
         rows.push(
             Class { oid: oid(object.id), name: &name, kind: "S", ..Class::default() }.row(source),
         );
@@ -303,7 +313,8 @@ fn attribute(relation: i64, number: i64, column: &Column, has_default: bool) -> 
         identity,
         generated,
         collation,
-        column.commit_timestamp
+        column.commit_timestamp,
+        column.sequence.filter(|_| !identity.is_empty()).map(oid)
     ]
 }
 
@@ -311,24 +322,22 @@ fn attributes(source: &Source<'_>) -> Rows {
     let mut rows = Rows::new();
     for table in source.tables() {
         for (position, column) in source.columns(table) {
-            let has_default =
-                column.default.is_some() || column.generated.is_some() || column.sequence.is_some();
-            let has_default =
-                has_default && matches!(column.numbering, None | Some(Numbering::Serial));
             rows.push(attribute(
                 oid(table.id()),
                 column_number(table, position),
                 column,
-                has_default,
+                has_default(column),
             ));
         }
         for index in indexes(table) {
             for (position, number) in index.positions().zip(1..) {
+                let own = &table.columns()[position];
                 let column = Column {
+                    name: if own.hidden { "expr".to_owned() } else { own.name.clone() },
                     not_null: false,
                     numbering: None,
                     generated: None,
-                    ..table.columns()[position].clone()
+                    ..own.clone()
                 };
                 rows.push(attribute(index.oid, number, &column, false));
             }
@@ -356,45 +365,23 @@ fn attributes(source: &Source<'_>) -> Rows {
 }
 
 fn defaults(source: &Source<'_>) -> Rows {
-    let mut rows = Rows::new();
-    for table in source.tables() {
-        for (position, column) in source.columns(table) {
-            if let Some([text, pretty]) = source.default(table, column) {
-                rows.push(row![
-                    DEFAULT_OIDS + rows.len() as i64,
-                    oid(table.id()),
-                    column_number(table, position),
-                    text,
-                    pretty
-                ]);
-            }
-        }
-    }
-    rows
+    let row = |(own, (table, position)): (i64, (&Table, usize))| {
+        let [text, pretty] = source.default(table, &table.columns()[position])?;
+        Some(row![own, oid(table.id()), column_number(table, position), text, pretty])
+    };
+    source.defaults().filter_map(row).collect()
 }
 
 fn sequences(source: &Source<'_>) -> Rows {
-    let row = |Sequence { object, owner, .. }: Sequence<'_>| {
-        let base = owner
-            .and_then(|(table, position)| table.columns()[position].declared)
-            .map_or(BaseType::Int8, |declared| declared.base);
-        let greatest = i64::MAX >> (64 - 8 * base.facts().length);
+    let row = |NamedSequence { object, counting, .. }: NamedSequence<'_>| {
         row![
             oid(object.id),
-            i64::from(base.facts().oid),
-            object.sequence().map(|sequence| sequence.start as i64),
-            greatest
+            i64::from(counting.base.facts().oid),
+            counting.start as i64,
+            counting.increment as i64,
+            counting.greatest(),
+            counting.min
         ]
     };
-    source.sequences().into_iter().map(row).collect()
-}
-
-fn dependencies(source: &Source<'_>) -> Rows {
-    let row = |Sequence { object, owner, .. }: Sequence<'_>| {
-        let (table, position) = owner?;
-        let kind =
-            if table.columns()[position].numbering == Some(Numbering::Serial) { "a" } else { "i" };
-        Some(row![oid(object.id), oid(table.id()), column_number(table, position), kind])
-    };
-    source.sequences().into_iter().filter_map(row).collect()
+    source.sequences().map(row).collect()
 }

@@ -2,11 +2,16 @@
 
 use super::{Declaration, FIRST_OID, OWNER, Rows, Source, oid, row};
 use crate::postgres::Named;
+use language::postgres::ddl::has_schema;
+use language::postgres::parse::keywords;
 use language::postgres::{CATALOG, PUBLIC};
 use scalar::Datum;
+use scalar::postgres::oid_of;
 use scalar::postgres::{Connection, RECORD_OIDS};
 use std::sync::Arc;
+use tables::catalog::clauses::ALL_LETTERS;
 use tables::postgres::BaseType;
+use tables::postgres::quote_path;
 
 pub(super) const PUBLIC_OID: i64 = 2_200;
 pub(super) const SCHEMAS: [(i64, &str); 3] =
@@ -16,18 +21,21 @@ pub(super) const METHODS: [(i64, &str, &str); 2] = [(2, "heap", "r"), (403, "btr
 
 pub(super) const TABLES: &[Declaration] = &[
     ("pg_namespace", "oid oid, nspname name, nspowner oid=10, nspacl text[]=", namespaces),
-    ("pg_type", "oid oid, typname name, typnamespace oid=11, typowner oid=10, typlen int2, typbyval bool, typtype char, typcategory char,
+    ("pg_type", "oid oid, typname name, typnamespace oid, typowner oid=10, typlen int2, typbyval bool, typtype char, typcategory char,
         typispreferred bool, typisdefined bool=t, typdelim char, typrelid oid=0, typsubscript regproc=-, typelem oid, typarray oid,
         typinput regproc, typoutput regproc, typreceive regproc, typsend regproc, typmodin regproc=-, typmodout regproc=-,
         typanalyze regproc=-, typalign char=i, typstorage char, typnotnull bool=f, typbasetype oid=0, typtypmod int4=-1, typndims int4=0,
-        typcollation oid, typdefaultbin text=, typdefault text=, typacl text[]=", types),
+        typcollation oid, typdefaultbin text=, typdefault text=, typacl text[]=, *qualified text, *shown text", types),
+    ("pg_enum", "oid oid, enumtypid oid, enumsortorder float4, enumlabel name", labels),
+    ("pg_keywords", "word text, catcode char, catdesc text", |_| {
+        keywords().map(|(word, code)| row![word, code, if code == "C" { "unreserved" } else { "reserved" }]).collect()
+    }),
+    ("pg_db_role_setting", "setdatabase oid, setrole oid=0, setconfig text[]", settings),
     ("pg_am", "oid oid, amname name, amhandler regproc=-, amtype char", |_| {
         METHODS.iter().map(|(oid, name, kind)| row![*oid, *name, if *kind == "i" { "i" } else { "t" }]).collect()
     }),
     ("pg_opclass", "oid oid, opcmethod oid=403, opcname name, opcnamespace oid=11, opcowner oid=10, opcfamily oid=0, opcintype oid,
-        opcdefault bool=t, opckeytype oid=0", |_| {
-        BaseType::ALL.iter().map(|base| row![operator_class(*base), format!("{}_ops", base.facts().name), i64::from(base.facts().oid)]).collect()
-    }),
+        opcdefault bool, opckeytype oid=0", operator_classes),
     ("pg_collation", "oid oid, collname name, collnamespace oid=11, collowner oid=10, collprovider char=c, collisdeterministic bool=t,
         collencoding int4=-1, collcollate text=C, collctype text=C, colliculocale text=, collversion text=", |_| {
         vec![row![100, "default"], row![950, "C"], row![951, "POSIX"]]
@@ -35,8 +43,8 @@ pub(super) const TABLES: &[Declaration] = &[
     ("pg_tablespace", "oid oid, spcname name, spcowner oid=10, spcacl text[]=, spcoptions text[]=", |_| vec![row![1_663, "pg_default"]]),
     ("pg_database", "oid oid, datname name, datdba oid=10, encoding int4=6, datlocprovider char=c, datistemplate bool=f,
         datallowconn bool=t, datconnlimit int4=-1, datfrozenxid oid=0, datminmxid oid=0, dattablespace oid=1663, datcollate text=C,
-        datctype text=C, daticulocale text=, datcollversion text=, datacl text[]=", |source| {
-        source.databases.iter().zip(FIRST_OID..).map(|(name, oid)| row![oid, &name[..]]).collect()
+        datctype text, daticulocale text=, datcollversion text=, datacl text[]=", |source| {
+        source.databases.iter().zip(FIRST_OID..).map(|((name, locale), oid)| row![oid, &name[..], *locale]).collect()
     }),
     ("pg_roles", "rolname name, rolsuper bool, rolinherit bool=t, rolcreaterole bool, rolcreatedb bool, rolcanlogin bool,
         rolreplication bool=f, rolconnlimit int4=-1, rolpassword text=********, rolvaliduntil timestamptz=, rolbypassrls bool=f,
@@ -65,8 +73,57 @@ pub(super) fn collation(base: BaseType) -> i64 {
     }
 }
 
-pub(super) fn operator_class(base: BaseType) -> i64 {
-    5_000 + i64::from(base.facts().oid)
+/// The operator classes that are no default. They order texts by their bytes, as all others do.
+const PATTERN_CLASSES: [(&str, BaseType); 3] = [
+    ("text_pattern_ops", BaseType::Text),
+    ("varchar_pattern_ops", BaseType::Varchar),
+    ("bpchar_pattern_ops", BaseType::Bpchar),
+];
+
+pub(super) fn operator_class(base: BaseType, name: Option<&str>) -> i64 {
+    let named = PATTERN_CLASSES.iter().position(|(known, _)| Some(*known) == name);
+    5_000 + named.map_or(i64::from(base.facts().oid), |place| place as i64)
+}
+
+fn operator_classes(_: &Source<'_>) -> Rows {
+    let defaults =
+        BaseType::ALL.iter().map(|base| (format!("{}_ops", base.facts().name), *base, true));
+    let all = defaults.chain(PATTERN_CLASSES.map(|(name, base)| (name.to_owned(), base, false)));
+    all.map(|(name, base, is_default)| {
+        row![operator_class(base, Some(&name)), name, i64::from(base.facts().oid), is_default]
+    })
+    .collect()
+}
+
+/// The settings of `ALTER DATABASE`, for the database of the connection.
+fn settings(source: &Source<'_>) -> Rows {
+    let chosen = source
+        .catalog
+        .objects
+        .settings()
+        .filter(|(name, _)| *name != ALL_LETTERS.0 && !name.starts_with("meridian."));
+    let all = Vec::from_iter(chosen.map(|(name, value)| format!("{name}={value}")));
+    let is_own = |name: &String| source.connection.is_none_or(|state| state.database() == *name);
+    let own = source
+        .databases
+        .iter()
+        .zip(FIRST_OID..)
+        .find(|((name, _), _)| is_own(name) && !all.is_empty());
+    Vec::from_iter(own.map(|(_, oid)| row![oid, super::list(all)]))
+}
+
+fn labels(source: &Source<'_>) -> Rows {
+    /// The rows of `pg_enum` have the OIDs from here.
+    const LABEL_OIDS: i64 = 3 << 30;
+    let enums = source.catalog.objects.iter().filter_map(|object| object.declared()?.as_enum());
+    let all = enums.flat_map(|known| {
+        known.labels.iter().zip(1u16..).map(|(label, rank)| (known.id, rank, label))
+    });
+    all.zip(LABEL_OIDS..)
+        .map(|((id, rank, label), own)| {
+            row![own, oid(id), &tables::Value::Float32(rank.into()), &label[..]]
+        })
+        .collect()
 }
 
 fn namespaces(source: &Source<'_>) -> Rows {
@@ -76,77 +133,116 @@ fn namespaces(source: &Source<'_>) -> Rows {
         .iter()
         .filter(|object| object.is_schema())
         .map(|schema| (oid(schema.id), &schema.name[..]));
-    SCHEMAS.into_iter().chain(own).map(|(oid, name)| row![oid, name]).collect()
+    SCHEMAS
+        .into_iter()
+        .filter(|(_, name)| *name != PUBLIC || has_schema(source.catalog, PUBLIC))
+        .chain(own)
+        .map(|(oid, name)| row![oid, name])
+        .collect()
 }
 
 /// The four functions of a type. Clients choose a decoder by their names.
 fn functions(name: &str) -> [Datum; 4] {
     let has_gap = name.starts_with("time")
         || name.starts_with("json")
-        || matches!(name, "array" | "record" | "date" | "interval" | "numeric" | "uuid" | "void");
+        || matches!(
+            name,
+            "array"
+                | "record"
+                | "enum"
+                | "inet"
+                | "date"
+                | "interval"
+                | "numeric"
+                | "uuid"
+                | "void"
+        );
     ["in", "out", "recv", "send"]
         .map(|job| format!("{name}{}{job}", if has_gap { "_" } else { "" }).into())
 }
 
-fn types(_: &Source<'_>) -> Rows {
-    use BaseType as B;
-    let known =
-        BaseType::ALL.iter().map(|base| (Some(*base), base.facts())).map(|(base, facts)| {
-            (base, facts.name, [facts.oid, facts.array_oid], facts.length, facts.category)
+/// A row of `pg_type`.
+#[derive(Clone, Copy)]
+struct Listed<'l> {
+    name: &'l str,
+    base: Option<BaseType>,
+    oids: [u32; 2],
+    length: i16,
+    category: char,
+}
+
+impl Listed<'_> {
+    fn row(self, source: &Source<'_>, is_array: bool) -> Vec<Datum> {
+        use BaseType as B;
+        let Listed { name, base, oids, length, category } = self;
+        let ([own, array], is_enum) = (oids.map(i64::from), category == 'E');
+        let kind = match category {
+            'P' => "p",
+            'E' if !is_array => "e",
+            _ => "b",
+        };
+        let is_preferred = !is_array
+            && matches!(
+                base,
+                Some(B::Bool | B::Text | B::Oid | B::Float8 | B::Timestamptz | B::Interval)
+            );
+        let [input, output, receive, send] = functions(if is_array {
+            "array"
+        } else if is_enum {
+            "enum"
+        } else {
+            name
         });
-    let mut rows = Rows::new();
-    for (base, name, oids, length, category) in
-        known.chain([(None, "record", RECORD_OIDS, -1, 'P')])
-    {
-        let ([oid, array], collation) = (oids.map(i64::from), base.map_or(0, collation));
-        let (kind, storage) =
-            (if category == 'P' { "p" } else { "b" }, if length < 0 { "x" } else { "p" });
-        let is_preferred = matches!(
-            base,
-            Some(B::Bool | B::Text | B::Oid | B::Float8 | B::Timestamptz | B::Interval)
-        );
-        let [input, output, receive, send] = functions(name);
-        rows.push(row![
-            oid,
-            name,
+        let (length, category, prefix, suffix, [own, element, array]) = if is_array {
+            (-1, 'A', "_", "[]", [array, own, 0])
+        } else {
+            (length, category, "", "", [own, 0, array])
+        };
+        let namespace = if is_enum { source.namespace(name) } else { SCHEMAS[0].0 };
+        let (qualified, shown) = is_enum
+            .then(|| (super::qualified(name) + suffix, quote_path(&source.shown(name)) + suffix))
+            .unzip();
+        let mut row = row![
+            own,
+            format!("{prefix}{}", super::short(name)),
+            namespace,
             i64::from(length),
-            (1..=8).contains(&length),
-            kind,
-            category.to_string(),
-            is_preferred,
-            ",",
-            0,
-            array,
-            input,
-            output,
-            receive,
-            send,
-            storage,
-            collation
-        ]);
-        let [input, output, receive, send] = functions("array");
-        rows.extend((array != 0).then(|| {
-            row![
-                array,
-                format!("_{name}"),
-                -1,
-                false,
-                kind,
-                "A",
-                false,
-                ",",
-                oid,
-                0,
-                input,
-                output,
-                receive,
-                send,
-                "x",
-                collation
-            ]
-        }));
+            (1..=8).contains(&length)
+        ];
+        row.extend(row![kind, category.to_string(), is_preferred, ",", element, array]);
+        row.extend(row![input, output, receive, send, if length < 0 { "x" } else { "p" }]);
+        row.extend(row![base.map_or(0, collation), qualified, shown]);
+        row
     }
-    rows
+}
+
+fn types(source: &Source<'_>) -> Rows {
+    let mut all = Vec::from_iter(BaseType::ALL.iter().map(|base| {
+        let facts = base.facts();
+        let category = if *base == BaseType::Enum { 'P' } else { facts.category };
+        Listed {
+            name: facts.name,
+            base: Some(*base),
+            oids: [facts.oid, facts.array_oid],
+            length: facts.length,
+            category,
+        }
+    }));
+    all.push(Listed { name: "record", base: None, oids: RECORD_OIDS, length: -1, category: 'P' });
+    all.extend(source.catalog.objects.iter().filter_map(|object| {
+        let own = scalar::Type::from(object.declared()?);
+        Some(Listed {
+            name: &object.name,
+            base: None,
+            oids: [oid_of(&own), oid_of(&own.array())],
+            length: BaseType::Enum.facts().length,
+            category: 'E',
+        })
+    }));
+    let rows = |listed: Listed<'_>| {
+        [Some(listed.row(source, false)), (listed.oids[1] != 0).then(|| listed.row(source, true))]
+    };
+    all.into_iter().flat_map(rows).flatten().collect()
 }
 
 /// The user of the connection stands for the owner of everything.

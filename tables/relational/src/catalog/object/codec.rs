@@ -34,6 +34,10 @@ pub(super) struct Stored {
     spellings: Spellings,
     #[serde(default, skip_serializing_if = "is_default")]
     ascends: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    counting: Option<crate::catalog::clauses::Counting>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    comment: Option<String>,
     #[serde(flatten)]
     unknown: Unknown,
 }
@@ -46,6 +50,7 @@ enum Kind {
     Schema {},
     Role(Role),
     Bundle(Bundle),
+    Enum(Vec<String>),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -61,12 +66,24 @@ enum Extension {
 
 impl From<Object> for Stored {
     fn from(object: Object) -> Stored {
-        let Object { needs, id, mut name, kind, resolved, spellings, ascends, unknown } = object;
+        let Object {
+            needs,
+            id,
+            mut name,
+            kind,
+            resolved,
+            spellings,
+            ascends,
+            counting,
+            comment,
+            unknown,
+        } = object;
         let extended = |content| (Kind::Schema {}, Some(content));
         let (kind, extension) = match kind {
             ObjectKind::View(view) => (Kind::View(view), None),
             ObjectKind::Sequence(sequence) => (Kind::Sequence(sequence), None),
             ObjectKind::Schema => (Kind::Schema {}, None),
+            ObjectKind::Enum(labels) => (Kind::Enum(labels), None),
             ObjectKind::Role(role) => (Kind::Role(role), None),
             ObjectKind::Bundle(bundle) => (Kind::Bundle(bundle), None),
             ObjectKind::ChangeStream(stream) => extended(Extension::Stream(stream)),
@@ -85,18 +102,42 @@ impl From<Object> for Stored {
                 extended(Extension::DatabaseOptions(options))
             }
         };
-        Stored { needs, id, name, kind, extension, resolved, spellings, ascends, unknown }
+        Stored {
+            needs,
+            id,
+            name,
+            kind,
+            extension,
+            resolved,
+            spellings,
+            ascends,
+            counting,
+            comment,
+            unknown,
+        }
     }
 }
 
 impl From<Stored> for Object {
     fn from(stored: Stored) -> Object {
-        let Stored { needs, id, name, kind, extension, resolved, spellings, ascends, unknown } =
-            stored;
+        let Stored {
+            needs,
+            id,
+            name,
+            kind,
+            extension,
+            resolved,
+            spellings,
+            ascends,
+            counting,
+            comment,
+            unknown,
+        } = stored;
         let kind = match (extension, kind) {
             (None, Kind::View(view)) => ObjectKind::View(view),
             (None, Kind::Sequence(sequence)) => ObjectKind::Sequence(sequence),
             (None, Kind::Schema {}) => ObjectKind::Schema,
+            (None, Kind::Enum(labels)) => ObjectKind::Enum(labels),
             (None, Kind::Role(role)) => ObjectKind::Role(role),
             (None, Kind::Bundle(bundle)) => ObjectKind::Bundle(bundle),
             (Some(Extension::Stream(stream)), _) => ObjectKind::ChangeStream(stream),
@@ -113,7 +154,7 @@ impl From<Stored> for Object {
             }
             _ => name,
         };
-        Object { needs, id, name, kind, resolved, spellings, ascends, unknown }
+        Object { needs, id, name, kind, resolved, spellings, ascends, counting, comment, unknown }
     }
 }
 

@@ -5,6 +5,7 @@
 mod codec;
 
 use super::bundle::Bundle;
+use super::clauses::Counting;
 use super::definition::Unknown;
 use super::meaning::is_marked;
 use super::options::Options;
@@ -13,6 +14,7 @@ use super::role::Role;
 use super::spelling::Spellings;
 use super::stream::Stream;
 use crate::error::{Error, Result};
+use crate::value::{Declared, Enum};
 use proto::level;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,6 +43,10 @@ pub struct Object {
     pub spellings: Spellings,
     /// Whether a sequence gives 1, 2, 3, without reversing their bits (level 6).
     pub ascends: bool,
+    /// The options of such a sequence, if a statement has set some.
+    pub counting: Option<Counting>,
+    /// `COMMENT ON`.
+    pub comment: Option<String>,
     /// See [`Unknown`].
     pub unknown: Unknown,
 }
@@ -70,6 +76,8 @@ pub enum ObjectKind {
     LocalityGroup(Options),
     /// The options of the database that have no effect. A database has at most one such object.
     DatabaseOptions(Options),
+    /// `CREATE TYPE … AS ENUM`, with its labels (level 7).
+    Enum(Vec<String>),
 }
 
 /// A set of names that must differ.
@@ -230,6 +238,7 @@ impl Object {
         let level = match &kind {
             K::View(view) if is_marked(&view.query) => LEVEL_7,
             K::Function(function) if function.texts().any(is_marked) => LEVEL_7,
+            K::Enum(_) => LEVEL_7,
             K::View(_) | K::Sequence(_) | K::Schema => LEVEL_3,
             K::Role(_) | K::Bundle(_) => LEVEL_4,
             K::ChangeStream(_)
@@ -248,6 +257,8 @@ impl Object {
             resolved: None,
             spellings: Spellings::new(),
             ascends: false,
+            counting: None,
+            comment: None,
             unknown: Unknown::new(),
         }
     }
@@ -261,6 +272,17 @@ impl Object {
     pub(crate) fn at_level_6(self, is_needed: bool) -> Object {
         let level = if is_needed { LEVEL_6 } else { 0 };
         Object { needs: self.needs.and(Needs { read: level, write: level }), ..self }
+    }
+
+    /// Keeps programs below level 7 from the object.
+    pub(crate) fn at_level_7(self) -> Object {
+        Object { needs: self.needs.and(Needs { read: LEVEL_7, write: LEVEL_7 }), ..self }
+    }
+
+    /// Returns the type, if the object is an enum.
+    pub fn declared(&self) -> Option<Declared> {
+        let ObjectKind::Enum(labels) = &self.kind else { return None };
+        Some(Enum { id: self.id, name: self.name.clone(), labels: labels.clone() }.into())
     }
 
     /// Returns the view, if the object is a view.
@@ -307,6 +329,7 @@ impl Object {
     pub fn what(&self) -> &'static str {
         match self.kind {
             ObjectKind::View(_) => "view",
+            ObjectKind::Enum(_) => "type",
             ObjectKind::Sequence(_) => "sequence",
             ObjectKind::Schema => "schema",
             ObjectKind::Role(_) => "role",
@@ -331,7 +354,9 @@ impl Object {
             K::Function(_) => ElementKind::Function,
             K::VectorIndex(_) => ElementKind::VectorIndex,
             K::LocalityGroup(_) => ElementKind::LocalityGroup,
-            K::Role(_) | K::Bundle(_) | K::DroppedStream | K::DatabaseOptions(_) => return None,
+            K::Enum(_) | K::Role(_) | K::Bundle(_) | K::DroppedStream | K::DatabaseOptions(_) => {
+                return None;
+            }
         })
     }
 
@@ -345,6 +370,7 @@ impl Object {
             | K::Bundle(_)
             | K::ChangeStream(_)
             | K::Function(_)
+            | K::Enum(_)
             | K::VectorIndex(_) => Some(Namespace::Main),
             K::Role(_) => Some(Namespace::Roles),
             K::LocalityGroup(_) => Some(Namespace::LocalityGroups),
@@ -364,6 +390,7 @@ impl Object {
             | K::Bundle(_)
             | K::ChangeStream(_)
             | K::Function(_)
+            | K::Enum(_)
             | K::VectorIndex(_) => false,
         }
     }
@@ -407,7 +434,7 @@ impl FromIterator<Object> for Objects {
 
 impl Objects {
     /// Replaces or removes some objects, and shares the others.
-    pub(super) fn with(&self, changed: BTreeMap<u32, Option<Object>>) -> Objects {
+    pub(crate) fn with(&self, changed: BTreeMap<u32, Option<Object>>) -> Objects {
         let All { mut by_id, mut names } = All::clone(&self.0);
         let name =
             |object: &Object| Some((object.namespace()?, Arc::from(object.name.to_lowercase())));

@@ -1,6 +1,8 @@
 //! The foreign keys of a large statement, which wait for its end in temporary files (Z7).
 
+use super::deferred::{Deferred, postpone};
 use super::{References, Released, referenced_key, target, unknown, values_of};
+use crate::catalog::clauses::Action;
 use crate::catalog::{Catalog, Table};
 use crate::encoding::{pack, unpack};
 use crate::error::{Error, Result};
@@ -36,6 +38,7 @@ pub(super) struct SpilledRelease {
     constraint: usize,
     values: proto::Value,
     is_deleted: bool,
+    action: Action,
     after_write: u64,
 }
 
@@ -54,13 +57,23 @@ impl Gone {
         let Some(portion) = self.spilled.portion().await? else {
             return Ok(Some(std::mem::take(&mut self.rest)).filter(|rest| !rest.is_empty()));
         };
-        let released =
-            |(key, SpilledRelease { from, constraint, values, is_deleted, after_write })| {
-                let from = table(catalog, from)?.clone();
-                let values =
-                    unpack(&values, from.definition().foreign_keys[constraint].columns.len())?;
-                Ok(Released { key, from, constraint, values, is_deleted, after_write })
-            };
+        let released = |(
+            key,
+            SpilledRelease { from, constraint, values, is_deleted, action, after_write },
+        )| {
+            let from = table(catalog, from)?.clone();
+            let values = unpack(&values, from.definition().foreign_keys[constraint].columns.len())?;
+            Ok(Released {
+                key,
+                action,
+                successor: None,
+                from,
+                constraint,
+                values,
+                is_deleted,
+                after_write,
+            })
+        };
         portion.into_iter().map(released).collect::<Result<_>>().map(Some)
     }
 }
@@ -83,14 +96,15 @@ impl References {
         }
         let Spilled { released, cascading, .. } = &mut self.spilled;
         for (all, spool) in [(&mut self.released, released), (&mut self.cascading, cascading)] {
-            for Released { key, from, constraint, values, is_deleted, after_write } in
-                std::mem::take(all).into_values()
+            for Released {
+                key, from, constraint, values, is_deleted, action, after_write, ..
+            } in std::mem::take(all).into_values()
             {
                 let (from, values) = (from.id(), pack(&values)?);
                 spool.push(
                     txn,
                     &key,
-                    &SpilledRelease { from, constraint, values, is_deleted, after_write },
+                    &SpilledRelease { from, action, constraint, values, is_deleted, after_write },
                 )?;
             }
         }
@@ -108,9 +122,9 @@ impl References {
                 let reader = txn.claiming(Claim::reader(of_path[0].1.path, Columns::NONE));
                 let found = reader.get_many(&keys, LockMode::Shared).await?;
                 let missing = by_key.into_iter().zip(found).filter(|(_, found)| found.is_none());
-                missing
-                    .flat_map(|(same, _)| same)
-                    .try_for_each(|(key, need)| need.check_ended(key, txn, catalog))?;
+                missing.flat_map(|(same, _)| same).try_for_each(|(key, need)| {
+                    need.check_ended(key, txn, catalog, self.deferred.as_deref())
+                })?;
             }
         }
         Ok(())
@@ -119,7 +133,13 @@ impl References {
 
 impl SpilledNeed {
     /// Fails unless a later change has ended the row's reference to a missing key.
-    fn check_ended(&self, missing: &Key, txn: &ReadWrite, catalog: &Catalog) -> Result<()> {
+    fn check_ended(
+        &self,
+        missing: &Key,
+        txn: &ReadWrite,
+        catalog: &Catalog,
+        deferred: Option<&Deferred>,
+    ) -> Result<()> {
         let from = table(catalog, self.from)?;
         let Some(row) = txn
             .written(&self.row)
@@ -134,6 +154,12 @@ impl SpilledNeed {
         if referenced_key(target(catalog, constraint)?, constraint, &values)?.1 != *missing {
             return Ok(());
         }
-        Err(unknown(from, self.constraint, &from.key_values(&row), &values))
+        postpone(
+            deferred,
+            from,
+            self.constraint,
+            &values,
+            unknown(from, self.constraint, &from.key_values(&row), &values),
+        )
     }
 }

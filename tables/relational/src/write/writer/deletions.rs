@@ -6,6 +6,7 @@ use super::super::stamped;
 use super::Writer;
 use crate::catalog::{Access, Table};
 use crate::error::Result;
+use crate::write::references::References;
 use crate::{Row, capture, plants};
 use futures::future::try_join_all;
 use proto::Key;
@@ -115,11 +116,15 @@ impl Writer<'_> {
         Ok(())
     }
 
-    /// Deletes the rows that refer to the deleted rows so far with `ON DELETE CASCADE`.
+    /// Deletes or changes the rows that refer to the deleted rows so far.
     pub(super) async fn remove_referring(&mut self) -> Result<()> {
         let mut cascading = self.references.take_cascades(self.txn)?;
         while let Some(portion) = cascading.portion(self.catalog).await? {
             for gone in portion {
+                if !gone.cascades() {
+                    Box::pin(self.change_referring(self.txn, gone)).await?;
+                    continue;
+                }
                 self.references.begin_cascade(&gone);
                 let mut resume = None;
                 loop {
@@ -137,12 +142,13 @@ impl Writer<'_> {
 
     /// Checks that no row refers to a key that is gone. The error is that of the first such key.
     pub(super) async fn check_unreferred(&mut self) -> Result<()> {
+        let deferred = self.references.deferred.clone();
         let (txn, mut released) = (self.txn, self.references.take_released(self.txn)?);
         while let Some(portion) = released.portion(self.catalog).await? {
             for some in portion.chunks(PARENTS_AT_ONCE) {
                 let searches = some
                     .iter()
-                    .map(|gone| async move { referring(txn, gone, &mut None).await.map(drop) });
+                    .map(|gone| References::check_unreferred(deferred.as_deref(), txn, gone));
                 futures::future::join_all(searches).await.into_iter().collect::<Result<()>>()?;
             }
         }

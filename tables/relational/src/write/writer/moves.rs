@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 impl Writer<'_> {
     /// Like [`replace`](Self::replace), but the key may change. All old rows go before the first
-    /// new one comes. Foreign keys see an update, so nothing cascades.
+    /// new one comes. Foreign keys see an update.
     ///
     /// # Errors
     /// As for `replace` and `insert`. `Unsupported` for a row with interleaved children.
@@ -24,6 +24,15 @@ impl Writer<'_> {
         rows: Vec<(Row, Row)>,
     ) -> Result<()> {
         self.catalog.check(table, crate::catalog::Access::Update(set))?;
+        self.move_rows(table, set, rows).await
+    }
+
+    pub(super) async fn move_rows(
+        &mut self,
+        table: &Arc<Table>,
+        set: &[usize],
+        rows: Vec<(Row, Row)>,
+    ) -> Result<()> {
         let (old, new) = self.updated(table, set, rows)?;
         let keyed = |rows: Vec<Row>| -> Result<Vec<Keyed>> {
             rows.into_iter().map(|row| Ok((table.encode_key(&row)?, row))).collect()

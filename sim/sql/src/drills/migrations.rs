@@ -1,0 +1,249 @@
+//! The drill `migrations`: clients of the PostgreSQL port at READ COMMITTED (G22 to G31).
+//!
+//! That level has no serial order, so no model can replay it. Instead, each transaction adds a row
+//! to `done`, and [`INVARIANTS`] compare all other rows and the catalog with that table.
+
+use crate::cast::Cast;
+use crate::fronts::Stop;
+use crate::fronts::port::Client;
+use crate::pick;
+use crate::plan::{Manners, Task};
+use futures::future::{Either, select};
+use rand::Rng;
+use rand::rngs::SmallRng;
+use serde::{Deserialize, Serialize};
+use sim::history::Violation;
+use sql::Database;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+pub const SCHEMA: &[&str] = &[
+    "ALTER DATABASE postgres SET default_transaction_isolation = 'read committed'",
+    "CREATE TABLE accounts (id bigint PRIMARY KEY, balance bigint NOT NULL)",
+    "CREATE TABLE jobs (id bigint PRIMARY KEY, worker bigint)",
+    "CREATE TABLE done (id bigint PRIMARY KEY, source bigint, target bigint, job bigint, turn bigint, version bigint)",
+    "INSERT INTO accounts SELECT generate_series(0, 3), 0",
+    "INSERT INTO jobs SELECT generate_series(0, 29)",
+];
+
+/// A checker, its rule, and a query that must have no rows at any time.
+#[rustfmt::skip]
+const INVARIANTS: [(&str, &str, &str); 4] = [
+    ("conservation", "G22", "SELECT * FROM accounts a
+        WHERE balance <> (SELECT count(*) FROM done WHERE target = a.id) - (SELECT count(*) FROM done WHERE source = a.id)"),
+    ("queue", "G25", "SELECT * FROM jobs LEFT JOIN done ON job = jobs.id WHERE worker IS DISTINCT FROM done.id"),
+    ("holders", "G26", "SELECT turn FROM done GROUP BY turn HAVING count(turn) > 1"),
+    ("catalog", "G27", "SELECT * FROM (SELECT 'v' || version AS name FROM done WHERE version IS NOT NULL) versions
+        FULL JOIN (SELECT relname::text AS name FROM pg_class WHERE relname ~ '^v[0-9]') indexes USING (name)
+        WHERE versions.name IS NULL OR indexes.name IS NULL"),
+];
+
+/// A transaction that has not ended after this time is in a deadlock.
+const STUCK_AFTER: Duration = Duration::from_secs(200);
+/// Longer than the lease of an advisory lock.
+const OUTAGE: Duration = Duration::from_secs(12);
+const SIMPLE: Manners = Manners { is_extended: false, copies: false };
+
+/// A transaction. It is repeated until it commits, or until its outcome is unknown.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Request {
+    pub(super) id: usize,
+    pub(super) kind: Kind,
+    /// The time between its first and its last statements.
+    pause: Duration,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) enum Kind {
+    /// With `reads`, the client computes the balances from `SELECT … FOR UPDATE`.
+    Transfer { source: u8, target: u8, reads: bool },
+    /// Takes a job with `SKIP LOCKED`.
+    Claim,
+    /// Counts the earlier turns under an advisory lock. An outage lets that lock lapse.
+    Turn { is_local: bool, has_outage: bool },
+    /// Creates an index, and may rewrite `accounts`. Its last statement may fail.
+    Migration { rewrites: bool, fails: bool },
+    /// Only adds its row, at the level SERIALIZABLE.
+    Serializable,
+    /// Checks an invariant.
+    Check(usize),
+}
+
+impl Request {
+    pub(super) fn draw(rng: &mut SmallRng, id: usize) -> Request {
+        let kind = match rng.random_range(0..20) {
+            0..7 => Kind::Transfer {
+                source: rng.random_range(0..4),
+                target: rng.random_range(0..4),
+                reads: rng.random(),
+            },
+            7..10 => Kind::Claim,
+            10..14 => Kind::Turn { is_local: rng.random(), has_outage: false },
+            14..16 => Kind::Migration { rewrites: rng.random(), fails: rng.random_bool(0.3) },
+            16..18 => Kind::Serializable,
+            _ => Kind::Check(rng.random_range(0..INVARIANTS.len())),
+        };
+        Request { id, kind, pause: Duration::from_millis(pick(rng, &[0, 10, 100])) }
+    }
+}
+
+impl Cast<'_> {
+    pub async fn request(&self, task: &Task, request: &Request) -> Result<(), Violation> {
+        let process = self.process(task.actor).await?;
+        if let Kind::Check(number) = request.kind {
+            return self.check(&process.database, INVARIANTS[number]).await;
+        }
+        let (subject, mut request) = (task.to_string(), request.clone());
+        let id = request.id;
+        let attempt = async || {
+            let mut client = Client::connect(&process.database, SIMPLE)?;
+            let outcome = match self.run_request(&mut client, &mut request).await {
+                Err(Stop::Unknown(_)) => Ok(None),
+                ended => ended.map(Some),
+            };
+            client.close().await;
+            outcome
+        };
+        let work = pin!(self.survive(task, &process, self.persist(&subject, attempt)));
+        let Either::Left((ended, _)) = select(work, pin!(self.pause(STUCK_AFTER))).await else {
+            return Err(Violation::new("deadlock", "G23", format!("{task}\nnever ends")));
+        };
+        let journal = &mut *self.journal.borrow_mut();
+        match ended.transpose()?.flatten() {
+            Some(has_committed) => journal.outcomes.push((id, has_committed)),
+            None => journal.unknown += 1,
+        }
+        Ok(())
+    }
+
+    /// Returns whether the transaction has committed.
+    async fn run_request(&self, client: &mut Client, request: &mut Request) -> Result<bool, Stop> {
+        let Request { id, kind, pause } = *request;
+        let note = |columns: &str, values: &str| {
+            format!("INSERT INTO done (id, {columns}) VALUES ({id}, {values})")
+        };
+        client.ask(&["BEGIN"]).await?;
+        let last = match kind {
+            Kind::Transfer { source, target, reads } => {
+                for (account, amount) in [(source, -1), (target, 1)] {
+                    let balance = if reads {
+                        client
+                            .value(&format!(
+                                "SELECT balance FROM accounts WHERE id = {account} FOR UPDATE"
+                            ))
+                            .await?
+                    } else {
+                        "balance".into()
+                    };
+                    self.pause(pause).await;
+                    client.ask(&[&format!("UPDATE accounts SET balance = {balance} + {amount} WHERE id = {account}")]).await?;
+                }
+                note("source, target", &format!("{source}, {target}"))
+            }
+            Kind::Claim => {
+                let job = client.value("SELECT id FROM jobs WHERE worker IS NULL ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED").await?;
+                format!("UPDATE jobs SET worker = {id} WHERE id = {job}; {}", note("job", &job))
+            }
+            Kind::Turn { is_local, has_outage } => {
+                client
+                    .ask(&[if is_local {
+                        "SELECT pg_advisory_xact_lock(1)"
+                    } else {
+                        "SELECT pg_advisory_lock(1)"
+                    }])
+                    .await?;
+                let turn = client.value("SELECT count(turn) FROM done").await?;
+                if has_outage {
+                    request.kind = Kind::Turn { is_local, has_outage: false };
+                    self.black_out(OUTAGE)
+                        .await
+                        .map_err(|violation| Stop::Wrong(violation.to_string()))?;
+                    self.pause(OUTAGE).await;
+                }
+                note("turn", &turn)
+            }
+            Kind::Migration { rewrites, fails } => {
+                let own = note("version", &id.to_string());
+                let retype = format!(
+                    "ALTER TABLE accounts ALTER balance TYPE {} USING balance + 0",
+                    ["int", "bigint"][id % 2]
+                );
+                client
+                    .ask(&[
+                        if rewrites { &retype } else { "" },
+                        &own,
+                        &format!("CREATE INDEX v{id} ON done (source)"),
+                    ])
+                    .await?;
+                if fails { own } else { "SELECT count(*) FROM accounts".into() }
+            }
+            Kind::Serializable | Kind::Check(_) => {
+                format!("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; {}", note("job", "NULL"))
+            }
+        };
+        self.pause(pause).await;
+        match client.ask(&[&last, "COMMIT"]).await {
+            Err(Stop::Refused(..)) if matches!(kind, Kind::Migration { fails: true, .. }) => {
+                Ok(false)
+            }
+            ended => ended.map(|_| true),
+        }
+    }
+
+    async fn rows(&self, database: &Arc<Database>, query: &str) -> Result<Vec<String>, Violation> {
+        let ask = async || Client::connect(database, SIMPLE)?.ask(&[query]).await;
+        let rows = self.persist(query, ask).await?.rows.into_iter();
+        Ok(rows
+            .map(|row| Vec::from_iter(row.into_iter().map(Option::unwrap_or_default)).join(", "))
+            .collect())
+    }
+
+    async fn check(
+        &self,
+        database: &Arc<Database>,
+        (checker, rule, query): (&'static str, &str, &str),
+    ) -> Result<(), Violation> {
+        let rows = self.rows(database, query).await?;
+        if rows.is_empty() {
+            Ok(())
+        } else {
+            Err(Violation::new(checker, rule, format!("{query}\nreturns {rows:?}")))
+        }
+    }
+
+    /// Checks the indexes, the invariants, and the outcomes that clients were told.
+    pub(super) async fn audit_migrations(&self) -> Result<(), Violation> {
+        let database = &self.database;
+        let through = |index: &str| format!("SELECT id FROM done /*@ FORCE_INDEX = {index} */");
+        for index in
+            self.rows(database, "SELECT relname FROM pg_class WHERE relname ~ '^v[0-9]'").await?
+        {
+            self.check(
+                database,
+                (
+                    "indexes",
+                    "G30",
+                    &format!("{} EXCEPT {}", through("_BASE_TABLE"), through(&index)),
+                ),
+            )
+            .await?;
+        }
+        for invariant in INVARIANTS {
+            self.check(database, invariant).await?;
+        }
+        let stored = self.rows(database, &through("_BASE_TABLE")).await?;
+        let outcomes = &self.journal.borrow().outcomes;
+        match outcomes
+            .iter()
+            .find(|(id, has_committed)| stored.contains(&id.to_string()) != *has_committed)
+        {
+            Some((id, _)) => Err(Violation::new(
+                "outcomes",
+                "G27",
+                format!("the client of transaction {id} was told the wrong outcome"),
+            )),
+            None => Ok(()),
+        }
+    }
+}

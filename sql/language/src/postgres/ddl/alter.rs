@@ -1,0 +1,342 @@
+//! The clauses of `ALTER TABLE`.
+
+use super::objects::new_name_in;
+use super::{Planner, altered, check_exact, differs_in_case, has_column};
+use crate::postgres::parse::{Alteration, Ddl};
+use crate::postgres::texts;
+use tables::catalog::clauses::in_schema_of;
+use tables::catalog::{Column, Index, Numbering, Table};
+use tables::change::edit::{Restated, SequenceOption, TableEdit};
+use tables::change::{Change, ColumnDefinition, TableChange};
+use tables::postgres::{SqlState, quote_ident};
+use tables::{Error, Result};
+
+impl Ddl {
+    /// The statements to plan one after the other. `ALTER TABLE` adds its foreign keys late, because
+    /// another clause may add the key that they refer to.
+    pub fn steps(&self) -> Vec<Ddl> {
+        use {Alteration as A, TableChange as C};
+        let Ddl::AlterTable { name, if_exists, alterations } = self else {
+            return vec![self.clone()];
+        };
+        let mut steps = Vec::from_iter(alterations.iter().map(|clause| vec![clause.clone()]));
+        steps.sort_by_key(|step| match step[0] {
+            A::Change(C::Rename { .. }) => 2,
+            A::AddConstraint(C::AddForeignKey(_), _)
+            | A::Change(C::Edit(TableEdit::Validate(_))) => 1,
+            _ => 0,
+        });
+        steps.resize(steps.len().max(1), Vec::new());
+        steps
+            .into_iter()
+            .map(|alterations| Ddl::AlterTable {
+                name: name.clone(),
+                if_exists: *if_exists,
+                alterations,
+            })
+            .collect()
+    }
+}
+
+fn exact<'t>(table: &'t Table, name: &str) -> Result<&'t Column> {
+    table
+        .columns()
+        .iter()
+        .find(|column| column.name == name && !column.hidden)
+        .ok_or_else(|| Error::unknown_column(table.name(), name))
+}
+
+/// The texts of a table that `edit` changes.
+pub(super) fn restated(table: &Table, edit: impl Fn(&str) -> Result<String>) -> Result<Restated> {
+    let mut all = table
+        .definition()
+        .clone()
+        .texts_mut()
+        .map(|text| Ok((text.clone(), edit(text)?)))
+        .collect::<Result<Restated>>()?;
+    all.retain(|(old, new)| old != new);
+    Ok(all)
+}
+
+/// Whether an expression or the predicate of an index reads a column.
+fn computes_with(table: &Table, index: &Index, column: &str) -> bool {
+    let shape = table.definition().shape(index);
+    let mut all = shape.parts.into_iter().filter_map(|part| part.expression).chain(shape.predicate);
+    all.any(|text| texts::with_column(&text, column, ".").is_ok_and(|edited| edited != text))
+}
+
+impl Planner<'_> {
+    pub(super) fn edit(&mut self, table: &Table, edit: TableEdit) {
+        self.push(altered(table.name(), TableChange::Edit(edit)));
+    }
+
+    fn skip(&mut self, table: &Table, column: &str, why: &str) {
+        self.plan
+            .notices
+            .push(format!("column \"{column}\" of relation \"{}\" {why}, skipping", table.name()));
+    }
+
+    fn require_values<'n>(&mut self, table: &Table, names: impl Iterator<Item = &'n String>) {
+        names.for_each(|name| {
+            self.push(altered(
+                table.name(),
+                TableChange::SetNotNull { name: name.clone(), not_null: true },
+            ))
+        });
+    }
+
+    pub(super) fn alter(&mut self, table: &Table, clause: Alteration) -> Result<()> {
+        let is_rename = matches!(
+            clause,
+            Alteration::Change(
+                TableChange::Rename { .. }
+                    | TableChange::RenameColumn { .. }
+                    | TableChange::Edit(TableEdit::SetSchema(_))
+            )
+        );
+        if table.definition().materialized.is_some() && !is_rename {
+            return Err(
+                SqlState::WrongObjectType.error(format!("\"{}\" is not a table", table.name()))
+            );
+        }
+        match clause {
+            Alteration::Change(TableChange::Edit(edit)) => self.plan_edit(table, edit)?,
+            Alteration::Change(change) => self.change(table, change)?,
+            Alteration::UnlessColumn(name, _) if has_column(table, &name) => {
+                self.skip(table, &name, "already exists")
+            }
+            Alteration::UnlessColumn(_, clauses) => {
+                clauses.into_iter().try_for_each(|clause| self.alter(table, clause))?
+            }
+            Alteration::AddConstraint(TableChange::AddForeignKey(key), clauses) => {
+                self.add_foreign_key(table, key, clauses)?
+            }
+            Alteration::AddConstraint(change, clauses) => {
+                self.push(Change::AlterTable { name: table.name().to_owned(), change, clauses })
+            }
+            Alteration::AddPrimaryKey(key) => {
+                check_exact(table, &key.columns)?;
+                self.require_values(table, key.columns.iter());
+                self.edit(table, TableEdit::SetKey(Some(key)));
+            }
+            Alteration::DropConstraint { name, if_exists, cascades } => {
+                self.drop_constraint(table, name, if_exists, cascades)
+            }
+            Alteration::DropColumn { name, if_exists: true, .. } if !has_column(table, &name) => {
+                self.skip(table, &name, "does not exist")
+            }
+            Alteration::DropColumn { name, cascades, .. } => {
+                self.drop_column(table, &name, cascades)?
+            }
+            Alteration::Retype(column, using) => self.retype(table, column, using)?,
+            Alteration::SetNumberedDefault(column, default, sequence) => {
+                self.free_default(table, &column)?;
+                let sequence = self.named_sequence(&sequence)?;
+                self.push(Change::SetNumberedDefault {
+                    table: table.name().to_owned(),
+                    column,
+                    default,
+                    sequence,
+                });
+            }
+            Alteration::IfExists(TableEdit::DropIdentity(name))
+                if matches!(exact(table, &name)?.numbering, None | Some(Numbering::Serial)) =>
+            {
+                self.skip(table, &name, "is not an identity column")
+            }
+            Alteration::IfExists(TableEdit::DropExpression(name))
+                if exact(table, &name)?.generated.is_none() =>
+            {
+                self.skip(table, &name, "is not a stored generated column")
+            }
+            Alteration::IfExists(edit) => self.edit(table, edit),
+        }
+        Ok(())
+    }
+
+    fn change(&mut self, table: &Table, mut change: TableChange) -> Result<()> {
+        match &mut change {
+            TableChange::AddColumn { column, .. }
+                if table.column(&column.name).is_ok() && !has_column(table, &column.name) =>
+            {
+                return Err(differs_in_case());
+            }
+            TableChange::AddColumn { column, .. } => self.resolve_column(column)?,
+            TableChange::RenameColumn { name, to } => {
+                exact(table, name)?;
+                let texts = restated(table, |text| texts::with_column(text, name, to))?;
+                change = TableChange::Edit(TableEdit::RenameColumn {
+                    name: name.clone(),
+                    to: to.clone(),
+                    texts,
+                });
+            }
+            TableChange::SetDefault { name, .. } => self.free_default(table, name)?,
+            TableChange::SetSequence { name, sequence } => {
+                self.free_default(table, name)?;
+                *sequence = self.named_sequence(sequence)?;
+            }
+            TableChange::SetDeletion(Some((name, _))) | TableChange::SetNotNull { name, .. } => {
+                check_exact(table, [&*name])?
+            }
+            TableChange::AddUnique(key) => check_exact(table, &key.columns)?,
+            TableChange::Rename { to, .. } => *to = in_schema_of(table.name(), to),
+            _ => {}
+        }
+        self.push(altered(table.name(), change));
+        Ok(())
+    }
+
+    fn plan_edit(&mut self, table: &Table, mut edit: TableEdit) -> Result<()> {
+        match &mut edit {
+            TableEdit::SetSchema(to) => *to = new_name_in(self.catalog, to, table.name())?,
+            TableEdit::Materialize { query, tables, .. } => {
+                (*query, *tables) = self.stored_query(table.name(), query)?
+            }
+            TableEdit::Promote { index, is_primary: true } => {
+                let key = table
+                    .index(&in_schema_of(table.name(), index))
+                    .map_or(&[][..], |index| index.indexed());
+                self.require_values(
+                    table,
+                    key.iter().map(|position| &table.columns()[*position].name),
+                );
+            }
+            // A dump gives a `serial` column its counter in this way.
+            TableEdit::AlterIdentity { column, numbering: None, options }
+                if exact(table, column)?.numbering == Some(Numbering::Serial)
+                    && let [SequenceOption::Restart(start @ Some(_))] = options[..] =>
+            {
+                return self.change(
+                    table,
+                    TableChange::AlterIdentity { name: column.clone(), start, skip: None },
+                );
+            }
+            TableEdit::AddIdentity { column, .. }
+            | TableEdit::AlterIdentity { column, .. }
+            | TableEdit::DropIdentity(column)
+            | TableEdit::DropExpression(column) => check_exact(table, [&*column])?,
+            _ => {}
+        }
+        self.edit(table, edit);
+        Ok(())
+    }
+
+    /// Prepares a column for another default. The sequence of a `serial` column stays.
+    fn free_default(&mut self, table: &Table, name: &str) -> Result<()> {
+        let column = exact(table, name)?;
+        if column.generated.is_some() {
+            return Err(Error::syntax(format!("column \"{name}\" is a generated column")));
+        }
+        let own = column
+            .sequence
+            .filter(|_| column.numbering == Some(Numbering::Serial))
+            .and_then(|id| self.catalog.named_sequence(self.catalog.objects.by_id(id)?));
+        own.map_or(Ok(()), |own| self.named_sequence(&texts::with_schema(&own.name)).map(drop))
+    }
+
+    fn retype(
+        &mut self,
+        table: &Table,
+        mut column: ColumnDefinition,
+        using: Option<String>,
+    ) -> Result<()> {
+        self.resolve_column(&mut column)?;
+        let old = exact(table, &column.name)?;
+        if using.is_none()
+            && old.data_type.same_kind(&column.data_type)
+            && column
+                .declared
+                .zip(old.declared)
+                .is_some_and(|(new, old)| new == old || new.includes(old))
+        {
+            if column.declared != old.declared {
+                self.push(altered(table.name(), TableChange::SetType(column)));
+            }
+            return Ok(());
+        }
+        let is_indexed = table.columns().iter().any(|other| {
+            other.serves_index()
+                && other.data_type.same_kind(&old.data_type)
+                && other.generated.iter().any(|of| of.uses.contains(&old.id))
+        });
+        if is_indexed && !old.data_type.same_kind(&column.data_type) {
+            return Err(Error::unsupported(
+                "a new type is not supported for a column in an index's expression",
+            )
+            .with_hint("drop the index first"));
+        }
+        self.edit(
+            table,
+            TableEdit::Retype {
+                using: using.unwrap_or(quote_ident(&column.name)),
+                column: column.into(),
+            },
+        );
+        Ok(())
+    }
+
+    fn drop_constraint(&mut self, table: &Table, name: String, if_exists: bool, cascades: bool) {
+        let definition = table.definition();
+        if definition.key_name.as_ref() == Some(&name) {
+            let is_key = |ids: &[u32]| {
+                ids.len() == definition.key.len()
+                    && definition.key.iter().all(|part| ids.contains(&part.column))
+            };
+            self.drop_references(table, |key| cascades && is_key(&key.referenced));
+            return self.edit(table, TableEdit::SetKey(None));
+        }
+        if cascades {
+            self.release(&in_schema_of(table.name(), &name));
+        }
+        let change = TableChange::DropConstraint { name };
+        self.push(altered(
+            table.name(),
+            if if_exists { TableChange::IfExists(change.into()) } else { change },
+        ));
+    }
+
+    /// Drops a column with the table's own constraints and indexes that use it.
+    pub(super) fn drop_column(&mut self, table: &Table, name: &str, cascades: bool) -> Result<()> {
+        let (definition, id) = (table.definition(), exact(table, name)?.id);
+        if cascades {
+            self.drop_dependents(table, id)?;
+            let mut generated = table.columns().iter().filter(|other| {
+                !other.hidden && other.generated.iter().any(|of| of.uses.contains(&id))
+            });
+            generated.try_for_each(|other| self.drop_column(table, &other.name, true))?;
+        }
+        let checks = definition
+            .checks
+            .iter()
+            .filter(|check| check.formula.uses.contains(&id))
+            .map(|check| &check.name);
+        let keys = definition
+            .foreign_keys
+            .iter()
+            .filter(|key| key.columns.contains(&id))
+            .map(|key| &key.name);
+        let primary = definition
+            .key_name
+            .iter()
+            .filter(|_| definition.key.iter().any(|part| part.column == id));
+        checks
+            .chain(keys)
+            .chain(primary)
+            .for_each(|name| self.drop_constraint(table, name.clone(), false, false));
+        for index in table
+            .declared_indexes()
+            .map(|index| index.definition())
+            .filter(|index| !index.is_managed)
+        {
+            if index.key.iter().any(|part| part.column == id)
+                || index.storing.contains(&id)
+                || computes_with(table, index, name)
+            {
+                self.drop_one(&index.name, &[], false)?;
+            }
+        }
+        self.push(altered(table.name(), TableChange::DropColumn { name: name.to_owned() }));
+        Ok(())
+    }
+}

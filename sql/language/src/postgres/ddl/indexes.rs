@@ -1,0 +1,104 @@
+//! Indexes on expressions and partial indexes, which hidden generated columns serve (G34).
+
+use super::{Planner, altered, check_exact, differs_in_case};
+use crate::postgres::bind::over_columns;
+use crate::postgres::parse::TypeName;
+use crate::postgres::{PUBLIC, find};
+use scalar::{Type, Volatility};
+use tables::catalog::Table;
+use tables::catalog::clauses::in_schema_of;
+use tables::change::{Change, ColumnDefinition, CreateIndex, Expression, TableChange};
+use tables::postgres::SqlState;
+use tables::{Error, Result};
+
+/// The type of an expression that an index may have.
+fn type_of(table: &Table, text: &str) -> Result<TypeName> {
+    let bound = over_columns(table.columns(), text)?;
+    if bound.volatility() != Volatility::Immutable {
+        return Err(SqlState::InvalidObjectDefinition
+            .error("functions in an index must be marked IMMUTABLE"));
+    }
+    let declared = match &bound.data_type {
+        Type::Postgres(declared) => Some(*declared),
+        other => other.base().map(Into::into),
+    };
+    let declared = declared
+        .ok_or_else(|| Error::unsupported("an index on an array or a row is not supported"))?;
+    Ok(TypeName { declared, is_array: false, own: None })
+}
+
+impl Planner<'_> {
+    pub(super) fn create_index(&mut self, mut index: CreateIndex) -> Result<()> {
+        index.table = self.existing(&index.table)?;
+        let (table, name) =
+            (self.catalog.table(&index.table)?, in_schema_of(&index.table, &index.name));
+        match find(self.catalog, &name, &[PUBLIC.to_owned()]) {
+            None if self.catalog.table_of_index(&name).is_some() => return Err(differs_in_case()),
+            Some(_) if index.if_not_exists => {
+                self.plan
+                    .notices
+                    .push(format!("relation \"{}\" already exists, skipping", index.name));
+                return Ok(());
+            }
+            _ => {}
+        }
+        let shape = index.clauses.shape.clone().unwrap_or_default();
+        let guarded = |value: &str| {
+            shape.predicate.as_ref().map_or(value.to_owned(), |predicate| {
+                format!("CASE WHEN {predicate} THEN {value} END")
+            })
+        };
+        for (part, (name, _)) in shape.parts.iter().zip(&mut index.columns) {
+            if let Some(expression) = &part.expression {
+                *name = self.add_hidden(table, name, guarded(expression))?;
+            }
+        }
+        type_of(table, &guarded("true"))?;
+        if index.unique && shape.predicate.is_some() && index.not_null.is_empty() {
+            index.not_null.push(self.add_hidden(table, "", guarded("true"))?);
+            index.storing.extend(index.not_null.clone());
+        }
+        check_exact(table, index.columns.iter().map(|(name, _)| name).chain(&index.storing))?;
+        index.interleave_in = index.interleave_in.map(|name| self.existing(&name)).transpose()?;
+        self.push(Change::CreateIndex(index));
+        Ok(())
+    }
+
+    /// Adds a hidden generated column, and returns its name.
+    fn add_hidden(&mut self, table: &Table, label: &str, text: String) -> Result<String> {
+        let name = format!(
+            "{label}${}",
+            table.definition().next_column as usize + self.plan.changes.len()
+        );
+        let plain = type_of(table, &text)?.column(&name)?;
+        let column = ColumnDefinition {
+            generated: Some(Expression { text, columns: Vec::new() }),
+            is_stored: true,
+            hidden: true,
+            ..plain
+        };
+        self.push(altered(table.name(), TableChange::AddColumn { column, if_not_exists: false }));
+        Ok(name)
+    }
+
+    /// The changes that drop the hidden columns of an index.
+    pub(super) fn hidden_columns_of(&self, name: &str) -> Vec<Change> {
+        let Some(table) = self.catalog.table_of_index(name) else { return Vec::new() };
+        let index = table.index(name).map(|index| index.definition()).into_iter();
+        let ids =
+            index.flat_map(|index| index.key.iter().map(|part| &part.column).chain(&index.storing));
+        let hidden = ids
+            .filter_map(|id| table.definition().column(*id))
+            .filter(|column| column.serves_index());
+        hidden
+            .map(|column| {
+                altered(
+                    table.name(),
+                    TableChange::IfExists(
+                        TableChange::DropColumn { name: column.name.clone() }.into(),
+                    ),
+                )
+            })
+            .collect()
+    }
+}

@@ -1,0 +1,290 @@
+//! Changes of sequences and enums, renames of objects, and comments.
+
+use super::alter::restated;
+use super::{PUBLIC_COMMENT, PUBLIC_DROPPED, Planner, altered, check_exact, has_schema, new_name};
+use crate::postgres::parse::{Alteration, LabelChange, ObjectClass, TypeName};
+use crate::postgres::texts::{with_schema, with_types};
+use crate::postgres::{PUBLIC, enum_type, meanings, sequence};
+use tables::catalog::clauses::in_schema_of;
+use tables::catalog::object::SETTING;
+use tables::catalog::{Catalog, Column, Dialect, Table};
+use tables::change::edit::{ObjectEdit, Part, SequenceOption, TableEdit};
+use tables::change::{Change, Element, Expression, Skip, TableChange};
+use tables::postgres::{Enum, SqlState, quote_ident};
+use tables::{Error, Result, Type};
+
+/// The change that sets or removes a setting of the database.
+pub fn setting(name: &str, value: Option<String>) -> Change {
+    Change::SetOptions(Element::Database, vec![(format!("{SETTING}{name}"), value)])
+}
+
+fn short(name: &str) -> &str {
+    name.rsplit('.').next().unwrap_or(name)
+}
+
+/// The full name of an element after `SET SCHEMA`.
+pub(super) fn new_name_in(catalog: &Catalog, schema: &str, name: &str) -> Result<String> {
+    new_name(catalog, &format!("{schema}.{}", short(name)), &[])
+}
+
+fn columns_of<'c>(
+    catalog: &'c Catalog,
+    name: &'c str,
+) -> impl Iterator<Item = (&'c Table, &'c Column)> {
+    let all = catalog
+        .tables()
+        .flat_map(|table| table.columns().iter().map(move |column| (&**table, column)));
+    all.filter(move |(_, column)| {
+        column.declared.and_then(|of| of.as_enum()).is_some_and(|of| of.name == name)
+    })
+}
+
+impl<'p> Planner<'p> {
+    /// The table of an index, or of a primary key.
+    fn indexed(&self, name: &str) -> Option<&'p Table> {
+        let has_key = |table: &Table| {
+            table.definition().key_name.iter().any(|key| in_schema_of(table.name(), key) == name)
+        };
+        let found = self
+            .catalog
+            .table_of_index(name)
+            .filter(|table| table.index(name).is_some_and(|index| index.name() == name));
+        found.or_else(|| self.catalog.tables().find(|table| has_key(table))).map(|table| &**table)
+    }
+
+    /// Like [`existing`](Self::existing), and also finds primary keys and the sequences of columns.
+    pub(super) fn any_relation(&self, written: &str) -> Result<String> {
+        let found = self
+            .existing(written)
+            .or_else(|_| sequence(self.catalog, written, self.path).map(|of| of.name));
+        found.or_else(|error| {
+            meanings(written, self.path)
+                .into_iter()
+                .find(|name| self.indexed(name).is_some())
+                .ok_or(error)
+        })
+    }
+
+    /// The full name of a sequence. That of a column first gets this name in the catalog.
+    pub(super) fn named_sequence(&mut self, written: &str) -> Result<String> {
+        let found = sequence(self.catalog, written, self.path)?;
+        if found.object.is_unnamed() {
+            self.push(Change::Edit(found.name.clone(), ObjectEdit::Sequence(Vec::new())));
+        }
+        Ok(found.name)
+    }
+
+    pub(super) fn with_owner(
+        &self,
+        mut options: Vec<SequenceOption>,
+    ) -> Result<Vec<SequenceOption>> {
+        for option in &mut options {
+            if let SequenceOption::OwnedBy(Some((table, _))) = option {
+                *table = self.existing(table)?;
+            }
+        }
+        Ok(options)
+    }
+
+    pub(super) fn alter_sequence(
+        &mut self,
+        written: &str,
+        options: Vec<SequenceOption>,
+        skip: Option<Skip>,
+    ) -> Result<()> {
+        let found = sequence(self.catalog, written, self.path)?;
+        // A bit-reversed sequence has no declared start besides that of its counter.
+        let start = match options[..] {
+            [SequenceOption::Restart(start)] if !found.object.ascends => start,
+            _ => None,
+        };
+        match found.owner.filter(|_| found.object.is_unnamed()) {
+            _ if start.is_none() && skip.is_none() => {}
+            Some((table, column)) => self.push(altered(
+                table.name(),
+                TableChange::AlterIdentity { name: column.name.clone(), start, skip },
+            )),
+            None => self.push(Change::AlterSequence {
+                name: found.name.clone(),
+                start,
+                skip,
+                if_exists: false,
+            }),
+        }
+        if start.is_none() && !options.is_empty() {
+            self.push(Change::Edit(found.name, ObjectEdit::Sequence(self.with_owner(options)?)));
+        }
+        Ok(())
+    }
+
+    /// Gives an index, a view, a sequence or a type another name or schema.
+    pub(super) fn alter_object(&mut self, name: &str, clause: Alteration) -> Result<()> {
+        let to = match (clause, self.indexed(name), self.class_of(name)) {
+            (Alteration::Change(TableChange::Rename { to, .. }), Some(table), _) => {
+                self.edit(table, TableEdit::RenamePart { name: short(name).to_owned(), to });
+                return Ok(());
+            }
+            (.., ObjectClass::Stream)
+            | (
+                Alteration::Change(
+                    TableChange::Edit(TableEdit::SetSchema(_)) | TableChange::RenameColumn { .. },
+                ),
+                _,
+                ObjectClass::View,
+            ) => {
+                return Err(Error::unsupported(format!(
+                    "this change of \"{name}\" is not supported"
+                )));
+            }
+            (Alteration::Change(TableChange::Rename { to, .. }), ..) => in_schema_of(name, &to),
+            (Alteration::Change(TableChange::Edit(TableEdit::SetSchema(schema))), None, _) => {
+                new_name_in(self.catalog, &schema, name)?
+            }
+            _ => return Err(SqlState::WrongObjectType.error(format!("\"{name}\" is not a table"))),
+        };
+        let renamed = |text: &str| {
+            Ok(with_types(text, |written| {
+                (written == short(name) || written == with_schema(name)).then(|| to.clone())
+            }))
+        };
+        let texts = columns_of(self.catalog, name)
+            .map(|(table, _)| restated(table, renamed))
+            .collect::<Result<Vec<_>>>()?
+            .concat();
+        self.push(Change::Edit(name.to_owned(), ObjectEdit::Rename { to, texts }));
+        Ok(())
+    }
+
+    pub(super) fn alter_type(&mut self, written: &str, change: LabelChange) -> Result<()> {
+        let of = enum_type(self.catalog, written, self.path)?
+            .as_enum()
+            .ok_or_else(|| Error::internal("an enum has labels"))?;
+        let (mut labels, rank) = (of.labels.clone(), |label: &str| {
+            of.rank(label).map_err(|error| error.with_state(SqlState::InvalidParameterValue))
+        });
+        let set = |labels: &[String]| {
+            Change::Edit(of.name.clone(), ObjectEdit::SetLabels(labels.to_vec()))
+        };
+        match change {
+            LabelChange::Add { label, if_not_exists: true, .. } if labels.contains(&label) => {
+                self.plan.notices.push(format!("enum label \"{label}\" already exists, skipping"));
+                return Ok(());
+            }
+            LabelChange::Add { label, beside: None, .. } => labels.push(label),
+            LabelChange::Add { label, beside: Some((other, follows)), .. } => {
+                labels.insert(rank(&other)? + usize::from(follows), label)
+            }
+            // The type has both labels while the rows change.
+            LabelChange::Rename(old, new) => {
+                labels.insert(rank(&old)? + 1, new.clone());
+                self.push(set(&labels));
+                self.relabel(
+                    Enum { id: of.id, name: of.name.clone(), labels: labels.clone() },
+                    [&old, &new],
+                )?;
+                labels.remove(rank(&old)?);
+            }
+        }
+        self.push(set(&labels));
+        Ok(())
+    }
+
+    fn relabel(&mut self, of: Enum, labels: [&str; 2]) -> Result<()> {
+        let (own, declared, [old, new]) =
+            (of.name.clone(), of.into(), labels.map(|label| Dialect::Postgres.string(label)));
+        for (table, column) in
+            columns_of(self.catalog, &own).filter(|(_, column)| column.generated.is_none())
+        {
+            let (name, is_array) =
+                (quote_ident(&column.name), matches!(column.data_type, Type::Array(_)));
+            let using = if is_array {
+                format!("array_replace({name}, {old}, {new})")
+            } else {
+                format!("CASE {name} WHEN {old} THEN {new} ELSE {name} END")
+            };
+            self.edit(
+                table,
+                TableEdit::Retype {
+                    column: TypeName { declared, is_array, own: None }.column(&column.name)?.into(),
+                    using,
+                },
+            );
+            if let Some(default) = &column.default {
+                let text = crate::postgres::texts::with_string(&default.text, labels[0], &new)?;
+                self.push(altered(
+                    table.name(),
+                    TableChange::SetDefault {
+                        name: column.name.clone(),
+                        default: Some(Expression { text, columns: Vec::new() }),
+                    },
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn comment(
+        &mut self,
+        class: ObjectClass,
+        written: &str,
+        part: Part,
+        text: Option<String>,
+    ) -> Result<()> {
+        let name = match class {
+            ObjectClass::Schema if written == PUBLIC => {
+                self.push(setting(PUBLIC_COMMENT, text));
+                return Ok(());
+            }
+            ObjectClass::Schema if has_schema(self.catalog, written) => written.to_owned(),
+            ObjectClass::Schema => {
+                return Err(SqlState::InvalidSchemaName
+                    .error(format!("schema \"{written}\" does not exist")));
+            }
+            _ => self.any_relation(written)?,
+        };
+        match (self.catalog.find(&name), class) {
+            (Some(table), ObjectClass::Table | ObjectClass::MaterializedView) => {
+                if let Part::Column(column) = &part {
+                    check_exact(table, [column])?;
+                }
+                self.edit(table, TableEdit::Comment(part, text));
+            }
+            (_, ObjectClass::Index) if let Some(table) = self.indexed(&name) => {
+                self.edit(table, TableEdit::Comment(Part::Index(short(&name).to_owned()), text))
+            }
+            _ if part != Part::Table => {
+                return Err(Error::unsupported("a comment on a part of a view is not supported"));
+            }
+            _ if self.class_of(&name) == class => {
+                self.push(Change::Edit(name, ObjectEdit::Comment(text)))
+            }
+            _ => {
+                return Err(SqlState::WrongObjectType
+                    .error(format!("\"{written}\" is another kind of object")));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn drop_public(&mut self, cascades: bool) -> Result<()> {
+        let objects = self.catalog.objects.iter().filter(|of| {
+            (of.element().is_some() || of.declared().is_some())
+                && !of.is_schema()
+                && of.owning_table().is_none()
+        });
+        let names = self
+            .catalog
+            .tables()
+            .map(|table| table.name())
+            .chain(objects.map(|object| &object.name[..]));
+        for name in names.filter(|name| !name.contains('.')) {
+            if !cascades {
+                return Err(SqlState::DependentObjectsStillExist
+                    .error(format!("cannot drop schema public: it contains \"{name}\"")));
+            }
+            self.drop_one(name, &[], true)?;
+        }
+        self.push(setting(PUBLIC_DROPPED, Some("on".into())));
+        Ok(())
+    }
+}

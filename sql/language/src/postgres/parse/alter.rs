@@ -1,0 +1,218 @@
+//! `ALTER TABLE`.
+
+use super::lexer::Kind;
+use super::tables::Constraint;
+use super::{Alteration, Ddl, Parser};
+use tables::Result;
+use tables::change::edit::{SequenceOption, TableEdit};
+use tables::change::{Clauses, TableChange};
+
+fn edit(edit: TableEdit) -> Alteration {
+    Alteration::Change(TableChange::Edit(edit))
+}
+
+impl Parser<'_> {
+    pub(super) fn alter_table(&mut self) -> Result<Ddl> {
+        let if_exists = self.eat("if exists");
+        self.eat("only");
+        Ok(Ddl::AlterTable {
+            name: self.name()?,
+            if_exists,
+            alterations: self.list(Self::alteration)?.concat(),
+        })
+    }
+
+    pub(super) fn alteration(&mut self) -> Result<Vec<Alteration>> {
+        let change = if let Some(edit) = self.table_edit()? {
+            TableChange::Edit(edit)
+        } else if self.eat("add ttl") || self.eat("alter ttl") {
+            TableChange::SetDeletion(Some(self.time_to_live()?))
+        } else if self.eat("drop ttl") {
+            TableChange::SetDeletion(None)
+        } else if self.eat("set on delete") {
+            TableChange::SetOnDelete(self.action()?)
+        } else if self.eat("add") {
+            return self.promotion()?.map_or_else(|| self.addition(), Ok);
+        } else if self.eat("drop constraint") {
+            let (if_exists, name) = (self.eat("if exists"), self.word()?);
+            return Ok(vec![Alteration::DropConstraint {
+                name,
+                if_exists,
+                cascades: self.cascades(),
+            }]);
+        } else if self.eat("drop") {
+            self.eat("column");
+            return Ok(vec![Alteration::DropColumn {
+                if_exists: self.eat("if exists"),
+                name: self.word()?,
+                cascades: self.cascades(),
+            }]);
+        } else if self.eat("alter") {
+            self.eat("column");
+            return Ok(vec![self.column_change()?]);
+        } else if self.eat("rename to") {
+            TableChange::Rename { to: self.word()?, synonym: None }
+        } else if self.eat("rename") {
+            self.eat("column");
+            TableChange::RenameColumn {
+                name: self.word()?,
+                to: self.expect("to").and_then(|()| self.word())?,
+            }
+        } else if self.eat("owner to") {
+            return self.label().map(|_| Vec::new());
+        } else if self.token().kind == Kind::Word {
+            return Err(self.refusal(
+                &format!("ALTER TABLE … {} {}", self.word_at(0), self.word_at(1)).to_uppercase(),
+            ));
+        } else {
+            return Err(self.unexpected());
+        };
+        Ok(vec![Alteration::Change(change)])
+    }
+
+    fn addition(&mut self) -> Result<Vec<Alteration>> {
+        let (mut all, mut constraints) = (Vec::new(), Vec::from_iter(self.constraint(None)?));
+        if constraints.is_empty() {
+            self.eat("column");
+            let if_not_exists = self.eat("if not exists");
+            all.push(Alteration::Change(TableChange::AddColumn {
+                column: self.column(&mut constraints)?,
+                if_not_exists,
+            }));
+        }
+        let clauses = Clauses {
+            is_unproven: matches!(
+                constraints[..],
+                [Constraint::Check(_) | Constraint::ForeignKey(..)]
+            ) && self.eat("not valid"),
+            ..Clauses::default()
+        };
+        all.extend(constraints.into_iter().map(|constraint| match constraint {
+            Constraint::PrimaryKey(key) => Alteration::AddPrimaryKey(key),
+            Constraint::Unique(key) => Alteration::Change(TableChange::AddUnique(key)),
+            Constraint::Check(check) => {
+                Alteration::AddConstraint(TableChange::AddCheck(check), clauses.clone())
+            }
+            Constraint::ForeignKey(key, conduct) => {
+                let restricts = Vec::from_iter((conduct != Default::default()).then_some(conduct));
+                Alteration::AddConstraint(
+                    TableChange::AddForeignKey(key),
+                    Clauses { restricts, ..clauses.clone() },
+                )
+            }
+        }));
+        if let Alteration::Change(TableChange::AddColumn { column, if_not_exists: true }) = &all[0]
+        {
+            return Ok(vec![Alteration::UnlessColumn(column.name.clone(), all)]);
+        }
+        Ok(all)
+    }
+
+    /// The clauses that change a constraint, or the table's kind or schema.
+    fn table_edit(&mut self) -> Result<Option<TableEdit>> {
+        Ok(Some(match () {
+            _ if self.eat("rename constraint") => TableEdit::RenamePart {
+                name: self.word()?,
+                to: self.expect("to").and_then(|()| self.word())?,
+            },
+            _ if self.eat("validate constraint") => TableEdit::Validate(self.word()?),
+            _ if self.eat("alter constraint") => {
+                TableEdit::SetDeferral(self.word()?, self.deferral()?)
+            }
+            _ if self.eat("set schema") => TableEdit::SetSchema(self.word()?),
+            _ if self.eat("set materialized as") => TableEdit::Materialize {
+                query: self.with_text(Self::query)?.1,
+                tables: Vec::new(),
+                is_populated: self.has_data(),
+            },
+            _ => return Ok(None),
+        }))
+    }
+
+    /// `ADD CONSTRAINT … USING INDEX`, if that comes next.
+    fn promotion(&mut self) -> Result<Option<Vec<Alteration>>> {
+        let start = self.at;
+        let (to, is_primary) =
+            (self.clause("constraint", Self::word)?, self.eat("primary key using index"));
+        if !is_primary && !self.eat("unique using index") {
+            self.at = start;
+            return Ok(None);
+        }
+        let name = self.word()?;
+        let promote = TableEdit::Promote { index: name.clone(), is_primary };
+        let rename = to.filter(|to| *to != name).map(|to| TableEdit::RenamePart { name, to });
+        self.refuse("deferrable")
+            .map(|()| Some([promote].into_iter().chain(rename).map(edit).collect()))
+    }
+
+    fn column_change(&mut self) -> Result<Alteration> {
+        let name = self.word()?;
+        let change = match () {
+            _ if self.eat("type") || self.eat("set data type") => {
+                let column = self.type_name()?.column(&name)?;
+                self.collation()?;
+                return Ok(Alteration::Retype(
+                    column,
+                    self.clause("using", |parser| parser.with_text(Self::expr))?
+                        .map(|(_, text)| text),
+                ));
+            }
+            _ if self.eat("set default") => match self.default(Self::expr)? {
+                (Some(default), Some(sequence)) => {
+                    return Ok(Alteration::SetNumberedDefault(name, default, sequence));
+                }
+                (_, Some(sequence)) => TableChange::SetSequence { name, sequence },
+                (default, None) => TableChange::SetDefault { name, default },
+            },
+            _ if self.eat("drop default") => TableChange::SetDefault { name, default: None },
+            _ if self.eat("set not null") => TableChange::SetNotNull { name, not_null: true },
+            _ if self.eat("drop not null") => TableChange::SetNotNull { name, not_null: false },
+            _ if self.eat("drop") => {
+                let dropped = if self.eat("identity") {
+                    TableEdit::DropIdentity(name)
+                } else {
+                    self.expect("expression").map(|()| TableEdit::DropExpression(name))?
+                };
+                return Ok(if self.eat("if exists") {
+                    Alteration::IfExists(dropped)
+                } else {
+                    edit(dropped)
+                });
+            }
+            _ => TableChange::Edit(self.identity_change(name)?),
+        };
+        Ok(Alteration::Change(change))
+    }
+
+    fn identity_change(&mut self, column: String) -> Result<TableEdit> {
+        if self.eat("add generated") {
+            let numbering = self.numbering()?;
+            self.expect("as identity")?;
+            let (sequence, ascends, mut options) = self.identity_options()?;
+            if !ascends || sequence.skip.is_some() {
+                return Err(self.refusal("adding a bit-reversed identity"));
+            }
+            options.push(SequenceOption::Start(sequence.start));
+            return Ok(TableEdit::AddIdentity { column, numbering, options });
+        }
+        if !self.is("restart")
+            && !super::is_among(
+                "generated increment start minvalue maxvalue no cache cycle",
+                self.word_at(1),
+            )
+        {
+            return Err(self.refusal(
+                &format!("ALTER COLUMN … {} {}", self.word_at(0), self.word_at(1)).to_uppercase(),
+            ));
+        }
+        let (mut numbering, mut options) = (None, Vec::new());
+        while self.is("restart") || self.eat("set") {
+            if self.eat("generated") {
+                numbering = Some(self.numbering()?);
+            } else {
+                options.extend(self.sequence_option()?);
+            }
+        }
+        Ok(TableEdit::AlterIdentity { column, numbering, options })
+    }
+}

@@ -1,0 +1,113 @@
+//! `CREATE INDEX` and `ALTER INDEX`.
+
+use super::{Ddl, Parser};
+use crate::syntax::dml::Name;
+use sqlparser::ast::{BinaryOperator, Expr};
+use tables::Result;
+use tables::catalog::clauses::{IndexPart, Shape};
+use tables::change::{AlterIndex, CreateIndex};
+
+fn bare(expr: &Expr) -> &Expr {
+    if let Expr::Nested(inner) = expr { bare(inner) } else { expr }
+}
+
+/// The columns of a condition that only asks them to have values.
+fn not_null(condition: &Expr) -> Option<Vec<String>> {
+    match bare(condition) {
+        Expr::IsNotNull(value) if let Expr::Identifier(name) = bare(value) => {
+            Some(vec![name.value.clone()])
+        }
+        Expr::BinaryOp { left, op: BinaryOperator::And, right } => {
+            Some([not_null(left)?, not_null(right)?].concat())
+        }
+        _ => None,
+    }
+}
+
+impl Parser<'_> {
+    pub(super) fn create_index(&mut self, unique: bool) -> Result<Ddl> {
+        self.facts.is_concurrent = self.eat("concurrently");
+        // NULLs are distinct, so a unique index has no entries for them (G11).
+        let mut index = CreateIndex {
+            if_not_exists: self.eat("if not exists"),
+            unique,
+            null_filtered: unique,
+            ..CreateIndex::default()
+        };
+        if index.if_not_exists || !self.is("on") {
+            index.name = self.word()?;
+        }
+        self.expect("on")?;
+        self.eat("only");
+        index.table = self.name()?.text;
+        if self.clause("using", Self::word)?.is_some_and(|method| method != "btree") {
+            return Err(self.refusal("an index other than btree"));
+        }
+        let mut shape = Shape::default();
+        (index.columns, shape.parts) =
+            self.enclosed(|parser| parser.list(Self::index_part))?.into_iter().unzip();
+        index.storing = self.clause("include", Self::words)?.unwrap_or_default();
+        self.eat("nulls distinct");
+        self.refuse("nulls not distinct")?;
+        self.storage_parameters()?;
+        index.interleave_in = self.clause("interleave in", Self::name)?.map(|name| name.text);
+        if let Some((condition, text)) =
+            self.clause("where", |parser| parser.with_text(Self::expr))?
+        {
+            let is_plain = shape.parts.iter().all(|part| part.expression.is_none());
+            let has = |name: &String| {
+                index.columns.iter().any(|(own, _)| own == name) || index.storing.contains(name)
+            };
+            index.not_null = not_null(&condition)
+                .filter(|names| is_plain && names.iter().all(has))
+                .unwrap_or_default();
+            shape.predicate = Some(text);
+        }
+        let has_clauses = shape.predicate.is_some()
+            || shape.parts.iter().any(|part| *part != IndexPart::default());
+        index.clauses.shape = has_clauses.then(|| shape.into());
+        Ok(Ddl::CreateIndex(index))
+    }
+
+    /// A column and whether it descends. An expression has the name of its function instead.
+    pub(super) fn index_part(&mut self) -> Result<((String, bool), IndexPart)> {
+        let (expr, text) = match () {
+            _ if self.is("(") => self.enclosed(|parser| parser.with_text(Self::expr))?,
+            _ if matches!(self.word_at(1), "(" | ".") => {
+                self.with_text(|parser| parser.above(super::expr::Power::Cast))?
+            }
+            _ => (Expr::Identifier(self.ident()?), String::new()),
+        };
+        let (name, expression) = match bare(&expr) {
+            Expr::Identifier(name) => (&name.value[..], None),
+            Expr::Function(call)
+                if let Some(name) = call.name.0.last().and_then(|part| part.as_ident()) =>
+            {
+                (&name.value[..], Some(text))
+            }
+            _ => ("expr", Some(text)),
+        };
+        self.collation()?;
+        // With the collation C, all operator classes of a type have one order.
+        let class = self
+            .token()
+            .text
+            .ends_with("_ops")
+            .then(|| self.take().text)
+            .filter(|class| class.ends_with("_pattern_ops"));
+        let descends = !self.eat("asc") && self.eat("desc");
+        let has_nulls_first = self.eat("nulls first") || !self.eat("nulls last") && descends;
+        Ok((
+            (name.to_owned(), descends),
+            IndexPart { expression, class, has_nulls_swapped: has_nulls_first != descends },
+        ))
+    }
+
+    pub(super) fn alter_index(&mut self, name: Name, if_exists: bool) -> Result<Ddl> {
+        let is_added = self.is("add");
+        if if_exists || !self.eat("add include column") && !self.eat("drop include column") {
+            return Err(self.refusal("this form of ALTER INDEX"));
+        }
+        Ok(Ddl::AlterIndex(AlterIndex { name: name.text, column: self.word()?, is_added }))
+    }
+}

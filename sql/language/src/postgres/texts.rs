@@ -1,0 +1,118 @@
+//! Reads and edits the stored texts of expressions and views (G32, G34).
+
+use super::bind::over_columns;
+use super::parse::{self, lexer};
+use super::{PUBLIC, enum_type, path_of_view, restate};
+use crate::syntax::walk;
+use engine::tree::Expr as Bound;
+use sqlparser::ast::Expr;
+use std::ops::{ControlFlow, Range};
+use tables::Result;
+use tables::catalog::{Catalog, Index, Object, Table};
+use tables::postgres::{quote_ident, quote_path};
+
+fn edited(text: &str, edits: impl IntoIterator<Item = (Range<usize>, String)>) -> String {
+    let (mut new, mut done) = (String::new(), 0);
+    for (bytes, replacement) in edits {
+        new.extend([&text[done..bytes.start], &replacement]);
+        done = bytes.end;
+    }
+    new + &text[done..]
+}
+
+/// Gives a column of an expression another name.
+pub(super) fn with_column(text: &str, old: &str, new: &str) -> Result<String> {
+    let mut places = Vec::new();
+    let _ = walk::expressions(&parse::expression(text)?, |part| {
+        let name = match part {
+            Expr::Identifier(name) => Some(name),
+            Expr::CompoundIdentifier(path) => path.last(),
+            _ => None,
+        };
+        places.extend(name.filter(|name| name.value == old).map(|name| name.span.start));
+        ControlFlow::<()>::Continue(())
+    });
+    let tokens =
+        lexer::tokens(text)?.into_iter().filter(|token| places.contains(&token.span.start));
+    Ok(edited(text, tokens.map(|token| (token.bytes, quote_ident(new)))))
+}
+
+/// Replaces each string with the content `old` by a literal.
+pub(super) fn with_string(text: &str, old: &str, literal: &str) -> Result<String> {
+    let tokens = lexer::tokens(text)?
+        .into_iter()
+        .filter(|token| token.kind == lexer::Kind::String && token.text == old);
+    Ok(edited(text, tokens.map(|token| (token.bytes, literal.to_owned()))))
+}
+
+/// Names the sequence of a default that computes with `nextval`. Returns `None` for the plain call.
+pub fn with_sequence(text: &str, literal: &str) -> Option<String> {
+    parse::sequence_of(&parse::expression(text).ok()?).is_none().then_some(())?;
+    let tokens = lexer::tokens(text).ok()?;
+    let calls = tokens
+        .windows(3)
+        .filter(|call| call[0].text == "nextval" && call[2].kind == lexer::Kind::String);
+    Some(edited(text, calls.map(|call| (call[2].bytes.clone(), literal.to_owned()))))
+}
+
+/// Replaces the names of enums in an expression or a query. `name` gets each as it is written.
+pub fn with_types(text: &str, name: impl Fn(&str) -> Option<String>) -> String {
+    edited(
+        text,
+        parse::named_types(text)
+            .into_iter()
+            .filter_map(|(bytes, written)| Some((bytes, quote_path(&name(&written)?)))),
+    )
+}
+
+/// Whether an expression is the call of a function, which needs no parentheses in an index.
+pub fn is_call(text: &str) -> bool {
+    matches!(parse::expression(text), Ok(Expr::Function(_))) && text.ends_with(')')
+}
+
+/// A name with its schema, also if that is `public`.
+pub fn with_schema(name: &str) -> String {
+    if name.contains('.') { name.to_owned() } else { format!("{PUBLIC}.{name}") }
+}
+
+/// The query of a view, in which all tables and enums have their schemas.
+pub fn qualified_query(catalog: &Catalog, view: &Object) -> Option<String> {
+    let path = path_of_view(&view.name);
+    let (text, _) =
+        restate::qualified(catalog, &path, &with_schema(&view.name), &view.view()?.query).ok()?;
+    Some(with_types(&text, |written| {
+        Some(with_schema(&enum_type(catalog, written, &path).ok()?.as_enum()?.name))
+    }))
+}
+
+/// Whether `ON CONFLICT` with these expressions and this predicate means an index.
+///
+/// # Errors
+/// If an expression is invalid.
+pub fn infers(
+    table: &Table,
+    index: &Index,
+    expressions: &[String],
+    predicate: Option<&String>,
+) -> Result<bool> {
+    let (shape, bind) =
+        (table.definition().shape(index), |text: &String| over_columns(table.columns(), text));
+    let own = shape
+        .parts
+        .iter()
+        .filter_map(|part| part.expression.as_ref())
+        .map(bind)
+        .collect::<Result<Vec<_>>>()?;
+    let given = expressions.iter().map(bind).collect::<Result<Vec<_>>>()?;
+    let conjuncts = |text: Option<&String>| {
+        text.map_or(Ok(Vec::new()), |text| bind(text).map(Bound::conjuncts))
+    };
+    let has_all = |all: &[Bound], some: &[Bound]| {
+        some.iter().all(|one| all.iter().any(|other| other.is_like(one)))
+    };
+    // Cloud Spanner's `WHERE … IS NOT NULL` on the key omits no row that could conflict.
+    let is_partial = index.filter.iter().any(|id| index.key.iter().all(|part| part.column != *id));
+    Ok(has_all(&own, &given)
+        && has_all(&given, &own)
+        && (!is_partial || has_all(&conjuncts(predicate)?, &conjuncts(shape.predicate.as_ref())?)))
+}

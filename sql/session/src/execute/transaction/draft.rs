@@ -1,0 +1,308 @@
+//! Runs DDL as a part of a transaction, in both dialects (G27, G29).
+
+use super::{Transaction, Undo, Writes, explained};
+use crate::execute::session::create_as::{creation, for_rows};
+use crate::parser::{Ast, CreateTableAs, Name, SchemaCommand};
+use crate::query::parsed::Parsed;
+use crate::query::result::{Command, ResultSet};
+use crate::query::{NO_PARAMS, Params};
+use language::postgres::ddl;
+use language::postgres::parse::{Alteration, Command as Statement, Ddl, ObjectClass};
+use language::postgres::texts::with_schema;
+use proto::request::Receipt;
+use std::sync::Arc;
+use tables::catalog::clauses::Materialized;
+use tables::change::edit::{SequenceOption, TableEdit};
+use tables::change::{Change, CreateTable, TableChange};
+use tables::migration::Migration;
+use tables::postgres::{SqlState, quote_ident, quote_path};
+use tables::write::NewRows;
+use tables::{Error, Result};
+
+/// The DDL of a transaction so far. A statement that succeeds replaces it.
+#[derive(Clone)]
+pub(crate) struct Draft {
+    pub migration: Migration,
+    /// The statements, for `SHOW SCHEMA HISTORY`.
+    pub texts: Vec<Arc<str>>,
+    /// The id of each temporary table, and whether the commit drops it.
+    temporary: Vec<(u32, bool)>,
+}
+
+/// One statement at work.
+struct Definer<'d> {
+    transaction: Transaction,
+    parsed: &'d Parsed,
+    params: &'d Params,
+    notices: &'d mut Vec<String>,
+}
+
+fn exact(name: &str) -> Name {
+    Name { text: with_schema(name), position: None }
+}
+
+impl Transaction {
+    /// Runs DDL, and returns the handle with the new schema. After an error, this one is unchanged.
+    pub(crate) async fn define(
+        &self,
+        parsed: &Parsed,
+        params: &Params,
+        notices: &mut Vec<String>,
+    ) -> Result<(Transaction, ResultSet)> {
+        self.txn.end_statement().await?;
+        parsed.connection().inspect(|connection| connection.note_writer(&self.txn));
+        let undo = Undo::new(&self.txn);
+        let mut definer = Definer { transaction: self.clone(), parsed, params, notices };
+        match Box::pin(definer.run()).await {
+            Ok(result) => {
+                self.written.set(self.txn.bytes_in_memory())?;
+                undo.keep();
+                Ok((definer.transaction, result))
+            }
+            Err(error) => Err(self.reported(error).await),
+        }
+    }
+
+    /// Returns the draft. The first call waits for the turn.
+    async fn own_draft(&mut self) -> Result<&mut Draft> {
+        let draft = match self.draft.take() {
+            Some(draft) => draft,
+            None => {
+                let migration =
+                    Box::pin(Migration::begin(self.pins.begun.schema(), &self.txn, self.enter()))
+                        .await?;
+                Arc::new(Draft { migration, texts: Vec::new(), temporary: Vec::new() })
+            }
+        };
+        Ok(Arc::make_mut(self.draft.insert(draft)))
+    }
+
+    async fn apply(&mut self, change: &Change, zone: Option<&str>) -> Result<()> {
+        let txn = self.txn.clone();
+        txn.end_statement().await?;
+        Box::pin(self.own_draft().await?.migration.apply(&txn, change, zone)).await?;
+        let declared = change.declared_text().and_then(|name| self.catalog().objects.find(name));
+        declared.map_or(Ok(()), |object| {
+            self.pin().schema().formulas().resolve(self.catalog(), object).map(drop)
+        })
+    }
+
+    pub(crate) async fn commit_draft(mut self) -> Result<Receipt> {
+        let (txn, author) = (self.txn.clone(), self.active.author());
+        let commit = async {
+            self.drop_temporary().await?;
+            Box::pin(self.own_draft().await?.migration.commit(&txn, &author)).await
+        };
+        let committed = commit.await.map_err(|error| explained(&txn, error));
+        if !txn.has_ended() {
+            txn.rollback().await;
+        }
+        self.written.clear();
+        committed
+    }
+
+    async fn drop_temporary(&mut self) -> Result<()> {
+        for (id, drops) in std::mem::take(&mut self.own_draft().await?.temporary) {
+            let Some(table) = self.catalog().by_id(id) else { continue };
+            if !drops {
+                return Err(Error::unsupported(
+                    "a temporary table that outlives its transaction is not supported",
+                )
+                .with_hint("Create it in a transaction block, with ON COMMIT DROP."));
+            }
+            let removal = Ddl::Drop {
+                class: ObjectClass::Table,
+                names: vec![exact(table.name())],
+                if_exists: false,
+                cascades: true,
+            };
+            for change in
+                ddl::plan(&removal, self.catalog(), &[], self.pin().schema().formulas())?.changes
+            {
+                self.apply(&change, None).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Definer<'_> {
+    async fn run(&mut self) -> Result<ResultSet> {
+        let parsed = self.parsed;
+        self.transaction.own_draft().await?.texts.push(parsed.text.clone());
+        match (parsed.statement(), parsed.command()) {
+            (_, Some(Statement::Ddl(ddl))) => self.postgres(ddl).await,
+            (_, Some(Statement::Truncate { tables, cascades, .. })) => {
+                self.restart(tables, *cascades).await
+            }
+            (Ast::Schema(SchemaCommand::CreateTableAs(statement)), _) => {
+                self.copy(statement, &[], true).await
+            }
+            _ => {
+                let change =
+                    parsed.schema_change().ok_or_else(|| Error::internal("not a schema change"))?;
+                self.transaction.apply(&change, None).await?;
+                Ok(ResultSet::done(Command::of(&change)))
+            }
+        }
+    }
+
+    async fn postgres(&mut self, ddl: &Ddl) -> Result<ResultSet> {
+        let before = self.transaction.catalog().clone();
+        match ddl {
+            Ddl::Temporary(creation, drops) => {
+                let result = Box::pin(self.postgres(creation)).await?;
+                let ids = self.transaction.catalog().tables().map(|table| table.id());
+                let new = Vec::from_iter(
+                    ids.filter(|id| before.by_id(*id).is_none()).map(|id| (id, *drops)),
+                );
+                self.transaction.own_draft().await?.temporary.extend(new);
+                Ok(result)
+            }
+            Ddl::CreateTableAs { name, if_not_exists, columns, query, has_data, materialized } => {
+                let name = ddl::new_name(&before, &name.text, self.parsed.search_path())?;
+                let table = CreateTable {
+                    name: name.clone(),
+                    if_not_exists: *if_not_exists,
+                    ..CreateTable::default()
+                };
+                let result = self
+                    .copy(&CreateTableAs { table, query: query.clone() }, columns, *has_data)
+                    .await?;
+                if let Some(query) = materialized.as_ref().filter(|_| before.find(&name).is_none())
+                {
+                    self.materialize(&name, query, columns, *has_data).await?;
+                }
+                Ok(result)
+            }
+            Ddl::Refresh { name, has_data } => self.refresh(name, *has_data).await,
+            _ => self.planned(ddl).await,
+        }
+    }
+
+    async fn planned(&mut self, ddl: &Ddl) -> Result<ResultSet> {
+        let Definer { transaction, parsed, notices, .. } = self;
+        let zone = parsed
+            .postgres
+            .as_ref()
+            .and_then(|postgres| Some(postgres.scope.zone.as_ref()?.name()));
+        let mut command = Command::Alter;
+        for step in ddl.steps() {
+            let plan = ddl::plan(
+                &step,
+                transaction.catalog(),
+                parsed.search_path(),
+                transaction.pin().schema().formulas(),
+            )?;
+            plan.objection.filter(|_| parsed.connection().is_some()).map_or(Ok(()), Err)?;
+            notices.extend(plan.notices);
+            for change in &plan.changes {
+                transaction.apply(change, zone).await?;
+                command = Command::of(change);
+            }
+        }
+        Ok(ResultSet::done(command))
+    }
+
+    /// `CREATE TABLE … AS`. The first columns get the `names`.
+    async fn copy(
+        &mut self,
+        statement: &CreateTableAs,
+        names: &[String],
+        has_rows: bool,
+    ) -> Result<ResultSet> {
+        let Definer { transaction, parsed, params, .. } = self;
+        if statement.table.if_not_exists
+            && transaction.catalog().find(&statement.table.name).is_some()
+        {
+            return Ok(ResultSet::done(Command::CreateTable));
+        }
+        let query = parsed.part(&Ast::Query(statement.query.clone()));
+        let program = query.query_program(transaction.catalog(), params, true)?;
+        let mut rows = if has_rows {
+            Box::pin(transaction.run_any(&query, params)).await?
+        } else {
+            program.without_rows()
+        };
+        let table = for_rows(statement, names, &rows, parsed)?;
+        let columns = Vec::from_iter(table.columns.iter().map(|column| column.name.clone()));
+
+        transaction.apply(&creation(&table)?, None).await?;
+        let mut count = 0;
+        while let Some(batch) = rows.next_batch().await? {
+            count += batch.len() as u64;
+            let runs = &[NewRows {
+                columns: columns.clone(),
+                rows: batch.iter().collect(),
+                is_sorted: false,
+            }];
+            transaction.write(Writes::Rows { table: &table.name, runs }, None).await?;
+            transaction.written.set(transaction.txn.bytes_in_memory())?;
+        }
+        Ok(ResultSet::changed(Command::CreateTable, count))
+    }
+
+    async fn materialize(
+        &mut self,
+        table: &str,
+        query: &str,
+        columns: &[String],
+        is_populated: bool,
+    ) -> Result<()> {
+        let names = Vec::from_iter(columns.iter().map(|name| quote_ident(name))).join(", ");
+        let query = if columns.is_empty() {
+            query.to_owned()
+        } else {
+            format!("SELECT * FROM ({query}) AS named({names})")
+        };
+        let edit = TableEdit::Materialize { query, tables: Vec::new(), is_populated };
+        let alterations = vec![Alteration::Change(TableChange::Edit(edit))];
+        self.planned(&Ddl::AlterTable { name: exact(table), if_exists: false, alterations })
+            .await
+            .map(drop)
+    }
+
+    /// `REFRESH MATERIALIZED VIEW` (G43).
+    async fn refresh(&mut self, name: &Name, is_populated: bool) -> Result<ResultSet> {
+        let Definer { transaction, parsed, .. } = self;
+        let (catalog, txn) = (transaction.catalog().clone(), transaction.txn.clone());
+        let found = catalog.find(&parsed.table_name(&catalog, name)?).and_then(|table| {
+            Some((table, catalog.objects.by_id(table.definition().materialized?.view)?))
+        });
+        let (table, view) = found.ok_or_else(|| {
+            SqlState::FeatureNotSupported
+                .error(format!("\"{}\" is not a materialized view", name.text))
+        })?;
+        transaction.own_draft().await?.migration.set_materialized(&txn, table, None).await?;
+        let [to, from] = [table.name(), &view.name].map(|name| quote_path(&with_schema(name)));
+        let insert = is_populated.then(|| format!("INSERT INTO {to} SELECT * FROM {from}"));
+        for text in [format!("DELETE FROM {to}")].into_iter().chain(insert) {
+            Box::pin(transaction.run_any(&parsed.beside(&text)?, &NO_PARAMS))
+                .await
+                .map_err(Error::without_position)?;
+        }
+        txn.end_statement().await?;
+        let state = Materialized { view: view.id, is_populated };
+        transaction.own_draft().await?.migration.set_materialized(&txn, table, Some(state)).await?;
+        Ok(ResultSet::done(Command::Alter))
+    }
+
+    /// `TRUNCATE … RESTART IDENTITY`.
+    async fn restart(&mut self, names: &[Name], cascades: bool) -> Result<ResultSet> {
+        let catalog = self.transaction.catalog().clone();
+        let tables = super::truncate::tables(&catalog, names, cascades, self.parsed)?;
+        for sequence in catalog.named_sequences() {
+            if tables.iter().any(|table| Some(table.id()) == sequence.object.owning_table()) {
+                let options = vec![SequenceOption::Restart(None)];
+                self.planned(&Ddl::AlterSequence {
+                    name: exact(&sequence.name),
+                    if_exists: false,
+                    options,
+                    skip: None,
+                })
+                .await?;
+            }
+        }
+        self.transaction.empty(&tables).await
+    }
+}

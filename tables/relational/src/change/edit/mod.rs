@@ -1,0 +1,134 @@
+//! The changes that only PostgreSQL's dialect has. The record of a batch with one needs level 7.
+
+#![allow(missing_docs, reason = "variants and fields are named after statements and clauses")]
+
+mod objects;
+mod rewrite;
+mod sequences;
+mod tables;
+
+use super::{Change, ColumnDefinition, NewUnique, TableChange};
+use crate::catalog::Numbering;
+use crate::catalog::clauses::Deferral;
+use crate::value::BaseType;
+use serde::{Deserialize, Serialize};
+
+/// Stored expressions, each with the text that it has after a rename (G32).
+pub type Restated = Vec<(String, String)>;
+
+/// A change of one table.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum TableEdit {
+    RenameColumn {
+        name: String,
+        to: String,
+        texts: Restated,
+    },
+    /// Renames a constraint or an index.
+    RenamePart {
+        name: String,
+        to: String,
+    },
+    /// The table's full name in its new schema.
+    SetSchema(String),
+    /// `ALTER COLUMN … TYPE … USING`.
+    Retype {
+        column: Box<ColumnDefinition>,
+        using: String,
+    },
+    /// Adds or drops the primary key.
+    SetKey(Option<NewUnique>),
+    /// `ADD CONSTRAINT … USING INDEX`.
+    Promote {
+        index: String,
+        is_primary: bool,
+    },
+    Validate(String),
+    SetDeferral(String, Deferral),
+    Comment(Part, Option<String>),
+    AddIdentity {
+        column: String,
+        numbering: Numbering,
+        options: Vec<SequenceOption>,
+    },
+    AlterIdentity {
+        column: String,
+        numbering: Option<Numbering>,
+        options: Vec<SequenceOption>,
+    },
+    DropIdentity(String),
+    DropExpression(String),
+    /// Makes the table a materialized view of a query that reads these tables and views.
+    Materialize {
+        query: String,
+        tables: Vec<String>,
+        is_populated: bool,
+    },
+}
+
+/// A table, or a part of it with this name.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Part {
+    Table,
+    Column(String),
+    Index(String),
+    Constraint(String),
+}
+
+/// A change of a view, a sequence, a schema or a type.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum ObjectEdit {
+    Rename {
+        to: String,
+        texts: Restated,
+    },
+    Comment(Option<String>),
+    Sequence(Vec<SequenceOption>),
+    CreateType(Vec<String>),
+    /// No row may have a label that goes.
+    SetLabels(Vec<String>),
+    DropType,
+}
+
+/// `None` stands for `NO …`, or for the default.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SequenceOption {
+    As(BaseType),
+    Increment(u64),
+    Min(Option<i64>),
+    Max(Option<i64>),
+    Start(u64),
+    Restart(Option<u64>),
+    /// A table and its column.
+    OwnedBy(Option<(String, String)>),
+    Name(String),
+}
+
+impl Change {
+    /// Whether programs below level 7 cannot read the change, or would overlook a part of it.
+    pub fn needs_level_7(&self) -> bool {
+        let is_new = |column: &ColumnDefinition| {
+            !column.counting.is_empty() || column.declared.is_some_and(|of| of.base.needs_level_7())
+        };
+        self.clauses().is_some_and(|clauses| clauses.need_level_7())
+            || match self {
+                Change::Edit(..) | Change::AlterTable { change: TableChange::Edit(_), .. } => true,
+                Change::AlterTable { change: TableChange::AddColumn { column, .. }, .. } => {
+                    is_new(column)
+                }
+                Change::CreateTable(table) => table.columns.iter().any(is_new),
+                _ => false,
+            }
+    }
+
+    /// Whether no job can make the change while others write, so that it must be a transaction (G27).
+    pub fn needs_transaction(&self) -> bool {
+        match self {
+            Change::Edit(..) | Change::AlterTable { change: TableChange::Edit(_), .. } => true,
+            Change::AlterTable { change: TableChange::AddColumn { column, .. }, .. } => {
+                column.not_null && !column.has_value()
+            }
+            _ => false,
+        }
+    }
+}

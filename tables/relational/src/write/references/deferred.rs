@@ -1,0 +1,139 @@
+//! Foreign keys that a transaction may break until it commits (G33).
+//!
+//! Each statement checks them like any other key, but only notes the values that fail. The later
+//! check asks whether a row still refers to such values while no row has them. It depends only on
+//! the rows, so a rollback to a savepoint need not remove a note.
+
+use super::{Released, referenced_key, referring, target};
+use crate::catalog::clauses::{Action, Deferral};
+use crate::catalog::{Catalog, ForeignKey, Table};
+use crate::error::{Error, ErrorKind, Result, Subject};
+use crate::value::{Row, Value};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use txn::client::ReadWrite;
+
+/// The most broken references that a transaction can carry.
+const NOTES_MAX: usize = 2_000_000;
+const CHECKS_AT_ONCE: usize = 32;
+
+/// The effect of `SET CONSTRAINTS`: whether the key with an id is deferred. `None` stands for all.
+pub type Modes = BTreeMap<Option<u32>, bool>;
+
+#[derive(Clone)]
+struct Note {
+    from: Arc<Table>,
+    constraint: usize,
+    values: Row,
+    /// Whether the referring row was written, and not the referenced one removed.
+    is_new: bool,
+}
+
+/// The broken references of one transaction.
+#[derive(Default)]
+pub struct Deferred {
+    /// See [`Modes`].
+    pub modes: Mutex<Modes>,
+    notes: Mutex<Vec<Note>>,
+    defers_all: bool,
+}
+
+/// Notes the error of a foreign key if that is deferred, and returns it otherwise.
+pub(super) fn postpone(
+    deferred: Option<&Deferred>,
+    from: &Arc<Table>,
+    constraint: usize,
+    values: &[Value],
+    error: Error,
+) -> Result<()> {
+    let key = &from.definition().foreign_keys[constraint];
+    let Some(deferred) = deferred.filter(|of| of.defers(from, key)) else { return Err(error) };
+    let mut notes = deferred.notes.lock();
+    if notes.len() >= NOTES_MAX {
+        return Err(Error::new(
+            ErrorKind::Limit,
+            format!("a transaction can defer {NOTES_MAX} broken references"),
+        ));
+    }
+    notes.push(Note {
+        from: from.clone(),
+        constraint,
+        values: values.to_vec(),
+        is_new: error.subject() == Some(&Subject::Referenced),
+    });
+    Ok(())
+}
+
+impl Deferred {
+    /// Defers every key, for one statement that consists of several changes.
+    pub fn of_all_keys() -> Deferred {
+        Deferred { defers_all: true, ..Deferred::default() }
+    }
+
+    fn defers(&self, from: &Table, key: &ForeignKey) -> bool {
+        let (declared, modes) = (from.definition().conduct(key).deferral, self.modes.lock());
+        let chosen = modes.get(&Some(key.id)).or(modes.get(&None)).copied();
+        self.defers_all
+            || declared != Deferral::NotDeferrable
+                && chosen.unwrap_or(declared == Deferral::Deferred)
+    }
+
+    /// Whether no reference was broken.
+    pub fn is_empty(&self) -> bool {
+        self.notes.lock().is_empty()
+    }
+
+    /// Checks the keys that are no longer deferred, or all before a commit.
+    ///
+    /// # Errors
+    /// `ForeignKey`, and those of a read.
+    pub async fn check(&self, txn: &ReadWrite, catalog: &Catalog, commits: bool) -> Result<()> {
+        let count = self.notes.lock().len();
+        for first in (0..count).step_by(CHECKS_AT_ONCE) {
+            let mut some = self.notes.lock()[first..count.min(first + CHECKS_AT_ONCE)].to_vec();
+            some.retain(|note| commits || !self.defers(&note.from, note.key()));
+            let checks = Vec::from_iter(some.into_iter().map(|note| note.check(txn, catalog)));
+            futures::future::join_all(checks).await.into_iter().collect::<Result<()>>()?;
+        }
+        Ok(())
+    }
+}
+
+impl Note {
+    fn key(&self) -> &ForeignKey {
+        &self.from.definition().foreign_keys[self.constraint]
+    }
+
+    async fn check(self, txn: &ReadWrite, catalog: &Catalog) -> Result<()> {
+        // The transaction may have dropped the key since.
+        let Some(from) = catalog.by_id(self.from.id()) else { return Ok(()) };
+        let keys = &from.definition().foreign_keys;
+        let is_same =
+            |key: &ForeignKey| (key.id, &key.columns) == (self.key().id, &self.key().columns);
+        let Some(constraint) = keys.iter().position(is_same) else { return Ok(()) };
+        let (_, key) =
+            referenced_key(target(catalog, &keys[constraint])?, &keys[constraint], &self.values)?;
+        let gone = Released {
+            key,
+            from: from.clone(),
+            constraint,
+            values: self.values,
+            successor: None,
+            action: Action::NoAction,
+            is_deleted: false,
+            after_write: 0,
+        };
+        referring(txn, &gone, &mut None).await.map(drop).map_err(|error| match error.kind() {
+            ErrorKind::ForeignKey if self.is_new => {
+                let message = format!(
+                    "a row of table `{}` refers to a row that does not exist (foreign key `{}`)",
+                    from.name(),
+                    gone.foreign_key().name
+                );
+                catalog.conceal(error.with_message(message).with_subject(Subject::Referenced))
+            }
+            _ => catalog.conceal(error),
+        })
+    }
+}

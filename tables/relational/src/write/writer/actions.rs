@@ -1,0 +1,67 @@
+//! The actions of foreign keys that change the referring rows (G33). They need no privileges.
+
+use super::Writer;
+use crate::catalog::clauses::Action;
+use crate::error::Result;
+use crate::value::{Row, Value};
+use crate::write::references::{Released, referring, target};
+use txn::client::ReadWrite;
+
+impl Writer<'_> {
+    /// Follows the changed keys of one constraint. One may become another's old key, so all searches
+    /// see the rows from before the first action.
+    pub(super) async fn follow_moved(&mut self, moved: Vec<Released>) -> Result<()> {
+        let before = self.txn.as_of(self.txn.visible_writes());
+        for gone in moved {
+            self.change_referring(&before, gone).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn change_referring(
+        &mut self,
+        reader: &ReadWrite,
+        gone: Released,
+    ) -> Result<()> {
+        // These rows are no result of the statement.
+        let aside = (self.written.take(), self.updates.take(), self.suspects.take());
+        let (to, mut resume) = (target(self.catalog, gone.foreign_key())?, None);
+        loop {
+            let mut rows = Vec::new();
+            for row in referring(reader, &gone, &mut resume).await? {
+                rows.extend(gone.is_referred_by(to, &row)?.then_some(row));
+            }
+            self.act_on(&gone, rows).await?;
+            self.relieve().await?;
+            if resume.is_none() {
+                break;
+            }
+        }
+        (self.written, self.updates, self.suspects) = aside;
+        self.references.end_action(gone);
+        Ok(())
+    }
+
+    async fn act_on(&mut self, gone: &Released, old: Vec<Row>) -> Result<()> {
+        let (table, mut new) = (&gone.from, old.clone());
+        let place = |id: &u32| table.columns().iter().position(|column| column.id == *id);
+        let set = Vec::from_iter(gone.foreign_key().columns.iter().filter_map(place));
+        let successor = gone.successor.as_ref().filter(|_| gone.action == Action::Cascade);
+        for row in &mut new {
+            for (part, position) in set.iter().enumerate() {
+                row[*position] = successor.map_or(Value::Null, |values| values[part].clone());
+            }
+        }
+        if gone.action == Action::SetDefault {
+            self.reset(table, &set, &mut new).await?;
+        }
+        let pairs = old.into_iter().zip(new).collect();
+        if set.iter().all(|position| table.key_places()[*position].is_none()) {
+            return self.replace_rows(table, &set, pairs);
+        }
+        self.move_rows(table, &set, pairs).await?;
+        // The next search must find the rows under their new keys.
+        let written = std::mem::take(&mut self.entries).write(self.txn).await;
+        written.map_err(|error| self.catalog.conceal(error))
+    }
+}
