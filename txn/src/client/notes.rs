@@ -28,7 +28,8 @@ pub(super) struct Notes {
     /// For each entry, the bytes up to it that count towards the limit of a commit.
     counted: Vec<usize>,
     pub runs: Runs,
-    topics: BTreeMap<[u8; 4], Topic>,
+    /// Each topic, with the position of its first note.
+    topics: BTreeMap<[u8; 4], (Topic, usize)>,
 }
 
 impl Notes {
@@ -38,6 +39,7 @@ impl Notes {
             return;
         }
         self.runs.roll_back(writes);
+        self.topics.retain(|_, (_, first)| *first < writes);
         while let Some((key, note)) = self.entries.pop_if(|(_, note)| note.position >= writes) {
             self.bytes -= size(&key, &note.value);
             self.counted.pop();
@@ -65,7 +67,7 @@ impl Notes {
 /// Yields the topic and the notes of each key, in the order of the topics' ids and of the keys.
 pub struct TakenNotes {
     merged: Merged<'static>,
-    topics: BTreeMap<[u8; 4], Topic>,
+    topics: BTreeMap<[u8; 4], (Topic, usize)>,
 }
 
 impl Iterator for TakenNotes {
@@ -73,7 +75,7 @@ impl Iterator for TakenNotes {
 
     fn next(&mut self) -> Option<Self::Item> {
         Some(self.merged.next()?.map_err(Error::from).and_then(|(key, notes)| {
-            let topic = key
+            let (topic, _) = key
                 .first_chunk::<4>()
                 .and_then(|id| self.topics.get(id))
                 .ok_or_else(crate::sorter::damaged)?;
@@ -91,7 +93,7 @@ impl ReadWrite {
         let note =
             Buffered { value: Some(content), position: state.count(), ..Buffered::default() };
         let notes = &mut state.notes;
-        notes.topics.entry(id.to_be_bytes()).or_insert(topic);
+        notes.topics.entry(id.to_be_bytes()).or_insert((topic, note.position));
         notes.bytes += size(&key, &note.value);
         notes.counted.push(notes.counted_bytes() + bytes);
         notes.entries.push((key, note));

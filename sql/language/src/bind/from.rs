@@ -212,12 +212,6 @@ impl Binder<'_> {
         let table = catalog
             .table(name)
             .map_err(|error| if is_file { error.with_hint(FROM_FILE) } else { error })?;
-        if table.definition().materialized.is_some_and(|of| !of.is_populated) && self.view.is_none()
-        {
-            return Err(Error::schema(format!(
-                "materialized view \"{name}\" has not been populated"
-            )));
-        }
         let (mut scan, names) = self.scan(table, alias);
         if !self.has_all_rights() {
             self.privileges.add_table(table, positions(&scan), true);

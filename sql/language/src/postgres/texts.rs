@@ -37,6 +37,11 @@ pub(super) fn with_column(text: &str, old: &str, new: &str) -> Result<String> {
     Ok(edited(text, tokens.map(|token| (token.bytes, quote_ident(new)))))
 }
 
+/// Whether an expression names a column.
+pub(super) fn reads(text: &str, column: &str) -> bool {
+    with_column(text, column, ".").is_ok_and(|edited| edited != text)
+}
+
 /// Replaces each string with the content `old` by a literal.
 pub(super) fn with_string(text: &str, old: &str, literal: &str) -> Result<String> {
     let tokens = lexer::tokens(text)?

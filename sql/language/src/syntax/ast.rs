@@ -73,6 +73,8 @@ pub struct Clauses {
     pub alias: Option<String>,
     /// Whether an `INSERT` has `OVERRIDING SYSTEM VALUE`.
     pub overrides_identity: bool,
+    /// `OVERRIDING USER VALUE`.
+    pub ignores_identity: bool,
     /// A spelling that Cloud Spanner lacks, and what to write there.
     pub foreign: Option<(&'static str, &'static str)>,
 }

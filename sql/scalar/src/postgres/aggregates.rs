@@ -341,7 +341,8 @@ impl Accumulator for Extreme {
     }
 
     fn merge(&mut self, later: &dyn Accumulator) -> Result<usize> {
-        self.add(std::slice::from_ref(&same::<Extreme>(later)?.best))
+        let later = same::<Extreme>(later)?;
+        self.add(&[later.best.clone(), later.key.clone()])
     }
 
     fn result(&self) -> Result<Datum> {

@@ -137,8 +137,8 @@ pub(super) static ROWS: &[Row] = &[
     sql(
         "to_regtype",
         "text > regtype",
-        "(SELECT oid::regtype FROM pg_catalog.pg_type WHERE lower(btrim(a1, '\"')) IN (typname, 'pg_catalog.' || typname, format_type(oid, NULL)) AND oid < 16384 \
-         OR normalized_name(a1) IN (qualified, shown) OR (lower(a1), typname::text) IN (('int', 'int4'), ('decimal', 'numeric'), ('float', 'float8')) LIMIT 1)",
+        "(SELECT oid::regtype FROM pg_catalog.pg_type WHERE lower(replace(a1, '\"', '')) IN (typname, 'pg_catalog.' || typname, format_type(oid, NULL)) AND oid < 16384 \
+         OR normalized_name(a1) IN (qualified, shown, typnamespace::regnamespace || '.' || quote_ident(typname)) OR (lower(a1), typname::text) IN (('int', 'int4'), ('decimal', 'numeric'), ('float', 'float8')) LIMIT 1)",
     ),
     strict("normalized_name", "text > text", |_, a| {
         Ok(Vec::from_iter(

@@ -14,7 +14,6 @@ use proto::request::Receipt;
 use scalar::Zone;
 use std::sync::Arc;
 use std::time::Duration;
-use tables::catalog::clauses::ALL_LETTERS;
 use tables::catalog::{Catalog, Dialect, Switch};
 use tables::change::Change;
 use tables::databases::{self, CopyProgress, Named, SavedDatabase};
@@ -194,10 +193,7 @@ impl Databases {
         name: &'a str,
     ) -> BoxFuture<'a, Result<Arc<Database>>> {
         Box::pin(async move {
-            let locale =
-                [language::postgres::ddl::setting(ALL_LETTERS.0, Some(ALL_LETTERS.1.to_owned()))];
-            let (named, schema) =
-                self.known.create_in(name, Dialect::Postgres, None, &locale).await?;
+            let (named, schema) = self.known.create_in(name, Dialect::Postgres, None, &[]).await?;
             schema.set_switch(Switch::SnapshotIsolation, true).await?;
             self.database(named, schema)
         })

@@ -35,6 +35,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use tables::Result;
+use tables::catalog::Numbering;
 use tables::catalog::{Access, Catalog, Table};
 use tables::lease::Schema;
 use tables::read::Reader;
@@ -326,8 +327,14 @@ impl<'c> Change<'c> {
     ) -> Result<()> {
         for index in (0..columns.len()).rev() {
             let column = columns[index];
-            let open: Vec<usize> =
-                (0..given.len()).filter(|row| is_default(&given[*row][index])).collect();
+            let is_ignored =
+                matches!(
+                    table.columns()[column].numbering,
+                    Some(Numbering::Always | Numbering::ByDefault)
+                ) && self.parsed.clauses().is_some_and(|clauses| clauses.ignores_identity);
+            let open: Vec<usize> = (0..given.len())
+                .filter(|row| is_ignored || is_default(&given[*row][index]))
+                .collect();
             if table.columns()[column].generated.is_some() {
                 // `DEFAULT` stands for the generated value, which the writer computes.
                 if open.len() == given.len() {

@@ -124,6 +124,7 @@ impl Database {
                     ));
                 }
                 let run = self.run(|txn| async move {
+                    parsed.connection().inspect(|connection| connection.equip(&txn.txn));
                     if is_excluded {
                         txn.exclude_from_change_streams();
                     }
@@ -197,6 +198,7 @@ impl Partitioned<'_> {
             if self.is_excluded {
                 txn.exclude_from_change_streams();
             }
+            parsed.connection().inspect(|connection| connection.equip(&txn.txn));
             txn.inner().keep_whole();
             let before = txn.inner().savepoint();
             let rows = txn.run_any(parsed, params).await?.affected.unwrap_or(0);

@@ -34,6 +34,7 @@ use tables::lease::{SchemaPin, SnapshotSchema};
 use tables::postgres::SqlState;
 use tables::read::{Reader, TableRows};
 use tables::write::Deferred;
+use tables::write::Due;
 use tables::write::{Mutation, NewRows, Unchecked};
 use tables::{Error, ErrorKind};
 use tables::{Row, Value};
@@ -197,6 +198,15 @@ impl Transaction {
                     }
                     other => other,
                 };
+                // The rows may have waited for the locks of a migration (G31).
+                if self.txn.is_read_committed()
+                    && matches!(writes, Writes::Rows { .. })
+                    && self.pin().check().await.is_err()
+                {
+                    drop(undo);
+                    catalog = self.enter().await?.catalog().clone();
+                    continue;
+                }
                 let Err(error) = applied else {
                     undo.keep();
                     return Ok(());
@@ -276,7 +286,10 @@ impl Transaction {
         Box::pin(async move {
             self.txn.end_statement().await?;
             let catalog = self.enter().await?.newest().await?;
-            match deferred.check(&self.txn, &catalog, commits).await {
+            match deferred
+                .check(&self.txn, &catalog, if commits { Due::All } else { Due::Immediate })
+                .await
+            {
                 Err(error) => Err(self.reported(error).await),
                 checked => checked,
             }

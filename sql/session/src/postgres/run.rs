@@ -306,6 +306,14 @@ impl Connection {
         }
     }
 
+    /// Runs one of Meridian's own `SHOW` statements. It uses the transaction only for its DDL.
+    pub(super) async fn shown(&mut self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
+        if matches!(parsed.statement(), Ast::Show(_)) && self.session.draft().is_some() {
+            return self.session.run_parsed(parsed, params).await;
+        }
+        self.session.successor().run_parsed(parsed, params).await
+    }
+
     /// Runs a statement that changes the schema, or administers Meridian.
     async fn administer(
         &mut self,
@@ -314,8 +322,9 @@ impl Connection {
         call: &mut Call<'_>,
     ) -> Result<Outcome> {
         if parsed.only_reads() {
-            return Ok(Rows::of(self.session.successor().run_parsed(parsed, params).await?)
-                .map_or(Outcome::Done, Outcome::Rows));
+            return Ok(
+                Rows::of(self.shown(parsed, params).await?).map_or(Outcome::Done, Outcome::Rows)
+            );
         }
         if matches!(parsed.statement(), Ast::Schema(_))
             || matches!(parsed.command(), Some(Command::Ddl(_)))

@@ -84,8 +84,9 @@ struct Changing {
     named: Named,
     /// The number of savepoints.
     level: usize,
-    /// The last number from each sequence, and under `None` that from any.
-    numbers: BTreeMap<Option<u32>, i64>,
+    /// The last number from each sequence, and the sequence that has given the very last.
+    numbers: BTreeMap<u32, i64>,
+    drawn: Option<u32>,
 }
 
 const ASKS_FOR_LOCKS_EVERY: std::time::Duration = std::time::Duration::from_millis(20);
@@ -156,6 +157,7 @@ impl State {
             named: Named::default(),
             level: 0,
             numbers: BTreeMap::new(),
+            drawn: None,
         };
         Ok(State {
             advisory: AdvisoryLocks::new(database.schema.clone())?,
@@ -243,8 +245,12 @@ impl State {
 
     /// Gives a transaction the connection's limit on waits, and the bound of its advisory locks.
     pub(crate) fn equip(&self, txn: &ReadWrite) {
-        txn.limit_waits(self.values().lock_timeout);
+        txn.limit_waits(self.lock_timeout());
         txn.set_fence(self.advisory.clone());
+    }
+
+    pub(crate) fn lock_timeout(&self) -> Option<Duration> {
+        self.values().lock_timeout
     }
 
     pub(super) fn set_savepoints(&self, count: usize) {
@@ -308,12 +314,16 @@ impl State {
 
     /// Notes a number for `currval`. Only one that `is_drawn` counts for `lastval`.
     pub(crate) fn note_number(&self, sequence: u32, number: i64, is_drawn: bool) {
-        let keys = [Some(sequence)].into_iter().chain(is_drawn.then_some(None));
-        self.changing.lock().numbers.extend(keys.map(|key| (key, number)));
+        let mut changing = self.changing.lock();
+        changing.numbers.insert(sequence, number);
+        if is_drawn {
+            changing.drawn = Some(sequence);
+        }
     }
 
     pub(crate) fn last_number(&self, sequence: Option<u32>) -> Option<i64> {
-        self.changing.lock().numbers.get(&sequence).copied()
+        let changing = self.changing.lock();
+        changing.numbers.get(&sequence.or(changing.drawn)?).copied()
     }
 
     pub(super) fn forget_numbers(&self) {

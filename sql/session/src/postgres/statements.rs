@@ -293,9 +293,7 @@ impl Connection {
                 self.portals.get(name).and_then(|portal| portal.statement.columns.clone())
             }
             // Meridian's own `SHOW` statements know their columns only when they run.
-            _ if parsed.only_reads() => {
-                Column::of(&self.session.successor().run_parsed(&parsed, &NO_PARAMS).await?)
-            }
+            _ if parsed.only_reads() => Column::of(&self.shown(&parsed, &NO_PARAMS).await?),
             _ => None,
         };
         Ok(Statement {

@@ -136,6 +136,16 @@ impl Program {
         given: Vec<Vec<Datum>>,
     ) -> Result<Arc<Run>> {
         let StatementContext { engine, catalog, params, connection, is_measured, .. } = context;
+        if let Some(table) = plan
+            .tables()
+            .iter()
+            .find(|table| table.definition().materialized.is_some_and(|view| !view.is_populated))
+        {
+            return Err(tables::Error::schema(format!(
+                "materialized view \"{}\" has not been populated",
+                table.name()
+            )));
+        }
         let (mut system, inputs) = (Vec::new(), engine.ambient.inputs(params));
         if !self.system.is_empty() {
             system = Box::pin(system::load(

@@ -162,6 +162,8 @@ pub struct Counting {
     pub max: Option<i64>,
     /// The ids of the table and the column of `OWNED BY`.
     pub owner: Option<(u32, u32)>,
+    /// Makes each restart a change of the schema, so that no statement keeps an earlier number.
+    pub restarts: u64,
 }
 
 impl Counting {
@@ -176,6 +178,7 @@ impl Counting {
             min: 1,
             max: None,
             owner: None,
+            restarts: 0,
         });
         Counting { base: column.and_then(|of| of.declared).map_or(own.base, |of| of.base), ..own }
     }
@@ -194,6 +197,14 @@ impl Object {
             .and_then(|name| name.strip_prefix('$'))
             .and_then(|id| id.parse().ok())
             == Some(self.id)
+    }
+
+    /// Whether the object has the setting [`ALL_LETTERS`].
+    pub(crate) fn gives_all_letters(&self) -> bool {
+        let ObjectKind::DatabaseOptions(options) = &self.kind else { return false };
+        options.iter().any(|(name, value)| {
+            name.strip_prefix(SETTING).zip(Some(&value[..])) == Some(ALL_LETTERS)
+        })
     }
 
     /// The id of the table that a sequence ends with.
@@ -281,11 +292,11 @@ impl Catalog {
 
     /// Whether letters beyond ASCII have a case in PostgreSQL's dialect (G40).
     pub fn has_all_letters(&self) -> bool {
-        self.objects.settings().any(|setting| setting == ALL_LETTERS)
+        self.objects.iter().any(Object::gives_all_letters)
     }
 }
 
-/// The setting with which a database is created. Stored values depend on it, so it never changes.
+/// The setting with which a database is created. Stored values depend on it, so it changes only without tables.
 pub const ALL_LETTERS: (&str, &str) = ("lc_ctype", "C.UTF-8");
 
 impl Column {

@@ -108,6 +108,17 @@ impl Dump {
 
     /// Returns the statements of some tables that precede their rows, and those that follow.
     pub fn of_tables(&self, tables: &[Arc<Table>]) -> [Vec<String>; 2] {
+        let (statements, [before, after]) = (self.statements(), self.without_objects(tables));
+        let owned = || {
+            self.catalog.objects.iter().filter(|object| {
+                tables.iter().any(|table| Some(table.id()) == object.owning_table())
+            })
+        };
+        let sequences = owned().filter_map(|sequence| statements.object(sequence));
+        [sequences.chain(before).collect(), [after, statements.last_of_objects(owned())].concat()]
+    }
+
+    fn without_objects(&self, tables: &[Arc<Table>]) -> [Vec<String>; 2] {
         let statements = self.statements();
         let mut after = Vec::new();
         for table in tables {
@@ -125,16 +136,14 @@ impl Dump {
     pub fn of_database(&self) -> [Vec<String>; 2] {
         let statements = self.statements();
         let readers = statements.readers();
-        let reader_ids: BTreeSet<u32> = readers.iter().map(|object| object.id).collect();
-        let others = self.catalog.objects.iter().filter(|object| !reader_ids.contains(&object.id));
-        // An object can have moved into a newer schema.
-        let mut others = Vec::from_iter(others);
-        others.sort_by_key(|object| {
-            !object.is_schema() && self.catalog.dialect == super::Dialect::Postgres
-        });
-        let others = others.into_iter().filter_map(|object| statements.object(object));
-        let [tables, mut after] = self.of_tables(&self.tables());
-        let before = statements.time_zone().into_iter().chain(others).chain(tables).collect();
+        let [tables, mut after] = self.without_objects(&self.tables());
+        let before = statements
+            .time_zone()
+            .into_iter()
+            .chain(statements.locale())
+            .chain(statements.before_tables())
+            .chain(tables)
+            .collect();
 
         let (unsupported, supported): (Vec<&Object>, _) =
             readers.into_iter().partition(|object| self.unbound.contains_key(&object.id));
@@ -145,7 +154,7 @@ impl Dump {
             after.extend(unsupported.into_iter().filter_map(|object| statements.object(object)));
             after.push("RUN BATCH".to_owned());
         }
-        after.extend(statements.last_of_objects());
+        after.extend(statements.last_of_objects(self.catalog.objects.iter()));
         after.extend(statements.grants());
         after.extend(statements.settings());
         // These options come last, because the objects above may be older than `strict`.

@@ -235,9 +235,12 @@ impl Statements<'_> {
     }
 
     /// The statements about objects that need all tables: owners of sequences, and comments.
-    pub(super) fn last_of_objects(&self) -> Vec<String> {
+    pub(super) fn last_of_objects<'o>(
+        &self,
+        objects: impl Iterator<Item = &'o Object>,
+    ) -> Vec<String> {
         let mut all = Vec::new();
-        for object in self.catalog.objects.iter() {
+        for object in objects {
             let sequence = self.catalog.named_sequence(object);
             let name = quote_path(sequence.as_ref().map_or(&object.name, |of| &of.name));
             let owner = sequence.filter(|of| of.counting.owner.is_some()).and_then(|of| of.owner);
@@ -257,6 +260,18 @@ impl Statements<'_> {
             }));
         }
         all
+    }
+
+    /// The statement that gives a new database the locale `C`, if stored values may depend on it.
+    pub(super) fn locale(&self) -> Option<String> {
+        let catalog = self.catalog;
+        let computes = |column: &Column| {
+            column.generated.is_some() && matches!(column.data_type, Type::String(_))
+        };
+        let is_needed = catalog.dialect == Dialect::Postgres
+            && !catalog.has_all_letters()
+            && catalog.tables().flat_map(|table| table.columns()).any(computes);
+        is_needed.then(|| format!("ALTER DATABASE SET {} = 'C'", ALL_LETTERS.0))
     }
 
     /// The statements that give a database its settings.
@@ -320,6 +335,7 @@ impl Statements<'_> {
             if index.unique { "UNIQUE " } else { "" }
         );
         text.extend((!included.is_empty()).then(|| format!(" INCLUDE ({included})")));
+        text.extend((index.unique && !index.null_filtered).then_some(" NULLS NOT DISTINCT"));
         text.extend(parent.map(|parent| format!(" INTERLEAVE IN {}", quote_path(parent))));
         text.extend(shape.predicate.map(|predicate| format!(" WHERE {predicate}")));
         text

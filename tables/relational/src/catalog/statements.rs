@@ -78,11 +78,7 @@ impl<'c> Statements<'c> {
     /// Like [`all`](Self::all), but without the database options.
     pub fn elements(&self) -> Vec<String> {
         let catalog = self.catalog;
-        let others = catalog
-            .objects
-            .iter()
-            .filter(|object| object.view().is_none() && !follows_tables(object));
-        let mut all: Vec<String> = others.filter_map(|object| self.object(object)).collect();
+        let mut all = self.before_tables();
         let mut listed = BTreeSet::new();
         let mut later = Vec::new();
         let roots = catalog.tables().filter(|table| table.interleave().is_none());
@@ -112,9 +108,21 @@ impl<'c> Statements<'c> {
         all.extend(later);
         all.extend(catalog.tables().flat_map(|table| Self::last_of(table)));
         all.extend(self.readers().into_iter().filter_map(|object| self.object(object)));
-        all.extend(self.last_of_objects());
+        all.extend(self.last_of_objects(catalog.objects.iter()));
         all.extend(self.grants());
         all
+    }
+
+    /// The statements of the objects that need no table. One can have moved into a newer schema.
+    pub(super) fn before_tables(&self) -> Vec<String> {
+        let mut all = Vec::from_iter(
+            self.catalog
+                .objects
+                .iter()
+                .filter(|object| object.view().is_none() && !follows_tables(object)),
+        );
+        all.sort_by_key(|object| !object.is_schema() && self.catalog.dialect == Dialect::Postgres);
+        all.into_iter().filter_map(|object| self.object(object)).collect()
     }
 
     /// Returns the objects that need tables: vector indexes, functions, views and change streams.

@@ -4,6 +4,7 @@ use super::constraint::formula;
 use super::draft::Draft;
 use super::statement::{ColumnDefinition, Expression};
 use super::table::check_name;
+use crate::catalog::Dialect;
 use crate::catalog::meaning::repeats;
 use crate::catalog::{Column, Definition, Formula, Object, ObjectKind, Sequence};
 use crate::error::{Code, Error, Result};
@@ -65,7 +66,8 @@ impl Draft<'_> {
             precision: declared.precision,
             synonym: declared.synonym.clone(),
             numbering: declared.numbering,
-            has_all_letters: self.catalog.has_all_letters(),
+            has_all_letters: self.catalog.dialect == Dialect::Postgres
+                && self.all_objects().any(Object::gives_all_letters),
             ..column.clone()
         };
         self.with_present_type(column)?;

@@ -441,6 +441,11 @@ pub(super) fn check_types(
         let (Some(own), Some(expected)) = (table.column(*own), other.column(*expected)) else {
             continue;
         };
+        let enums = [own, expected].map(|column| Some(column.declared?.as_enum()?.id));
+        if enums[0] != enums[1] {
+            return Err(crate::error::SqlState::DatatypeMismatch
+                .error(format!("foreign key `{name}` joins an enum with another type")));
+        }
         if !own.data_type.same_kind(&expected.data_type) {
             let message = format!(
                 "column `{}` is {}, but refers to `{}` of table `{}`, which is {}",

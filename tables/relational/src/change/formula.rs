@@ -35,6 +35,18 @@ impl Draft<'_> {
     ) -> Result<()> {
         self.pin_fields(id, before, formulas);
         self.resolve_formulas(id, before, formulas)?;
+        // No writer computes the predicate of an ordinary index, but a dump must load it.
+        if let Some(table) =
+            self.by_id(id).filter(|table| before.is_some_and(|old| old.columns != table.columns))
+        {
+            for predicate in table.shapes.iter().filter_map(|(_, shape)| shape.predicate.as_ref()) {
+                formulas.compile(
+                    self.time_zone(),
+                    &table.columns,
+                    &[Text::new(predicate, None)],
+                )?;
+            }
+        }
         let Some(table) = self.by_id(id).filter(|table| table.has_formulas()) else {
             return Ok(());
         };

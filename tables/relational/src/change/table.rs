@@ -74,6 +74,10 @@ impl Draft<'_> {
         if statement.interleave.is_none() && !statement.columns.is_empty() {
             statement.ensure_key(true);
         }
+        if self.catalog.dialect == Dialect::Postgres && statement.columns.is_empty() {
+            statement.ensure_key(true);
+            statement.columns.iter_mut().for_each(|key| key.declared = Some(BaseType::Int8.into()));
+        }
         let statement = &statement;
         let columns = columns(statement)?;
         let key = key(statement, &columns)?;

@@ -30,9 +30,12 @@ pub use worker::Report;
 
 use crate::batch;
 use crate::catalog::Dialect;
+use crate::catalog::clauses::ALL_LETTERS;
+use crate::catalog::object::SETTING;
 use crate::catalog::record::LEVEL;
 use crate::catalog::timeline::Timeline;
 use crate::catalog::{Catalog, Definition, store};
+use crate::change::Element;
 use crate::change::{Change, Changes, Draft, named};
 use crate::encoding::Prefix;
 use crate::error::{Error, ErrorKind, Result, nearest};
@@ -241,6 +244,11 @@ impl Databases {
             let empty = Catalog::empty(dialect);
             let mut draft = Draft::new(&empty, 1);
             draft.set_time_zone(time_zone)?;
+            if dialect == Dialect::Postgres {
+                let locale =
+                    (format!("{SETTING}{}", ALL_LETTERS.0), Some(ALL_LETTERS.1.to_owned()));
+                draft.apply(&Change::SetOptions(Element::Database, vec![locale]))?;
+            }
             for (index, statement) in statements.iter().enumerate() {
                 let applied = draft.apply_checked(statement, &*self.settings.formulas);
                 applied.map_err(|error| named(error, statements, index))?;

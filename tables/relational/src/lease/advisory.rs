@@ -148,6 +148,19 @@ impl AdvisoryLocks {
         true
     }
 
+    /// How often the session has taken each lock for itself.
+    pub fn counts(&self) -> BTreeMap<Key, usize> {
+        self.state.lock().held.iter().map(|(key, held)| (key.clone(), held.count)).collect()
+    }
+
+    /// Undoes the locks since [`counts`](Self::counts), before a statement runs again.
+    pub async fn restore(&self, counts: &BTreeMap<Key, usize>) {
+        for (key, held) in &mut self.state.lock().held {
+            held.count = held.count.min(counts.get(key).copied().unwrap_or(0));
+        }
+        self.release(|_| {}).await;
+    }
+
     /// Releases all locks of the session itself.
     pub async fn unlock_all(&self) {
         self.release(|held| held.count = 0).await;

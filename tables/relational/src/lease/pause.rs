@@ -33,7 +33,10 @@ const LOOK_EVERY: Duration = Duration::from_millis(10);
 
 impl Schema {
     /// Locks the key that lets the changes of the catalog run one after the other (G29).
-    pub(super) async fn take_turn(&self, txn: &ReadWrite) -> Result<()> {
+    ///
+    /// # Errors
+    /// The wait has ended without the lock.
+    pub async fn take_turn(&self, txn: &ReadWrite) -> Result<()> {
         txn.be_patient();
         let key = self.prefix.key(&root_rows::key(root_rows::TURN, b""));
         Ok(txn.get_many(&[key], LockMode::Exclusive).await.map(drop)?)

@@ -114,6 +114,7 @@ impl Migration {
                 self.freeze_for(txn, *id, draft.by_id(*id)).await?;
             }
             let changes = draft.finish(Timestamp::MIN);
+            self.freeze_numbered(txn, &changes).await?;
             self.follow_increments(&changes).await?;
             self.adopt(changes)?;
             if let Some((id, value)) = rewritten
@@ -167,7 +168,13 @@ impl Migration {
                 .error(format!("table `{}` has an unfinished job", old.name))
                 .with_hint("SHOW JOBS shows the progress"));
         }
-        if txn.has_notes_on(id) {
+        let is_watched = new.is_some_and(|new| {
+            !new.watches.is_empty() && old.is_some_and(|old| old.watches != new.watches)
+        });
+        if txn.has_notes_on(id)
+            || is_watched
+                && catalog.by_id(id).is_some_and(|table| txn.has_written_in(&table.range()))
+        {
             return Err(Error::unsupported(
                 "DDL on a table with a change stream cannot follow a change of its rows in one transaction",
             ));
@@ -181,6 +188,31 @@ impl Migration {
                 .filter(|id| old.is_none_or(|old| old.related().all(|known| known != *id)))
                 .chain([id]),
         );
+        self.freeze(txn, ids).await
+    }
+
+    /// Keeps others from storing numbers of the sequences that restart.
+    async fn freeze_numbered(&mut self, txn: &ReadWrite, changes: &Changes) -> Result<()> {
+        let catalog = self.base.timeline.last();
+        let restarts =
+            |id: &&u32| changes.resets_counter(**id) && catalog.objects.by_id(**id).is_some();
+        let users = |id: &u32| {
+            let id = Some(*id);
+            catalog
+                .tables()
+                .filter(move |table| table.columns().iter().any(|column| column.sequence == id))
+        };
+        let ids = changes
+            .objects
+            .keys()
+            .filter(restarts)
+            .flat_map(users)
+            .map(|table| table.id())
+            .collect();
+        self.freeze(txn, ids).await
+    }
+
+    async fn freeze(&mut self, txn: &ReadWrite, ids: Vec<u32>) -> Result<()> {
         for id in ids {
             if let Some(table) = self.base.timeline.last().by_id(id)
                 && self.frozen.insert(id)

@@ -27,7 +27,7 @@ pub use mutation::NewRows;
 pub use mutation::{Mutation, MutationKind};
 pub(crate) use references::missing_references;
 #[doc(hidden)]
-pub use references::{Deferred, Modes};
+pub use references::{Deferred, Due, Modes};
 pub(crate) use stamped::past;
 pub(crate) use writer::orphan;
 pub use writer::{InsertKind, Unchecked, Writer};

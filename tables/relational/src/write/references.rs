@@ -11,7 +11,7 @@
 mod deferred;
 mod spilled;
 
-pub use deferred::{Deferred, Modes};
+pub use deferred::{Deferred, Due, Modes};
 
 use crate::catalog::Phase;
 use crate::catalog::clauses::Action;
@@ -51,6 +51,8 @@ pub(super) struct References {
     /// The rows that were written while a cascade waited, each with the number of its write.
     written: BTreeMap<Key, u64>,
     writes: u64,
+    /// Whether the writes come from an action. A cascade may delete such rows.
+    pub is_acting: bool,
     /// While a cascade runs, its [`Released::after_write`].
     cascade_after: Option<u64>,
     /// The number of the last write that the running cascade has deleted, or 0.
@@ -97,10 +99,18 @@ impl Released {
         self.is_deleted && self.action == Action::Cascade
     }
 
-    /// Whether a row of the referring table has this key.
-    pub fn is_referred_by(&self, to: &Table, row: &Row) -> Result<bool> {
-        let key = self.foreign_key();
-        Ok(referenced_key(to, key, &values_of(&self.from, &key.columns, row))?.1 == self.key)
+    /// Drops the rows that an index has found, although an action has given them another key.
+    pub fn still_referring(&self, catalog: &Catalog, found: Vec<Row>) -> Result<Vec<Row>> {
+        let (key, mut rows) = (self.foreign_key(), Vec::new());
+        for row in found {
+            let (_, now) = referenced_key(
+                target(catalog, key)?,
+                key,
+                &values_of(&self.from, &key.columns, &row),
+            )?;
+            rows.extend((now == self.key).then_some(row));
+        }
+        Ok(rows)
     }
 }
 
@@ -134,7 +144,7 @@ impl References {
     ) -> Result<()> {
         if new.is_none() {
             self.forget_write(row);
-        } else if self.has_cascades() {
+        } else if self.has_cascades() && !self.is_acting {
             self.writes += 1;
             self.written.insert(row.clone(), self.writes);
         }

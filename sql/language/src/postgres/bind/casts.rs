@@ -77,6 +77,19 @@ impl Binder<'_> {
             {
                 self.with_type(value.expr, to).map(Some)
             }
+            // The catalog has no functions, so their OIDs have no names.
+            (Some(from), ..)
+                if (from.base(), to.base(), at)
+                    == (Some(BaseType::Oid), Some(BaseType::RegProc), Place::Explicit) =>
+            {
+                Ok(Some(
+                    self.expanded_text(
+                        "CASE WHEN a1 = 0 THEN '-' ELSE a1::text END::regproc",
+                        vec![value.expr],
+                    )?
+                    .expr,
+                ))
+            }
             (Some(from), ..) if place(from, to).is_none_or(|needed| needed > at) => Ok(None),
             // A client names a relation or a type by its text, which the statement must look up.
             (None, Form::Null, ExprKind::Parameter(_))
@@ -100,13 +113,28 @@ impl Binder<'_> {
         }
     }
 
+    fn type_oid(&mut self, name: &str) -> Result<i64> {
+        Ok(oid_of(&self.known_type(type_name(name)?)?.data_type()).into())
+    }
+
     fn literal_as(&mut self, content: &str, to: &Type) -> Result<Expr> {
         let is_number = content.parse::<u32>().is_ok();
         match to.base() {
-            Some(BaseType::RegType) if !is_number => Ok(Expr::literal(
-                i64::from(oid_of(&self.known_type(type_name(content)?)?.data_type())),
-                to.clone(),
-            )),
+            Some(BaseType::RegType) if !is_number => {
+                Ok(Expr::literal(self.type_oid(content)?, to.clone()))
+            }
+            None if to.element().and_then(Type::base) == Some(BaseType::RegType)
+                && let Datum::Array(names) =
+                    text::read(content, &Type::String.array(), &Context::new(None, 0, 0))? =>
+            {
+                let oids = names.iter().map(|name| match name {
+                    Datum::String(name) => {
+                        Ok(name.parse().or_else(|_| self.type_oid(name))?.into())
+                    }
+                    _ => Ok(Datum::Null),
+                });
+                Ok(Expr::literal(Datum::Array(oids.collect::<Result<_>>()?), to.clone()))
+            }
             Some(BaseType::RegClass | BaseType::RegNamespace) if !is_number => {
                 self.with_type(Expr::literal(content, Type::String), to)
             }

@@ -360,6 +360,12 @@ impl Binder<'_> {
                 let step = self.cast_to(step, &Type::String)?;
                 self.plain_function("jsonb_extract_path", vec![value.into(), step.into()])
             }
+            (AccessExpr::Subscript(Subscript::Index { index }), ..)
+                if data_type.base() == Some(BaseType::Name) =>
+            {
+                let arguments = vec![value, self.index(index)?];
+                Ok(self.expanded_text("substr(a1, a2::int + 1, 1)::\"char\"", arguments)?.expr)
+            }
             _ => Err(SqlState::DatatypeMismatch
                 .error(format!("cannot subscript type {} in this way", name_of(&data_type)))),
         }

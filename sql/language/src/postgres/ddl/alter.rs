@@ -62,7 +62,7 @@ pub(super) fn restated(table: &Table, edit: impl Fn(&str) -> Result<String>) -> 
 fn computes_with(table: &Table, index: &Index, column: &str) -> bool {
     let shape = table.definition().shape(index);
     let mut all = shape.parts.into_iter().filter_map(|part| part.expression).chain(shape.predicate);
-    all.any(|text| texts::with_column(&text, column, ".").is_ok_and(|edited| edited != text))
+    all.any(|text| texts::reads(&text, column))
 }
 
 impl Planner<'_> {
@@ -243,6 +243,7 @@ impl Planner<'_> {
     ) -> Result<()> {
         self.resolve_column(&mut column)?;
         let old = exact(table, &column.name)?;
+        super::indexes::check_types_kept(table, old.id, &column)?;
         if using.is_none()
             && old.data_type.same_kind(&column.data_type)
             && column
@@ -255,17 +256,7 @@ impl Planner<'_> {
             }
             return Ok(());
         }
-        let is_indexed = table.columns().iter().any(|other| {
-            other.serves_index()
-                && other.data_type.same_kind(&old.data_type)
-                && other.generated.iter().any(|of| of.uses.contains(&old.id))
-        });
-        if is_indexed && !old.data_type.same_kind(&column.data_type) {
-            return Err(Error::unsupported(
-                "a new type is not supported for a column in an index's expression",
-            )
-            .with_hint("drop the index first"));
-        }
+
         self.edit(
             table,
             TableEdit::Retype {

@@ -5,6 +5,7 @@ use crate::postgres::bind::over_columns;
 use crate::postgres::parse::TypeName;
 use crate::postgres::{PUBLIC, find};
 use scalar::{Type, Volatility};
+use tables::catalog::Column;
 use tables::catalog::Table;
 use tables::catalog::clauses::in_schema_of;
 use tables::change::{Change, ColumnDefinition, CreateIndex, Expression, TableChange};
@@ -12,8 +13,8 @@ use tables::postgres::SqlState;
 use tables::{Error, Result};
 
 /// The type of an expression that an index may have.
-fn type_of(table: &Table, text: &str) -> Result<TypeName> {
-    let bound = over_columns(table.columns(), text)?;
+fn type_of(columns: &[Column], text: &str) -> Result<TypeName> {
+    let bound = over_columns(columns, text)?;
     if bound.volatility() != Volatility::Immutable {
         return Err(SqlState::InvalidObjectDefinition
             .error("functions in an index must be marked IMMUTABLE"));
@@ -25,6 +26,26 @@ fn type_of(table: &Table, text: &str) -> Result<TypeName> {
     let declared = declared
         .ok_or_else(|| Error::unsupported("an index on an array or a row is not supported"))?;
     Ok(TypeName { declared, is_array: false, own: None })
+}
+
+/// Refuses a type for a column that would give the expression of an index another one.
+pub(super) fn check_types_kept(table: &Table, id: u32, new: &ColumnDefinition) -> Result<()> {
+    let mut columns = table.columns().to_vec();
+    columns
+        .iter_mut()
+        .filter(|column| column.id == id)
+        .for_each(|column| (column.data_type, column.declared) = (new.data_type, new.declared));
+    for hidden in columns.iter().filter(|column| column.serves_index()) {
+        if let Some(formula) = &hidden.generated
+            && Some(type_of(&columns, &formula.text)?.declared) != hidden.declared
+        {
+            return Err(Error::unsupported(
+                "a new type for the expression of an index is not supported",
+            )
+            .with_hint("drop the index first"));
+        }
+    }
+    Ok(())
 }
 
 impl Planner<'_> {
@@ -53,7 +74,7 @@ impl Planner<'_> {
                 *name = self.add_hidden(table, name, guarded(expression))?;
             }
         }
-        type_of(table, &guarded("true"))?;
+        type_of(table.columns(), &guarded("true"))?;
         if index.unique && shape.predicate.is_some() && index.not_null.is_empty() {
             index.not_null.push(self.add_hidden(table, "", guarded("true"))?);
             index.storing.extend(index.not_null.clone());
@@ -70,7 +91,7 @@ impl Planner<'_> {
             "{label}${}",
             table.definition().next_column as usize + self.plan.changes.len()
         );
-        let plain = type_of(table, &text)?.column(&name)?;
+        let plain = type_of(table.columns(), &text)?.column(&name)?;
         let column = ColumnDefinition {
             generated: Some(Expression { text, columns: Vec::new() }),
             is_stored: true,

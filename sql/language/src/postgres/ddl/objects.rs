@@ -2,7 +2,8 @@
 
 use super::alter::restated;
 use super::{PUBLIC_COMMENT, PUBLIC_DROPPED, Planner, altered, check_exact, has_schema, new_name};
-use crate::postgres::parse::{Alteration, LabelChange, ObjectClass, TypeName};
+use crate::postgres::parse::{Alteration, LabelChange, ObjectClass};
+use crate::postgres::texts::with_sequence;
 use crate::postgres::texts::{with_schema, with_types};
 use crate::postgres::{PUBLIC, enum_type, meanings, sequence};
 use tables::catalog::clauses::in_schema_of;
@@ -10,7 +11,7 @@ use tables::catalog::object::SETTING;
 use tables::catalog::{Catalog, Column, Dialect, Table};
 use tables::change::edit::{ObjectEdit, Part, SequenceOption, TableEdit};
 use tables::change::{Change, Element, Expression, Skip, TableChange};
-use tables::postgres::{Enum, SqlState, quote_ident};
+use tables::postgres::{SqlState, quote_ident};
 use tables::{Error, Result, Type};
 
 /// The change that sets or removes a setting of the database.
@@ -151,8 +152,33 @@ impl<'p> Planner<'p> {
             .map(|(table, _)| restated(table, renamed))
             .collect::<Result<Vec<_>>>()?
             .concat();
-        self.push(Change::Edit(name.to_owned(), ObjectEdit::Rename { to, texts }));
+        self.push(Change::Edit(name.to_owned(), ObjectEdit::Rename { to: to.clone(), texts }));
+        self.follow_sequence(name, &to);
         Ok(())
+    }
+
+    /// Gives the defaults that compute with a sequence its new name.
+    fn follow_sequence(&mut self, name: &str, to: &str) {
+        let Some(id) = self.catalog.objects.find(name).map(|object| object.id) else { return };
+        let literal = Dialect::Postgres.string(&tables::postgres::quote_path(to));
+        for table in self.catalog.tables() {
+            for column in table.columns().iter().filter(|column| column.sequence == Some(id)) {
+                let Some(text) = column
+                    .default
+                    .as_ref()
+                    .and_then(|default| with_sequence(&default.text, &literal))
+                else {
+                    continue;
+                };
+                let default = Expression { text, columns: Vec::new() };
+                self.push(Change::SetNumberedDefault {
+                    table: table.name().to_owned(),
+                    column: column.name.clone(),
+                    default,
+                    sequence: to.to_owned(),
+                });
+            }
+        }
     }
 
     pub(super) fn alter_type(&mut self, written: &str, change: LabelChange) -> Result<()> {
@@ -178,10 +204,7 @@ impl<'p> Planner<'p> {
             LabelChange::Rename(old, new) => {
                 labels.insert(rank(&old)? + 1, new.clone());
                 self.push(set(&labels));
-                self.relabel(
-                    Enum { id: of.id, name: of.name.clone(), labels: labels.clone() },
-                    [&old, &new],
-                )?;
+                self.relabel(&of.name, [&old, &new])?;
                 labels.remove(rank(&old)?);
             }
         }
@@ -189,11 +212,10 @@ impl<'p> Planner<'p> {
         Ok(())
     }
 
-    fn relabel(&mut self, of: Enum, labels: [&str; 2]) -> Result<()> {
-        let (own, declared, [old, new]) =
-            (of.name.clone(), of.into(), labels.map(|label| Dialect::Postgres.string(label)));
+    fn relabel(&mut self, own: &str, labels: [&str; 2]) -> Result<()> {
+        let [old, new] = labels.map(|label| Dialect::Postgres.string(label));
         for (table, column) in
-            columns_of(self.catalog, &own).filter(|(_, column)| column.generated.is_none())
+            columns_of(self.catalog, own).filter(|(_, column)| column.generated.is_none())
         {
             let (name, is_array) =
                 (quote_ident(&column.name), matches!(column.data_type, Type::Array(_)));
@@ -202,13 +224,7 @@ impl<'p> Planner<'p> {
             } else {
                 format!("CASE {name} WHEN {old} THEN {new} ELSE {name} END")
             };
-            self.edit(
-                table,
-                TableEdit::Retype {
-                    column: TypeName { declared, is_array, own: None }.column(&column.name)?.into(),
-                    using,
-                },
-            );
+            self.edit(table, TableEdit::Relabel { column: column.name.clone(), using });
             if let Some(default) = &column.default {
                 let text = crate::postgres::texts::with_string(&default.text, labels[0], &new)?;
                 self.push(altered(

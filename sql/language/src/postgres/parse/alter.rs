@@ -11,15 +11,28 @@ fn edit(edit: TableEdit) -> Alteration {
     Alteration::Change(TableChange::Edit(edit))
 }
 
+/// The clauses run one after the other, but each `USING` must see the old values.
+fn reads_converted(clauses: &[Alteration]) -> bool {
+    let mut converted: Vec<&str> = Vec::new();
+    clauses.iter().any(|clause| {
+        let Alteration::Retype(column, using) = clause else { return false };
+        let reads = using
+            .iter()
+            .any(|text| converted.iter().any(|name| crate::postgres::texts::reads(text, name)));
+        converted.push(&column.name);
+        reads
+    })
+}
+
 impl Parser<'_> {
     pub(super) fn alter_table(&mut self) -> Result<Ddl> {
         let if_exists = self.eat("if exists");
         self.eat("only");
-        Ok(Ddl::AlterTable {
-            name: self.name()?,
-            if_exists,
-            alterations: self.list(Self::alteration)?.concat(),
-        })
+        let (name, alterations) = (self.name()?, self.list(Self::alteration)?.concat());
+        if reads_converted(&alterations) {
+            return Err(self.refusal("USING with a column that an earlier clause converts"));
+        }
+        Ok(Ddl::AlterTable { name, if_exists, alterations })
     }
 
     pub(super) fn alteration(&mut self) -> Result<Vec<Alteration>> {

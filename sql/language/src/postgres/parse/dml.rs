@@ -82,13 +82,16 @@ impl Parser<'_> {
             .then(|| self.enclosed(|parser| parser.list(Self::assigned_column)))
             .transpose()?;
         clauses.overrides_identity = self.eat("overriding system value");
-        self.refuse("overriding user value")?;
+        clauses.ignores_identity = self.eat("overriding user value");
         let source = if self.eat("default values") {
             columns = Some(Vec::new());
             InsertSource::Values(vec![Vec::new()])
         } else {
             self.rows(with.as_ref())?
         };
+        if clauses.ignores_identity && matches!(source, InsertSource::Query(_)) {
+            return Err(self.refusal("OVERRIDING USER VALUE with a query"));
+        }
         clauses.conflict = self.clause("on conflict", Self::conflict)?;
         for OnConflict { set, filter, .. } in clauses.conflict.iter_mut() {
             for value in set.iter_mut().map(|(_, value)| value).chain(filter) {

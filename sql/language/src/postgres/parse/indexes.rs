@@ -48,7 +48,7 @@ impl Parser<'_> {
             self.enclosed(|parser| parser.list(Self::index_part))?.into_iter().unzip();
         index.storing = self.clause("include", Self::words)?.unwrap_or_default();
         self.eat("nulls distinct");
-        self.refuse("nulls not distinct")?;
+        index.null_filtered &= !self.eat("nulls not distinct");
         self.storage_parameters()?;
         index.interleave_in = self.clause("interleave in", Self::name)?.map(|name| name.text);
         if let Some((condition, text)) =

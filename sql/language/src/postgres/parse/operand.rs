@@ -96,6 +96,16 @@ impl Parser<'_> {
 
     /// Parses a subquery, a row, or an expression in parentheses.
     pub(super) fn parenthesized(&mut self) -> Result<Expr> {
+        match self.in_parentheses()? {
+            Expr::Tuple(period) if period.len() == 2 && self.is("overlaps") => {
+                let span = self.take().span;
+                Ok(call("overlaps", [period, self.enclosed(Self::exprs)?].concat(), span))
+            }
+            other => Ok(other),
+        }
+    }
+
+    fn in_parentheses(&mut self) -> Result<Expr> {
         self.enclosed(|parser| {
             if parser.starts_query() {
                 return parser.query().map(Expr::Subquery);

@@ -22,7 +22,11 @@ impl Parser<'_> {
         let low = "a start below 1";
         Ok(Some(match () {
             _ if self.eat("no cycle") => return Ok(None),
-            _ if self.eat("cache") => return self.integer().map(|_| None),
+            _ if self.eat("cache") => {
+                return (self.integer()? > 0).then_some(None).ok_or_else(|| {
+                    SqlState::InvalidParameterValue.error("CACHE must be greater than zero")
+                });
+            }
             _ if self.eat("no minvalue") => O::Min(None),
             _ if self.eat("no maxvalue") => O::Max(None),
             _ if self.eat("minvalue") => O::Min(Some(self.integer()?)),

@@ -112,7 +112,7 @@ impl Parser<'_> {
         let mut constraints = Vec::new();
         self.enclosed(|parser| {
             if parser.is(")") {
-                return Err(parser.refusal("a table without columns"));
+                return Ok(Vec::new());
             }
             parser.list(|parser| {
                 parser.refuse("like")?;
@@ -319,7 +319,9 @@ impl Parser<'_> {
             Constraint::PrimaryKey(NewUnique { name, columns: columns(self)? })
         } else if self.eat("unique") {
             self.eat("nulls distinct");
-            self.refuse_any("nulls using")?;
+            self.refuse("nulls not distinct")
+                .map_err(|error| error.with_hint("CREATE UNIQUE INDEX has that clause"))?;
+            self.refuse("using")?;
             Constraint::Unique(NewUnique { name, columns: columns(self)? })
         } else if self.eat("check") {
             Constraint::Check(NewCheck { name, condition: self.enclosed_expression()? })

@@ -31,7 +31,26 @@ const DAYS: std::ops::Range<i64> = -719_162..2_932_897;
 const MOVED: &str = "T interval > T for timestamp timestamptz";
 const INTERVALS: &str = "interval interval > interval";
 
+/// A period includes its start, but not its end. It may have them in any order.
+const OVERLAPS: &str = "CASE WHEN least(a1, a2) > least(a3, a4) AND least(a1, a2) < greatest(a3, a4) \
+    OR least(a3, a4) > least(a1, a2) AND least(a3, a4) < greatest(a1, a2) THEN true \
+    WHEN num_nulls(a1, a2, a3, a4) = 0 THEN least(a1, a2) = least(a3, a4) END";
+
 pub(super) static ROWS: &[Row] = &[
+    sql("overlaps", "timestamptz timestamptz timestamptz timestamptz > bool", OVERLAPS),
+    sql(
+        "overlaps",
+        "timestamptz interval timestamptz interval > bool",
+        "(a1, a1 + a2) OVERLAPS (a3, a3 + a4)",
+    ),
+    sql("overlaps", "timestamp timestamp timestamp timestamp > bool", OVERLAPS),
+    sql(
+        "overlaps",
+        "timestamp interval timestamp interval > bool",
+        "(a1, a1 + a2) OVERLAPS (a3, a3 + a4)",
+    ),
+    sql("overlaps", "time time time time > bool", OVERLAPS),
+    sql("overlaps", "time interval time interval > bool", "(a1, a1 + a2) OVERLAPS (a3, a3 + a4)"),
     varying("now current_timestamp transaction_timestamp", "> timestamptz", Statement, |c, _| {
         timestamp(now(c.context))
     }),

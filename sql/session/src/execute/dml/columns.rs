@@ -93,7 +93,11 @@ fn positions<'s, 'u>(
             return Err(twice(name).with_state(SqlState::SyntaxError));
         }
         if is_default(value) {
-            assigned.reset.push(position);
+            // In PostgreSQL's dialect, the default of a generated column is its value.
+            let column = &table.columns()[position];
+            assigned.reset.extend(
+                (column.generated.is_none() || column.declared.is_none()).then_some(position),
+            );
         } else {
             check_settable(&table.columns()[position])?;
             assigned.set.push(position);

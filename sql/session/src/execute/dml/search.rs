@@ -62,7 +62,7 @@ impl<'s> Statement<'s> {
                 }
                 InsertSource::Query(_) => true,
             };
-            if is_given && !clauses.overrides_identity {
+            if is_given && !clauses.overrides_identity && !clauses.ignores_identity {
                 check_settable(&table.columns()[*position])?;
             }
         }

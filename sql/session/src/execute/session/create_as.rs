@@ -47,6 +47,9 @@ impl Session {
         if *if_not_exists && catalog.find(name).is_some() {
             return Ok(ResultSet::done(Command::CreateTable));
         }
+        if parsed.postgres.is_some() && catalog.find(name).is_some() {
+            return Err(Error::duplicate_name("table", name));
+        }
         let query = parsed.part(&Ast::Query(statement.query.clone()));
         let reads = self.database.begin_read_only(self.bound()).await?;
         let rows = reads.run_any(&query, params).await?;

@@ -13,6 +13,7 @@ use language::postgres::ddl;
 use language::postgres::full_name;
 use language::postgres::parse::{Command as Statement, Ddl};
 use tables::catalog::Catalog;
+use tables::catalog::clauses::ALL_LETTERS;
 use tables::catalog::clauses::{Deferral, in_schema_of};
 use tables::catalog::{Access, Dialect};
 use tables::change::{Change, CreateTable};
@@ -79,9 +80,8 @@ impl Session {
     /// Runs DDL outside a transaction. A single change is online, and several are a transaction (G27).
     async fn define(&mut self, ddl: &Ddl, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
         self.database.check_postgres(ddl)?;
-        // A job could outlast an advisory lock (G26).
-        let is_fenced = !parsed.is_concurrent()
-            && self.connection.as_ref().is_some_and(|connection| connection.advisory.has_any());
+
+        let is_fenced = !parsed.is_concurrent() && self.has_advisory_lock();
         let needs_draft = matches!(
             ddl,
             Ddl::Temporary(..)
@@ -91,6 +91,7 @@ impl Session {
         if is_fenced || needs_draft || ddl.steps().len() > 1 {
             return self.define_atomically(parsed, params).await;
         }
+        self.await_turn().await?;
         let (catalog, path) = (self.database.catalog().await, parsed.search_path());
         if let Ddl::CreateTableAs { name, if_not_exists, columns, query, has_data, .. } = ddl {
             let name = ddl::new_name(&catalog, &name.text, path)?;
@@ -141,13 +142,23 @@ impl Session {
         value: Option<&str>,
     ) -> Result<ResultSet> {
         self.check_idle()?;
-        let value = crate::postgres::stored_setting(name, value)?;
+        let drops_letters = name == ALL_LETTERS.0 && value == Some("C");
+        let value =
+            if drops_letters { None } else { crate::postgres::stored_setting(name, value)? };
         let database = match database {
             Some(name) => self.database.databases.open(&name.text).await?,
             None => self.database.clone(),
         };
         if database.dialect() != Dialect::Postgres {
             return Err(Error::unsupported("a database in GoogleSQL has no settings"));
+        }
+        if drops_letters
+            && let catalog = database.catalog().await
+            && catalog.has_all_letters()
+            && catalog.tables().next().is_some()
+        {
+            return Err(SqlState::CantChangeRuntimeParameter
+                .error("only a database without tables can get the locale C"));
         }
         let change = ddl::setting(name, value);
         let made = database.schema.change(&|draft| draft.apply(&change)).await?;
@@ -206,16 +217,17 @@ impl Session {
         let tables = &truncate::tables(&catalog, names, cascades, parsed)?;
         let (schema, ids) =
             (self.database.schema.clone(), Vec::from_iter(tables.iter().map(|table| table.id())));
-        if !self.in_transaction()
-            && self.connection.as_ref().is_none_or(|connection| !connection.advisory.has_any())
-        {
+        if !self.in_transaction() && !self.has_advisory_lock() {
             self.change_within(timer.clone(), move |txn: Transaction| async move {
                 txn.check_emptying(tables).await
             })
             .await?;
             if !self.in_transaction()
                 && within(&timer, Box::pin(schema.should_truncate(&ids))).await?
-                && let Some(receipt) = Box::pin(schema.truncate(&ids)).await?
+                && let Some(receipt) = {
+                    self.await_turn().await?;
+                    Box::pin(schema.truncate(&ids)).await?
+                }
             {
                 self.has_committed(receipt.clone());
                 return Ok(ResultSet::done(Command::Delete).committed(receipt));

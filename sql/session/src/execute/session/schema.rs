@@ -4,6 +4,7 @@ use super::timeout::{Timer, within};
 use super::{Session, state_error};
 use super::{State, failed};
 use crate::execute::strict;
+use crate::execute::transaction::explained;
 use crate::parser::Ast;
 use crate::parser::Characteristics;
 use crate::parser::SchemaCommand;
@@ -34,6 +35,21 @@ impl Session {
             Some(draft) => draft,
             None => self.database.catalog().await,
         }
+    }
+
+    /// Whether all changes need a transaction of the session. A job could outlast the lock (G26).
+    pub(super) fn has_advisory_lock(&self) -> bool {
+        self.connection.as_ref().is_some_and(|connection| connection.advisory.has_any())
+    }
+
+    /// Waits until no transaction has DDL. A client can end this wait, but not an online change.
+    pub(super) async fn await_turn(&self) -> Result<()> {
+        let Some(connection) = &self.connection else { return Ok(()) };
+        let wait = self.database.client.run(|txn| async move {
+            txn.limit_waits(connection.lock_timeout());
+            self.database.schema.take_turn(&txn).await.map_err(|error| explained(&txn, error))
+        });
+        within(&connection.timer(), Box::pin(wait)).await.map(drop)
     }
 
     /// Runs DDL in the open transaction (G27).
@@ -112,7 +128,11 @@ impl Session {
     }
 
     pub(super) async fn change_schema(&mut self, parsed: &Parsed) -> Result<ResultSet> {
+        if self.has_advisory_lock() {
+            return Box::pin(self.define_atomically(parsed, &crate::query::NO_PARAMS)).await;
+        }
         self.check_idle()?;
+        self.await_turn().await?;
         let change = parsed.schema_change();
         let change = change.ok_or_else(|| Error::internal("not a schema change"))?;
         self.check_supported(&change).await?;

@@ -73,10 +73,13 @@ impl Session {
         Box::pin(async move {
             let (work, connection) = (&work, self.connection.as_deref());
             let committing = &Mutex::new(None);
+            let counts =
+                &connection.map(|connection| connection.advisory.counts()).unwrap_or_default();
             let run = self.database.run(|txn| {
                 Box::pin(async move {
                     let attempt = txn.txn.clone();
                     if let Some(connection) = connection {
+                        connection.advisory.restore(counts).await;
                         connection.equip(&attempt);
                         if connection.is_read_committed() {
                             attempt.isolate_statements();

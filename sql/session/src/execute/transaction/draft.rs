@@ -11,11 +11,13 @@ use language::postgres::parse::{Alteration, Command as Statement, Ddl, ObjectCla
 use language::postgres::texts::with_schema;
 use proto::request::Receipt;
 use std::sync::Arc;
+use tables::ErrorKind;
 use tables::catalog::clauses::Materialized;
 use tables::change::edit::{SequenceOption, TableEdit};
 use tables::change::{Change, CreateTable, TableChange};
 use tables::migration::Migration;
 use tables::postgres::{SqlState, quote_ident, quote_path};
+use tables::write::Due;
 use tables::write::NewRows;
 use tables::{Error, Result};
 
@@ -80,6 +82,18 @@ impl Transaction {
     async fn apply(&mut self, change: &Change, zone: Option<&str>) -> Result<()> {
         let txn = self.txn.clone();
         txn.end_statement().await?;
+        if let Change::AlterTable { name, .. } | Change::DropTableAndIndexes { name, .. } = change
+            && let (Some(deferred), Some(table)) = (&self.deferred, self.catalog().find(name))
+        {
+            deferred.check(&txn, self.catalog(), Due::Table(table.id())).await.map_err(
+                |error| match error.kind() {
+                    ErrorKind::ForeignKey => SqlState::ObjectInUse.error(format!(
+                        "cannot change \"{name}\" because it has pending checks of a foreign key"
+                    )),
+                    _ => error,
+                },
+            )?;
+        }
         Box::pin(self.own_draft().await?.migration.apply(&txn, change, zone)).await?;
         let declared = change.declared_text().and_then(|name| self.catalog().objects.find(name));
         declared.map_or(Ok(()), |object| {

@@ -21,7 +21,15 @@ impl Transaction {
         if parsed.shows_schema {
             self.pins.begun.schema().newest().await;
         }
-        for _ in 0..RUNS_MAX {
+        let advisory = parsed
+            .connection()
+            .map(|connection| (&connection.advisory, connection.advisory.counts()));
+        for run in 0..RUNS_MAX {
+            if run > 0
+                && let Some((locks, counts)) = &advisory
+            {
+                locks.restore(counts).await;
+            }
             let at = self.txn.begin_statement().await?;
             let pin = self.enter().await?;
             if pin.catalog().since > at {

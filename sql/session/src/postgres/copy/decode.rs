@@ -40,6 +40,8 @@ pub(super) struct Decoder<'d> {
     start: usize,
     scanned: usize,
     is_quoted: bool,
+    /// The byte that has ended the first line.
+    line_break: Option<u8>,
     expects_header: bool,
     /// Whether all input has arrived, and whether a marker has ended the rows.
     is_complete: bool,
@@ -58,6 +60,7 @@ impl<'d> Decoder<'d> {
             start: 0,
             scanned: 0,
             is_quoted: false,
+            line_break: None,
             expects_header,
             is_complete: false,
             is_ended: false,
@@ -123,11 +126,19 @@ impl<'d> Decoder<'d> {
                 byte == b'\\'
             };
             match self.input.get(self.scanned + 1) {
-                None if escapes && !self.is_complete => return None,
+                None if (escapes || byte == b'\r') && !self.is_complete => return None,
                 Some(next) if escapes && (!is_csv || [quote, escape].contains(next)) => {
                     self.scanned += 1
                 }
-                _ if byte == b'\n' && !self.is_quoted => return Some(self.scanned),
+                next if !self.is_quoted
+                    && (byte == b'\n'
+                        || byte == b'\r'
+                            && next != Some(&b'\n')
+                            && self.line_break != Some(b'\n')) =>
+                {
+                    self.line_break.get_or_insert(byte);
+                    return Some(self.scanned);
+                }
                 _ => self.is_quoted ^= is_csv && byte == quote,
             }
             self.scanned += 1;

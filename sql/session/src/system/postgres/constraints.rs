@@ -10,7 +10,7 @@ use tables::catalog::{ForeignKey, Phase, Table};
 use tables::postgres::{Declared, default_name, quote_path};
 
 pub(super) const TABLES: &[Declaration] = &[
-    ("pg_index", "indexrelid oid, indrelid oid, indnatts int2, indnkeyatts int2, indisunique bool, indnullsnotdistinct bool=f,
+    ("pg_index", "indexrelid oid, indrelid oid, indnatts int2, indnkeyatts int2, indisunique bool, indnullsnotdistinct bool,
         indisprimary bool, indisexclusion bool=f, indimmediate bool=t, indisclustered bool=f, indisvalid bool=t, indcheckxmin bool=f,
         indisready bool=t, indislive bool=t, indisreplident bool=f, indkey int2vector, indcollation oidvector, indclass oidvector,
         indoption int2vector, indexprs text, indpred text, *pretty_predicate text, *definition text, *pretty text, *columns text[]", index_rows),
@@ -34,6 +34,7 @@ pub(super) struct Index {
     included: Vec<usize>,
     shape: Shape,
     is_unique: bool,
+    has_equal_nulls: bool,
     is_primary: bool,
     is_constraint: bool,
 }
@@ -68,6 +69,7 @@ pub(super) fn indexes(table: &Table) -> Vec<Index> {
             included: Vec::new(),
             shape: Shape { parts: vec![IndexPart::default(); table.key().len()], predicate: None },
             is_unique: true,
+            has_equal_nulls: false,
             is_primary: true,
             is_constraint: true,
         });
@@ -90,6 +92,7 @@ pub(super) fn indexes(table: &Table) -> Vec<Index> {
                     .collect(),
                 shape: table.definition().shape(index),
                 is_unique: index.unique,
+                has_equal_nulls: index.unique && !index.null_filtered && !index.is_constraint,
                 is_primary: index.is_primary,
                 is_constraint: index.is_constraint,
             });
@@ -133,6 +136,7 @@ fn index_texts(
         key.join(", "),
         included(table, index)
     );
+    text.extend(index.has_equal_nulls.then_some(" NULLS NOT DISTINCT"));
     text.extend(predicate.as_ref().map(|predicate| format!(" WHERE {predicate}")));
     (text, columns, predicate)
 }
@@ -175,6 +179,7 @@ fn index_row(source: &Source<'_>, table: &Table, index: &Index) -> Vec<Datum> {
         all,
         keys,
         index.is_unique,
+        index.has_equal_nulls,
         index.is_primary,
         numbers,
         collations,

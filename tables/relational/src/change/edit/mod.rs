@@ -36,6 +36,11 @@ pub enum TableEdit {
         column: Box<ColumnDefinition>,
         using: String,
     },
+    /// Gives the values of an enum their new label. No constraint can notice that.
+    Relabel {
+        column: String,
+        using: String,
+    },
     /// Adds or drops the primary key.
     SetKey(Option<NewUnique>),
     /// `ADD CONSTRAINT … USING INDEX`.

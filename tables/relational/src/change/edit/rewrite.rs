@@ -50,6 +50,21 @@ impl Draft<'_> {
         Ok(())
     }
 
+    pub(super) fn relabel(
+        &mut self,
+        table: &mut Definition,
+        name: &str,
+        using: &str,
+    ) -> Result<()> {
+        let id = table.columns[column(table, name)?].id;
+        if table.key.iter().any(|part| part.column == id) && !self.stands_alone(table) {
+            return Err(Error::unsupported(
+                "a new label in the key of interleaved tables is not supported",
+            ));
+        }
+        self.rewrite(table, Some((id, using.to_owned())))
+    }
+
     pub(super) fn convert_column(
         &mut self,
         table: &mut Definition,
@@ -76,7 +91,7 @@ impl Draft<'_> {
         column.set_nanos(true);
         if column.sequence.is_some() && column.default.is_none() && column.data_type != Type::Int64
         {
-            return Err(SqlState::InvalidParameterValue
+            return Err(SqlState::DatatypeMismatch
                 .error(format!("column \"{name}\" has a sequence, so it must be an integer")));
         }
         if is_key || table.indexes.iter().flat_map(|index| &index.key).any(|part| part.column == id)

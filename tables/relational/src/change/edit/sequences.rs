@@ -169,6 +169,7 @@ impl Draft<'_> {
         }
         let restart = restart.map(|at| at.unwrap_or(counting.start));
         check(&counting, restart)?;
+        counting.restarts += u64::from(restart.is_some());
         // The sequence of a column follows its type, which the column checks itself.
         object.counting = Some(if owner.is_some() {
             Counting { base: crate::value::BaseType::Int8, ..counting }

@@ -17,12 +17,15 @@ impl Draft<'_> {
     ) -> Result<()> {
         match edit {
             TableEdit::RenameColumn { name, to, texts } => {
-                self.name_sequences(table);
+                if table.column_named(name).is_some_and(|column| column.numbering.is_some()) {
+                    self.name_sequences(table);
+                }
                 self.rename_column(table, name, to)?;
                 restate(table, texts);
             }
             TableEdit::RenamePart { name, to } => self.rename_part(table, name, to)?,
             TableEdit::SetSchema(to) => self.set_schema(table, to)?,
+            TableEdit::Relabel { column, using } => self.relabel(table, column, using)?,
             TableEdit::Retype { column, using } => self.convert_column(table, column, using)?,
             TableEdit::SetKey(Some(key)) => self.set_key(table, key)?,
             TableEdit::SetKey(None) => self.drop_key(table)?,

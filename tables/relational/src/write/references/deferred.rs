@@ -21,6 +21,17 @@ const CHECKS_AT_ONCE: usize = 32;
 /// The effect of `SET CONSTRAINTS`: whether the key with an id is deferred. `None` stands for all.
 pub type Modes = BTreeMap<Option<u32>, bool>;
 
+/// The notes that a check covers.
+#[derive(Clone, Copy)]
+pub enum Due {
+    /// All, as before a commit.
+    All,
+    /// Those of the keys that are no longer deferred.
+    Immediate,
+    /// Those of the keys from or to the table with this id.
+    Table(u32),
+}
+
 #[derive(Clone)]
 struct Note {
     from: Arc<Table>,
@@ -84,15 +95,19 @@ impl Deferred {
         self.notes.lock().is_empty()
     }
 
-    /// Checks the keys that are no longer deferred, or all before a commit.
+    /// Checks that references are whole again.
     ///
     /// # Errors
     /// `ForeignKey`, and those of a read.
-    pub async fn check(&self, txn: &ReadWrite, catalog: &Catalog, commits: bool) -> Result<()> {
+    pub async fn check(&self, txn: &ReadWrite, catalog: &Catalog, due: Due) -> Result<()> {
         let count = self.notes.lock().len();
         for first in (0..count).step_by(CHECKS_AT_ONCE) {
             let mut some = self.notes.lock()[first..count.min(first + CHECKS_AT_ONCE)].to_vec();
-            some.retain(|note| commits || !self.defers(&note.from, note.key()));
+            some.retain(|note| match due {
+                Due::All => true,
+                Due::Immediate => !self.defers(&note.from, note.key()),
+                Due::Table(id) => [note.from.id(), note.key().table].contains(&id),
+            });
             let checks = Vec::from_iter(some.into_iter().map(|note| note.check(txn, catalog)));
             futures::future::join_all(checks).await.into_iter().collect::<Result<()>>()?;
         }

@@ -4,7 +4,7 @@ use super::Writer;
 use crate::catalog::clauses::Action;
 use crate::error::Result;
 use crate::value::{Row, Value};
-use crate::write::references::{Released, referring, target};
+use crate::write::references::{Released, referring};
 use txn::client::ReadWrite;
 
 impl Writer<'_> {
@@ -25,13 +25,13 @@ impl Writer<'_> {
     ) -> Result<()> {
         // These rows are no result of the statement.
         let aside = (self.written.take(), self.updates.take(), self.suspects.take());
-        let (to, mut resume) = (target(self.catalog, gone.foreign_key())?, None);
+        let mut resume = None;
         loop {
-            let mut rows = Vec::new();
-            for row in referring(reader, &gone, &mut resume).await? {
-                rows.extend(gone.is_referred_by(to, &row)?.then_some(row));
-            }
+            let rows =
+                gone.still_referring(self.catalog, referring(reader, &gone, &mut resume).await?)?;
+            self.references.is_acting = true;
             self.act_on(&gone, rows).await?;
+            self.references.is_acting = false;
             self.relieve().await?;
             if resume.is_none() {
                 break;

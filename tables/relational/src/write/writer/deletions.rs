@@ -129,7 +129,7 @@ impl Writer<'_> {
                 let mut resume = None;
                 loop {
                     let rows = referring(self.txn, &gone, &mut resume).await?;
-                    self.remove(&gone.from, rows).await?;
+                    self.remove(&gone.from, gone.still_referring(self.catalog, rows)?).await?;
                     if resume.is_none() {
                         break;
                     }
