@@ -106,7 +106,7 @@ go-clients: build ## Google's clients for Go, and Porcupine on three servers; ne
 java-clients: build ## Google's client for Java, JDBC, Hibernate, Flyway and Beam; needs Java and Maven
 	@scripts/java-clients.sh "$(PROGRAM)"
 
-postgres-clients: build ## six drivers of PostgreSQL, pandas and pgbench at the PostgreSQL port
+postgres-clients: build ## six drivers of PostgreSQL, pandas, pgbench and Django at the PostgreSQL port
 	@scripts/postgres-clients.sh "$(PROGRAM)"
 
 postgres-queries: build ## random statements beside a real PostgreSQL

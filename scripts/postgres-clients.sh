@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs PostgreSQL's drivers and pgbench against Meridian. Those whose tools are missing are skipped.
 # Usage: postgres-clients.sh PATH/TO/meridian [SUITE…]
-# The suites are psycopg, psycopg2, asyncpg, pandas, node, jdbc, pgx and pgbench.
+# The suites are psycopg, psycopg2, asyncpg, pandas, node, jdbc, pgx, pgbench and django.
 set -euo pipefail
 
 # tests/clients/postgres/go.mod has the version of pgx.
@@ -9,11 +9,12 @@ PYTHON=("psycopg[binary]==3.3.11" psycopg-pool==3.3.4 psycopg2-binary==2.9.13 as
     sqlalchemy==2.1.10 pandas==3.1.2)
 NODE=pg@8.23.1
 JDBC=42.7.15
+DJANGO=5.2.20
 
 MERIDIAN=$(realpath "${1:?usage: postgres-clients.sh PATH/TO/meridian [SUITE…]}")
 export MERIDIAN
 suites=("${@:2}")
-[ $# -gt 1 ] || suites=(psycopg psycopg2 asyncpg pandas node jdbc pgx pgbench)
+[ $# -gt 1 ] || suites=(psycopg psycopg2 asyncpg pandas node jdbc pgx pgbench django)
 scripts=$(realpath "$(dirname "${BASH_SOURCE[0]}")")
 cache=$(realpath -m "${MERIDIAN_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/meridian}")
 folder=$cache/postgres-clients-$(echo "${PYTHON[*]} $NODE $JDBC $(python3 --version)" | cksum | cut -d ' ' -f 1)
@@ -72,6 +73,12 @@ for suite in "${suites[@]}"; do
         pgbench)
             has pgbench || continue
             run python3 bench.py
+            ;;
+        django)
+            has pg_config || continue
+            provide "django-$DJANGO" python3 -m pip install --quiet --disable-pip-version-check \
+                --target "$work/django-$DJANGO" "Django==$DJANGO"
+            PYTHONPATH=$PYTHONPATH:$folder/django-$DJANGO run python3 guide.py
             ;;
         *) echo "postgres-clients: there is no suite $suite" >&2 && exit 2 ;;
     esac

@@ -16,6 +16,6 @@ if [ "$(id -u)" -eq 0 ]; then
     owner=(runuser -u nobody --)
 fi
 trap '"${owner[@]}" "$bin/pg_ctl" stop --silent -D data -m immediate || true; rm -rf "$folder"' EXIT
-"${owner[@]}" "$bin/initdb" -D data -U postgres --auth=trust --locale=C --encoding=UTF8 --no-sync >/dev/null
+"${owner[@]}" "$bin/initdb" -D data -U postgres --auth=trust --locale=C --lc-ctype=C.UTF-8 --encoding=UTF8 --no-sync >/dev/null
 "${owner[@]}" "$bin/pg_ctl" start --silent -D data -l log -o "-F -h '' -k $folder"
 "$meridian" check queries --postgres "host=$folder user=postgres" "${@:2}"

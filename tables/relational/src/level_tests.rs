@@ -29,8 +29,11 @@ const HEADS: [&str; 2] = [
 /// The head of a database with PostgreSQL's dialect.
 const POSTGRES: &str = include_str!("../../../tests/levels/6/head.txt");
 
+/// A head with a pause.
+const PAUSED: &str = include_str!("../../../tests/levels/7/head.txt");
+
 /// The files that define the stored types.
-const TYPES: [&str; 14] = [
+const TYPES: [&str; 17] = [
     include_str!("catalog/bundle.rs"),
     include_str!("catalog/definition.rs"),
     include_str!("catalog/object/mod.rs"),
@@ -45,6 +48,9 @@ const TYPES: [&str; 14] = [
     include_str!("change/codec.rs"),
     include_str!("change/statement.rs"),
     include_str!("value/precision.rs"),
+    include_str!("value/enums.rs"),
+    include_str!("catalog/clauses.rs"),
+    include_str!("change/edit/mod.rs"),
 ];
 
 fn json(value: &impl Serialize) -> Vec<u8> {
@@ -83,7 +89,9 @@ fn rewritten(key: &[u8], row: &[u8]) -> Vec<u8> {
 
 #[test]
 fn stored_rows_keep_their_bytes() {
-    for line in CATALOGS.lines().chain(BATCHES.lines()).chain(POSTGRES.lines()) {
+    for line in
+        CATALOGS.lines().chain(BATCHES.lines()).chain(POSTGRES.lines()).chain(PAUSED.lines())
+    {
         let (key, row) = line.split_once(' ').expect("a key and a row");
         let key = hex::decode(key).expect("hexadecimal digits");
         assert_eq!(String::from_utf8_lossy(&rewritten(&key, row.as_bytes())), row);
@@ -164,8 +172,8 @@ fn without_fixture(sources: &[&str], rows: &str) -> Vec<String> {
 /// A renamed field would pass the test above, because unknown fields are written back.
 #[test]
 fn every_stored_field_and_variant_has_a_fixture() {
-    let rows =
-        [CATALOGS, BATCHES, LEVEL_5, LEVEL_6, LEVEL_7, HEADS[0], HEADS[1], POSTGRES].concat();
+    let rows = [CATALOGS, BATCHES, LEVEL_5, LEVEL_6, LEVEL_7, HEADS[0], HEADS[1], POSTGRES, PAUSED]
+        .concat();
     assert_eq!(without_fixture(&TYPES, &rows), [""; 0]);
     let renamed = TYPES[1].replace("pub hidden:", "pub invisible:");
     assert_eq!(without_fixture(&[&renamed], &rows), ["invisible"]);

@@ -2,6 +2,7 @@
 
 mod bad_input;
 mod driver;
+mod locks;
 mod protocol;
 mod sessions;
 mod spanner;

@@ -32,6 +32,7 @@ const KNOWN: &[(&str, u64)] = &[
     ("short-schema-lease", 63),
     ("split-vote", 191),
     ("prefetch-unlocked", 20),
+    ("pause-ignored", 7),
 ];
 
 /// Returns a seed below `count` that shows a fault.

@@ -48,6 +48,15 @@ impl Sample {
             sample.statements.push(format!("CREATE SCHEMA {}", sample.quoted(&names[5])));
             names[1] = format!("{}.{}", names[5], names[1]);
         }
+        if dialect == Dialect::Postgres {
+            let labels =
+                values::MOODS.1.iter().map(|label| format!("'{}'", label.replace('\'', "''")));
+            sample.statements.push(format!(
+                "CREATE TYPE {} AS ENUM ({})",
+                values::MOODS.0,
+                Vec::from_iter(labels).join(", ")
+            ));
+        }
         sample.add_table(&names[0], &names[2]);
         sample.add_table(&names[1], &names[2]);
         let Table { name, columns, .. } = &sample.tables[0];
@@ -58,7 +67,37 @@ impl Sample {
             format!("CREATE INDEX {index} ON {table} ({label} DESC)"),
             format!("CREATE VIEW {view} AS SELECT {label} FROM {table} WHERE {label} <> {text}"),
         ]);
+        if dialect == Dialect::Postgres {
+            sample.add_postgres_objects();
+        }
         sample
+    }
+
+    /// Adds some of the objects and clauses that GoogleSQL lacks.
+    fn add_postgres_objects(&mut self) {
+        let text = self.literal();
+        let [Table { name, columns }, child] = &self.tables[..] else { return };
+        let [table, key, label, child, reference] =
+            [name, &columns[0].0, &columns[1].0, &child.name, &child.columns[0].0]
+                .map(|name| self.quoted(name));
+        let all = [
+            format!(
+                "CREATE UNIQUE INDEX computed ON {table} (lower({label}) NULLS FIRST, {key}) WHERE {label} <> {text}"
+            ),
+            format!("CREATE INDEX partial ON {table} ({label} text_pattern_ops) WHERE {key} > 2"),
+            format!(
+                "ALTER TABLE {child} ADD FOREIGN KEY ({reference}) REFERENCES {table} ON UPDATE CASCADE DEFERRABLE NOT VALID"
+            ),
+            format!("ALTER TABLE {table} ADD CONSTRAINT positive CHECK ({key} > 0) NOT VALID"),
+            format!("COMMENT ON COLUMN {table}.{label} IS {text}"),
+            format!(
+                "CREATE SEQUENCE spare AS integer INCREMENT 3 MAXVALUE 99 OWNED BY {table}.{label}"
+            ),
+            format!(
+                "CREATE MATERIALIZED VIEW counted AS SELECT count({label}), {text} AS note FROM {table}"
+            ),
+        ];
+        self.statements.extend(all.into_iter().filter(|_| self.random.percent(60)));
     }
 
     fn names(&mut self, count: usize) -> Vec<String> {

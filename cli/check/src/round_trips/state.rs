@@ -22,37 +22,56 @@ pub async fn schema(database: &Database) -> Vec<String> {
             generated,
             sequence,
             ..
-        } in table.columns()
+        } in table.columns().iter().filter(|column| !column.serves_index())
         {
+            // A copy gives its enums other ids.
+            let declared =
+                declared.map(|own| (own.to_string(), own.as_enum().map(|own| &own.labels)));
             let texts = [default, generated].map(|formula| formula.as_ref().map(|of| &of.text));
             lines.push(format!(
                 "{own}: {:?}",
                 (name, data_type, declared, precision, not_null, texts, sequence.is_some())
             ));
         }
-        lines.extend(
-            definition
-                .checks
-                .iter()
-                .map(|of| format!("{own}: check {} {:?}", of.name, of.formula.text)),
-        );
+        lines.extend(definition.checks.iter().map(|of| {
+            format!(
+                "{own}: check {} {:?}",
+                of.name,
+                (&of.formula.text, definition.unproven.contains(&of.id))
+            )
+        }));
         lines.extend(definition.foreign_keys.iter().map(|of| {
-            format!("{own}: reference {} {:?}", table.column_names(&of.columns), of.on_delete)
+            format!(
+                "{own}: reference {} {:?}",
+                table.column_names(&of.columns),
+                (of.on_delete, definition.conduct(of), definition.unproven.contains(&of.id))
+            )
         }));
         lines.extend(
-            definition
-                .indexes
-                .iter()
-                .filter(|of| !of.is_managed)
-                .map(|of| format!("{own}: index {} {:?}", of.name, of.key)),
+            definition.indexes.iter().filter(|of| !of.is_managed).map(|of| {
+                format!("{own}: index {} {:?}", of.name, (&of.key, definition.shape(of)))
+            }),
         );
+        lines.push(format!(
+            "{own}: {:?}",
+            (&definition.comments, definition.materialized.map(|view| view.is_populated))
+        ));
     }
-    lines.extend(
-        catalog
-            .objects
-            .iter()
-            .filter_map(|of| Some(format!("view {} {:?}", of.name, of.view()?.query))),
-    );
+    lines.extend(catalog.objects.iter().filter_map(|of| {
+        Some(format!(
+            "view {} {:?}",
+            catalog.materialized_from(of).map_or(&of.name[..], |table| table.name()),
+            of.view()?.query
+        ))
+    }));
+    lines.extend(catalog.named_sequences().map(|sequence| {
+        let (counting, owner) = (sequence.counting, sequence.owner.map(|(_, column)| &column.name));
+        format!(
+            "sequence {} {:?}",
+            sequence.name,
+            (counting.base, counting.increment, counting.max, owner)
+        )
+    }));
     lines.sort();
     lines
 }
@@ -68,8 +87,10 @@ pub async fn cells(
     let table = reads.table(table).await?;
     let (mut rows, mut lines) = (reads.rows(&table)?, Vec::new());
     while let Some(page) = rows.next_page().await? {
-        for (mut value, column) in
-            page.into_iter().flat_map(|row| row.into_iter().zip(table.columns()))
+        for (mut value, column) in page
+            .into_iter()
+            .flat_map(|row| row.into_iter().zip(table.columns()))
+            .filter(|(_, column)| !column.serves_index())
         {
             kept(&mut value);
             lines.push(format!(

@@ -40,6 +40,9 @@ const EXACT_DOCUMENTS: &[&str] = &[
     r#"{"price": 1.10}"#, "123456789012345678901234567890", r#"{"k":1,  "b": 0, "k": 2}"#, " [1,\r\n2] ",
 ];
 
+/// An enum, with its labels.
+pub const MOODS: Kind = ("\"Mood\"", &["so so", "it's", "NULL", "", "{é,\"}"]);
+
 #[rustfmt::skip]
 const GOOGLESQL: &[Kind] = &[
     ("BOOL", TRUTHS), ("INT64", INTEGERS), ("FLOAT64", DOUBLES), ("FLOAT32", FLOATS),
@@ -56,6 +59,7 @@ const POSTGRES: &[Kind] = &[
     ("time", &["00:00:00", "23:59:59.999999", "24:00:00"]), ("uuid", UUIDS),
     ("interval", &["P0Y", "P1Y2M-3DT4H5M6.000007S", "PT-36H", "P-1M30D"]),
     ("json", DOCUMENTS), ("json", EXACT_DOCUMENTS), ("jsonb", DOCUMENTS), ("jsonb", EXACT_DOCUMENTS),
+    ("inet", &["10.0.0.1", "10.1.0.0/16", "::1", "2001:db8::/32"]), MOODS,
 ];
 
 #[rustfmt::skip]
@@ -91,7 +95,7 @@ pub fn value(
             Value::Array(elements.collect::<sql::Result<_>>()?)
         }
         Type::String(_) if dialect == Dialect::GoogleSql && random.percent(3) => "a\0b".into(),
-        Type::String(_) => text(random).into(),
+        Type::String(_) if texts.is_empty() => text(random).into(),
         Type::Bytes(_) => {
             let mut bytes = text(random).into_bytes();
             bytes.extend((0..random.below(3)).map(|_| *random.pick(&[0, 0x80, 0xff])));

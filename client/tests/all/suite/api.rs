@@ -89,6 +89,16 @@ pub async fn embedded_migrations_continue_those_of_a_folder(db: Arc<Database>) {
     assert_eq!(db.migrate_embedded(include_migrations!("examples/migrations")).await, Ok(vec![]));
     let files = [("10.sql", "SELECT 1"), ("9.down.sql", "wrong"), ("9.sql", "SELECT 1")];
     assert_eq!(db.migrate_embedded(&files).await.unwrap(), ["9.sql", "10.sql"]);
+    let atomic = |key: u8| {
+        format!(
+            "BEGIN; CREATE TABLE racks (id INT64 PRIMARY KEY); INSERT racks (id) VALUES (1), ({key}); COMMIT"
+        )
+    };
+    assert_eq!(
+        code(db.migrate_embedded(&[("12.sql", &atomic(1))]).await),
+        Some(Code::AlreadyExists)
+    );
+    assert_eq!(db.migrate_embedded(&[("12.sql", &atomic(2))]).await.unwrap(), ["12.sql"]);
     for name in ["books.sql", "11_books"] {
         assert_eq!(code(db.migrate_embedded(&[(name, "")]).await), Some(Code::InvalidArgument));
     }

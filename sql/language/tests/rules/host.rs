@@ -76,6 +76,7 @@ impl Statement {
                 let table = CATALOG.table(alias)?;
                 let filter = &delete.filter;
                 let target = Target {
+                    returns_others: false,
                     table,
                     alias,
                     filter,

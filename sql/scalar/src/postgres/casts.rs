@@ -34,6 +34,9 @@ pub fn place(from: &Type, to: &Type) -> Option<Place> {
             (super::oid_of(from) == super::oid_of(to)).then_some(Place::Implicit)
         }
         (_, Type::Array(to), Some(B::Int2Vector), _) => place(&B::Int2.into(), to),
+        (Type::Array(from), _, _, Some(B::OidVector)) => {
+            keeps_values(from, &B::Oid.into()).then_some(Place::Explicit)
+        }
         (_, Type::Array(to), Some(B::OidVector), _) => place(&B::Oid.into(), to),
         (.., Some(from), Some(to)) if between_bases(from, to).is_some() => between_bases(from, to),
         (.., to) if is_text(to) => Some(Place::Assignment),

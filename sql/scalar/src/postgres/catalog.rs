@@ -1,4 +1,4 @@
-//! The functions with which tools ask about sequences, comments, sizes and privileges (G38, G39).
+//! The functions with which tools ask about sequences, comments, sizes and privileges (G19, G39).
 
 use super::session::name_parts;
 use super::signature::{Row, asked, sql, strict};
@@ -10,7 +10,9 @@ pub(super) static ROWS: &[Row] = &[
     asked("currval", "int8 > int8", Request::CurrentValue),
     asked("lastval", "> int8", Request::CurrentValue),
     asked("pg_sequence_last_value", "int8 bool? > int8", Request::LastValue),
-    sql("obj_description shobj_description", "oid name? > text", "col_description(a1, 0)"),
+    sql("obj_description", "oid name? > text", "col_description(a1, 0)"),
+    // Databases and roles have no comments.
+    sql("shobj_description", "oid name > text", "NULL::text"),
     sql(
         "col_description",
         "oid int4 > text",

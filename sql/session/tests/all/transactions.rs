@@ -51,7 +51,7 @@ async fn the_state_of_a_transaction_is_guarded() {
         ("DELETE FROM accounts WHERE true", "cannot change data in a read-only transaction"),
         (
             "CREATE TABLE t (a INT64) PRIMARY KEY (a)",
-            "the schema cannot change inside a transaction\nHint: run COMMIT or ROLLBACK first",
+            "cannot change the schema in a read-only transaction",
         ),
         (
             "SET READ_ONLY_STALENESS = 'STRONG'",

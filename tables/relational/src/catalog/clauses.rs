@@ -14,6 +14,8 @@ use serde::{Deserialize, Serialize};
 pub enum Action {
     #[default]
     NoAction,
+    /// [`Conduct`] stores it as a flag.
+    #[serde(skip)]
     Restrict,
     Cascade,
     SetNull,

@@ -277,3 +277,14 @@ async fn keep_renewing(locks: Weak<AdvisoryLocks>) {
         let _ = locks.renew().await;
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stored_lease_keeps_its_bytes() {
+        let row = include_str!("../../../../tests/levels/7/advisory.json").trim();
+        assert_eq!(serde_json::to_string(&Lease::decode(row.as_bytes()).unwrap()).unwrap(), row);
+    }
+}

@@ -29,6 +29,7 @@ const WRITERS: &[(&str, &str)] = &[
     ("tables/relational/src/write/", "rows and entries: this is the row writer"),
     ("tables/relational/src/catalog/store.rs", "the catalog"),
     ("tables/relational/src/catalog/counter.rs", "the counters of new and restarted sequences"),
+    ("tables/relational/src/lease/advisory.rs", "advisory locks"),
     ("tables/relational/src/sequence.rs", "the counters of sequences"),
     ("tables/relational/src/batch/record.rs", "the records of batches"),
     ("tables/relational/src/jobs/claim.rs", "the records of jobs"),

@@ -244,7 +244,7 @@ impl Parser<'_> {
         self.refuse_any("create grant").map(|()| name)
     }
 
-    /// The options must ask for what every database has.
+    /// The options must ask for what a database can have.
     fn create_database(&mut self) -> Result<Ast> {
         let name = self.word()?;
         self.eat("with");
@@ -258,6 +258,9 @@ impl Parser<'_> {
                 )
             {
                 return Err(self.refusal(&format!("this {} of a database", option.to_uppercase())));
+            }
+            if matches!(&option[..], "locale" | "lc_ctype") {
+                self.facts.has_ascii_letters = matches!(&value[..], "c" | "posix");
             }
             self.at += 1;
         }

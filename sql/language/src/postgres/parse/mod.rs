@@ -81,6 +81,8 @@ pub struct Facts {
     pub locks_rows: bool,
     /// Whether `DROP DATABASE` has `FORCE`.
     pub is_forced: bool,
+    /// Whether `CREATE DATABASE` asks for the locale `C`.
+    pub has_ascii_letters: bool,
     /// Whether `COMMIT` or `ROLLBACK` has `AND CHAIN`.
     pub chains: bool,
     /// Whether a statement about an index has `CONCURRENTLY`.

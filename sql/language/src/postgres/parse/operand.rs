@@ -175,7 +175,7 @@ impl Parser<'_> {
                 .enclosed(|parser| if parser.is(")") { Ok(Vec::new()) } else { parser.exprs() })
                 .map(Expr::Tuple),
             "current_time" => Err(self.refusal("CURRENT_TIME")),
-            "grouping" if has_parenthesis => Err(self.refusal("GROUPING")),
+
             "extract" | "position" | "substring" | "trim" | "overlay" if has_parenthesis => {
                 self.at += 1;
                 self.enclosed(|parser| parser.special_arguments(&word))

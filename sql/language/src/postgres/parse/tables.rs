@@ -257,6 +257,18 @@ impl Parser<'_> {
                     sequences.extend(sequence_of(part));
                     ControlFlow::<()>::Continue(())
                 });
+                let reads_number = |part: &Expr| matches!(part, Expr::Function(call) if call.name.0.last().and_then(|name| name.as_ident()).is_some_and(|name| name.value == "currval"));
+                if walk::expressions(&expr, |part| {
+                    if reads_number(part) {
+                        ControlFlow::Break(())
+                    } else {
+                        ControlFlow::Continue(())
+                    }
+                })
+                .is_break()
+                {
+                    return Err(self.refusal("currval in a default"));
+                }
                 if sequences.len() > 1 {
                     return Err(self.refusal("a default with several calls of nextval"));
                 }

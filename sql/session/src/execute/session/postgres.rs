@@ -46,7 +46,13 @@ impl Session {
                     return Err(SqlState::DuplicateDatabase
                         .error(format!("database \"{name}\" already exists")));
                 }
-                databases.create_postgres(name).await?;
+                let new = databases.create_postgres(name).await?;
+                if parsed.postgres.as_ref().is_some_and(|postgres| postgres.facts.has_ascii_letters)
+                {
+                    new.schema
+                        .change(&|draft| draft.apply(&ddl::setting(ALL_LETTERS.0, None)))
+                        .await?;
+                }
                 let at = self.database.client.now()?.latest();
                 self.database.note_schema_change(at, format!("CREATE DATABASE {name}")).await;
                 Ok(ResultSet::done(Command::CreateDatabase))

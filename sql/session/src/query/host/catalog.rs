@@ -1,4 +1,4 @@
-//! PostgreSQL's functions about sequences, sizes and privileges (G38, G39).
+//! PostgreSQL's functions about sequences, sizes and privileges (G19, G39).
 
 use super::Transactional;
 use scalar::Datum;

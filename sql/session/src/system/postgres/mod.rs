@@ -8,6 +8,7 @@ mod comments;
 mod constraints;
 mod dependencies;
 mod empty;
+mod functions;
 mod relations;
 mod server;
 
@@ -68,6 +69,7 @@ static TABLES: LazyLock<Vec<SystemTable>> = LazyLock::new(|| {
         server::TABLES,
         comments::TABLES,
         dependencies::TABLES,
+        functions::TABLES,
     ]
     .concat()
     .into_iter()

@@ -11,6 +11,7 @@ use scalar::postgres::{Connection, RECORD_OIDS};
 use std::sync::Arc;
 use tables::catalog::clauses::ALL_LETTERS;
 use tables::postgres::BaseType;
+use tables::postgres::quote_ident;
 use tables::postgres::quote_path;
 
 pub(super) const PUBLIC_OID: i64 = 2_200;
@@ -20,7 +21,7 @@ pub(super) const SCHEMAS: [(i64, &str); 3] =
 pub(super) const METHODS: [(i64, &str, &str); 2] = [(2, "heap", "r"), (403, "btree", "i")];
 
 pub(super) const TABLES: &[Declaration] = &[
-    ("pg_namespace", "oid oid, nspname name, nspowner oid=10, nspacl text[]=", namespaces),
+    ("pg_namespace", "oid oid, nspname name, nspowner oid=10, nspacl text[]", namespaces),
     ("pg_type", "oid oid, typname name, typnamespace oid, typowner oid=10, typlen int2, typbyval bool, typtype char, typcategory char,
         typispreferred bool, typisdefined bool=t, typdelim char, typrelid oid=0, typsubscript regproc=-, typelem oid, typarray oid,
         typinput regproc, typoutput regproc, typreceive regproc, typsend regproc, typmodin regproc=-, typmodout regproc=-,
@@ -133,11 +134,14 @@ fn namespaces(source: &Source<'_>) -> Rows {
         .iter()
         .filter(|object| object.is_schema())
         .map(|schema| (oid(schema.id), &schema.name[..]));
+    // Every role can use the schema `public`.
+    let owner = quote_ident(&owner(source));
+    let open = || super::list([format!("{owner}=UC/{owner}"), format!("=U/{owner}")]);
     SCHEMAS
         .into_iter()
         .filter(|(_, name)| *name != PUBLIC || has_schema(source.catalog, PUBLIC))
         .chain(own)
-        .map(|(oid, name)| row![oid, name])
+        .map(|(oid, name)| row![oid, name, (name == PUBLIC).then(open)])
         .collect()
 }
 
@@ -246,17 +250,17 @@ fn types(source: &Source<'_>) -> Rows {
 }
 
 /// The user of the connection stands for the owner of everything.
+fn owner(source: &Source<'_>) -> String {
+    source
+        .connection
+        .and_then(|state| state.setting("session_authorization"))
+        .unwrap_or("postgres".into())
+}
+
 fn roles(source: &Source<'_>) -> Rows {
     let setting = |name: &str| source.connection.and_then(|state| state.setting(name));
     let is_admin = setting("is_superuser").is_some_and(|value| value == "on");
-    let user = row![
-        setting("session_authorization").unwrap_or("postgres".into()),
-        is_admin,
-        is_admin,
-        is_admin,
-        true,
-        OWNER
-    ];
+    let user = row![owner(source), is_admin, is_admin, is_admin, true, OWNER];
     let roles = source
         .catalog
         .objects

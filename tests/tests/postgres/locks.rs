@@ -1,0 +1,117 @@
+//! READ COMMITTED, row locks, advisory locks, and migrations beside other connections (G21 to G31).
+
+use crate::Emulator;
+use crate::support::node::until;
+use crate::wire::{Wire, query};
+
+/// Three connections at READ COMMITTED, and a table with two rows.
+fn connect(emulator: &Emulator) -> [Wire; 3] {
+    let mut first = emulator.wire();
+    first.rows("CREATE TABLE t (id int PRIMARY KEY, a int); INSERT INTO t VALUES (1, 0), (2, 0)");
+    let level = "BEGIN ISOLATION LEVEL READ COMMITTED; SHOW transaction_isolation; COMMIT";
+    assert_eq!(first.rows(level), ["serializable"]);
+    first.rows("ALTER DATABASE postgres SET default_transaction_isolation = 'read committed'");
+    [(); 3].map(|()| emulator.wire())
+}
+
+/// Sends a statement, and returns when it waits for a lock.
+fn block(waiter: &mut Wire, watcher: &mut Wire, sql: &str) {
+    waiter.send(&[query(sql)]);
+    until("the statement waits", || {
+        !watcher.rows("SELECT 1 FROM spanner_sys.locks WHERE blocked_by IS NOT NULL").is_empty()
+    });
+}
+
+fn answer(waiter: &mut Wire) -> String {
+    waiter.ask(&[]).join("; ")
+}
+
+#[test]
+fn an_older_writer_waits_and_a_deadlock_has_one_victim() {
+    let emulator = Emulator::start();
+    let [mut older, mut younger, mut watcher] = connect(&emulator);
+    older.rows("BEGIN; TABLE t");
+    younger.rows("BEGIN; UPDATE t SET a = 5 WHERE id = 1");
+    block(
+        &mut older,
+        &mut watcher,
+        "UPDATE t SET a = a + 1 WHERE id = 1 AND pg_try_advisory_lock(id)",
+    );
+    younger.rows("COMMIT");
+    assert_eq!(answer(&mut older), "UPDATE 1; ready T");
+    // The statement has run twice.
+    assert_eq!(
+        older.rows("SELECT pg_advisory_unlock(1); SELECT pg_advisory_unlock(1)"),
+        ["t", "f"]
+    );
+
+    younger.rows("BEGIN; UPDATE t SET a = 7 WHERE id = 2");
+    block(&mut younger, &mut watcher, "UPDATE t SET a = 7 WHERE id = 1");
+    older.rows("UPDATE t SET a = a + 1 WHERE id = 2; COMMIT");
+    assert_eq!(answer(&mut younger), "ERROR 40P01; ready E");
+    assert_eq!(watcher.rows("SELECT a FROM t ORDER BY id"), ["6", "1"]);
+}
+
+#[test]
+fn locks_on_rows_and_numbers_have_one_holder() {
+    let emulator = Emulator::start();
+    let [mut first, mut second, mut third] = connect(&emulator);
+    let take = "BEGIN; SELECT id FROM t ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED";
+    assert_eq!([first.rows(take), second.rows(take)].concat(), ["1", "2"]);
+    first.rows("SELECT pg_advisory_lock(7), pg_advisory_xact_lock(8)");
+    third.rows("SET lock_timeout = 50");
+    for sql in ["SELECT FROM t FOR SHARE NOWAIT", "DELETE FROM t", "SELECT pg_advisory_lock(8)"] {
+        assert_eq!(third.run(sql), "ERROR 55P03; ready I", "{sql}");
+    }
+    first.rows("ROLLBACK");
+    assert_eq!(third.rows("SELECT pg_try_advisory_lock(7), pg_try_advisory_lock(8)"), ["f|t"]);
+    drop(first);
+    assert_eq!(second.rows("SELECT 1 FROM (SELECT pg_advisory_lock(7)) l"), ["1"]);
+}
+
+#[test]
+fn a_migration_holds_up_its_writers_and_other_migrations() {
+    let emulator = Emulator::start();
+    let [mut migrator, mut writer, mut other] = connect(&emulator);
+    writer.rows("CREATE TABLE log (a int)");
+    writer.rows("BEGIN; INSERT INTO log VALUES (1)");
+    migrator
+        .rows("BEGIN; ALTER TABLE t ALTER a TYPE text, ADD b int DEFAULT 4; CREATE INDEX ON t (b)");
+    block(&mut writer, &mut other, "INSERT INTO t VALUES (3, '9')");
+    assert_eq!(other.rows("SET lock_timeout = 50; TABLE t ORDER BY id"), ["1|0", "2|0"]);
+    assert_eq!(other.run("CREATE TABLE u (a int)"), "ERROR 55P03; ready I");
+    migrator.rows("COMMIT");
+    assert_eq!(answer(&mut writer), "INSERT 0 1; ready T");
+    writer.rows("COMMIT");
+    assert_eq!(
+        other.rows("SELECT string_agg(t.a, '' ORDER BY id) FROM t, log WHERE b = 4"),
+        ["009"]
+    );
+
+    migrator.rows("BEGIN; DROP TABLE t");
+    drop(migrator);
+    assert_eq!(writer.run("ALTER TABLE t DROP b"), "ALTER TABLE; ready I");
+}
+
+#[test]
+fn a_role_needs_rights_for_the_new_statements() {
+    let emulator = Emulator::start();
+    let [mut wire, ..] = connect(&emulator);
+    wire.rows(
+        "CREATE SEQUENCE s; CREATE MATERIALIZED VIEW m AS TABLE t; COMMENT ON TABLE t IS 'secret'",
+    );
+    wire.rows("CREATE ROLE clerk; GRANT SELECT ON m TO clerk");
+    wire.rows("SET ROLE clerk");
+    assert_eq!(wire.rows("SELECT count(*), has_table_privilege('m', 'select'), has_schema_privilege('public', 'create') FROM m"), ["2|t|f"]);
+    assert!(wire.rows("SELECT FROM pg_description WHERE description = 'secret'").is_empty());
+    for sql in [
+        "SELECT setval('s', 9)",
+        "TABLE s",
+        "REFRESH MATERIALIZED VIEW m",
+        "CREATE TYPE e AS ENUM ()",
+        "TRUNCATE t RESTART IDENTITY",
+        "LOCK TABLE t; SELECT",
+    ] {
+        assert_eq!(wire.run(sql), "ERROR 42501; ready I", "{sql}");
+    }
+}
