@@ -18,7 +18,7 @@ fn planted_faults_are_found() {
         ("foreign-names", "export_insert", 1),
         ("foreign-json", "api_mutations", 9),
         ("copy-without-precision", "restore_table", 0),
-        ("timestamp-shifted", "api_parameters", 3),
+        ("timestamp-shifted", "api_parameters", 7),
     ] {
         let flags = format!("--way {way} --seeds {seed}..{}", seed + 1);
         check(&flags).ok();

@@ -88,6 +88,10 @@ fn a_migration_holds_up_its_writers_and_other_migrations() {
         ["009"]
     );
 
+    assert_eq!(
+        other.run("CREATE TEMP TABLE IF NOT EXISTS t (a int); DROP TABLE t"),
+        "ERROR 0A000; ready I"
+    );
     migrator.rows("BEGIN; DROP TABLE t");
     drop(migrator);
     assert_eq!(writer.run("ALTER TABLE t DROP b"), "ALTER TABLE; ready I");
@@ -100,13 +104,14 @@ fn a_role_needs_rights_for_the_new_statements() {
     wire.rows(
         "CREATE SEQUENCE s; CREATE MATERIALIZED VIEW m AS TABLE t; COMMENT ON TABLE t IS 'secret'",
     );
-    wire.rows("CREATE ROLE clerk; GRANT SELECT ON m TO clerk");
+    wire.rows("CREATE ROLE clerk; CREATE TABLE open AS TABLE t; GRANT SELECT ON m, open TO clerk");
     wire.rows("SET ROLE clerk");
     assert_eq!(wire.rows("SELECT count(*), has_table_privilege('m', 'select'), has_schema_privilege('public', 'create') FROM m"), ["2|t|f"]);
     assert!(wire.rows("SELECT FROM pg_description WHERE description = 'secret'").is_empty());
     for sql in [
         "SELECT setval('s', 9)",
         "TABLE s",
+        "SELECT FROM open FOR UPDATE",
         "REFRESH MATERIALIZED VIEW m",
         "CREATE TYPE e AS ENUM ()",
         "TRUNCATE t RESTART IDENTITY",

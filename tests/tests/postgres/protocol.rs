@@ -46,7 +46,7 @@ fn the_statements_of_a_batch_commit_together() {
         sync(),
     ];
     assert_eq!(wire.ask(&batch)[3..], ["INSERT 0 1", "ERROR 42703", "ready I"]);
-    assert_eq!(wire.run("DELETE FROM t; CREATE TABLE u (a int)"), "DELETE 1; ERROR 0A000; ready I");
+    assert_eq!(wire.run("DELETE FROM t; CREATE DATABASE u"), "DELETE 1; ERROR 25001; ready I");
     assert_eq!(wire.run("DELETE FROM t; SELEC"), "ERROR 42601; ready I");
     assert!(wire.error.contains(&"P16".to_owned()), "{:?}", wire.error);
     assert_eq!(wire.rows("SELECT name FROM t"), ["b"]);
@@ -62,8 +62,8 @@ fn an_error_fails_a_block_until_it_is_rolled_back() {
             "BEGIN; SET; SAVEPOINT; set TimeZone=Asia/Tokyo; ready T",
         ),
         (
-            "INSERT INTO t (name) VALUES ('lost'); CREATE TABLE u (a int)",
-            "INSERT 0 1; ERROR 0A000; ready E",
+            "INSERT INTO t (name) VALUES ('lost'); CREATE DATABASE u",
+            "INSERT 0 1; ERROR 25001; ready E",
         ),
         ("SELECT 1", "ERROR 25P02; ready E"),
         ("ROLLBACK TO \"A\"", "ERROR 3B001; ready E"),
@@ -259,7 +259,7 @@ fn a_refused_change_leaves_nothing() {
     for (sql, state) in [
         ("ALTER TABLE u ADD PRIMARY KEY (a)", "23505"),
         ("ALTER TABLE u ADD c int DEFAULT 0 CHECK (c > 0)", "23514"),
-        ("ALTER TABLE u DROP b, ADD UNIQUE (a)", "0A000"),
+        ("ALTER TABLE u DROP b, ADD UNIQUE (a)", "23505"),
         ("SET statement_timeout = 50; INSERT INTO u SELECT 7, 7 FROM pg_sleep(600)", "57014"),
     ] {
         assert!(

@@ -45,8 +45,8 @@ const SAMPLES: &[(&str, &str, &str)] = &[
     ("join", "a:1,b:2", "[\"a:1\", \"b:2\"]"),
     ("zone", "b", "\"b\""),
     ("spanner-listen", "127.0.0.1:9010", "\"127.0.0.1:9010\""),
-    ("pg-isolation", "read-committed", "\"read-committed\""),
     ("pg-listen", "127.0.0.1:5432", "\"127.0.0.1:5432\""),
+    ("pg-isolation", "read-committed", "\"read-committed\""),
     ("query-memory-mib", "64", "64"),
     ("query-disk-mib", "64", "64"),
     ("disk-reserve-mib", "32", "32"),
@@ -297,6 +297,7 @@ join = [\"db1:7100\", \"db3:7100\"]          # m.toml:2
 zone = \"b\"                               # --zone
 # spanner-listen =                       # not set
 # pg-listen =                            # not set
+# pg-isolation =                         # not set
 query-memory-mib = 1024                  # default
 query-disk-mib = 16384                   # default
 # disk-reserve-mib =                     # not set

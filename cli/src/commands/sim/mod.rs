@@ -107,7 +107,7 @@ pub enum Command {
     /// answer must equal that of a simple model.
     Upserts(Arguments),
     /// Run READ COMMITTED, advisory locks and DDL in transactions under the same faults; no update
-    /// may be lost, and no migration half done.
+    /// may be lost, and no migration half done (unstable).
     Migrations(Arguments),
     /// Give servers old disks, damaged blocks, wrong clocks, closed ports or full disks, or salvage
     /// a lost majority; no acknowledged commit may be lost.

@@ -44,7 +44,7 @@ pub async fn a_transaction_of_a_file_is_atomic(db: Arc<Database>) {
     let folder = tempfile::tempdir().expect("a temporary folder");
     for (rest, is_valid, sum) in [
         ("SELECT 1; SELECT 1 / 0; COMMIT", false, 1),
-        ("DROP TABLE log; COMMIT", false, 1),
+        ("DROP TABLE log; SELECT 1 / 0; COMMIT", false, 1),
         ("SELECT 1", false, 1),
         (
             "SAVEPOINT a; TRUNCATE log; ROLLBACK TO a; COMMIT; BEGIN; TRUNCATE log; ROLLBACK",

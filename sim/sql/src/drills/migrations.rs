@@ -205,6 +205,7 @@ impl Cast<'_> {
         (checker, rule, query): (&'static str, &str, &str),
     ) -> Result<(), Violation> {
         let rows = self.rows(database, query).await?;
+        self.journal.borrow_mut().checks += 1;
         if rows.is_empty() {
             Ok(())
         } else {

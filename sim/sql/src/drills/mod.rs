@@ -53,6 +53,8 @@ pub struct Journal {
     entries: Vec<Entry>,
     /// The id of each transaction of `migrations`, and whether it has committed.
     outcomes: Vec<(usize, bool)>,
+    /// The number of its queries that have checked an invariant.
+    checks: usize,
     /// The number of commits whose outcome was learned later.
     pub unknown: usize,
     replica: Option<Replica>,
@@ -141,7 +143,7 @@ impl Journal {
         Ok((
             self.entries.len() - snapshots
                 + self.outcomes.iter().filter(|(_, has_committed)| *has_committed).count(),
-            snapshots + replayed,
+            snapshots + replayed + self.checks,
         ))
     }
 }

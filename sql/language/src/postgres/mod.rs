@@ -154,3 +154,14 @@ pub(crate) fn enum_type(catalog: &Catalog, written: &str, path: &[String]) -> Re
         None => SqlState::UndefinedObject.error(format!("type \"{written}\" does not exist")),
     })
 }
+
+impl parse::TypeName {
+    /// Looks up the name of an enum.
+    ///
+    /// # Errors
+    /// If there is no such type.
+    pub fn resolved(self, catalog: &Catalog, path: &[String]) -> Result<Self> {
+        let Some(own) = &self.own else { return Ok(self) };
+        Ok(Self { declared: enum_type(catalog, own, path)?, own: None, ..self })
+    }
+}

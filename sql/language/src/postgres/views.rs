@@ -100,6 +100,10 @@ const VIEWS: &[(&str, &str)] = &[
         seqincrement::varchar AS increment, 'NO'::varchar AS cycle_option
         FROM pg_catalog.pg_sequence JOIN pg_catalog.pg_class c ON c.oid = seqrelid JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
         WHERE seqrelid NOT IN (SELECT objid FROM pg_catalog.pg_depend WHERE deptype = 'i')"),
+    ("information_schema.triggers", "SELECT current_database() AS trigger_catalog, NULL::name AS trigger_schema, tgname AS trigger_name,
+        NULL::varchar AS event_manipulation, current_database() AS event_object_catalog, NULL::name AS event_object_schema,
+        NULL::name AS event_object_table, NULL::int AS action_order, NULL::varchar AS action_condition, NULL::varchar AS action_statement,
+        NULL::varchar AS action_orientation, NULL::varchar AS action_timing FROM pg_catalog.pg_trigger"),
     // Cloud Spanner's views (G36). They read GoogleSQL's system tables, named in upper case.
     ("information_schema.indexes", r#"SELECT current_database() AS table_catalog, coalesce(nullif(table_schema, ''), 'public') AS table_schema, table_name,
         index_name, index_type, parent_table_name, CASE WHEN is_unique THEN 'YES' ELSE 'NO' END AS is_unique,

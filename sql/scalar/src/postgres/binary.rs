@@ -223,7 +223,7 @@ fn write(to: &mut Vec<u8>, value: &Datum, data_type: &Type) -> Result<()> {
 
 fn read_inet(rest: &mut &[u8], context: &Context<'_>) -> Result<Datum> {
     let [_family, bits, _is_network, length] = take(rest)?;
-    let address: std::net::IpAddr =
+    let address: core::net::IpAddr =
         if length == 4 { take::<4>(rest)?.into() } else { take::<16>(rest)?.into() };
     super::text::read(&format!("{address}/{bits}"), &BaseType::Inet.into(), context)
 }

@@ -23,6 +23,13 @@ pub(super) static ROWS: &[Row] = &[
         "oid > bool",
         "a1 < 16384 OR (SELECT shown <> qualified FROM pg_catalog.pg_type WHERE oid = a1)",
     ),
+    sql(
+        "pg_index_column_has_property",
+        "regclass int4 text > bool",
+        "(SELECT CASE lower(a3) WHEN 'asc' THEN o & 1 = 0 WHEN 'desc' THEN o & 1 = 1 WHEN 'nulls_first' THEN o >= 2 \
+         WHEN 'nulls_last' THEN o < 2 WHEN 'orderable' THEN o >= 0 END \
+         FROM (SELECT indoption[a2 - 1]::int FROM pg_catalog.pg_index WHERE indexrelid = a1) i(o))",
+    ),
     asked("estimated_size", "regclass bool bool > int8", Request::RelationSize),
     sql("pg_table_size pg_relation_size", "regclass > int8", "estimated_size(a1, true, false)"),
     sql("pg_indexes_size", "regclass > int8", "estimated_size(a1, false, true)"),

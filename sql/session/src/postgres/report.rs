@@ -104,7 +104,9 @@ impl Report {
                 let columns = Vec::from_iter(parts.iter().map(|part| part.column));
                 (
                     format!("duplicate key value violates unique constraint \"{constraint}\""),
-                    Some(format!("{} already exists.", key(table, &columns))),
+                    // The catalog lacks an index that the failed statement would have created.
+                    (index.is_some() || error.constraint().is_none())
+                        .then(|| format!("{} already exists.", key(table, &columns))),
                 )
             }
             (SqlState::ForeignKeyViolation, Some((foreign, to)))

@@ -12,6 +12,7 @@ use crate::query::NO_PARAMS;
 use crate::query::Params;
 use crate::query::parsed::{Parsed, StatementKind};
 use crate::query::result::{self, ResultSet};
+use language::postgres::parse::TableLock;
 use language::postgres::parse::{Command, Copy, Ddl};
 use scalar::postgres::session::unknown_setting;
 use scalar::postgres::{Connection as _, binary, text};
@@ -391,7 +392,13 @@ impl Connection {
     ) -> Result<Outcome> {
         let parsed = &*statement.parsed;
         match command {
-            Command::Nothing => {}
+            Command::DiscardTemporary if self.session.draft().is_some() => {
+                return Err(Error::unsupported(
+                    "DISCARD TEMP after DDL in a transaction is not supported",
+                ));
+            }
+            Command::Nothing | Command::DiscardTemporary => {}
+            Command::DiscardSequences => self.state.forget_numbers(),
             Command::Set { name, value, is_local } => {
                 drop(self.state.set(name, value.as_deref(), *is_local)?)
             }
@@ -513,15 +520,15 @@ impl Connection {
                     )
                     .await?;
             }
-            Command::Lock { tables, excludes_writers, may_wait } => {
-                self.enter(excludes_writers.then(|| tag_of(parsed)), call.is_last).await?;
-                let (attached, may_wait) =
-                    (self.attached(parsed), excludes_writers.then_some(*may_wait));
+            Command::Lock { tables, mode, may_wait } => {
+                self.enter((*mode != TableLock::Name).then(|| tag_of(parsed)), call.is_last)
+                    .await?;
+                let attached = self.attached(parsed);
                 self.session
                     .lock_tables(
                         call.timer.clone(),
                         tables,
-                        may_wait,
+                        (*mode, *may_wait),
                         attached.as_ref().unwrap_or(parsed),
                     )
                     .await?;

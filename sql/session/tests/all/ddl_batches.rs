@@ -188,7 +188,9 @@ async fn a_column_that_is_being_computed_cannot_be_used_yet() {
         .await;
     groups.hold_scans(true);
     let meanwhile = async {
-        while !result_text(&mut other, "SHOW JOBS").await.contains("compute") {}
+        while !result_text(&mut other, "SHOW JOBS").await.contains("compute") {
+            tokio::task::yield_now().await;
+        }
         let refused = "Schema: cannot use column `c` yet";
         assert_answers!(other,
             "CREATE INDEX i ON t (c)" => refused,

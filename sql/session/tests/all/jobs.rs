@@ -55,7 +55,9 @@ async fn cancel(groups: &Groups, session: &mut Session, sql: &str, job: &str) ->
     let mut other = session.database().session();
     groups.hold_scans(true);
     let cancelled = async {
-        while !result_text(&mut other, "SHOW JOBS").await.contains(job) {}
+        while !result_text(&mut other, "SHOW JOBS").await.contains(job) {
+            tokio::task::yield_now().await;
+        }
         let cancelled = result_text(&mut other, &format!("CANCEL JOB {job}")).await;
         groups.hold_scans(false);
         cancelled

@@ -59,8 +59,11 @@ impl Databases {
         let snapshot = self.client.snapshot(TimestampBound::Strong)?;
         let rows = snapshot.scan_all(&store::rows_range(named.prefix)).await?;
         let stored = store::Stored::decode(named.prefix, &rows)?;
-        Ok((stored.records.is_empty() && stored.objects.iter().next().is_none())
-            .then_some(named.prefix))
+        let objects = &stored.objects;
+        let has_only_locale = objects.iter().all(|object| object.gives_all_letters())
+            && objects.settings().count() <= 1
+            && objects.database_options().is_empty();
+        Ok((stored.records.is_empty() && has_only_locale).then_some(named.prefix))
     }
 
     /// Frees a name that only an interrupted drop or the [unused default](Self::unused_default) has.

@@ -1,8 +1,8 @@
 //! The type `inet` (G41). A value is stored as its shortest text.
 
 use crate::error::{Result, SqlState};
+use core::net::IpAddr;
 use std::fmt;
-use std::net::IpAddr;
 
 /// The address of a host, with its network.
 #[derive(Clone, Copy, Debug)]

@@ -70,14 +70,17 @@ impl Binder<'_> {
         at: Place,
     ) -> Result<Option<Expr>> {
         match (given(&value), &value.form, &value.expr.kind) {
-            // The Cloud Spanner API sends times as strings.
+            // The Cloud Spanner API sends times, enums and addresses as strings.
             (Some(from), _, ExprKind::Parameter(_))
                 if from.element() == Some(&Type::String)
-                    && to.element().and_then(Type::base) == Some(BaseType::Time) =>
+                    && matches!(
+                        to.element().and_then(Type::base),
+                        Some(BaseType::Time | BaseType::Enum | BaseType::Inet)
+                    ) =>
             {
                 self.with_type(value.expr, to).map(Some)
             }
-            // The catalog has no functions, so their OIDs have no names.
+            // Only empty tables of the catalog have such OIDs, so no name is looked up.
             (Some(from), ..)
                 if (from.base(), to.base(), at)
                     == (Some(BaseType::Oid), Some(BaseType::RegProc), Place::Explicit) =>

@@ -6,6 +6,7 @@ use crate::postgres::parse::{Alteration, Ddl};
 use crate::postgres::texts;
 use tables::catalog::clauses::in_schema_of;
 use tables::catalog::{Column, Index, Numbering, Table};
+use tables::change::Expression;
 use tables::change::edit::{Restated, SequenceOption, TableEdit};
 use tables::change::{Change, ColumnDefinition, TableChange};
 use tables::postgres::{SqlState, quote_ident};
@@ -257,6 +258,17 @@ impl Planner<'_> {
             return Ok(());
         }
 
+        // A table knows only the enums of its columns, so the default must stop naming this one.
+        let leaves_enum = old.declared.and_then(|declared| declared.as_enum()).is_some()
+            && column.declared.is_some_and(|declared| declared.base.facts().category == 'S');
+        let default = old.default.as_ref().filter(|_| leaves_enum).map(|default| Expression {
+            text: texts::with_types(&default.text, |_| Some("text".into())),
+            columns: Vec::new(),
+        });
+        let set = |default| {
+            altered(table.name(), TableChange::SetDefault { name: old.name.clone(), default })
+        };
+        self.plan.changes.extend(default.is_some().then(|| set(None)));
         self.edit(
             table,
             TableEdit::Retype {
@@ -264,6 +276,7 @@ impl Planner<'_> {
                 column: column.into(),
             },
         );
+        self.plan.changes.extend(default.map(|default| set(Some(default))));
         Ok(())
     }
 

@@ -16,9 +16,10 @@ fn reads_converted(clauses: &[Alteration]) -> bool {
     let mut converted: Vec<&str> = Vec::new();
     clauses.iter().any(|clause| {
         let Alteration::Retype(column, using) = clause else { return false };
-        let reads = using
-            .iter()
-            .any(|text| converted.iter().any(|name| crate::postgres::texts::reads(text, name)));
+        let values = using.iter().flat_map(|text| super::expression(text));
+        let mut columns =
+            values.flat_map(|value| super::tables::expression(&value, String::new()).columns);
+        let reads = columns.any(|name| converted.contains(&&name[..]));
         converted.push(&column.name);
         reads
     })

@@ -36,6 +36,8 @@ pub enum Command {
     },
     ResetAll,
     DiscardAll,
+    DiscardSequences,
+    DiscardTemporary,
     Prepare {
         name: String,
         types: Vec<TypeName>,
@@ -67,10 +69,10 @@ pub enum Command {
         cascades: bool,
         restarts: bool,
     },
-    /// `LOCK TABLE`. Without `excludes_writers`, it only checks the names.
+    /// `LOCK TABLE`.
     Lock {
         tables: Vec<Name>,
-        excludes_writers: bool,
+        mode: TableLock,
         may_wait: bool,
     },
     /// `ALTER DATABASE … SET` and `RESET`. No database means the current one.
@@ -81,6 +83,21 @@ pub enum Command {
     },
     CreateDatabase(String),
     Ddl(Ddl),
+}
+
+/// The effect of a mode of `LOCK TABLE` (G25).
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum TableLock {
+    /// Only checks the name, because a snapshot keeps its schema (R6).
+    Name,
+    /// Keeps exclusive locks out, and so DDL in transactions.
+    Rows,
+    /// Also keeps shared locks and its own kind out, but no writer.
+    Maintenance,
+    /// Keeps writers out.
+    Shared,
+    /// Keeps all other locks out.
+    Exclusive,
 }
 
 #[derive(Clone)]
@@ -141,7 +158,9 @@ impl Parser<'_> {
             }
             "set" => ("SET", self.set()?),
             "reset" if self.eat("all") => ("RESET", command(Command::ResetAll)),
-            "reset" if self.eat("role") => ("RESET", Ast::Session(SessionCommand::SetRole(None))),
+            "reset" if self.eat("role") || self.eat("session authorization") => {
+                ("RESET", Ast::Session(SessionCommand::SetRole(None)))
+            }
             "reset" => (
                 "RESET",
                 command(Command::Set { name: self.setting()?, value: None, is_local: false }),
@@ -151,6 +170,13 @@ impl Parser<'_> {
                 command(Command::Show((!self.eat("all")).then(|| self.setting()).transpose()?)),
             ),
             "discard" if self.eat("all") => ("DISCARD ALL", command(Command::DiscardAll)),
+            "discard" if self.eat("plans") => ("DISCARD PLANS", command(Command::Nothing)),
+            "discard" if self.eat("sequences") => {
+                ("DISCARD SEQUENCES", command(Command::DiscardSequences))
+            }
+            "discard" if self.eat_any("temp temporary") => {
+                ("DISCARD TEMP", command(Command::DiscardTemporary))
+            }
             "prepare" => ("PREPARE", command(self.prepare()?)),
             "execute" => {
                 let (name, argument) =
@@ -262,6 +288,9 @@ impl Parser<'_> {
     fn set(&mut self) -> Result<Ast> {
         if self.eat("session characteristics as transaction") {
             return Ok(command(Command::SetDefaults(self.modes()?)));
+        }
+        if self.eat("session authorization default") {
+            return Ok(Ast::Session(SessionCommand::SetRole(None)));
         }
         self.refuse("session authorization").and(self.refuse("transaction snapshot"))?;
         let is_local = !self.eat("session") && self.eat("local");
@@ -391,21 +420,21 @@ impl Parser<'_> {
     fn lock_tables(&mut self) -> Result<Command> {
         self.eat("table");
         let tables = self.list(|parser| (parser.eat("only"), parser.name()).1)?;
-        let excludes_writers = !self.eat("in access share mode");
-        if excludes_writers && self.eat("in") {
-            let modes = [
-                "row share",
-                "row exclusive",
-                "share update exclusive",
-                "share row exclusive",
-                "share",
-                "exclusive",
-                "access exclusive",
-            ];
-            modes.iter().find(|mode| self.eat(mode)).ok_or_else(|| self.unexpected())?;
-            self.expect("mode")?;
-        }
-        Ok(Command::Lock { tables, excludes_writers, may_wait: !self.eat("nowait") })
+        let modes = [
+            ("in access share mode", TableLock::Name),
+            ("in row share mode", TableLock::Rows),
+            ("in row exclusive mode", TableLock::Rows),
+            ("in share update exclusive mode", TableLock::Maintenance),
+            ("in share mode", TableLock::Shared),
+            ("in share row exclusive mode", TableLock::Exclusive),
+            ("in exclusive mode", TableLock::Exclusive),
+            ("in access exclusive mode", TableLock::Exclusive),
+        ];
+        let mode = modes
+            .into_iter()
+            .find(|(words, _)| self.eat(words))
+            .map_or(TableLock::Exclusive, |(_, mode)| mode);
+        Ok(Command::Lock { tables, mode, may_wait: !self.eat("nowait") })
     }
 
     pub(super) fn cascades(&mut self) -> bool {

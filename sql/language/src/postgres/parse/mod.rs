@@ -31,7 +31,7 @@ mod tables;
 mod types;
 
 pub use self::tables::sequence_of;
-pub use command::{Command, Copy, CopyFormat, CopyOptions};
+pub use command::{Command, Copy, CopyFormat, CopyOptions, TableLock};
 pub use ddl::{Alteration, Ddl, LabelChange, ObjectClass};
 pub use lexer::escaped_byte;
 pub use steps::Step;
@@ -79,6 +79,8 @@ pub struct Facts {
     pub needs_locks: bool,
     /// Whether it has `FOR UPDATE` or `FOR SHARE`.
     pub locks_rows: bool,
+    /// Whether it has `GROUP BY`.
+    pub groups: bool,
     /// Whether `DROP DATABASE` has `FORCE`.
     pub is_forced: bool,
     /// Whether `CREATE DATABASE` asks for the locale `C`.

@@ -321,6 +321,7 @@ impl Parser<'_> {
         select.distinct = distinct;
         select.selection = self.clause("where", Self::expr)?;
         let keys = self.clause("group by", |parser| parser.list(Self::grouping))?;
+        self.facts.groups |= keys.is_some();
         select.group_by =
             ast::GroupByExpr::Expressions(keys.unwrap_or_default().concat(), Vec::new());
         select.having = self.clause("having", Self::expr)?;

@@ -415,7 +415,7 @@ impl Parser<'_> {
     }
 }
 
-fn expression(expr: &Expr, text: String) -> Expression {
+pub(super) fn expression(expr: &Expr, text: String) -> Expression {
     let mut columns = Vec::new();
     let _ = walk::expressions(expr, |part| {
         match part {

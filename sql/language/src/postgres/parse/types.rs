@@ -3,7 +3,6 @@
 use super::{Kind, Parser};
 use scalar::Type;
 use sqlparser::ast::{ArrayElemTypeDef, DataType, Ident, ObjectName};
-use tables::catalog::Catalog;
 use tables::postgres::{BaseType, Declared, Modifier, SqlState};
 use tables::{Error, Result};
 
@@ -30,19 +29,6 @@ impl TypeName {
     pub fn data_type(&self) -> Type {
         let element = Type::from(self.declared);
         if self.is_array { element.array() } else { element }
-    }
-
-    /// Looks up the name of an enum.
-    ///
-    /// # Errors
-    /// If there is no such type.
-    pub fn resolved(self, catalog: &Catalog, path: &[String]) -> Result<TypeName> {
-        let Some(own) = &self.own else { return Ok(self) };
-        Ok(TypeName {
-            declared: crate::postgres::enum_type(catalog, own, path)?,
-            own: None,
-            ..self
-        })
     }
 
     pub(crate) fn built_in(self) -> Result<TypeName> {

@@ -11,7 +11,12 @@ use crate::query::parsed::Parsed;
 use crate::query::result::{Command, ResultSet};
 use language::postgres::ddl;
 use language::postgres::full_name;
+use language::postgres::parse::TableLock;
 use language::postgres::parse::{Command as Statement, Ddl};
+use proto::Key;
+use proto::KeyRange;
+use proto::keys::key_after;
+use proto::request::LockMode;
 use tables::catalog::Catalog;
 use tables::catalog::clauses::ALL_LETTERS;
 use tables::catalog::clauses::{Deferral, in_schema_of};
@@ -19,6 +24,7 @@ use tables::catalog::{Access, Dialect};
 use tables::change::{Change, CreateTable};
 use tables::postgres::SqlState;
 use tables::{Error, Result};
+use txn::client::ReadWrite;
 
 impl Session {
     pub(super) async fn postgres_command(
@@ -57,14 +63,8 @@ impl Session {
                 self.database.note_schema_change(at, format!("CREATE DATABASE {name}")).await;
                 Ok(ResultSet::done(Command::CreateDatabase))
             }
-            Statement::Lock { tables, excludes_writers, may_wait } => {
-                self.lock_tables(
-                    self.timer(),
-                    tables,
-                    excludes_writers.then_some(*may_wait),
-                    parsed,
-                )
-                .await
+            Statement::Lock { tables, mode, may_wait } => {
+                self.lock_tables(self.timer(), tables, (*mode, *may_wait), parsed).await
             }
             Statement::SetForDatabase { database, name, value } => {
                 self.set_for_database(database.as_ref(), name, value.as_deref()).await
@@ -171,12 +171,12 @@ impl Session {
         Ok(ResultSet::done(Command::Alter).committed(made.effective_receipt()))
     }
 
-    /// `LOCK TABLE`. `may_wait` is `None` for `ACCESS SHARE`: a snapshot keeps its schema anyway (R6).
+    /// `LOCK TABLE`.
     pub(crate) async fn lock_tables(
         &mut self,
         timer: Timer,
         names: &[Name],
-        may_wait: Option<bool>,
+        (mode, may_wait): (TableLock, bool),
         parsed: &Parsed,
     ) -> Result<ResultSet> {
         if !self.in_transaction() {
@@ -188,7 +188,9 @@ impl Session {
             .iter()
             .map(|name| parsed.table_name(&catalog, name))
             .collect::<Result<Vec<_>>>()?;
-        let Some(may_wait) = may_wait else { return Ok(ResultSet::done(Command::Set)) };
+        if mode == TableLock::Name {
+            return Ok(ResultSet::done(Command::Set));
+        }
         let work = move |txn: Transaction| async move {
             let locking =
                 if may_wait { txn.txn.clone() } else { txn.txn.clone().without_waiting() };
@@ -201,7 +203,7 @@ impl Session {
                     txn.catalog()
                         .check(&table, Access::Update(&[]))
                         .or_else(|_| txn.catalog().check(&table, Access::Delete))?;
-                    if let Err(error) = locking.freeze(&table.range()).await {
+                    if let Err(error) = lock(&locking, table.range(), mode).await {
                         return Err(txn.reported(error.into()).await);
                     }
                 }
@@ -241,6 +243,19 @@ impl Session {
         }
         self.change_within(timer, move |txn: Transaction| async move { txn.empty(tables).await })
             .await
+    }
+}
+
+/// A weak mode locks one of the first two keys of the table's range, which no row has.
+async fn lock(txn: &ReadWrite, range: KeyRange, mode: TableLock) -> Result<(), proto::Error> {
+    let only = |start: Key| KeyRange { end: key_after(&start), start };
+    match mode {
+        TableLock::Name | TableLock::Rows => {
+            txn.lock(&only(key_after(&range.start)), LockMode::Shared).await
+        }
+        TableLock::Maintenance => txn.lock(&only(range.start), LockMode::Exclusive).await,
+        TableLock::Shared => txn.lock(&range, LockMode::Shared).await,
+        TableLock::Exclusive => txn.freeze(&range).await,
     }
 }
 

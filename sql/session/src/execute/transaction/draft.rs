@@ -164,15 +164,7 @@ impl Definer<'_> {
     async fn postgres(&mut self, ddl: &Ddl) -> Result<ResultSet> {
         let before = self.transaction.catalog().clone();
         match ddl {
-            Ddl::Temporary(creation, drops) => {
-                let result = Box::pin(self.postgres(creation)).await?;
-                let ids = self.transaction.catalog().tables().map(|table| table.id());
-                let new = Vec::from_iter(
-                    ids.filter(|id| before.by_id(*id).is_none()).map(|id| (id, *drops)),
-                );
-                self.transaction.own_draft().await?.temporary.extend(new);
-                Ok(result)
-            }
+            Ddl::Temporary(creation, drops) => self.temporary(creation, *drops).await,
             Ddl::CreateTableAs { name, if_not_exists, columns, query, has_data, materialized } => {
                 let name = ddl::new_name(&before, &name.text, self.parsed.search_path())?;
                 let table = CreateTable {
@@ -192,6 +184,28 @@ impl Definer<'_> {
             Ddl::Refresh { name, has_data } => self.refresh(name, *has_data).await,
             _ => self.planned(ddl).await,
         }
+    }
+
+    async fn temporary(&mut self, creation: &Ddl, drops: bool) -> Result<ResultSet> {
+        let (Ddl::CreateTable(CreateTable { name, .. })
+        | Ddl::CreateTableAs { name: Name { text: name, .. }, .. }) = creation
+        else {
+            return Err(Error::internal("only a table can be temporary"));
+        };
+        let before = self.transaction.catalog().clone();
+        let name = ddl::new_name(&before, name, self.parsed.search_path())?;
+        let known = before.find(&name).map(|table| table.id());
+        let is_own =
+            self.transaction.own_draft().await?.temporary.iter().any(|(id, _)| Some(*id) == known);
+        if !is_own && language::postgres::find(&before, &with_schema(&name), &[]).is_some() {
+            return Err(Error::unsupported(
+                "a temporary table with the name of another relation is not supported",
+            ));
+        }
+        let result = Box::pin(self.postgres(creation)).await?;
+        let id = self.transaction.catalog().table(&name)?.id();
+        self.transaction.own_draft().await?.temporary.extend((!is_own).then_some((id, drops)));
+        Ok(result)
     }
 
     async fn planned(&mut self, ddl: &Ddl) -> Result<ResultSet> {

@@ -31,7 +31,11 @@ impl Transactional {
         if let Some(rights) = &self.catalog.rights
             && !rights.has(Privilege::Update, sequence.id, None)
         {
-            return Err(rights.refuse("sequence", &sequence.name, "UPDATE"));
+            let name = self
+                .catalog
+                .named_sequence(sequence)
+                .map_or_else(|| sequence.name.clone(), |known| known.name);
+            return Err(rights.refuse("sequence", &name, "UPDATE"));
         }
         let is_used = arguments.get(2).is_none_or(Datum::is_true);
         schema.set_counter(&self.catalog, sequence, value, is_used).await?;

@@ -35,7 +35,7 @@ pub(super) struct Index {
     shape: Shape,
     is_unique: bool,
     has_equal_nulls: bool,
-    is_primary: bool,
+    pub is_primary: bool,
     is_constraint: bool,
 }
 

@@ -1,6 +1,9 @@
 //! The dependencies from which `pg_dump` takes its order, and tools the owners of sequences (G42).
 
+use super::constraints::{CONSTRAINT_OIDS, indexes};
 use super::{Declaration, Rows, Source, class_oid, column_number, oid, row};
+use crate::query::stack;
+use language::postgres::parse::parse;
 use tables::catalog::{Numbering, Object};
 
 #[rustfmt::skip]
@@ -22,8 +25,8 @@ fn queries<'s>(source: &'s Source<'_>) -> impl Iterator<Item = (i64, &'s Object)
 }
 
 fn dependencies(source: &Source<'_>) -> Rows {
-    let [class, default, rule, schema] =
-        ["pg_class", "pg_attrdef", "pg_rewrite", "pg_namespace"].map(class_oid);
+    let [class, default, rule, schema, constraint] =
+        ["pg_class", "pg_attrdef", "pg_rewrite", "pg_namespace", "pg_constraint"].map(class_oid);
     let mut rows = Rows::new();
     for sequence in source.sequences() {
         let Some((table, column)) = sequence.owner else { continue };
@@ -56,6 +59,22 @@ fn dependencies(source: &Source<'_>) -> Rows {
     for (relation, view) in queries(source) {
         rows.push(row![class, relation, schema, source.namespace(&view.name), 0, "n"]);
         let used = view.view().into_iter().flat_map(|view| &view.uses);
+        // A query that groups by a primary key can name the other columns.
+        let groups = view.view().is_some_and(|view| {
+            stack::parsing(|| parse(&view.query).is_ok_and(|(_, facts)| facts.groups))
+        });
+        let grouped = used.clone().filter(|_| groups).filter_map(|id| source.catalog.by_id(*id));
+        for key in grouped.flat_map(|table| indexes(table)).filter(|index| index.is_primary) {
+            rows.push(row![
+                rule,
+                RULE_OIDS + relation,
+                constraint,
+                CONSTRAINT_OIDS + key.oid,
+                0,
+                "n"
+            ]);
+        }
+        rows.push(row![rule, RULE_OIDS + relation, class, relation, 0, "i"]);
         rows.extend(used.map(|id| row![rule, RULE_OIDS + relation, class, oid(*id), 0, "n"]));
     }
     rows

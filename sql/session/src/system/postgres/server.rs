@@ -38,8 +38,8 @@ pub(super) const TABLES: &[Declaration] = &[
     ("pg_opclass", "oid oid, opcmethod oid=403, opcname name, opcnamespace oid=11, opcowner oid=10, opcfamily oid=0, opcintype oid,
         opcdefault bool, opckeytype oid=0", operator_classes),
     ("pg_collation", "oid oid, collname name, collnamespace oid=11, collowner oid=10, collprovider char=c, collisdeterministic bool=t,
-        collencoding int4=-1, collcollate text=C, collctype text=C, colliculocale text=, collversion text=", |_| {
-        vec![row![100, "default"], row![950, "C"], row![951, "POSIX"]]
+        collencoding int4=-1, collcollate text, collctype text, colliculocale text=, collversion text=", |_| {
+        vec![row![100, "default", Datum::Null, Datum::Null], row![950, "C", "C", "C"], row![951, "POSIX", "POSIX", "POSIX"]]
     }),
     ("pg_tablespace", "oid oid, spcname name, spcowner oid=10, spcacl text[]=, spcoptions text[]=", |_| vec![row![1_663, "pg_default"]]),
     ("pg_database", "oid oid, datname name, datdba oid=10, encoding int4=6, datlocprovider char=c, datistemplate bool=f,
