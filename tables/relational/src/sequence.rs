@@ -194,7 +194,7 @@ impl Schema {
         codec::decode(&row.ok_or_else(changed)?).map_err(|_| damaged())
     }
 
-    /// `setval`. Like a draw, it is no part of the caller's transaction.
+    /// `setval`. Like a draw, it commits apart from the caller's transaction.
     ///
     /// # Errors
     /// For a value outside the sequence's range, and those of a commit.

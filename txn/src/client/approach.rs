@@ -286,11 +286,7 @@ impl ReadWrite {
     }
 
     /// Takes the locks that the commit needs for the writes so far.
-    ///
-    /// # Errors
-    /// As for a read.
-    #[doc(hidden)]
-    pub async fn lock_writes(&self) -> Result<(), Error> {
+    pub(super) async fn lock_writes(&self) -> Result<(), Error> {
         let now = self.shared.inner.clock.now()?.latest();
         let mut groups: BTreeMap<GroupId, Vec<Entry>> = BTreeMap::new();
         for (key, write) in self.open_state()?.unclaimed() {

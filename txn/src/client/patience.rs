@@ -131,7 +131,7 @@ impl ReadWrite {
         self.met(Conflict::Busy, Error::DeadlineExceeded("the lock was not free in time".into()))
     }
 
-    /// Completes when the leader confirms a wait after `period`. A slow answer is no wait.
+    /// Completes when the leader confirms a wait after `period`. A slow answer does not count.
     fn still_waiting(&self, group: GroupId, period: Duration) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let (inner, limits) = (&self.shared.inner, self.shared.limits.at_most(STALLED_AFTER));

@@ -1,6 +1,7 @@
 //! Finds the columns that a statement needs. The others are neither decoded nor computed (O2).
 
 use crate::tree::{Col, Expr, ExprKind, Rel, SubqueryKind, Tree};
+use scalar::Request;
 use std::collections::BTreeSet;
 
 /// The columns on which the result of a statement depends.
@@ -15,7 +16,8 @@ fn of_rel(rel: &Rel, needed: &mut BTreeSet<Col>) {
     match rel {
         Rel::Map { columns, .. } => {
             for (column, expr) in columns {
-                if needed.contains(column) {
+                if needed.contains(column) || expr.any(&has_effect) {
+                    needed.insert(*column);
                     of_expr(expr, needed);
                 }
             }
@@ -52,6 +54,15 @@ fn of_rel(rel: &Rel, needed: &mut BTreeSet<Col>) {
     }
     // The right side of a join can use the columns of the left one.
     rel.inputs().into_iter().rev().for_each(|input| of_rel(input, needed));
+}
+
+/// Whether the expression is a call that sets a sequence, or takes or releases an advisory lock.
+fn has_effect(expr: &Expr) -> bool {
+    let ExprKind::Call(function, _) = &expr.kind else { return false };
+    matches!(
+        function.request,
+        Some(Request::SetValue | Request::AdvisoryLock { .. } | Request::AdvisoryUnlock)
+    )
 }
 
 fn of_expr(expr: &Expr, needed: &mut BTreeSet<Col>) {

@@ -118,6 +118,10 @@ impl Run {
             let mut again = Vec::new();
             for turn in 0..suspended.as_ref().map_or(rows.len(), Vec::len) {
                 let index = suspended.as_ref().map_or(turn, |rows| rows[turn]);
+                if !again.is_empty() && awaited.requests.is_in_order {
+                    again.push(index);
+                    continue;
+                }
                 let seed = first_seed + index as u64;
                 let results = &mut values[index * codes.len()..][..codes.len()];
                 let row = rows.row(index);

@@ -18,6 +18,10 @@ pub(super) struct Requests {
     drawn: BTreeMap<(u64, i64), Datum>,
     /// The uses without an answer, in their order, and their arguments.
     open: BTreeMap<Request, (Vec<Use>, Vec<Vec<Datum>>)>,
+    /// The kind of the first of them.
+    first: Option<Request>,
+    /// Whether a call depends on the earlier ones. The host then answers one at a time.
+    pub is_in_order: bool,
 }
 
 impl Requests {
@@ -36,12 +40,19 @@ impl Requests {
         {
             return Some(self.answers.entry(own).or_insert(number.clone()).clone());
         }
+        self.first.get_or_insert(request);
+        self.is_in_order |= matches!(request, Request::SetValue | Request::CurrentValue);
         self.open.entry(request).or_default().extend([(own, arguments)]);
         None
     }
 
     pub(super) async fn answer(&mut self, host: &dyn Host) -> Result<()> {
-        for (request, (uses, calls)) in std::mem::take(&mut self.open) {
+        let first = self.first.take();
+        self.open.retain(|request, _| !self.is_in_order || first == Some(*request));
+        for (request, (uses, mut calls)) in std::mem::take(&mut self.open) {
+            if self.is_in_order {
+                calls.truncate(1);
+            }
             for ((own, call), answer) in
                 uses.into_iter().zip(&calls).zip(host.answer(request, &calls).await?)
             {

@@ -233,8 +233,11 @@ impl Binder<'_> {
         {
             // Programs rely on the sort with which PostgreSQL finds the distinct values.
             let options = &ast::OrderByOptions { asc: None, nulls_first: Some(false) };
-            call.order =
-                self.sort_keys(vec![(call.arguments[0].clone(), options)], &locals, computed);
+            let key = match &call.arguments[0].kind {
+                ExprKind::Call(function, values) if function.name == "to_json" => &values[0],
+                _ => &call.arguments[0],
+            };
+            call.order = self.sort_keys(vec![(key.clone(), options)], &locals, computed);
         }
         if let Some(condition) = self.filter(written, &mut call.arguments)? {
             call.filter = Some(self.column_for(condition, "filter", &locals, computed));

@@ -392,11 +392,16 @@ impl Binder<'_> {
         windows: &mut Windows,
         clauses: &mut Clauses<'_>,
     ) -> Result<Rel> {
-        let Clauses { keys, computed_keys, drawn, having, qualify, outputs, computed, .. } =
-            clauses;
+        let Clauses {
+            keys, computed_keys, drawn, sets, having, qualify, outputs, computed, ..
+        } = clauses;
         let mut arrays = level.arrays.take().unwrap_or_default();
-        let is_grouped =
-            |key: &Vec<Col>| key.iter().all(|part| keys.iter().any(|(column, _)| column == part));
+        let is_grouped = |key: &Vec<Col>| {
+            key.iter().all(|part| {
+                keys.iter().any(|(column, _)| column == part)
+                    && sets.iter().all(|set| set.contains(part))
+            })
+        };
         let determined =
             self.dependencies.iter().filter(|(key, _)| !key.is_empty() && is_grouped(key));
         let determined =
@@ -418,7 +423,7 @@ impl Binder<'_> {
         later.iter_mut().for_each(|expr| replace(expr, computed_keys));
 
         let input = rows.map(std::mem::take(&mut level.computed)).map(computed_keys.clone());
-        let mut rel = if clauses.sets.len() > 1 || !level.groupings.is_empty() {
+        let mut rel = if sets.len() > 1 || !level.groupings.is_empty() {
             level
                 .groupings
                 .iter_mut()

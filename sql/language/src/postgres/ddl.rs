@@ -296,8 +296,12 @@ impl Planner<'_> {
             Ddl::Drop { class, names, if_exists, cascades } => {
                 self.drop(class, &names, if_exists, cascades)?
             }
-            Ddl::AlterTable { name, alterations, .. } => {
+            Ddl::AlterTable { name, class, alterations, .. } => {
                 let name = self.any_relation(&name.text)?;
+                if class.is_some_and(|class| class != self.class_of(&name)) {
+                    return Err(SqlState::WrongObjectType
+                        .error(format!("\"{name}\" is another kind of relation")));
+                }
                 for clause in alterations {
                     match self.catalog.find(&name) {
                         Some(table) => self.alter(table, clause)?,

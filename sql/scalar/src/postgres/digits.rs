@@ -6,10 +6,29 @@ use tables::{Error, Result};
 
 pub(super) static ROWS: &[Row] = &[
     strict("to_char", "numeric text > text", |_, a| {
-        Ok(to_char(a[0].decimal()?, a[1].text()?)?.into())
+        Ok(to_char(a[0].decimal()?, pieces(a[1].text()?)?)?.into())
     }),
-    sql("to_char", "T text > text for int4 int8 float4 float8", "to_char(a1::numeric, a2)"),
+    sql("to_char", "T text > text for int4 int8", "to_char(a1::numeric, a2)"),
+    strict("to_char", "float4 text > text", |_, a| {
+        Ok(of_float(a[0].double()?, f32::DIGITS, a[1].text()?)?.into())
+    }),
+    strict("to_char", "float8 text > text", |_, a| {
+        Ok(of_float(a[0].float()?, f64::DIGITS, a[1].text()?)?.into())
+    }),
 ];
+
+/// A float has no places after the point beyond its `digits` significant ones.
+fn of_float(number: f64, digits: u32, template: &str) -> Result<String> {
+    let room = (digits as usize).saturating_sub(format!("{:.0}", number.abs()).len());
+    let (mut all, mut has_point, mut places) = (pieces(template)?, false, 0);
+    all.retain(|piece| {
+        has_point |= *piece == Piece::Point;
+        let is_place = has_point && matches!(piece, Piece::Nine | Piece::Zero);
+        places += usize::from(is_place);
+        if is_place { places <= room } else { *piece != Piece::Point || room > 0 }
+    });
+    to_char(&Decimal::parse(&format!("{number:.*}", places.min(room)))?, all)
+}
 
 /// A piece of a template.
 #[derive(Clone, Copy, PartialEq)]
@@ -102,9 +121,9 @@ fn cells(
     Ok((padding.chain(shown.map(Some)).collect(), text.starts_with('-')))
 }
 
-fn to_char(number: &Decimal, template: &str) -> Result<String> {
+fn to_char(number: &Decimal, all: Vec<Piece>) -> Result<String> {
     use Piece::*;
-    let (all, is_place) = (pieces(template)?, |piece: &Piece| matches!(piece, Nine | Zero | Point));
+    let is_place = |piece: &Piece| matches!(piece, Nine | Zero | Point);
     let is_compact = all.contains(&Compact);
     let (cells, is_negative) =
         cells(number, &Vec::from_iter(all.iter().copied().filter(is_place)), is_compact)?;

@@ -35,6 +35,7 @@ impl Draft<'_> {
     ) -> Result<()> {
         self.pin_fields(id, before, formulas);
         self.resolve_formulas(id, before, formulas)?;
+        self.by_id(id).map_or(Ok(()), super::edit::check_enums_differ)?;
         // No writer computes the predicate of an ordinary index, but a dump must load it.
         if let Some(table) =
             self.by_id(id).filter(|table| before.is_some_and(|old| old.columns != table.columns))

@@ -99,6 +99,9 @@ pub(super) fn function_name(name: &ast::ObjectName) -> Result<&str> {
     }
 }
 
+/// Ends the name of a function that must ignore the locale.
+const ASCII: &str = ".ascii";
+
 impl Binder<'_> {
     pub(super) fn operator(&mut self, symbol: &str, mut operands: Vec<Operand>) -> Result<Expr> {
         if let (Some(comparison), 2) = (super::comparisons::named(symbol), operands.len()) {
@@ -157,6 +160,7 @@ impl Binder<'_> {
         }
         let has_cases = matches!(name, "lower" | "upper" | "initcap" | "~~*")
             && self.environment.catalog.has_all_letters();
+        let name = name.trim_end_matches(ASCII);
         let all = if has_cases { signatures(&format!("{name}.utf8")) } else { signatures(name) };
         let candidates =
             Vec::from_iter(all.iter().map(|signature| signature.slots(operands.len())));
@@ -315,6 +319,13 @@ impl Binder<'_> {
             {
                 match name {
                     "grouping" => self.grouping_bits(&plain, list),
+                    "lower" | "upper" | "initcap"
+                        if let [ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(text))] =
+                            &list.args[..]
+                            && super::expr::has_collation_c(text) =>
+                    {
+                        self.in_ascii(name, text)
+                    }
                     _ => {
                         let mut operands = self.arguments(name, &list.args)?;
                         if let (Some(written), Some(first)) =
@@ -348,12 +359,21 @@ impl Binder<'_> {
             .expr)
     }
 
+    /// Changes the case of the letters of ASCII alone, whatever the database's locale.
+    pub(super) fn in_ascii(&mut self, name: &str, text: &ast::Expr) -> Result<Expr> {
+        let text = self.expr(text)?;
+        self.plain_function(&format!("{name}{ASCII}"), vec![text])
+    }
+
     /// `GROUPING` has a bit for each argument.
     fn grouping_bits(
         &mut self,
         call: &ast::Function,
         list: &ast::FunctionArgumentList,
     ) -> Result<Expr> {
+        if !(1..32).contains(&list.args.len()) {
+            return Err(Error::syntax("GROUPING takes 1 to 31 arguments"));
+        }
         let mut bits = Expr::literal(0, BaseType::Int4.into());
         for argument in &list.args {
             let args = FunctionArguments::List(ast::FunctionArgumentList {
@@ -388,13 +408,19 @@ impl Binder<'_> {
                 ))
             }
             ("setval" | "currval" | "pg_sequence_last_value", [first, ..], _) => {
+                crate::bind::refuse_if(
+                    name == "setval" && self.view.is_some(),
+                    "setval in a view",
+                )?;
                 operands[0] = self.sequence_id(first.clone())?.into();
                 self.resolved(name, operands, None).and_then(|call| self.applied(call))
             }
             ("format_type", [_, _], _) if self.has_enums() => {
-                let call = self.resolved(name, operands, None)?;
+                let (mut call, mut variables) = (self.resolved(name, operands, None)?, Vec::new());
+                call.arguments[0] = self.variable(call.arguments[0].clone(), &mut variables);
                 let arguments = vec![call.arguments[0].clone(), self.applied(call)?];
-                Ok(self.expanded_text("CASE WHEN a1 < 16384 THEN a2 ELSE coalesce((SELECT shown FROM pg_catalog.pg_type WHERE oid = a1), a2) END", arguments)?.expr)
+                let text = "CASE WHEN a1 < 16384 THEN a2 ELSE coalesce((SELECT shown FROM pg_catalog.pg_type WHERE oid = a1), a2) END";
+                Ok(with_variables(variables, self.expanded_text(text, arguments)?.expr))
             }
             ("nullif", [_, _], _) => {
                 let other = operands.remove(1);

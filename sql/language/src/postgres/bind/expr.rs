@@ -185,6 +185,11 @@ impl Binder<'_> {
     }
 
     fn binary(&mut self, left: &ast::Expr, symbol: &str, right: &ast::Expr) -> Result<Expr> {
+        if matches!(symbol, "~~*" | "!~~*") && (has_collation_c(left) || has_collation_c(right)) {
+            let operands =
+                vec![self.in_ascii("lower", left)?.into(), self.in_ascii("lower", right)?.into()];
+            return self.operator(symbol.trim_end_matches('*'), operands);
+        }
         let left = self.expr(left)?;
         if let (Form::Parts(_), Some(comparison), ast::Expr::Subquery(query)) =
             (&left.form, comparisons::named(symbol), right)
@@ -323,6 +328,9 @@ impl Binder<'_> {
             }
             (AccessExpr::Dot(_), ..) => Err(SqlState::WrongObjectType
                 .error(format!("type {} has no fields", name_of(&data_type)))),
+            _ if super::is_matrix(&data_type) => {
+                Err(crate::bind::refusal("an array with several dimensions"))
+            }
             (AccessExpr::Subscript(Subscript::Index { index }), _, Some(element)) => {
                 Ok(Expr::call(
                     &ELEMENT,
@@ -377,6 +385,18 @@ fn array_of(element: Type) -> Result<Type> {
         Err(refusal("an array with several dimensions"))
     } else {
         Ok(element.array())
+    }
+}
+
+pub(super) fn has_collation_c(expr: &ast::Expr) -> bool {
+    match expr {
+        ast::Expr::Nested(inner) => has_collation_c(inner),
+        ast::Expr::Collate { collation, .. } => collation
+            .0
+            .last()
+            .and_then(|part| part.as_ident())
+            .is_some_and(|name| name.value != "default"),
+        _ => false,
     }
 }
 

@@ -13,15 +13,26 @@ use tables::postgres::{SqlState, quote_ident};
 use tables::{Error, Result};
 
 impl Ddl {
-    /// The statements to plan one after the other. `ALTER TABLE` adds its foreign keys late, because
-    /// another clause may add the key that they refer to.
+    /// The statements to plan one after the other. `ALTER TABLE` drops first, but a `USING` can still read a
+    /// dropped column. It adds foreign keys late, because another clause may add the key that they refer to.
     pub fn steps(&self) -> Vec<Ddl> {
         use {Alteration as A, TableChange as C};
-        let Ddl::AlterTable { name, if_exists, alterations } = self else {
+        let Ddl::AlterTable { name, class, if_exists, alterations } = self else {
             return vec![self.clone()];
         };
         let mut steps = Vec::from_iter(alterations.iter().map(|clause| vec![clause.clone()]));
+        let converts = alterations.iter().any(|clause| matches!(clause, A::Retype(_, Some(_))));
         steps.sort_by_key(|step| match step[0] {
+            A::DropColumn { .. } if converts => -1,
+            A::Retype(..) => -2,
+            A::DropColumn { .. }
+            | A::DropConstraint { .. }
+            | A::IfExists(_)
+            | A::Change(
+                C::SetDefault { default: None, .. }
+                | C::SetNotNull { not_null: false, .. }
+                | C::Edit(TableEdit::DropIdentity(_) | TableEdit::DropExpression(_)),
+            ) => -3,
             A::Change(C::Rename { .. }) => 2,
             A::AddConstraint(C::AddForeignKey(_), _)
             | A::Change(C::Edit(TableEdit::Validate(_))) => 1,
@@ -32,6 +43,7 @@ impl Ddl {
             .into_iter()
             .map(|alterations| Ddl::AlterTable {
                 name: name.clone(),
+                class: *class,
                 if_exists: *if_exists,
                 alterations,
             })

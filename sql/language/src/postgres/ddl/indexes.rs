@@ -19,6 +19,10 @@ fn type_of(columns: &[Column], text: &str) -> Result<TypeName> {
         return Err(SqlState::InvalidObjectDefinition
             .error("functions in an index must be marked IMMUTABLE"));
     }
+    crate::bind::refuse_if(
+        bound.any(&|part| matches!(part.kind, engine::tree::ExprKind::Subquery(_))),
+        "a subquery in an index",
+    )?;
     let declared = match &bound.data_type {
         Type::Postgres(declared) => Some(*declared),
         other => other.base().map(Into::into),

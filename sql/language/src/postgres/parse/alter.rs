@@ -1,5 +1,6 @@
 //! `ALTER TABLE`.
 
+use super::ddl::ObjectClass;
 use super::lexer::Kind;
 use super::tables::Constraint;
 use super::{Alteration, Ddl, Parser};
@@ -26,14 +27,14 @@ fn reads_converted(clauses: &[Alteration]) -> bool {
 }
 
 impl Parser<'_> {
-    pub(super) fn alter_table(&mut self) -> Result<Ddl> {
+    pub(super) fn alter_table(&mut self, class: Option<ObjectClass>) -> Result<Ddl> {
         let if_exists = self.eat("if exists");
         self.eat("only");
         let (name, alterations) = (self.name()?, self.list(Self::alteration)?.concat());
         if reads_converted(&alterations) {
             return Err(self.refusal("USING with a column that an earlier clause converts"));
         }
-        Ok(Ddl::AlterTable { name, if_exists, alterations })
+        Ok(Ddl::AlterTable { name, class, if_exists, alterations })
     }
 
     pub(super) fn alteration(&mut self) -> Result<Vec<Alteration>> {
@@ -65,7 +66,11 @@ impl Parser<'_> {
             self.eat("column");
             return Ok(vec![self.column_change()?]);
         } else if self.eat("rename to") {
-            TableChange::Rename { to: self.word()?, synonym: None }
+            let to = self.word()?;
+            if to.contains('.') {
+                return Err(self.refusal("a dot in the name of a table"));
+            }
+            TableChange::Rename { to, synonym: None }
         } else if self.eat("rename") {
             self.eat("column");
             TableChange::RenameColumn {

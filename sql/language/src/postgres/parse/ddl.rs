@@ -72,6 +72,8 @@ pub enum Ddl {
         cascades: bool,
     },
     AlterTable {
+        /// The kind of relation that the statement asks for. `ALTER TABLE` and `ALTER INDEX` take any.
+        class: Option<ObjectClass>,
         name: Name,
         if_exists: bool,
         alterations: Vec<Alteration>,
@@ -178,15 +180,19 @@ impl Parser<'_> {
                 ("CREATE MATERIALIZED VIEW", self.create_materialized()?)
             }
             ("alter", "materialized") if self.eat("view") => {
-                ("ALTER MATERIALIZED VIEW", self.alter_table()?)
+                ("ALTER MATERIALIZED VIEW", self.alter_table(Some(ObjectClass::MaterializedView))?)
             }
             ("drop", "materialized") if self.eat("view") => {
                 ("DROP MATERIALIZED VIEW", self.drop(ObjectClass::MaterializedView)?)
             }
             ("create", "type") => ("CREATE TYPE", self.create_type()?),
-            ("alter", "type") => ("ALTER TYPE", self.alter_object(Self::alter_type)?),
+            ("alter", "type") => {
+                ("ALTER TYPE", self.alter_object(Some(ObjectClass::Type), Self::alter_type)?)
+            }
             ("drop", "type") => ("DROP TYPE", self.drop(ObjectClass::Type)?),
-            ("alter", "view") => ("ALTER VIEW", self.alter_object(|_, _, _| Err(feature))?),
+            ("alter", "view") => {
+                ("ALTER VIEW", self.alter_object(Some(ObjectClass::View), |_, _, _| Err(feature))?)
+            }
             ("alter", "schema") if self.word_at(1) == "owner" => {
                 self.facts.tag = "ALTER SCHEMA";
                 return Ok(self.skip_rest());
@@ -212,10 +218,13 @@ impl Parser<'_> {
                     name: self.schema_name()?,
                 },
             ),
-            ("alter", "table") => ("ALTER TABLE", self.alter_table()?),
+            ("alter", "table") => ("ALTER TABLE", self.alter_table(None)?),
             ("alter", "database") => return self.alter_database(),
-            ("alter", "index") => ("ALTER INDEX", self.alter_object(Self::alter_index)?),
-            ("alter", "sequence") => ("ALTER SEQUENCE", self.alter_object(Self::alter_sequence)?),
+            ("alter", "index") => ("ALTER INDEX", self.alter_object(None, Self::alter_index)?),
+            ("alter", "sequence") => (
+                "ALTER SEQUENCE",
+                self.alter_object(Some(ObjectClass::Sequence), Self::alter_sequence)?,
+            ),
             ("create", "change") if self.eat("stream") => {
                 ("CREATE CHANGE STREAM", self.create_stream()?)
             }

@@ -1,6 +1,7 @@
 //! Enums, comments, materialized views, and the changes that all objects share.
 
-use super::{Command, Ddl, LabelChange, ObjectClass, Parser, command};
+use super::ddl::ObjectClass;
+use super::{Command, Ddl, LabelChange, Parser, command};
 use crate::syntax::Ast;
 use crate::syntax::dml::Name;
 use tables::Result;
@@ -10,13 +11,14 @@ impl Parser<'_> {
     /// Any object gets another name, owner or schema as a table does. `own` parses other changes.
     pub(super) fn alter_object(
         &mut self,
+        class: Option<ObjectClass>,
         own: impl FnOnce(&mut Self, Name, bool) -> Result<Ddl>,
     ) -> Result<Ddl> {
         let (if_exists, name) = (self.eat("if exists"), self.name()?);
         if !["rename to", "owner to", "set schema"].iter().any(|words| self.is(words)) {
             return own(self, name, if_exists);
         }
-        Ok(Ddl::AlterTable { name, if_exists, alterations: self.alteration()? })
+        Ok(Ddl::AlterTable { name, class, if_exists, alterations: self.alteration()? })
     }
 
     pub(super) fn create_type(&mut self) -> Result<Ddl> {

@@ -285,9 +285,14 @@ impl Definer<'_> {
         };
         let edit = TableEdit::Materialize { query, tables: Vec::new(), is_populated };
         let alterations = vec![Alteration::Change(TableChange::Edit(edit))];
-        self.planned(&Ddl::AlterTable { name: exact(table), if_exists: false, alterations })
-            .await
-            .map(drop)
+        self.planned(&Ddl::AlterTable {
+            name: exact(table),
+            class: None,
+            if_exists: false,
+            alterations,
+        })
+        .await
+        .map(drop)
     }
 
     /// `REFRESH MATERIALIZED VIEW` (G43).

@@ -7,6 +7,8 @@ mod rewrite;
 mod sequences;
 mod tables;
 
+pub(super) use objects::check_enums_differ;
+
 use super::{Change, ColumnDefinition, NewUnique, TableChange};
 use crate::catalog::Numbering;
 use crate::catalog::clauses::Deferral;

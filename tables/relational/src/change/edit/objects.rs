@@ -15,6 +15,16 @@ fn has_type(column: &Column, id: u32) -> bool {
     column.declared.and_then(|of| of.as_enum()).is_some_and(|of| of.id == id)
 }
 
+/// The expressions of a table name its enums without their schemas.
+pub(in crate::change) fn check_enums_differ(table: &Definition) -> Result<()> {
+    let mut ids = std::collections::BTreeMap::new();
+    let mut enums = table.columns.iter().filter_map(|column| column.declared?.as_enum());
+    if enums.all(|own| *ids.entry(own.name.rsplit('.').next()).or_insert(own.id) == own.id) {
+        return Ok(());
+    }
+    Err(crate::Error::unsupported("a table with two enums of the same name is not supported"))
+}
+
 fn enum_of(labels: &[String]) -> Result<ObjectKind> {
     if labels.len() > LABELS_MAX {
         return Err(

@@ -23,7 +23,7 @@ impl Writer<'_> {
         reader: &ReadWrite,
         gone: Released,
     ) -> Result<()> {
-        // These rows are no result of the statement.
+        // The statement does not return or count these rows.
         let aside = (self.written.take(), self.updates.take(), self.suspects.take());
         let mut resume = None;
         loop {
