@@ -39,7 +39,7 @@ groups:
         annotations:
           summary: "The clock of {{ $labels.instance }} has no error bound, so the node serves nothing"
           description: >-
-            Run `meridian admin clock` for the reason. Check chrony or the time masters.
+            Run `meridian admin clock` for the reason. Check the keepers, chrony or the time masters.
 
       - alert: MeridianDiskFull
         expr: meridian_storage_free_bytes < 5e9
@@ -95,7 +95,7 @@ groups:
           summary: "The clock error bound of {{ $labels.instance }} is {{ $value | humanizeDuration }}"
           description: >-
             Each commit waits about twice this long. Run `meridian admin clock`, and use nearer time
-            servers.
+            servers. With cluster time, the bound follows the round trip to the keepers.
 
       - alert: MeridianSlowDisk
         expr: histogram_quantile(0.99, rate(meridian_log_sync_seconds_bucket[5m])) > 0.1
@@ -231,6 +231,26 @@ groups:
           summary: "The clock of {{ $labels.instance }} contradicts another"
           description: >-
             Run `meridian admin clock`. Repair the time source of the node that differs, and restart it.
+
+      - alert: MeridianSilentKeeper
+        expr: meridian_clock_keepers_answering < meridian_clock_keepers or meridian_condition{kind="keepers"} == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A keeper of time does not answer {{ $labels.instance }}"
+          description: >-
+            Run `meridian admin status`. Start or replace the silent keeper, or repair its links.
+            Without a majority of the keepers, no node serves.
+
+      - alert: MeridianFarFromUtc
+        expr: meridian_condition{kind="utc"} == 1
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Cluster time at {{ $labels.instance }} is over a second from the wall clocks"
+          description: >-
+            Transactions stay right. Check the hosts' clocks, which cluster time approaches by 8 s
+            a day. No rows expire while it is a minute ahead.
 
       - alert: MeridianOldDisk
         expr: meridian_condition{kind="old_disk"} == 1

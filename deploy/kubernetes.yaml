@@ -16,9 +16,9 @@
 # `docker build -t meridian .` builds the image; push it to a registry that your cluster can use,
 # and set its name below.
 #
-# The clock is `system`: each machine needs an NTP daemon that sets the kernel's error bound (chrony
-# with `rtcsync` does, phc2sys does not). Without a bound, the nodes start but do not serve, and
-# /readyz gives the reason.
+# The clock is `cluster`: the pods keep the time together, and need no time source. A rolling update
+# cannot change to it. For a universe with another clock, keep that in MERIDIAN_CLOCK, or see
+# "Changing the clock" in docs/reference/clocks.md.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -150,7 +150,7 @@ spec:
             - {name: MERIDIAN_HTTP, value: "0.0.0.0:8100"}
             - {name: MERIDIAN_SPANNER_LISTEN, value: "0.0.0.0:9010"}
             - {name: MERIDIAN_DATA, value: /var/lib/meridian/data}
-            - {name: MERIDIAN_CLOCK, value: system}
+            - {name: MERIDIAN_CLOCK, value: cluster}
             - {name: MERIDIAN_TLS_CA, value: /certificates/ca.crt}
             - {name: MERIDIAN_LOG, value: json}
             - name: MERIDIAN_JOIN

@@ -19,13 +19,22 @@ from typing import Any
 reports = importlib.import_module("check-reports")
 
 WIDTH, HEIGHT = 1366, 768
-KEY_CODES = {"Tab": 9, "Enter": 13, " ": 32, "End": 35, "Home": 36, "ArrowRight": 39, "ArrowDown": 40, "+": 187}
+KEY_CODES = {"Tab": 9, "Enter": 13, " ": 32, "End": 35, "Home": 36, "ArrowRight": 39, "ArrowUp": 38, "ArrowDown": 40, "+": 187}
 FRAME = "new Promise((done) => requestAnimationFrame(() => setTimeout(done)))"
-# Keeps the last answer that the page has read.
+# Keeps the last answer that the page has read, and the place of each text on a canvas.
 SPY = """{
   const parse = JSON.parse;
   JSON.parse = (text) => { const value = parse(text); return value.run ? (globalThis.lastAnswer = value) : value; };
+  const canvas = CanvasRenderingContext2D.prototype, { fillText, scale } = canvas;
+  canvas.scale = function (...factors) { this.canvas.labels = []; scale.apply(this, factors); };
+  canvas.fillText = function (text, x, y) {
+    const { width, actualBoundingBoxAscent: above, actualBoundingBoxDescent: below } = this.measureText(text);
+    this.canvas.labels.push([text, x, x + width, y - above, y + below]);
+    fillText.call(this, text, x, y);
+  };
 }"""
+OVERLAPS = """[...document.querySelectorAll("canvas")].flatMap(({ labels }) => labels.flatMap((one, at) => labels.slice(0, at)
+  .filter((it) => it[1] < one[2] && one[1] < it[2] && it[3] < one[4] && one[3] < it[4]).map((it) => [it[0], one[0]])))"""
 # Zooms from the whole run to one message, and returns the sorted times of the frames.
 ZOOM = """(async () => {
   const times = [];
@@ -118,9 +127,11 @@ class Page:
         assert re.search(pattern, text), f"{selector} lacks '{pattern}': {text[:300]} {self.get('#error')}"
 
     def look(self, name: str) -> None:
-        """Checks that the page fits the screen, and that the program has the same run."""
+        """Checks that the page fills the screen, that no labels overlap, and that the program has the same run."""
         size = [self.get("html", member) for member in ("scrollWidth", "scrollHeight")]
         assert size == [WIDTH, HEIGHT], f"{name} needs {size} pixels"
+        assert self.get(".machines", "clientHeight") - self.get(".lanes", "clientHeight") < 30, f"{name} wastes room"
+        assert not (overlaps := self.evaluate(OVERLAPS)), f"{name}: {overlaps}"
         if program := os.environ.get("MERIDIAN"):
             self.compare(os.path.abspath(program), name)
         for folder in sys.argv[3:]:
@@ -180,7 +191,7 @@ def use_the_keyboard(page: Page) -> None:
 
 
 def take_the_lessons(page: Page) -> None:
-    for number in range(1, 9):
+    for number in range(1, 13):
         page.press("#lesson", "ArrowDown")
         page.expect("#solution", "Not solved")
         page.look(f"lesson-{number}")
@@ -189,9 +200,18 @@ def take_the_lessons(page: Page) -> None:
                 page.press("#knobs input", key)
         page.expect("#solution", "^Solved")
         page.look(f"lesson-{number}-solved")
+        page.expect("#text", re.escape(page.get("#knobs span")), "value")
+        page.press(".timeline select", "End", "ArrowUp", "ArrowUp")
+        page.expect(".lanes", r"\[-?[\d.]+, [\d.]+\] ", "labels.join()")
+        page.look(f"lesson-{number}-near")
+    page.get(".lanes", "getContext('2d').fillText('planted', ...(([, x, , , y]) => [x, y])(document.querySelector('.lanes').labels[0]))")
+    assert page.evaluate(OVERLAPS), "the check misses a planted label"
 
 
 def edit_the_scenario(page: Page) -> None:
+    page.write("duration = '1s'\nclocks.all.epsilon = '15ms'")
+    page.settle()
+    page.expect("[name=epsilon]", "^5$", "value")
     page.write("\nduration = '2h'")
     page.settle()
     page.expect("#error", "line 2: `duration`")

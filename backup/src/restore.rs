@@ -102,6 +102,7 @@ pub async fn restore_beside(
     let work = Work { client, catalog, backup, of_catalog, unused };
     let universe = backup.about().universe.clone();
     let timestamp = backup.about().timestamp;
+    client.await_backup_time(timestamp).await?;
     let next = tables().start;
     let before = Timestamp::MIN;
     let fresh = Restoring { universe, timestamp, next, client: 0, before, done: false };

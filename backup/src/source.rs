@@ -56,7 +56,8 @@ impl<'a> PinnedSnapshot<'a> {
 
     /// Extends the pin once half of its lifetime has passed.
     pub async fn renew(&mut self) -> Result<()> {
-        let left = self.pinned.until.since(self.client.now()?.latest());
+        let left =
+            self.client.now().map_or(Duration::ZERO, |now| self.pinned.until.since(now.latest()));
         if left < PINNED_FOR / 2 {
             let client = self.client;
             let mark = self.mark;
@@ -202,8 +203,7 @@ where
             ended => return ended,
         }
         attempt += 1;
-        let pause_us = u64::try_from(PAUSE.as_micros()).unwrap_or(u64::MAX);
-        client.passed(client.now()?.latest().plus_micros(pause_us)).await?;
+        client.pause(PAUSE).await;
     }
 }
 

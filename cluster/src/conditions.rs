@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
 /// The values of [`Condition::kind`].
-const KINDS: [&str; 12] = [
+const KINDS: [&str; 14] = [
     "backup",
     "certificate",
     "clock",
@@ -20,6 +20,8 @@ const KINDS: [&str; 12] = [
     "overload",
     "restore",
     "threads",
+    "keepers",
+    "utc",
     "witness",
 ];
 /// A certificate causes a note this long before it expires.
@@ -61,6 +63,10 @@ impl Inner {
         let mut all = self.peer_conditions();
         all.extend(self.disk_conditions());
         all.extend(self.certificate_condition());
+        all.extend(self.root.time.as_ref().and_then(|time| time.condition()));
+        all.extend(
+            self.root.time.as_ref().and_then(|time| time.list_condition(&self.map_cache.get())),
+        );
         all.extend(self.program.get().into_iter().flat_map(|program| program.conditions()));
         all
     }
@@ -209,6 +215,11 @@ impl Inner {
             if let Some(time) = time {
                 page += &format!("{}meridian_{name} {}\n", family(name, help), time.as_secs());
             }
+        }
+        for (name, help, value) in self.root.time.iter().flat_map(|time| time.gauges()) {
+            page.extend(
+                value.map(|value| format!("{}meridian_{name} {value}\n", family(name, help))),
+            );
         }
         page
     }

@@ -11,7 +11,7 @@ use proto::operation::{Operation, Question};
 use proto::request::Members;
 use proto::universe::{NodeInfo, NodeState, UniverseMap};
 use proto::{Error, GroupId, Key, NodeId, Slot};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -81,8 +81,13 @@ pub(crate) async fn run(root: Arc<Root>) {
         if !has_all_heartbeats(&root) {
             continue;
         }
+        let keepers = settled_keepers(&root).await;
+        if keepers.is_none() {
+            last_event = Instant::now();
+        }
         let situation = situation(&root).await;
-        let steps = plan(&situation).into_iter();
+        let steps =
+            plan(&situation).into_iter().filter(|step| !would_disturb(keepers.as_ref(), step));
         for step in steps.filter(|step| !would_return(&root, &situation, step)) {
             if would_abort_large_work(&root, &situation, &step).await {
                 continue;
@@ -217,6 +222,24 @@ fn would_return(root: &Root, situation: &Situation, step: &Step) -> bool {
     let stays = |node: &Node| node.alive && node.state == NodeState::Active;
     leader.and_then(|node| situation.nodes.get(&node)).is_some_and(stays)
         && !root.state.lock().leader_backoff.allows(*group, *to, Instant::now())
+}
+
+/// The keepers of time, unless their list is changing. Other clocks have none.
+async fn settled_keepers(root: &Root) -> Option<BTreeSet<u32>> {
+    let Some(time) = &root.time else { return Some(BTreeSet::new()) };
+    time.follow_voters(root)
+        .await
+        .inspect_err(|error| tracing::debug!(%error, "cannot change the keepers yet"))
+        .ok()?
+}
+
+/// Whether a step must wait for the list of keepers (T12).
+fn would_disturb(settled: Option<&BTreeSet<u32>>, step: &Step) -> bool {
+    match step.action {
+        Action::Members { group: GroupId::ROOT, .. } => settled.is_none(),
+        Action::Retire { node } => settled.is_none_or(|keepers| keepers.contains(&node.0)),
+        _ => false,
+    }
 }
 
 /// Whether a step must wait for a large transaction (Z11). A node that is drained waits for none.

@@ -4,6 +4,7 @@
 //!     node.toml         the node's number, written first, and its universe, written last
 //!     certificate.key   seals certificates; the same on every node of a universe
 //!     map               the last copy of the map, to find the other nodes after a restart
+//!     time.json         with cluster time: the ceiling and the keepers (T11, T12)
 //!     meridian.lock     locked (flock) by the process that uses the folder
 //!     access.log        sign-ins, refusals and administration (U17)
 //!     db/               RocksDB
@@ -21,6 +22,7 @@ use spanserver::storage::folder::{LockError, create_folder, take_lock, write_who
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
+use truetime::cluster::Stored;
 use truetime::key::Key;
 use truetime::providers::{KeyFileError, read_key_file};
 
@@ -32,6 +34,7 @@ const NODE: &str = "node.toml";
 const LOCK: &str = "meridian.lock";
 pub(crate) const KEY: &str = "certificate.key";
 const MAP: &str = "map";
+const TIME: &str = "time.json";
 pub(crate) const DATABASE: &str = "db";
 
 /// The content of `node.toml`.
@@ -116,7 +119,7 @@ impl Folder {
         self.write_identity()
     }
 
-    fn write_identity(&self) -> Result<(), StartError> {
+    pub fn write_identity(&self) -> Result<(), StartError> {
         write_identity(&self.path, &self.identity)
     }
 
@@ -161,6 +164,15 @@ impl Folder {
             File::open(&self.path)?.sync_all()
         };
         write().map_err(StartError::io(format!("writing {KEY}")))
+    }
+
+    /// The state of cluster time.
+    pub fn time(&self) -> Result<Stored, StartError> {
+        let stored = read(&self.path, TIME)?
+            .map_or(Ok(Stored::default()), |bytes| serde_json::from_slice(&bytes));
+        stored.map_err(|error| {
+            damaged(&self.path, format!("{TIME}: {error}; remove it while the other servers run"))
+        })
     }
 
     /// The last saved copy of the map. A damaged copy is ignored, since the map can be fetched
@@ -235,6 +247,18 @@ pub(crate) fn write_identity(path: &Path, identity: &Identity) -> Result<(), Sta
 /// Returns the operating system error.
 pub(crate) fn save_map(folder: &Path, map: &UniverseMap) -> io::Result<()> {
     write_whole(folder, MAP, &codec::encode(map))
+}
+
+pub(crate) fn save_time(folder: &Path, stored: &Stored) -> io::Result<()> {
+    write_whole(folder, TIME, &serde_json::to_vec(stored)?)
+}
+
+/// Removes the state of cluster time, once the universe has another clock.
+pub(crate) fn remove_time(folder: &Path) -> io::Result<()> {
+    match fs::remove_file(folder.join(TIME)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed.and_then(|()| File::open(folder)?.sync_all()),
+    }
 }
 
 fn read(path: &Path, name: &str) -> Result<Option<Vec<u8>>, StartError> {

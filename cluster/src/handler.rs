@@ -19,6 +19,7 @@ use spanserver::{Envelope, Server};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+use truetime::cluster::PROVIDER;
 
 /// Messages of at least this many bytes are decoded on another thread.
 const LONG_BYTES: usize = 1 << 20;
@@ -98,9 +99,15 @@ impl Backend for Service {
         let inner = &self.inner;
         match request {
             ControlRequest::Map => {
-                Ok(ControlReply::Map(Box::new(UniverseMap::clone(&inner.map_cache.get()))))
+                let mut map = UniverseMap::clone(&inner.map_cache.get());
+                // Clients choose their clock by this. After a change, the rows still have the old one.
+                map.nodes
+                    .values_mut()
+                    .filter(|_| inner.root.time.is_some())
+                    .for_each(|info| info.clock = PROVIDER.into());
+                Ok(ControlReply::Map(Box::new(map)))
             }
-            ControlRequest::Now => match inner.node.clock().now() {
+            ControlRequest::Now => match inner.time_for_client() {
                 Ok(now) => Ok(ControlReply::Now(now)),
                 Err(error) => Err(Error::ClockUnavailable { reason: error.to_string() }),
             },
@@ -210,6 +217,10 @@ impl Backend for Service {
         let map = self.inner.map_cache.get();
         let links = self.inner.links.get().map(Links::hello);
         if let Some(me) = links {
+            crate::root::check_unmixed([
+                (me.node, me.clock == PROVIDER),
+                (hello.node, hello.clock == PROVIDER),
+            ])?;
             let theirs = (hello.node, hello.host.as_str(), hello.clock.as_str());
             check_clocks((me.node, me.host.as_str(), me.clock.as_str()), theirs)?;
         }

@@ -10,6 +10,7 @@ use proto::universe::NodeState;
 use proto::{GroupId, NodeId};
 use spanserver::Server;
 use spanserver::runtime::Node;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 use truetime::Interval;
 use txn::client::router::Router;
@@ -49,6 +50,8 @@ pub(crate) struct HealthMonitor {
     voters: Mutex<Option<Voters>>,
     /// The program's own reason for which the node is not ready, such as a port that is not open.
     unready: Mutex<Option<&'static str>>,
+    /// Whether the node should answer as a keeper, but does not (T10).
+    is_silent_keeper: AtomicBool,
     /// When the node last had no troubled replica, or else reached the root group's leader.
     connected_at: Mutex<Option<Instant>>,
 }
@@ -59,6 +62,7 @@ impl HealthMonitor {
             begun: Instant::now(),
             last: Mutex::default(),
             voters: Mutex::default(),
+            is_silent_keeper: false.into(),
             connected_at: Mutex::default(),
             unready: Mutex::new(unready),
         }
@@ -74,6 +78,19 @@ impl HealthMonitor {
         *self.unready.lock() = reason;
     }
 
+    pub fn set_silent_keeper(&self, is_silent: bool) {
+        self.is_silent_keeper.store(is_silent, Relaxed);
+    }
+
+    /// The shortcomings that are not about replicas.
+    fn own_reasons(&self) -> impl Iterator<Item = String> {
+        let silence = self
+            .is_silent_keeper
+            .load(Relaxed)
+            .then_some("the node does not answer as a keeper of time yet");
+        (*self.unready.lock()).into_iter().chain(silence).map(str::to_owned)
+    }
+
     /// The reasons for which the node is not ready although it may serve requests. While there is
     /// one, stopping another node can interrupt the service.
     pub fn shortcomings(&self) -> Vec<String> {
@@ -83,15 +100,14 @@ impl HealthMonitor {
             Some(groups) if groups.is_empty() => None,
             Some(groups) => Some(format!("the node has not caught up in {}", named(&groups))),
         };
-        let unready = *self.unready.lock();
-        unready.map(str::to_owned).into_iter().chain(behind).collect()
+        self.own_reasons().chain(behind).collect()
     }
 
     /// Those shortcomings that keep clients away. A node that can serve must only have caught up
     /// once with each leader that it hears, so that a rolling restart waits for it.
     pub fn reasons_to_avoid(&self) -> Vec<String> {
         if self.can_serve() && !self.voters.lock().as_ref().is_none_or(Voters::has_newcomer) {
-            return Vec::from_iter(self.unready.lock().map(str::to_owned));
+            return self.own_reasons().collect();
         }
         self.shortcomings()
     }

@@ -206,7 +206,8 @@ impl HeartbeatSender {
             match answer.map(join::joined) {
                 Ok(Ok((joined, _))) => {
                     self.map_cache.update(joined.map);
-                    return true;
+                    return self.root.time.is_some()
+                        || crate::folder::remove_time(&self.inner.folder).is_ok();
                 }
                 Ok(Err(reply)) if self.check_removal(&reply) => return true,
                 Err(Error::NotLeader { hint }) => next = hint,

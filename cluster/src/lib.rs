@@ -34,6 +34,7 @@
 //!   creation. `operation_state`: their progress.
 //! - `hand_over`: transfers leaderships before a node stops (P10). `leader_backoff`: a node that
 //!   hands leaderships back gets no new ones for a minute.
+//! - `time`: the clock `cluster`, and the list of its keepers.
 //! - `probes`: calls between all nodes, which expose wrong clocks, old disks and closed ports.
 //!   `reserve`: the free space that a node keeps. `conditions`: what is wrong with this node.
 //! - [`http`], [`metrics`], `health`: monitoring. `catch_up`: whether the node's voters have the
@@ -81,6 +82,7 @@ mod reserve;
 mod root;
 mod rows;
 mod server;
+mod time;
 mod transport;
 mod usage;
 mod users;
@@ -92,6 +94,8 @@ pub mod internal {
     pub use crate::embedded::Embedded;
     pub use crate::pace::PaceReport;
     pub use crate::program::{Extras, Handle, Program};
+    pub use truetime::cluster::Overview;
+    pub use truetime::spec::ClusterSpec;
 }
 
 pub use config::{Config, Init};

@@ -40,6 +40,9 @@ pub struct PaceReport {
     pub lease_ms: u64,
     /// The round trip to each node that has answered.
     pub round_trips: Vec<(NodeId, Duration)>,
+    /// The keepers, if the node has cluster time.
+    #[serde(default)]
+    pub time: Option<truetime::cluster::Overview>,
 }
 
 fn key() -> Key {
@@ -115,6 +118,7 @@ impl Inner {
         PaceReport {
             lease_ms: self.node.inspect(Server::lease_ms).await.into_iter().max().unwrap_or(0),
             round_trips: measured.into_iter().flatten().collect(),
+            time: self.root.time.as_ref().map(|time| time.overview()),
         }
     }
 }

@@ -6,6 +6,7 @@ use parking_lot::Mutex;
 use proto::NodeId;
 use rpc::Target;
 use rpc::question::Line;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use spanserver::peers::{PROBE_EVERY, PROBE_WITHIN, Peers, Probe, Vitals};
 use spanserver::storage::Durability;
@@ -15,12 +16,24 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout_at};
+use truetime::cluster::Report;
+use truetime::providers::cluster::raw_ns;
 
 /// A connection serves this many probes. A firewall may keep old connections and refuse new ones.
 const PROBES_PER_LINE: u32 = 4;
 /// The least pause between two probes to one node.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
+
+/// A probe or its answer.
+#[derive(Serialize, Deserialize)]
+struct Body {
+    #[serde(flatten)]
+    probe: Probe,
+    /// Only cluster time has this (T9).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    time: Option<Report>,
+}
 
 /// A node's probes.
 pub(crate) struct Probes {
@@ -48,7 +61,11 @@ pub(crate) async fn probe_all(inner: Arc<Inner>) {
     let mut tasks = JoinSet::new();
     let mut running: BTreeMap<NodeId, AbortHandle> = BTreeMap::new();
     loop {
-        let others = BTreeSet::from_iter(inner.map_cache.peers().into_keys());
+        let mut others = BTreeSet::from_iter(inner.map_cache.peers().into_keys());
+        let keepers = inner.root.time.iter().flat_map(|time| time.overview().keepers).map(NodeId);
+        others.extend(keepers.filter(|node| {
+            *node != inner.node.id() && !inner.map_cache.get().nodes.contains_key(node)
+        }));
         running.extract_if(.., |node, _| !others.contains(node)).for_each(|(_, task)| task.abort());
         for node in &others {
             running.entry(*node).or_insert_with(|| tasks.spawn(probe(inner.clone(), *node)));
@@ -64,15 +81,19 @@ pub(crate) async fn probe_all(inner: Arc<Inner>) {
 async fn probe(inner: Arc<Inner>, node: NodeId) {
     let hurry = inner.probes.hurry.lock().entry(node).or_default().clone();
     let mut line = None;
-    for count in 0_u32.. {
-        line.take_if(|_| count.is_multiple_of(PROBES_PER_LINE));
+    for count in 1_u32.. {
+        let next = Instant::now() + PROBE_EVERY;
         if inner.call(node, &mut line).await.is_none() {
             line = None;
             inner.probes.peers.lock().failed(node);
         }
         inner.conclude().await;
+        // The new connection opens during the pause, so that the answers of distant keepers stay young.
+        if line.take_if(|_| count.is_multiple_of(PROBES_PER_LINE)).is_some() {
+            line = inner.open_line(node).await;
+        }
         sleep(PAUSE_MIN).await;
-        let _ = timeout(PROBE_EVERY - PAUSE_MIN, hurry.notified()).await;
+        let _ = timeout_at(next, hurry.notified()).await;
     }
 }
 
@@ -90,38 +111,55 @@ impl Inner {
         }
     }
 
+    async fn open_line(&self, node: NodeId) -> Option<Line> {
+        Line::open(&Target::node(node, self.map_cache.address(node)?), &self.security, PROBE_WITHIN)
+            .await
+            .ok()
+    }
+
     /// Sends one probe. Returns `None` if no probe comes back.
     async fn call(&self, node: NodeId, line: &mut Option<Line>) -> Option<()> {
         let line = match line {
             Some(line) => line,
-            None => {
-                let target = Target::node(node, self.map_cache.address(node)?);
-                line.insert(Line::open(&target, &self.security, PROBE_WITHIN).await.ok()?)
-            }
+            None => line.insert(self.open_line(node).await?),
         };
         let before = self.vitals();
         let probe = self.probes.peers.lock().probe(node, before);
-        let question = json!(Question::Probe(self.node.id(), json!(probe))).to_string();
+        let time = self.root.time.as_ref().map(|time| time.report(None));
+        let question =
+            json!(Question::Probe(self.node.id(), json!(Body { probe, time }))).to_string();
         let cluster = self.map_cache.get().founding.cluster.clone();
+        let asked_ns = raw_ns();
         let answer = line.ask(&cluster, question, PROBE_WITHIN).await.ok()??;
         let after = self.vitals();
-        let answer: Result<(NodeId, Probe), Error> = serde_json::from_str(&answer).ok()?;
+        let answer: Result<(NodeId, Body), Error> = serde_json::from_str(&answer).ok()?;
         // Without TLS, another node may have taken over the address.
         let (_, answer) = answer.ok().filter(|(from, _)| *from == node)?;
-        self.probes.peers.lock().answered(node, before, &answer, after);
+        let mut peers = self.probes.peers.lock();
+        peers.answered(node, before, &answer.probe, after);
+        // An old disk has forgotten its ceiling and its list.
+        if let (Some(time), Some(report), false) =
+            (&self.root.time, answer.time, peers.rolled_back().contains(&node))
+        {
+            time.answered(node, asked_ns, report);
+        }
         Some(())
     }
 
     /// Answers another node's probe.
     pub async fn answer_probe(&self, from: NodeId, probe: Value) -> Result<Value, Error> {
-        let probe =
+        let Body { probe, time: call } =
             serde_json::from_value(probe).map_err(|error| Error::Invalid(error.to_string()))?;
-        if self.probes.peers.lock().called(self.node.id(), from, &probe) {
+        // Two servers that wait for cluster time would otherwise hurry each other without end.
+        let can_compare = call.is_none() || probe.has_clock();
+        if self.probes.peers.lock().called(self.node.id(), from, &probe) && can_compare {
             self.probes.hurry.lock().entry(from).or_default().notify_one();
         }
         self.conclude().await;
         let vitals = self.vitals();
-        Ok(json!((self.node.id(), self.probes.peers.lock().probe(from, vitals))))
+        let probe = self.probes.peers.lock().probe(from, vitals);
+        let time = self.root.time.as_ref().map(|time| time.report(call.as_ref()));
+        Ok(json!((self.node.id(), Body { probe, time })))
     }
 
     /// Passes the conclusions on to the clock, the groups and the disk.

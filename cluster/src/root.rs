@@ -28,6 +28,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
+use truetime::cluster::PROVIDER;
 use txn::client::{Client, Placements, SharedLayout};
 
 /// A near node counts as dead if it has sent no heartbeat for this long. Placement, status output
@@ -91,6 +92,8 @@ pub(crate) struct Root {
     pub limits: placement::Limits,
     /// How many times a replica's rows were found to differ from the majority of its group.
     pub differing: AtomicU64,
+    /// `None` unless the clock is `cluster`.
+    pub time: Option<Arc<crate::time::Time>>,
 }
 
 impl Root {
@@ -137,7 +140,11 @@ impl Root {
         }
         self.check_leader().await?;
         let map = self.reload().await?;
-        if let Err(reason) = admit(&map, &request.info) {
+        let kinds = [
+            (self.node.id(), self.time.is_some()),
+            (request.info.node, request.info.clock == PROVIDER),
+        ];
+        if let Err(reason) = check_unmixed(kinds).and_then(|()| admit(&map, &request.info)) {
             return Ok(self.refused(reason));
         }
         let info = request.info;
@@ -364,6 +371,17 @@ fn admit(map: &UniverseMap, info: &NodeInfo) -> Result<(), String> {
 /// A node with its [`NodeInfo::host`] and its clock provider.
 type NodeClock<'a> = (NodeId, &'a str, &'a str);
 
+/// Checks that both nodes have cluster time, or neither.
+pub(crate) fn check_unmixed(nodes: [(NodeId, bool); 2]) -> Result<(), String> {
+    let ([(with, true), (without, false)] | [(without, false), (with, true)]) = nodes else {
+        return Ok(());
+    };
+    Err(format!(
+        "{with} has --clock cluster and {without} has not, but this clock mixes with no other; to \
+         change the clock, stop all servers first"
+    ))
+}
+
 /// Checks that two nodes' clocks are compatible. The `local` and `simulated` clocks work only for
 /// processes on the same host that measure time from the same reading of the host's clock (T6).
 ///
@@ -377,8 +395,8 @@ pub(crate) fn check_clocks(one: NodeClock<'_>, other: NodeClock<'_>) -> Result<(
     let whose = if of_host(&one) { one } else { other };
     Err(format!(
         "{} and {} do not share a host's time (other hosts, other users, or containers without a \
-         common /dev/shm), but the clock of {} (`{}`) is valid only among nodes that do; use masters, \
-         system or clockbound",
+         common /dev/shm), but the clock of {} (`{}`) is valid only among nodes that do; start all \
+         with --clock cluster, or use masters, system or clockbound",
         one.0, other.0, whose.0, whose.2
     ))
 }

@@ -73,7 +73,7 @@ pub(crate) struct Inner {
     pub clock: Opened,
     zone: String,
     pub address: String,
-    folder: std::path::PathBuf,
+    pub folder: std::path::PathBuf,
     allow_faults: bool,
     stopping: Arc<AtomicBool>,
     begun: Instant,
@@ -242,10 +242,22 @@ impl Inner {
         }
     }
 
+    /// The interval from which a client may derive its own (T13).
+    pub fn time_for_client(&self) -> Result<Interval, truetime::ClockError> {
+        let now = self.clock.clock.now()?;
+        self.root
+            .time
+            .as_ref()
+            .map_or(Ok(now), |time| time.clock.with(|state, local_ns| state.for_client(local_ns)))
+    }
+
     /// Changes the faults injected into a simulated clock.
     pub fn change_clock(&self, text: &str) -> Result<(), Error> {
         let adjustment: Adjustment =
             text.parse().map_err(|error| Error::InvalidArgument(format!("{error}")))?;
+        if let Some(time) = &self.root.time {
+            return time.adjust(&adjustment);
+        }
         let simulated = self.clock.simulated.as_ref().ok_or_else(|| {
             Error::FailedPrecondition(
                 "clock faults need a simulated clock; start the server with --clock simulated"

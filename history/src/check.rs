@@ -81,8 +81,13 @@ impl Checker {
         let RealTime { late, stale } = real_time::check(&table);
         let counts = Counts::of(&table);
         let suspects = Suspects::new(&fit.unfit, &late, &stale);
-        let classifier =
-            Classifier { table: &table, versions: &versions, fit: &fit, guessed: &guessed };
+        let classifier = Classifier {
+            table: &table,
+            versions: &versions,
+            fit: &fit,
+            guessed: &guessed,
+            readers: Default::default(),
+        };
         let mut classified: Vec<Classified> = suspects
             .all
             .iter()

@@ -10,10 +10,13 @@ use crate::table::{NONE, Read, Table, TransactionState};
 use crate::unknown::Bounds;
 use crate::versions::{Misfits, Version, Versions};
 use crate::{Anomaly, Kind};
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 /// The maximum number of keys per transaction to follow when searching for a cycle.
 const KEYS_MAX: usize = 32;
+/// The same for the reads of its writes.
+const READERS_MAX: usize = 256;
 
 /// The transactions that show an anomaly, and their roles. `culprit` is a row in the table.
 #[derive(Clone, Copy, Debug)]
@@ -40,6 +43,8 @@ pub(crate) enum Evidence {
     /// `three` is set, the cycle is longer: `one` missed a write by `three`, and `three` missed the
     /// write by `two`.
     Skew { one: u32, two: u32, three: Option<u32>, key: u32, other_key: u32 },
+    /// `two` missed `one`'s write to `key`. `reader` saw `one`, but missed `two`'s write to `other_key`.
+    ObservedSkew { one: u32, two: u32, reader: u32, key: u32, other_key: u32 },
     /// `reader` saw `newer` on `newer_key` but missed `older` on `older_key`. `witness` saw `older`
     /// but missed `newer`.
     Fork {
@@ -86,6 +91,8 @@ pub(crate) struct Classifier<'t> {
     pub fit: &'t Misfits,
     /// The timestamp bounds for transactions with an unknown outcome, keyed by row.
     pub guessed: &'t BTreeMap<u32, Bounds>,
+    /// The read-only rows that have read from each row. Only a faulty history needs them.
+    pub readers: OnceCell<BTreeMap<u32, Vec<u32>>>,
 }
 
 /// The reads of one transaction, compared with all versions.
@@ -249,10 +256,46 @@ impl Classifier<'_> {
                     Some((Some(between.row), other_key))
                 })
             };
-            let (three, other_key) = two.or_else(three)?;
-            let evidence = Evidence::Skew { one: next.row, two: row, three, key: *key, other_key };
-            Some((Anomaly::WriteSkew, evidence))
+            let (one, key) = (next.row, *key);
+            let observed = || {
+                self.readers_of(one)
+                    .iter()
+                    .filter(|reader| **reader != row)
+                    .take(READERS_MAX)
+                    .find_map(|&reader| {
+                        Some(Evidence::ObservedSkew {
+                            one,
+                            two: row,
+                            reader,
+                            key,
+                            other_key: back(reader).find_map(of_row)?,
+                        })
+                    })
+            };
+            let evidence = two.or_else(three).map(|(three, other_key)| Evidence::Skew {
+                one,
+                two: row,
+                three,
+                key,
+                other_key,
+            });
+            Some((Anomaly::WriteSkew, evidence.or_else(observed)?))
         })
+    }
+
+    /// The earliest come first.
+    fn readers_of(&self, author: u32) -> &[u32] {
+        let all = self.readers.get_or_init(|| {
+            let mut all: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
+            for row in (0..self.table.rows.len() as u32).filter(|row| self.table.read_only(*row)) {
+                self.table.reads(row).iter().for_each(|read| {
+                    all.entry(self.table.author(read.writer)).or_default().push(row)
+                });
+            }
+            all.values_mut().for_each(|rows| rows.sort_by_key(|row| self.time(*row)));
+            all
+        });
+        all.get(&author).map_or(&[], Vec::as_slice)
     }
 
     /// Finds reads that match no single point in time, because the transaction saw one version but

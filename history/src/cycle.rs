@@ -85,6 +85,11 @@ impl StoryWriter<'_> {
                     (two, Missed(Some(key))),
                 ]
             }
+            Evidence::ObservedSkew { one, two, reader, key, other_key } => vec![
+                (one, ReadBy(None)),
+                (reader, Missed(Some(other_key))),
+                (two, Missed(Some(key))),
+            ],
             Evidence::Fork { reader, older, older_key, newer, newer_key, witness } => {
                 let mut steps =
                     self.older_to_newer((older, older_key), (newer, newer_key), witness);

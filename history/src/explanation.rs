@@ -117,6 +117,9 @@ impl StoryWriter<'_> {
             Evidence::Overwrote { first, second, key, .. } => {
                 roles(vec![Some(first), Some(second)], vec![key])
             }
+            Evidence::ObservedSkew { one, two, reader, key, other_key } => {
+                roles(vec![Some(one), Some(two), Some(reader)], vec![key, other_key])
+            }
             Evidence::Skew { one, two, three, key, other_key } => {
                 let between = three.into_iter().flat_map(|three| self.keys_of(three));
                 let keys = [key, other_key].into_iter().chain(between).collect();

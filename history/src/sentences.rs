@@ -42,6 +42,22 @@ impl StoryWriter<'_> {
                     ),
                 )
             }
+            Evidence::ObservedSkew { one, two, reader, key, other_key } => {
+                let ([a, b, c], key, other_key) =
+                    ([one, two, reader].map(name), self.key(key), self.key(other_key));
+                (
+                    format!(
+                        "{} saw {} without {}, which must come first",
+                        self.id(reader),
+                        self.id(one),
+                        self.id(two)
+                    ),
+                    format!(
+                        "{b} read {key} before {a} wrote it, so {b} must come first. But {c} saw {a}, and read \
+                         {other_key} before {b} wrote it: the read-only anomaly."
+                    ),
+                )
+            }
             Evidence::Skew { .. } => self.describe_skew(classified, name),
             Evidence::Fork { .. } => self.describe_fork(classified, name),
             Evidence::Missed { .. } => self.describe_missed(classified, name),

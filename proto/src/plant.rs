@@ -100,6 +100,8 @@ pub enum Suite {
     Streams,
     /// The scenario `migrations`.
     Migrations,
+    /// The scenario `keepers`.
+    Keepers,
     /// The scenario `everything`.
     Everything,
     /// The tests of access, on real servers.

@@ -23,6 +23,7 @@
 //! | `d` mark:u64 | a backup is complete | `backup` |
 //! | `e` | the length of leaders' leases (level 6) | `cluster` |
 //! | `f` name | a schedule of backups (level 6) | [`schedule`](crate::schedule) |
+//! | `g` | the keepers of cluster time (level 7) | `spanserver::keepers` |
 //! | `l` | the universe's [level](crate::level) | `cluster` |
 //! | `uf` | options that the universe was created with | `cluster` |
 //! | `ug` group:u32 | location of a group | `cluster` |
@@ -58,6 +59,9 @@ pub const LEVEL: &[u8] = b"l";
 /// The kind tag for the row that holds the length of leaders' leases.
 #[doc(hidden)]
 pub const LEASE: &[u8] = b"e";
+/// The kind tag for the row that lists the keepers of cluster time (T12).
+#[doc(hidden)]
+pub const KEEPERS: &[u8] = b"g";
 /// The kind tag for rows that name a database.
 pub const DATABASE: &[u8] = b"h";
 /// The kind tag for rows that track job progress or name a dropped database.

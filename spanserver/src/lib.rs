@@ -39,6 +39,8 @@
 mod beats;
 mod envelope;
 pub mod group;
+#[doc(hidden)]
+pub mod keepers;
 #[cfg(test)]
 mod level_tests;
 mod levels;

@@ -5,6 +5,7 @@
 //!
 //! A renewal takes a round trip to count, and a commit over several groups needs most of another
 //! one within the lease. So votes last at least two round trips and a heartbeat.
+//! With cluster time, ε grows with the distance too, so they last 2ε more.
 
 use crate::envelope::{Envelope, Pace};
 use crate::server::{BeatTaken, Message};
@@ -52,6 +53,7 @@ pub(crate) struct Pacer {
     measured_ms: u64,
     /// The universe's setting.
     pub wanted_ms: u64,
+    pub has_cluster_time: bool,
     /// The length of the votes that this server grants.
     pub lease_ms: u64,
     /// The highest value that `lease_ms` has had.
@@ -68,6 +70,7 @@ impl Pacer {
             peers: BTreeMap::new(),
             measured_ms: 0,
             wanted_ms: 0,
+            has_cluster_time: false,
             lease_ms: settings.lease_ms,
             longest_ms: settings.lease_ms,
             round_trip_ms: 0,
@@ -101,7 +104,8 @@ impl Pacer {
         self.lease_ms = self.base_ms;
         // An older leader would not count longer votes. They would only delay its successor.
         if self.peers.values().all(|peer| peer.pace.is_some()) {
-            let needed_ms = 2 * self.round_trip_ms + self.heartbeat_ms;
+            let width_ms = if self.has_cluster_time { now.epsilon_us() / 500 } else { 0 };
+            let needed_ms = 2 * self.round_trip_ms + width_ms + self.heartbeat_ms;
             self.lease_ms = self.base_ms.max(self.wanted_ms).max(needed_ms);
             self.longest_ms = self.longest_ms.max(self.lease_ms);
         }

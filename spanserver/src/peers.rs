@@ -130,6 +130,13 @@ pub struct Peers {
     writes: Vec<WriteOp>,
 }
 
+impl Probe {
+    /// Whether the sender's clock has a bound.
+    pub fn has_clock(&self) -> bool {
+        self.vitals.clock.is_some()
+    }
+}
+
 impl Peers {
     /// Begins a run. Call this before the process writes to the disk. `id` must be random.
     ///

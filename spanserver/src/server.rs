@@ -303,6 +303,12 @@ impl Server {
         self.pacer.wanted_ms = lease_ms;
     }
 
+    /// Says whether the clock is `cluster`. Votes then also cover 2ε.
+    #[doc(hidden)]
+    pub fn set_cluster_time(&mut self, is_used: bool) {
+        self.pacer.has_cluster_time = is_used;
+    }
+
     /// The length of the votes that this server grants.
     #[doc(hidden)]
     pub fn lease_ms(&self) -> u64 {

@@ -89,6 +89,12 @@ pub trait Clock: Send + Sync {
     fn sources(&self) -> Sources {
         Sources::default()
     }
+
+    /// How many microseconds the time is ahead of the wall clocks, if ε does not cover that (T14).
+    #[doc(hidden)]
+    fn ahead_of_utc_us(&self) -> Option<i64> {
+        None
+    }
 }
 
 /// A clock's time sources.

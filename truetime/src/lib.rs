@@ -30,6 +30,7 @@
 //!   masters that are wrong (T4).
 //! - [`daemon`]: polls the masters, measures the local clock and detects when it is broken (T4,
 //!   T5). It uses no clock or socket itself.
+//! - `cluster`: time without a source, from a majority of the servers (T7 to T14).
 //! - [`wire`]: the datagrams between daemons and masters. [`key`] authenticates them, and
 //!   [`limiter`] limits their rate.
 //! - [`providers`]: the trait's implementations, and the only code that reads an operating system
@@ -57,6 +58,8 @@
 
 pub mod bound;
 mod clock;
+#[doc(hidden)]
+pub mod cluster;
 pub mod daemon;
 mod duration;
 mod interval;

@@ -170,6 +170,26 @@ impl MastersSpec {
     }
 }
 
+/// The settings of `cluster[:after=µs,offset=µs]`. Only a server can have this clock.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ClusterSpec {
+    /// A cold start begins above this time.
+    pub after: crate::Timestamp,
+    /// A fault: the error of the server's wall clock.
+    pub offset_us: Option<i64>,
+}
+
+impl ClusterSpec {
+    /// Returns `None` for another clock.
+    ///
+    /// # Errors
+    /// A setting is invalid.
+    pub fn parse(text: &str) -> Result<Option<ClusterSpec>, SpecError> {
+        parse::cluster(text)
+    }
+}
+
 /// The clocks for all nodes and clients.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClockSpecs {

@@ -158,6 +158,12 @@ impl TrueTime {
     pub fn sources(&self) -> Sources {
         self.inner.clock.sources()
     }
+
+    /// See [`Clock::ahead_of_utc_us`].
+    #[doc(hidden)]
+    pub fn ahead_of_utc_us(&self) -> Option<i64> {
+        self.inner.clock.ahead_of_utc_us()
+    }
 }
 
 /// Returns the time from `now` until `t` has passed, for a clock without drift.

@@ -80,6 +80,8 @@ pub enum Command {
     /// Set the length of the leaders' leases.
     #[command(after_help = lease::AFTER_HELP)]
     Lease(lease::Arguments),
+    /// Raise the universe to the newest level, for good. Earlier releases can then not use it.
+    RaiseLevel(Connect),
     /// Show clock readings: interval, ε, status and time masters.
     #[command(after_help = clock::AFTER_HELP)]
     Clock(clock::Arguments),
@@ -305,6 +307,7 @@ pub async fn run(command: Command) -> Result<(), Exit> {
         Command::Compact(arguments) => compact::run(arguments).await,
         Command::Verify(arguments) => verify::run(arguments).await,
         Command::Lease(arguments) => lease::run(arguments).await,
+        Command::RaiseLevel(cluster) => raise_level(&cluster).await,
         Command::Clock(arguments) => clock::run(arguments).await,
     }
 }
@@ -313,6 +316,14 @@ async fn connect(cluster: &Connect) -> Result<(Connection, ClusterState), Exit> 
     let connection = cluster.open().await?;
     let state = collect(&connection).await.map_err(Exit::failed)?;
     Ok((connection, state))
+}
+
+async fn raise_level(cluster: &Connect) -> Result<(), Exit> {
+    let ((connection, _), level) = (connect(cluster).await?, proto::level::NEWEST);
+    gather::Control::order(&connection, proto::control::ControlRequest::Raise(level))
+        .await
+        .map_err(Exit::failed)?;
+    Ok(writeln!(io::stdout(), "the universe has level {level}")?)
 }
 
 async fn show_status(arguments: StatusArguments) -> Result<(), Exit> {

@@ -225,6 +225,12 @@ async fn write(opened: &Opened, backup: &Chain, keeps_policies: bool) -> Result<
     let rows = HumanCount(restored.rows);
     let seconds = began.elapsed().as_secs_f64();
     println!("restored {rows} rows and index entries, as of {at}, in {seconds:.1} s");
+    if let Ok(ahead_s @ 1..) = client.now().map(|now| about.timestamp.since(now.latest()).as_secs())
+    {
+        eprintln!(
+            "warning: the backup is {ahead_s} s ahead of this universe's clock; until then, new commit timestamps lie below restored ones"
+        );
+    }
     for (prefix, catalog) in backup.catalogs(&catalog).0.into_iter().filter(|_| !keeps_policies) {
         let saved = SavedDatabase { prefix: Prefix::of(&prefix), catalog, at: about.timestamp };
         if let Some(name) = saved.name().map_err(failed)? {

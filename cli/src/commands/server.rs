@@ -57,7 +57,7 @@ Examples:
 
   Run a node on its own host with TLS (scripts/certificates.sh creates certificates):
     meridian server --node 2 --listen 0.0.0.0:7100 --advertise db2.example.com:7100 \\
-        --data /var/lib/meridian --zone b --join db1.example.com:7100 --clock system \\
+        --data /var/lib/meridian --zone b --join db1.example.com:7100 --clock cluster \\
         --tls-cert n2.crt --tls-key n2.key --tls-ca ca.crt
 
   Read the settings from a file, and print the effective configuration:
@@ -110,6 +110,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         access_log: settings.access_log.clone(),
         revoked: settings.tls_crl.clone(),
         disk_reserve: settings.disk_reserve,
+        cluster_time: settings.cluster_time,
         dropped_lines,
         config: settings.config()?,
     };

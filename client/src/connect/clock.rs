@@ -25,7 +25,7 @@ const IDLE_TURNS: u32 = 10;
 /// The timeout for one request. A slower response would yield too wide a bound.
 const REQUEST_TIMEOUT: Duration = ROUND_TRIP_MAX;
 /// The timeout for the first request, which may have to open a connection.
-const FIRST_TIMEOUT: Duration = Duration::from_secs(3);
+pub(super) const FIRST_TIMEOUT: Duration = Duration::from_secs(3);
 /// The number of requests sent before the first reading. The shortest round trip gives the
 /// narrowest bound.
 const FIRST_REQUESTS: u32 = 4;
@@ -45,6 +45,10 @@ impl ClusterClock {
 }
 
 impl ClientClock for ClusterClock {
+    fn ahead_of_utc_us(&self) -> Option<i64> {
+        self.clock.ahead_of_utc_us()
+    }
+
     fn now(&self) -> Result<Interval, Error> {
         if !self.used.load(Ordering::Relaxed) {
             self.used.store(true, Ordering::Relaxed);
@@ -161,7 +165,7 @@ impl ClockUpdater {
 
 /// Explains why no node has told the time. The client has its map from an address that works, so
 /// if it reaches no node, it cannot use the addresses that the nodes advertise.
-fn no_bound(failures: Vec<(Target, CallError)>) -> ConnectError {
+pub(super) fn no_bound(failures: Vec<(Target, CallError)>) -> ConnectError {
     let reason = |error: &CallError| match error {
         CallError::Refused(error) => error.to_string(),
         CallError::Unreachable { reason, .. } | CallError::Lost { reason, .. } => reason.clone(),

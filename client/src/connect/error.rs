@@ -64,7 +64,7 @@ impl ConnectError {
             ConnectError::Mixed { .. } => Some("give addresses of one universe only"),
             ConnectError::NoTime(_) => Some(
                 "check the servers' clocks with `meridian admin clock`, or set a clock for this \
-                 client with --clock",
+                 client with --clock, unless they have cluster time",
             ),
             ConnectError::Clock(_) => None,
             ConnectError::NotServing(_) => Some(

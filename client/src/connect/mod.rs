@@ -16,6 +16,7 @@
 //! [`Universe`]: crate::Universe
 
 mod clock;
+mod cluster_time;
 mod control;
 mod error;
 mod map_cache;
@@ -54,11 +55,7 @@ const FIRST_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long to wait for the other addresses after the first answer. Their answers show whether all
 /// addresses belong to the same universe.
 const OTHERS_TIMEOUT: Duration = Duration::from_millis(300);
-/// How long the first attempt of a request waits for an answer. This is roughly how long a group
-/// takes to replace an unresponsive leader.
-const ATTEMPT_MS: u64 = 700;
-/// The maximum time that a retry waits for an answer.
-const ATTEMPT_MS_MAX: u64 = 3_000;
+
 /// How long the client's own clock may take to get a bound.
 const CLOCK_TIMEOUT: Duration = Duration::from_secs(15);
 const CLOCK_POLL_EVERY: Duration = Duration::from_millis(20);
@@ -111,7 +108,7 @@ impl Cluster {
     ) -> Result<Cluster, ConnectError> {
         let addresses = addresses.iter().map(|address| address.as_ref().trim().to_owned());
         let addresses = check_addresses(addresses.collect())?;
-        let wire = Arc::new(wire::Grpc::new(options.security.clone()));
+        let wire = || Arc::new(wire::Grpc::new(options.security.clone())) as Arc<dyn Wire>;
         let cluster = Cluster::connect_over(wire, addresses, options.clock).await?;
         let servers = users::servers(cluster.control.map.clone(), options.security.clone());
         cluster.databases().live().set_server_service(servers);
@@ -121,10 +118,11 @@ impl Cluster {
     }
 
     async fn connect_over(
-        wire: Arc<dyn Wire>,
+        new_wire: impl Fn() -> Arc<dyn Wire>,
         addresses: Vec<String>,
         clock: Option<ClockSpec>,
     ) -> Result<Cluster, ConnectError> {
+        let wire = new_wire();
         let map = Arc::new(MapCache::new(first_map(&wire, &addresses).await?));
         // Reject later responses from other clusters, because a server from another cluster may
         // take over one of the addresses.
@@ -133,6 +131,14 @@ impl Cluster {
         let used = Arc::new(AtomicBool::new(true));
         let mut tasks = Tasks(Vec::new());
         let clock = match clock {
+            Some(_) if cluster_time::is_used(&map) => {
+                let reason =
+                    "the servers have cluster time, so a client cannot bring its own clock";
+                return Err(ConnectError::NoTime(reason.into()));
+            }
+            None if cluster_time::is_used(&map) => {
+                cluster_time::start(new_wire(), map.clone()).await?
+            }
             Some(spec) => own_clock(&spec, &mut host).await?,
             None => {
                 let clock = Nodes::new(NodesConfig::default());
@@ -143,6 +149,9 @@ impl Cluster {
                 TrueTime::new(clock)
             }
         };
+        if !cluster_time::is_used(&map) {
+            tasks.0.push(tokio::spawn(cluster_time::watch_for_change(map.clone(), clock.clone())));
+        }
         let wanted = Arc::new(Notify::new());
         let refresher = Refresher::new(wire.clone(), map.clone(), wanted.clone(), addresses);
         tasks.0.push(tokio::spawn(refresher.run()));
@@ -392,9 +401,7 @@ fn make_client(remote: Remote, clock: ClusterClock, map: &UniverseMap) -> Client
         client: rand::random(),
         seed: rand::random(),
         retention: Duration::from_secs(map.founding.retention_s),
-        attempt_ms: ATTEMPT_MS,
-        attempt_ms_max: ATTEMPT_MS_MAX,
-        ..ClientConfig::default()
+        ..ClientConfig::of_cluster()
     };
     Client::over(Arc::new(remote), Arc::new(clock), Arc::new(SharedLayout::default()), config)
 }

@@ -93,8 +93,10 @@ pub(crate) async fn clocks(page: Page<'_>) -> Result<Value, Failure> {
     let nodes = join_all(present.map(|info| clock(universe, info)).collect::<Vec<_>>());
     let (nodes, (steps, _)) = tokio::join!(nodes, page.measurements::<Vec<Step>>(LAST_MINUTE));
     let [commits, waits] = ["commit", "commit_wait"].map(|name| sum(steps.iter().flatten(), name));
+    let pace = universe.ask(universe.node(), Question::Pace(Vec::new())).await;
     Ok(json!({
         "nodes": nodes,
+        "time": pace.as_ref().map(|pace| &pace["time"]),
         "last_minute": {
             "commits": commits.count(),
             "commit_mean_us": commits.mean_us(),

@@ -18,17 +18,31 @@ import { card, empty, figures, loaded, notice, table } from "./widgets.js";
  */
 /** @typedef {{commits: number, commit_mean_us: number | null, wait_mean_us: number | null, wait_p99_us: number | null}} Cost */
 /** @typedef {{name: string, middle: number, epsilon: number, reach: number}} Interval */
+/** @typedef {{keepers: number[], answering: number[], ahead_us: number | null, round_trip_us: number | null}} Time */
 
-/** @type {Source<{nodes: Clock[], last_minute: Cost}>} */
+/** @type {Source<{nodes: Clock[], time: Time | null, last_minute: Cost}>} */
 const source = new Source("clocks");
 
 /** @type {import("./widgets.js").Page} */
 export const clocks = {
   title: "Clocks",
-  purpose: "Each clock gives an interval that must contain true time. The bound ε is half of its width.",
+  purpose: "Each clock gives an interval that must contain the universe's time. The bound ε is half of its width.",
   sources: () => [source],
-  view: () => loaded(source, ({ nodes, last_minute }) => [intervals(nodes), cost(nodes, last_minute), details(nodes)]),
+  view: () =>
+    loaded(source, ({ nodes, time, last_minute }) => [time && keepers(time), intervals(nodes), cost(nodes, last_minute), details(nodes)]),
 };
+
+/** @param {Time} time */
+function keepers({ keepers, answering, ahead_us, round_trip_us }) {
+  const names = keepers.map((node) => `n${node}${answering.includes(node) ? "" : " (silent)"}`);
+  return card("Cluster time", null,
+    figures([
+      ["Keepers that answer", `${answering.length} of ${keepers.length}`, names.join(", ")],
+      ["Round trip", duration(round_trip_us), "to the nearest majority"],
+      ["Distance from UTC", signedDuration(ahead_us), "by the keepers' wall clocks"],
+    ]),
+    h("p.footnote", {}, "A majority of the keepers defines the time. ε does not cover its distance from UTC."));
+}
 
 /**
  * @param {Clock} clock
@@ -63,7 +77,7 @@ function intervals(nodes) {
   const ticks = [-2, -1, 0, 1, 2].map((index) =>
     h("div.rule", { style: { left: x(index * step) } }, h("span.tick", {}, signedDuration(index * step)))
   );
-  const legend = [["bound", "Offset ± ε"], ["trip", "Error of the measurement"], ["common", "True time is here"]];
+  const legend = [["bound", "Offset ± ε"], ["trip", "Error of the measurement"], ["common", "The time is here"]];
   return [
     earliest > latest && notice("critical", "The intervals do not overlap. The overview names the clocks, and what helps."),
     card("Intervals", h("ul.legend", {}, legend.map(([kind, text]) => h("li", {}, h(`span.swatch.${kind}`), text))),

@@ -68,6 +68,8 @@ pub struct Options {
     pub revoked: Option<PathBuf>,
     /// The free bytes below which the disk counts as full, in place of the default.
     pub disk_reserve: Option<u64>,
+    /// Cluster time, which replaces the clock of `config`.
+    pub cluster_time: Option<cluster::internal::ClusterSpec>,
     /// See [`DroppedLines`].
     pub dropped_lines: DroppedLines,
 }
@@ -113,6 +115,7 @@ async fn live(
         creates_users: options.admin_password.is_some(),
         revoked: options.revoked.clone(),
         disk_reserve: options.disk_reserve,
+        cluster_time: options.cluster_time,
     };
     let server = tokio::select! {
         started = start_server(options.config.clone(), extras) => started?,

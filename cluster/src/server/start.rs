@@ -21,6 +21,7 @@ use crate::probes::{Probes, old_disk, probe_all};
 use crate::program::Extras;
 use crate::reserve::{Reserve, watch_disk};
 use crate::root::Root;
+use crate::time::Time;
 use crate::transport::NodeTransport;
 use crate::{adopt, audit, users};
 use access::{AccessLog, Guard};
@@ -41,6 +42,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tokio::net::TcpListener;
 use tokio::sync::{oneshot, watch};
+use truetime::cluster::{LEVEL, PROVIDER};
 use truetime::key::Key;
 use truetime::providers::{Opened, SharedHostTime, boot_id};
 use truetime::spec::ClockSpec;
@@ -61,6 +63,9 @@ pub(super) async fn start(
     extras: Extras,
 ) -> Result<Server, StartError> {
     config.check()?;
+    if extras.cluster_time.is_some_and(|spec| spec.offset_us.is_some()) && !config.allow_faults {
+        return Err(StartError::Invalid("an offset of the wall clock needs --allow-faults".into()));
+    }
     let me = NodeId(config.node);
     if let Security::Tls(tls) = &config.security {
         tls.serve_as(me, extras.revoked.clone())?;
@@ -68,17 +73,38 @@ pub(super) async fn start(
     let is_full = Reserve::of(&config.data, extras.disk_reserve).is_touched();
     adopt::if_embedded(&config, versions.max).await?;
     let folder = Folder::lock(&config.data, me, versions.max)?;
-    let (host, clock) = open_clock(&config.clock)?;
+    let time =
+        extras.cluster_time.map(|spec| Time::open(spec, &folder).map(Arc::new)).transpose()?;
+    let (host, clock) = match &time {
+        Some(time) => {
+            (None, Opened { clock: truetime::TrueTime::new(time.clock.clone()), simulated: None })
+        }
+        None => open_clock(&config.clock)?,
+    };
     let (listener, address, pages) = open_ports(&config).await?;
-    wait_for_bound(&clock, &config.clock).await?;
+    // Cluster time gets its bound from the probes, which start later.
+    if time.is_none() {
+        wait_for_bound(&clock, &config.clock).await?;
+        crate::time::check_leaving(&folder, &clock.clock)?;
+    }
     let advertised = config.advertise.clone().unwrap_or_else(|| address.to_string());
     let boot = boot_id().map_err(StartError::io("reading the id of this boot"))?;
     let host_name = match &host {
         Some(shared) => format!("{boot}:{}", shared.host().offset_ns()),
         None => boot,
     };
-    let start =
-        Start { versions, config, me, folder, clock, advertised, host: host_name, extras, is_full };
+    let start = Start {
+        versions,
+        config,
+        me,
+        folder,
+        clock,
+        advertised,
+        time,
+        host: host_name,
+        extras,
+        is_full,
+    };
     start.run(listener, address, pages, host).await
 }
 
@@ -89,6 +115,7 @@ struct Start {
     me: NodeId,
     folder: Folder,
     clock: Opened,
+    time: Option<Arc<Time>>,
     advertised: String,
     /// The node's host, as in [`NodeInfo::host`].
     host: String,
@@ -116,6 +143,7 @@ impl Start {
         if self.config.insecure && (self.folder.identity.users || self.extras.creates_users) {
             return Err(users::insecure());
         }
+        self.prepare_time(&map, &engine)?;
         let key = self.folder.key()?;
         let map_cache = Arc::new(MapCache::new(self.me, self.folder.path().to_owned(), map));
         let probes = self.probes(&engine, &map_cache)?;
@@ -145,6 +173,7 @@ impl Start {
             level: level.clone(),
             limits: self.config.limits.clone(),
             differing: AtomicU64::new(0),
+            time: self.time.clone(),
         });
         let inner = Arc::new(Inner {
             node,
@@ -221,6 +250,30 @@ impl Start {
         crate::folder::save_map(path, &joined.map).map_err(StartError::io("saving the map"))?;
         self.folder.set_universe(&joined.map.founding, false)?;
         Ok((joined.map, engine))
+    }
+
+    /// Gives the folder the level of cluster time. Its first use begins above all stored timestamps.
+    fn prepare_time(&mut self, map: &UniverseMap, engine: &Rocks) -> Result<(), StartError> {
+        let Some(time) = &self.time else { return Ok(()) };
+        if self.folder.identity.level < LEVEL {
+            let mut others = map
+                .nodes
+                .values()
+                .filter(|info| info.node != self.me && info.state != NodeState::Removed);
+            if others.any(|info| info.clock != PROVIDER) {
+                return Err(StartError::Invalid(format!(
+                    "--clock cluster needs level {LEVEL}: start all servers with their former clock, run \
+                     `meridian admin raise-level`, and stop them again"
+                )));
+            }
+            self.folder.identity.level = LEVEL;
+            self.folder.write_identity()?;
+        }
+        if time.overview().keepers.is_empty() {
+            let newest = spanserver::keepers::newest_timestamp(engine)?;
+            time.clock.with(|state, local_ns| state.start_above(newest, local_ns));
+        }
+        Ok(())
     }
 
     /// The configured addresses of other nodes.
@@ -301,7 +354,8 @@ impl Start {
             state: NodeState::Active,
             replaced_by: None,
             host: self.host.clone(),
-            clock: self.config.clock.provider().to_owned(),
+            clock: if self.time.is_some() { PROVIDER } else { self.config.clock.provider() }
+                .to_owned(),
         }
     }
 
@@ -343,6 +397,7 @@ impl Start {
             shards: SHARDS,
             readers: readers_for_all_cores(),
         })?;
+        node.set_cluster_time(self.time.is_some());
         Ok(Arc::new(node))
     }
 
@@ -383,6 +438,7 @@ impl Start {
         host: Option<SharedHostTime>,
     ) -> Result<Server, StartError> {
         inner.guard.set_removed(inner.map_cache.removed());
+        self.time.iter().for_each(|time| time.tick(&inner));
         let handler = Arc::new(Service::new(&inner));
         let security = self.config.security.clone();
         let links = Links::with_backend(
@@ -427,6 +483,7 @@ impl Start {
             inner: inner.clone(),
         };
         tasks.push(tokio::spawn(heartbeat.run()));
+        tasks.extend(self.time.map(|time| tokio::spawn(time.run(inner.clone()))));
         if self.folder.identity.founder {
             tasks.push(tokio::spawn(write_first_map(inner.root.clone(), inner.map_cache.get())));
         }

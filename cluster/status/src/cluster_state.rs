@@ -28,6 +28,8 @@ pub struct ClusterState {
     pub conditions: Vec<Condition>,
     /// The longest votes that a node reports (L9). `None` if all run an earlier release.
     pub lease: Option<Duration>,
+    /// The keepers, if the universe has cluster time.
+    pub time: Option<cluster::internal::Overview>,
     /// The round trip between each two zones.
     pub round_trips: BTreeMap<[String; 2], Duration>,
 }

@@ -92,6 +92,7 @@ pub async fn collect(control: &impl Nodes) -> Result<ClusterState, String> {
         listeners: Vec::new(),
         conditions: Vec::new(),
         lease: None,
+        time: None,
         round_trips: Default::default(),
     })
 }
@@ -124,7 +125,7 @@ fn distinct<T: DeserializeOwned + PartialEq>(answers: Vec<Option<Value>>) -> Vec
     all
 }
 
-/// Adds the lease and the round trips. `ask` lets one node of each zone measure other nodes.
+/// Adds the lease, the keepers and the round trips. `ask` lets one node of each zone measure other nodes.
 pub async fn add_pace<F>(cluster: &mut ClusterState, ask: impl Fn(NodeId, Vec<NodeId>) -> F)
 where
     F: Future<Output = Option<PaceReport>>,
@@ -134,7 +135,9 @@ where
     let nodes = Vec::from_iter(of_zones.into_values());
     let asked = Vec::from_iter((0..nodes.len()).map(|at| ask(nodes[at], nodes[at + 1..].to_vec())));
     for (from, report) in nodes.into_iter().zip(join_all(asked).await) {
-        let Some(PaceReport { lease_ms, round_trips }) = report else { continue };
+        let Some(PaceReport { lease_ms, round_trips, time }) = report else { continue };
+        cluster.time =
+            cluster.time.take().into_iter().chain(time).max_by_key(|view| view.answering.len());
         cluster.lease = cluster.lease.max(Some(Duration::from_millis(lease_ms)));
         for (to, round_trip) in round_trips {
             let zones = [from, to].map(|node| cluster.zone(node).to_owned());

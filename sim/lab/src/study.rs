@@ -31,6 +31,10 @@ pub struct Study {
     pub scenario: Option<String>,
     /// If the charts compare named values, the names of x = 1, 2 and so on.
     pub categories: Vec<String>,
+    /// Which defences against wrong clocks were on, in words.
+    pub defences: Option<String>,
+    /// A report shows so many charts and tables, and folds the others away.
+    pub unfolded: usize,
 }
 
 /// What clients have got, whatever was expected.
@@ -108,6 +112,8 @@ impl From<Report> for Study {
             has_worked: false,
             scenario: None,
             categories: Vec::new(),
+            defences: None,
+            unfolded: usize::MAX,
         }
     }
 }

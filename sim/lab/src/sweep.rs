@@ -14,6 +14,7 @@ use std::ops::RangeInclusive;
 const RUNS_MAX: u64 = 10_000;
 /// The number of means that a headline lists.
 const MEANS_TOLD: usize = 4;
+const FIGURES_SHOWN: usize = 3;
 
 /// The runs that the flags of one command ask for.
 pub struct Sweep<'q> {
@@ -66,6 +67,22 @@ impl Estimate<'_> {
         let is_cut = middle < reach && self.values.iter().all(|value| *value >= 0.0);
         [middle, if is_cut { 0.0 } else { middle - reach }, middle + reach]
     }
+}
+
+/// How far a figure moves beyond its noise, in hundredths of its size. With only one point, the seeds
+/// are what varies. Figures that move alike keep their order, in which anomalies come first.
+fn change(figure: &[Estimate<'_>]) -> u8 {
+    let error = |values: &[f64]| {
+        if values.len() > 1 { deviation(values) / (values.len() as f64).sqrt() } else { 0.0 }
+    };
+    let points: Vec<(f64, f64)> = match figure {
+        [only] => only.values.iter().map(|value| (*value, 0.0)).collect(),
+        _ => figure.iter().map(|it| (mean(&it.values), error(&it.values))).collect(),
+    };
+    let high = points.iter().map(|(mean, error)| mean - error).fold(f64::MIN, f64::max);
+    let low = points.iter().map(|(mean, error)| mean + error).fold(f64::MAX, f64::min);
+    // Beside zero, a tiny value is no great change.
+    (100.0 * (high - low) / high.abs().max(low.abs()).max(0.5)).round() as u8
 }
 
 /// The 97.5th percentile of Student's t distribution.
@@ -225,18 +242,22 @@ impl<'q> Sweep<'q> {
         let is_zero = |figure: &&[Estimate<'_>]| {
             figure.iter().flat_map(|it| &it.values).all(|value| *value == 0.0)
         };
-        let (zeros, figures): (Vec<_>, Vec<_>) =
+        let (zeros, mut figures): (Vec<_>, Vec<_>) =
             estimates.chunk_by(|a, b| a.name == b.name).partition(is_zero);
+        figures.sort_by_cached_key(|figure| std::cmp::Reverse(change(figure)));
+        study.unfolded = FIGURES_SHOWN;
+        let are_alike = by_point.iter().all(|runs| runs[0].defences == first.defences);
+        study.defences = if are_alike {
+            first.defences.clone()
+        } else {
+            Some("The defences differ between the runs.".into())
+        };
         for figure in &figures {
             study.draw(self.chart(figure));
             study.tabulate(self.table(figure));
         }
-        let spread = |figure: &&&[Estimate<'_>]| {
-            figure.iter().any(|it| (mean(&it.values) / mean(&figure[0].values) - 1.0).abs() > 0.05)
-        };
-        headline.extend(
-            figures.iter().find(spread).or(figures.first()).map(|figure| self.means(figure)),
-        );
+
+        headline.extend(figures.first().map(|figure| self.means(figure)));
         if !zeros.is_empty() {
             let names: Vec<&str> = zeros.iter().map(|figure| figure[0].name).collect();
             headline += &format!(" Zero in every run: {}.", names.join(", "));

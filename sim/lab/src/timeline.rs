@@ -1,5 +1,6 @@
 //! A whole run as data, which `web/timeline.js` draws. Times are microseconds since its start.
 
+use crate::picture::decisions::{self, Decision};
 use crate::picture::{Picture, Subject};
 use history::{Cell, Operation};
 use proto::{Key, TxnId};
@@ -8,6 +9,8 @@ use sim::internal::{Activity, Hop, Party, Phase, Recording};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+/// The title of the moment that shows the clocks through the whole run.
+pub const CLOCKS: &str = "The clocks";
 /// A longer run keeps the details that are nearest to its first moment.
 const DETAILS_MAX: usize = 300_000;
 const READINGS_MAX: usize = 4_000;
@@ -32,6 +35,11 @@ pub struct Timeline {
     pub duration: i64,
     /// Whether the clocks claim to contain true time.
     pub has_bounds: bool,
+    /// Whether the processes decide by intervals.
+    #[serde(skip)]
+    pub has_intervals: bool,
+    /// What has happened in the whole run.
+    pub caption: String,
     pub lanes: Vec<Lane>,
     pub transactions: Vec<Transaction>,
     pub faults: Vec<Fault>,
@@ -39,6 +47,7 @@ pub struct Timeline {
     /// The most telling one is first.
     pub moments: Vec<Moment>,
     bars: Vec<Bar>,
+    brackets: Vec<Bracket>,
     messages: Vec<Message>,
     /// The time that has all its details, unless that is the whole run.
     detailed: Option<[i64; 2]>,
@@ -64,6 +73,12 @@ pub struct Lane {
 pub struct Readings(Vec<(i64, Option<[i64; 2]>)>);
 
 impl Readings {
+    fn lacks_bound(&self, at: i64) -> bool {
+        self.0[..self.0.partition_point(|(since, _)| *since <= at)]
+            .last()
+            .is_some_and(|(_, ends)| ends.is_none())
+    }
+
     /// Adds a reading, unless it is within a hundredth of the last.
     pub fn add(&mut self, at_ns: i64, ends_ns: Option<[i64; 2]>) {
         let ends = ends_ns.map(|ends| ends.map(|ns| ns / 1_000));
@@ -86,6 +101,8 @@ pub struct Transaction {
     pub start: i64,
     pub end: i64,
     pub latency: i64,
+    /// Whether it only reads.
+    pub reads: bool,
     pub stamp: Option<i64>,
     /// The keys and values, in words.
     pub rows: String,
@@ -120,6 +137,9 @@ type Bar = (i64, i64, Option<usize>, usize, &'static str, u32);
 /// Start, end, transaction, sender, receiver and label. A lost message ends at its start.
 type Message = (i64, i64, Option<usize>, usize, usize, &'static str);
 
+/// The true time of a reading, its ends, transaction and lane, whether `latest` decides, and what.
+type Bracket = (i64, [i64; 2], Option<usize>, usize, bool, &'static str);
+
 impl Timeline {
     /// An empty timeline for an absolute time.
     pub fn new(during_ns: Range<u64>, parties: BTreeSet<Party>) -> Timeline {
@@ -140,6 +160,7 @@ impl Timeline {
         Timeline {
             end: 1 + (during_ns.end - during_ns.start).cast_signed() / 1_000,
             has_bounds: true,
+            has_intervals: true,
             lanes: parties.into_iter().map(lane).collect(),
             zero_ns: during_ns.start,
             ..Timeline::default()
@@ -174,6 +195,7 @@ impl Timeline {
         &mut self,
         attempt: &Operation,
         value: &dyn Fn(&Key, &Cell) -> Option<String>,
+        recording: &Recording,
     ) -> Option<&mut Transaction> {
         let row = |key: &Key, cell: Option<&Cell>| {
             let value = cell.map_or(Some("no row".into()), |cell| value(key, cell));
@@ -186,16 +208,45 @@ impl Timeline {
         };
         let reads = list("reads", attempt.reads.iter().map(|(key, cell)| row(key, cell.as_ref())));
         let writes = list("writes", attempt.writes.iter().map(|(key, cell)| row(key, Some(cell))));
-        let stamp = attempt.at().map(|at| self.time(at.micros() * 1_000));
+        let stamp = attempt.at().map(|at| self.time(recording.when(at)));
         // A read may be dated at its end, when the next transaction begins.
         let began_ns = attempt.began_ns.min(attempt.ended_ns.saturating_sub(3_000));
         let position = self.running(Party::Client(attempt.client), began_ns)?;
+        self.add_brackets(decisions::of(&Subject::new("", attempt), recording), Some(position));
         let transaction = &mut self.transactions[position];
         if writes.is_some() || transaction.stamp.is_none() {
             transaction.rows = Vec::from_iter(reads.into_iter().chain(writes)).join("; ");
             transaction.stamp = stamp;
         }
         Some(transaction)
+    }
+
+    fn add_brackets(&mut self, decisions: Vec<Decision>, transaction: Option<usize>) {
+        for Decision { party, at_ns, ends_ns, by_latest, label } in decisions {
+            let lane = self.lane(party).filter(|_| self.time(at_ns) <= self.end);
+            self.brackets.extend(lane.map(|lane| {
+                (
+                    self.time(at_ns),
+                    ends_ns.map(|ns| self.time(ns)),
+                    transaction,
+                    lane,
+                    by_latest,
+                    label,
+                )
+            }));
+        }
+    }
+
+    /// Widens each moment to the intervals in it, unless they lie far away.
+    fn frame_brackets(&mut self) {
+        for moment in self.moments.iter_mut().filter(|moment| moment.subjects.is_empty()) {
+            let (during, reach) = (moment.start..moment.end, moment.end - moment.start);
+            let ends = self.brackets.iter().filter(|it| during.contains(&it.0)).flat_map(|it| it.1);
+            for end in ends.filter(|end| (during.start - reach..during.end + reach).contains(end)) {
+                (moment.start, moment.end) =
+                    (moment.start.min(end - reach / 50), moment.end.max(end));
+            }
+        }
     }
 
     /// Adds the moment that a picture shows.
@@ -231,6 +282,11 @@ impl Timeline {
             recording.phases().iter().filter_map(|phase| self.bar(phase, &attempts)).collect();
         self.messages.sort_by_key(|message| message.0);
         self.bars.sort_by_key(|bar| bar.0);
+        self.add_brackets(decisions::of_leases(recording).collect(), None);
+        self.brackets.retain(|(at, _, _, lane, ..)| {
+            self.has_intervals && !self.lanes[*lane].clock.lacks_bound(*at)
+        });
+        self.frame_brackets();
         self.abridge();
         self
     }
@@ -282,6 +338,7 @@ impl Timeline {
         };
         self.messages.retain(|message| is_kept(message.0, message.2));
         self.bars.retain(|bar| bar.2.is_none() || is_kept(bar.0, bar.2));
+        self.brackets.retain(|bracket| is_kept(bracket.0, bracket.2));
         self.detailed = Some([(centre - reach).max(0), (centre + reach).min(self.end)]);
     }
 }
@@ -333,12 +390,19 @@ impl Exhibit {
                     end,
                     latency: end - start,
                     stamp,
+                    reads: subject.txn.is_none(),
                     ..Transaction::default()
                 },
             );
         }
+        for subject in picture.subjects().filter(|_| history.is_empty()) {
+            timeline.add_brackets(
+                decisions::of(subject, recording),
+                timeline.running(Party::Client(subject.client), subject.began_ns),
+            );
+        }
         for operation in history {
-            timeline.describe(operation, &number);
+            timeline.describe(operation, &number, recording);
         }
         timeline.show(&picture, &picture.title, &picture.caption);
         Exhibit { timeline: timeline.finish(recording), pictures: vec![picture] }

@@ -1,10 +1,11 @@
 // @ts-check
-// Draws the lanes. A lane's line is true time, and its band is the interval that its clock reports.
+// Draws the lanes. A bracket is the interval that a machine has read, at the true time of its dot.
 
-import { lengthText } from "./run.js";
+import { piecesInView } from "./clocks.js";
+import { bracketText } from "./run.js";
 
 /** @import { Pen } from "./pen.js" */
-/** @import { Bar, Message, Run, Span } from "./run.js" */
+/** @import { Bar, Bracket, Message, Run, Span } from "./run.js" */
 
 /** The colour of each kind of bar. @type {Record<string, string>} */
 export const KINDS = {
@@ -17,12 +18,14 @@ export const KINDS = {
   "commit": "series-0",
   "commit wait": "series-2",
 };
-/** These lie below the band, in a row for their group. Later ones cover earlier ones. */
+/** These lie at the foot of a lane, in a row for their group. Later ones cover earlier ones. */
 const ROLES = ["lease", "leader", "election"];
-const ROW = 12;
+const ROW = 13;
 const ROWS_MAX = 6;
-/** How far a band may reach from its line. */
-const REACH = 18;
+/** The least height of a lane, without the rows of its groups. */
+const LANE_MIN = 40;
+/** With more intervals in view, only those of chosen transactions and of leases are drawn. */
+const BRACKETS_MAX = 16;
 /** With more messages in view, only those of chosen transactions and of elections are drawn. */
 const MESSAGES_MAX = 400;
 const LABELS_MAX = 90;
@@ -45,9 +48,20 @@ export class Lanes {
     this.height = 0;
     this.places = run.lanes.map((_, lane) => {
       const groups = [...new Set(this.roles.filter((bar) => bar[3] === lane).map((bar) => bar[5]))].sort();
-      const [top, height] = [this.height, 2 * REACH + 10 + (ROW + 1) * Math.min(groups.length, ROWS_MAX)];
+      return { top: 0, height: 0, line: 0, groups, foot: (ROW + 2) * Math.min(groups.length, ROWS_MAX) };
+    });
+  }
+
+  /** Shares a height among the lanes. Leaders and clients get most of it. @param {number} available */
+  fit(available) {
+    const least = this.places.map(({ foot }) => LANE_MIN + (foot > 0 ? foot + ROW : 0));
+    const weights = this.places.map(({ foot }, lane) => foot > 0 ? 3 : this.run.lanes[lane].role === "client" ? 2 : 1);
+    const [needed, weight] = [least, weights].map((all) => all.reduce((sum, one) => sum + one, 0));
+    this.height = 0;
+    this.places.forEach((place, lane) => {
+      const height = Math.floor(least[lane] + Math.max(0, available - needed) * weights[lane] / weight);
+      Object.assign(place, { top: this.height, height, line: this.height + Math.round((height - place.foot) / 2) });
       this.height += height;
-      return { top, height, groups, line: top + REACH + 5 };
     });
   }
 
@@ -56,13 +70,14 @@ export class Lanes {
     [this.targets, this.#labels, this.#filled] = [[], [], new Map()];
     for (const { time } of pen.ticks()) pen.use("line", 0.5).box(time, time, 0, this.height);
     this.#faults(pen);
-    this.#clocks(pen);
+    this.#lines(pen);
     const background = this.#labels.splice(0);
     this.roles.forEach((bar) => this.#role(pen, bar));
     for (const [start, end, of, lane, kind] of this.phases.filter((bar) => pen.shows(bar[0], bar[1]))) {
       this.#bar(pen, [start, end], this.places[lane].line + (kind === "commit wait" ? 1 : -ROW), KINDS[kind], of, kind);
     }
     this.#transactions(pen);
+    this.#brackets(pen);
     this.#labels.push(...background);
     const isComplete = this.#messages(pen);
     this.#labels.forEach((write) => write());
@@ -85,55 +100,60 @@ export class Lanes {
       const places = lanes.length > 0 ? lanes.map((lane) => this.places[lane]) : [{ top: 0, height: this.height }];
       for (const { top, height } of places) {
         const [left] = pen.use("series-1", 0.16).box(start, end, top, height);
-        this.#labels.push(() => [11, 23, 35].some((y) => pen.use("series-1").text(label, left + 4, top + y)));
+        this.#labels.push(() => [12, 25, 38].some((y) => pen.use("series-1").text(label, left + 4, top + y)));
       }
     }
   }
 
-  /** All clocks have one scale, which fits the largest error in view. @param {Pen} pen */
-  #clocks(pen) {
-    const pieces = this.run.lanes.map(({ clock }) =>
-      clock.map(([start, ends], at) => ({ start, end: clock[at + 1]?.[0] ?? this.run.end, ends }))
-        .filter(({ start, end }) => pen.shows(start, end) && Math.round(pen.x(start)) < Math.round(pen.x(end)))
-    );
-    const largest = pieces.flat().reduce((most, { ends }) => Math.max(most, ...(ends ?? []).map(Math.abs)), 100);
+  /** A lane's line is red while its clock has no bound. @param {Pen} pen */
+  #lines(pen) {
     this.places.forEach(({ line, top }, lane) => {
-      let worst = { miss: 0, left: 0, text: "" };
-      for (const { start, end, ends } of pieces[lane]) {
-        const [low, high] = ends ?? [-largest, largest];
-        const miss = !this.run.hasBounds ? 0 : ends ? Math.max(low, -high, 0) : Infinity;
-        pen.use(miss > 0 ? "fails" : "soft", miss > 0 && ends ? 0.4 : 0.1);
-        const [left] = pen.box(start, end, line - high / largest * REACH, Math.max(1, (high - low) / largest * REACH));
-        if (miss > worst.miss) worst = { miss, left, text: ends ? `✗ misses true time by ${lengthText(miss)}` : "no bound" };
-      }
       pen.use("line").box(...pen.view, top, 1);
-      pen.use("soft").box(...pen.view, line, 1);
-      if (worst.miss > 0) {
-        const places = [worst.left + 4, pen.width / 2, pen.width - 260];
-        this.#labels.push(() => places.some((x) => pen.use("fails").text(worst.text, Math.min(x, places[2]), line + 16)));
-      }
-      for (const side of pieces[lane].length > 0 ? [1, -1] : []) {
-        const text = `${side > 0 ? "+" : "−"}${lengthText(largest)}`;
-        pen.use("soft").line(pen.width - 6, line - side * REACH, pen.width, line - side * REACH);
-        this.#labels.push(() => pen.use("soft").text(`${text}  `, pen.width, line + 4 - side * (REACH - 3)));
+      pen.use("soft", 0.6).box(...pen.view, line, 1);
+      for (const { start, end } of piecesInView(pen, this.run.lanes[lane], this.run.end).filter((it) => !it.ends)) {
+        const [left, width] = pen.use("fails").box(start, end, line - 1, 3);
+        this.#labels.push(() => pen.use("fails").text("no bound", left + 4, line + 15, width));
       }
     });
+  }
+
+  /** @param {Pen} pen */
+  #brackets(pen) {
+    const shown = this.run.brackets.filter(([at, , of]) => pen.shows(at, at) && !this.#isDim(of));
+    shown.filter((it) => shown.length <= BRACKETS_MAX || it[2] === null).slice(0, BRACKETS_MAX).forEach((it) => this.#bracket(pen, it));
+  }
+
+  /** The end that decides is thicker. @param {Pen} pen @param {Bracket} bracket */
+  #bracket(pen, bracket) {
+    const [at, ends, , lane, byLatest] = bracket;
+    const [{ line }, isClient] = [this.places[lane], this.run.lanes[lane].role === "client"];
+    const [[left, right], x, side] = [ends.map((time) => pen.x(time)), pen.x(at), byLatest && !isClient ? -1 : 1];
+    const y = line + side * (isClient ? ROW + 2 : ROW + 8);
+    const colour = this.run.hasBounds && (at < ends[0] - 1 || at > ends[1] + 1) ? "fails" : "ink";
+    if (!pen.take(left + 4, right - 9, y - 2, y + 2)) return;
+    pen.use(colour).box(...ends, y - 1, 2);
+    [left, right].forEach((end, which) => pen.context.fillRect(end - 1, y - 5, which === Number(byLatest) ? 4 : 2, 10));
+    pen.line(x, line, x, y);
+    pen.dot(x, y);
+    const text = bracketText(bracket);
+    const places = [[left + 6, y + 4 + side * 11], [Math.max(right, x) + 8, y + 4], [Math.min(left, x) - pen.widthOf(text) - 8, y + 4]];
+    this.#labels.push(() => places.some(([x, y]) => pen.use(colour).text(text, x, y)));
   }
 
   /** @param {Pen} pen @param {Bar} bar */
   #role(pen, [start, end, , lane, kind, group]) {
     if (!pen.shows(start, end)) return;
-    const { line, groups } = this.places[lane];
-    const top = line + REACH + 3 + (ROW + 1) * (groups.indexOf(group) % ROWS_MAX);
+    const place = this.places[lane];
+    const top = place.top + place.height - place.foot + (ROW + 2) * (place.groups.indexOf(group) % ROWS_MAX);
     // A leader is a stripe on its lease, so that each shows when it outlasts the other.
     const [left, width] = pen.use(KINDS[kind]).box(start, end, top + (kind === "leader" ? ROW - 1 : 0), kind === "leader" ? 3 : ROW);
     if (kind === "election") {
       pen.context.fillRect(left - 2, top, 4, ROW);
-      this.#labels.unshift(() => pen.use(KINDS[kind]).text(`election g${group}`, left - 72, top + 10));
+      this.#labels.unshift(() => pen.use(KINDS[kind]).text(`election g${group}`, left - 76, top + 10));
     } else if (kind === "leader") {
       this.#labels.unshift(() => pen.use("ink").text(`leads g${group}`, left + 6, top + 9, width - 6, false));
     } else if (end < Math.min(pen.view[1], this.run.end)) {
-      this.#labels.push(() => pen.use("ink").text("lease ends", left + width - 64, top + 9, width, false));
+      this.#labels.push(() => pen.use("ink").text("lease ends", left + width - 72, top + 9, width, false));
     }
   }
 
@@ -163,14 +183,14 @@ export class Lanes {
       const { line } = this.places[lane];
       const [colour, alias] = [failure || anomaly ? "fails" : "soft", this.chosen.get(position)];
       if (this.#isDim(position) && shown.length <= LABELS_MAX) pen.use("page").box(start, end, line, 1);
-      this.#bar(pen, [start, end], line - ROW / 2, colour, position, name);
+      this.#bar(pen, [start, end], line - (ROW - 1) / 2, colour, position, name);
       if (alias === undefined && (shown.length > 12 || this.chosen.size > 0)) continue;
       const text = [alias, rows, failure && "✗ failed", anomaly && `✗ ${anomaly}`].filter(Boolean).join(" ");
       this.#labels.unshift(() => pen.use(colour === "soft" ? "ink" : colour).text(text, pen.x(start), line - 10));
       if (stamp === null || alias === undefined && !pen.shows(stamp, stamp)) continue;
       const mark = stamp < pen.view[0] ? "◀" : stamp > pen.view[1] ? "▶" : "▲";
       if (alias !== undefined) pen.use(colour, 0.5).box(stamp, stamp, 0, this.height);
-      this.#labels.unshift(() => pen.use(colour).text(`${mark} ${alias || "timestamp"}`, pen.x(stamp) - 4, line + 17));
+      this.#labels.unshift(() => pen.use(colour).text(`${mark} ${alias || "timestamp"}`, pen.x(stamp) - 4, line + 19));
     }
   }
 
@@ -189,7 +209,7 @@ export class Lanes {
     const [[start, end, , from, to, label], isElectoral] = [message, this.#isElectoral(message)];
     const [x, y, toY] = [pen.x(start), this.places[from].line, this.places[to].line];
     const colour = start === end ? "fails" : isElectoral ? "series-1" : "series-0";
-    const near = y + Math.sign(toY - y) * (toY > y ? 24 : 19);
+    const near = y + Math.sign(toY - y) * this.places[from].height * 0.4;
     pen.use(colour, hasLabel || isElectoral ? 0.9 : 0.25);
     if (start === end) {
       pen.line(x, y, x + 6, near);

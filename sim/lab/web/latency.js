@@ -18,12 +18,12 @@ export function drawLatency(pen, run) {
   for (let power = low; power <= high; power++) pen.use("line").box(0, run.end, y(power), 1);
   const drawn = new Set();
   for (const isHarmed of [false, true]) {
-    pen.use(isHarmed ? "fails" : "series-0");
     drawn.clear();
-    run.transactions.forEach(({ end, failure, anomaly }, position) => {
+    run.transactions.forEach(({ end, reads, failure, anomaly }, position) => {
       const [left, top] = [Math.round(pen.x(end)), y(powers[position])];
       if (Boolean(failure || anomaly) !== isHarmed || drawn.has(left * 1e3 + top)) return;
       drawn.add(left * 1e3 + top);
+      pen.use(isHarmed ? "fails" : reads ? "series-2" : "series-0");
       if (failure) pen.cross(left, top);
       else pen.context.fillRect(left - 1, top - 1, 3, 3);
     });
@@ -36,6 +36,6 @@ export function drawLatency(pen, run) {
   for (const { start, label } of run.faults) pen.use("series-1").text(label, pen.x(start) + 3, 11);
   for (const { time, label } of pen.ticks()) {
     pen.use("soft").box(time, time, bottom, 5);
-    pen.text(label, pen.x(time) + 3, pen.height - 2);
+    pen.text(label, pen.x(time) + 3, pen.height - 3);
   }
 }

@@ -11,9 +11,10 @@ import { Timeline } from "./timeline.js";
 /** @import { Lane, Run } from "./run.js" */
 /** @import { Place } from "./timeline.js" */
 /**
- * @typedef {{key: string, label: string, values: string[], start: string}} Knob
- * @typedef {{name: string, question: string, task: string, text: string, knobs: Knob[], isFile?: boolean}} Lesson
- * @typedef {{text: string, command: string, solution: string | null, verdicts: string, numbers: string, run: Run}} Answer
+ * @typedef {{key: string, label: string, values: string[]}} Knob
+ * @typedef {{name: string, question: string, task: string, text: string, knobs: Knob[], opens_at?: string}} Lesson
+ * @typedef {{text: string, command: string, solution: string | null, verdicts: string, numbers: string, run: Run,
+ *   defences: string, values: Record<string, string | null>}} Answer
  */
 
 const TYPING_MS = 500;
@@ -36,8 +37,10 @@ const main = document.getElementsByTagName("main")[0];
 let lesson = lessons[0];
 /** Counts the changes of the address, so that only the newest takes effect. */
 let addresses = 0;
-/** The values of the sliders that were moved. @type {Map<string, string>} */
+/** The moves of sliders that the text still lacks. @type {Map<string, string>} */
 let choices = new Map();
+/** The values that the text gives the sliders. @type {Answer["values"]} */
+let written = {};
 /** Events that the text still lacks. @type {string[][]} */
 let clicked = [];
 /** @type {Timeline | undefined} */
@@ -63,23 +66,27 @@ function openLesson(name, given) {
   lesson = lessons.find((it) => it.name === name) ?? lessons[0];
   const { set, ...fields } = given ?? { text: lesson.text, seed: "0", set: [] };
   for (const [id, value] of Object.entries({ ...fields, lesson: name })) field(id).value = value;
-  [choices, clicked] = [new Map(set), []];
+  [choices, clicked, written] = [new Map(set), [], {}];
   field("task").replaceChildren(h("strong", {}, name && `${lesson.question} `), lesson.task);
-  showKnobs();
-}
-
-function showKnobs() {
-  const isKnown = !lesson.isFile && field("text").value.startsWith(lesson.text);
-  field("knobs").replaceChildren(...lesson.knobs.map(({ key, label, values, start }) => {
-    const shown = h("span", { ariaHidden: "true" }, choices.get(key) ?? (isKnown ? start : "as below"));
-    const value = String(values.indexOf(choices.get(key) ?? start));
-    const slider = h("input", { type: "range", name: key, max: String(values.length - 1), value, ariaValueText: shown.textContent });
+  field("knobs").replaceChildren(...lesson.knobs.map(({ key, label, values }) => {
+    const slider = h("input", { type: "range", id: `knob-${key}`, name: key, max: String(values.length - 1) });
     slider.oninput = () => {
-      choices.set(key, shown.textContent = slider.ariaValueText = values[slider.valueAsNumber]);
+      choices.set(key, values[slider.valueAsNumber]);
+      showKnobs();
       play();
     };
-    return h("label", { title: "A slider that you move overrides the text, until Reset." }, label, slider, shown);
+    return h("label", {}, label, slider, h("span", { ariaHidden: "true" }));
   }));
+}
+
+/** A slider is pale if it has no stop for the value in the text. */
+function showKnobs() {
+  for (const { key, values } of lesson.knobs) {
+    const [slider, value] = [field(`knob-${key}`), choices.get(key) ?? written[key] ?? "as below"];
+    if (values.includes(value)) slider.valueAsNumber = values.indexOf(value);
+    slider.style.opacity = values.includes(value) ? "" : "0.4";
+    slider.nextElementSibling?.replaceChildren(slider.ariaValueText = value);
+  }
 }
 
 /** @param {string} status @param {string} error @param {AbortController} [next] the run that begins */
@@ -103,7 +110,7 @@ async function play(place) {
   try {
     await remember();
     controller.signal.throwIfAborted();
-    const request = JSON.stringify({ lesson: lesson.name, ...settings(), add: clicked });
+    const request = JSON.stringify({ lesson: lesson.name, ...settings(), set: [], write: [...choices], add: clicked });
     const answer = JSON.parse(await simulate(request, controller.signal));
     if (controller.signal.aborted) return;
     if (answer.error) throw new Error(answer.error);
@@ -113,17 +120,19 @@ async function play(place) {
     [problem, field("solution").textContent] = [/** @type {Error} */ (error).message, ""];
     main.classList.toggle("outdated", !staysValid);
   }
-  clicked = [];
+  [choices, clicked] = [new Map(), []];
+  showKnobs();
   await remember();
   if (running === controller) setStatus(problem ? "" : `${Math.round(performance.now() - began)} ms`, problem);
 }
 
 /** @param {Answer} answer @param {Place} [place] */
-function show({ text, command, solution, verdicts, numbers, run }, place) {
+function show({ text, command, solution, verdicts, numbers, run, defences, values }, place) {
   if (clicked.length > 0) {
     history.pushState(null, ""); // the Back button takes the fault away
     Object.assign(field("text"), { value: text, scrollTop: 1e9 });
-  }
+  } else if (choices.size > 0) field("text").value = text;
+  [written, field("defences").textContent] = [values, defences];
   // The program has escaped the user's text in these two.
   [field("verdicts").innerHTML, field("numbers").innerHTML] = [verdicts, numbers];
   field("command").textContent = command;
@@ -134,6 +143,7 @@ function show({ text, command, solution, verdicts, numbers, run }, place) {
   timeline?.close();
   timeline = new Timeline(field("timeline"), run, { tools, moved: () => timers.address ??= setTimeout(remember, ADDRESS_MS) });
   if (place) timeline.place = place;
+  else timeline.visit(Math.max(0, run.moments.findIndex((it) => it.title === lesson.opens_at)));
   if (place && wasPlaying) timeline.toggle();
   main.querySelector(".machines")?.scrollTo(0, scrolled);
   document.getElementById(focused)?.focus();
@@ -198,7 +208,7 @@ field("lesson").onchange = field("reset").onclick = () => {
   play();
 };
 field("text").oninput = field("seed").oninput = () => {
-  clicked = [];
+  [choices, clicked] = [new Map(), []];
   setStatus("", "");
   main.ariaBusy = "true";
   main.classList.add("outdated");

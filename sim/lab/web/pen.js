@@ -4,9 +4,11 @@
 
 /** @import { Span } from "./run.js" */
 
+const FONT = 12;
+
 export class Pen {
-  /** Left, right and baseline of each text. @type {number[][]} */
-  #texts = [];
+  /** Left, right, top and bottom of all that no text may cover. @type {number[][]} */
+  #taken = [];
   /** @type {Map<string, string>} */
   #colours = new Map();
   #current = "";
@@ -21,7 +23,7 @@ export class Pen {
     [canvas.width, canvas.height] = [this.width * ratio, this.height * ratio];
     this.context = /** @type {CanvasRenderingContext2D} */ (canvas.getContext("2d"));
     this.context.scale(ratio, ratio);
-    this.context.font = "11px system-ui, sans-serif";
+    this.context.font = `${FONT}px system-ui, sans-serif`;
     this.context.lineJoin = "round";
   }
 
@@ -73,19 +75,36 @@ export class Pen {
   }
 
   /** @param {number} x @param {number} y */
+  dot(x, y) {
+    this.context.beginPath();
+    this.context.arc(x, y, 3.5, 0, 2 * Math.PI);
+    this.context.fill();
+  }
+
+  /** @param {number} x @param {number} y */
   cross(x, y) {
     for (const side of [-3, 3]) this.line(x - 3, y - side, x + 3, y + side);
+  }
+
+  /** @param {string} text */
+  widthOf(text) {
+    return this.context.measureText(text).width;
+  }
+
+  /** Keeps a place for the caller, if it is free. @param {number} left @param {number} right @param {number} top @param {number} bottom */
+  take(left, right, top, bottom) {
+    if (this.#taken.some((it) => it[0] < right + 3 && left < it[1] + 3 && it[2] < bottom && top < it[3])) return false;
+    this.#taken.push([left, right, top, bottom]);
+    return true;
   }
 
   /** Writes a text, unless it lacks room or would cover another. @param {string} text @param {number} x @param {number} y */
   text(text, x, y, room = Infinity, hasHalo = true) {
     if (room < 4 * text.length) return false;
     const { context } = this;
-    const { width } = context.measureText(text);
+    const { width, actualBoundingBoxAscent: above, actualBoundingBoxDescent: below } = context.measureText(text);
     const left = Math.max(2, Math.min(x, this.width - width - 2));
-    const covers = this.#texts.some((it) => Math.abs(it[2] - y) < 11 && it[0] < left + width + 4 && left < it[1] + 4);
-    if (covers || width > room) return false;
-    this.#texts.push([left, left + width, y]);
+    if (width > room || y < above || y + below > this.height || !this.take(left, left + width, y - above - 0.5, y + below + 0.5)) return false;
     if (hasHalo) {
       Object.assign(context, { strokeStyle: this.#colour("page"), lineWidth: 3 }).strokeText(text, left, y);
       context.strokeStyle = context.fillStyle;

@@ -4,14 +4,16 @@
 /**
  * @typedef {[start: number, end: number]} Span
  * @typedef {{name: string, role: string, region: string, clock: [number, Span | null][]}} Lane
- * @typedef {{name: string, lane: number, start: number, end: number, latency: number,
+ * @typedef {{name: string, lane: number, start: number, end: number, latency: number, reads: boolean,
  *   stamp: number | null, rows: string, failure?: string, anomaly?: string}} Transaction
  * @typedef {[start: number, end: number, of: number | null, lane: number, kind: string, group: number]} Bar
  * @typedef {[start: number, end: number, of: number | null, from: number, to: number, label: string]} Message
+ * @typedef {[at: number, ends: Span, of: number | null, lane: number, byLatest: boolean, label: string]} Bracket
  * @typedef {{label: string, start: number, end: number, lanes: number[]}} Fault
  * @typedef {{title: string, caption: string, start: number, end: number, subjects: [number, string][]}} Moment
  * @typedef {{end: number, duration: number, hasBounds: boolean, lanes: Lane[], transactions: Transaction[], bars: Bar[],
- *   messages: Message[], faults: Fault[], outages: Span[], moments: Moment[], detailed: Span | null}} Run
+ *   messages: Message[], faults: Fault[], outages: Span[], moments: Moment[], detailed: Span | null,
+ *   brackets: Bracket[], caption: string}} Run
  */
 
 /** Events that are at most this far apart make one step, in which messages come before their effects. */
@@ -26,6 +28,12 @@ export function lengthText(time) {
 /** @param {number} time */
 export function instantText(time) {
   return `${Math.round(time) / 1e3} ms`;
+}
+
+/** @param {Bracket} bracket */
+export function bracketText([, ends, , , , label]) {
+  const digits = ends[1] - ends[0] < 2e3 ? 2 : 1;
+  return `[${ends.map((time) => Number((time / 1e3).toFixed(digits))).join(", ")}] ${label}`;
 }
 
 /** @param {Run} run @param {number} position */
@@ -76,6 +84,7 @@ export function nextEvents(run, from, direction, chosen) {
     offer(start, of, () => `“${kind}” begins at ${names[lane]} in g${group}`);
     offer(end, of, () => `“${kind}” ends at ${names[lane]} in g${group}`);
   }
+  for (const it of run.brackets) offer(it[0], it[2], () => `the clock of ${names[it[3]]} says ${bracketText(it)}`);
   run.transactions.forEach(({ start, end, lane, name }, position) => {
     offer(Math.max(start, 1), position, () => `${names[lane]} begins “${name}”`);
     offer(end, position, () => transactionText(run, position));

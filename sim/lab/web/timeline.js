@@ -2,6 +2,7 @@
 /// <reference lib="dom" />
 // The timeline of a run: latency over the whole run, lanes that zoom, and a cursor that plays.
 
+import { drawClocks } from "./clocks.js";
 import { button, h } from "./dom.js";
 import { KINDS, Lanes } from "./lanes.js";
 import { drawLatency } from "./latency.js";
@@ -28,6 +29,8 @@ export class Timeline {
   #canvas = h("canvas", { className: "lanes", tabIndex: 0, role: "application", ariaLabel: `Timeline. ${KEYS}` });
   #axis = h("canvas", { className: "axis" });
   #latency = h("canvas", { className: "latency", role: "img", ariaLabel: "Latency over the whole run" });
+  #clocks = h("canvas", { className: "clocks", role: "img", ariaLabel: "The error of each clock, and its ε" });
+  #machines = h("div", { className: "row machines" });
   #window = h("div", { className: "window" });
   #hint = h("span", { className: "hint" });
   #story = h("div", { className: "story", role: "status", tabIndex: 0 });
@@ -47,14 +50,17 @@ export class Timeline {
     /** The whole run, with room for the labels of the latency. @type {Span} */
     this.whole = [-0.06 * run.end, 1.01 * run.end];
     this.states = run.lanes.map(() => h("small", {}));
-    this.#canvas.style.height = `${this.lanes.height}px`;
+    this.names = this.#names();
+    this.#machines.append(h("small", { className: "axis" }, "True time"), this.#axis, h("div", {}, ...this.names), this.#canvas);
     root.replaceChildren(
       this.#toolbar(),
-      h("div", { className: "row" }, h("small", {}, "Latency of the whole run. Red: an anomaly. ×: failed."), h("div", {}, this.#latency, this.#window)),
-      h("div", { className: "row machines" }, h("small", { className: "axis" }, "True time"), this.#axis, this.#names(), this.#canvas),
+      h("div", { className: "row" }, h("small", {}, "Latency in the whole run. Blue: writes. Green: reads. Red: anomalies. ×: failed."), h("div", {}, this.#latency, this.#window)),
+      this.#machines,
+      h("div", { className: "row" }, h("small", {}, h("strong", {}, "Clocks"), " Line: the error. Band: ±ε. Up is ahead."), this.#clocks),
       legend(),
       this.#story,
     );
+    this.#fit();
     this.#listen();
     this.visit(0);
   }
@@ -76,12 +82,16 @@ export class Timeline {
   }
 
   #names() {
-    return h("div", {}, ...this.run.lanes.map((lane, at) => {
+    return this.run.lanes.map((lane, at) => {
       const name = h("div", { title: `${lane.role} ${lane.name} ${lane.region}` }, h("strong", {}, lane.name), ` ${lane.region} `, this.states[at]);
-      const element = h("div", { className: "machine" }, name, ...this.page?.tools(lane) ?? []);
-      element.style.height = `${this.lanes.places[at].height}px`;
-      return element;
-    }));
+      return h("div", { className: "machine" }, name, ...this.page?.tools(lane) ?? []);
+    });
+  }
+
+  #fit() {
+    this.lanes.fit(this.#machines.clientHeight - this.#axis.clientHeight - 1);
+    this.#canvas.style.height = `${this.lanes.height}px`;
+    this.names.forEach((element, lane) => element.style.height = `${this.lanes.places[lane].height}px`);
   }
 
   #listen() {
@@ -98,7 +108,7 @@ export class Timeline {
       this.pan(this.#part() - 0.5);
     };
     this.#canvas.onkeydown = (event) => this.#press(event);
-    this.#resizes.observe(this.#canvas);
+    this.#resizes.observe(this.#machines);
     for (const query of ["(prefers-color-scheme: dark)", "print"]) {
       matchMedia(query).addEventListener("change", () => this.#drawAll(), { signal: this.#listeners.signal });
     }
@@ -147,7 +157,7 @@ export class Timeline {
 
   /** Shows a moment, or the whole run if there is no such moment. @param {number} position */
   visit(position) {
-    const { start, end, subjects, caption } = this.run.moments[position] ?? { start: 0, end: this.run.end, subjects: [], caption: "" };
+    const { start, end, subjects, caption } = this.run.moments[position] ?? { start: 0, end: this.run.end, subjects: [], caption: this.run.caption };
     this.place = { view: [start, end + (end - start) / 14], cursor: start, chosen: subjects };
     [this.#caption, this.#moments.selectedIndex] = [caption, position];
   }
@@ -227,6 +237,7 @@ export class Timeline {
   }
 
   #drawAll() {
+    this.#fit();
     drawLatency(new Pen(this.#latency, this.whole), this.run);
     this.#draw();
   }
@@ -234,6 +245,7 @@ export class Timeline {
   #draw() {
     const [pen, axis] = [new Pen(this.#canvas, this.view), new Pen(this.#axis, this.view)];
     const isComplete = this.lanes.draw(pen);
+    drawClocks(new Pen(this.#clocks, this.view), this.run);
     if (this.isPlaying) pen.use("page", 0.8).box(this.cursor, Infinity, 0, pen.height);
     pen.use("ink").box(this.cursor, this.cursor, 0, pen.height);
     if (axis.shows(this.cursor, this.cursor)) axis.use("ink").text(`▼ ${instantText(this.cursor)}`, axis.x(this.cursor) - 4, 14);
@@ -263,10 +275,10 @@ function between([start, end], part) {
 }
 
 function legend() {
-  const entries = Object.entries({ ...KINDS, "clock (up is ahead)": "line" }).map(([name, colour]) => {
+  const entries = Object.entries(KINDS).map(([name, colour]) => {
     const swatch = h("i", {});
     swatch.style.background = `var(--${colour})`;
     return h("li", {}, swatch, name);
   });
-  return h("ul", { className: "legend" }, ...entries, h("li", {}, "▲ timestamp"));
+  return h("ul", { className: "legend" }, ...entries, h("li", {}, "▲ timestamp"), h("li", {}, "├●┤ [earliest, latest] in ms, read at true time ●"));
 }

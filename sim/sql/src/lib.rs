@@ -165,6 +165,12 @@ async fn perform_under_faults(cast: &Cast<'_>) -> Result<(), Violation> {
 async fn recover(cast: &Cast<'_>) -> Result<(), Violation> {
     let servers = cast.plan.servers;
     cast.universe.end_faults();
+    // P15 counts from the moment at which cluster time has recovered.
+    let mut must_wait = cast.universe.with_world(|world| world.has_cluster_time());
+    while must_wait {
+        cast.pause(LOOK_EVERY).await;
+        must_wait = cast.universe.with_world(|world| world.time_trouble().is_some());
+    }
     let probe = cast.universe.with_world(|world| {
         world
             .nodes()

@@ -34,11 +34,12 @@ impl World {
     pub fn start_recording(&mut self) {
         let mut recording = Recording::default();
         // Reading a clock could change the run. Each server's next step corrects its leases.
-        let now = truetime::Interval::around_ns(self.now_ns(), 0);
+        let now = truetime::Interval::around_ns(self.true_ns(), 0);
         for (node, server) in self.servers() {
             recording.phases.observe(self.now_ns(), now, node, server);
         }
         self.calls.lock().recording = Some(recording);
+        self.record_true_time();
     }
 
     /// The transactions that wait for a lock.
@@ -64,7 +65,9 @@ impl World {
     /// Replaces a node's clock. Call it before the world runs.
     pub(crate) fn replace_clock(&mut self, node: NodeId, clock: Simulated) {
         let this = self.node(node);
-        this.clock = TrueTime::new(clock.clone());
+        if this.open_clock.is_none() {
+            this.clock = TrueTime::new(clock.clone());
+        }
         this.skew = clock;
     }
 

@@ -93,7 +93,7 @@ impl World {
         let life = self.node(node).life;
         match effect {
             Effect::Apply(step) => {
-                self.judge(visibility::check(now_ns, node, step.ops()))?;
+                self.judge(visibility::check(self.true_ns(), node, step.ops()))?;
                 let stamped = self.watch.stamps.stored(node, step.ops());
                 self.judge(stamped)?;
                 step.run(self.node(node).engine.as_ref()).expect("memory writes");
@@ -216,7 +216,7 @@ impl World {
         self.advance(node, vec![Input::ReadDone { group, tag, found }])
     }
 
-    fn sync_ns(&mut self, node: NodeId) -> u64 {
+    pub(crate) fn sync_ns(&mut self, node: NodeId) -> u64 {
         let slow = self.node(node).slow_until_ns > self.now_ns();
         let (shortest_us, longest_us) = self.options.sync_us;
         let longest = if slow { SLOW_SYNC_NS } else { longest_us * 1_000 };
@@ -234,7 +234,7 @@ impl World {
             }
         };
         if let (Some(lease_end), Ok(_)) = (lease_end, &answer) {
-            self.judge(lease_disjoint::leaves(self.now_ns(), node, lease_end))?;
+            self.judge(lease_disjoint::leaves(self.true_ns(), node, lease_end))?;
         }
         if let Ok(Reply { body: ReplyBody::Committed(given), .. }) = &answer {
             self.judge(receipt::check(given))?;
@@ -292,7 +292,7 @@ impl World {
                 }
             }
             Paxos::Release { ballot } | Paxos::TimeoutNow { ballot } => {
-                let waited = self.watch.leases.released(self.now_ns(), group, *ballot);
+                let waited = self.watch.leases.released(self.true_ns(), group, *ballot);
                 self.judge(waited)?;
             }
             _ => {}

@@ -281,6 +281,7 @@ impl World {
 
     fn step_clock(&mut self, node: NodeId) {
         self.faults.count(Fault::ClockStep);
+        self.keepers.iter().for_each(|hosted| hosted.fleet().step_wall_in_world(node));
         let bound = (self.options.epsilon_us * 1_000) as i64;
         let offset_ns = self.faults.rng.random_range(-bound..=bound);
         let drift = Drift::Constant { offset_ns };
@@ -295,6 +296,7 @@ impl World {
         let node = nodes[self.faults.clocks.random_range(0..nodes.len())];
         let for_us = self.faults.clocks.random_range(1_000..self.options.lease_ms * 3_000);
         self.node(node).skew.set(|skew| skew.lost = true);
+        self.keepers.iter().for_each(|hosted| hosted.fleet().interrupt(node));
         self.note(|| format!("{node} loses its clock for {} ms", for_us / 1_000));
         self.schedule(for_us * 1_000, Action::ClockBack { node });
     }
@@ -339,6 +341,7 @@ impl World {
         }
         engine.crash(keep);
         self.record(|recording| recording.phases.crash(self.now_ns(), node));
+        self.crash_in_fleet(node);
         self.node(node).stop();
         self.note(|| format!("{node} crashes, {arrived} batches arrived, {keep} unsynced stay"));
         let down_us = self.faults.rng.random_range(1_000..self.options.outage_us);
@@ -432,7 +435,7 @@ impl World {
             self.restart(node)?;
         }
         self.note(|| "heal".into());
-        Ok(())
+        self.await_cluster_time()
     }
 
     /// Starts the lasting faults: a minority of the nodes stays down or cut off, or the nodes form
@@ -467,7 +470,8 @@ impl World {
             }
             // In a chain, every quorum may need the middle node, so that node must not be damaged.
             // Form the chain only if no node is damaged.
-            Lasting::Chain if self.faults.damaged.is_empty() => {
+            // With cluster time, the ends of a longer chain reach no majority of the keepers.
+            Lasting::Chain if self.faults.damaged.is_empty() && self.keepers.is_none() => {
                 self.faults.lasting = self.chain(true).into_iter().collect();
             }
             Lasting::Chain => {}

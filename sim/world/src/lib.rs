@@ -37,6 +37,7 @@
 //!   clock readings for timelines. `phases`: what replicas do meanwhile.
 //!   `subjects`: the transactions that a message is about.
 //! - `sickness`: old disks, damaged blocks, wrong clocks, closed ports and full disks.
+//! - `keepers`: cluster time, and the checker of T7.
 //! - [`timekeeping`]: clocks that time daemons synchronize with masters, which may lie.
 //! - [`program`]: a world that a program uses through the `client` crate.
 //! - [`run`]: runs many seeds in parallel. [`tally`]: counters. [`trace`]: the trace notation.
@@ -65,6 +66,8 @@ pub mod executor;
 pub mod faults;
 #[cfg(test)]
 mod horizon_tests;
+#[doc(hidden)]
+pub mod keepers;
 #[cfg(test)]
 mod leader_tests;
 pub mod lines;

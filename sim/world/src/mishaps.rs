@@ -42,7 +42,8 @@ impl World {
 
     /// Whether a server still grants longer votes than the distances need, because of late answers.
     pub fn has_long_leases(&self) -> bool {
-        self.servers().any(|(_, server)| 1_000 * server.lease_ms() > lease_us(&self.options))
+        self.servers()
+            .any(|(_, server)| 1_000 * server.lease_ms() > lease_us(&self.options_in_effect()))
     }
 
     /// Injects a fault, if faults have begun. The seed chooses its place and its length. Returns

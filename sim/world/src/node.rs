@@ -4,6 +4,7 @@ use crate::crash_points::Point;
 use crate::disturbances::Disturbance;
 use crate::effects::Effect;
 use crate::surroundings::OpenClock;
+use crate::surroundings::Party;
 #[cfg(not(target_family = "wasm"))]
 use crate::timekeeping::NodeTime;
 use proto::operation::Call;
@@ -116,6 +117,8 @@ pub(crate) enum Action {
         node: NodeId,
     },
     Fault(Kind),
+    /// An event of cluster time.
+    Fleet(Party, crate::keepers::Event),
     /// An event of a world with sick servers, and the process that handles it.
     Sick(Option<NodeId>, crate::sickness::Event),
 }
@@ -131,7 +134,8 @@ impl Action {
             | Action::Scan { node, .. }
             | Action::Come { node, .. }
             | Action::Collect { node, .. }
-            | Action::Wake { node, .. } => Some(*node),
+            | Action::Wake { node, .. }
+            | Action::Fleet(Party::Server(node), _) => Some(*node),
             Action::Sick(process, _) => *process,
             _ => None,
         }

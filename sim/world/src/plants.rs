@@ -11,6 +11,24 @@ proto::faults! {
         /// Clocks report an error bound of 0.
         EPSILON_ZERO "epsilon-zero" "T1",
     }
+    Keepers {
+        /// The widening of an answer leaves out the steering.
+        ANSWERS_TOO_NARROW "answers-too-narrow" "T9",
+        /// One keeper's answer gives a bound.
+        ONE_KEEPER_SUFFICES "one-keeper-suffices" "T9",
+        /// A keeper jumps while its answers still count.
+        JUMP_WITHOUT_SILENCE "jump-without-silence" "T10",
+        /// A keeper starts without its ceiling.
+        CEILING_FORGOTTEN "ceiling-forgotten" "T11",
+        /// An answer counts for a list that it does not name.
+        ANSWER_FOR_ANY_LIST "answer-for-any-list" "T12",
+        /// A change of keepers does not wait for the one before.
+        LISTS_WITHOUT_WAIT "lists-without-wait" "T12",
+        /// A client's interval outlasts the answers that it comes from.
+        CLIENT_OUTLASTS "client-outlasts" "T13",
+        /// A client widens its interval as for another clock.
+        CLIENT_TOO_NARROW "client-too-narrow" "T13",
+    }
     Terms {
         /// The log writer sends the messages of a batch before its sync.
         SENT_BEFORE_SYNC "sent-before-sync" "P11",

@@ -55,13 +55,11 @@ impl World {
             (true, _) => None,
         };
         let number = FIRST_CLIENT + u64::from(port.number);
-        // These are the time-outs of a cluster's clients.
-        let config =
-            ClientConfig { attempt_ms: 700, attempt_ms_max: 3_000, ..ClientConfig::default() };
+
         Probe {
-            client: client(&port, &self.options, number, config),
+            client: client(&port, &self.options, number, ClientConfig::of_cluster()),
             keys: self.groups.iter().map(|group| (*group, key(*group))).collect(),
-            election: progress::election_time(&self.options),
+            election: progress::election_time(&self.options_in_effect()),
         }
     }
 
@@ -96,7 +94,11 @@ impl Probe {
             After::ManyFaults => 6 * self.election + Duration::from_secs(1),
         };
         let in_time = |group: GroupId| async move {
-            let commit = async { while self.commit_in(group).await.is_err() {} };
+            let commit = async {
+                while self.commit_in(group).await.is_err() {
+                    crate::keepers::await_bound(&self.client).await;
+                }
+            };
             match select(pin!(commit), pin!(self.client.pause(bound))).await {
                 Either::Left(_) => Ok(()),
                 Either::Right(_) => Err(late(format!(

@@ -11,7 +11,7 @@ use proto::{Error, GroupId, NodeId, TxnId};
 use spanserver::Message;
 use std::collections::BTreeMap;
 use std::ops::Range;
-use truetime::Interval;
+use truetime::{Interval, Timestamp};
 
 /// A clock whose error has not changed is recorded at most once in this time.
 const SAMPLE_EVERY_NS: u64 = 1_000_000;
@@ -66,6 +66,8 @@ pub struct Recording {
     pub waits: BTreeMap<TxnId, (NodeId, Range<u64>)>,
     pub(crate) phases: Phases,
     subjects: Subjects,
+    /// With cluster time: true times, each with its lead over absolute time from then on.
+    leads: Vec<(u64, i64)>,
 }
 
 impl Recording {
@@ -74,9 +76,34 @@ impl Recording {
         &self.phases.all
     }
 
+    /// Records the time that counts as true at an absolute time (T14).
+    pub(crate) fn true_time(&mut self, at_ns: u64, true_ns: u64) {
+        let lead_ns = true_ns.wrapping_sub(at_ns).cast_signed();
+        self.leads.pop_if(|(known_ns, _)| *known_ns == true_ns);
+        self.leads.push((true_ns, lead_ns));
+    }
+
+    /// The absolute time at which true time has reached a timestamp.
+    pub fn when(&self, at: Timestamp) -> u64 {
+        let true_ns = at.micros().saturating_mul(1_000);
+        let place =
+            self.leads.partition_point(|(known_ns, _)| *known_ns <= true_ns).saturating_sub(1);
+        true_ns.saturating_add_signed(self.leads.get(place).map_or(0, |(_, lead_ns)| -lead_ns))
+    }
+
+    /// A clock's last reading up to an absolute time.
+    pub fn sample(&self, party: Party, at_ns: u64) -> Option<&Sample> {
+        let samples = self.samples.get(&party)?;
+        samples[..samples.partition_point(|sample| sample.at_ns <= at_ns + ROUNDING_NS)].last()
+    }
+
     /// Records what a clock shows at an absolute time.
     pub fn reading(&mut self, party: Party, at_ns: u64, now: Interval) {
-        let relative = |micros: u64| (micros * 1_000).wrapping_sub(at_ns).cast_signed();
+        let true_ns = self
+            .leads
+            .last()
+            .map_or(at_ns, |(true_ns, _)| (now.earliest().micros() * 1_000).max(*true_ns));
+        let relative = |micros: u64| (micros * 1_000).wrapping_sub(true_ns).cast_signed();
         let earliest_ns = relative(now.earliest().micros());
         let latest_ns = relative(now.latest().micros());
         let samples = self.samples.entry(party).or_default();

@@ -47,17 +47,21 @@ impl World {
     /// that have lost data. This must hold in every configuration that may be in force. At least
     /// one remaining voter must be a full replica rather than a witness.
     pub(crate) fn bearable(&self, without: &BTreeSet<NodeId>) -> bool {
-        self.groups.iter().all(|group| {
-            let good = |configuration: &Configuration, node: NodeId| {
-                let replica = self.replica(node, *group).filter(|_| !without.contains(&node));
-                replica.is_some_and(|r| configuration.has(node, r.seat()) && !r.is_in_repair())
-            };
-            let all = self.configurations(*group);
-            all.iter().all(|(_, c)| {
-                let full = c.voters.iter().any(|node| !c.is_witness(*node) && good(c, *node));
-                full && c.is_quorum(|node| good(c, node))
+        let has_time = self.keepers.as_ref().is_none_or(|hosted| {
+            hosted.has_majority(|node| self.up(node) && !without.contains(&node))
+        });
+        has_time
+            && self.groups.iter().all(|group| {
+                let good = |configuration: &Configuration, node: NodeId| {
+                    let replica = self.replica(node, *group).filter(|_| !without.contains(&node));
+                    replica.is_some_and(|r| configuration.has(node, r.seat()) && !r.is_in_repair())
+                };
+                let all = self.configurations(*group);
+                all.iter().all(|(_, c)| {
+                    let full = c.voters.iter().any(|node| !c.is_witness(*node) && good(c, *node));
+                    full && c.is_quorum(|node| good(c, node))
+                })
             })
-        })
     }
 
     /// Whether all members of each group have the same chosen configuration, with no change in

@@ -55,6 +55,9 @@ pub trait Surroundings: Send + Sync {
     /// Sees a client's request before `replica` does, and may change it. After `false`, the
     /// request waits briefly and is offered again.
     fn admit(&self, client: u32, node: NodeId, replica: &Group, call: &mut Call) -> bool;
+
+    /// Learns whether the probes withhold the bound of a server, and why (Y13).
+    fn doubt(&self, node: NodeId, doubt: Option<&(truetime::Status, String)>);
 }
 
 #[doc(hidden)]

@@ -57,7 +57,7 @@ pub struct World {
     absolute_ns: Arc<AtomicU64>,
     pub(crate) queue: BTreeMap<(u64, u64), Action>,
     sequence: u64,
-    seed: u64,
+    pub(crate) seed: u64,
     pub(crate) options: Options,
     pub(crate) settings: Settings,
     pub(crate) groups: Vec<GroupId>,
@@ -92,6 +92,8 @@ pub struct World {
     pub(crate) disturbances: Disturbances,
     /// The ailments of servers. Nodes exchange probes only in a world that has this.
     pub(crate) sickness: Option<Box<Sickness>>,
+    /// `None` unless the world has cluster time.
+    pub(crate) keepers: Option<crate::keepers::Hosted>,
     pub(crate) watch: Watch,
     pub(crate) tally: Tally,
     pub(crate) fast_paths: FastPaths,
@@ -227,6 +229,7 @@ impl World {
             callers: Vec::new(),
             disturbances: Disturbances::default(),
             sickness: None,
+            keepers: None,
             watch: Watch::default(),
             tally: Tally::default(),
             fast_paths: FastPaths::default(),
@@ -246,6 +249,9 @@ impl World {
             world.schedule(0, Action::Restart { node });
         }
         world.schedule(0, Action::Map);
+        if crate::keepers::is_wanted() {
+            world.use_cluster_time();
+        }
         world
     }
 
@@ -267,9 +273,14 @@ impl World {
         self.open_port(self.node_ids(), TrueTime::new(clock))
     }
 
-    /// Connects a client that reads `clock`.
+    /// Connects a client that reads `clock`, unless the world has cluster time.
     #[doc(hidden)]
     pub fn open_port(&mut self, nodes: Vec<NodeId>, clock: TrueTime) -> ClientPort {
+        let clock = self.cluster_clock(Party::Client(self.clients)).unwrap_or(clock);
+        self.port_with(nodes, clock)
+    }
+
+    pub(crate) fn port_with(&mut self, nodes: Vec<NodeId>, clock: TrueTime) -> ClientPort {
         let mut port = ClientPort::to(self.outbox.clone(), nodes, clock);
         port.calls = self.calls.clone();
         port.number = self.clients;
@@ -328,6 +339,7 @@ impl World {
     /// Handles the next event if it is due by `until`. Otherwise advances the time to `until`.
     /// Returns whether there was an event.
     pub(crate) fn next(&mut self, until: u64) -> Result<bool, Violation> {
+        self.serve_fleet()?;
         let due = self.queue.first_entry().filter(|entry| entry.key().0 <= until);
         let Some(((at, _), action)) = due.map(|entry| entry.remove_entry()) else {
             self.absolute_ns.store(until, Ordering::Relaxed);
@@ -339,6 +351,7 @@ impl World {
             let message = format!("{} events without an end: a message storm", self.events_max);
             return Err(Violation::new("progress", "P5/P6", message));
         }
+        self.record_true_time();
         self.act(action)?;
         Ok(true)
     }
@@ -538,6 +551,7 @@ impl World {
             Action::Join { partition } => self.network.join(partition),
             Action::ClockBack { node } => self.node(node).skew.set(|skew| skew.lost = false),
             Action::Fault(kind) => self.inject(kind),
+            Action::Fleet(party, event) => self.fleet_event(party, event),
             Action::Sick(_, event) => self.sick_event(event)?,
             #[cfg(not(target_family = "wasm"))]
             Action::Keep { node } => self.keep(node, None),
@@ -593,9 +607,10 @@ impl World {
         node: NodeId,
     ) -> Result<Result<Interval, ClockError>, Violation> {
         let reading = self.nodes[&node].clock.now();
+        self.serve_fleet()?;
         if let (Ok(now), false) = (&reading, self.has_wrong_clock(node)) {
             self.record(|recording| recording.reading(Party::Server(node), self.now_ns(), *now));
-            self.judge(truetime_contains::check(self.now_ns(), *now))?;
+            self.judge(truetime_contains::check(self.true_ns(), *now))?;
         }
         Ok(reading)
     }
@@ -609,7 +624,7 @@ impl World {
                 return Ok(());
             }
         };
-        let now_ns = self.now_ns();
+        let (now_ns, true_ns) = (self.now_ns(), self.true_ns());
         let has_old_disk = self.has_old_disk(node);
         let this = self.nodes.get_mut(&node).expect("the nodes of a world are fixed");
         let Some(server) = this.server.as_mut() else { return Ok(()) };
@@ -629,7 +644,7 @@ impl World {
             recording.phases.observe(now_ns, now, node, server);
         }
         if !has_old_disk {
-            for event in self.watch.check(now_ns, now, node, server)? {
+            for event in self.watch.check(true_ns, now, node, server)? {
                 self.ambush(event);
             }
         }
@@ -666,6 +681,7 @@ impl World {
         }
         self.rot(node);
         self.start_probes(node);
+        self.keepers.iter().for_each(|hosted| hosted.fleet().start(node));
         let engine = self.node(node).engine.clone();
         let settings = self.settings_of(node);
         let server = Server::recover(node, self.groups_of(node), &settings, engine.as_ref())
@@ -676,6 +692,7 @@ impl World {
         server.set_places(self.places.clone());
         server.may_write(self.options.level);
         server.set_sizes(self.sizes);
+        server.set_cluster_time(self.keepers.is_some());
         let now_ns = self.now_ns();
         if !self.has_old_disk(node) {
             self.watch.restarted(now_ns, node, &server)?;

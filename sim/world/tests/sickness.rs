@@ -1,13 +1,18 @@
-//! Tests sick servers in the simulator, and that each planted fault is detected.
+//! Tests sick servers and cluster time in the simulator, and that each planted fault is detected.
 //!
-//! There is a single test, because a planted fault applies to the whole process.
+//! The tests take turns, because a planted fault applies to the whole process.
 
 #[path = "../../../tests/tests/support/seeds.rs"]
 mod seeds;
 
 use meridian_world::history::Violation;
+use meridian_world::keepers::{self, with_cluster_time};
+use meridian_world::run;
+use meridian_world::scenario::Scenario;
 use meridian_world::sickness::{self, Ailment, episodes};
 use proto::plant::{Fault, Suite, plant_fault};
+
+static TURN: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
 
 /// The run that must expose a fault.
 fn expose(fault: Fault, seed: u64) -> Result<(), Violation> {
@@ -31,6 +36,7 @@ fn expose(fault: Fault, seed: u64) -> Result<(), Violation> {
 /// `SICK_SEEDS` sets the number of seeds for each ailment.
 #[test]
 fn sick_servers_do_no_harm_unless_a_fault_is_planted() {
+    let _turn = TURN.lock();
     let seeds = std::env::var("SICK_SEEDS").map_or(12, |count| count.parse().unwrap());
     for ailment in Ailment::ALL {
         let cases = (0..seeds).map(|seed| match sickness::run(ailment, seed, false) {
@@ -51,5 +57,50 @@ fn sick_servers_do_no_harm_unless_a_fault_is_planted() {
         let seed = seeds::search(fault.name(), 100, |seed| expose(fault, seed).is_err());
         plant_fault(None);
         assert_eq!(expose(fault, seed), Ok(()), "seed {seed} without {}", fault.name());
+    }
+}
+
+#[test]
+fn cluster_time_keeps_its_order_unless_a_fault_is_planted() {
+    let _turn = TURN.lock();
+    run_with_cluster_time(10, 1);
+    for fault in meridian_world::plants::of(Suite::Keepers) {
+        plant_fault(Some(fault));
+        seeds::search(fault.name(), 100, |seed| {
+            keepers::one(seed, false).is_err_and(|found| found.checker == "cluster_time")
+        });
+    }
+    // The older checkers judge by the highest `earliest`.
+    for (fault, scenario, checker) in [
+        (spanserver::plants::COMMIT_WAIT_OFF, Scenario::Bank, "visibility"),
+        (txn::plants::LEASE_AT_START_ONLY, Scenario::Paxos, "lease_disjoint"),
+    ] {
+        plant_fault(Some(fault));
+        seeds::search(&format!("{} with cluster time", fault.name()), 500, |seed| {
+            with_cluster_time(|| run::one(scenario, seed, false))
+                .is_err_and(|found| found.checker == checker)
+        });
+    }
+    plant_fault(None);
+}
+
+#[test]
+fn cluster_time_with_many_seeds() {
+    let _turn = TURN.lock();
+    run_with_cluster_time(150, 8);
+}
+
+fn run_with_cluster_time(seeds_alone: u64, seeds: u64) {
+    for seed in 0..seeds_alone {
+        assert_eq!(keepers::one(seed, false).map(drop), Ok(()), "seed {seed}");
+    }
+    for (scenario, seed) in
+        Scenario::ALL.into_iter().flat_map(|scenario| (0..seeds).map(move |seed| (scenario, seed)))
+    {
+        assert_eq!(
+            with_cluster_time(|| run::one(scenario, seed, false)).map(drop),
+            Ok(()),
+            "{scenario}, seed {seed}"
+        );
     }
 }

@@ -78,6 +78,10 @@ impl TokioClock {
 }
 
 impl ClientClock for TokioClock {
+    fn ahead_of_utc_us(&self) -> Option<i64> {
+        self.clock.ahead_of_utc_us()
+    }
+
     fn now(&self) -> Result<Interval, Error> {
         self.clock.now().map_err(|error| unavailable(&error))
     }

@@ -64,6 +64,7 @@ pub(super) struct Told {
     folder_level: Option<u32>,
     universe_level: Option<u32>,
     lease_ms: Option<u64>,
+    has_cluster_time: bool,
     full: BTreeSet<NodeId>,
 }
 
@@ -74,6 +75,7 @@ impl Told {
         self.universe_level.iter().for_each(|level| server.may_write(*level));
         self.lease_ms.iter().for_each(|lease_ms| server.set_lease(*lease_ms));
         server.set_full(self.full.clone());
+        server.set_cluster_time(self.has_cluster_time);
     }
 }
 
@@ -315,6 +317,12 @@ impl Node {
     #[doc(hidden)]
     pub fn set_lease(&self, lease_ms: u64) {
         self.change(|told| told.lease_ms = Some(lease_ms));
+    }
+
+    /// See [`Server::set_cluster_time`].
+    #[doc(hidden)]
+    pub fn set_cluster_time(&self, is_used: bool) {
+        self.change(|told| told.has_cluster_time = is_used);
     }
 
     /// Sets the nodes whose disks are below their reserve (Y19).

@@ -17,6 +17,7 @@ var delays = [3]string{"n2=10ms,n3=25ms", "n1=10ms,n3=30ms", "n1=25ms,n2=30ms"}
 // A node is one of three `meridian server` processes.
 type node struct {
 	arguments []string
+	address   string
 	api       string
 	process   *exec.Cmd
 }
@@ -26,10 +27,10 @@ func startCluster(t *testing.T, clocks [3]string) (nodes [3]*node) {
 	folder := t.TempDir()
 	for index := range nodes {
 		number := fmt.Sprint(index + 1)
-		one := &node{api: "127.0.0.1:900" + number}
+		one := &node{address: "127.0.0.1:710" + number, api: "127.0.0.1:900" + number}
 		one.arguments = []string{
-			"--delays", delays[index], "server", "--node", number, "--zone", "z" + number,
-			"--listen", "127.0.0.1:710" + number, "--spanner-listen", one.api, "--http", "off",
+			os.Getenv("MERIDIAN"), "--delays", delays[index], "server", "--node", number, "--zone", "z" + number,
+			"--listen", one.address, "--spanner-listen", one.api, "--http", "off",
 			"--data", filepath.Join(folder, number), "--clock", clocks[index], "--join", "127.0.0.1:7101",
 		}
 		if index == 0 {
@@ -39,20 +40,26 @@ func startCluster(t *testing.T, clocks [3]string) (nodes [3]*node) {
 		t.Cleanup(one.kill)
 		nodes[index] = one
 	}
-	until(t, "the cluster survives the loss of a node", func() bool {
-		return exec.Command(os.Getenv("MERIDIAN"), "admin", "status", "--check", "--connect", "127.0.0.1:7101").Run() == nil
-	})
+	awaitHealth(t, nodes[0])
 	return nodes
+}
+
+func awaitHealth(t *testing.T, through *node) {
+	until(t, "the cluster survives the loss of a node", func() bool { return through.admin("status", "--check") == nil })
+}
+
+func (one *node) admin(words ...string) error {
+	return exec.Command(os.Getenv("MERIDIAN"), append(append([]string{"admin"}, words...), "--connect", one.address)...).Run()
 }
 
 // start returns when the server is ready.
 func (one *node) start(t *testing.T) {
-	one.process = exec.Command(os.Getenv("MERIDIAN"), one.arguments...)
+	one.process = exec.Command(one.arguments[0], one.arguments[1:]...)
 	output, err := one.process.StdoutPipe()
 	must(t, err)
 	must(t, one.process.Start())
 	if line, _ := bufio.NewReader(output).ReadString('\n'); !strings.HasPrefix(line, "ready") {
-		t.Fatalf("the server is not ready: meridian %s", strings.Join(one.arguments, " "))
+		t.Fatalf("the server is not ready: %s", strings.Join(one.arguments, " "))
 	}
 }
 
@@ -63,8 +70,8 @@ func (one *node) kill() {
 }
 
 // runSQL runs a script at Meridian's own prompt, and returns its output.
-func runSQL(t *testing.T, script string) string {
-	command := exec.Command(os.Getenv("MERIDIAN"), "sql", "--connect", "127.0.0.1:7101", "-f", "-")
+func (one *node) runSQL(t *testing.T, script string) string {
+	command := exec.Command(os.Getenv("MERIDIAN"), "sql", "--connect", one.address, "-f", "-")
 	command.Stdin = strings.NewReader(script)
 	output, err := command.CombinedOutput()
 	if err != nil {

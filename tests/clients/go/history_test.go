@@ -110,14 +110,14 @@ func createTables(t *testing.T, nodes [3]*node) {
 	t.Setenv("SPANNER_EMULATOR_HOST", nodes[0].api)
 	create(t)
 	for table := range len(state{}) {
-		runSQL(t, fmt.Sprintf(`USE shop;
+		nodes[0].runSQL(t, fmt.Sprintf(`USE shop;
 			CREATE PLACEMENT p%[1]d OPTIONS (read_write = 'z1, z2, z3', leader_zone = 'z%[2]d');
 			CREATE TABLE t%[1]d (id INT64, n INT64) PRIMARY KEY (id);
 			ALTER TABLE t%[1]d SET OPTIONS (placement = 'p%[1]d');
 			INSERT t%[1]d (id, n) VALUES (0, 0);`, table, table+1))
 	}
 	until(t, "the tables have moved", func() bool {
-		ranges := runSQL(t, "USE shop; SHOW RANGES FROM t0; SHOW RANGES FROM t1; SHOW RANGES FROM t2;")
+		ranges := nodes[0].runSQL(t, "USE shop; SHOW RANGES FROM t0; SHOW RANGES FROM t1; SHOW RANGES FROM t2;")
 		groups := regexp.MustCompile(`\bg\d+\b`).FindAllString(ranges, -1)
 		return len(slices.Compact(slices.Sorted(slices.Values(groups)))) == len(state{})
 	})

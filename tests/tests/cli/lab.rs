@@ -9,7 +9,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 /// The experiments, in the order that `meridian lab list` shows them.
-const NAMES: [&str; 15] = [
+const NAMES: [&str; 16] = [
     "sawtooth",
     "masters",
     "commit-wait",
@@ -24,6 +24,7 @@ const NAMES: [&str; 15] = [
     "f1",
     "epsilon-fleet",
     "schema-change",
+    "time-sources",
     "scale",
 ];
 

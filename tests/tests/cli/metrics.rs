@@ -39,7 +39,10 @@ fn alerts_dashboard_and_manual_name_the_real_metrics() {
     }
     let files = [("cert", "n1.crt"), ("key", "n1.key"), ("ca", "ca.crt")];
     let _secure = ready(
-        secure.command().args(files.map(|(flag, file)| format!("--tls-{flag}={place}/{file}"))),
+        secure
+            .command()
+            .arg("--clock=cluster")
+            .args(files.map(|(flag, file)| format!("--tls-{flag}={place}/{file}"))),
     );
     first.ask(&["sql", "-e", &format!("CREATE BACKUP SCHEDULE s TO '{place}/backups'")]).ok();
     first.ask(&["admin", "verify"]).ok();

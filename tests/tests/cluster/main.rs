@@ -32,6 +32,7 @@ mod damage;
 mod disks;
 mod functions;
 mod import;
+mod keepers;
 mod members;
 mod namespaces;
 mod network;

@@ -14,7 +14,7 @@ const PORT: u16 = 7_100;
 
 /// Network namespaces with names such as `mPID-N`, on a shared bridge. They are removed when this
 /// value is dropped.
-struct Net {
+pub struct Net {
     tag: String,
     third: u8,
     nodes: u32,
@@ -22,7 +22,7 @@ struct Net {
 
 impl Net {
     /// Creates the namespaces. Returns `None` if root permissions or the `ip` command are missing.
-    fn build(nodes: u32) -> Option<Net> {
+    pub fn build(nodes: u32) -> Option<Net> {
         let pid = std::process::id();
         let net = Net { tag: format!("m{pid}"), third: (pid % 250) as u8, nodes };
         // If a step fails, `net` is dropped, which removes everything that was created so far.
@@ -40,6 +40,18 @@ impl Net {
             net.ip(&format!("-n {space} link set lo up"))?;
         }
         Some(net)
+    }
+
+    /// Adds a server in its namespace.
+    pub fn add(&self, cluster: &mut Cluster, node: u32) {
+        cluster.add(node, Some(format!("{}:{PORT}", self.place(&node.to_string()))));
+        cluster.member(node).within =
+            ["ip", "netns", "exec", &self.space(node)].map(str::to_owned).to_vec();
+    }
+
+    /// Sets a server's link `up` or `down`.
+    pub fn set_link(&self, node: u32, state: &str) {
+        self.ip(&format!("link set {} {state}", self.cable(node))).expect("the link exists");
     }
 
     fn ip(&self, what: &str) -> Option<()> {
@@ -81,19 +93,14 @@ fn the_leaders_cable_is_pulled() {
     let Some(net) = Net::build(3) else {
         return cannot(name, "network namespaces need root, and `ip`");
     };
-    for node in 1..=3 {
-        let address = format!("{}:{PORT}", net.place(&node.to_string()));
-        cluster.add(node, Some(address));
-        let within = ["ip", "netns", "exec", &net.space(node)];
-        cluster.member(node).within = within.map(str::to_owned).to_vec();
-    }
+    (1..=3).for_each(|node| net.add(&mut cluster, node));
     cluster.found();
     let load = Load::start(&cluster);
     let leader = cluster.busiest();
     let mut fault = Fault::begins(name, "its network namespace's link down, then up");
-    net.ip(&format!("link set {} down", net.cable(leader))).expect("it was set up");
+    net.set_link(leader, "down");
     sleep(fault_lasts());
-    net.ip(&format!("link set {} up", net.cable(leader))).expect("it was set down");
+    net.set_link(leader, "up");
     fault.is_over();
     judge(&mut cluster, load, &fault);
     drop(cluster);

@@ -20,6 +20,11 @@ pub(super) fn monotonic_ns() -> u64 {
     read_ns(ClockId::Monotonic)
 }
 
+/// Returns `CLOCK_MONOTONIC_RAW` in nanoseconds. No time service changes its rate (T8).
+pub fn raw_ns() -> u64 {
+    read_ns(ClockId::MonotonicRaw)
+}
+
 /// Returns `CLOCK_REALTIME`, the wall clock, in nanoseconds since the epoch. It may be set at any
 /// time.
 pub fn real_ns() -> u64 {

@@ -12,6 +12,9 @@ pub use simulated::{Absolute, Drift, Simulated, Skew};
 #[cfg(not(target_family = "wasm"))]
 mod clock_bound;
 #[cfg(not(target_family = "wasm"))]
+#[doc(hidden)]
+pub mod cluster;
+#[cfg(not(target_family = "wasm"))]
 mod follower;
 #[cfg(not(target_family = "wasm"))]
 mod host;

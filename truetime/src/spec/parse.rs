@@ -1,8 +1,10 @@
 //! Parses clock specifications and reports the position of an error.
 
+use super::ClusterSpec;
 use super::{
     Adjustment, ClockChange, ClockSpec, ClockSpecs, MastersSpec, SimulatedSpec, SpecError,
 };
+use crate::cluster::PROVIDER;
 use crate::duration::{UNITS, parse_nanoseconds};
 use crate::providers::LOCAL_EPSILON_US;
 use std::ops::RangeInclusive;
@@ -87,13 +89,40 @@ pub fn spec(text: &str, start: usize) -> Result<ClockSpec, SpecError> {
             let mut settings = settings(&["path"])?;
             Ok(ClockSpec::ClockBound { path: settings.text("path")? })
         }
+        PROVIDER => {
+            let hint = "leave --clock out; a client then takes the time from the servers";
+            Err(error(
+                "only `meridian server` can have the clock `cluster`".into(),
+                text,
+                start,
+                Some(hint.into()),
+            ))
+        }
         _ => {
             let near = nearest(provider, &ClockSpec::PROVIDERS).map(|near| format!("`{near}`; "));
             let all = ClockSpec::PROVIDERS.join(", ");
-            let hint = format!("{}the providers are {all}", near.unwrap_or_default());
+            let hint = format!(
+                "{}the providers are {all}; a server can also have cluster",
+                near.unwrap_or_default()
+            );
             Err(error(format!("unknown clock `{provider}`"), text, start, Some(hint)))
         }
     }
+}
+
+pub fn cluster(text: &str) -> Result<Option<ClusterSpec>, SpecError> {
+    /// The year 2100.
+    const AFTER_US_MAX: i64 = 4_102_444_800_000_000;
+    if text.split(':').next() != Some(PROVIDER) {
+        return Ok(None);
+    }
+    let mut settings =
+        Settings::new(text, text.len().min(PROVIDER.len() + 1), ',', &["after", "offset"])?;
+    let after_us = settings.number("after", 0..=AFTER_US_MAX)?.unwrap_or(0);
+    Ok(Some(ClusterSpec {
+        after: crate::Timestamp::from_micros(after_us.unsigned_abs()),
+        offset_us: settings.offset("offset")?,
+    }))
 }
 
 fn simulated(mut settings: Settings<'_>) -> Result<SimulatedSpec, SpecError> {
@@ -255,7 +284,9 @@ impl<'t> Settings<'t> {
     fn number(&mut self, key: &str, range: RangeInclusive<i64>) -> Result<Option<i64>, SpecError> {
         let Some((value, at)) = self.take(key) else { return Ok(None) };
         let parsed = value.parse::<i64>().ok().filter(|number| range.contains(number));
-        let hint = || format!("a whole number from {} to {}, in µs/s", range.start(), range.end());
+        let unit = if key == "after" { "µs since 1970" } else { "µs/s" };
+        let hint =
+            || format!("a whole number from {} to {}, in {unit}", range.start(), range.end());
         parsed.map(Some).ok_or_else(|| self.wrong(key, value, at, hint()))
     }
 

@@ -102,6 +102,11 @@ pub trait ClientClock: Send + Sync {
     fn now(&self) -> Result<Interval, Error>;
     /// Completes after `duration`.
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()>;
+    /// How many microseconds the time is ahead of the wall clocks, if it is cluster time (T14).
+    #[doc(hidden)]
+    fn ahead_of_utc_us(&self) -> Option<i64> {
+        None
+    }
 }
 
 /// The settings of a [`Client`].
@@ -130,6 +135,15 @@ pub struct ClientConfig {
     /// The approximate size in bytes of the fragments into which [`Client::move_range`] splits a
     /// large range.
     pub fragment_bytes: u64,
+}
+
+impl ClientConfig {
+    /// The time-outs of a cluster's clients. A first attempt waits about as long as a group needs to
+    /// replace a silent leader.
+    #[doc(hidden)]
+    pub fn of_cluster() -> ClientConfig {
+        ClientConfig { attempt_ms: 700, attempt_ms_max: 3_000, ..ClientConfig::default() }
+    }
 }
 
 impl Default for ClientConfig {
@@ -259,6 +273,32 @@ impl Client {
     /// `ClockUnavailable` if the clock has no error bound.
     pub async fn passed(&self, at: Timestamp) -> Result<(), Error> {
         self.inner.passed(at).await
+    }
+
+    /// See [`ClientClock::ahead_of_utc_us`].
+    #[doc(hidden)]
+    pub fn ahead_of_utc_us(&self) -> Option<i64> {
+        self.inner.clock.ahead_of_utc_us()
+    }
+
+    /// With cluster time, makes a restore begin above the timestamps in its rows (T12).
+    ///
+    /// # Errors
+    /// `FailedPrecondition` if that would take long.
+    #[doc(hidden)]
+    pub async fn await_backup_time(&self, at: Timestamp) -> Result<(), Error> {
+        const WAIT_S_MAX: u64 = 10;
+        if self.ahead_of_utc_us().is_none() {
+            return Ok(());
+        }
+        match at.since(self.now()?.earliest()).as_secs() {
+            ..=WAIT_S_MAX => self.passed(at).await,
+            ahead_s => Err(Error::FailedPrecondition(format!(
+                "the backup is {ahead_s} s ahead of this universe's time; wait that long, or stop all \
+             servers and start them with --clock cluster:after={}",
+                at.micros()
+            ))),
+        }
     }
 
     /// Sleeps for `duration` on this client's clock.

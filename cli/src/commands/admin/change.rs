@@ -299,7 +299,7 @@ pub async fn replace(
             Some(by) => format!("{left} groups left, {new} at {by}"),
             None => format!("{left} groups left"),
         };
-        Progress { left: left.max(u64::from(!is_gone)), text }
+        Progress { left: left.max(u64::from(!is_gone || keepers_lag(cluster))), text }
     };
     let label = format!("replacing {lost}");
     let done = watch(control, wait, &label, Calls::Explain(lost), replaced).await?;
@@ -332,6 +332,14 @@ pub async fn replace(
             "took_ms": took_ms(began),
         }),
     )
+}
+
+/// Whether the keepers of cluster time have yet to follow the root group's voters (T12).
+fn keepers_lag(cluster: &ClusterState) -> bool {
+    let both = cluster.time.as_ref().zip(cluster.map.groups.get(&GroupId::ROOT));
+    both.is_some_and(|(time, root)| {
+        time.keepers.iter().ne(root.members.voters.iter().map(|node| &node.0))
+    })
 }
 
 /// Returns the groups that have a voter on node `lost` and have permanently lost at least half of

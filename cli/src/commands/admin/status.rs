@@ -99,6 +99,9 @@ pub fn print(out: &mut (dyn Write + Send), cluster: &ClusterState) -> io::Result
     let root = groups.first().and_then(|group| group.leader);
     writeln!(out, "root     {}", root.map_or("no leader".into(), |node| format!("led by {node}")))?;
     writeln!(out, "lag      {}", lag_text(worst_lag(&groups)))?;
+    if let Some(time) = &cluster.time {
+        writeln!(out, "time     {}", time_text(time))?;
+    }
     if let Some(lease) = cluster.lease {
         writeln!(out, "lease    {}", units::time(lease))?;
     }
@@ -108,6 +111,22 @@ pub fn print(out: &mut (dyn Write + Send), cluster: &ClusterState) -> io::Result
     }
     writeln!(out)?;
     nodes::print(out, cluster)
+}
+
+/// The keepers, and the distance from UTC as their wall clocks have it (T14).
+fn time_text(time: &cluster::internal::Overview) -> String {
+    let name = |node: &u32| {
+        format!("n{node}{}", if time.answering.contains(node) { "" } else { " (silent)" })
+    };
+    let keepers = time.keepers.iter().map(name).reduce(|all, next| format!("{all}, {next}"));
+    let distance = time.ahead_us.map_or("no bound".into(), |us| {
+        format!(
+            "{} {} UTC",
+            units::time(std::time::Duration::from_micros(us.unsigned_abs())),
+            if us < 0 { "behind" } else { "ahead of" }
+        )
+    });
+    format!("kept by {}; {distance}", keepers.as_deref().unwrap_or("no server yet"))
 }
 
 /// Prints a warning, and its hint on the next line.
@@ -184,6 +203,7 @@ pub fn object(cluster: &ClusterState) -> serde_json::Value {
         "map_version_us": cluster.map.version.micros(),
         "lease_ms": cluster.lease.map(|lease| lease.as_millis()),
         "round_trips": Vec::from_iter(round_trips),
+        "time": cluster.time,
         "replicas_wanted": cluster.map.founding.replicas,
         "warnings": objects.collect::<Vec<_>>(),
         "root_leader": groups.first().and_then(|group| group.leader).map(|node| node.0),

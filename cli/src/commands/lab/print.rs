@@ -81,9 +81,10 @@ pub fn report(
         wrapped(out, "✗ Some results differ from the expected ones.")?;
     }
     wrapped(out, &lab::report::html::printable(&report.summary))?;
+    report.defences.iter().try_for_each(|text| wrapped(out, text))?;
     writeln!(out)?;
     findings(out, report)?;
-    for Table { title, columns, rows } in &report.tables {
+    for Table { title, columns, rows } in report.tables.iter().take(report.unfolded) {
         writeln!(out, "\n{title}")?;
         if rows.len() > ROWS_MAX {
             writeln!(out, "{} rows, shown in the report", rows.len())?;

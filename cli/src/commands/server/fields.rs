@@ -164,7 +164,7 @@ pub const FIELDS: &[Field] = &[
         kind: Text,
         default: Some("local"),
         heading: NODE,
-        help: "Choose the clock and its error bound: local (all nodes on one host), \
+        help: "Choose the clock and its error bound: local (all nodes on one host), cluster (any hosts), \
                masters:HOST:PORT,…, system, clockbound or simulated; see `meridian sql --help`",
     },
     Field {

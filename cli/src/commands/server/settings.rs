@@ -9,7 +9,7 @@ use rpc::security::{Security, SecurityError};
 use std::path::PathBuf;
 use std::time::Duration;
 use tracing_subscriber::EnvFilter;
-use truetime::spec::{ClockSpec, parse_duration};
+use truetime::spec::{ClockSpec, ClusterSpec, parse_duration};
 
 /// The log format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,6 +39,8 @@ pub struct Settings {
     /// In bytes.
     pub disk_reserve: Option<u64>,
     pub clock: ClockSpec,
+    /// It replaces `clock`.
+    pub cluster_time: Option<ClusterSpec>,
     pub tls_cert: Option<PathBuf>,
     pub tls_key: Option<PathBuf>,
     pub tls_ca: Option<PathBuf>,
@@ -77,6 +79,9 @@ impl Settings {
         let parser = Parser(effective);
         let listen = parser.required("listen", address)?;
         let init = parser.init()?;
+        let cluster_time = parser.required("clock", |text| {
+            ClusterSpec::parse(text).map_err(|error| error.to_string())
+        })?;
         let settings = Settings {
             node: parser.required("node", node)?,
             advertise: parser.optional("advertise", reachable)?,
@@ -90,7 +95,12 @@ impl Settings {
             query_disk: parser.required("query-disk-mib", query_disk)?,
             disk_reserve: parser
                 .optional("disk-reserve-mib", |text| Ok(number(text, 0..=1 << 40)? << 20))?,
-            clock: parser.required("clock", clock)?,
+            clock: if cluster_time.is_some() {
+                ClockSpec::default()
+            } else {
+                parser.required("clock", clock)?
+            },
+            cluster_time,
             tls_cert: parser.optional("tls-cert", path)?,
             tls_key: parser.optional("tls-key", path)?,
             tls_ca: parser.optional("tls-ca", path)?,

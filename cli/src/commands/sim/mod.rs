@@ -112,6 +112,9 @@ pub enum Command {
     /// Give servers old disks, damaged blocks, wrong clocks, closed ports or full disks, or salvage
     /// a lost majority; no acknowledged commit may be lost.
     Sickness(Arguments),
+    /// Keep cluster time through reboots, cuts and changes of the keepers; no reading may lie below
+    /// an earlier one (unstable).
+    Keepers(Arguments),
     /// Commit transactions of a hundred portions among faults; each takes effect whole, and every
     /// step stays short (unstable).
     Size(Arguments),
@@ -171,6 +174,15 @@ pub struct Arguments {
     /// Run this many seeds at the same time, each on one thread [default: one per core].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     threads: Option<u16>,
+    /// Give the servers and the clients the clock `cluster` (unstable).
+    #[arg(long)]
+    cluster_time: bool,
+}
+
+impl Arguments {
+    fn with_clock<T>(&self, run: impl FnOnce() -> T) -> T {
+        if self.cluster_time { sim::keepers::with_cluster_time(run) } else { run() }
+    }
 }
 
 /// A scenario stops once this many seeds have produced violations.
@@ -210,6 +222,7 @@ pub fn run(command: Command) -> Result<(), Exit> {
         Command::Streams(arguments) => (vec![AnyScenario::Drill(Drill::Streams)], arguments),
         Command::Migrations(arguments) => (vec![AnyScenario::Drill(Drill::Migrations)], arguments),
         Command::Upserts(arguments) => (vec![AnyScenario::Drill(Drill::Upserts)], arguments),
+        Command::Keepers(arguments) => (vec![AnyScenario::Keepers], arguments),
         Command::Size(arguments) => (vec![AnyScenario::Size], arguments),
         Command::Sickness(arguments) => (vec![AnyScenario::Sickness], arguments),
         Command::Everything(arguments) => (vec![AnyScenario::Everything], arguments),
@@ -225,7 +238,9 @@ pub fn run(command: Command) -> Result<(), Exit> {
         }
     }
     match arguments.seed {
-        Some(seed) => scenarios.iter().try_for_each(|scenario| one(*scenario, seed, &arguments)),
+        Some(seed) => scenarios
+            .iter()
+            .try_for_each(|scenario| arguments.with_clock(|| one(*scenario, seed, &arguments))),
         None => many(&scenarios, &arguments),
     }
 }
@@ -276,7 +291,7 @@ fn one(scenario: AnyScenario, seed: u64, arguments: &Arguments) -> Result<(), Ex
                 done.summary.violations.insert(seed, violation);
                 println!("{}", print::json(&done));
             } else {
-                print::violation(scenario, seed, &violation, arguments.plant);
+                print::violation(scenario, seed, &violation, arguments);
             }
             Err(Exit::Failed("a guarantee was violated".into()))
         }
@@ -299,7 +314,7 @@ fn many(scenarios: &[AnyScenario], arguments: &Arguments) -> Result<(), Exit> {
             bar.set_position(index * count + done);
             true
         };
-        let run = |seed| scenario.run(seed, false);
+        let run = |seed| arguments.with_clock(|| scenario.run(seed, false));
         let summary = run::many_of(&run, seeds.clone(), threads, VIOLATIONS_MAX, &on_progress);
         let done =
             ScenarioResult { scenario: *scenario, summary, seconds: began.elapsed().as_secs_f64() };
@@ -310,7 +325,7 @@ fn many(scenarios: &[AnyScenario], arguments: &Arguments) -> Result<(), Exit> {
         }
         if !arguments.json {
             for (seed, violation) in &done.summary.violations {
-                bar.suspend(|| print::violation(*scenario, *seed, violation, arguments.plant));
+                bar.suspend(|| print::violation(*scenario, *seed, violation, arguments));
             }
         }
         all.push(done);

@@ -1,7 +1,6 @@
 //! Output for `meridian sim`: details for one scenario, a table for several, or JSON.
 
 use super::scenario::AnyScenario;
-use proto::plant;
 use serde_json::{Map, Value, json};
 use sim::crash_points::Point;
 use sim::history::Violation;
@@ -137,14 +136,17 @@ pub fn violation(
     scenario: AnyScenario,
     seed: u64,
     violation: &Violation,
-    plant: Option<plant::Fault>,
+    arguments: &super::Arguments,
 ) {
-    let plant = plant.map(|fault| format!(" --plant {}", fault.name()));
-    let (name, plant) = (scenario.name(), plant.unwrap_or_default());
+    let plant = arguments.plant.map(|fault| format!(" --plant {}", fault.name()));
+    let (name, flags) = (
+        scenario.name(),
+        plant.unwrap_or_default() + if arguments.cluster_time { " --cluster-time" } else { "" },
+    );
     verdict(seed, violation);
     println!("  options   {}", scenario.options(seed));
-    println!("  again     meridian sim {name} --seed {seed} --trace{plant}");
-    println!("  shrink    meridian sim {name} --seed {seed} --shrink{plant}");
+    println!("  again     meridian sim {name} --seed {seed} --trace{flags}");
+    println!("  shrink    meridian sim {name} --seed {seed} --shrink{flags}");
 }
 
 /// Prints a violation with all that is left of its run.

@@ -18,6 +18,8 @@ pub enum AnyScenario {
     Everything,
     /// Servers that are partly wrong.
     Sickness,
+    /// Cluster time without Paxos.
+    Keepers,
     /// Large transactions. Even seeds have no faults.
     Size,
 }
@@ -28,7 +30,12 @@ impl AnyScenario {
             .into_iter()
             .map(AnyScenario::Keys)
             .chain(Drill::ALL.map(AnyScenario::Drill))
-            .chain([AnyScenario::Sickness, AnyScenario::Size, AnyScenario::Everything])
+            .chain([
+                AnyScenario::Sickness,
+                AnyScenario::Keepers,
+                AnyScenario::Size,
+                AnyScenario::Everything,
+            ])
             .collect()
     }
 
@@ -39,6 +46,7 @@ impl AnyScenario {
             AnyScenario::Everything => "everything",
             AnyScenario::Sickness => "sickness",
             AnyScenario::Size => "size",
+            AnyScenario::Keepers => "keepers",
         }
     }
 
@@ -48,6 +56,7 @@ impl AnyScenario {
             AnyScenario::Keys(scenario) => sim::scenario::options(scenario, seed).to_string(),
             AnyScenario::Drill(drill) => Plan::of_drill(drill, seed).summary(),
             AnyScenario::Everything => Plan::draw(seed).summary(),
+            AnyScenario::Keepers => "six servers and two clients".into(),
             AnyScenario::Size => format!("{:?}", of_size(seed)),
             AnyScenario::Sickness => format!("ailment {:?}", sickness::Ailment::of(seed)),
         }
@@ -66,7 +75,7 @@ impl AnyScenario {
                 simplest(Plan::of_drill(drill, seed), trace, meridian_sim_sql::run)
             }
             AnyScenario::Everything => simplest(Plan::draw(seed), trace, meridian_sim_sql::run),
-            AnyScenario::Size | AnyScenario::Sickness => {
+            AnyScenario::Size | AnyScenario::Keepers | AnyScenario::Sickness => {
                 Some((self.options(seed), self.run(seed, trace).err()?))
             }
         }
@@ -78,6 +87,7 @@ impl AnyScenario {
             AnyScenario::Drill(drill) => meridian_sim_sql::run(&Plan::of_drill(drill, seed), trace),
             AnyScenario::Everything => meridian_sim_sql::run(&Plan::draw(seed), trace),
             AnyScenario::Sickness => sickness::one(seed, trace),
+            AnyScenario::Keepers => sim::keepers::one(seed, trace),
             AnyScenario::Size => terms::run(of_size(seed), seed / 2, trace),
         }
     }

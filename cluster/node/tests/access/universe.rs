@@ -126,6 +126,7 @@ impl Universe {
             access_log: None,
             revoked: None,
             disk_reserve: None,
+            cluster_time: None,
             dropped_lines: Arc::new(|| 0),
         };
         let ((stop, stopped), (line, lines)) = (oneshot::channel(), mpsc::unbounded_channel());

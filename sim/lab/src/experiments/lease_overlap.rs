@@ -343,6 +343,11 @@ impl StaleRead {
             began_ns: operation.began_ns,
             ended_ns: Some(operation.ended_ns),
             at: Some(operation.timestamp),
+            kind: if operation.txn.is_some() {
+                sim::history::Kind::ReadWrite
+            } else {
+                sim::history::Kind::Strong
+            },
         };
         let caption = "n1 is cut off, and a new leader commits T1. By the clock of n1, its own \
                        lease has not ended, so it answers T2 without the write of T1.";

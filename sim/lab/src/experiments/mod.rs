@@ -16,6 +16,7 @@ pub mod sawtooth;
 mod scale;
 mod schema_change;
 pub mod support;
+mod time_sources;
 mod who_pays;
 
 pub use commit_wait::CommitWait;
@@ -47,6 +48,7 @@ pub const ALL: &[&dyn Experiment] = &[
     &f1::EXPERIMENT,
     &epsilon_fleet::EXPERIMENT,
     &schema_change::EXPERIMENT,
+    &time_sources::EXPERIMENT,
     &scale::EXPERIMENT,
 ];
 

@@ -10,6 +10,7 @@ mod wasm;
 
 use crate::report::html::{escape, style_sheet, table_html, verdicts_html};
 use crate::scenario::{FILE_BYTES_MAX, Files, Invalid, Origin, Scenario, with_event};
+use crate::scenario::{value_of, with_choice};
 use crate::study::Figure;
 use crate::timeline::Timeline;
 use crate::{Choice, Failure, Progress, Question, web};
@@ -17,6 +18,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use lessons::{KNOBS, LESSONS, PLAYGROUND};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The name under which the page saves its scenario.
@@ -30,7 +32,7 @@ pub fn files(
     simulator: Option<&[u8]>,
 ) -> [(&'static str, &'static str, String); 3] {
     let setup = json!({
-        "playground": { "text": scenario.unwrap_or(PLAYGROUND), "knobs": KNOBS, "isFile": scenario.is_some() },
+        "playground": { "text": scenario.unwrap_or(PLAYGROUND), "knobs": KNOBS },
         "lessons": LESSONS,
         "simulator": simulator.map(|bytes| BASE64_STANDARD.encode(bytes)),
     });
@@ -52,6 +54,9 @@ struct Request {
     /// A text, because JavaScript rounds large numbers.
     seed: String,
     set: Vec<Choice>,
+    /// The moves of sliders that the text still lacks.
+    #[serde(default)]
+    write: Vec<Choice>,
     /// Events that the text still lacks, each as its lines.
     add: Vec<Vec<String>>,
 }
@@ -60,6 +65,9 @@ struct Request {
 struct Answer<'s> {
     text: &'s str,
     command: &'s str,
+    defences: &'s Option<String>,
+    /// The value that the text gives each slider.
+    values: BTreeMap<&'static str, Option<String>>,
     figures: &'s [Figure],
     /// The lesson's answer, if this run solves it.
     solution: Option<&'s str>,
@@ -82,9 +90,10 @@ pub(crate) fn refusal(message: &str) -> String {
 }
 
 fn run(request: &[u8], files: Arc<Files>, progress: &dyn Progress) -> Result<String, Failure> {
-    let Request { lesson, text, seed, set, add } = serde_json::from_slice(request)
+    let Request { lesson, text, seed, set, write, add } = serde_json::from_slice(request)
         .map_err(|error| Failure::Invalid(format!("the request is damaged: {error}")))?;
-    if text.len() as u64 > FILE_BYTES_MAX || set.len().max(add.len()) > CHANGES_MAX {
+    if text.len() as u64 > FILE_BYTES_MAX || set.len().max(add.len()).max(write.len()) > CHANGES_MAX
+    {
         return Err(Failure::Invalid(format!(
             "a scenario has at most {FILE_BYTES_MAX} bytes and {CHANGES_MAX} changes"
         )));
@@ -92,6 +101,10 @@ fn run(request: &[u8], files: Arc<Files>, progress: &dyn Progress) -> Result<Str
     let seed = seed.trim().parse().map_err(|_| {
         Failure::Invalid(format!("the seed must be a whole number from 0 to {}", u64::MAX))
     })?;
+    let text = write
+        .iter()
+        .try_fold(text, with_choice)
+        .map_err(|error| Failure::Invalid(error.to_string()))?;
     let lines = text.lines().count();
     let text = add.iter().fold(text, |text, lines| with_event(text, lines));
     // The editor lacks the lines of a new event.
@@ -110,9 +123,13 @@ fn run(request: &[u8], files: Arc<Files>, progress: &dyn Progress) -> Result<Str
         .map(|note| format!("<p>{}</p>", escape(note)));
     let solved =
         LESSONS.iter().find(|known| known.name == lesson && known.accepts(&text, &set, &study));
+    let knobs =
+        LESSONS.iter().find(|known| known.name == lesson).map_or(&KNOBS[..], |known| &known.knobs);
     let answer = Answer {
+        values: knobs.iter().map(|knob| (knob.key, value_of(&text, knob.key))).collect(),
         text: &text,
         command: &study.command,
+        defences: &study.defences,
         figures: &study.figures,
         solution: solved.map(|lesson| lesson.answer),
         verdicts: verdicts_html(&study.verdicts),

@@ -4,8 +4,10 @@
 //! that the process read from its clock. A band that leaves its line is a clock that breaks T1.
 //! This module selects what is shown from a [`Recording`], and `svg` draws it.
 
+pub mod decisions;
 mod svg;
 
+use decisions::Decision;
 use proto::TxnId;
 use sim::history::{Actor, Kind, Operation};
 use sim::internal::Party;
@@ -34,6 +36,7 @@ pub struct Subject {
     /// `None` if the client never learned the outcome.
     pub ended_ns: Option<u64>,
     pub at: Option<Timestamp>,
+    pub kind: Kind,
 }
 
 impl Subject {
@@ -46,6 +49,7 @@ impl Subject {
             began_ns: operation.began_ns,
             ended_ns: Some(operation.ended_ns).filter(|ns| *ns != u64::MAX),
             at: operation.at(),
+            kind: operation.kind,
         }
     }
 
@@ -64,8 +68,8 @@ impl Subject {
 
 impl From<&Actor> for Subject {
     fn from(actor: &Actor) -> Subject {
-        let Actor { client, txn, began_ns, ended_ns, at, .. } = *actor;
-        Subject { name: actor.name.clone(), client, txn, began_ns, ended_ns, at }
+        let Actor { client, txn, began_ns, ended_ns, at, kind, .. } = *actor;
+        Subject { name: actor.name.clone(), client, txn, began_ns, ended_ns, at, kind }
     }
 }
 
@@ -76,6 +80,9 @@ struct Thread {
     hops: Vec<Hop>,
     /// The coordinator, and its commit wait.
     wait: Option<(Party, Range<u64>)>,
+    /// When true time reaches its timestamp.
+    stamp_ns: Option<u64>,
+    decisions: Vec<Decision>,
 }
 
 impl Thread {
@@ -84,16 +91,18 @@ impl Thread {
         let hops: Vec<Hop> = hops.take(HOPS_MAX).cloned().collect();
         let wait = subject.txn.and_then(|txn| recording.waits.get(&txn));
         let wait = wait.map(|(node, during)| (Party::Server(*node), during.clone()));
-        Thread { subject: subject.clone(), hops, wait }
+        Thread {
+            subject: subject.clone(),
+            hops,
+            wait,
+            stamp_ns: subject.at.map(|at| recording.when(at)),
+            decisions: decisions::of(subject, recording),
+        }
     }
 
     fn end_ns(&self) -> u64 {
         let last = self.hops.last().map(|hop| hop.during.end);
         self.subject.ended_ns.or(last).unwrap_or(self.subject.began_ns)
-    }
-
-    fn timestamp_ns(&self) -> Option<u64> {
-        self.subject.at.map(|at| at.micros() * 1_000)
     }
 
     fn parties(&self) -> impl Iterator<Item = Party> {
@@ -172,12 +181,18 @@ impl Picture {
     }
 }
 
-/// The time shown: the transactions, and those of their timestamps that are near.
+/// The time shown: the transactions, and those of their timestamps and intervals that are near.
 fn window(start_ns: u64, threads: &[Thread]) -> Range<u64> {
     let end_ns = threads.iter().map(Thread::end_ns).fold(start_ns + WAIT_NS_MIN, u64::max);
     let reach_ns = end_ns - start_ns;
     let near = start_ns.saturating_sub(reach_ns)..end_ns + reach_ns;
-    let stamps = threads.iter().filter_map(Thread::timestamp_ns).filter(|ns| near.contains(ns));
+    let ends =
+        threads.iter().flat_map(|thread| &thread.decisions).flat_map(|decision| decision.ends_ns);
+    let stamps = threads
+        .iter()
+        .filter_map(|thread| thread.stamp_ns)
+        .chain(ends)
+        .filter(|ns| near.contains(ns));
     let margin_ns = reach_ns / 30;
     stamps.clone().fold(start_ns, u64::min).saturating_sub(margin_ns)
         ..stamps.fold(end_ns, u64::max) + margin_ns
@@ -208,6 +223,7 @@ mod tests {
         recording.waits.insert(txn, (NodeId(1), 101 * MS..103 * MS));
         recording.reading(server, 101 * MS, Interval::around_ns((101 + ahead_ms) * MS, MS));
         let subject = Subject {
+            kind: Kind::ReadWrite,
             name: "T1".into(),
             client: 1,
             txn: Some(txn),

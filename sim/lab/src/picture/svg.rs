@@ -1,5 +1,6 @@
 //! Draws a picture as SVG. In a page it takes the page's colours; as a file it has its own.
 
+use super::decisions::Decision;
 use super::{Lane, Picture, Thread};
 use crate::report::html::escape;
 use plotters::coord::ranged1d::Ranged;
@@ -12,7 +13,7 @@ const WIDTH: f64 = 920.0;
 const LEFT: f64 = 112.0;
 const RIGHT: f64 = WIDTH - 24.0;
 const TOP: f64 = 8.0;
-const LANE: f64 = 58.0;
+const LANE: f64 = 84.0;
 /// How far the band with the largest error reaches from its line.
 const BAND: f64 = 22.0;
 /// The height of a line of text, and the estimated width of a letter.
@@ -46,6 +47,7 @@ impl Picture {
             self.draw_thread(&mut canvas, thread, colour);
             self.draw_timestamp(&mut canvas, thread, self.timestamp_y(index), colour);
         }
+        coloured().for_each(|(thread, colour)| self.draw_intervals(&mut canvas, thread, colour));
         // Messages come last, because their labels give way to all others.
         coloured().for_each(|(thread, colour)| self.draw_messages(&mut canvas, thread, colour));
         let legend = self.legend(axis_y + 3.8 * LINE);
@@ -161,8 +163,30 @@ impl Picture {
         }
     }
 
+    fn draw_intervals(&self, canvas: &mut Canvas, thread: &Thread, colour: &str) {
+        for Decision { party, at_ns, ends_ns, by_latest, label } in
+            thread.decisions.iter().filter(|_| self.has_bounds)
+        {
+            let ([left, right], line) = (ends_ns.map(|ns| self.x(ns)), self.y(*party));
+            let y = line + if *by_latest { -BAND - 6.0 } else { BAND + 6.0 };
+            canvas.line((left, y), (right, y), colour, "stroke-width=\"2\"");
+            canvas.line((self.x(*at_ns), y), (left, y), colour, "stroke-dasharray=\"1 2\"");
+            [left, right].into_iter().for_each(|x| {
+                canvas.line((x, y - 5.0), (x, y + 5.0), colour, "stroke-width=\"2\"")
+            });
+            canvas.line(
+                (self.x(*at_ns), line),
+                (self.x(*at_ns), y),
+                colour,
+                "stroke-dasharray=\"1 2\"",
+            );
+            let text = format!("[{:.1}, {:.1}] {label}", self.ms(ends_ns[0]), self.ms(ends_ns[1]));
+            canvas.text((left + 4.0, y + if *by_latest { -6.0 } else { 14.0 }), &text, colour);
+        }
+    }
+
     fn draw_timestamp(&self, canvas: &mut Canvas, thread: &Thread, y: f64, colour: &str) {
-        let Some(at_ns) = thread.timestamp_ns() else { return };
+        let Some(at_ns) = thread.stamp_ns else { return };
         let x = self.x(at_ns);
         canvas.line((x, TOP), (x, y), colour, "stroke-dasharray=\"2 4\"");
         canvas.diamond((x, y), colour);

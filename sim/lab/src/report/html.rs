@@ -33,15 +33,22 @@ pub(crate) fn study_page(study: &Study) -> String {
     body += &format!("<h1>{}</h1>\n", escape(&report.title));
     body += &format!("<p class=\"question\">{}</p>\n", escape(report.question));
     body += &verdicts_html(&study.verdicts);
-    body += &format!("{}</header>\n<main>\n", answer(report));
+    body += &answer(report);
+    body.extend(study.defences.iter().map(|text| format!("<p>{}</p>\n", escape(text))));
+    body += "</header>\n<main>\n";
     body += &section("Timeline", exhibits.iter().map(exhibit_html));
-    body += &findings(report);
+    let (findings, is_sweep) = (findings(report), study.unfolded < usize::MAX);
+    body += if is_sweep { "" } else { &findings };
     // The timeline draws the latencies of a scenario.
     let charts =
         report.charts.iter().filter(|chart| study.scenario.is_none() || chart.title != LATENCY);
-    body += &section("Charts", charts.map(|chart| chart_html(chart, &study.categories)));
+    body += &section(
+        "Charts",
+        folded(charts.map(|chart| chart_html(chart, &study.categories)), study.unfolded),
+    );
+    body += if is_sweep { &findings } else { "" };
     body += &report.history.as_ref().map(story).unwrap_or_default();
-    body += &section("Numbers", report.tables.iter().map(table_html));
+    body += &section("Numbers", folded(report.tables.iter().map(table_html), study.unfolded));
     let paragraph = |note: &String| format!("<p>{}</p>\n", escape(note));
     body += &section("How to read this", report.notes.iter().map(paragraph));
     body += &section(
@@ -166,6 +173,18 @@ fn section(title: &str, parts: impl Iterator<Item = String>) -> String {
         return inside;
     }
     format!("<section>\n<h2>{title}</h2>\n{inside}</section>\n")
+}
+
+/// The first parts, and the others behind a click.
+fn folded(parts: impl Iterator<Item = String>, shown: usize) -> impl Iterator<Item = String> {
+    let mut parts = Vec::from_iter(parts);
+    let rest = parts.split_off(shown.min(parts.len()));
+    let more = format!(
+        "<details>\n<summary>{} figures that change less</summary>\n{}</details>\n",
+        rest.len(),
+        rest.concat()
+    );
+    parts.into_iter().chain((!rest.is_empty()).then_some(more))
 }
 
 fn findings(report: &Report) -> String {

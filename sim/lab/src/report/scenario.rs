@@ -71,6 +71,8 @@ pub fn study(scenario: &Scenario, outcome: &Outcome, seed: u64, command: String)
     groups(&mut study, scenario);
     super::verdicts::add(&mut study, scenario, outcome);
     study.exhibits.push(outcome.exhibit.clone());
+    study.exhibits[0].timeline.caption = study.summary.clone();
+    study.defences = Some(defences(scenario));
     if let Some((story, cycle)) = outcome.stories.first() {
         study.tell(
             "One of the anomalies",
@@ -99,11 +101,25 @@ pub fn study(scenario: &Scenario, outcome: &Outcome, seed: u64, command: String)
              clock does not use.",
         );
     }
-    if scenario.machines.iter().any(|machine| machine.clock.epsilon_ns.is_none()) {
+    if !scenario.has_cluster_time
+        && scenario.machines.iter().any(|machine| machine.clock.epsilon_ns.is_none())
+    {
         study.note(GROWTH_OF_EPSILON);
     }
     study.note(explanation(scenario.ordering));
     study
+}
+
+/// Says which defences against wrong clocks a run has had.
+fn defences(scenario: &Scenario) -> String {
+    let checks_rates = scenario.has_cluster_time
+        || scenario.machines.iter().any(|it| it.clock.poll_ns.is_some() && it.clock.evict);
+    let [waits, compares, checks] =
+        [scenario.has_commit_wait, scenario.compares_clocks, checks_rates]
+            .map(|is_on| if is_on { "on" } else { "off" });
+    format!(
+        "Defences: commit wait {waits}, comparison of the servers' clocks {compares}, check of the oscillators {checks}."
+    )
 }
 
 /// What an ordering promises.
@@ -191,6 +207,10 @@ fn headline(scenario: &Scenario, outcome: &Outcome) -> String {
     sentences.extend(broken.map(|(invariant, _)| format!("“{}” is broken.", invariant.name)));
     let wrong = outcome.clocks.iter().filter(|clock| clock.miss_ms > 0.0).count();
     sentences.push(match wrong_clock(scenario, outcome) {
+        // True time is the highest `earliest`, so a fast clock makes a right one miss it.
+        Some(clock) if scenario.has_cluster_time => {
+            format!("Two clocks contradicted each other, by up to {} ms.", cell(clock.miss_ms, 3))
+        }
         Some(clock) if wrong > 1 => format!(
             "{wrong} of {} clocks exceeded their bound, by up to {} ms.",
             outcome.clocks.len(),
@@ -211,6 +231,15 @@ fn headline(scenario: &Scenario, outcome: &Outcome) -> String {
     if unbounded > 0 {
         sentences.push(format!("For a time, {unbounded} of the clocks had no bound."));
     }
+    let evicted = outcome.clocks.iter().filter_map(|clock| {
+        Some((
+            clock.party,
+            clock.loss.as_ref().filter(|(_, error)| error.status == truetime::Status::Broken)?,
+        ))
+    });
+    sentences.extend(evicted.take(1).map(|(party, (at_ns, error))| {
+        format!("At {}, {party} was evicted: {}.", super::verdicts::time(*at_ns), error.reason)
+    }));
     let longest_ns = outcome.outages.iter().map(|outage| outage.end - outage.start).max();
     sentences
         .extend(longest_ns.map(|ns| format!("An outage lasted {}.", super::verdicts::time(ns))));
@@ -354,6 +383,16 @@ fn unbounded_percent(clock: &ClockCourse) -> f64 {
 fn clocks(study: &mut Study, scenario: &Scenario, outcome: &Outcome) {
     let Some(worst) = outcome.clocks.first() else { return };
     study.figure("error beyond the bound", "ms", worst.miss_ms);
+    study.figure(
+        "largest ε",
+        "ms",
+        highest(outcome.clocks.iter().flat_map(|clock| &clock.epsilon).map(|point| point.1)),
+    );
+    study.figure(
+        "clocks without a bound",
+        "",
+        outcome.clocks.iter().filter(|clock| clock.loss.is_some()).count() as f64,
+    );
     let mut chart = over_time("The worst clocks", "distance from true time", scenario, outcome)
         .caption("A clock is honest while its error stays below its ε. In a gap it has no bound.")
         .series(format!("ε of {}", worst.party), Style::Dashed, worst.epsilon.clone());

@@ -62,6 +62,7 @@ fn consistency(scenario: &Scenario, outcome: &Outcome) -> (Grade, String) {
         _ if scenario.workload.has_snapshot_isolation() => {
             "snapshot isolation permits some that this check misses".into()
         }
+        Some(_) if scenario.has_cluster_time => "two clocks contradicted each other".into(),
         Some(clock) => format!("the clock of {} exceeded its bound", clock.party),
         None => return (Grade::Good, format!("No anomaly in {done}.")),
     };
@@ -118,12 +119,35 @@ fn cost(study: &mut Study, scenario: &Scenario, outcome: &Outcome) -> String {
     if latencies.is_empty() {
         return "No transaction could be measured.".into();
     }
+    study.figure("median latency", "ms", percentile(&latencies, 50.0));
+    let wait = format!(
+        ", commit wait {} ms",
+        cell(study.figure("mean commit wait", "ms", outcome.commit_wait_ms), 1)
+    );
+    let kinds =
+        [(false, "Writes", &wait[..]), (true, "Reads", "")].map(|(only_reads, name, more)| {
+            let own = outcome
+                .journal
+                .entries
+                .iter()
+                .filter(|it| it.failure.is_none() && it.only_reads == only_reads);
+            let all = Some(Vec::from_iter(own.map(|it| it.latency_ns as f64 / MS as f64)))
+                .filter(|all| !all.is_empty())?;
+            let median = study.figure(
+                format!("median latency of {}", name.to_lowercase()),
+                "ms",
+                percentile(&all, 50.0),
+            );
+            Some(format!(
+                "{name}: median {} ms, longest {} ms{more}. ",
+                cell(median, 1),
+                cell(percentile(&all, 100.0), 1)
+            ))
+        });
     format!(
-        "Median {} ms, longest {} ms, commit wait {} ms. {} transactions/s.",
-        cell(study.figure("median latency", "ms", percentile(&latencies, 50.0)), 1),
-        cell(percentile(&latencies, 100.0), 1),
-        cell(study.figure("mean commit wait", "ms", outcome.commit_wait_ms), 1),
-        cell(throughput, 1),
+        "{}{} transactions/s.",
+        String::from_iter(kinds.into_iter().flatten()),
+        cell(throughput, 1)
     )
 }
 

@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use rand::Rng;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
+use truetime::Status;
 use truetime::daemon::DaemonConfig;
 use truetime::internal::SmallRng;
 use truetime::{ClockError, Interval};
@@ -65,6 +66,17 @@ pub struct Claim {
 }
 
 impl Claim {
+    /// An interval, compared with the time that counts as true.
+    pub fn of(interval: Interval, true_ns: u64) -> Claim {
+        let epsilon_ns = (interval.latest().micros() - interval.earliest().micros()) * 500;
+        Claim {
+            error_ns: (interval.earliest().micros() * 1_000 + epsilon_ns)
+                .wrapping_sub(true_ns)
+                .cast_signed(),
+            epsilon_ns,
+        }
+    }
+
     pub fn interval(self, now_ns: u64) -> Interval {
         Interval::around_ns(now_ns.saturating_add_signed(self.error_ns), self.epsilon_ns)
     }
@@ -76,6 +88,10 @@ pub struct PhysicalClock {
     /// The most by which the error has exceeded ε.
     pub worst_miss_ns: u64,
     pub readings: Readings,
+    /// Why the probes withhold the bound. The clock still gives its intervals to them.
+    pub doubt: Option<ClockError>,
+    /// When it first had no bound, and why. An eviction replaces another reason.
+    pub loss: Option<(i64, ClockError)>,
 }
 
 /// A machine as its daemon sees it.
@@ -93,6 +109,8 @@ impl PhysicalClock {
             host,
             worst_miss_ns: 0,
             readings: Readings::default(),
+            doubt: None,
+            loss: None,
         }
     }
 
@@ -101,18 +119,36 @@ impl PhysicalClock {
         self.poller = self.host.start_daemon(false);
     }
 
-    pub fn read(&mut self) -> Result<Claim, ClockError> {
-        let claim = self.claim();
-        let at_ns = self.host.schedule.elapsed_ns();
-        if at_ns >= 0 && self.host.schedule.end_ns.get().is_none() {
-            let ends =
-                |it: &Claim| [-1, 1].map(|side| it.error_ns + side * it.epsilon_ns.cast_signed());
-            self.readings.add(at_ns, claim.as_ref().ok().map(ends));
+    /// Records a reading of the machine.
+    pub fn note(&mut self, claim: Result<Claim, &ClockError>) {
+        let (schedule, claim) = (
+            &self.host.schedule,
+            claim.and_then(|claim| self.doubt.as_ref().map_or(Ok(claim), Err)),
+        );
+        if schedule.end_ns.get().is_some() {
+            return;
         }
-        claim
+        if let Ok(Claim { error_ns, epsilon_ns }) = claim {
+            self.worst_miss_ns =
+                self.worst_miss_ns.max(error_ns.unsigned_abs().saturating_sub(epsilon_ns));
+        }
+        let at_ns @ 0.. = schedule.elapsed_ns() else { return };
+        self.readings.add(
+            at_ns,
+            claim
+                .ok()
+                .map(|it| [-1, 1].map(|side| it.error_ns + side * it.epsilon_ns.cast_signed())),
+        );
+        if let Err(error) = claim
+            && self.loss.as_ref().is_none_or(|(_, first)| {
+                error.status == Status::Broken && first.status != error.status
+            })
+        {
+            self.loss = Some((at_ns, error.clone()));
+        }
     }
 
-    fn claim(&mut self) -> Result<Claim, ClockError> {
+    pub fn claim(&mut self) -> Result<Claim, ClockError> {
         let now_ns = self.host.schedule.now_ns();
         let mut middle_ns = self.host.local_ns(now_ns);
         let mut measured_ns = 0;
@@ -128,10 +164,7 @@ impl PhysicalClock {
         let error_ns =
             middle_ns.wrapping_sub(now_ns).cast_signed() + offset_ns.signum() * reached_ns;
         let epsilon_ns = epsilon_ns.map_or(measured_ns, i64::unsigned_abs);
-        if self.host.schedule.end_ns.get().is_none() {
-            self.worst_miss_ns =
-                self.worst_miss_ns.max(error_ns.unsigned_abs().saturating_sub(epsilon_ns));
-        }
+
         Ok(Claim { error_ns, epsilon_ns })
     }
 }

@@ -4,8 +4,8 @@ use super::Run;
 use super::journal::Journal;
 use super::network::{OPERATOR, party};
 use crate::picture::{Picture, Subject};
-use crate::report::verdicts::time;
 use crate::scenario::{Happening, Mix, Ordering};
+use crate::timeline::CLOCKS;
 use crate::timeline::{Exhibit, Fault, Moment, Timeline, Transaction, number};
 use history::{Anomaly, Cell, Cycle, Operation, Story};
 use proto::Key;
@@ -24,6 +24,7 @@ pub struct Evidence<'r> {
     pub culprits: &'r BTreeMap<usize, Anomaly>,
     pub stories: &'r [(Story, Cycle)],
     pub outages: &'r [Range<i64>],
+    pub clocks: &'r [super::ClockCourse],
 }
 
 impl Evidence<'_> {
@@ -37,30 +38,47 @@ impl Evidence<'_> {
         for (story, _) in self.stories {
             let (initial, rest) = story.anomaly.name().split_at(1);
             let subjects: Vec<Subject> = story.actors.iter().map(Subject::from).collect();
-            let picture = self.draw(&(initial.to_uppercase() + rest), &story.why, &subjects);
-            timeline.show(&picture, &picture.title, &story.why);
+            let caption = format!("{} {}", story.why, self.cause(story.anomaly));
+            let picture = self.draw(&(initial.to_uppercase() + rest), &caption, &subjects);
+            timeline.show(&picture, &picture.title, &caption);
             pictures.push(picture);
         }
         let moments = [self.breaches(&timeline), self.disturbances(&timeline)].concat();
         timeline.moments.extend(moments);
+        let slowest = [false, true].map(|only_reads| self.slowest(only_reads));
         if let Mix::Steps(_) = self.run.scenario.workload.mix {
-            let first = timeline.transactions.iter().map(|it| it.start).min().unwrap_or(0);
-            timeline.moments.push(moment(
-                "The script",
-                "All its steps.".into(),
-                first..timeline.end,
-            ));
+            timeline.moments.push(self.script(&timeline, slowest.iter().flatten().next()));
         }
-        if let Some(picture) = self.slowest() {
-            let writes = picture.subjects().any(|subject| subject.txn.is_some());
-            timeline.show(
-                &picture,
-                if writes { "The slowest commit" } else { "The slowest read" },
-                "",
+        for subject in slowest.into_iter().flatten() {
+            let (title, caption) = (
+                if subject.txn.is_some() { "The slowest commit" } else { "The slowest read" },
+                self.cost(&subject),
             );
-            pictures.extend(self.stories.is_empty().then_some(picture));
+            let picture = self.draw("No anomaly", &caption, &[subject]);
+            timeline.show(&picture, title, &caption);
+            pictures.extend(pictures.is_empty().then_some(picture));
         }
+        if timeline.has_bounds {
+            timeline.moments.push(Moment {
+                start: 0,
+                end: timeline.end,
+                ..moment(CLOCKS, self.course_of_clocks(), 0..0)
+            });
+        }
+        timeline.has_intervals = self.run.scenario.ordering == Ordering::TrueTime;
         Exhibit { timeline: timeline.finish(self.recording), pictures }
+    }
+
+    fn script(&self, timeline: &Timeline, slowest: Option<&Subject>) -> Moment {
+        let all = || timeline.transactions.iter();
+        let during = all().map(|it| it.start).min().unwrap_or(0)
+            ..all().map(|it| it.end).max().unwrap_or(timeline.end);
+        let failure =
+            all().find_map(|it| Some(format!("“{}” fails: {}.", it.name, it.failure.as_ref()?)));
+        let cost = slowest.map(|subject| {
+            self.cost(&Subject { name: "The slowest transaction".into(), ..subject.clone() })
+        });
+        moment("The script", failure.or(cost).unwrap_or("No step has run.".into()), during)
     }
 
     fn lanes(&self, end_ns: i64) -> Timeline {
@@ -89,6 +107,7 @@ impl Evidence<'_> {
                 start: entry.during.start / 1_000,
                 end: entry.during.end / 1_000,
                 latency: entry.latency_ns / 1_000,
+                reads: entry.only_reads,
                 failure: entry.failure.as_ref().map(ToString::to_string),
                 ..Transaction::default()
             };
@@ -102,7 +121,7 @@ impl Evidence<'_> {
             None => number(key, cell),
         };
         for (position, operation) in self.history.iter().enumerate() {
-            if let Some(transaction) = timeline.describe(operation, &value)
+            if let Some(transaction) = timeline.describe(operation, &value, self.recording)
                 && let Some(anomaly) = self.culprits.get(&position)
             {
                 transaction.anomaly = Some(anomaly.name());
@@ -162,7 +181,7 @@ impl Evidence<'_> {
             let stamp = Some(checked.broken_ns.first()? / 1_000);
             let position = timeline.transactions.iter().position(|it| it.stamp == stamp)?;
             let Transaction { start, end, .. } = timeline.transactions[position];
-            let caption = format!("“{}” does not hold after T1.", invariant.name);
+            let caption = format!("“{}” does not hold in the state that T1 commits. It held in each earlier one that was checked.", invariant.name);
             Some(Moment {
                 subjects: vec![(position, "T1".into())],
                 ..moment("A broken invariant", caption, start..end)
@@ -174,9 +193,7 @@ impl Evidence<'_> {
     /// The longest outage, and the elections that were won.
     fn disturbances(&self, timeline: &Timeline) -> Vec<Moment> {
         let outage = self.outages.iter().max_by_key(|it| it.end - it.start).map(|outage| {
-            let caption =
-                format!("A client gets no answer for {}.", time(outage.end - outage.start));
-            moment("The outage", caption, outage.start / 1_000..outage.end / 1_000)
+            moment("The outage", self.outage(outage), outage.start / 1_000..outage.end / 1_000)
         });
         let phases =
             |activity| self.recording.phases().iter().filter(move |it| it.activity == activity);
@@ -186,7 +203,8 @@ impl Evidence<'_> {
                     == (leader.node, leader.group, leader.during.start)
             })?;
             let title = format!("{} is elected in {}", won.node, won.group);
-            let caption = "It asks whether the others would vote for it, and then for their votes.";
+            let caption = "The old lease has certainly ended, because the earliest time lies after it. The \
+                           server asks whether the others would vote for it, and then for their votes.";
             Some(moment(
                 &title,
                 caption.into(),
@@ -196,19 +214,17 @@ impl Evidence<'_> {
         outage.into_iter().chain(elections.take(ELECTIONS_SHOWN)).collect()
     }
 
-    /// The slowest commit, or else the slowest read.
-    fn slowest(&self) -> Option<Picture> {
+    /// The slowest commit, or the slowest read.
+    fn slowest(&self, only_reads: bool) -> Option<Subject> {
         let ended = self
             .history
             .iter()
             .filter(|it| it.at().is_some() && it.ended_ns != u64::MAX && it.client > 0);
         let timed = ended.filter(|it| self.run.schedule.relative(it.began_ns) >= 0);
-        let slowest = timed.max_by_key(|it| (!it.read_only(), it.ended_ns - it.began_ns))?;
-        Some(self.draw(
-            "No anomaly",
-            "The slowest transaction of its kind.",
-            &[Subject::new("T1", slowest)],
-        ))
+        let slowest = timed
+            .filter(|it| it.read_only() == only_reads)
+            .max_by_key(|it| it.ended_ns - it.began_ns)?;
+        Some(Subject::new("T1", slowest))
     }
 
     fn draw(&self, title: &str, caption: &str, subjects: &[Subject]) -> Picture {

@@ -43,7 +43,7 @@ fn states(run: &Run<'_>) -> Vec<Timestamp> {
     let commits = run.world.lock().commits();
     let mut states: BTreeSet<Timestamp> =
         commits.iter().filter(|(txn, _)| txn.client > 0).map(|(_, (at, _))| *at).collect();
-    states.insert(Timestamp::from_micros(run.schedule.zero_ns.get().map_or(0, |ns| ns / 1_000)));
+    states.insert(run.journal.borrow().first_state);
     states.into_iter().collect()
 }
 
@@ -65,7 +65,9 @@ async fn check_one(
                     checked.read += 1;
                     checked.has_rows |= holds.is_some();
                     if holds == Some(false) {
-                        checked.broken_ns.push(run.schedule.relative(at.micros() * 1_000));
+                        checked
+                            .broken_ns
+                            .push(run.schedule.relative(run.journal.borrow().recording.when(*at)));
                     }
                 }
                 Err(error) if is_mistake(run, &error) => {

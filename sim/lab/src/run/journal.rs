@@ -30,8 +30,10 @@ pub struct Journal {
     pub invariants: Vec<Checked>,
     pub(super) leader_changes: u64,
     pub(super) leader_changes_at_start: Option<u64>,
-    /// When the current transaction of each client began.
-    pub(super) open: BTreeMap<u32, u64>,
+    /// When the current transaction of each client began, and whether it only reads.
+    pub(super) open: BTreeMap<u32, (u64, bool)>,
+    /// True time at the end of the set-up.
+    pub(super) first_state: Timestamp,
     /// The attempts with snapshot isolation, by their client and the timestamp of their snapshot.
     pub(super) isolated: BTreeMap<(u32, Timestamp), TxnId>,
     /// The servers that events have crashed.
@@ -81,6 +83,7 @@ pub struct Entry {
     /// The time that it has waited for the database.
     pub latency_ns: i64,
     pub failure: Option<Failed>,
+    pub only_reads: bool,
 }
 
 /// Why a transaction has failed.
@@ -133,13 +136,14 @@ impl Run<'_> {
                 timing.first_error.get_or_insert_with(|| error.to_string());
             }
         }
-        let began_ns = journal.open.remove(&client).unwrap_or(now_ns);
+        let (began_ns, only_reads) = journal.open.remove(&client).unwrap_or((now_ns, false));
         journal.entries.push(Entry {
             name: name.into(),
             client,
             during: self.schedule.relative(began_ns)..self.schedule.relative(now_ns),
             latency_ns: result.as_ref().map_or(now_ns - began_ns, |ns| *ns).cast_signed(),
             failure: result.err(),
+            only_reads,
         });
     }
 }

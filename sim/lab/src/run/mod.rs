@@ -3,6 +3,7 @@
 //! The clients are futures on one thread. Whenever all of them wait, the world handles its next
 //! event. So a seed determines the whole run.
 
+mod captions;
 mod clock;
 mod disturb;
 mod drive;
@@ -43,6 +44,7 @@ use std::cell::RefCell;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
+use truetime::Timestamp;
 use truetime::TrueTime;
 use truetime::internal::SmallRng;
 use txn::client::{Client, ClientClock, ClientConfig, Placement};
@@ -148,6 +150,17 @@ impl<'s> Run<'s> {
         });
         let links = Arc::new(Links::new(schedule.clone(), seed));
         world.surround(links.clone());
+        if scenario.has_cluster_time {
+            links.keep_cluster_time(&mut world);
+        }
+        if scenario.compares_clocks {
+            world.compare_clocks(
+                scenario
+                    .all(Role::Server)
+                    .filter(|(_, server)| !server.clock.evict)
+                    .map(|(index, _)| node(index)),
+            );
+        }
         let mut ports = Vec::new();
         for (party, clock) in links.clocks.clone() {
             match party {
@@ -172,14 +185,10 @@ impl<'s> Run<'s> {
     }
 
     fn config(&self, client: u32) -> ClientConfig {
-        // A lease outlasts a commit, so half of one is enough for an answer. Servers refuse 20 s.
-        let attempt_ms = (self.scenario.lease_ns / MS / 2).clamp(500, 19_000) as u64;
         ClientConfig {
             client: client.into(),
             seed: self.seed ^ u64::from(client),
-            attempt_ms,
-            operation_ms: (4 * attempt_ms).max(10_000),
-            ..ClientConfig::default()
+            ..ClientConfig::of_cluster()
         }
     }
 
@@ -229,7 +238,7 @@ impl<'s> Run<'s> {
             let cause = clocks.find_map(|(party, clock)| {
                 Some(format!(
                     "{party} has no bound, because {}",
-                    clock.0.lock().claim().err()?.reason
+                    clock.0.lock().bound().err()?.reason
                 ))
             });
             let cause = cause.unwrap_or("the lease is too short for the measured ε".into());
@@ -241,11 +250,14 @@ impl<'s> Run<'s> {
     /// Ends the set-up, and waits for time zero.
     async fn start(&self) {
         let offset_ns = self.scenario.machines.iter().map(|it| it.clock.offset_ns(0).abs()).max();
-        let lead_ns = SECOND + GLIDE * offset_ns.unwrap_or(0);
+        let lead_ns =
+            SECOND + GLIDE * offset_ns.filter(|_| !self.scenario.has_cluster_time).unwrap_or(0);
         self.schedule.zero_ns.get_or_init(|| self.schedule.now_ns() + lead_ns as u64);
         self.sleep_until(0).await;
         let mut world = self.world.lock();
         world.start_recording();
+        self.journal.borrow_mut().first_state =
+            Timestamp::from_micros(self.links.clocks[&OPERATOR].0.lock().true_ns() / 1_000);
         self.journal.borrow_mut().leader_changes_at_start = Some(world.tally().leader_changes);
     }
 
@@ -290,7 +302,11 @@ impl<'s> Run<'s> {
     /// Does what must precede a transaction: waits for the end of a pause, and asks the oracle.
     /// Returns when the transaction began.
     async fn before_transaction(&self, client: u32, only_reads: bool) -> Result<u64, Failed> {
-        self.journal.borrow_mut().open.entry(client).or_insert(self.schedule.now_ns());
+        self.journal
+            .borrow_mut()
+            .open
+            .entry(client)
+            .or_insert((self.schedule.now_ns(), only_reads));
         let client = Party::Client(client);
         // The extra microseconds order a transaction after the one that has just ended.
         let now_ns = self.schedule.now_ns();
@@ -342,7 +358,7 @@ impl<'s> Run<'s> {
             return;
         }
         for (party, clock) in self.links.clocks.iter().filter(|(party, _)| **party != OPERATOR) {
-            let sample = (self.schedule.elapsed_ns(), clock.0.lock().claim().ok());
+            let sample = (self.schedule.elapsed_ns(), clock.0.lock().bound().ok());
             self.journal.borrow_mut().claims.entry(*party).or_default().push(sample);
         }
     }

@@ -72,7 +72,14 @@ async fn round(
         (Named::HotRow, 0) => session.read("read", Kind::Strong, &rows[..1]).await,
         (Named::HotRow, _) => session.add("increment", &[(&rows[0], 1)]).await,
         (Named::Writes, _) | (Named::Mixed, 0) => session.write("write", &[one]).await,
-        (Named::Mixed, 1) => session.write("write of two groups", &[one, other]).await,
+        (Named::Mixed, 1) => {
+            session
+                .write(
+                    if groups > 1 { "write of two groups" } else { "write of two rows" },
+                    &[one, other],
+                )
+                .await
+        }
         (Named::Reads | Named::Mixed, _) => session.read("read", Kind::Strong, from_ref(one)).await,
         (Named::SnapshotReads, _) => {
             session.read("snapshot read", Kind::Stale, from_ref(one)).await

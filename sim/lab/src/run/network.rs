@@ -8,12 +8,15 @@ use proto::NodeId;
 use proto::operation::Call;
 use rand::Rng;
 use sim::internal::{Party, Surroundings};
+use sim::keepers::Hardware;
+use sim::world::World;
 use sim::world::stream;
 use spanserver::group::Group;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use truetime::Timestamp;
 use truetime::internal::SmallRng;
+use truetime::{ClockError, Status};
 
 /// The client that sets the cluster up. It is beside the first server, and no fault affects it.
 pub const OPERATOR: Party = Party::Client(0);
@@ -66,6 +69,29 @@ impl Links {
         }
     }
 
+    /// Gives all machines cluster time. Their errors then lie in their oscillators and wall clocks.
+    pub fn keep_cluster_time(&self, world: &mut World) {
+        let hardware = |party: &Party| -> Hardware {
+            let (schedule, machine) = (self.schedule.clone(), self.machines.get(party).copied());
+            Box::new(move |at_ns| {
+                let Some(clock) = machine.map(|index| &schedule.scenario.machines[index].clock)
+                else {
+                    return [at_ns; 2];
+                };
+                let then = schedule.relative(at_ns);
+                [clock.drifted_ns(then), clock.offset_ns(then) + clock.gained_ns(then)]
+                    .map(|ns| at_ns.saturating_add_signed(ns))
+            })
+        };
+        let clocks = world.keep_cluster_time(
+            self.clocks.keys().map(|party| (*party, Some(hardware(party)))).collect(),
+        );
+        self.clocks
+            .values()
+            .zip(clocks)
+            .for_each(|(process, clock)| process.0.lock().cluster = Some(clock));
+    }
+
     pub fn region(&self, party: Party) -> usize {
         let scenario = &self.schedule.scenario;
         match party {
@@ -107,6 +133,16 @@ impl Links {
 }
 
 impl Surroundings for Links {
+    fn doubt(&self, node: NodeId, doubt: Option<&(Status, String)>) {
+        if let Some(physical) = &mut self.clocks[&Party::Server(node)].0.lock().physical {
+            physical.doubt = doubt.cloned().map(|(status, reason)| ClockError {
+                status,
+                reason,
+                provider: super::clock::PROVIDER,
+            });
+        }
+    }
+
     fn carry(&self, from: Party, to: Party) -> Option<u64> {
         let scenario = &self.schedule.scenario;
         let now_ns = self.schedule.now_ns();

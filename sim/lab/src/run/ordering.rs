@@ -18,6 +18,7 @@ use history::Anomaly;
 use parking_lot::Mutex;
 use proto::operation::{Call, Operation, Selection};
 use proto::request::{ReadAt, ReadSet};
+use sim::keepers::FleetClock;
 use spanserver::group::Group;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -51,6 +52,8 @@ pub struct Process {
     schedule: Arc<Schedule>,
     /// `None` for the operator, which knows true time.
     pub physical: Option<PhysicalClock>,
+    /// With cluster time, this gives the intervals.
+    pub cluster: Option<FleetClock>,
     /// The time of the last reading, and its absolute time in microseconds.
     pub time: Timestamp,
     read_us: u64,
@@ -64,6 +67,7 @@ impl ProcessClock {
     pub fn new(schedule: Arc<Schedule>, physical: Option<PhysicalClock>) -> ProcessClock {
         let process = Process {
             schedule,
+            cluster: None,
             physical,
             time: Timestamp::MIN,
             read_us: 0,
@@ -86,7 +90,25 @@ impl Clock for ProcessClock {
 
 impl Process {
     pub fn claim(&mut self) -> Result<Claim, ClockError> {
-        self.physical.as_mut().map_or(Ok(Claim { error_ns: 0, epsilon_ns: 0 }), PhysicalClock::read)
+        let claim = match (&self.cluster, &mut self.physical) {
+            (Some(cluster), _) => {
+                cluster.read().map(|now| Claim::of(now.interval, cluster.true_ns()))
+            }
+            (None, Some(physical)) => physical.claim(),
+            (None, None) => Ok(Claim { error_ns: 0, epsilon_ns: 0 }),
+        };
+        self.physical.iter_mut().for_each(|physical| physical.note(claim.as_ref().copied()));
+        claim
+    }
+
+    /// The claim, unless the probes withhold it.
+    pub fn bound(&mut self) -> Result<Claim, ClockError> {
+        let claim = self.claim()?;
+        self.physical.as_ref().and_then(|physical| physical.doubt.clone()).map_or(Ok(claim), Err)
+    }
+
+    pub fn true_ns(&self) -> u64 {
+        self.cluster.as_ref().map_or(self.schedule.now_ns(), FleetClock::true_ns)
     }
 
     pub fn now(&mut self) -> Result<Interval, ClockError> {
@@ -96,9 +118,9 @@ impl Process {
         let is_set_up = self.schedule.zero_ns.get().is_some();
         let time = match ordering {
             Ordering::TrueTime if has_planted_fault || !has_commit_wait && is_set_up => {
-                self.claim()?.interval(now_ns).latest()
+                self.claim()?.interval(self.true_ns()).latest()
             }
-            Ordering::TrueTime => return Ok(self.claim()?.interval(now_ns)),
+            Ordering::TrueTime => return Ok(self.claim()?.interval(self.true_ns())),
             Ordering::Plain => middle(self.claim()?),
             Ordering::Hybrid => {
                 let physical = middle(self.claim()?);

@@ -13,6 +13,7 @@ use sim::checkers::snapshot;
 use sim::internal::Party;
 use std::collections::BTreeMap;
 use std::ops::Range;
+use truetime::ClockError;
 use truetime::Timestamp;
 
 /// The number of cases of an anomaly among which the clearest is drawn.
@@ -27,6 +28,8 @@ pub struct ClockCourse {
     pub epsilon: Vec<(f64, f64)>,
     /// The most by which the error exceeded ε, at any reading.
     pub miss_ms: f64,
+    /// When it lost its bound, and why.
+    pub loss: Option<(i64, ClockError)>,
 }
 
 pub struct Outcome {
@@ -127,7 +130,9 @@ impl Run<'_> {
         }
         let waits_ms =
             recording.waits.values().map(|(_, wait)| (wait.end - wait.start) as f64 / MS as f64);
+        let clocks = self.courses(&journal);
         let evidence = Evidence {
+            clocks: &clocks,
             run: self,
             journal: &journal,
             recording: &recording,
@@ -155,7 +160,7 @@ impl Run<'_> {
             end_ns,
             outages,
             commit_wait_ms: mean(&Vec::from_iter(waits_ms)),
-            clocks: self.courses(&journal),
+            clocks,
             forbidden: forbidden.map(|(_, cases)| cases.len()).sum(),
             has_torn_read: is_settled && !is_isolated && snapshot::check(&history).is_err(),
             exhibit,
@@ -182,14 +187,15 @@ impl Run<'_> {
                     .map(|(at_ns, claim)| (*at_ns as f64 / SECOND as f64, ms(*claim)))
                     .collect()
             };
-            let miss_ns = self.links.clocks[party]
+            let (miss_ns, loss) = self.links.clocks[party]
                 .0
                 .lock()
                 .physical
                 .as_ref()
-                .map_or(0, |it| it.worst_miss_ns);
+                .map_or((0, None), |it| (it.worst_miss_ns, it.loss.clone()));
             ClockCourse {
                 party: *party,
+                loss,
                 region: self.region(*party),
                 error: line(|claim| claim.error_ns.unsigned_abs()),
                 epsilon: line(|claim| claim.epsilon_ns),

@@ -244,3 +244,54 @@ fn only_snapshot_isolation_breaks_an_invariant_by_write_skew() {
         assert!(outcome.keeps_promise() && outcome.failed() == 1 - broken as u64);
     }
 }
+
+#[test]
+fn a_reader_shows_the_read_only_anomaly_of_snapshot_isolation() {
+    for (rows, anomalies) in [("['x', 'y']", 1), ("'y'", 0)] {
+        let outcome = outcome(&format!(
+            "workload.isolation = 'snapshot'
+             workload.script = [
+               {{ client = 'c2', do = 'begin' }},
+               {{ client = 'c2', read = ['x', 'y'] }},
+               {{ client = 'c1', write.y = 20 }},
+               {{ client = 'c3', read = {rows} }},
+               {{ client = 'c2', write.x = -11 }},
+               {{ client = 'c2', do = 'commit' }}]"
+        ));
+        assert_eq!([outcome.count(Anomaly::WriteSkew), outcome.all_anomalies()], [anomalies; 2]);
+    }
+}
+
+#[test]
+fn a_client_repeats_a_lost_call_whatever_the_lease() {
+    let outcome = outcome(
+        "duration = '3s'
+         cluster = { leaders = ['n1'], lease = '10s' }
+         workload = { name = 'writes', clients = 1 }
+         events = [{ at = '1s', cut = ['c1', 'n1'], for = '100ms' }]",
+    );
+    assert!(matches!(&outcome.outages[..], [outage] if outage.end - outage.start < SECOND));
+}
+
+#[test]
+fn with_cluster_time_a_lease_lasts_at_a_round_trip_of_400_ms() {
+    let text = "time = 'cluster'\nnetwork.distance = '200ms'\nworkload.name = 'mixed'";
+    let scenario = Scenario { lease_ns: 500 * MS, ..Scenario::read(text, &[]).unwrap() };
+    let outcome = play(&scenario, 0, &Silent).unwrap();
+    assert_eq!((&outcome.breakdown, outcome.failed(), outcome.leader_changes), (&None, 0, 0));
+    assert!(outcome.done() > 20 && outcome.keeps_promise() && outcome.outages.is_empty());
+}
+
+#[test]
+fn cluster_time_ignores_steps_of_wall_clocks_and_a_rolling_restart() {
+    let outcome = outcome(
+        "time = 'cluster'
+         duration = '14s'
+         compare_clocks = true
+         cluster.leaders = ['n1']
+         clocks.n1.steps = [{ at = '1s', by = '60s' }, { at = '3s', by = '-60s' }]
+         events = [{ at = '1s', crash = 'n2', for = '100ms' }, { at = '6s', crash = 'n3', for = '100ms' }]",
+    );
+    assert_eq!((outcome.failed(), outcome.all_anomalies(), outcome.clocks[0].miss_ms), (0, 0, 0.0));
+    assert_eq!(outcome.clocks.iter().filter(|clock| clock.loss.is_some()).count(), 2);
+}

@@ -71,25 +71,31 @@ impl ClockSettings {
     }
 
     /// What the oscillator has gained by a time. It is exact until the workload starts.
-    pub fn gained_ns(&self, at_ns: i64) -> i64 {
-        if at_ns < 0 {
-            return 0;
-        }
-        let passed = |during: &Range<i64>| at_ns.clamp(during.start, during.end) - during.start;
+    pub fn drifted_ns(&self, at_ns: i64) -> i64 {
+        let at_ns = at_ns.max(0);
         let wave = self.wave.map_or(0.0, |(amplitude_ppm, period_ns)| {
             amplitude_ppm * period_ns as f64 / TAU
                 * (1.0 - (TAU * at_ns as f64 / period_ns as f64).cos())
         });
+        let stopped: i64 = self
+            .pauses
+            .iter()
+            .filter(|it| it.stops_clock)
+            .map(|it| passed(&it.during, at_ns))
+            .sum();
+        ((self.drift_ppm * at_ns as f64 + wave) / 1e6) as i64 - stopped
+    }
+
+    /// The same with the steps and the leap second.
+    pub fn gained_ns(&self, at_ns: i64) -> i64 {
         let steps: i64 =
             self.steps.iter().filter(|(when, _)| *when <= at_ns).map(|(_, by)| by).sum();
-        let stopped: i64 =
-            self.pauses.iter().filter(|it| it.stops_clock).map(|it| passed(&it.during)).sum();
+
         let leap = self
             .leap_second
             .as_ref()
-            .map_or(0.0, |it| passed(it) as f64 / (it.end - it.start) as f64);
-        ((self.drift_ppm * at_ns as f64 + wave) / 1e6 - leap * SECOND as f64) as i64 + steps
-            - stopped
+            .map_or(0.0, |it| passed(it, at_ns) as f64 / (it.end - it.start) as f64);
+        self.drifted_ns(at_ns) + steps - (leap * SECOND as f64) as i64
     }
 
     /// How much longer the machine is paused at a time.
@@ -138,6 +144,10 @@ impl ClockSettings {
         }
         Ok(())
     }
+}
+
+fn passed(during: &Range<i64>, at_ns: i64) -> i64 {
+    at_ns.clamp(during.start, during.end) - during.start
 }
 
 fn pauses(node: &Node, duration_ns: i64) -> Result<Vec<Pause>> {
@@ -224,14 +234,32 @@ pub fn read(
     Ok(remarks)
 }
 
+/// Takes the bounds and the daemons from the clocks. Names the settings that had asked for them.
+pub fn for_cluster_time(top: Section<'_>, machines: &mut [Machine]) -> Result<Vec<String>> {
+    machines
+        .iter_mut()
+        .for_each(|machine| (machine.clock.epsilon_ns, machine.clock.poll_ns) = (None, None));
+    let mut remarks = Vec::new();
+    for section in top.or("clocks", &[][..], Node::entries)? {
+        let unused =
+            section.entries()?.iter().filter(|node| ["epsilon", "poll"].contains(&&*node.key));
+        remarks.extend(unused.map(|node| {
+            format!("`{}` ({}) has no effect with cluster time.", node.key, node.origin)
+        }));
+    }
+    Ok(remarks)
+}
+
 /// Names the settings that do not do what they seem to. They are no errors, because a sweep may
 /// switch polling on and off.
-pub fn remarks(top: Section<'_>, machines: &[Machine]) -> Result<Vec<String>> {
+pub fn remarks(top: Section<'_>, machines: &[Machine], compares: bool) -> Result<Vec<String>> {
     let mut polling = machines.iter().filter(|machine| machine.clock.poll_ns.is_some()).peekable();
     let mut remarks = Vec::new();
     for section in top.or("clocks", &[][..], Node::entries)? {
         let needs_daemon = |node: &&Node| {
-            is_of_masters(&section.key) || ["applied_drift", "evict"].contains(&&*node.key)
+            is_of_masters(&section.key)
+                || node.key == "applied_drift"
+                || node.key == "evict" && !compares
         };
         for node in
             section.entries()?.iter().filter(needs_daemon).filter(|_| polling.peek().is_none())

@@ -6,6 +6,7 @@
 mod clocks;
 mod cluster;
 mod document;
+mod edit;
 mod events;
 mod network;
 mod replay;
@@ -18,6 +19,7 @@ mod workload;
 pub use clocks::ClockSettings;
 pub use cluster::{Group, Machine, Role};
 pub use document::{Invalid, Origin, with_event};
+pub use edit::{value_of, with_choice};
 pub use events::{Event, Happening};
 pub use network::{Network, THREE_CONTINENTS};
 pub use steps::{Action, Step};
@@ -27,6 +29,7 @@ pub use workload::{
 };
 
 use crate::Choice;
+use document::Section;
 use document::{Node, Result};
 
 /// The scenario that `meridian lab new` writes.
@@ -50,6 +53,8 @@ const KEYS: &[&str] = &[
     "duration",
     "ordering",
     "commit_wait",
+    "compare_clocks",
+    "time",
     "network",
     "cluster",
     "clocks",
@@ -95,6 +100,10 @@ pub struct Scenario {
     pub ordering: Ordering,
     /// Only TrueTime has one.
     pub has_commit_wait: bool,
+    /// Whether servers probe each other, and evict a clock that contradicts the others (Y13).
+    pub compares_clocks: bool,
+    /// Whether the bounds come from keepers (T7).
+    pub has_cluster_time: bool,
     /// Whether the ordering leaves out the step that its promise rests on. No file can ask for it.
     pub has_planted_fault: bool,
     pub network: Network,
@@ -133,7 +142,12 @@ impl Scenario {
         let work = top.section("workload", workload::KEYS)?;
         let mut machines = cluster::machines(cluster, work, &network)?;
         let mut remarks = clocks::read(top, &network, ordering, duration_ns, files, &mut machines)?;
-        remarks.extend(clocks::remarks(top, &machines)?);
+        let [has_commit_wait, compares_clocks, has_cluster_time] =
+            switches(top, ordering, &mut remarks)?;
+        if has_cluster_time {
+            remarks.extend(clocks::for_cluster_time(top, &mut machines)?);
+        }
+        remarks.extend(clocks::remarks(top, &machines, compares_clocks)?);
         let workload = workload::read(top, work, &machines, &network, duration_ns)?;
         if matches!(ordering, Ordering::Hybrid | Ordering::Oracle)
             && (workload.setup.is_some() || workload.has_snapshot_isolation())
@@ -158,8 +172,9 @@ impl Scenario {
             duration_ns,
             ordering,
             has_planted_fault: false,
-            has_commit_wait: top.or("commit_wait", true, Node::flag)?
-                && ordering == Ordering::TrueTime,
+            has_commit_wait,
+            compares_clocks,
+            has_cluster_time,
             groups,
             oracle_region: cluster.or("oracle", 0, |it| network.region(it))?,
             lease_ns: cluster::lease(cluster, &network, &machines, sync_ns)?,
@@ -184,6 +199,22 @@ impl Scenario {
     }
 }
 
+/// Reads `commit_wait`, `compare_clocks` and `time`.
+fn switches(top: Section<'_>, ordering: Ordering, remarks: &mut Vec<String>) -> Result<[bool; 3]> {
+    let has_commit_wait =
+        top.or("commit_wait", true, Node::flag)? && ordering == Ordering::TrueTime;
+    let compares = top.or("compare_clocks", false, Node::flag)?;
+    if compares && !has_commit_wait {
+        remarks.push("`compare_clocks` has no effect: only TrueTime with commit wait has intervals to compare.".into());
+    }
+    let has_cluster_time =
+        top.or("time", false, |it| it.one_of(&[("own", false), ("cluster", true)]))?;
+    if has_cluster_time && ordering != Ordering::TrueTime {
+        return Err(top.blame("time").invalid("cluster time needs the ordering truetime"));
+    }
+    Ok([has_commit_wait, compares && has_commit_wait, has_cluster_time])
+}
+
 /// The paths that a key of `--set` would change.
 pub fn places_of(text: &str, key: &str) -> Vec<String> {
     let paths = Node::parse(text).and_then(|document| paths_of(key, &document));
@@ -204,7 +235,7 @@ fn paths_of(key: &str, document: &Node) -> Result<Vec<Vec<String>>> {
     }
     if !clocks::KEYS.contains(&key) {
         let known =
-            [&KEYS[..4], network::KEYS, cluster::KEYS, workload::KEYS, clocks::KEYS].concat();
+            [&KEYS[..6], network::KEYS, cluster::KEYS, workload::KEYS, clocks::KEYS].concat();
         return Err(Origin::Flag(key.into()).unknown("key", key, &known));
     }
     let clocks = document.get("clocks").map_or(Ok(&[][..]), Node::entries)?;

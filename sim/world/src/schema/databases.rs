@@ -40,7 +40,9 @@ impl SchemaScenario for Databases {
 
     fn judge(&self, process: Process, notes: SharedNotes) -> BoxFuture<'static, ()> {
         async move {
-            while process.client.set_retention(Duration::from_secs(3_600)).await.is_err() {}
+            while process.client.set_retention(Duration::from_secs(3_600)).await.is_err() {
+                crate::keepers::await_bound(&process.client).await;
+            }
             if let Err(error) = check_all(&process.client, &process.databases, &notes).await {
                 notes.lock().violate("foreign_rows", "D1", error.to_string());
             }

@@ -128,7 +128,14 @@ fn open(
 ) -> Result<(), Violation> {
     let process = Process::new(world, seed, 0);
     let processes = processes.clone();
-    world.spawn(async move { while processes.open(&process).await.is_err() {} }.boxed());
+    world.spawn(
+        async move {
+            while processes.open(&process).await.is_err() {
+                crate::keepers::await_bound(&process.client).await;
+            }
+        }
+        .boxed(),
+    );
     let opened = world.run(60_000_000)?;
     let bounds = Bounds { finish_us: 60_000_000, level_us: 0 };
     bounds.finished(opened, "to create the schema")

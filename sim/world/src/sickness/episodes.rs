@@ -117,6 +117,10 @@ pub fn swapped_addresses(seed: u64) -> Result<(), Violation> {
             stage.world.schedule(0, Action::Restart { node });
         }
     }
+    if stage.world.has_cluster_time() {
+        stage.world.run_for(SECOND_US)?;
+        stage.world.await_cluster_time()?;
+    }
     match write(&mut stage, &[true, true])? {
         Some(Ok(())) => Ok(()),
         other => Err(violation("Y2", format!("no write at the right addresses: {other:?}"))),
@@ -183,10 +187,15 @@ pub fn witness_behind_a_lag(seed: u64) -> Result<(), Violation> {
     }
     stage.world.kill(leader);
     stage.world.revive(lagging)?;
+    stage.world.await_cluster_time()?;
     let found = act(&mut stage, |client| {
         async move {
             Ok::<_, Error>(
-                client.snapshot(TimestampBound::Strong)?.scan_all(&KeyRange::all()).await?.len(),
+                client
+                    .snapshot(TimestampBound::Strong)?
+                    .scan_all(&KeyRange { start: "row-".into(), end: "row.".into() })
+                    .await?
+                    .len(),
             )
         }
         .boxed()
@@ -198,6 +207,7 @@ pub fn witness_behind_a_lag(seed: u64) -> Result<(), Violation> {
         ));
     }
     stage.world.revive(leader)?;
+    stage.world.await_cluster_time()?;
     add_row(&mut stage, stored)?
         .then_some(())
         .ok_or_else(|| violation("P17", "writes still wait with two tablets".into()))

@@ -66,6 +66,8 @@ pub(crate) struct Patient {
     /// The node that gets the probes for this one.
     address_taken_by: Option<NodeId>,
     is_full: bool,
+    /// Whether its clock has `evict=off`.
+    keeps_clock: bool,
 }
 
 /// The state of a world with sick servers.
@@ -142,6 +144,14 @@ impl World {
         let sickness = Sickness { ailment, rng, patients, copy, right_clock, salvaged, cases: 0 };
         self.sickness = Some(Box::new(sickness));
         self.schedule(0, Action::Sick(None, Event::Worsen));
+    }
+
+    /// Lets a laboratory's servers compare their clocks, at the real pace (Y13). Those in `kept` have
+    /// `evict=off`. Call this before the first event.
+    #[doc(hidden)]
+    pub fn compare_clocks(&mut self, kept: impl Iterator<Item = NodeId>) {
+        self.fall_sick(None, self.seed);
+        kept.for_each(|node| self.patient(node).keeps_clock = true);
     }
 
     fn sick(&mut self) -> &mut Sickness {

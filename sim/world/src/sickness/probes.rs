@@ -8,6 +8,7 @@ use crate::world::World;
 use proto::NodeId;
 use proto::operation::{Call, Operation};
 use rand::Rng;
+use spanserver::peers::{PROBE_EVERY, PROBE_WITHIN};
 use spanserver::peers::{Peers, Probe, Vitals};
 use spanserver::storage::{Durability, Engine};
 use spanserver::{Envelope, Input};
@@ -84,7 +85,12 @@ impl World {
         let this = self.node(node);
         let clock = this.clock.read_own().ok().map(|reading| reading.interval);
         let synced = this.engine.synced();
-        Vitals { synced, clock, keeps_clock: false, is_full: self.patient(node).is_full }
+        Vitals {
+            synced,
+            clock,
+            keeps_clock: self.patient(node).keeps_clock,
+            is_full: self.patient(node).is_full,
+        }
     }
 
     fn step_in(&mut self, after_ns: u64, step: Step) {
@@ -101,8 +107,11 @@ impl World {
 
     pub(super) fn probe_step(&mut self, Step(dial, phase): Step) -> Result<(), Violation> {
         let Dial { from, life, to, reached, number } = dial;
-        // The simulated leases are shorter than real ones, and so are these times.
-        let pause_ns = self.options.lease_ms * 1_000_000 / 4;
+        // Outside a laboratory, leases are shorter than real ones, and so are these times.
+        let [pause_ns, within_ns] = match self.surroundings {
+            Some(_) => [PROBE_EVERY, PROBE_WITHIN].map(|time| time.as_nanos() as u64),
+            None => [250_000, 1_000_000].map(|ns| self.options.lease_ms * ns),
+        };
         let is_calling = self.up(from) && self.nodes[&from].life == life;
         let is_open = is_calling && self.patient(from).calls.get(&to) == Some(&number);
         match phase {
@@ -116,7 +125,7 @@ impl World {
                     reached,
                     Step(Dial { reached, ..dial }, Phase::Arrive(before, probe)),
                 );
-                self.step_in(4 * pause_ns, Step(dial, Phase::GiveUp));
+                self.step_in(within_ns, Step(dial, Phase::GiveUp));
                 return Ok(());
             }
             Phase::Arrive(before, probe) if self.up(reached) && !self.refuses_calls(reached) => {
@@ -164,7 +173,9 @@ impl World {
             self.faults.buried.insert(node);
             return Ok(());
         }
-        if self.sick().cases == 0 && !contradictions.is_empty() {
+        if let Some(surroundings) = &self.surroundings {
+            surroundings.doubt(node, doubt.as_ref());
+        } else if self.sick().cases == 0 && !contradictions.is_empty() {
             let message = format!("{node} finds right clocks wrong: {contradictions:?}");
             return Err(violation("Y13", message));
         }

@@ -58,6 +58,7 @@ async fn resolve(client: &Client, asked: &Asked, txn: TxnId) -> Ending {
             .call(group, operation::Operation::Resolve { txn, cancels: false })
             .await
         else {
+            crate::keepers::await_bound(client).await;
             continue;
         };
         match reply.body {
@@ -86,7 +87,11 @@ pub async fn settle(
         history.lock()[index].ending = ending;
     }
     let keys: Vec<Key> = workload.opening().into_iter().map(|(key, _)| key).collect();
-    while worker.snapshot(TimestampBound::Strong, &keys).await.is_none() {}
+    while worker.snapshot(TimestampBound::Strong, &keys).await.is_none() {
+        crate::keepers::await_bound(&worker.client).await;
+    }
     let look = Plan { mode: LockMode::Shared, ..Plan::look(keys) };
-    while worker.transact(&look).await.is_none() {}
+    while worker.transact(&look).await.is_none() {
+        crate::keepers::await_bound(&worker.client).await;
+    }
 }

@@ -126,6 +126,9 @@ impl Worker {
                 let pause_us = self.rng.random_range(0..self.options.think_us);
                 self.pause_us(pause_us).await;
             }
+            while self.client.now().is_err() {
+                self.pause_us(100_000).await;
+            }
             workload.turn(&mut self).await;
         }
     }

@@ -44,7 +44,8 @@ impl Databases {
     /// level when a statement needs a newer one. Pass `None` if the universe is already at the
     /// newest level.
     pub fn new(client: Client, options: Options, raise: Option<Raise>) -> Arc<Databases> {
-        Databases::with(client, options, raise, Arc::default())
+        let engine = SharedEngine::of(&client);
+        Databases::with(client, options, raise, Arc::new(engine))
     }
 
     /// Returns the databases in a simulated universe that is shared by several clients. Queries

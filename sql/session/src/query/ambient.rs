@@ -2,6 +2,7 @@
 
 use crate::query::Params;
 use engine::Inputs;
+use std::sync::atomic::AtomicI64;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use tables::Error;
@@ -11,9 +12,20 @@ use txn::client::Client;
 /// An odd factor that moves neighbouring numbers far apart.
 const SPREAD: u128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835;
 
+/// The clock that gives statements their time.
+#[derive(Clone, Default)]
+pub(crate) enum Time {
+    #[default]
+    Machine,
+    /// Cluster time can be far from that of the machine (T14).
+    Cluster(Client),
+    Simulated(Client),
+}
+
 pub(crate) struct Ambient {
-    /// The client of a simulated universe, whose clock replaces that of the machine.
-    simulated: Option<Client>,
+    time: Time,
+    /// The last reading minus the machine's time, which counts as 0 in a simulation.
+    ahead_us: AtomicI64,
     /// Keeps UUIDs from being guessed, and from repeating those of other processes.
     secret: u128,
     runs: AtomicU64,
@@ -23,9 +35,10 @@ pub(crate) struct Ambient {
 
 impl Ambient {
     /// A simulation must be deterministic, so its secret comes from the client's seed and number.
-    pub(crate) fn new(simulated: Option<Client>) -> Result<Ambient> {
+    pub(crate) fn new(time: Time) -> Result<Ambient> {
         let mut secret = [0; 16];
-        if let Some(config) = simulated.as_ref().map(Client::config) {
+        if let Time::Simulated(client) = &time {
+            let config = client.config();
             let identity = u128::from(config.seed) << 64 | u128::from(config.client);
             secret = identity.wrapping_mul(SPREAD).to_le_bytes();
         } else {
@@ -33,12 +46,17 @@ impl Ambient {
                 Error::internal(format!("the system gives no random bytes: {error}"))
             })?;
         }
-        Ok(Ambient {
-            simulated,
+        let ambient = Ambient {
+            time,
+            ahead_us: AtomicI64::new(0),
             secret: u128::from_le_bytes(secret),
             runs: AtomicU64::new(0),
             failed_casts: OnceLock::new(),
-        })
+        };
+        if let Time::Cluster(_) = ambient.time {
+            ambient.now(); // the first statement may find no bound
+        }
+        Ok(ambient)
     }
 
     pub(crate) fn failed_casts(&self) -> u64 {
@@ -46,14 +64,20 @@ impl Ambient {
     }
 
     pub(crate) fn is_simulated(&self) -> bool {
-        self.simulated.is_some()
+        matches!(self.time, Time::Simulated(_))
     }
 
     /// The present time, in microseconds since 1970.
     pub(crate) fn now(&self) -> i64 {
-        let simulated = self.simulated.as_ref().and_then(|client| client.now().ok());
-        let simulated = simulated.and_then(|now| i64::try_from(now.latest().micros()).ok());
-        simulated.unwrap_or_else(|| chrono::Utc::now().timestamp_micros())
+        let machine_us = chrono::Utc::now().timestamp_micros();
+        let (Time::Cluster(client) | Time::Simulated(client)) = &self.time else {
+            return machine_us;
+        };
+        let base_us = if self.is_simulated() { 0 } else { machine_us };
+        let Ok(now) = client.now() else { return base_us + self.ahead_us.load(Relaxed) };
+        let now_us = now.latest().micros().cast_signed();
+        self.ahead_us.store(now_us - base_us, Relaxed);
+        now_us
     }
 
     /// The inputs of a run that starts now.

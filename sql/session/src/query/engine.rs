@@ -1,6 +1,7 @@
 //! What the statements of all databases of a universe share.
 
 use super::ambient::Ambient;
+use super::ambient::Time;
 use super::memory::Memory;
 use super::parsed::Parsed;
 use super::statistics::Samples;
@@ -11,7 +12,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use tables::Result;
 use tables::catalog::{Catalog, Dialect};
-use txn::client::Client;
 
 /// The maximum length of a cached statement in bytes.
 const PARSED_BYTES_MAX: usize = 4_096;
@@ -53,10 +53,10 @@ pub(crate) struct Engine {
 }
 
 impl Engine {
-    /// Creates the engine. In a simulated universe, `simulated` is its client.
-    pub(crate) fn new(simulated: Option<Client>, memory: Arc<Memory>) -> Result<Engine> {
+    /// Creates the engine.
+    pub(crate) fn new(time: Time, memory: Arc<Memory>) -> Result<Engine> {
         Ok(Engine {
-            ambient: Arc::new(Ambient::new(simulated)?),
+            ambient: Arc::new(Ambient::new(time)?),
             memory,
             admission: Arc::default(),
             parsed: std::array::from_fn(|_| Mutex::new(Texts::new())),

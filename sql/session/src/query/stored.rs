@@ -1,6 +1,7 @@
 //! Expressions without a transaction: those that a schema stores, and constants in commands.
 
 use super::ambient::Ambient;
+use super::ambient::Time;
 use super::program::Program;
 use crate::parser::hints::StatementHints;
 use crate::parser::{self, Ast};
@@ -28,22 +29,27 @@ use txn::client::Client;
 #[derive(Default)]
 pub(crate) struct SharedEngine {
     engine: OnceLock<Arc<Engine>>,
-    /// See [`Engine::new`].
-    simulated: Option<Client>,
+    time: Time,
     pub(crate) memory: Arc<Memory>,
 }
 
 impl SharedEngine {
     /// The engine of a simulated universe.
     pub(crate) fn simulated(client: Client) -> SharedEngine {
-        SharedEngine { simulated: Some(client), ..SharedEngine::default() }
+        SharedEngine { time: Time::Simulated(client), ..SharedEngine::default() }
+    }
+
+    pub(crate) fn of(client: &Client) -> SharedEngine {
+        let time =
+            client.ahead_of_utc_us().map_or(Time::Machine, |_| Time::Cluster(client.clone()));
+        SharedEngine { time, ..SharedEngine::default() }
     }
 
     pub(crate) fn get(&self) -> Result<Arc<Engine>> {
         match self.engine.get() {
             Some(engine) => Ok(engine.clone()),
             None => {
-                let engine = Arc::new(Engine::new(self.simulated.clone(), self.memory.clone())?);
+                let engine = Arc::new(Engine::new(self.time.clone(), self.memory.clone())?);
                 Ok(self.engine.get_or_init(|| engine).clone())
             }
         }

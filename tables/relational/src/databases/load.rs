@@ -83,6 +83,7 @@ impl Databases {
         on_progress: &(dyn Fn(u64) + Sync),
     ) -> Result<()> {
         self.check_free(name).await?;
+        self.client.await_backup_time(saved.at).await?;
         let mut stored = Stored::decode(saved.prefix, &saved.catalog)?.with_objects_at(saved.at);
         stored.objects = stored.objects.with_gap(saved.at, self.client.now()?.latest());
         self.raise(level(&stored)).await?;

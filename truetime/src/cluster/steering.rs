@@ -1,0 +1,156 @@
+//! A server's own clock: how it steers (T8), jumps (T10) and resumes (T11).
+//!
+//! T7 needs only three facts from this file. The clock steers by at most `SLEW_PPM`. It starts only
+//! after a silence, and never below the ceiling. All else makes the keepers agree, so that ε is small.
+
+use super::bounds::saturated;
+use super::{Flaw, LIFE_NS, MS, SILENCE_NS, SLEW_PPM, ServerTime};
+
+/// How far beyond an answer a reader's `earliest` can get.
+pub(super) const REACH_NS: u64 = LIFE_NS + LIFE_NS / 100;
+/// A new ceiling lasts this long. The next write begins after half of it.
+const RESERVE_NS: u64 = 2_000 * MS;
+/// A clock that is farther from the others jumps.
+const FAR_NS: i128 = 5 * MS as i128;
+/// The same in a wild trial. Two such clocks just give a bound.
+const WILDLY_FAR_NS: i128 = 900 * MS as i128;
+/// While no keeper is spare, a silence stops the universe. Steering over this distance costs less.
+const GRACE_NS: i128 = 50 * MS as i128;
+const SECOND_NS: i128 = 1_000 * MS as i128;
+/// The fastest steering, in nanoseconds per second.
+const SLEW_MAX: i128 = SLEW_PPM as i128 * 1_000;
+
+/// A running clock.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Course {
+    since_ns: u64,
+    time_ns: u64,
+    /// The nanoseconds that it gains on the oscillator in a second.
+    slew: i128,
+}
+
+impl Course {
+    pub fn at(self, local_ns: u64) -> u64 {
+        let passed = i128::from(local_ns) - i128::from(self.since_ns);
+        saturated(i128::from(self.time_ns) + passed + passed * self.slew / SECOND_NS)
+    }
+}
+
+/// Where the running keepers stand.
+struct Standing {
+    median: i128,
+    /// The time of a majority that agrees, or else the latest one.
+    aim: i128,
+    has_majority: bool,
+    /// A clock within this distance agrees.
+    tolerance: i128,
+    /// How much farther this clock may be before it jumps.
+    grace: i128,
+}
+
+impl ServerTime {
+    pub(super) fn fall_silent(&mut self, local_ns: u64) {
+        (self.course, self.has_new_ceiling) = (None, false);
+        self.silent_until_ns =
+            local_ns + if self.trial.has(Flaw::NoSilence) { 0 } else { SILENCE_NS };
+    }
+
+    pub(super) fn steer(&mut self, local_ns: u64) {
+        if self.is_evicted(local_ns) {
+            return self.fall_silent(local_ns);
+        }
+        let own = self.course.map(|course| i128::from(course.at(local_ns)));
+        let next = match (own, self.standing(own, local_ns)) {
+            (Some(own), Some(all)) if (all.aim - own).abs() > all.tolerance + all.grace => {
+                return self.fall_silent(local_ns);
+            }
+            (Some(own), all) => {
+                Some((own, self.slew(own, all.map_or(own, |all| all.median), local_ns)))
+            }
+            (None, _) if local_ns < self.silent_until_ns => None,
+            (None, Some(all)) => self.resumption(&all, local_ns).map(|time| (time, 0)),
+            (None, None) => self.cold_start(local_ns).map(|time| (time, 0)),
+        };
+        let Some((time, slew)) = next else { return };
+        self.course = Some(Course { since_ns: local_ns, time_ns: saturated(time), slew });
+        let ceiling_ns = saturated(time).saturating_add(REACH_NS + RESERVE_NS);
+        if self.wanted.ceiling_ns < ceiling_ns - RESERVE_NS / 2 {
+            self.wanted.ceiling_ns = ceiling_ns;
+        }
+    }
+
+    /// Returns `None` if no keeper runs.
+    fn standing(&self, own: Option<i128>, local_ns: u64) -> Option<Standing> {
+        let clock = |node: &u32| {
+            if *node == self.node {
+                own.map(|time| [time; 2])
+            } else {
+                self.clock_of(*node, local_ns)
+            }
+        };
+        let clocks = Vec::from_iter(self.keepers().members.keys().filter_map(clock));
+        let blur = clocks.iter().map(|[low, high]| (high - low).max(0) / 2).max()?;
+        let tolerance = blur + if self.trial.is_wild { WILDLY_FAR_NS } else { FAR_NS };
+        let mut times = Vec::from_iter(clocks.iter().map(|[low, high]| low.midpoint(*high)));
+        times.sort_unstable();
+        let [lower, upper, latest] =
+            [(times.len() - 1) / 2, times.len() / 2, times.len() - 1].map(|place| times[place]);
+        let has_majority = times.iter().filter(|time| (**time - upper).abs() <= tolerance).count()
+            >= self.majority();
+        let is_needed = times.len() == self.majority() && !self.trial.is_wild;
+        Some(Standing {
+            grace: if is_needed { GRACE_NS } else { 0 },
+            median: lower.midpoint(upper),
+            aim: if has_majority { upper } else { latest },
+            has_majority,
+            tolerance,
+        })
+    }
+
+    /// The rate that would reach the median in a second. The wall clocks pull a fifth as hard.
+    fn slew(&self, own: i128, median: i128, local_ns: u64) -> i128 {
+        if self.trial.is_wild {
+            return if self.run & 1 == 0 { SLEW_MAX } else { -SLEW_MAX };
+        }
+        let pull = (self.wall_ns(local_ns) - own).clamp(-SLEW_MAX / 5, SLEW_MAX / 5);
+        (median - own + pull).clamp(-SLEW_MAX, SLEW_MAX)
+    }
+
+    /// The time at which the clock joins running keepers, unless it must wait.
+    fn resumption(&mut self, all: &Standing, local_ns: u64) -> Option<i128> {
+        // All readings with its answers have ended, so T7 puts this one above them. That also
+        // repairs a ceiling from an old disk.
+        if !self.has_new_ceiling
+            && let Ok(now) = self.bounds(local_ns).lasting(local_ns, 0)
+        {
+            self.wanted.ceiling_ns = now.latest().micros().saturating_mul(1_000);
+            self.has_new_ceiling = true;
+        }
+        let lag =
+            if self.trial.is_wild && self.run & 2 == 0 { WILDLY_FAR_NS - 10 * FAR_NS } else { 0 };
+        let time = not_below(self.wanted.ceiling_ns, all.aim - lag)?;
+        (time <= all.aim || !all.has_majority && self.keepers().members.contains_key(&self.node))
+            .then_some(time)
+    }
+
+    /// The time at which this keeper starts while none runs, if it is the one to do so.
+    fn cold_start(&self, local_ns: u64) -> Option<i128> {
+        let reports = || self.heard_keepers(local_ns).map(|(node, peer)| (node, &peer.report));
+        let (first, _) = reports().find(|(_, report)| report.can_start)?;
+        if first != self.node
+            || reports().filter(|(_, report)| report.is_rested).count() < self.majority()
+        {
+            return None;
+        }
+        let ceiling_ns =
+            reports().map(|(_, report)| report.ceiling_ns).fold(self.wanted.ceiling_ns, u64::max);
+        not_below(ceiling_ns, self.wall_ns(local_ns))
+    }
+}
+
+/// The later of the two. Returns `None` if `time` will soon reach the ceiling, as it does after an
+/// ordinary restart. That wait keeps the universe near UTC.
+fn not_below(ceiling_ns: u64, time: i128) -> Option<i128> {
+    let gap = i128::from(ceiling_ns) - time;
+    (gap <= 0 || gap > RESERVE_NS.into()).then_some(time + gap.max(0))
+}
