@@ -61,7 +61,12 @@ impl PinnedReads {
             match worker.try_snapshot(TimestampBound::ReadTimestamp(at), &keys).await {
                 Ok(_) => return true,
                 Err(Error::SnapshotTooOld { .. }) => {
-                    self.refused.lock().push(Refused { at, until, heard_ns: worker.now_ns() });
+                    // A pin ends by cluster time, which can be far from absolute time (T14).
+                    crate::keepers::await_bound(&worker.client).await;
+                    let now =
+                        crate::keepers::is_wanted().then(|| worker.client.now().ok()).flatten();
+                    let heard_ns = now.map_or(worker.now_ns(), |now| now.latest().micros() * 1_000);
+                    self.refused.lock().push(Refused { at, until, heard_ns });
                     return false;
                 }
                 Err(_) => worker.pause_us(10_000).await,
