@@ -186,7 +186,7 @@ impl Time {
         Ok(None)
     }
 
-    /// Warns while a voter is no keeper. The time then survives fewer failures than the groups.
+    /// Warns if the keepers differ from the voters. One more failure may then stop cluster time.
     pub fn list_condition(&self, map: &UniverseMap) -> Option<Condition> {
         let message = "the keepers of time differ from the root group's voters";
         let hint = "they follow within seconds while all voters run; stop no server before";

@@ -1,4 +1,4 @@
-//! The clock of a client whose servers have cluster time.
+//! The client side of cluster time.
 //!
 //! An answer counts for two seconds, and a program may block its runtime for longer. So a thread
 //! with its own connections asks the servers.

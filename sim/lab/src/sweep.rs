@@ -81,7 +81,7 @@ fn change(figure: &[Estimate<'_>]) -> u8 {
     };
     let high = points.iter().map(|(mean, error)| mean - error).fold(f64::MIN, f64::max);
     let low = points.iter().map(|(mean, error)| mean + error).fold(f64::MAX, f64::min);
-    // Beside zero, a tiny value is no great change.
+    // The floor keeps noise around zero from ranking first.
     (100.0 * (high - low) / high.abs().max(low.abs()).max(0.5)).round() as u8
 }
 
