@@ -5,7 +5,7 @@
 
 use super::clock::{FIRST_TIMEOUT, no_bound};
 use super::error::ConnectError;
-use super::map_cache::{MapCache, present};
+use super::map_cache::{MapCache, has_cluster_time, present};
 use super::wire::Wire;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
@@ -15,7 +15,7 @@ use rpc::{CallError, Target};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::{Notify, oneshot};
-use truetime::cluster::{ASK_ALL_AFTER, ASK_EVERY, ClientTime, PROVIDER};
+use truetime::cluster::{ASK_ALL_AFTER, ASK_EVERY, ClientTime};
 use truetime::providers::cluster::{ClusterClock, raw_ns};
 use truetime::{Clock, ClockError, Reading, Sources, Status, TrueTime};
 
@@ -23,7 +23,7 @@ use truetime::{Clock, ClockError, Reading, Sources, Status, TrueTime};
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
 pub(super) fn is_used(map: &MapCache) -> bool {
-    present(&map.get()).any(|info| info.clock == PROVIDER)
+    has_cluster_time(&map.get())
 }
 
 /// Withdraws the bound of another clock if the universe changes to cluster time.
@@ -115,7 +115,7 @@ struct Asker {
 
 impl Asker {
     async fn run(mut self, first: oneshot::Sender<Result<(), ConnectError>>) {
-        let _ = first.send(self.ask(FIRST_TIMEOUT).await);
+        let _ = first.send(self.first_bound().await);
         while Arc::strong_count(&self.shared) > 1 {
             let next = Instant::now() + ASK_EVERY;
             if let Err(error) = self.ask(ANSWER_WITHIN).await {
@@ -126,6 +126,19 @@ impl Asker {
             self.shared.answered.notify_all();
             tokio::time::sleep(ASK_ALL_AFTER).await;
             let _ = tokio::time::timeout_at(next.into(), self.shared.hurry.notified()).await;
+        }
+    }
+
+    /// Waits while the servers answer without a bound, as they do after a start of all.
+    async fn first_bound(&mut self) -> Result<(), ConnectError> {
+        let late = Instant::now() + super::CLOCK_TIMEOUT;
+        loop {
+            match self.ask(FIRST_TIMEOUT).await {
+                Err(ConnectError::NoTime(_)) if Instant::now() < late => {
+                    tokio::time::sleep(ASK_ALL_AFTER).await
+                }
+                result => return result,
+            }
         }
     }
 

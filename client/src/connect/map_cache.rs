@@ -53,6 +53,10 @@ pub(super) fn present(map: &UniverseMap) -> impl Iterator<Item = &NodeInfo> {
     map.nodes.values().filter(|info| is_present(info))
 }
 
+pub(super) fn has_cluster_time(map: &UniverseMap) -> bool {
+    present(map).any(|info| info.clock == truetime::cluster::PROVIDER)
+}
+
 fn is_present(info: &NodeInfo) -> bool {
     info.state != NodeState::Removed
 }
@@ -63,7 +67,9 @@ fn merge(known: &UniverseMap, received: UniverseMap) -> Option<UniverseMap> {
     if received.founding.cluster != known.founding.cluster {
         return None;
     }
-    let newer = received.version > known.version;
+    // Servers announce cluster time before its rows get a new version.
+    let rank = |map: &UniverseMap| (map.version, has_cluster_time(map));
+    let newer = rank(&received) > rank(known);
     let mut merged = if newer { received.clone() } else { known.clone() };
     let older = if newer { &known.groups } else { &received.groups };
     let mut news = newer;
@@ -121,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn removed_nodes_are_left_out() {
+    fn removed_nodes_are_left_out_and_a_new_clock_is_news() {
         let mut of_three = map(5, [1, 1]);
         for number in 1..=3 {
             let state = if number == 2 { NodeState::Removed } else { NodeState::Draining };
@@ -137,9 +143,11 @@ mod tests {
             };
             of_three.nodes.insert(NodeId(number), info);
         }
-        let cache = MapCache::new(of_three);
+        let cache = MapCache::new(of_three.clone());
         assert_eq!(cache.nodes(), [NodeId(1), NodeId(3)]);
         assert_eq!(cache.address(NodeId(3)).as_deref(), Some("h3:1"));
         assert_eq!((cache.address(NodeId(2)), cache.address(NodeId(4))), (None, None));
+        of_three.nodes.values_mut().for_each(|info| info.clock = "cluster".into());
+        assert!(cache.update(of_three) && has_cluster_time(&cache.get()));
     }
 }

@@ -56,7 +56,7 @@ const FIRST_TIMEOUT: Duration = Duration::from_secs(3);
 /// addresses belong to the same universe.
 const OTHERS_TIMEOUT: Duration = Duration::from_millis(300);
 
-/// How long the client's own clock may take to get a bound.
+/// How long the client's clock may take to get a bound.
 const CLOCK_TIMEOUT: Duration = Duration::from_secs(15);
 const CLOCK_POLL_EVERY: Duration = Duration::from_millis(20);
 

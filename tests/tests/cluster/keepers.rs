@@ -49,10 +49,11 @@ fn a_universe_changes_to_cluster_time_and_no_timestamp_goes_back() {
         INSERT t (id, stamp) VALUES (1, PENDING_COMMIT_TIMESTAMP());");
     cluster.command(&["admin", "raise-level"]).ok();
     restart_all(&mut cluster, "cluster");
-    kept_by(&cluster, [1, 2, 3]);
+    cluster.until("n1 answers", |cluster| cluster.report(1).map(drop));
     let order = sql(&cluster, "INSERT t (id, stamp) VALUES (2, PENDING_COMMIT_TIMESTAMP());
         SELECT STRING_AGG(CAST(id AS STRING), '<' ORDER BY stamp) FROM t WHERE stamp < CURRENT_TIMESTAMP();");
     assert_eq!(order.lines().last(), Some("1<2"));
+    kept_by(&cluster, [1, 2, 3]);
     let status = cluster.command(&["admin", "status"]).ok();
     assert!(
         status.contains("kept by n1, n2, n3") && status.contains("over a second ahead of"),
