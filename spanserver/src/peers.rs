@@ -107,7 +107,7 @@ struct Peer {
     compared: Option<Comparison>,
     /// Whether this node's last call was answered. `None` until the first call has ended.
     is_answering: Option<bool>,
-    /// Whether a call has ended since this node's provider last had no bound.
+    /// Whether the last call has failed, or has ended since this node's provider last had no bound.
     is_asked: bool,
     /// The peer's probes since this node's last successful call.
     unanswered: u32,
@@ -209,7 +209,10 @@ impl Peers {
         if before.clock.is_none() || after.clock.is_none() {
             // The provider may return with another time, and a vote at that time would be stored.
             self.has_started = false;
-            self.peers.values_mut().for_each(|peer| peer.is_asked = false);
+            // Another call to a dead host would keep the clock unused for a whole time-out.
+            self.peers
+                .values_mut()
+                .for_each(|peer| peer.is_asked = peer.is_answering == Some(false));
         }
         let Some(peer) = self.hear(from, answer) else { return };
         peer.unanswered = 0;
