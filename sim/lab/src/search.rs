@@ -233,6 +233,7 @@ impl<'q> Search<'q> {
         study.note("The threshold holds for this workload and these seeds. It proves nothing about others.");
         Ok(Study {
             verdicts: run.verdicts,
+            defences: run.defences,
             exhibits: run.exhibits,
             scenario: run.scenario,
             ..study

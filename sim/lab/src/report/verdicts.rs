@@ -200,13 +200,13 @@ pub fn of_runs(runs: &[&Study]) -> Vec<Verdict> {
         let verdict = worst.verdicts.get(topic)?;
         let alike = runs.iter().filter(|run| rank(run).0 == Some(verdict.grade)).count();
         let which = match verdict.grade {
-            Grade::Neutral => "The slowest run".into(),
-            Grade::Good => "In every run. One of them".into(),
+            Grade::Neutral => "In the slowest run.".into(),
+            Grade::Good => "In every run. One of them:".into(),
             Grade::Doubtful | Grade::Bad => {
-                format!("In {alike} of {} runs. The worst, `{}`", runs.len(), worst.command)
+                format!("In {alike} of {} runs. The worst, `{}`:", runs.len(), worst.command)
             }
         };
-        Some(Verdict { text: format!("{which}: {}", verdict.text), ..*verdict })
+        Some(Verdict { text: format!("{which} {}", verdict.text), ..*verdict })
     };
     ["anomalies", "outage", "median latency"].into_iter().enumerate().filter_map(worst).collect()
 }

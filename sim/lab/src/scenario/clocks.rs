@@ -246,6 +246,12 @@ pub fn for_cluster_time(top: Section<'_>, machines: &mut [Machine]) -> Result<Ve
         remarks.extend(unused.map(|node| {
             format!("`{}` ({}) has no effect with cluster time.", node.key, node.origin)
         }));
+        remarks.extend(section.entries()?.iter().filter(|node| node.key == "evict").map(|node| {
+            format!(
+                "Cluster time always checks the oscillators, whatever `evict` ({}) says.",
+                node.origin
+            )
+        }));
     }
     Ok(remarks)
 }
