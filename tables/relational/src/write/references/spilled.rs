@@ -38,7 +38,8 @@ pub(super) struct SpilledRelease {
     constraint: usize,
     values: proto::Value,
     is_deleted: bool,
-    action: Action,
+    /// Its position in [`Action::ALL`]. Its own encoding lacks `Restrict`, and suits only JSON.
+    action: usize,
     after_write: u64,
 }
 
@@ -65,7 +66,7 @@ impl Gone {
             let values = unpack(&values, from.definition().foreign_keys[constraint].columns.len())?;
             Ok(Released {
                 key,
-                action,
+                action: Action::ALL[action],
                 successor: None,
                 from,
                 constraint,
@@ -100,7 +101,7 @@ impl References {
                 key, from, constraint, values, is_deleted, action, after_write, ..
             } in std::mem::take(all).into_values()
             {
-                let (from, values) = (from.id(), pack(&values)?);
+                let (from, action, values) = (from.id(), action as usize, pack(&values)?);
                 spool.push(
                     txn,
                     &key,
