@@ -154,3 +154,55 @@ fn not_below(ceiling_ns: u64, time: i128) -> Option<i128> {
     let gap = i128::from(ceiling_ns) - time;
     (gap <= 0 || gap > RESERVE_NS.into()).then_some(time + gap.max(0))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::{Keepers, Stored, Trial};
+
+    const WALL_NS: u64 = 1_000_000 * MS;
+
+    /// Three keepers that have restarted together, after ten seconds.
+    fn restarted() -> Vec<ServerTime> {
+        let members = (1..=3).map(|node| (node, String::new())).collect();
+        let keepers = Keepers { number: 1, members, ..Keepers::default() };
+        let stored = Stored { ceiling_ns: WALL_NS + REACH_NS + RESERVE_NS, keepers };
+        let start = |node| ServerTime::new(node, node, stored.clone(), Trial::default(), 0);
+        let mut all = Vec::from_iter((1..=3).map(start));
+        run(&mut all, 0..10_000);
+        all
+    }
+
+    /// The disks sync after all probes of a round.
+    fn run(all: &mut [ServerTime], ms: std::ops::Range<u64>) {
+        for now in ms.step_by(250).map(|ms| ms * MS) {
+            all.iter_mut().for_each(|time| time.tick(WALL_NS + now, now));
+            for from in 0..all.len() {
+                let (node, report) = (all[from].node, all[from].report(now));
+                all.iter_mut().for_each(|time| time.answered(node, now, report.clone(), now));
+            }
+            for time in &mut *all {
+                time.begin_write().into_iter().for_each(|stored| time.written(stored, now));
+            }
+        }
+    }
+
+    #[test]
+    fn a_restart_of_all_keepers_stays_near_the_wall_clocks() {
+        for time in restarted() {
+            let view = time.overview(10_000 * MS);
+            assert!(view.answering.len() == 3 && view.ahead_us.unwrap().abs() < 1_000, "{view:?}");
+        }
+    }
+
+    #[test]
+    fn a_needed_keeper_steers_where_a_spare_one_jumps() {
+        for (running, late_ms, jumps) in [(3, 20, true), (2, 20, false), (2, 80, true)] {
+            let all = &mut restarted()[..running];
+            run(all, 10_000..13_000);
+            all[0].course.as_mut().unwrap().time_ns -= late_ms * MS;
+            run(all, 13_000..13_001);
+            assert_eq!(all[0].course.is_none(), jumps, "{running} run, {late_ms} ms late");
+        }
+    }
+}
