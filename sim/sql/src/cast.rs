@@ -67,7 +67,7 @@ impl<'p> Cast<'p> {
             plan,
             database,
             is_traced,
-            start_us: universe.with_world(|world| world.absolute_ns() / 1_000),
+            start_us: universe.with_world(|world| world.true_ns() / 1_000),
             universe,
             records: RefCell::default(),
             journal: RefCell::default(),
@@ -78,9 +78,9 @@ impl<'p> Cast<'p> {
         }
     }
 
-    /// Absolute time.
+    /// The time by which timestamps are judged (T14).
     pub fn now_us(&self) -> u64 {
-        self.universe.with_world(|world| world.absolute_ns() / 1_000)
+        self.universe.with_world(|world| world.true_ns() / 1_000)
     }
 
     pub async fn pause(&self, duration: Duration) {
@@ -96,12 +96,10 @@ impl<'p> Cast<'p> {
 
     /// Does all tasks of the plan.
     pub async fn perform(&self) -> Result<(), Violation> {
+        let began = self.universe.elapsed();
         let act = async |actor: Actor| {
             for task in self.plan.tasks.iter().filter(|task| task.actor == actor) {
-                self.pause(
-                    task.at.saturating_sub(Duration::from_micros(self.now_us() - self.start_us)),
-                )
-                .await;
+                self.pause(task.at.saturating_sub(self.universe.elapsed() - began)).await;
                 self.trace(format_args!("task {task}"));
                 self.perform_task(task).await?;
             }

@@ -76,6 +76,9 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// The audit only reads results, so it gets a network without distances.
 const AUDIT_LATENCY_US: (u64, u64) = (50, 100);
 
+/// No clock has a bound with a wider ε.
+const CLUSTER_EPSILON_US: u64 = 1_000_000;
+
 /// Runs a plan. With `trace`, prints one line for each event.
 ///
 /// # Errors
@@ -84,10 +87,15 @@ pub fn run(plan: &Plan, trace: bool) -> Result<Report, Violation> {
     if trace {
         println!("seed {}: {}", plan.seed, plan.summary());
     }
-    let (options, epsilon_us) = (plan.servers.options(), plan.servers.epsilon_us);
+    let (options, mut epsilon_us) = (plan.servers.options(), plan.servers.epsilon_us);
     let universe = Universe::builder().clock(ClockSpec::Local { epsilon_us });
     let simulation = universe.simulated(plan.seed).with_options(options.clone()).traced(trace);
-    let run = simulate(simulation, |universe| Box::pin(play(universe, plan, trace)))?;
+    let run = simulate(simulation, |universe| {
+        if universe.with_world(|world| world.has_cluster_time()) {
+            epsilon_us = CLUSTER_EPSILON_US;
+        }
+        Box::pin(play(universe, plan, trace))
+    })?;
     let (records, mut journal, operator) = run.value?;
     let (committed, snapshots, unknown) = if plan.drill.is_some() {
         let (committed, snapshots) = journal.check()?;

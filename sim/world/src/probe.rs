@@ -73,7 +73,13 @@ impl World {
     }
 
     /// Ends a run: judges the earlier probe, and checks that nothing aborts any more.
-    pub(crate) fn check_progress(&mut self, earlier: Verdict) -> Result<(), Violation> {
+    pub(crate) fn check_progress(&mut self, mut earlier: Verdict) -> Result<(), Violation> {
+        // An upgrade restarts servers after the faults too, and does not wait for their silence (T10).
+        if self.has_cluster_time() && self.options.upgrade_every_us > 0 {
+            self.await_cluster_time()?;
+            earlier = self.start_probe();
+            while !self.run(1_000_000)? {}
+        }
         let (probe, (sender, verdict)) = (self.probe(), oneshot::channel());
         self.spawn(async move { drop(sender.send(probe.nothing_aborts().await)) }.boxed());
         while !self.run(1_000_000)? {}

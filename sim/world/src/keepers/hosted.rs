@@ -155,7 +155,8 @@ impl World {
     }
 
     /// The time against which checkers judge timestamps (T14).
-    pub(crate) fn true_ns(&self) -> u64 {
+    #[doc(hidden)]
+    pub fn true_ns(&self) -> u64 {
         self.keepers
             .as_ref()
             .map_or(self.now_ns(), |hosted| hosted.fleet().highest.micros() * 1_000)
