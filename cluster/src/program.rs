@@ -36,6 +36,8 @@ pub struct Extras {
     pub revoked: Option<PathBuf>,
     /// The free bytes below which the disk counts as full, in place of the default (Y19).
     pub disk_reserve: Option<u64>,
+    /// The memory of the storage's caches.
+    pub caches: spanserver::storage::CacheLimits,
     /// Cluster time, which replaces the clock of the configuration.
     pub cluster_time: Option<truetime::spec::ClusterSpec>,
 }

@@ -12,8 +12,10 @@ use crate::keys::{Key, Row, Value};
 use serde::de::{SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::borrow::Cow;
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::Range;
 use truetime::Timestamp;
 
 /// The rows in part of a range, in key order.
@@ -144,6 +146,7 @@ impl Rows {
     pub fn reversed(&self) -> Rows {
         let mut rows = Rows::default();
         rows.reserve_total(self.bytes());
+        rows.ends.reserve(self.len());
         for row in (0..self.len()).rev().filter_map(|index| self.get(index)) {
             rows.push(row.key, row.value, row.written);
         }
@@ -172,6 +175,56 @@ impl Rows {
         bytes.truncate(start - freed);
     }
 
+    /// Finds a key among ascending rows, as [`slice::binary_search`] does.
+    #[doc(hidden)]
+    pub fn search(&self, key: &[u8]) -> Result<usize, usize> {
+        let (mut low, mut high) = (0, self.len());
+        while low < high {
+            let middle = low.midpoint(high);
+            match self.bytes[self.start_of(middle)..self.ends[middle].key].cmp(key) {
+                Ordering::Less => low = middle + 1,
+                Ordering::Equal => return Ok(middle),
+                Ordering::Greater => high = middle,
+            }
+        }
+        Err(low)
+    }
+
+    /// Replaces the rows at some positions by one row or none.
+    #[doc(hidden)]
+    pub fn splice(&mut self, old: Range<usize>, new: Option<RowRef<'_>>) {
+        let (start, old_end, length) =
+            (self.start_of(old.start), self.start_of(old.end), self.bytes());
+        let end = start + new.map_or(0, |row| row.key.len() + row.value.len());
+        if end != old_end {
+            self.bytes.reserve_exact(end.saturating_sub(old_end));
+            self.bytes.resize(length + end.saturating_sub(old_end), 0);
+            self.bytes.copy_within(old_end..length, end);
+            self.bytes.truncate(length + end - old_end);
+            for later in &mut self.ends[old.end..] {
+                (later.key, later.value) = (later.key + end - old_end, later.value + end - old_end);
+            }
+        }
+        let ends = new.map(|row| {
+            let key = start + row.key.len();
+            self.bytes[start..key].copy_from_slice(row.key);
+            self.bytes[key..end].copy_from_slice(row.value);
+            Ends { key, value: end, written: row.written }
+        });
+        self.ends.splice(old, ends);
+    }
+
+    /// The memory that the rows hold, in bytes.
+    #[doc(hidden)]
+    pub fn capacity(&self) -> usize {
+        self.bytes.capacity() + self.ends.capacity() * size_of::<Ends>()
+    }
+
+    #[inline]
+    fn start_of(&self, index: usize) -> usize {
+        index.checked_sub(1).map_or(0, |before| self.ends[before].value)
+    }
+
     /// Keeps the first `length` rows and drops the rest.
     pub fn truncate(&mut self, length: usize) {
         self.ends.truncate(length);
@@ -179,9 +232,10 @@ impl Rows {
     }
 
     /// Returns the row at `index`.
+    #[inline]
     pub fn get(&self, index: usize) -> Option<RowRef<'_>> {
         let Ends { key, value, written } = *self.ends.get(index)?;
-        let start = index.checked_sub(1).map_or(0, |before| self.ends[before].value);
+        let start = self.start_of(index);
         Some(RowRef { key: &self.bytes[start..key], value: &self.bytes[key..value], written })
     }
 

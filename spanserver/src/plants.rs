@@ -17,6 +17,8 @@ proto::faults! {
         LEVEL_IGNORED "level-ignored" "E2",
     }
     Terms {
+        /// A write leaves the cache unchanged.
+        SPAN_NOT_PATCHED "span-not-patched" "R14",
         /// A backward page names its next row as `resume`, so that the row is skipped.
         BACKWARD_RESUME_INCLUSIVE "backward-resume-inclusive" "R7",
         /// A run of versions that the engine refuses as a file is not written at all.
@@ -43,11 +45,17 @@ proto::faults! {
         SALVAGE_SKIPS_TAIL "salvage-skips-tail" "Y7",
     }
     Threads {
+        /// The cache keeps rows that were written again while they were read.
+        SPAN_FILLED_LATE "span-filled-late" "R14",
+        /// A span serves reads from before one of its deletions.
+        SPAN_IGNORES_DELETION "span-ignores-deletion" "R14",
+        /// A span stays although it lacks a version that is older than its newest one.
+        LATE_DECISION_IGNORED "late-decision-ignored" "R14",
         /// A caller's read passes the outputs that wait for a long write.
         INLINE_READ_OVERTAKES_WRITE "inline-read-overtakes-write" "P16",
         /// A row that is not in memory counts as missing.
         INCOMPLETE_IS_ABSENT "incomplete-is-absent" "P16",
-        /// A write does not cut a gap that a backward scan has learned.
+        /// A write does not cut a gap.
         BACKWARD_GAP_KEPT "backward-gap-kept" "R12",
         /// A cursor over history seeks after eight entries, and so misses versions.
         HISTORY_RESEEKS "history-reseeks" "R12",

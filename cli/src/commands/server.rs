@@ -104,6 +104,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         origins: settings.allow_origin.clone(),
         query_memory: settings.query_memory,
         query_disk: settings.query_disk,
+        caches: settings.caches,
         console: settings.console.clone(),
         console_hosts: settings.console_hosts(),
         admin_password: settings.admin_password_file.as_deref().map(admin_password).transpose()?,

@@ -56,6 +56,8 @@ pub struct Options {
     pub query_memory: usize,
     /// The limit of their temporary files, in bytes.
     pub query_disk: usize,
+    /// The memory of the storage's caches.
+    pub caches: spanserver::storage::CacheLimits,
     /// The address of the console, if the node serves it.
     pub console: Option<String>,
     /// The names in the console's URLs, beside those of loopback.
@@ -115,6 +117,7 @@ async fn live(
         creates_users: options.admin_password.is_some(),
         revoked: options.revoked.clone(),
         disk_reserve: options.disk_reserve,
+        caches: options.caches,
         cluster_time: options.cluster_time,
     };
     let server = tokio::select! {

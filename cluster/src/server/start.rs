@@ -360,7 +360,9 @@ impl Start {
     }
 
     fn open_engine(&self) -> Result<Rocks, StartError> {
-        Ok(Rocks::open(&self.folder.database())?)
+        let engine = Rocks::open(&self.folder.database())?;
+        engine.limit_caches(self.extras.caches);
+        Ok(engine)
     }
 
     /// Begins this run, and withholds the clock until it has been compared (Y13).

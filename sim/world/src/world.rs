@@ -52,6 +52,9 @@ const MAP_EVERY_NS: u64 = 100_000_000;
 /// How many times old versions are collected within one retention period.
 const COLLECTIONS: u64 = 8;
 
+/// The cache of each disk holds a few dozen rows or spans (R14).
+const CACHE_BYTES: usize = 8 << 10;
+
 /// The simulated world.
 pub struct World {
     absolute_ns: Arc<AtomicU64>,
@@ -189,7 +192,7 @@ impl World {
             let epsilon_ns = options.epsilon_us * 1_000;
             let drift = Drift::honest(&mut clocks, epsilon_ns);
             let clock = Simulated::new(absolute_ns.clone(), drift, claimed_ns(epsilon_ns));
-            let engine = Arc::new(Memory::default());
+            let engine = Arc::new(Memory::with_cache(CACHE_BYTES));
             for group in &groups {
                 let members = replicas.get(group).unwrap_or(&founders);
                 if members.contains(&node) {

@@ -17,7 +17,11 @@
 //! All maps are ordered, and nothing depends on time or randomness: the same calls always produce
 //! the same state.
 
+mod cached;
+
+use super::cache::{Cache, CacheStats, Sizes};
 use super::load::{self, Ingests};
+use super::one_range;
 use super::page::{PageInProgress, Wanted, version_bytes};
 use super::{
     Durability, Engine, EngineStats, LogRecord, MetaRecord, Pinned, StorageError, VersionPage,
@@ -26,6 +30,7 @@ use super::{
 use crate::plants;
 use parking_lot::Mutex;
 use proto::plant::has_fault;
+use proto::ranges::RangeRead;
 use proto::request::Versioned;
 use proto::{GroupId, Key, KeyRange, Page, Slot, Value};
 use std::collections::BTreeMap;
@@ -36,6 +41,8 @@ use truetime::Timestamp;
 #[derive(Default)]
 pub struct Memory {
     disk: Mutex<Disk>,
+    /// Its users hold the lock of `disk`.
+    cache: Option<Cache>,
 }
 
 /// The stored data.
@@ -86,6 +93,17 @@ impl Memory {
         Memory::default()
     }
 
+    /// Creates an empty disk with a cache of so many bytes, whose spans have only a few rows (R14).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_cache(bytes: usize) -> Memory {
+        Memory { cache: Some(Cache::new(Sizes::tiny(bytes))), ..Memory::default() }
+    }
+
+    fn empty_cache(&self) {
+        self.cache.iter().for_each(|cache| cache.reset(cache.sizes()));
+    }
+
     /// Simulates a power failure. The first `keep` unsynced batches survive and the rest are lost.
     /// Afterwards the engine has the state that a restarted process would find, without staged
     /// tablets.
@@ -98,6 +116,7 @@ impl Memory {
             }
         }
         disk.staged.clear();
+        self.empty_cache();
         disk.synced();
     }
 
@@ -117,12 +136,16 @@ impl Memory {
     /// Replaces the disk with an empty one.
     pub fn wipe(&self) {
         *self.disk.lock() = Disk::default();
+        self.empty_cache();
     }
 
     /// Returns a copy of what would survive a power failure.
     #[doc(hidden)]
     pub fn durable_copy(&self) -> Memory {
-        let copy = Memory { disk: Mutex::new(self.disk.lock().clone()) };
+        let copy = Memory {
+            disk: Mutex::new(self.disk.lock().clone()),
+            cache: self.cache.as_ref().map(|cache| Cache::new(cache.sizes())),
+        };
         copy.crash(0);
         copy
     }
@@ -139,6 +162,10 @@ impl Engine for Memory {
         disk.stats.batches += 1;
         disk.stats.bytes_logged += batch.iter().map(WriteOp::payload_bytes).sum::<u64>();
         let undo = batch.iter().map(|op| disk.apply(op)).collect();
+        if let Some(cache) = &self.cache {
+            cache.change_tablets(batch);
+            cache.written(batch);
+        }
         match durability {
             Durability::Buffered => disk.unsynced.push(undo),
             Durability::Synced => {
@@ -172,7 +199,12 @@ impl Engine for Memory {
         let disk = self.disk.lock();
         disk.check_horizon(at)?;
         let versions = disk.live.get(&group).and_then(|tablet| tablet.get(key));
-        Ok(versions.and_then(|versions| visible(versions, at)))
+        let found = || versions.and_then(|versions| visible(versions, at));
+        let Some(cache) = &self.cache else { return Ok(found()) };
+        let stored = |_: &[&[u8]]| {
+            Ok(vec![(found(), versions.is_some_and(|versions| !has_newer(versions, at)))])
+        };
+        cache.get((group, at), &[key], stored).map(|mut values| values.pop().flatten())
     }
 
     fn scan(
@@ -185,6 +217,15 @@ impl Engine for Memory {
     ) -> Result<Page, StorageError> {
         let disk = self.disk.lock();
         disk.check_horizon(at)?;
+        if let Some(cache) = &self.cache {
+            return Ok(cached::scan(
+                cache,
+                &disk,
+                (group, at),
+                &one_range(range, max_rows),
+                max_bytes,
+            ));
+        }
         let rows = disk.live.get(&group).into_iter().flat_map(|tablet| rows(tablet, range));
         Ok(fill(rows, at, max_rows, max_bytes))
     }
@@ -199,6 +240,12 @@ impl Engine for Memory {
     ) -> Result<Page, StorageError> {
         let disk = self.disk.lock();
         disk.check_horizon(at)?;
+        if let Some(cache) =
+            self.cache.as_ref().filter(|_| !has_fault(plants::BACKWARD_RESUME_INCLUSIVE))
+        {
+            let read = RangeRead { is_backward: true, ..one_range(range, max_rows) };
+            return Ok(cached::scan(cache, &disk, (group, at), &read, max_bytes));
+        }
         let rows = disk.live.get(&group).into_iter().flat_map(|tablet| rows(tablet, range).rev());
         let mut page = fill(rows, at, max_rows, max_bytes);
         if page.resume.is_some() && !has_fault(plants::BACKWARD_RESUME_INCLUSIVE) {
@@ -251,6 +298,10 @@ impl Engine for Memory {
         let meta = disk.meta.clone();
         let tablets = disk.live.clone();
         Ok(Box::new(View { meta, tablets, horizon: disk.horizon }))
+    }
+
+    fn cache_stats(&self) -> CacheStats {
+        self.cache.as_ref().map(Cache::stats).unwrap_or_default()
     }
 
     fn stats(&self) -> EngineStats {
@@ -363,6 +414,10 @@ fn with_prefix(meta: &Meta, prefix: &[u8]) -> Vec<MetaRecord> {
 /// The error for a read below the horizon (R5).
 pub(super) fn below_horizon(at: Timestamp, horizon: Timestamp) -> StorageError {
     StorageError::Collected { after: Timestamp::MIN, upto: at, horizon }
+}
+
+fn has_newer(versions: &Versions, at: Timestamp) -> bool {
+    versions.last().is_some_and(|(newest, _)| *newest > at)
 }
 
 /// The newest version at or below a timestamp, unless it is a deletion.

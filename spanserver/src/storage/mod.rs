@@ -31,6 +31,7 @@
 //! only one of the two. The same applies to a range that `DropRange` empties. A staged tablet is
 //! discarded when the engine is opened.
 
+mod cache;
 #[cfg(test)]
 mod conformance;
 mod cut;
@@ -39,12 +40,15 @@ mod each_range;
 pub mod folder;
 mod load;
 mod memory;
+mod order;
 mod page;
 #[doc(hidden)]
 pub mod reads;
 #[cfg(not(target_family = "wasm"))]
 mod rocks;
 
+#[doc(hidden)]
+pub use cache::{CacheLimits, CacheStats};
 pub use cut::key_behind;
 #[doc(hidden)]
 pub use load::Step;
@@ -398,6 +402,16 @@ pub trait Engine: Send + Sync {
         false
     }
 
+    /// Sets the memory of the caches, and empties that of rows (R14).
+    #[doc(hidden)]
+    fn limit_caches(&self, _limits: CacheLimits) {}
+
+    /// The figures of the cache of rows.
+    #[doc(hidden)]
+    fn cache_stats(&self) -> CacheStats {
+        CacheStats::default()
+    }
+
     /// Drops what reads at once keep between calls. That would keep old files on disk.
     #[doc(hidden)]
     fn rest(&self) {}
@@ -640,6 +654,10 @@ pub trait Engine: Send + Sync {
 
     /// The engine's counters.
     fn stats(&self) -> EngineStats;
+}
+
+fn one_range(range: &KeyRange, max_rows: usize) -> RangeRead {
+    RangeRead::new(vec![range.clone()], u32::try_from(max_rows).unwrap_or(u32::MAX))
 }
 
 /// Calls [`Engine::mark_syncs`]. A failure loses no data, because the earlier mark stays true.

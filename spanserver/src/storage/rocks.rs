@@ -48,7 +48,6 @@
 
 mod batch;
 mod damage;
-mod gaps;
 mod garbage;
 mod heal;
 mod ingest;
@@ -75,7 +74,6 @@ mod zeros;
 
 use self::batch::Batch;
 use self::damage::Damaged;
-use self::gaps::Gaps;
 use self::garbage::Garbage;
 use self::keys::{bounds, timestamp, unseal};
 use self::log_starts::LogStarts;
@@ -90,13 +88,15 @@ use self::space::Space;
 use self::tablets::Tablets;
 use self::written::Written;
 use self::zeros::Zeros;
+use super::cache::{Cache, CacheLimits, CacheStats, Sizes};
 use super::memory::below_horizon;
+use super::order::Order;
 use super::page::{PageInProgress, Wanted};
 use super::{
     Damage, Durability, Engine, EngineStats, LogRecord, MetaRecord, Pinned, Reopener, StorageError,
     VersionPage, WriteOp,
 };
-use super::{cut, load};
+use super::{cut, load, one_range};
 use parking_lot::{Mutex, RwLock};
 use proto::keys::prefix_end;
 use proto::ranges::RangeRead;
@@ -146,12 +146,13 @@ pub struct Rocks {
     /// The options with which the database was opened. They are kept because RocksDB's statistics
     /// are read through them.
     options: Options,
-    cache: rocksdb::Cache,
+    blocks: rocksdb::Cache,
+    rows: Cache,
+    cache_limits: Mutex<CacheLimits>,
     path: PathBuf,
     log_starts: Mutex<LogStarts>,
     tablets: RwLock<Tablets>,
     garbage: Mutex<Garbage>,
-    gaps: Mutex<Gaps>,
     /// The cursor for reads of keys from memory. A read that finds it locked creates its own.
     kept: Mutex<Option<Kept>>,
     space: Mutex<Space>,
@@ -177,13 +178,6 @@ pub struct Rocks {
     bytes_logged: AtomicU64,
     /// The part of `bytes_logged` that went into files without the write-ahead log.
     bytes_ingested: AtomicU64,
-}
-
-/// The order in which a read visits keys.
-#[derive(Clone, Copy, Debug)]
-enum Order {
-    Ascending,
-    Descending,
 }
 
 impl Rocks {
@@ -233,8 +227,9 @@ impl Rocks {
         let mut tablets = self.tablets.write();
         let (batch, changed) = self.batch(&tablets, ops);
         let mut changed = changed.into_owned();
-        self.gaps.lock().clear();
+        self.rows.change_tablets(ops);
         self.write_batch(batch, ops)?;
+        self.rows.written(ops);
         self.make_durable(durability)?;
         let dropped = changed.take_dropped();
         *tablets = changed;
@@ -329,7 +324,7 @@ impl Engine for Rocks {
         match self.batch(&tablets, ops) {
             (batch, Cow::Borrowed(_)) => {
                 self.write_batch(batch, ops)?;
-                self.gaps.lock().written(ops);
+                self.rows.written(ops);
                 drop(tablets);
                 self.make_durable(durability)?;
             }
@@ -397,14 +392,28 @@ impl Engine for Rocks {
     }
 
     fn reopener(&self) -> Option<Reopener> {
-        let path = self.path.clone();
-        Some(Box::new(move || Ok(Arc::new(Rocks::open(&path)?))))
+        let (path, limits) = (self.path.clone(), *self.cache_limits.lock());
+        Some(Box::new(move || {
+            Ok(Arc::new(Rocks::open(&path).inspect(|new| new.limit_caches(limits))?))
+        }))
+    }
+
+    fn limit_caches(&self, limits: CacheLimits) {
+        *self.cache_limits.lock() = limits;
+        self.blocks.clone().set_capacity(limits.blocks);
+        self.rows.reset(Sizes::real(limits.rows));
+    }
+
+    fn cache_stats(&self) -> CacheStats {
+        self.rows.stats()
     }
 
     fn verify(&self, from: &[u8], bytes: usize) -> Result<Option<Vec<u8>>, StorageError> {
         if from.is_empty() {
             // A cached block would hide the damage of its copy in the file.
-            options::empty(&self.cache);
+            [0, self.cache_limits.lock().blocks]
+                .into_iter()
+                .for_each(|bytes| self.blocks.clone().set_capacity(bytes));
         }
         verify::step(&self.db, from, bytes)
     }
@@ -427,7 +436,7 @@ impl Engine for Rocks {
         key: &[u8],
         at: Timestamp,
     ) -> Result<Option<Versioned>, StorageError> {
-        Ok(self.read_at(at, || reached(self.find(group, &[key], at)))?.pop().flatten())
+        Ok(self.read_at(at, || reached(self.find(group, &[key], at, Reach::Disk)))?.pop().flatten())
     }
 
     fn get_many(
@@ -436,7 +445,7 @@ impl Engine for Rocks {
         keys: &[Key],
         at: Timestamp,
     ) -> Result<Vec<Option<Versioned>>, StorageError> {
-        self.read_at(at, || reached(self.find(group, keys, at)))
+        self.read_at(at, || reached(self.find(group, keys, at, Reach::Disk)))
     }
 
     fn get_at_once(
@@ -445,7 +454,7 @@ impl Engine for Rocks {
         keys: &[Key],
         at: Timestamp,
     ) -> Result<Option<Vec<Option<Versioned>>>, StorageError> {
-        self.read_at(at, || if_reached(self.find_in_memory(group, keys, at)))
+        self.read_at(at, || if_reached(self.find(group, keys, at, Reach::Memory)))
     }
 
     fn rest(&self) {
@@ -588,6 +597,7 @@ impl Engine for Rocks {
 
     fn note_deletions(&self, newest_write: Timestamp) -> Result<(), StorageError> {
         self.written.lock().tidy();
+        self.rows.cool();
         self.space.lock().note(&self.db, newest_write)
     }
 
@@ -632,10 +642,6 @@ impl Engine for Rocks {
             bytes_written: written + self.bytes_ingested.load(Ordering::Relaxed),
         }
     }
-}
-
-fn one_range(range: &KeyRange, max_rows: usize) -> RangeRead {
-    RangeRead::new(vec![range.clone()], u32::try_from(max_rows).unwrap_or(u32::MAX))
 }
 
 fn read_meta(

@@ -1,5 +1,6 @@
 //! Checks with real threads and a real disk. Each must pass, and must fail with its planted fault.
 
+mod cache;
 mod rest;
 mod steps;
 mod storage;

@@ -28,7 +28,7 @@ fn write(engines: [&dyn Engine; 2], ops: &[WriteOp]) {
     engines.iter().for_each(|engine| engine.write(ops, Durability::Buffered).unwrap());
 }
 
-fn same<T: PartialEq + Debug>(found: &T, expected: &T, what: impl Debug) -> Result<(), String> {
+pub fn same<T: PartialEq + Debug>(found: &T, expected: &T, what: impl Debug) -> Result<(), String> {
     let differs =
         || format!("{what:?}: {found:?} instead of {expected:?}").chars().take(400).collect();
     if found == expected { Ok(()) } else { Err(differs()) }

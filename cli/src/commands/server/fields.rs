@@ -150,6 +150,22 @@ pub const FIELDS: &[Field] = &[
         help: "Limit the files of those statements in TMPDIR to this many MiB; 0 allows none",
     },
     Field {
+        name: "cache-mib",
+        placeholder: "N",
+        kind: Number,
+        default: Some("256"),
+        heading: NODE,
+        help: "Keep this many MiB of rows and of blocks of files in memory",
+    },
+    Field {
+        name: "row-cache-percent",
+        placeholder: "N",
+        kind: Number,
+        default: Some("50"),
+        heading: NODE,
+        help: "Give this share of --cache-mib to rows; 0 switches their cache off",
+    },
+    Field {
         name: "disk-reserve-mib",
         placeholder: "N",
         kind: Number,

@@ -6,6 +6,7 @@ use cluster::config::{Config, Init};
 use gateway::Origin;
 use meridian_command::exit::Exit;
 use rpc::security::{Security, SecurityError};
+use spanserver::storage::CacheLimits;
 use std::path::PathBuf;
 use std::time::Duration;
 use tracing_subscriber::EnvFilter;
@@ -36,6 +37,7 @@ pub struct Settings {
     /// In bytes.
     pub query_memory: usize,
     pub query_disk: usize,
+    pub caches: CacheLimits,
     /// In bytes.
     pub disk_reserve: Option<u64>,
     pub clock: ClockSpec,
@@ -93,6 +95,10 @@ impl Settings {
             pg_isolation: parser.optional("pg-isolation", sql::postgres::isolation_level)?,
             query_memory: parser.required("query-memory-mib", query_memory)?,
             query_disk: parser.required("query-disk-mib", query_disk)?,
+            caches: caches(
+                parser.required("cache-mib", query_memory)?,
+                parser.required("row-cache-percent", |text| number(text, 0..=90))?,
+            ),
             disk_reserve: parser
                 .optional("disk-reserve-mib", |text| Ok(number(text, 0..=1 << 40)? << 20))?,
             clock: if cluster_time.is_some() {
@@ -293,7 +299,7 @@ fn number(text: &str, range: std::ops::RangeInclusive<u64>) -> Result<u64, Strin
     })
 }
 
-/// Parses the memory limit of queries from MiB to bytes.
+/// Parses a memory limit from MiB to bytes.
 pub fn query_memory(text: &str) -> Result<usize, String> {
     let mib = number(text, 16..=1 << 20)?;
     Ok(usize::try_from(mib << 20).unwrap_or(usize::MAX))
@@ -303,6 +309,11 @@ pub fn query_memory(text: &str) -> Result<usize, String> {
 pub fn query_disk(text: &str) -> Result<usize, String> {
     let mib = number(text, 0..=1 << 30)?;
     Ok(usize::try_from(mib << 20).unwrap_or(usize::MAX))
+}
+
+fn caches(bytes: usize, percent_of_rows: u64) -> CacheLimits {
+    let rows = bytes / 100 * percent_of_rows as usize;
+    CacheLimits { rows, blocks: bytes - rows }
 }
 
 fn switch(text: &str) -> Result<bool, String> {

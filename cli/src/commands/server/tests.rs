@@ -49,6 +49,8 @@ const SAMPLES: &[(&str, &str, &str)] = &[
     ("pg-isolation", "read-committed", "\"read-committed\""),
     ("query-memory-mib", "64", "64"),
     ("query-disk-mib", "64", "64"),
+    ("cache-mib", "64", "64"),
+    ("row-cache-percent", "0", "0"),
     ("disk-reserve-mib", "32", "32"),
     ("clock", "system", "\"system\""),
     ("tls-cert", "n2.crt", "\"n2.crt\""),
@@ -300,6 +302,8 @@ zone = \"b\"                               # --zone
 # pg-isolation =                         # not set
 query-memory-mib = 1024                  # default
 query-disk-mib = 16384                   # default
+cache-mib = 256                          # default
+row-cache-percent = 50                   # default
 # disk-reserve-mib =                     # not set
 clock = \"local\"                          # default
 

@@ -64,7 +64,7 @@ impl Ingests for Rocks {
             }
             Err(error) => return Err(self.refused(storage_error(error))),
         }
-        self.gaps.lock().written(run);
+        self.rows.written(run);
         let bytes = run.iter().map(WriteOp::payload_bytes).sum();
         self.bytes_logged.fetch_add(bytes, Ordering::Relaxed);
         self.bytes_ingested.fetch_add(bytes, Ordering::Relaxed);

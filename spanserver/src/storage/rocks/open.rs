@@ -8,6 +8,7 @@ use super::tablets::Tablets;
 use super::{
     Db, LOGS, Rocks, VERSIONS, beyond_repair, family, heal, ingest, storage_error, torn_tail, world,
 };
+use crate::storage::cache::{CacheLimits, Sizes};
 use crate::storage::folder::create_folder;
 use crate::storage::{Engine, StorageError};
 use parking_lot::{Mutex, RwLock};
@@ -96,7 +97,7 @@ impl Rocks {
         let horizon = <[u8; 8]>::try_from(stored).map_or(0, u64::from_le_bytes);
         Ok(Rocks {
             garbage: Mutex::default(),
-            gaps: Mutex::default(),
+
             kept: Mutex::default(),
             space: Mutex::default(),
             zeros: Mutex::default(),
@@ -108,7 +109,9 @@ impl Rocks {
             log_starts: Mutex::new(log_starts),
             db: Arc::new(db),
             options,
-            cache: cache.clone(),
+            blocks: cache.clone(),
+            rows: super::Cache::new(Sizes::real(CacheLimits::default().rows)),
+            cache_limits: Mutex::default(),
             path: path.to_path_buf(),
             horizon: AtomicU64::new(horizon),
             raising: Mutex::new(Timestamp::from_micros(horizon)),

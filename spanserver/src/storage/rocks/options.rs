@@ -1,11 +1,12 @@
 //! Database sizing and format options. They are tuned for embedded use: a small folder stays small,
 //! and memory usage is bounded.
 //!
-//! Memory: 32 MiB of memory tables, up to 256 MiB of cached blocks, and the filters and indexes of
+//! Memory: 32 MiB of memory tables, the [caches](CacheLimits), and the filters and indexes of
 //! at most 256 open files. Disk overhead: 64 MiB of write-ahead log and two small info logs.
 
 use super::{META, TABLETS, VERSIONS};
 use crate::plants;
+use crate::storage::CacheLimits;
 use proto::plant::has_fault;
 use rocksdb::statistics::StatsLevel;
 use rocksdb::{
@@ -17,7 +18,6 @@ const MIB: usize = 1024 * 1024;
 const WRITE_BUFFERS_TOTAL_BYTES: usize = 32 * MIB;
 const WRITE_BUFFER_BYTES: usize = 16 * MIB;
 const META_BUFFER_BYTES: usize = 4 * MIB;
-const BLOCK_CACHE_BYTES: usize = 256 * MIB;
 const WAL_TOTAL_BYTES: u64 = 64 * MIB as u64;
 const OPEN_FILES_MAX: i32 = 256;
 const INFO_LOG_BYTES: usize = MIB;
@@ -65,14 +65,7 @@ pub fn database(recovery: DBRecoveryMode, checks: Checks) -> Options {
 
 /// The block cache for all families.
 pub fn cache() -> Cache {
-    Cache::new_lru_cache(BLOCK_CACHE_BYTES)
-}
-
-/// Removes all blocks that are not in use from the cache.
-pub fn empty(cache: &Cache) {
-    let mut cache = cache.clone();
-    cache.set_capacity(0);
-    cache.set_capacity(BLOCK_CACHE_BYTES);
+    Cache::new_lru_cache(CacheLimits::default().blocks)
 }
 
 /// Descriptors for all families, sharing one cache. `versions` and the families in `logs` are

@@ -9,8 +9,9 @@ use super::keys::{timestamp, versioned};
 use super::reach::{Reach, Stop};
 use super::{Cursor, Db, Rocks, VERSIONS, family, storage_error};
 use crate::storage::AT_ONCE_BYTES_MAX;
+use crate::storage::cache::Looked;
+use proto::GroupId;
 use proto::request::Versioned;
-use proto::{GroupId, Key};
 use rocksdb::ReadOptions;
 use std::sync::{Arc, Once};
 use truetime::Timestamp;
@@ -31,41 +32,43 @@ impl Rocks {
         group: GroupId,
         keys: &[impl AsRef<[u8]>],
         at: Timestamp,
+        reach: Reach,
     ) -> Result<Vec<Option<Versioned>>, Stop> {
-        let tablets = self.tablets.read();
-        let stored = tablets.stored_keys(group, keys);
-        let mut cursor = cursor(&self.db, at, Reach::Disk);
-        drop(tablets);
-        let find = |stored: Option<Vec<u8>>| match stored {
-            Some(stored) => copy(&mut cursor, group, &stored),
-            None => Ok(None),
-        };
-        stored.into_iter().map(find).collect()
+        self.rows.get((group, at), keys, |missing| self.find_stored(group, missing, at, reach))
     }
 
-    /// Like [`find`](Self::find), within [`Reach::Memory`].
-    pub(super) fn find_in_memory(
+    fn find_stored(
         &self,
         group: GroupId,
-        keys: &[Key],
+        keys: &[&[u8]],
         at: Timestamp,
-    ) -> Result<Vec<Option<Versioned>>, Stop> {
-        let tablets = Reach::Memory.lock(&self.tablets)?;
+        reach: Reach,
+    ) -> Result<Vec<Looked>, Stop> {
+        let tablets = reach.lock(&self.tablets)?;
         let stored = tablets.stored_keys(group, keys);
-        let mut place = self.kept.try_lock();
-        let mut kept = self.renewed(place.as_mut().and_then(|place| place.take()))?;
+        let mut place = (reach == Reach::Memory).then(|| self.kept.try_lock()).flatten();
+        let mut kept = self.renewed(place.as_mut().and_then(|place| place.take()), reach)?;
         let (mut older, mut bytes) = (None, 0);
+        if reach == Reach::Disk && keys.len() > 1 {
+            // Many waits for the disk must not delay a change of the tablets.
+            older = (at < Timestamp::MAX).then(|| cursor(&self.db, at, reach));
+            drop(tablets);
+        }
         let find = |stored: Option<Vec<u8>>| {
-            let Some(stored) = stored else { return Ok(None) };
+            let Some(stored) = stored else { return Ok((None, false)) };
             let mut found = kept.with_dependent_mut(|_, newest| copy(newest, group, &stored))?;
-            if at < Timestamp::MAX && found.as_ref().is_none_or(|(written, _)| *written > at) {
-                let older = older.get_or_insert_with(|| cursor(&self.db, at, Reach::Memory));
-                found = copy(older, group, &stored)?;
+            let is_newest = found.as_ref().is_some_and(|(written, _)| *written <= at);
+            if at < Timestamp::MAX && !is_newest {
+                found =
+                    copy(older.get_or_insert_with(|| cursor(&self.db, at, reach)), group, &stored)?;
             }
             bytes += found.as_ref().map_or(0, |(_, value)| value.len());
-            if bytes > AT_ONCE_BYTES_MAX { Err(Stop::OutOfReach) } else { Ok(found) }
+            if bytes > AT_ONCE_BYTES_MAX {
+                reach.allows_more()?;
+            }
+            Ok((found, is_newest))
         };
-        let found = stored.into_iter().map(find).collect::<Result<_, _>>()?;
+        let found = stored.into_iter().map(find).collect::<Result<_, Stop>>()?;
         // A cursor that has failed is not kept.
         if let Some(place) = &mut place {
             **place = Some(kept);
@@ -74,10 +77,10 @@ impl Rocks {
     }
 
     /// Returns a cursor that sees all writes so far.
-    fn renewed(&self, kept: Option<Kept>) -> Result<Kept, Stop> {
+    fn renewed(&self, kept: Option<Kept>, reach: Reach) -> Result<Kept, Stop> {
         static FIRST_REUSE: Once = Once::new();
         let Some(mut kept) = kept else {
-            return Ok(Kept::new(self.db.clone(), |db| cursor(db, Timestamp::MAX, Reach::Memory)));
+            return Ok(Kept::new(self.db.clone(), |db| cursor(db, Timestamp::MAX, reach)));
         };
         kept.with_dependent_mut(|_, cursor| cursor.refresh()).map_err(storage_error)?;
         FIRST_REUSE.call_once(|| tracing::debug!("point reads reuse a cursor"));

@@ -4,6 +4,7 @@ use super::reach::{Reach, reached};
 use super::tests::{G, put};
 use super::walk::Walk;
 use super::*;
+use crate::storage::cache::Found;
 
 fn key(number: u32) -> [u8; 4] {
     number.to_be_bytes()
@@ -29,7 +30,7 @@ fn a_walk_steps_over_few_versions_of_a_key() {
         for at in [1, 150, 300].map(Timestamp::from_micros) {
             let mut walk = Walk::new(&engine, (&parts[0], KeyRange::all()), order, at, Reach::Disk);
             let mut rows = 0;
-            while let Some(walk::Found::Row(row)) = reached(walk.next()).unwrap() {
+            while let Some(Found::Row(row)) = reached(walk.next(&mut false)).unwrap() {
                 assert_eq!(row.written, at);
                 rows += 1;
             }
@@ -52,8 +53,8 @@ fn a_backward_walk_passes_a_key_that_gets_many_versions_meanwhile() {
         let mut walk = Walk::new(&engine, whole, Order::Descending, at, Reach::Disk);
         late.iter().for_each(|n| write(*n, 2..600));
         let mut keys = Vec::new();
-        while let Some(found) = reached(walk.next()).unwrap() {
-            if let walk::Found::Row(row) = found {
+        while let Some(found) = reached(walk.next(&mut false)).unwrap() {
+            if let Found::Row(row) = found {
                 keys.push(row.key[3]);
             }
         }
@@ -64,11 +65,12 @@ fn a_backward_walk_passes_a_key_that_gets_many_versions_meanwhile() {
 /// A read from memory examines few versions, so its success shows that the deleted rows are skipped.
 #[test]
 fn both_ends_of_a_queue_are_found_without_its_deleted_rows() {
-    for is_backward in [false, true] {
+    for (is_backward, rows) in [(false, 0), (true, 0), (false, 1 << 20), (true, 1 << 20)] {
         let (_folder, engine) = open();
+        engine.limit_caches(CacheLimits { rows, ..CacheLimits::default() });
         let key = |n: u32| key(if is_backward { !n } else { n });
         let (read, mut slow) = (read(1, is_backward), 0);
-        for head in 0..5_000 {
+        for head in 0..2_500 {
             let at = u64::from(head) + 1;
             let mut ops = vec![put(&key(head), at, Some(b"job"))];
             ops.extend(head.checked_sub(1).map(|done| put(&key(done), at, None)));
@@ -79,7 +81,8 @@ fn both_ends_of_a_queue_are_found_without_its_deleted_rows() {
                 page.unwrap_or_else(|| engine.scan_ranges(G, &read, Timestamp::MAX, 999).unwrap());
             assert!(page.rows.iter().map(|row| row.key).eq([key(head)]));
         }
-        assert!((1..100).contains(&slow), "{slow} scans have passed many deleted rows");
+        assert_eq!(slow, 0, "scans have passed many deleted rows");
+        assert!(engine.cache_stats().bytes < 4_000, "the gaps were not joined");
     }
 }
 
@@ -101,4 +104,30 @@ fn a_read_at_once_leaves_the_disk_and_long_work_to_others() {
     let large = vec![0; crate::storage::AT_ONCE_BYTES_MAX + 1];
     engine.write(&[put(&key(7), 2, Some(&large))], Durability::Buffered).unwrap();
     assert_eq!(at_once(8), (None, [false, true]));
+}
+
+#[test]
+fn a_long_scan_stays_within_the_limit_and_spares_what_is_in_use() {
+    let (_folder, engine) = open();
+    engine.limit_caches(CacheLimits { rows: 64 << 10, ..CacheLimits::default() });
+    let rows = (0..5_000).map(|n| put(&key(n), 1, Some(&[0; 100])));
+    engine.write(&Vec::from_iter(rows), Durability::Buffered).unwrap();
+    let misses = || {
+        let before = engine.cache_stats().misses;
+        engine.scan_ranges(G, &read(20, true), Timestamp::MAX, 1 << 20).unwrap();
+        engine.get(G, &key(7), Timestamp::MAX).unwrap();
+        engine.cache_stats().misses - before
+    };
+    assert_eq!([misses(), misses()], [2, 0]);
+    engine.scan_ranges(G, &read(5_000, false), Timestamp::MAX, 1 << 20).unwrap();
+    assert!((48 << 10..=64 << 10).contains(&engine.cache_stats().bytes));
+    engine
+        .write(
+            &[put(&key(7), 2, Some(b"new")), put(&key(5_000), 2, Some(b"new"))],
+            Durability::Buffered,
+        )
+        .unwrap();
+    assert_eq!(misses(), 0);
+    engine.limit_caches(CacheLimits { rows: 0, ..CacheLimits::default() });
+    assert_eq!((misses(), misses(), engine.cache_stats().bytes), (2, 2, 0));
 }

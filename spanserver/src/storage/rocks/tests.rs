@@ -369,7 +369,7 @@ fn a_read_that_the_horizon_overtakes_fails_alone() {
     };
     let value = engine.read_at(at(3), || {
         overtake(4);
-        reached(engine.find(G, &[b"k"], at(3)))
+        reached(engine.find(G, &[b"k"], at(3), Reach::Disk))
     });
     assert!(matches!(value, Err(StorageError::Collected { .. })), "{value:?}");
     let rows = engine.read_at(at(5), || {

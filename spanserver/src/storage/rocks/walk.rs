@@ -15,6 +15,7 @@ use super::reach::{Reach, Stop};
 use super::versions::{Entry, entry, find_all};
 use super::{Cursor, Order, Rocks, VERSIONS, family, points};
 use crate::storage::AT_ONCE_BYTES_MAX;
+use crate::storage::cache::Found;
 use proto::KeyRange;
 use proto::page::RowRef;
 use truetime::Timestamp;
@@ -44,15 +45,10 @@ pub(super) struct Walk<'r> {
     held: Vec<u8>,
     /// A cursor that finds single keys at `at`.
     points: Option<Cursor<'r>>,
+    /// Whether a version above `at` was passed since the last returned key.
+    has_passed_newer: bool,
     /// The number of examined versions.
     pub steps: u64,
-}
-
-/// The version that a key has at the walk's timestamp.
-pub(super) enum Found<'w> {
-    Row(RowRef<'w>),
-    /// The key has no row from this timestamp until that of the walk.
-    Deleted(&'w [u8], Timestamp),
 }
 
 /// Where a version is.
@@ -92,6 +88,7 @@ impl<'r> Walk<'r> {
             is_settled: false,
             held: Vec::new(),
             points: None,
+            has_passed_newer: false,
             steps: 0,
         }
     }
@@ -124,19 +121,24 @@ impl<'r> Walk<'r> {
     }
 
     /// Returns the next key that has a version, or `None` at the end of the range. After that,
-    /// only [`enter`](Self::enter) continues the walk.
+    /// only [`enter`](Self::enter) continues the walk. Sets `has_passed_newer` if that key or a
+    /// skipped one has a version above the timestamp.
     #[inline]
-    pub fn next(&mut self) -> Result<Option<Found<'_>>, Stop> {
+    pub fn next(&mut self, has_passed_newer: &mut bool) -> Result<Option<Found<'_>>, Stop> {
+        let before = self.steps;
         let place = match self.order {
             Order::Ascending => self.ascend()?,
             Order::Descending => self.descend()?,
         };
+        *has_passed_newer |= std::mem::take(&mut self.has_passed_newer);
         let Some(place) = place else { return Ok(None) };
         let key = &self.key[TabletId::PREFIX_BYTES..];
         let stored = match place {
             Place::Cursor => self.cursor.value().unwrap_or_default(),
             Place::Held => &self.held,
-            Place::Deleted(since) => return Ok(Some(Found::Deleted(key, since))),
+            Place::Deleted(since) => {
+                return Ok(Some(Found::Deleted(key, since, self.steps - before)));
+            }
         };
         let (written, value) = split_version(self.part.tablet.group, stored)?;
         Ok(Some(Found::Row(RowRef { key, value, written })))
@@ -162,6 +164,7 @@ impl<'r> Walk<'r> {
                 (self.versions, self.is_settled) = (0, false);
             }
             let (at, is_row) = (entry.at, entry.is_row);
+            self.has_passed_newer |= at > self.at;
             self.count()?;
             self.is_examined = true;
             if at <= self.at && !std::mem::replace(&mut self.is_settled, true) {
@@ -202,6 +205,7 @@ impl<'r> Walk<'r> {
             if self.versions >= VERSIONS_MAX {
                 return self.leap_down().map(Some);
             }
+            self.has_passed_newer |= entry.at > self.at;
             if entry.at <= self.at {
                 place = Some(self.hold(entry.at, entry.is_row)?);
             }
@@ -262,6 +266,7 @@ impl<'r> Walk<'r> {
     /// Finds the version of the latest key, which has many newer ones.
     fn look_up(&mut self) -> Result<Place, Stop> {
         let Walk { rocks, at, reach, .. } = *self;
+        self.has_passed_newer = true;
         let cursor = self.points.get_or_insert_with(|| points::cursor(&rocks.db, at, reach));
         let found = points::seek(cursor, self.part.tablet.group, &self.key)?;
         found.inspect(|stored| (*stored).clone_into(&mut self.held));
