@@ -4,7 +4,7 @@ use futures::FutureExt;
 use parking_lot::Mutex;
 use proto::layout::ROOT_PREFIX;
 use proto::operation::{Call, Commit, Operation};
-use proto::request::{Outcome, Receipt, Reply, ReplyBody};
+use proto::request::{Found, Outcome, Receipt, Reply, ReplyBody};
 use proto::universe::Descriptor;
 use proto::{Error, GroupId, NodeId, TxnId};
 use std::collections::{BTreeMap, VecDeque};
@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use txn::client::ClientClock;
 use txn::client::network::{Network, Sent};
+use txn::direct::DirectRead;
 
 /// The reason given in errors caused by injected faults.
 const REQUESTED: &str = "the program has requested this fault";
@@ -194,6 +195,14 @@ impl<T: Network> Network for Faulty<T> {
             }
             (Some((txn, fault)), _) => self.commit(txn, fault, node, call),
         }
+    }
+
+    fn reads_directly(&self) -> bool {
+        self.inner.reads_directly() && !self.faults.is_closed.load(Ordering::Relaxed)
+    }
+
+    fn try_read(&self, node: NodeId, read: DirectRead<'_>) -> Option<Found> {
+        self.inner.try_read(node, read)
     }
 
     fn post(&self, node: NodeId, call: Call) {

@@ -6,6 +6,7 @@ use futures::FutureExt;
 use proto::control::{ControlReply, ControlRequest};
 use proto::level::NEWEST;
 use proto::operation::{Call, TERMS_LEVEL};
+use proto::request::Found;
 use proto::universe::Descriptor;
 use proto::{Error, GroupId, NodeId};
 use rpc::{CallError, Connections, Target};
@@ -13,6 +14,7 @@ use spanserver::runtime::Node;
 use std::sync::Arc;
 use std::time::Duration;
 use txn::client::network::{Network, Sent};
+use txn::direct::DirectRead;
 
 /// The request timeout to use while the clock has no bound. The request's own deadline cannot be
 /// used then, because the time left until that deadline is unknown.
@@ -76,6 +78,14 @@ impl Network for NodeTransport {
         let now = self.node.clock().now();
         let within = now.map_or(TIMEOUT_DEFAULT, |now| call.deadline.since(now.earliest()));
         self.connections.send(&target, call, within)
+    }
+
+    fn reads_directly(&self) -> bool {
+        true
+    }
+
+    fn try_read(&self, node: NodeId, read: DirectRead<'_>) -> Option<Found> {
+        (node == self.node.id()).then(|| self.node.try_read(read))?
     }
 
     fn post(&self, to: NodeId, call: Call) {

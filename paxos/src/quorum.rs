@@ -22,10 +22,18 @@ pub fn majority(voters: usize) -> usize {
 /// # Panics
 /// Panics if `values` is empty, because a group without voters is a bug.
 pub fn reached<T: Ord + Copy>(values: impl IntoIterator<Item = T>) -> T {
-    let mut sorted: Vec<T> = values.into_iter().collect();
-    sorted.sort_unstable_by(|a, b| b.cmp(a));
-    assert!(!sorted.is_empty(), "a quorum needs voters");
-    sorted[majority(sorted.len()) - 1]
+    let mut values = values.into_iter().fuse();
+    match [(); 4].map(|()| values.next()) {
+        // Each step of a leader asks several times, and most groups have one voter or three.
+        [Some(only), None, ..] => only,
+        [Some(a), Some(b), Some(c), None] => c.clamp(a.min(b), a.max(b)),
+        first => {
+            let mut sorted = Vec::from_iter(first.into_iter().flatten().chain(values));
+            sorted.sort_unstable_by(|a, b| b.cmp(a));
+            assert!(!sorted.is_empty(), "a quorum needs voters");
+            sorted[majority(sorted.len()) - 1]
+        }
+    }
 }
 
 /// Returns the largest value reached by both a majority of `voters` and a majority of `outgoing`.

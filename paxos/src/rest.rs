@@ -46,6 +46,17 @@ impl Replica {
         self.own_accepted(now, out);
     }
 
+    /// Like [`stir`](Self::stir), unless that has work to do. Returns whether it has none.
+    #[doc(hidden)]
+    pub fn stay_awake(&mut self) -> bool {
+        match &mut self.role {
+            Role::Leader(leading) if leading.has_rested => return false,
+            Role::Leader(leading) if leading.peers.is_empty() => leading.quiet = 0,
+            _ => {}
+        }
+        true
+    }
+
     /// Whether a rest has left less than a heartbeat of the lease, and the new vote is on its way
     /// to the disk.
     #[doc(hidden)]

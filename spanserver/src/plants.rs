@@ -45,6 +45,8 @@ proto::faults! {
         SALVAGE_SKIPS_TAIL "salvage-skips-tail" "Y7",
     }
     Threads {
+        /// A replica that has dropped its tablet answers direct reads.
+        DIRECT_READ_WITHOUT_TABLET "direct-read-without-tablet" "R15",
         /// The cache keeps rows that were written again while they were read.
         SPAN_FILLED_LATE "span-filled-late" "R14",
         /// A span serves reads from before one of its deletions.

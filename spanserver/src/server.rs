@@ -35,6 +35,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use truetime::key::Key;
 use truetime::{Interval, Status, Timestamp};
+use txn::direct::DirectRead;
 use txn::server::{Purpose, ReadJob, ReadTag, RequestId, Scan};
 use txn::sizes::Sizes;
 
@@ -507,6 +508,20 @@ impl Server {
         let mut mine = GroupOutput::default();
         self.awake(group)?.read_done(now, tag, found, &mut out, &mut mine);
         out.reply.pop()
+    }
+
+    /// Calls `run` if a read needs no step (R15). The engine must have the versions of all earlier steps.
+    #[doc(hidden)]
+    pub fn read_directly<T>(
+        &mut self,
+        now: Interval,
+        read: DirectRead<'_>,
+        run: impl FnOnce(ReadTag) -> Option<T>,
+    ) -> Option<T> {
+        if self.clock_mended {
+            return None;
+        }
+        self.awake(read.group)?.read_directly(now, read, run)
     }
 
     /// Returns a group that is about to process an event. If the group is asleep, first passes it

@@ -39,6 +39,8 @@
 
 pub mod client;
 #[doc(hidden)]
+pub mod direct;
+#[doc(hidden)]
 pub mod histogram;
 pub mod minutes;
 #[doc(hidden)]

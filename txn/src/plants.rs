@@ -43,6 +43,8 @@ proto::faults! {
         ABSENT_UNREAD "absent-unread" "X1",
     }
     Terms {
+        /// A leader commits below the timestamp of a direct read.
+        DIRECT_READ_MAKES_NO_PROMISE "direct-read-makes-no-promise" "R15",
         /// A large commit travels in one entry.
         STAGE_AT_ONCE "stage-at-once" "Z1",
         /// A commit that is cancelled while it waits for locks is still sent.

@@ -10,15 +10,17 @@ use crate::sickness::OWN_REQUEST;
 use crate::surroundings::Party;
 use crate::world::World;
 use paxos::{Accepted, ChunkWanted, Message as Paxos, Position, SnapshotId};
+use proto::operation::{Call, Operation};
 use proto::plant::has_fault;
-use proto::request::{Found, Reply, ReplyBody};
+use proto::request::{Found, ReadAt, ReadSet, Reply, ReplyBody};
 use proto::{Error, GroupId, NodeId, Seat};
 use rand::Rng;
 use spanserver::storage::{Durability, Engine, Step, WriteOp};
 use spanserver::{Actions, Answer, Envelope, Input, Message, Output, Persist, Server};
 use std::collections::VecDeque;
 use truetime::{ClockError, Status};
-use txn::server::{Purpose, ReadJob, ReadTag, Scan};
+use txn::direct::{DirectRead, Sought};
+use txn::server::{Purpose, ReadJob, ReadTag, RequestId, Scan};
 
 /// The maximum duration of a sync on a slow disk.
 const SLOW_SYNC_NS: u64 = 300_000_000;
@@ -189,6 +191,36 @@ impl World {
         let due = std::mem::replace(&mut self.node(node).held, later);
         let mut messages = due.into_values().flatten();
         messages.try_for_each(|(to, message)| self.effect(node, Effect::Send(to, message)))
+    }
+
+    /// Passes a call to a server. Every second read is first offered as a direct one (R15).
+    pub(crate) fn serve(
+        &mut self,
+        node: NodeId,
+        id: RequestId,
+        call: Call,
+    ) -> Result<(), Violation> {
+        let is_offered = id.0 % 2 == 1 && self.surroundings.is_none();
+        if let Operation::Snapshot { at: ReadAt::Exactly(at), what } = &call.operation
+            && let Some(what) = Sought::of(what).filter(|_| is_offered)
+            && let Ok(now) = self.read_clock(node)?
+            && let SimNode { server: Some(server), deferred, clock_was_wrong: false, .. } =
+                self.node(node)
+            && deferred.is_empty()
+            && let Some(tag) =
+                server.read_directly(now, DirectRead { group: call.group, at: *at, what }, Some)
+        {
+            let tag = ReadTag { purpose: Purpose::Answer(id), ..tag };
+            let read = match what {
+                Sought::Keys(keys) => Effect::Read(
+                    call.group,
+                    ReadJob { tag, what: ReadSet::Keys(keys.to_vec()), unapplied: Vec::new() },
+                ),
+                Sought::Page(read) => Effect::Scan(call.group, Scan::new(tag, read.clone())),
+            };
+            return self.carry_out(node, [read].into());
+        }
+        self.advance(node, vec![Input::Call(id, call)])
     }
 
     /// Passes the result of a read to a server. For half of the requests, the answer is sent

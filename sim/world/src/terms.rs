@@ -69,6 +69,7 @@ pub const CONTROLS: &[(Fault, Scenario, &str)] = &[
     (spanserver::plants::REFUSED_RUN_LOST, Scenario::Loading, "agreement"),
     (spanserver::plants::APPLIED_BEFORE_LOAD, Scenario::Loading, "agreement"),
     (spanserver::plants::SPAN_NOT_PATCHED, Scenario::Moving, "history"),
+    (txn::plants::DIRECT_READ_MAKES_NO_PROMISE, Scenario::Hashed, "snapshot"),
     (txn::plants::WALKS_ALL, Scenario::Steady, "steps"),
     (txn::plants::ESCALATION_SKIPS_CONFLICTS, Scenario::Moving, "history"),
     (txn::plants::WAIT_OUTLIVES_CALLER, Scenario::Steady, "history"),

@@ -471,7 +471,7 @@ impl World {
                     let handled = Handled { node: to, arrived_ns: now_ns, left_ns: None };
                     self.handled.insert(*txn, handled);
                 }
-                self.advance(to, vec![Input::Call(id, call)])
+                self.serve(to, id, call)
             }
             Action::DiskDone { node, life, batch } if self.alive(node, life) => {
                 self.note(|| format!("{node} disk holds batch {batch}"));

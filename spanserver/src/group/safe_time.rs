@@ -14,12 +14,16 @@
 //! promise.
 
 use super::{Group, GroupOutput};
+use crate::plants;
 use crate::server::{Answer, Message, Output};
 use paxos::Slots;
 use proto::operation::Operation;
+use proto::plant::has_fault;
 use proto::{Ballot, Error, NodeId};
 use std::collections::BTreeMap;
 use truetime::{Interval, Timestamp};
+use txn::direct::DirectRead;
+use txn::server::ReadTag;
 use txn::server::{Effects, MinNext, RequestId};
 
 /// How long a follower waits for the leader's reply before asking again.
@@ -85,6 +89,21 @@ impl Group {
             self.manager.refuse_reads(None, |read| read == id, &mut fx);
         }
         self.carry_out(fx, out, mine);
+    }
+
+    /// See [`Server::read_directly`](crate::Server::read_directly).
+    pub(crate) fn read_directly<T>(
+        &mut self,
+        now: Interval,
+        read: DirectRead<'_>,
+        run: impl FnOnce(ReadTag) -> Option<T>,
+    ) -> Option<T> {
+        let has_rows = self.has_tablet() || has_fault(plants::DIRECT_READ_WITHOUT_TABLET);
+        if !has_rows || self.renews || !self.replica.stay_awake() {
+            return None;
+        }
+        self.manager.retiring(self.replica.steps_down());
+        self.manager.read_directly(now, read, run)
     }
 
     /// Records that a member has asked for a `MinNext` promise up to a timestamp.

@@ -4,6 +4,7 @@ use super::node::Node;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use proto::operation::Call;
+use proto::request::Found;
 use proto::{Error, NodeId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,6 +12,7 @@ use std::time::Duration;
 use truetime::{ClockError, Interval, TrueTime};
 use txn::client::ClientClock;
 use txn::client::network::{Network, Sent};
+use txn::direct::DirectRead;
 
 /// A time that is shorter than the time-outs of a request.
 const NEAR: Duration = Duration::from_millis(100);
@@ -37,6 +39,14 @@ impl Network for InProcess {
         // must try another server.
         let stopped = Err(Error::NotLeader { hint: None });
         target.serve(call).map(|answer| Some(answer.unwrap_or(stopped))).boxed()
+    }
+
+    fn reads_directly(&self) -> bool {
+        true
+    }
+
+    fn try_read(&self, node: NodeId, read: DirectRead<'_>) -> Option<Found> {
+        self.nodes.get(&node)?.try_read(read)
     }
 
     fn post(&self, node: NodeId, call: Call) {

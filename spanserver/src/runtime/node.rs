@@ -12,8 +12,10 @@ use crate::server::{Message, Server};
 use crate::storage::{Engine, StorageError};
 use crate::{Envelope, Places, Settings};
 use crossbeam::channel::{self, Receiver, Sender};
+use futures::FutureExt;
 use parking_lot::{Mutex, RwLock};
 use proto::operation::Call;
+use proto::request::Found;
 use proto::request::{GroupStatus, Reply};
 use proto::{Error, GroupId, Key, KeyRange, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,6 +24,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 use truetime::TrueTime;
+use txn::direct::DirectRead;
 use txn::server::RequestId;
 
 /// The configuration of a node.
@@ -374,6 +377,20 @@ impl Node {
         let (responder, answer) = oneshot::channel();
         self.shared.request(call, responder);
         answer
+    }
+
+    /// Answers a read within the call, unless that needs a wait or fails (R15).
+    #[doc(hidden)]
+    pub fn try_read(&self, read: DirectRead<'_>) -> Option<Found> {
+        // A task that only reads must yield too. The call that replaces this read does so.
+        tokio::task::coop::consume_budget().now_or_never()?;
+        let began = Instant::now();
+        let found = self.shared.stations[self.shared.shard_of(read.group)].try_read(read)?;
+        if read.group != GroupId::ROOT {
+            let took = meters::micros(began.elapsed());
+            self.shared.meters.lock().reads.record(took);
+        }
+        Some(found)
     }
 
     /// Creates a replica of a new group with this node as a founding member. Does nothing if the

@@ -6,7 +6,7 @@ use super::node::Shared;
 use super::{GROUPS_MAX, Responder, log_writer, reader, version_writer};
 use crate::plants;
 use crate::server::{Actions, Answer, Horizons, Input, LONG_BYTES, Output};
-use crate::storage::reads::{execute_at_once, execute_scan_at_once};
+use crate::storage::reads::{execute_at_once, execute_directly, execute_scan_at_once};
 use crate::storage::{Durability, Engine, StorageError, WriteOp};
 use crate::{Envelope, Message, Pins, Server, Settings};
 use crossbeam::channel::Sender;
@@ -19,6 +19,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use truetime::{ClockError, Interval, Status, Timestamp};
+use txn::direct::DirectRead;
 use txn::server::{Purpose, ReadJob, ReadTag, RequestId, Scan};
 use txn::sizes::Sizes;
 
@@ -165,10 +166,29 @@ impl Shard {
 
     /// Whether another thread than the shard's own may step it now. Timers often write versions.
     pub fn admits(&mut self, stepper: Stepper) -> bool {
-        let wake_after = self.wake_after;
-        !self.has_failed
-            && self.deferred.is_empty()
-            && (stepper == Stepper::Thread || self.now().is_ok_and(|now| !now.after(wake_after)))
+        self.is_sound() && (stepper == Stepper::Thread || self.now_before_timers().is_some())
+    }
+
+    fn is_sound(&self) -> bool {
+        !self.has_failed && self.deferred.is_empty()
+    }
+
+    fn now_before_timers(&mut self) -> Option<Interval> {
+        self.now().ok().filter(|now| !now.after(self.wake_after))
+    }
+
+    /// Whether the engine has the versions of all steps.
+    fn is_written(&self) -> bool {
+        self.late.is_empty() || has_fault(plants::INLINE_READ_OVERTAKES_WRITE)
+    }
+
+    /// Answers a read without a step, if it can (R15).
+    pub fn try_read(&mut self, read: DirectRead<'_>) -> Option<Found> {
+        let now = self.now_before_timers()?;
+        if !self.is_sound() || !self.is_written() || self.clock_was_wrong {
+            return None;
+        }
+        self.server.read_directly(now, read, |_| execute_directly(&*self.engine, read))
     }
 
     /// Whether the shard's thread would wake too late.
@@ -345,8 +365,7 @@ impl Shard {
             Stepper::Thread => self.late.is_empty() && !self.is_long(apply),
             Stepper::Caller => {
                 let uses_disk = !apply.is_empty() || !chunks.is_empty() || !forget.is_empty();
-                !uses_disk
-                    && (self.late.is_empty() || has_fault(plants::INLINE_READ_OVERTAKES_WRITE))
+                !uses_disk && self.is_written()
             }
         };
         if is_next {

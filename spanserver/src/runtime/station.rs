@@ -15,11 +15,13 @@ use crate::Input;
 use crate::storage::{AT_ONCE_BYTES_MAX, AT_ONCE_ROWS_MAX};
 use parking_lot::{Mutex, MutexGuard};
 use proto::operation::{Call, Operation, Selection};
+use proto::request::Found;
 use proto::request::ReadSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::Instant;
+use txn::direct::DirectRead;
 use txn::sizes::Sizes;
 
 /// An event weighs as much as so many keys, besides its own. So a step has at most 512 events.
@@ -66,6 +68,13 @@ impl Station {
             leave(place);
             self.inbox.wait(sleep);
         }
+    }
+
+    /// Answers a read if the shard is free. A read at a safe timestamp may overtake any event.
+    pub fn try_read(&self, read: DirectRead<'_>) -> Option<Found> {
+        let (mut place, mut found) = (self.shard.try_lock()?, None);
+        ending_on_panic(|| found = place.as_mut().and_then(|shard| shard.try_read(read)));
+        found
     }
 
     /// Steps the shard on this thread, if it is free and no event waits. Otherwise returns the event.

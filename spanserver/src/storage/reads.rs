@@ -6,6 +6,7 @@ use proto::ranges::RangeRead;
 use proto::request::{Found, ReadSet, Versioned};
 use proto::{GroupId, Key, KeyRange, Page};
 use std::collections::BTreeMap;
+use txn::direct::{DirectRead, Sought};
 use txn::server::{Purpose, ReadJob, Scan, Unapplied};
 
 /// Maximum total size of the rows in a page, in bytes. The last row may exceed it. This bounds the
@@ -75,6 +76,19 @@ pub fn execute_scan_at_once(
     }
     let page = engine.scan_at_once(group, &scan.read, scan.tag.at, PAGE_BYTES_MAX).transpose();
     page.map(|page| or_collected(page.map(|page| finish_scan(scan, page)))).transpose()
+}
+
+/// Runs a direct read, if it is short and its rows are in memory. A call reports any error (R15).
+pub fn execute_directly(
+    engine: &dyn Engine,
+    DirectRead { group, at, what }: DirectRead<'_>,
+) -> Option<Found> {
+    Some(match what {
+        Sought::Keys(keys) => Found::Values(engine.get_at_once(group, keys, at).ok()??),
+        Sought::Page(read) => {
+            Found::Page(read.finish(engine.scan_at_once(group, read, at, PAGE_BYTES_MAX).ok()??))
+        }
+    })
 }
 
 /// Overlays a page with writes that are chosen but not stored yet. Only a locking read has any.

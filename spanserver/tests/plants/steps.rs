@@ -1,33 +1,53 @@
 //! Callers step a free shard themselves, and overtake nothing (P16).
 
 use crate::catches;
+use proto::operation::Operation;
 use proto::ranges::RangeRead;
+use proto::request::Members;
 use proto::{Error, GroupId, Key, KeyRange, NodeId, Value};
 use spanserver::Settings;
 use spanserver::runtime::{InProcess, Node, NodeConfig, TokioClock};
 use spanserver::storage::Rocks;
 use std::sync::Arc;
+use std::time::Duration;
 use truetime::TrueTime;
 use truetime::providers::Local;
 use txn::client::{Client, ClientConfig, HashPlacement, ReadWrite, TimestampBound};
+use txn::direct::{DirectRead, Sought};
 
 /// Runs `work` with a server that has one group.
 fn with_server<T>(work: impl AsyncFnOnce(&Node, &Client) -> T) -> T {
-    let folder = tempfile::tempdir().unwrap();
-    let (node, groups, clock) = (NodeId(1), vec![GroupId(1)], TrueTime::new(Local::default()));
-    let engine = Arc::new(Rocks::open(folder.path()).unwrap());
-    spanserver::found(&*engine, groups.clone(), &[node]).unwrap();
-    let (settings, own) = (Settings::default(), clock.clone());
-    let config = NodeConfig { node, groups, settings, engine, clock: own, shards: 1, readers: 1 };
-    let node = Arc::new(Node::start(config).unwrap());
-    let network = Arc::new(InProcess::new(std::slice::from_ref(&node)));
+    with_servers(&[NodeId(1)], async |nodes, client| work(&nodes[0], client).await)
+}
+
+fn with_servers<T>(voters: &[NodeId], work: impl AsyncFnOnce(&[Arc<Node>], &Client) -> T) -> T {
+    let (folder, clock) = (tempfile::tempdir().unwrap(), TrueTime::new(Local::default()));
+    let nodes = Vec::from_iter(voters.iter().map(|&node| {
+        let (groups, settings, clock) = (vec![GroupId(1)], Settings::default(), clock.clone());
+        let engine = Arc::new(Rocks::open(&folder.path().join(node.to_string())).unwrap());
+        spanserver::found(&*engine, groups.clone(), voters).unwrap();
+        Arc::new(
+            Node::start(NodeConfig {
+                node,
+                groups,
+                settings,
+                engine,
+                clock,
+                shards: 1,
+                readers: 1,
+            })
+            .unwrap(),
+        )
+    }));
+    Node::connect(&nodes);
+    let network = Arc::new(InProcess::new(&nodes));
     let placement =
         HashPlacement { groups: 1, root_prefix: Key::new(), directory: |key| Some(key) };
     let config = ClientConfig { attempt_ms: 15_000, operation_ms: 120_000, ..Default::default() };
     let client =
         Client::over(network, Arc::new(TokioClock::new(clock)), Arc::new(placement), config);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
-    runtime.block_on(work(&node, &client))
+    runtime.block_on(work(&nodes, &client))
 }
 
 fn key(number: usize) -> Key {
@@ -93,5 +113,48 @@ fn a_read_sees_the_large_commit_before_it() {
             }
             Ok(())
         })
+    });
+}
+
+#[test]
+fn a_follower_answers_direct_reads_until_it_is_removed() {
+    catches(spanserver::plants::DIRECT_READ_WITHOUT_TABLET, || {
+        with_servers(&[NodeId(1), NodeId(2)], async |nodes, client| {
+            let (group, pause) = (GroupId(1), || tokio::time::sleep(Duration::from_millis(2)));
+            store(client, 0..1, &"row".into()).await;
+            let leader = nodes[0].group(group).await.unwrap().ballot.node;
+            let follower = nodes.iter().find(|node| node.id() != leader).unwrap();
+            let (at, keys) = (client.now().unwrap().latest(), [key(0)]);
+            let read = || follower.try_read(DirectRead { group, at, what: Sought::Keys(&keys) });
+            while read().is_none() {
+                pause().await;
+            }
+            let members = Members { voters: [leader].into(), ..Members::default() };
+            client.router().call(group, Operation::Members(members)).await.unwrap();
+            while !follower.group(group).await.unwrap().removed {
+                pause().await;
+            }
+            // A shard that is busy declines anyway.
+            for _ in 0..50 {
+                follower.group(group).await;
+                pause().await;
+                read().map_or(Ok(()), |found| Err(format!("it has read {found:?}")))?;
+            }
+            Ok(())
+        })
+    });
+}
+
+#[test]
+fn a_task_that_only_reads_lets_others_run() {
+    let _turn = crate::TURN.lock();
+    with_server(async |_, client| {
+        store(client, 0..1, &"row".into()).await;
+        let (snapshot, other) =
+            (client.snapshot(TimestampBound::Strong).unwrap(), tokio::spawn(async {}));
+        for _ in 0..300 {
+            snapshot.get(&key(0)).await.unwrap();
+        }
+        assert!(other.is_finished());
     });
 }

@@ -1,9 +1,11 @@
 //! The client's way to the nodes.
 
+use crate::direct::DirectRead;
 use crate::sizes::Sizes;
 use futures::future::BoxFuture;
 use proto::level::NEWEST;
 use proto::operation::Call;
+use proto::request::Found;
 use proto::request::Reply;
 use proto::universe::Descriptor;
 use proto::{Error, GroupId, NodeId};
@@ -18,6 +20,14 @@ pub trait Network: Send + Sync {
     fn send(&self, node: NodeId, call: Call) -> Sent;
     /// Sends a call and ignores the answer.
     fn post(&self, node: NodeId, call: Call);
+    /// Whether [`try_read`](Self::try_read) can succeed.
+    fn reads_directly(&self) -> bool {
+        false
+    }
+    /// Reads from a node of this process, unless that needs a wait or fails (R15).
+    fn try_read(&self, _node: NodeId, _read: DirectRead<'_>) -> Option<Found> {
+        None
+    }
     /// Whether a call to this node may have terms (X14, X15).
     fn accepts_terms(&self, node: NodeId) -> bool;
     /// The nodes that requests can be sent to. Never empty.

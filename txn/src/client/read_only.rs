@@ -22,6 +22,7 @@ use super::batch::{Batches, KEYS_MAX, Values};
 use super::options::{Limits, TransactionOptions};
 use super::ranges::{Plan, Source};
 use super::{Inner, SessionToken};
+use crate::direct::Sought;
 use crate::plants;
 use futures::future::BoxFuture;
 use futures::future::try_join_all;
@@ -154,7 +155,18 @@ impl Snapshot {
     /// The same as for [`get`](Self::get).
     pub async fn get_many(&self, keys: &[Key]) -> Result<Vec<Option<Value>>, Error> {
         let shared = &self.shared;
+        if let Some(Found::Values(values)) = self.try_read(Sought::Keys(keys)) {
+            return Ok(values.into_iter().map(|found| found.map(|(_, value)| value)).collect());
+        }
         shared.inner.follow(shared.limits, || self.get_where_known(keys)).await
+    }
+
+    fn try_read(&self, what: Sought<'_>) -> Option<Found> {
+        let Shared { inner, limits, .. } = &*self.shared;
+        if limits.deadline.is_some() && limits.is_over(inner.clock.now().ok()?) {
+            return None;
+        }
+        inner.router.try_read(self.fixed()?, what)
     }
 
     fn get_where_known<'a>(
@@ -214,6 +226,9 @@ impl Snapshot {
     #[doc(hidden)]
     pub async fn read_ranges(&self, read: &RangeRead) -> Result<Page, Error> {
         let shared = &self.shared;
+        if let Some(Found::Page(page)) = self.try_read(Sought::Page(read)) {
+            return Ok(page);
+        }
         let ask = || async move {
             let mut plan = Plan::new(shared.inner.placement.as_ref(), read)?;
             plan.parts.iter_mut().for_each(|(_, part)| part.locks_page = false);
@@ -222,7 +237,7 @@ impl Snapshot {
             }
             plan.run(self, read).await
         };
-        shared.inner.follow(shared.limits, ask).await
+        Box::pin(shared.inner.follow(shared.limits, ask)).await
     }
 
     /// Fixes an open bound at a timestamp that all groups with keys in `ranges` can serve (R4).

@@ -5,6 +5,7 @@
 //! requests in a transaction carry its id, so servers can recognise duplicates (X9, X12).
 
 mod detours;
+mod direct;
 mod distance;
 mod lookout;
 mod nearest;
@@ -17,7 +18,6 @@ use super::options::{Limits, micros, too_late};
 use super::{ClientClock, ClientConfig, Placement};
 use crate::plants;
 use distance::Distances;
-use futures::FutureExt;
 use futures::future::BoxFuture;
 use futures::future::{self, Either};
 use lookout::{Lookout, Sightings};
@@ -171,8 +171,7 @@ impl Router {
                 };
                 let patience = self.patience(search.silent) + limits.transfer;
                 let patience = patience.min(give_up.since(now.latest()));
-                // The box keeps the futures of all callers within the compiler's limit on nesting.
-                let attempt = self.attempt(target.node, call, patience).boxed();
+                let attempt = pin!(self.attempt(target.node, call, patience));
 
                 let answer = match future::select(
                     attempt,
@@ -190,7 +189,8 @@ impl Router {
                     && (limits.is_patient || self.clock.now()?.latest() < give_up)
                 {
                     search.waits =
-                        self.confirm_wait(target.node, group, &operation, &mut lookout).await;
+                        Box::pin(self.confirm_wait(target.node, group, &operation, &mut lookout))
+                            .await;
                     if search.waits.is_some() {
                         now = self.clock.now()?;
                         if limits.is_patient {
@@ -406,7 +406,7 @@ impl Router {
         let answer = async {
             let relay = self.detours.lock().relay_for(node);
             if let Some(relay) = relay {
-                return self.by_detour(node, relay, call).await;
+                return Box::pin(self.by_detour(node, relay, call)).await;
             }
             if call.operation.level() > 1 && self.transport.level(node) == 0 {
                 // The network refuses to send this call while the node's level is unknown (E2).
@@ -421,7 +421,9 @@ impl Router {
             }
             self.deliver(node, call).await
         };
-        match future::select(pin!(answer), self.clock.sleep(patience)).await {
+        // A call that is answered at once needs no timer.
+        let late = async { self.clock.sleep(patience).await };
+        match future::select(pin!(answer), pin!(late)).await {
             Either::Left((answer, _)) => answer,
             Either::Right(_) => None,
         }

@@ -207,12 +207,14 @@ impl Holdings {
     /// Returns `Moved` if the group does not hold all of them.
     pub(super) fn holds(&self, what: &Wanted) -> Result<(), Error> {
         match what {
-            Wanted::Plain(ReadSet::Keys(keys)) => self.judge(keys.iter(), None),
-            _ => what
-                .ranges()
-                .iter()
-                .try_for_each(|range| self.judge(std::iter::empty(), Some(range))),
+            Wanted::Plain(ReadSet::Keys(keys)) => self.holds_parts(keys, &[]),
+            _ => self.holds_parts(&[], &what.ranges()),
         }
+    }
+
+    pub(super) fn holds_parts(&self, keys: &[Key], ranges: &[KeyRange]) -> Result<(), Error> {
+        self.judge(keys.iter(), None)?;
+        ranges.iter().try_for_each(|range| self.judge(std::iter::empty(), Some(range)))
     }
 }
 

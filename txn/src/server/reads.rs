@@ -4,9 +4,10 @@ use super::locks::Ticket;
 use super::safe_time::{MinNext, Words};
 use super::scans::{Scan, Wanted};
 use super::{Effects, Leader, Manager, Replicated, RequestId, Then, tickets_of};
+use crate::direct::DirectRead;
 use crate::plants;
 use proto::claim::Claim;
-use proto::keys::Write;
+use proto::keys::{Span, Write};
 use proto::operation::Manner;
 use proto::plant::has_fault;
 use proto::request::{Age, Found, ReadAt, ReadSet, ReplyBody};
@@ -167,10 +168,7 @@ impl Manager {
         let promise_max = self.promise_max(now);
         let wanted = self.reads.pending.iter().map(|read| read.at);
         let wanted = wanted.filter(|at| promise_max.is_some_and(|max| *at <= max)).max();
-        let t_paxos = if self.reads.unsettled { Timestamp::MIN } else { self.t_paxos(wanted) };
-        let safe = |manager: &Manager, read: &PendingRead| {
-            read.at <= t_paxos && manager.prepared_in(&read.what).is_none_or(|at| read.at < at)
-        };
+        let t_paxos = self.readable_upto(wanted);
         for read in std::mem::take(&mut self.reads.pending) {
             let begins = match &read.what {
                 // A read of the changes since `after` needs every deletion in that period. So
@@ -185,18 +183,13 @@ impl Manager {
                 // The versions may have been collected while the read waited.
                 let error = Error::SnapshotTooOld { at: begins, horizon };
                 out.reply.push((read.id, Err(error)));
-            } else if safe(self, &read) {
+            } else if self.is_safe(read.at, t_paxos, || read.what.spans()) {
                 if let Err(moved) = self.holdings().holds(&read.what) {
                     out.reply.push((read.id, Err(moved)));
                     continue;
                 }
                 let PendingRead { id, at, what, .. } = read;
-                let ballot = self.serving().unwrap_or_default();
-                let tablet = self.reads.tablet;
-                let purpose = Purpose::Answer(id);
-                let ahead = Timestamp::MIN;
-                let tag = ReadTag { purpose, txn: None, ballot, at, ahead, tablet };
-                self.reads.start(tag, what, Vec::new(), out);
+                self.reads.start(self.tag(id, at), what, Vec::new(), out);
             } else if now.after(read.deadline) {
                 let waited = if read.at <= t_paxos {
                     "a prepared transaction that may write these keys is undecided"
@@ -207,6 +200,56 @@ impl Manager {
             } else {
                 self.reads.pending.push(read);
             }
+        }
+    }
+
+    /// Calls `run` if a read needs no wait and would not be refused (R15). The caller must first check
+    /// that this replica has a tablet.
+    #[doc(hidden)]
+    pub fn read_directly<T>(
+        &mut self,
+        now: Interval,
+        DirectRead { at, what, .. }: DirectRead<'_>,
+        run: impl FnOnce(ReadTag) -> Option<T>,
+    ) -> Option<T> {
+        let s_max = self.s_max();
+        let t_paxos =
+            self.readable_upto(self.promise_max(now).filter(|max| at <= *max).and(Some(at)));
+        if has_fault(plants::DIRECT_READ_MAKES_NO_PROMISE) {
+            self.leading.iter_mut().zip(s_max).for_each(|(leading, before)| leading.s_max = before);
+        }
+        if at < self.horizon(now) || !self.is_safe(at, t_paxos, || what.spans()) {
+            return None;
+        }
+        let (keys, ranges) = what.parts();
+        self.holdings().holds_parts(keys, ranges).ok()?;
+        run(self.tag(RequestId(0), at)).inspect(|_| self.usage.note_sought(what))
+    }
+
+    /// Like `t_paxos`, unless the tablet is being replaced.
+    fn readable_upto(&mut self, wanted: Option<Timestamp>) -> Timestamp {
+        if self.reads.unsettled { Timestamp::MIN } else { self.t_paxos(wanted) }
+    }
+
+    fn is_safe(
+        &self,
+        at: Timestamp,
+        t_paxos: Timestamp,
+        spans: impl FnOnce() -> Vec<Span>,
+    ) -> bool {
+        at <= t_paxos && self.prepared_in(spans).is_none_or(|prepared| at < prepared)
+    }
+
+    /// The tag of a read at a timestamp.
+    fn tag(&self, id: RequestId, at: Timestamp) -> ReadTag {
+        let (ballot, tablet) = (self.serving().unwrap_or_default(), self.reads.tablet);
+        ReadTag {
+            purpose: Purpose::Answer(id),
+            txn: None,
+            ballot,
+            at,
+            ahead: Timestamp::MIN,
+            tablet,
         }
     }
 

@@ -47,6 +47,7 @@ use super::pending::meets;
 use super::scans::Wanted;
 use super::{Effects, Manager};
 use crate::plants;
+use proto::keys::Span;
 use proto::plant::has_fault;
 use proto::{Command, Slot};
 use serde::{Deserialize, Serialize};
@@ -229,11 +230,11 @@ impl Manager {
 
     /// The lowest prepare timestamp among the transactions that write any of this read's keys. Each
     /// may commit at that timestamp or above, so `t_tm` is just below it (R1).
-    pub(super) fn prepared_in(&self, what: &Wanted) -> Option<Timestamp> {
+    pub(super) fn prepared_in(&self, spans: impl FnOnce() -> Vec<Span>) -> Option<Timestamp> {
         if has_fault(plants::TM_IGNORED) || self.pending.is_empty() && self.staged.is_empty() {
             return None;
         }
-        let spans = what.spans();
+        let spans = spans();
         let conflicts =
             self.pending.values().filter(|of| spans.iter().any(|span| of.overlaps(span)));
         let staged = self.staged.iter().filter(|(_, staged)| {
@@ -247,7 +248,7 @@ impl Manager {
     /// The newest timestamp at which this replica can serve the read without waiting (R1).
     pub(super) fn safe_time(&mut self, now: Interval, what: &Wanted) -> Timestamp {
         let t_paxos = self.t_paxos(self.promise_max(now).map(|max| max.min(now.earliest())));
-        self.prepared_in(what).map_or(t_paxos, |prepared| prepared.prev().min(t_paxos))
+        self.prepared_in(|| what.spans()).map_or(t_paxos, |prepared| prepared.prev().min(t_paxos))
     }
 
     /// Returns the timestamp that this follower should ask the leader to promise. It is the newest

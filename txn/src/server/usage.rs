@@ -5,6 +5,7 @@
 //! would halve the load, and whether writes append to the end of a range or are spread across it.
 
 use super::Manager;
+use crate::direct::Sought;
 use proto::Key;
 use proto::keys::Write;
 use proto::operation::Selection;
@@ -59,17 +60,20 @@ impl Usage {
     }
 
     pub(super) fn note_read(&mut self, selection: &Selection) {
-        self.requests += 1;
-        let read_set = match selection {
-            Selection::Plain(read_set) => read_set,
-            Selection::Ranges(read) => return self.read(&read.ranges[0].start),
-        };
-        match read_set {
-            ReadSet::Keys(keys) => keys.iter().for_each(|key| self.read(key)),
-            ReadSet::Range { range, .. } => self.read(&range.start),
-            // Copies, backups and statistics are not sampled, and split points need no rows.
-            ReadSet::History { .. } | ReadSet::Cuts { .. } | ReadSet::Size(_) => {}
+        if let Some(sought) = Sought::of(selection) {
+            return self.note_sought(sought);
         }
+        self.requests += 1;
+        // Copies, backups and statistics are not sampled, and split points need no rows.
+        if let Selection::Plain(ReadSet::Range { range, .. }) = selection {
+            self.read(&range.start);
+        }
+    }
+
+    pub(super) fn note_sought(&mut self, sought: Sought<'_>) {
+        self.requests += 1;
+        let (keys, ranges) = sought.parts();
+        keys.iter().chain(ranges.first().map(|range| &range.start)).for_each(|key| self.read(key));
     }
 
     pub(super) fn note_writes(&mut self, now: Interval, writes: &[Write]) {
