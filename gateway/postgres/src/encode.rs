@@ -5,9 +5,8 @@ use sql::postgres::{Reply, Report, Status};
 
 /// Appends a message whose body `write` appends.
 pub(crate) fn message(to: &mut BytesMut, kind: u8, write: impl FnOnce(&mut BytesMut)) {
-    to.put_u8(kind);
-    let start = to.len();
-    to.put_u32(0);
+    let start = to.len() + 1;
+    to.extend_from_slice(&[kind, 0, 0, 0, 0]);
     write(to);
     let length = (to.len() - start) as u32;
     to[start..start + 4].copy_from_slice(&length.to_be_bytes());
@@ -15,8 +14,8 @@ pub(crate) fn message(to: &mut BytesMut, kind: u8, write: impl FnOnce(&mut Bytes
 
 /// A zero ends the text, so those inside it are left out.
 pub(crate) fn text(to: &mut BytesMut, text: &str) {
-    text.split('\0').for_each(|part| to.put_slice(part.as_bytes()));
-    to.put_u8(0);
+    text.as_bytes().split(|byte| *byte == 0).for_each(|part| to.extend_from_slice(part));
+    to.extend_from_slice(&[0]);
 }
 
 pub(crate) fn reply(to: &mut BytesMut, reply: &Reply<'_>) {
@@ -54,12 +53,15 @@ fn body(to: &mut BytesMut, reply: &Reply<'_>) {
             to.put_u16(columns.len() as u16);
             for (index, column) in columns.iter().enumerate() {
                 text(to, &column.name);
-                to.put_u32(column.origin.0);
-                to.put_i16(column.origin.1);
-                to.put_u32(column.type_oid);
-                to.put_i16(column.length);
-                to.put_i32(column.modifier);
-                to.put_u16(formats.is_binary(index).into());
+                let mut fields = [0; 18];
+                let mut rest = &mut fields[..];
+                rest.put_u32(column.origin.0);
+                rest.put_i16(column.origin.1);
+                rest.put_u32(column.type_oid);
+                rest.put_i16(column.length);
+                rest.put_i32(column.modifier);
+                rest.put_u16(formats.is_binary(index).into());
+                to.extend_from_slice(&fields);
             }
         }
         Reply::Row(bytes) | Reply::CopyData(bytes) => to.put_slice(bytes),

@@ -1,13 +1,14 @@
 //! Reads whole messages. Memory grows with the bytes that arrive, never with a length that a client
 //! announces.
 
-use bytes::{Bytes, BytesMut};
+use crate::inbox::Inbox;
+use bytes::{Buf, Bytes, BytesMut};
 use std::sync::Arc;
 use std::time::Duration;
 use tables::postgres::SqlState;
 use tables::{Error, Result};
 use tokio::io::{AsyncRead, AsyncReadExt};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
 
 /// The most bytes of a message, as in the Cloud Spanner API.
@@ -69,7 +70,7 @@ async fn fill(
 /// later has given up, which is an error. The result is the time that the last requests get.
 pub(crate) async fn read_all(
     mut from: impl AsyncRead + Unpin,
-    to: mpsc::Sender<Vec<Message>>,
+    to: &Inbox,
     budget: &Arc<Semaphore>,
 ) -> Result<Duration> {
     let mut buffer = BytesMut::new();
@@ -100,11 +101,9 @@ pub(crate) async fn read_all(
             && size <= buffer.len()
         {
             let mut bytes = buffer.split_to(size).freeze();
-            messages.push(Message {
-                kind: bytes[0],
-                body: bytes.split_off(HEAD),
-                _reserved: reserved.take(),
-            });
+            let kind = bytes[0];
+            bytes.advance(HEAD);
+            messages.push(Message { kind, body: bytes, _reserved: reserved.take() });
         }
         if first > SMALL_BYTES {
             // The rest would keep the large allocation.
@@ -112,7 +111,8 @@ pub(crate) async fn read_all(
         }
         let ends = messages.iter().any(|message| message.kind == b'X');
         let gives_up = ends && messages.len() == 1 && asked.elapsed() >= RIGHT_AFTER;
-        if to.send(messages).await.is_err() || ends {
+        to.add(messages).await;
+        if ends {
             return if gives_up { Err(lost()) } else { Ok(Duration::MAX) };
         }
     }

@@ -12,6 +12,7 @@
 
 mod decode;
 mod encode;
+mod inbox;
 mod input;
 mod serve;
 mod start;

@@ -1,21 +1,25 @@
 //! The life of a connection. One task reads messages while a statement runs, so it notices a client
 //! that has left. It never drops a running statement, because that may be committing.
 
+use crate::inbox::Inbox;
 use crate::input::{self, Message, lost, violation};
 use crate::start::{self, Greeting, Visitor};
 use crate::{Phase, PostgresPort, decode, encode};
 use access::{Listener, Visit};
 use bytes::{BufMut, BytesMut};
-use futures::future::{BoxFuture, pending};
+use futures::future::BoxFuture;
 use rpc::Socket;
 use sql::postgres::{Client, Connection, Interrupt, Reply, Report, Request, Start, Status};
 use std::collections::VecDeque;
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::Poll;
 use std::time::Duration;
 use tables::postgres::SqlState;
 use tables::{Error, ErrorKind, Result};
 use tokio::io::{AsyncWrite, AsyncWriteExt};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 /// The time for TLS and the first packet.
@@ -28,8 +32,7 @@ const FAREWELL_WITHIN: Duration = Duration::from_secs(1);
 const INTERRUPT_EVERY: Duration = Duration::from_millis(50);
 /// Replies are delivered when so many bytes wait.
 const OUTPUT_BYTES: usize = 32 << 10;
-/// The most packets that wait for a running statement. The end of the input is noticed behind them.
-const READ_AHEAD: usize = 64;
+
 /// The most messages that are looked through for a `Sync`.
 const LOOK_AHEAD: usize = 16;
 
@@ -164,39 +167,37 @@ async fn converse(
     connection: &mut Connection,
     visitor: &Visitor,
     output: &mut BytesMut,
-    phase: watch::Receiver<Phase>,
+    mut phase: watch::Receiver<Phase>,
 ) -> Result<()> {
     let (reader, mut writer) = tokio::io::split(socket.watched(connection.holds_locks()));
-    let ((arrived, arrivals), (end, ended)) = (mpsc::channel(READ_AHEAD), watch::channel(None));
-    let (interrupt, mut stopped) = (connection.interrupt(), phase.clone());
+    let (inbox, interrupt) = (&Inbox::default(), connection.interrupt());
     let held_up = connection.held_up();
     // X32: a change that waits for a lock after its client has left could replace a later one.
     let left = async {
-        let limit = input::read_all(reader, arrived, &port.budget).await?;
+        let limit = input::read_all(reader, inbox, &port.budget).await?;
+        inbox.close();
         timeout(limit, held_up).await.map_err(|_| lost())
+    };
+    let stopped = async {
+        _ = phase.wait_for(|phase| *phase > Phase::Serving).await;
+        inbox.is_stopping.store(true, Relaxed);
+        _ = phase.wait_for(|phase| *phase == Phase::Stopped).await;
     };
     let watching = async {
         let reason = tokio::select! {
-            left = left => left.err().unwrap_or_else(lost),
-            _ = stopped.wait_for(|phase| *phase == Phase::Stopped) => stopping(),
+            biased;
+            () = stopped => stopping(),
             error = port.guard.revoked(&visitor.account, |guard| visitor.check(guard)), if port.guard.expects_users() => refusal(&error),
+            left = left => left.err().unwrap_or_else(lost),
         };
-        end.send_replace(Some(reason.clone()));
+        let reason = inbox.reason.get_or_init(|| reason);
         loop {
             interrupt.raise(reason.clone());
             sleep(INTERRUPT_EVERY).await;
         }
     };
-    let mut wire = Wire {
-        port,
-        visitor,
-        writer: &mut writer,
-        output,
-        arrivals,
-        inbox: VecDeque::new(),
-        ended,
-        phase,
-    };
+    let mut wire =
+        Wire { port, visitor, writer: &mut writer, output, inbox, taken: VecDeque::new() };
     tokio::select! {
         biased;
         never = watching => never,
@@ -209,20 +210,9 @@ struct Wire<'w> {
     visitor: &'w Visitor,
     writer: &'w mut (dyn AsyncWrite + Send + Unpin),
     output: &'w mut BytesMut,
-    arrivals: mpsc::Receiver<Vec<Message>>,
-    inbox: VecDeque<Message>,
-    /// Why the connection must end.
-    ended: watch::Receiver<Option<Error>>,
-    phase: watch::Receiver<Phase>,
-}
-
-async fn reason(ended: &mut watch::Receiver<Option<Error>>) -> Error {
-    ended
-        .wait_for(Option::is_some)
-        .await
-        .ok()
-        .and_then(|reason| reason.clone())
-        .unwrap_or_else(lost)
+    inbox: &'w Inbox,
+    /// The messages that have left the inbox.
+    taken: VecDeque<Message>,
 }
 
 impl Wire<'_> {
@@ -230,7 +220,7 @@ impl Wire<'_> {
         connection.handle(Request::Sync, self).await;
         let mut is_ready = true;
         loop {
-            if self.inbox.is_empty() {
+            if self.taken.is_empty() {
                 self.flush().await?;
                 self.wait(is_ready && connection.status() == Status::Idle, connection.idle_limit())
                     .await?;
@@ -239,12 +229,12 @@ impl Wire<'_> {
                 self.check_user()?;
             }
             connection.check_locks()?;
-            let Some(message) = self.inbox.pop_front() else { continue };
+            let Some(message) = self.taken.pop_front() else { continue };
             let Message { kind, ref body, .. } = message;
             let is_last = kind == b'E' && self.is_before_sync().await?;
             let request = match kind {
                 b'X' => return Ok(()),
-                _ if self.ended.borrow().as_ref().is_some_and(|reason| *reason == lost()) => {
+                _ if self.inbox.reason.get().is_some_and(|reason| *reason == lost()) => {
                     return Err(lost());
                 }
                 b'H' => {
@@ -285,22 +275,21 @@ impl Wire<'_> {
 
     /// Waits for messages. A connection without a transaction ends as soon as the server stops.
     async fn wait(&mut self, is_idle: bool, limit: Option<Duration>) -> Result<()> {
-        let late = async {
-            match limit {
-                Some(limit) => sleep(limit).await,
-                None => pending().await,
+        let inbox = self.inbox;
+        let arrived = poll_fn(|context| {
+            if is_idle && inbox.is_stopping.load(Relaxed) {
+                return Poll::Ready(Err(stopping()));
             }
+            inbox.poll_take(context)
+        });
+        let late = |_| {
+            SqlState::IdleInTransactionTimeout
+                .error("terminating connection due to idle-in-transaction timeout")
         };
-        tokio::select! {
-            biased;
-            _ = self.phase.wait_for(|phase| *phase > Phase::Serving), if is_idle => return Err(stopping()),
-            messages = self.arrivals.recv() => match messages {
-                Some(messages) => self.inbox.extend(messages),
-                None => return Err(self.ended.borrow().clone().unwrap_or_else(lost)),
-            },
-            error = reason(&mut self.ended) => return Err(error),
-            () = late => return Err(SqlState::IdleInTransactionTimeout.error("terminating connection due to idle-in-transaction timeout")),
-        }
+        self.taken.extend(match limit {
+            Some(limit) => timeout(limit, arrived).await.map_err(late)??,
+            None => arrived.await?,
+        });
         Ok(())
     }
 
@@ -311,9 +300,9 @@ impl Wire<'_> {
             *kind == b'C' && matches!(decode::request(*kind, body, false), Request::Close(_))
         };
         loop {
-            match self.inbox.iter().find(|message| !closes(message)) {
+            match self.taken.iter().find(|message| !closes(message)) {
                 Some(next) => return Ok(next.kind == b'S'),
-                None if self.inbox.len() >= LOOK_AHEAD => return Ok(false),
+                None if self.taken.len() >= LOOK_AHEAD => return Ok(false),
                 None => self.wait(false, None).await?,
             }
         }
@@ -323,6 +312,8 @@ impl Wire<'_> {
         if self.output.is_empty() {
             return Ok(());
         }
+        let ended =
+            poll_fn(|_| self.inbox.reason.get().cloned().map_or(Poll::Pending, Poll::Ready));
         let written = async {
             while !self.output.is_empty() && (&mut self.writer).write_buf(self.output).await? > 0 {}
             self.writer.flush().await
@@ -330,7 +321,7 @@ impl Wire<'_> {
         tokio::select! {
             biased;
             written = written => written.map_err(|_| lost())?,
-            error = reason(&mut self.ended) => return Err(error),
+            error = ended => return Err(error),
         }
         if self.output.try_reclaim(4 * OUTPUT_BYTES) {
             // An idle connection must not keep the memory of a large result.
@@ -358,17 +349,15 @@ impl Client for Wire<'_> {
         encode::reply(self.output, &reply);
     }
 
-    fn pace(&mut self) -> BoxFuture<'_, Result<()>> {
-        Box::pin(async move {
-            if self.output.len() >= OUTPUT_BYTES { self.flush().await } else { Ok(()) }
-        })
+    fn pace(&mut self) -> Option<BoxFuture<'_, Result<()>>> {
+        (self.output.len() >= OUTPUT_BYTES).then(|| Box::pin(self.flush()) as _)
     }
 
     fn copied(&mut self) -> BoxFuture<'_, Result<Option<Vec<u8>>>> {
         Box::pin(async move {
             self.flush().await?;
             loop {
-                match self.inbox.pop_front() {
+                match self.taken.pop_front() {
                     None => self.wait(false, None).await?,
                     Some(Message { kind: b'H' | b'S', .. }) => {}
                     Some(Message { kind: b'd', body, .. }) => return Ok(Some(body.to_vec())),
@@ -384,7 +373,7 @@ impl Client for Wire<'_> {
                             "unexpected message type {} during COPY from stdin",
                             other.kind
                         ));
-                        self.inbox.extend((other.kind == b'X').then_some(other));
+                        self.taken.extend((other.kind == b'X').then_some(other));
                         return Err(error);
                     }
                 }

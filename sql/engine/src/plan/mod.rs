@@ -86,6 +86,8 @@ pub struct Plan {
     pub(crate) is_informed: bool,
     has_subqueries: bool,
     is_short: bool,
+    reads_single_key: bool,
+    has_one_row: bool,
 }
 
 impl Plan {
@@ -109,6 +111,8 @@ impl Plan {
         let output = |(column, data_type): (Col, Type)| Ok((root.slot(column)?, data_type));
         let has_choice = planner.has_choice || !planner.subplans.is_empty();
         let is_long = root.is_long();
+        let only_row = root.source_of_only_row();
+        let reads_single_key = matches!(only_row, Some(Operator::Scan(_)));
         Ok(Plan {
             outputs: tree.outputs.iter().cloned().map(output).collect::<Result<_>>()?,
             is_informed: planner.is_informed(),
@@ -116,6 +120,9 @@ impl Plan {
             needs_statistics: has_choice && !planner.has_exclusive_scan && is_long,
             is_short: !is_long && !planner.has_costly_call && planner.steps <= STEPS_OF_SHORT,
             has_subqueries: !planner.subplans.is_empty(),
+            reads_single_key,
+            has_one_row: reads_single_key
+                || only_row.is_some() && !planner.is_volatile && !planner.has_costly_call,
             root,
             readings,
             names: tree.names.clone(),
@@ -149,7 +156,12 @@ impl Plan {
     /// Whether the plan reads one key of a table, or one key of a `UNIQUE` index and its row. Such
     /// a read may choose the timestamp of a snapshot (R4).
     pub fn reads_single_key(&self) -> bool {
-        self.root.reads_single_key()
+        self.reads_single_key
+    }
+
+    /// Whether the plan reads a single key, or computes one row cheaply and without a table.
+    pub fn has_one_row(&self) -> bool {
+        self.has_one_row
     }
 
     /// Whether the plan reads at most one key, which no row decides, and a run has no other effect.

@@ -392,15 +392,17 @@ impl Node {
         self.estimate.is_long()
     }
 
-    pub(super) fn reads_single_key(&self) -> bool {
-        self.subplans().is_empty()
-            && match &self.operator {
-                Operator::Scan(scan) => scan.is_point(),
-                Operator::Filter { input, .. }
-                | Operator::Map { input, .. }
-                | Operator::Limit { input, .. } => input.reads_single_key(),
-                _ => false,
-            }
+    /// The read of one key, or the one row of values, from which the whole result comes.
+    pub(super) fn source_of_only_row(&self) -> Option<&Operator> {
+        match &self.operator {
+            _ if !self.subplans().is_empty() => None,
+            source @ Operator::Scan(scan) => scan.is_point().then_some(source),
+            source @ Operator::Values(rows) => (rows.len() == 1).then_some(source),
+            Operator::Filter { input, .. }
+            | Operator::Map { input, .. }
+            | Operator::Limit { input, .. } => input.source_of_only_row(),
+            _ => None,
+        }
     }
 }
 

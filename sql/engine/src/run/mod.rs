@@ -191,7 +191,9 @@ impl Run {
     /// Returns the result in pages. None is empty.
     pub fn rows(self: Arc<Run>) -> BoxStream<'static, Result<Vec<Row>>> {
         Box::pin(try_stream! {
-            self.constants(&self.plan.readings, &[]).await?;
+            if !self.plan.readings.is_empty() {
+                Box::pin(self.constants(&self.plan.readings, &[])).await?;
+            }
             let mut batches = self.open(&self.plan.root, &[], Start::default());
             let mut memory = self.reservation();
             while let Some(batch) = batches.try_next().await? {

@@ -75,7 +75,7 @@ pub(crate) fn path_of_view(view: &str) -> Vec<String> {
 
 /// The name that the catalog has for an element of a schema.
 pub fn full_name(schema: &str, name: &str) -> String {
-    if schema == PUBLIC { name.to_owned() } else { format!("{schema}.{name}") }
+    if schema == PUBLIC { name.to_owned() } else { [schema, ".", name].concat() }
 }
 
 /// The full names that a written name can mean, the preferred one first.
@@ -90,18 +90,22 @@ fn meanings(written: &str, path: &[String]) -> Vec<String> {
 pub fn find(catalog: &Catalog, written: &str, path: &[String]) -> Option<String> {
     meanings(written, path).into_iter().find(|name| {
         let table = catalog.find(name).map(|table| table.name());
-        let index = catalog
-            .table_of_index(name)
-            .and_then(|table| table.index(name))
-            .map(|index| index.name());
-        let object = catalog
-            .objects
-            .find(name)
-            .filter(|object| !object.is_schema())
-            .map(|object| &object.name[..]);
+        let index = || {
+            catalog
+                .table_of_index(name)
+                .and_then(|table| table.index(name))
+                .map(|index| index.name())
+        };
+        let object = || {
+            catalog
+                .objects
+                .find(name)
+                .filter(|object| !object.is_schema())
+                .map(|object| &object.name[..])
+        };
         table
-            .or(index)
-            .or(object)
+            .or_else(index)
+            .or_else(object)
             .is_some_and(|found| found == name || catalog.dialect == Dialect::GoogleSql)
     })
 }

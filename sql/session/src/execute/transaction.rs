@@ -754,8 +754,8 @@ async fn run_query(
 ) -> Result<ResultSet> {
     let StatementContext { engine, catalog, params, .. } = context;
     let program = parsed.query_program(catalog, params, context.is_locking())?;
-    // A read of one key is too short to be worth listing among the active queries.
-    if program.plan.reads_single_key() {
+    // Such a query is not worth listing among the active ones.
+    if program.plan.has_one_row() {
         return program.query(context, ()).await;
     }
     let active = begin(engine, catalog, parsed, context.is_locking(), tag);

@@ -77,7 +77,7 @@ impl Connection {
         self.session.staleness = self.state.values().staleness;
         writes.map(|tag| self.check_writable(tag)).transpose()?;
         if !is_alone && matches!(self.block.phase, Phase::None) {
-            self.begin(Phase::Implicit).await?;
+            Box::pin(self.begin(Phase::Implicit)).await?;
         }
         self.block.has_read = true;
         self.block.has_written |= writes.is_some();
@@ -185,7 +185,7 @@ impl Connection {
             self.state.advisory.unlock_from(0).await;
             self.portals.values_mut().for_each(|portal| portal.level = None);
         } else {
-            self.roll_back().await;
+            Box::pin(self.roll_back()).await;
         }
         committed
     }

@@ -77,8 +77,8 @@ pub trait Client: Send {
     /// Adds a reply to those that wait.
     fn send(&mut self, reply: Reply<'_>);
 
-    /// Delivers the replies if many wait. It must be safe to drop the future.
-    fn pace(&mut self) -> BoxFuture<'_, Result<()>>;
+    /// If many replies wait, returns a future that delivers them. It must be safe to drop it.
+    fn pace(&mut self) -> Option<BoxFuture<'_, Result<()>>>;
 
     /// Delivers the replies, and returns the next bytes of a `COPY`, or `None` after the last ones.
     /// It must be safe to drop the future.

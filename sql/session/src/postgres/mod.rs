@@ -66,7 +66,7 @@ pub struct Connection {
     state: Arc<State>,
     block: Block,
     statements: BTreeMap<String, Arc<Statement>>,
-    portals: BTreeMap<String, Portal>,
+    portals: BTreeMap<String, Box<Portal>>,
     /// Whether the client has been told that the connection waits for it.
     is_ready: bool,
     /// Whether an error has made the connection skip requests until `Sync`.
@@ -147,7 +147,7 @@ impl Connection {
                 done = self.end_implicit().await;
             }
             if let Err(error) = done {
-                self.report(&error, client).await;
+                Box::pin(self.report(&error, client)).await;
             }
             if ends_batch {
                 self.end_batch(client);
@@ -186,7 +186,7 @@ impl Connection {
             }
             Request::Describe(target) => self.describe(target, client).await?,
             Request::Execute { portal, limit, is_last } => {
-                self.execute(portal, limit, is_last, client).await?
+                Box::pin(self.execute(portal, limit, is_last, client)).await?
             }
             Request::Close(target) => {
                 match target {

@@ -21,6 +21,9 @@ use std::sync::Arc;
 use tables::postgres::SqlState;
 use tables::{Error, Result, Row, Value};
 
+/// The buffer for a row begins with this size.
+const ROW_BYTES: usize = 512;
+
 /// The rows of a result that the client has not got yet.
 pub(super) struct Rows {
     pub columns: Arc<[Column]>,
@@ -28,6 +31,8 @@ pub(super) struct Rows {
     page: std::vec::IntoIter<Row>,
     /// Whether the statement has committed. Then no interrupt may make it look as if it had failed.
     is_of_commit: bool,
+    /// Whether no page follows.
+    is_at_end: bool,
 }
 
 /// What a statement has left to send.
@@ -51,12 +56,17 @@ pub(super) struct Call<'c> {
 
 impl Rows {
     pub(super) fn of(result: ResultSet) -> Option<Rows> {
-        Some(Rows {
-            columns: Column::of(&result)?,
+        Column::of(&result).map(|columns| Rows::new(columns, result))
+    }
+
+    fn new(columns: Arc<[Column]>, result: ResultSet) -> Rows {
+        Rows {
+            columns,
             is_of_commit: result.receipt.is_some(),
+            is_at_end: false,
             result,
             page: Vec::new().into_iter(),
-        })
+        }
     }
 }
 
@@ -65,12 +75,13 @@ fn tag_of(parsed: &Parsed) -> &'static str {
 }
 
 fn counted(tag: &str, count: u64) -> String {
-    match tag {
-        "INSERT" => format!("INSERT 0 {count}"),
-        "SELECT" | "UPDATE" | "DELETE" | "FETCH" | "MOVE" | "COPY" => format!("{tag} {count}"),
-        "" => "SHOW".to_owned(),
-        _ => tag.to_owned(),
-    }
+    let between = match tag {
+        "INSERT" => " 0 ",
+        "SELECT" | "UPDATE" | "DELETE" | "FETCH" | "MOVE" | "COPY" => " ",
+        "" => return "SHOW".to_owned(),
+        _ => return tag.to_owned(),
+    };
+    [tag, between, itoa::Buffer::new().format(count)].concat()
 }
 
 /// Appends the number of values, and each with its length.
@@ -84,14 +95,22 @@ pub(super) fn write_row(
 ) -> Result<()> {
     to.extend((row.len() as i16).to_be_bytes());
     for (index, (value, column)) in row.iter().zip(columns).enumerate() {
-        if value.is_null() || formats.is_binary(index) {
-            binary::write_sized(to, &Datum::from(value), &column.data_type)?;
-        } else {
-            text.clear();
-            text::write(text, &Datum::from(value), &column.data_type, zone)?;
-            to.extend((text.len() as i32).to_be_bytes());
-            to.extend(text.as_bytes());
-        }
+        let mut digits = itoa::Buffer::new();
+        let shown: &str = match (value, &column.data_type) {
+            (Value::String(own), scalar::Type::String) => own,
+            _ if value.is_null() || formats.is_binary(index) => {
+                binary::write_sized(to, &Datum::from(value), &column.data_type)?;
+                continue;
+            }
+            (Value::Int64(int), scalar::Type::Int64) => digits.format(*int),
+            _ => {
+                text.clear();
+                text::write(text, &Datum::from(value), &column.data_type, zone)?;
+                text
+            }
+        };
+        to.extend_from_slice(&(shown.len() as i32).to_be_bytes());
+        to.extend_from_slice(shown.as_bytes());
     }
     Ok(())
 }
@@ -108,6 +127,7 @@ impl Connection {
             parameters: Vec::new(),
             columns: None,
             checked: None,
+            bound: None,
         });
         let mut portal = self.portal(statement, Params::new(), Formats::default());
         let mut call = Call { timer: self.state.timer(), client, is_last, describes: true };
@@ -140,7 +160,8 @@ impl Connection {
             Some("") => Reply::Empty,
             Some(tag) => Reply::Done(tag),
         });
-        within(&call.timer, call.client.pace())
+        let Some(delivered) = call.client.pace() else { return Ok(()) };
+        within(&call.timer, delivered)
             .await
             .or_else(|error| if call.is_last { Ok(()) } else { Err(error) })
     }
@@ -185,7 +206,7 @@ impl Connection {
         call: &mut Call<'_>,
     ) -> Result<u64> {
         let (values, columns) = (self.state.values(), rows.columns.clone());
-        let (mut count, mut bytes, mut text) = (0, Vec::new(), String::new());
+        let (mut count, mut bytes, mut text) = (0, Vec::with_capacity(ROW_BYTES), String::new());
         while limit != Some(count)
             && let Some(row) = self.next_row(rows, call).await?
         {
@@ -214,9 +235,14 @@ impl Connection {
         if let Some(row) = rows.page.next() {
             return Ok(Some(row));
         }
+        if rows.is_at_end {
+            return Ok(None);
+        }
         let is_of_commit = rows.is_of_commit;
         let page = async {
-            call.client.pace().await?;
+            if let Some(delivered) = call.client.pace() {
+                delivered.await?;
+            }
             let page = rows.result.next_batch().await?;
             self.state.rest().await;
             Ok(page)
@@ -224,6 +250,7 @@ impl Connection {
         let page =
             if is_of_commit { page.await } else { within(&call.timer, Box::pin(page)).await };
         rows.page = page?.unwrap_or_default().into_iter();
+        rows.is_at_end = rows.result.is_drained();
         Ok(rows.page.next())
     }
 
@@ -235,9 +262,13 @@ impl Connection {
         is_alone: bool,
         timer: &Timer,
     ) -> Result<ResultSet> {
-        let parsed = &self
-            .attached(parsed)
-            .ok_or_else(|| Error::internal("the statement is in another dialect"))?;
+        let foreign = || Error::internal("the statement is in another dialect");
+        let attached = if self.is_attached(parsed) {
+            None
+        } else {
+            Some(Box::new(self.attached(parsed).ok_or_else(foreign)?))
+        };
+        let parsed = attached.as_deref().unwrap_or(parsed);
         let writes = (parsed.is_dml() || parsed.needs_locks()).then(|| tag_of(parsed));
         self.enter(writes, is_alone).await?;
         if parsed.shows_schema {
@@ -263,7 +294,7 @@ impl Connection {
             let count = within(timer, Box::pin(database.run_partitioned(parsed, params))).await?;
             return Ok(ResultSet::changed(result::Command::Update, count));
         }
-        Box::pin(self.session.data_within(timer, parsed, params)).await
+        self.session.data_within(timer, parsed, params).await
     }
 
     async fn run(
@@ -276,14 +307,13 @@ impl Connection {
         match parsed.statement() {
             Ast::Query(_) | Ast::Dml(..) | Ast::Explain { .. } | Ast::ExplainChange { .. } => {
                 if (parsed.is_dml() || parsed.has_steps()) && statement.columns.is_some() {
-                    // A change must not commit before its columns turn out to be wrong.
-                    let types = statement.parameters.iter().cloned().map(Some).collect();
-                    let now = Box::pin(self.prepare(statement.parsed.clone(), types)).await?;
-                    check_columns(statement, now.columns.as_deref().unwrap_or_default())?;
+                    Box::pin(self.check_returned(statement)).await?;
                 }
                 let result = self.start(parsed, params, call.is_last, &call.timer).await?;
-                let tag = counted(tag_of(parsed), result.affected.unwrap_or(0));
-                Ok(Rows::of(result).map_or(Outcome::Tag(tag), Outcome::Rows))
+                Ok(match statement.columns_of(&result) {
+                    Some(columns) => Outcome::Rows(Rows::new(columns, result)),
+                    None => Outcome::Tag(counted(tag_of(parsed), result.affected.unwrap_or(0))),
+                })
             }
             Ast::Session(command) => {
                 let tag = if parsed.postgres.as_ref().is_some_and(|postgres| postgres.facts.chains)
@@ -569,6 +599,7 @@ impl Connection {
             result,
             page: Vec::into_iter(rows),
             is_of_commit: false,
+            is_at_end: true,
         })
     }
 
@@ -645,11 +676,9 @@ pub(super) fn check_columns(statement: &Statement, columns: &[Column]) -> Result
     fn shape(column: &Column) -> (&str, u32, i32) {
         (&column.name, column.type_oid, column.modifier)
     }
-    if statement
-        .columns
-        .as_ref()
-        .is_some_and(|known| known.iter().map(shape).eq(columns.iter().map(shape)))
-    {
+    if statement.columns.as_ref().is_some_and(|known| {
+        std::ptr::eq(&**known, columns) || known.iter().map(shape).eq(columns.iter().map(shape))
+    }) {
         return Ok(());
     }
     Err(Error::unsupported("cached plan must not change result type").with_object(CACHED_PLAN, ""))

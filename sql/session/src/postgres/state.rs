@@ -6,18 +6,18 @@ use super::settings::{KNOWN, NO_ROLE, REPORTED, Values, checked, on_or_off};
 use crate::execute::Database;
 use crate::execute::session::timeout::Timer;
 use futures::FutureExt;
-use futures::future::{pending, select};
+use futures::future::select;
 use parking_lot::Mutex;
 use proto::TxnId;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::pin::pin;
 use std::sync::{Arc, Weak};
+use std::task::{Poll, Waker};
 use std::time::Duration;
 use tables::lease::AdvisoryLocks;
 use tables::postgres::SqlState;
 use tables::{Error, Result};
-use tokio::sync::watch;
 use txn::client::ReadWrite;
 
 /// PostgreSQL also waits five seconds for the connections to a database that it drops.
@@ -26,25 +26,31 @@ const LEAVE_LOOK_EVERY: Duration = Duration::from_millis(20);
 
 /// Stops the running statement of a connection. A commit that is decided is not stopped.
 #[derive(Debug, Default)]
-pub struct Interrupt(watch::Sender<Option<Error>>);
+pub struct Interrupt(Mutex<Raised>);
+
+#[derive(Debug, Default)]
+struct Raised {
+    error: Option<Error>,
+    /// The task of the connection. No other one waits.
+    waiter: Option<Waker>,
+}
 
 impl Interrupt {
     /// Lets the statement fail with this error. An idle connection ignores it.
     pub fn raise(&self, error: Error) {
-        self.0.send_replace(Some(error));
+        let before =
+            std::mem::replace(&mut *self.0.lock(), Raised { error: Some(error), waiter: None });
+        before.waiter.into_iter().for_each(Waker::wake);
     }
 
     pub(super) fn clear(&self) {
-        self.0.send_if_modified(|raised| raised.take().is_some());
+        self.0.lock().error = None;
     }
 
-    async fn raised(&self) -> Error {
-        let mut changes = self.0.subscribe();
-        let raised = changes.wait_for(Option::is_some).await.ok().and_then(|raised| raised.clone());
-        match raised {
-            Some(error) => error,
-            None => pending().await,
-        }
+    pub(crate) fn poll(&self, waker: &Waker) -> Poll<Error> {
+        let Raised { error, waiter } = &mut *self.0.lock();
+        waiter.get_or_insert_with(|| waker.clone()).clone_from(waker);
+        error.clone().map_or(Poll::Pending, Poll::Ready)
     }
 }
 
@@ -380,18 +386,9 @@ impl State {
 
     /// Fires when the statement that begins now is interrupted or has taken too long.
     pub(crate) fn timer(&self) -> Timer {
-        let interrupt = self.interrupt.clone();
-        let Some(timeout) = self.values().timeout else {
-            return async move { interrupt.raised().await }.boxed().shared();
-        };
-        let client = self.database.client.clone();
-        let either = async move {
-            let late = client.pause(timeout).map(|()| {
-                SqlState::QueryCanceled.error("canceling statement due to statement timeout")
-            });
-            select(pin!(interrupt.raised()), pin!(late)).await.factor_first().0
-        };
-        either.boxed().shared()
+        let late =
+            |_| SqlState::QueryCanceled.error("canceling statement due to statement timeout");
+        Timer::after(&self.database.client, self.values().timeout, late).or(self.interrupt.clone())
     }
 }
 

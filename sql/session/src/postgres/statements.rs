@@ -7,7 +7,7 @@ use crate::execute::dml::search::Statement as Planned;
 use crate::execute::parameters::{decided, types_of_uses};
 use crate::parser::Ast;
 use crate::query::parsed::Parsed;
-use crate::query::postgres::Postgres;
+use crate::query::postgres::{Postgres, Scope};
 use crate::query::result::ResultSet;
 use crate::query::{NO_PARAMS, Params};
 use crate::system::postgres::{column_number, oid};
@@ -36,6 +36,18 @@ pub(super) struct Statement {
     pub columns: Option<Arc<[Column]>>,
     /// For a query or a change, the catalog in which it last had these columns.
     pub checked: Option<Timestamp>,
+    /// The columns of the program from which `columns` were made.
+    pub bound: Option<Arc<[ResultColumn]>>,
+}
+
+impl Statement {
+    /// The columns of a result of this statement, if it has rows.
+    pub(super) fn columns_of(&self, result: &ResultSet) -> Option<Arc<[Column]>> {
+        match (&self.bound, &result.bound) {
+            (Some(known), Some(now)) if Arc::ptr_eq(known, now) => self.columns.clone(),
+            _ => Column::of(result),
+        }
+    }
 }
 
 pub(super) struct Portal {
@@ -124,7 +136,9 @@ fn enum_of(catalog: &Catalog, oid: u32) -> Option<Type> {
 }
 
 fn parameter_name(index: usize) -> String {
-    format!("p{}", index + 1)
+    let mut name = String::with_capacity(8);
+    name.extend(["p", itoa::Buffer::new().format(index + 1)]);
+    name
 }
 
 /// Binds a query or a change. A parameter without a type gets the one that its place implies (G6).
@@ -156,16 +170,20 @@ fn planned(parsed: &Parsed, catalog: &Arc<Catalog>, given: &[Option<Type>]) -> R
     let parsed = typed(
         &mut parameters.iter().enumerate().map(|(index, of)| (parameter_name(index), of.clone())),
     );
-    let columns = match parsed.statement() {
-        Ast::Explain { .. } | Ast::ExplainChange { .. } => Some(Column::texts(&["QUERY PLAN"])),
-        _ => Planned { parsed: &parsed, catalog, params }
-            .bound_columns()?
-            .map(|bound| bound.iter().map(Column::bound).collect()),
+    let (columns, bound) = match parsed.statement() {
+        Ast::Explain { .. } | Ast::ExplainChange { .. } => {
+            (Some(Column::texts(&["QUERY PLAN"])), None)
+        }
+        _ => {
+            let bound = Planned { parsed: &parsed, catalog, params }.bound_columns()?;
+            (bound.as_ref().map(|bound| bound.iter().map(Column::bound).collect()), bound)
+        }
     };
     Ok(Statement {
         parsed: Arc::new(parsed),
         parameters,
         columns,
+        bound,
         checked: Some(if catalog.is_draft() { Timestamp::MIN } else { catalog.since }),
     })
 }
@@ -194,21 +212,41 @@ fn by_first_uses(
 }
 
 impl Connection {
+    fn scope(&self) -> Arc<Scope> {
+        let values = self.state.values();
+        if self.state.is_read_committed() {
+            values.committed_scope.clone()
+        } else {
+            values.scope.clone()
+        }
+    }
+
+    /// Whether a statement has the present settings of the connection, as a prepared one mostly does.
+    pub(super) fn is_attached(&self, parsed: &Parsed) -> bool {
+        parsed.postgres.as_ref().is_some_and(|postgres| Arc::ptr_eq(&postgres.scope, &self.scope()))
+    }
+
     /// Returns the statement with the present settings of the connection.
     pub(super) fn attached(&self, parsed: &Parsed) -> Option<Parsed> {
-        let (facts, values) = (parsed.postgres.as_ref()?.facts.clone(), self.state.values());
-        Some(
-            parsed.with_postgres(Postgres {
-                facts,
-                scope: if self.state.is_read_committed() {
-                    &values.committed_scope
-                } else {
-                    &values.scope
-                }
-                .clone(),
-                connection: Some(self.state.clone()),
-            }),
-        )
+        let facts = parsed.postgres.as_ref()?.facts.clone();
+        Some(parsed.with_postgres(Postgres {
+            facts,
+            scope: self.scope(),
+            connection: Some(self.state.clone()),
+        }))
+    }
+
+    /// Checks the columns of a change before it runs, because it must not commit with wrong ones.
+    pub(super) async fn check_returned(&mut self, statement: &Statement) -> Result<()> {
+        if self.is_attached(&statement.parsed) && self.session.draft().is_none() {
+            let since = self.session.database().enter().await?.catalog().since;
+            if statement.checked == Some(since) && since > Timestamp::MIN {
+                return Ok(());
+            }
+        }
+        let types = statement.parameters.iter().cloned().map(Some).collect();
+        let now = Box::pin(self.prepare(statement.parsed.clone(), types)).await?;
+        check_columns(statement, now.columns.as_deref().unwrap_or_default())
     }
 
     pub(super) async fn prepare_named(
@@ -301,6 +339,7 @@ impl Connection {
             parameters: types.into_iter().map(|of| of.unwrap_or(Type::String)).collect(),
             columns,
             checked: None,
+            bound: None,
         })
     }
 
@@ -384,14 +423,13 @@ impl Connection {
             return Err(SqlState::ProgramLimitExceeded
                 .error(format!("a connection can have {PORTALS_MAX} cursors")));
         }
-        self.portals.insert(name.to_owned(), portal);
+        self.portals.insert(name.to_owned(), Box::new(portal));
         Ok(())
     }
 
     /// Runs `read` with what the input of values depends on.
     pub(super) fn reading<T>(&self, read: impl FnOnce(&Context<'_>) -> T) -> T {
-        let (values, now) =
-            (self.state.values(), self.session.database().engine.ambient.inputs(&NO_PARAMS).now);
+        let (values, now) = (self.state.values(), self.session.database().engine.ambient.now());
         let mut context = Context::new(values.scope.zone.as_ref(), now, 0);
         context.connection = Some(&*self.state);
         read(&context)
@@ -417,18 +455,12 @@ impl Connection {
         formats.check(given, "parameters")?;
         statement.columns.iter().try_for_each(|columns| results.check(columns.len(), "columns"))?;
         let params = self.reading(|context| {
-            let read = |(index, (bytes, of)): (usize, (&Option<&[u8]>, &Type))| {
-                let value = bytes.map_or(Ok(Value::Null), |bytes| {
-                    read_value(bytes, formats.is_binary(index), of, context)
-                });
-                Ok((parameter_name(index), value?))
-            };
-            values
-                .iter()
-                .zip(&statement.parameters)
-                .enumerate()
-                .map(read)
-                .collect::<Result<Params>>()
+            let mut params = Params::new();
+            for (index, (bytes, of)) in values.iter().zip(&statement.parameters).enumerate() {
+                let read = |bytes| read_value(bytes, formats.is_binary(index), of, context);
+                params.insert(parameter_name(index), bytes.map_or(Ok(Value::Null), read)?);
+            }
+            Ok::<_, Error>(params)
         })?;
         self.add_portal(portal, self.portal(statement, params, results))
     }

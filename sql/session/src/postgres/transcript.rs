@@ -76,8 +76,8 @@ impl Client for Transcript {
         }
     }
 
-    fn pace(&mut self) -> BoxFuture<'_, Result<()>> {
-        Box::pin(ready(Ok(())))
+    fn pace(&mut self) -> Option<BoxFuture<'_, Result<()>>> {
+        None
     }
 
     fn copied(&mut self) -> BoxFuture<'_, Result<Option<Vec<u8>>>> {

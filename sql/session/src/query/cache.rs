@@ -106,7 +106,7 @@ impl Cache {
             return compile(&Parameters::declared(key.params, key.declared)).map(Arc::new);
         }
         let fits = |entry: &&Entry| entry.part == part && entry.fits(key);
-        if let Some(entry) = self.entries.lock().iter().find(fits) {
+        if let Some(entry) = self.entries.lock().iter().rfind(fits) {
             return entry.program.clone();
         }
         let parameters = Parameters::declared(key.params, key.declared);

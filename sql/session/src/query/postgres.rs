@@ -38,6 +38,9 @@ impl PartialEq for Scope {
     }
 }
 
+/// With this, two `Arc`s of one scope are equal without a comparison.
+impl Eq for Scope {}
+
 impl Parsed {
     /// Parses one statement in PostgreSQL's dialect. The statements that administer Meridian have
     /// the same grammar in both dialects (G4).

@@ -143,6 +143,11 @@ impl ResultSet {
         Ok(ResultSet { rows: RowStream::Pages(stream::iter(pages).boxed()).holding(held), ..self })
     }
 
+    /// Whether it is known that no row is left.
+    pub(crate) fn is_drained(&self) -> bool {
+        matches!(&self.rows, RowStream::Ready(rows) if rows.is_empty())
+    }
+
     /// The same result without its rows.
     pub(crate) fn emptied(self) -> ResultSet {
         ResultSet { rows: RowStream::Ready(Vec::new()), ..self }

@@ -199,7 +199,8 @@ impl Drop for Execution {
             totals.times.record(u64::try_from(time.as_micros()).unwrap_or(u64::MAX));
             totals.failed += executions.failed;
         }
-        let cut = self.text.char_indices().nth(TEXT_MAX);
+        let cut =
+            (self.text.len() > TEXT_MAX).then(|| self.text.char_indices().nth(TEXT_MAX)).flatten();
         let text = cut.map_or_else(|| self.text.clone(), |(end, _)| self.text[..end].into());
         self.activity.note(self.database, |past| {
             let minute = past.statements.at(now());

@@ -168,6 +168,9 @@ impl AdvisoryLocks {
 
     /// Releases the locks that the transaction took while it had at least so many savepoints.
     pub async fn unlock_from(&self, level: usize) {
+        if self.state.lock().held.is_empty() {
+            return;
+        }
         self.release(|held| held.level = held.level.filter(|own| *own < level)).await;
     }
 

@@ -75,7 +75,7 @@ impl Session {
                 self.fail_on_abort(result).await
             }
             State::ReadOnly(transaction) => {
-                let result = transaction.run_any(parsed, params).await;
+                let result = Box::pin(transaction.run_any(parsed, params)).await;
                 if let Some(at) = transaction.snapshot.fixed() {
                     self.has_read(at);
                 }

@@ -9,22 +9,64 @@ use crate::execute::show;
 use crate::execute::transaction::Transaction;
 use crate::parser::session::duration_text;
 use crate::parser::timeout::NAME;
+use crate::postgres::Interrupt;
 use crate::query::Params;
 use crate::query::parsed::Parsed;
 use crate::query::result::ResultSet;
 use futures::FutureExt;
-use futures::future::{BoxFuture, Either, Shared, pending, select};
+use futures::future::{BoxFuture, Either, Shared, select};
 use parking_lot::Mutex;
 use proto::request::Receipt;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 use tables::Result;
 use tables::{Error, ErrorKind, Value};
 use txn::client::Client;
 use txn::client::ReadWrite;
 
-/// A future that resolves to the timeout error when the statement's timeout expires. The timer
-/// starts when it is first polled.
-pub(crate) type Timer = Shared<BoxFuture<'static, Error>>;
+/// A future that resolves to an error when a statement is interrupted, or its timeout expires. The
+/// timeout starts when it is first polled. The default never fires.
+#[derive(Clone, Default)]
+pub(crate) struct Timer {
+    interrupt: Option<Arc<Interrupt>>,
+    late: Option<Shared<BoxFuture<'static, Error>>>,
+}
+
+impl Timer {
+    pub(crate) fn after(
+        client: &Client,
+        timeout: Option<Duration>,
+        error: fn(Duration) -> Error,
+    ) -> Timer {
+        let late = timeout.map(|timeout| {
+            let client = client.clone();
+            let late = async move {
+                client.pause(timeout).await;
+                error(timeout)
+            };
+            late.boxed().shared()
+        });
+        Timer { interrupt: None, late }
+    }
+
+    pub(crate) fn or(self, interrupt: Arc<Interrupt>) -> Timer {
+        Timer { interrupt: Some(interrupt), ..self }
+    }
+}
+
+impl Future for Timer {
+    type Output = Error;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Error> {
+        match self.interrupt.as_ref().map(|interrupt| interrupt.poll(context.waker())) {
+            Some(raised @ Poll::Ready(_)) => raised,
+            _ => self.late.as_mut().map_or(Poll::Pending, |late| late.poll_unpin(context)),
+        }
+    }
+}
 
 impl Session {
     /// Runs `SHOW VARIABLE STATEMENT_TIMEOUT`.
@@ -50,10 +92,7 @@ impl Session {
 
     /// Returns the timer for one call. Without a timeout, it never fires.
     pub(super) fn timer(&self) -> Timer {
-        match self.timeout {
-            Some(timeout) => timer(self.database.client.clone(), timeout),
-            None => pending().boxed().shared(),
-        }
+        Timer::after(&self.database.client, self.timeout, too_long)
     }
 
     /// Runs a change in its own transaction.
@@ -116,20 +155,20 @@ pub(super) async fn cancelling<T>(
     }
 }
 
-fn timer(client: Client, timeout: Duration) -> Timer {
-    let late = async move {
-        client.pause(timeout).await;
-        let message = format!("the statement took longer than {}", duration_text(timeout));
-        Error::new(ErrorKind::DeadlineExceeded, message)
-            .with_hint("it had no effect; SET STATEMENT_TIMEOUT changes the limit")
-    };
-    late.boxed().shared()
+fn too_long(timeout: Duration) -> Error {
+    let message = format!("the statement took longer than {}", duration_text(timeout));
+    Error::new(ErrorKind::DeadlineExceeded, message)
+        .with_hint("it had no effect; SET STATEMENT_TIMEOUT changes the limit")
 }
 
 /// Awaits `work`, and drops it if `timer` fires first.
-pub(crate) async fn within<T>(timer: &Timer, work: BoxFuture<'_, Result<T>>) -> Result<T> {
-    match select(timer.clone(), work).await {
-        Either::Left((late, _)) => Err(late),
-        Either::Right((done, _)) => done,
-    }
+pub(crate) fn within<'w, T>(
+    timer: &Timer,
+    mut work: BoxFuture<'w, Result<T>>,
+) -> impl Future<Output = Result<T>> + use<'w, T> {
+    let mut timer = timer.clone();
+    poll_fn(move |context| match timer.poll_unpin(context) {
+        Poll::Ready(late) => Poll::Ready(Err(late)),
+        Poll::Pending => work.as_mut().poll(context),
+    })
 }
