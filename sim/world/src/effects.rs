@@ -12,9 +12,10 @@ use crate::world::World;
 use paxos::{Accepted, ChunkWanted, Message as Paxos, Position, SnapshotId};
 use proto::operation::{Call, Operation};
 use proto::plant::has_fault;
-use proto::request::{Found, ReadAt, ReadSet, Reply, ReplyBody};
+use proto::request::{Found, ReadAt, Reply, ReplyBody};
 use proto::{Error, GroupId, NodeId, Seat};
 use rand::Rng;
+use spanserver::storage::reads::execute_directly;
 use spanserver::storage::{Durability, Engine, Step, WriteOp};
 use spanserver::{Actions, Answer, Envelope, Input, Message, Output, Persist, Server};
 use std::collections::VecDeque;
@@ -204,21 +205,17 @@ impl World {
         if let Operation::Snapshot { at: ReadAt::Exactly(at), what } = &call.operation
             && let Some(what) = Sought::of(what).filter(|_| is_offered)
             && let Ok(now) = self.read_clock(node)?
-            && let SimNode { server: Some(server), deferred, clock_was_wrong: false, .. } =
-                self.node(node)
+            && let SimNode {
+                server: Some(server), engine, deferred, clock_was_wrong: false, ..
+            } = self.node(node)
             && deferred.is_empty()
-            && let Some(tag) =
-                server.read_directly(now, DirectRead { group: call.group, at: *at, what }, Some)
+            && let read = (DirectRead { group: call.group, at: *at, what })
+            && let Some((tag, found)) = server
+                .read_directly(now, read, |tag| Some((tag, execute_directly(&**engine, read)?)))
         {
             let tag = ReadTag { purpose: Purpose::Answer(id), ..tag };
-            let read = match what {
-                Sought::Keys(keys) => Effect::Read(
-                    call.group,
-                    ReadJob { tag, what: ReadSet::Keys(keys.to_vec()), unapplied: Vec::new() },
-                ),
-                Sought::Page(read) => Effect::Scan(call.group, Scan::new(tag, read.clone())),
-            };
-            return self.carry_out(node, [read].into());
+            let answer = server.answer_read(now, call.group, tag, found);
+            return self.carry_out(node, answer.into_iter().map(Effect::Reply).collect());
         }
         self.advance(node, vec![Input::Call(id, call)])
     }

@@ -70,9 +70,10 @@ impl Station {
         }
     }
 
-    /// Answers a read if the shard is free. A read at a safe timestamp may overtake any event.
+    /// Answers a read if the shard is free and no event waits. Readers must not starve commits.
     pub fn try_read(&self, read: DirectRead<'_>) -> Option<Found> {
-        let (mut place, mut found) = (self.shard.try_lock()?, None);
+        let (mut place, mut found) =
+            (self.shard.try_lock().filter(|_| self.inbox.is_empty())?, None);
         ending_on_panic(|| found = place.as_mut().and_then(|shard| shard.try_read(read)));
         found
     }

@@ -32,14 +32,6 @@ pub struct Scan {
     pub unapplied: Vec<Unapplied>,
 }
 
-impl Scan {
-    /// A scan at a timestamp.
-    #[doc(hidden)]
-    pub fn new(tag: ReadTag, read: RangeRead) -> Scan {
-        Scan { tag, read, until: None, unapplied: Vec::new() }
-    }
-}
-
 /// What a request reads.
 #[derive(Debug)]
 pub(super) enum Wanted {

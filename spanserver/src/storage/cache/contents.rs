@@ -1,8 +1,8 @@
 //! What a cache holds, and the ranges that it watches for the reads in progress.
 
-use super::Sizes;
 use super::points::Points;
 use super::spans::{Span, Spans};
+use super::{Heat, Sizes};
 use crate::plants;
 use crate::storage::WriteOp;
 use crate::storage::order::Order;
@@ -15,6 +15,8 @@ use truetime::Timestamp;
 const GAPS_BYTES: usize = 128 << 10;
 /// A new entry is given up after so many that may not be evicted.
 const TRIES_MAX: usize = 16;
+/// A read keeps no further span once it has replaced so many. It holds the lock meanwhile.
+const REPLACED_MAX: usize = 2_048;
 
 struct Watch {
     id: u64,
@@ -108,7 +110,7 @@ impl Contents {
                 self.spans.written(*group, key, *at, value.as_ref(), &self.sizes);
             }
         }
-        while !self.make_room(0, u8::MAX) {}
+        self.force_room(0);
         if let Some(finds) = self.delayed.take() {
             self.keep(finds);
         }
@@ -138,16 +140,25 @@ impl Contents {
                 self.points.insert(group, key, row);
             }
         }
+        let mut replaced = 0;
         for span in spans {
-            let cooling = u8::from(!is_long || span.is_gap());
-            if let Some(range) = unwritten.common(&span.range)
+            if let Some(range) = unwritten.common(&span.range).filter(|_| replaced < REPLACED_MAX)
                 && (span.rows.is_empty() || range == span.range)
-                && let span = (Span { range, ..span })
-                && self.make_room(span.size(), cooling)
+                && let Some(span) = self.spans.admitted(group, Span { range, ..span }, &self.sizes)
+                && if span.is_gap() {
+                    self.force_room(span.size())
+                } else {
+                    self.make_room(span.size(), u8::from(!is_long))
+                }
             {
-                self.spans.insert(group, span, &self.sizes);
+                replaced += self.spans.insert(group, span);
             }
         }
+    }
+
+    /// Like [`make_room`](Self::make_room), but evicts hot entries too if it finds no cold one.
+    fn force_room(&mut self, bytes: usize) -> bool {
+        self.make_room(bytes, 1) || self.make_room(bytes, Heat::FORCE)
     }
 
     /// Evicts cold entries until so many bytes are free, and returns whether they are.

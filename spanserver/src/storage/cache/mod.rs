@@ -95,15 +95,18 @@ impl Sizes {
 struct Heat(AtomicU8);
 
 impl Heat {
+    /// No heat protects against this cooling.
+    const FORCE: u8 = u8::MAX;
+
     fn raise(&self) {
         self.0.store(2, Ordering::Relaxed);
     }
 
-    /// Lowers the heat, and returns whether there was any.
+    /// Lowers the heat, and returns whether it has protected the entry.
     fn lower(&self, by: u8) -> bool {
         let heat = self.0.load(Ordering::Relaxed);
         self.0.store(heat.saturating_sub(by), Ordering::Relaxed);
-        heat > 0
+        heat > 0 && by < Heat::FORCE
     }
 }
 

@@ -125,7 +125,9 @@ impl Cache {
         stored: &mut S,
     ) -> Result<Option<Page>, S::Error> {
         let scanned = self.scan_ranges(view, &mut page, stored);
-        self.count(page.fill.is_none());
+        if scanned.is_ok() && !matches!(page.end, Some(End::TooLong)) {
+            self.count(page.fill.is_none());
+        }
         if let Some(finds) = page.fill.take().map(|fill| fill.finish(page.is_long())) {
             self.contents.write().end_watch(finds);
         }
@@ -142,7 +144,7 @@ impl Cache {
         page: &mut Scanning<'_>,
         stored: &mut S,
     ) -> Result<(), S::Error> {
-        let read = page.read;
+        let (read, mut cuts) = (page.read, 0);
         for range in read.in_order().filter(|range| !range.is_empty()) {
             if page.last.is_some() {
                 page.end = Some(End::Full(read.before(range)));
@@ -156,6 +158,10 @@ impl Cache {
                     (Some(span), Some(part)) => page.take_span(&span, &part),
                     (None, Some(part)) => self.walk(view.0, &part, page, stored)?,
                     (_, None) => {}
+                }
+                cuts += usize::from(later.is_some());
+                if page.must_be_short && cuts > AT_ONCE_ROWS_MAX {
+                    page.end.get_or_insert(End::TooLong);
                 }
                 rest = later;
             }

@@ -104,13 +104,13 @@ impl Spans {
         .take_while(move |(span, _)| span.range.overlaps(range))
     }
 
-    /// Adds a span in place of those that it overlaps, unless it would replace a much larger gap.
-    pub fn insert(&mut self, group: GroupId, mut new: Span, sizes: &Sizes) {
-        let mut old = Vec::from_iter(
-            self.within(group, &new.range, Order::Ascending).map(|(old, _)| old.clone()),
-        );
-        if old.iter().any(|old| old.is_gap() && old.hidden / 2 > new.hidden) {
-            return;
+    /// Joins a new gap with its neighbours. Refuses a span that would replace a much larger gap.
+    pub fn admitted(&self, group: GroupId, mut new: Span, sizes: &Sizes) -> Option<Span> {
+        if self
+            .within(group, &new.range, Order::Ascending)
+            .any(|(old, _)| old.is_gap() && old.hidden / 2 > new.hidden)
+        {
+            return None;
         }
         if new.rows.is_empty() {
             let gaps = self.gaps_beside(group, &new.range);
@@ -123,13 +123,22 @@ impl Spans {
                         new.range.end = gap.range.end.clone();
                     }
                 }
-                old.extend(gaps);
             } else if new.hidden > 0 || sizes.limit == 0 {
-                return; // its deletions count towards a later gap
+                return None; // its deletions count towards a later gap
             }
         }
-        old.iter().for_each(|old| self.remove(group, &old.range.start));
+        Some(new)
+    }
+
+    /// Adds a span in place of those that it overlaps, and returns their number.
+    pub fn insert(&mut self, group: GroupId, new: Span) -> usize {
+        let old = Vec::from_iter(
+            self.within(group, &new.range, Order::Ascending)
+                .map(|(old, _)| old.range.start.clone()),
+        );
+        old.iter().for_each(|start| self.remove(group, start));
         self.add(group, new);
+        old.len()
     }
 
     fn gaps_beside(&self, group: GroupId, KeyRange { start, end }: &KeyRange) -> Vec<Arc<Span>> {
