@@ -9,7 +9,8 @@ use crate::page::RowRef;
 use crate::plant::has_fault;
 use crate::plants;
 use crate::reduction::{Field, Folded, Subtotal, Total};
-use std::collections::BTreeMap;
+use foldhash::fast::FixedState;
+use indexmap::IndexSet;
 
 /// In an identity, this stands for any value that its total understands.
 const UNDERSTOOD: u8 = 2;
@@ -17,8 +18,8 @@ const UNDERSTOOD: u8 = 2;
 pub(super) struct Totals<'r> {
     same: &'r [Field],
     totals: &'r [(Total, Field)],
-    /// The position of each group, by its identity.
-    index: BTreeMap<Vec<u8>, usize>,
+    /// The identities of the groups. The page's size bounds the cost of collisions.
+    index: IndexSet<Vec<u8>, FixedState>,
     groups: Vec<Group>,
     bytes: usize,
     /// The group key of the latest row, and its term for each total.
@@ -56,7 +57,7 @@ impl<'r> Totals<'r> {
         Totals {
             same,
             totals,
-            index: BTreeMap::new(),
+            index: IndexSet::default(),
             groups: Vec::new(),
             bytes: 0,
             identity: Vec::new(),
@@ -72,14 +73,14 @@ impl<'r> Totals<'r> {
     /// Adds a row to its group. Returns `false` if a sum would overflow.
     pub fn take(&mut self, row: RowRef<'_>, fields: &Fields<'_>) -> bool {
         self.examine(row.key, fields);
-        let number = self.index.get(&self.identity).copied().unwrap_or(self.groups.len());
+        let number = self.index.get_index_of(&self.identity).unwrap_or(self.groups.len());
         if number == self.groups.len() {
             let first = fields.to_row(row);
             self.bytes +=
                 first.key.len() + first.value.len() + size_of::<i128>() * self.terms.len();
             let states = self.terms.iter().map(|_| State::default()).collect();
             self.groups.push(Group { first, rows: 0, states });
-            self.index.insert(self.identity.clone(), number);
+            self.index.insert(self.identity.clone());
         }
         let group = &mut self.groups[number];
         let overflows =

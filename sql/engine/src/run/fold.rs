@@ -11,14 +11,15 @@ use super::batch::Batch;
 use super::decode::Decoder;
 use super::parts::Share;
 use super::scan::{Cursor, Source};
+use super::state::SUMS;
 use super::{Outer, Run, Start};
 use crate::plan::Rule;
 use crate::plan::node::{AccessPath, Accumulation, Code, Grouping, Node, Operator, Scan, Sort};
 use async_stream::try_stream;
 use futures::stream::BoxStream;
 use proto::reduction::{self, FOLDED_MAX, Field, Fold, Folded, Reduction, Total};
-use scalar::aggregates::{AVG, COUNT, MAX, MIN, SUM};
-use scalar::{Datum, Type};
+use scalar::Datum;
+use scalar::aggregates::{COUNT, MAX, MIN};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::catalog::{Path, has_tail};
@@ -145,7 +146,8 @@ fn total_of(call: &Accumulation) -> Option<(Total, usize)> {
         function if *function == MIN => Total::Min,
         function if *function == MAX => Total::Max,
         function
-            if [&SUM, &AVG].contains(&function) && matches!(of, Type::Int64 | Type::Numeric) =>
+            if SUMS.contains(&function)
+                && matches!(of.stored(), tables::Type::Int64 | tables::Type::Numeric) =>
         {
             Total::Sum
         }

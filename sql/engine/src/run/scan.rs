@@ -29,6 +29,8 @@ use tables::{Error, ErrorKind};
 
 /// The number of spans in one request.
 const SPANS_MAX: usize = 1_024;
+/// The size of a usual key.
+const KEY_BYTES: usize = 24;
 /// A request counts as the work of this many rows.
 const REQUEST_ROWS: usize = 64;
 /// After a statement has locked this many spans of a table, it locks the whole table. A server
@@ -344,8 +346,9 @@ impl<'r> Cursor<'r> {
         stored: impl Iterator<Item = (&'p [u8], &'p [u8])>,
         found: &mut Found,
     ) -> Result<()> {
-        let Source { scan, access_path, .. } = self.source;
-        let table = &scan.table;
+        if let AccessPath::Rows(_) = self.source.access_path {
+            return self.primary_keys(stored).map(|keys| found.primary = keys);
+        }
         let path = self.source.path();
         let decoder = self.source.decoder(path);
         let mut parts = Vec::new();
@@ -353,21 +356,49 @@ impl<'r> Cursor<'r> {
             if path.layout().split(key, &mut parts).is_none() {
                 continue;
             }
-            if let AccessPath::Rows(_) = access_path {
-                let Some(entry) = path.decode(table.columns(), key, value)? else { continue };
-                let primary = table.encode_key(&entry)?;
-                if self.seen.as_mut().is_none_or(|seen| seen.insert(primary.clone())) {
-                    found.primary.push(primary);
-                }
-            } else if self.seen.as_mut().is_none_or(|seen| seen.insert(Key::copy_from_slice(key))) {
+            if self.seen.as_mut().is_none_or(|seen| seen.insert(Key::copy_from_slice(key))) {
                 let folded = self.note_group(value, &decoder)?;
                 decoder.push(&parts, folded.as_deref().unwrap_or(value), &mut found.batch)?;
             }
-            if let Some(keys) = &mut self.keys {
-                keys.push(Key::copy_from_slice(key));
-            }
+            self.keys.iter_mut().for_each(|keys| keys.push(Key::copy_from_slice(key)));
         }
         Ok(())
+    }
+
+    /// The keys of the unseen rows of index entries. They share one buffer.
+    fn primary_keys<'p>(
+        &mut self,
+        entries: impl Iterator<Item = (&'p [u8], &'p [u8])>,
+    ) -> Result<Vec<Key>> {
+        let (table, index) = (&self.source.scan.table, self.source.path());
+        // A `UNIQUE` index has the primary key in its values.
+        let places: Option<Vec<usize>> =
+            table.path().parts().iter().map(|column| index.places()[*column]).collect();
+        let most = entries.size_hint().1.unwrap_or(0);
+        let (mut bytes, mut ranges, mut parts) =
+            (Vec::with_capacity(most * KEY_BYTES), Vec::with_capacity(most), Vec::new());
+        for (key, value) in entries {
+            if index.layout().split(key, &mut parts).is_none() {
+                continue;
+            }
+            let start = bytes.len();
+            if let Some(places) = &places {
+                table.layout().splice(&mut bytes, places.iter().map(|place| parts[*place]));
+            } else {
+                let Some(entry) = index.decode(table.columns(), key, value)? else { continue };
+                bytes.extend_from_slice(&table.encode_key(&entry)?);
+            }
+            if self
+                .seen
+                .as_mut()
+                .is_none_or(|seen| seen.insert(Key::copy_from_slice(&bytes[start..])))
+            {
+                ranges.push(start..bytes.len());
+            }
+            self.keys.iter_mut().for_each(|keys| keys.push(Key::copy_from_slice(key)));
+        }
+        let bytes = Key::from(bytes);
+        Ok(ranges.into_iter().map(|range| bytes.slice(range)).collect())
     }
 
     /// With totals, notes what a value stands for. Returns the first row if it is folded.

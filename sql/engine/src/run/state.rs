@@ -13,11 +13,15 @@ use super::spill::{decode_row, encode};
 use crate::plan::node::Accumulation;
 use crate::sorter::Sorter;
 use foldhash::fast::FixedState;
-use scalar::aggregates::{AVG, Accumulator, COUNT, COUNTIF, MAX, MIN, SUM};
+use scalar::aggregates::{AVG, Accumulator, Aggregate, COUNT, COUNTIF, MAX, MIN, SUM};
 use scalar::order::{compare, write_key};
+use scalar::postgres::aggregates::{EXACT_AVG, EXACT_SUM};
 use scalar::{Datum, Type};
 use tables::Result;
 use tables::{Error, ErrorKind};
+
+/// The functions that need only the sum and the number of their arguments.
+pub(super) static SUMS: [&Aggregate; 4] = [&SUM, &AVG, &EXACT_SUM, &EXACT_AVG];
 
 pub(super) struct State {
     accumulator: Box<dyn Accumulator>,
@@ -226,7 +230,7 @@ impl Accumulation {
 
     fn is_exact(&self) -> bool {
         [&COUNT, &COUNTIF, &MIN, &MAX].contains(&self.function)
-            || [&SUM, &AVG].contains(&self.function) && !self.types.iter().any(Type::is_float)
+            || SUMS.contains(&self.function) && !self.types.iter().any(Type::is_float)
     }
 
     fn is_plain(&self) -> bool {

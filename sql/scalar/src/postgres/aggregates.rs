@@ -31,22 +31,27 @@ macro_rules! own {
     };
 }
 
+/// The sum of `bigint` or `numeric` values.
+pub static EXACT_SUM: Aggregate = Aggregate {
+    name: "sum",
+    start: |_| Box::new(Exact::new(false, Exact::total)),
+    skips_null: true,
+};
+
+/// The mean of integers, or of `numeric` values.
+pub static EXACT_AVG: Aggregate = Aggregate {
+    name: "avg",
+    start: |_| {
+        Box::new(Exact::new(false, |all| decimals::divide(&all.total()?, &all.count.into())))
+    },
+    skips_null: true,
+};
+
 pub(super) static ROWS: &[Row] = &[
     aggregate("count", "any? > int8", &COUNT),
     aggregate("sum", "T > int8 for int2 int4", &SUM),
-    aggregate(
-        "sum",
-        "T > numeric for int8 numeric",
-        own!("sum", true, |_| Exact::new(false, |all| all.total())),
-    ),
-    aggregate(
-        "avg",
-        EXACT,
-        own!("avg", true, |_| Exact::new(false, |all| decimals::divide(
-            &all.total()?,
-            &all.count.into()
-        ))),
-    ),
+    aggregate("sum", "T > numeric for int8 numeric", &EXACT_SUM),
+    aggregate("avg", EXACT, &EXACT_AVG),
     aggregate("var_pop", EXACT, own!("var_pop", true, |_| Exact::new(true, |all| all.variance(0)))),
     aggregate(
         "var_samp variance",

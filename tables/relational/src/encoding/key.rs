@@ -33,6 +33,7 @@
 //! were encoded.
 
 use super::Prefix;
+use crate::plants;
 use crate::value::{Decimal, Interval, Type, Value};
 use crate::{Error, ErrorKind, Result};
 use proto::Key;
@@ -43,6 +44,7 @@ use proto::directory::{
     TAG_STRING, TAG_TIMESTAMP, part_length,
 };
 use proto::keys::prefix_end;
+use proto::plant::has_fault;
 use proto::stamp;
 use std::cmp::Ordering;
 
@@ -183,6 +185,29 @@ impl KeyLayout {
             }
         }
         key
+    }
+
+    /// Appends a key to `to`, from parts that another key has for the same columns. Their
+    /// directions may differ.
+    pub fn splice<'p>(&self, to: &mut Vec<u8>, mut parts: impl Iterator<Item = &'p [u8]>) {
+        to.extend_from_slice(self.prefix.as_bytes());
+        for (depth, level) in self.levels.iter().enumerate() {
+            to.extend_from_slice(&level.table.to_be_bytes());
+            if depth == 0 {
+                to.push(level.parts.len() as u8);
+            }
+            for (desc, part) in level.parts.iter().zip(&mut parts) {
+                match part {
+                    [_null] => encode_part(to, &Value::Null, *desc != self.has_nulls_last),
+                    _ if (part[0] >= 0x80) == *desc
+                        || has_fault(plants::SPLICE_KEEPS_INVERSION) =>
+                    {
+                        to.extend_from_slice(part)
+                    }
+                    _ => to.extend(part.iter().map(|byte| !byte)),
+                }
+            }
+        }
     }
 
     /// The form of the keys, for a [reduction](proto::reduction::Reduction::shape).
