@@ -8,7 +8,7 @@
 use crate::codec;
 use crate::request::Certificate;
 use bytes::Bytes;
-use truetime::key::{Key, Tag};
+use truetime::key::{Key, Tag, Tagger};
 
 /// Prepended to the hashed bytes, so that a hash computed for another purpose is never a valid
 /// seal.
@@ -17,6 +17,12 @@ const CONTEXT: &[u8] = b"meridian certificate 1\0";
 impl Certificate {
     /// Adds the seal. All other fields must already be filled in.
     pub fn seal(&mut self, key: &Key) {
+        self.seal_with(&key.tagger());
+    }
+
+    /// Like [`seal`](Self::seal), with a prepared key.
+    #[doc(hidden)]
+    pub fn seal_with(&mut self, key: &Tagger) {
         self.seal = Bytes::copy_from_slice(&key.tag(&self.sealed_bytes()));
     }
 

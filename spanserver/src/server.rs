@@ -33,7 +33,7 @@ use relay::Unrelayed;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
-use truetime::key::Key;
+use truetime::key::{Key, Tagger};
 use truetime::{Interval, Status, Timestamp};
 use txn::direct::DirectRead;
 use txn::server::{Purpose, ReadJob, ReadTag, RequestId, Scan};
@@ -170,7 +170,7 @@ pub struct Server {
     /// The nodes whose disks are below their reserve (Y19).
     full: BTreeSet<NodeId>,
     unrelayed: Unrelayed,
-    certificate_key: Option<Key>,
+    certificate_key: Option<Tagger>,
     levels: Levels,
     next_batch: u64,
     sizes: Sizes,
@@ -227,7 +227,7 @@ impl Server {
             places: Arc::default(),
             full: BTreeSet::new(),
             unrelayed: Unrelayed::default(),
-            certificate_key: settings.certificate_key.clone(),
+            certificate_key: settings.certificate_key.as_ref().map(Key::tagger),
             levels: settings.levels,
             next_batch: 1,
             sizes: Sizes::REAL,
@@ -489,7 +489,7 @@ impl Server {
             status: status.map_or_else(String::new, |status| status.to_string()),
         };
         if let Some(key) = &self.certificate_key {
-            certificate.seal(key);
+            certificate.seal_with(key);
         }
     }
 

@@ -76,10 +76,13 @@ impl Key {
 
     /// Computes the tag of `bytes`.
     pub fn tag(&self, bytes: &[u8]) -> Tag {
-        let whole = self.mac(bytes).finalize().into_bytes();
-        let mut tag = Tag::default();
-        tag.copy_from_slice(&whole[..TAG_BYTES]);
-        tag
+        self.tagger().tag(bytes)
+    }
+
+    /// Prepares the key for many tags.
+    #[doc(hidden)]
+    pub fn tagger(&self) -> Tagger {
+        Tagger(self.mac(&[]))
     }
 
     /// Returns whether `tag` is the tag of `bytes`, in constant time.
@@ -90,6 +93,26 @@ impl Key {
     fn mac(&self, bytes: &[u8]) -> Hmac<Sha256> {
         let mac = Hmac::<Sha256>::new_from_slice(&self.0).expect("a key of 32 bytes");
         mac.chain_update(bytes)
+    }
+}
+
+/// A key whose two blocks are hashed already.
+#[doc(hidden)]
+pub struct Tagger(Hmac<Sha256>);
+
+impl Tagger {
+    /// See [`Key::tag`].
+    pub fn tag(&self, bytes: &[u8]) -> Tag {
+        let whole = self.0.clone().chain_update(bytes).finalize().into_bytes();
+        let mut tag = Tag::default();
+        tag.copy_from_slice(&whole[..TAG_BYTES]);
+        tag
+    }
+}
+
+impl fmt::Debug for Tagger {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Tagger")
     }
 }
 

@@ -14,8 +14,8 @@
 use super::ReadWrite;
 use super::buffer::Buffered;
 use crate::plants;
-use proto::absent::LEVEL;
 use proto::keys::Value;
+use proto::operation::TERMS_LEVEL;
 use proto::plant::has_fault;
 use proto::request::LockMode;
 use proto::{Error, GroupId, Key};
@@ -47,6 +47,12 @@ impl ReadWrite {
         }
     }
 
+    /// Makes the attempt read all further keys. Call it before an effect that a user would see twice.
+    #[doc(hidden)]
+    pub fn stop_assuming(&self) {
+        self.shared.state.lock().assumes = false;
+    }
+
     /// Whether [`assume_new_keys`](Self::assume_new_keys) has had an effect.
     #[doc(hidden)]
     pub fn assumes_new_keys(&self) -> bool {
@@ -70,7 +76,8 @@ impl ReadWrite {
         }
         let groups: BTreeSet<GroupId> =
             keys.iter().map(|key| inner.placement.group_of(key)).collect();
-        if groups.iter().any(|group| inner.router.level_of_leader(*group) < LEVEL) {
+        // An older server could not cancel a commit that waits for these keys (X24).
+        if groups.iter().any(|group| inner.router.level_of_leader(*group) < TERMS_LEVEL) {
             return None;
         }
         let mut state = self.open_state().ok()?;

@@ -316,14 +316,11 @@ impl Session {
             | Ast::Explain { .. }
             | Ast::ExplainChange { .. }
             | Ast::Dml(..)
-            | Ast::Show(_) => match self.timeout {
-                Some(_) => {
-                    let timer = self.timer();
-                    let result = Box::pin(self.data_within(&timer, parsed, params)).await?;
-                    Ok(result.until(timer))
-                }
-                None => Box::pin(self.data(parsed, params)).await,
-            },
+            | Ast::Show(_) => {
+                let timer = self.timer();
+                let result = self.data_within(&timer, parsed, params).await?;
+                Ok(if self.timeout.is_some() { result.until(timer) } else { result })
+            }
         }
     }
 

@@ -78,9 +78,16 @@ impl Parsed {
     /// Whether this is an `INSERT … VALUES` whose result says nothing about the stored rows.
     pub fn is_plain_insert(&self) -> bool {
         let Ast::Dml(Dml::Insert(insert), _) = self.statement() else { return false };
-        let has_values = matches!(insert.source, InsertSource::Values(_));
-        let writes_all = insert.kind == InsertKind::Insert && self.conflict().is_none();
-        has_values && writes_all && insert.returning.is_none()
+        self.inserts_values() && insert.returning.is_none()
+    }
+
+    /// Whether this is an `INSERT … VALUES` that fails if a key has a row.
+    pub(crate) fn inserts_values(&self) -> bool {
+        let Ast::Dml(Dml::Insert(insert), _) = self.statement() else { return false };
+        matches!(insert.source, InsertSource::Values(_))
+            && insert.kind == InsertKind::Insert
+            && self.conflict().is_none()
+            && !self.has_steps()
     }
 
     /// The strings that a change compares with nothing but constants.

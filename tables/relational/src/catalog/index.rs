@@ -151,6 +151,19 @@ impl TableIndex {
         self.is_public() && self.lists.is_empty()
     }
 
+    /// Whether two versions of a row certainly have the same entries.
+    pub(crate) fn is_unaffected(&self, old: &[Value], new: &[Value]) -> bool {
+        use Value::{Bool, Bytes, Date, Int64, Null, String, Timestamp, Uuid};
+        // Equal values of other types can have different bytes.
+        let is_same = |column: &usize| {
+            matches!(
+                old[*column],
+                Null | Bool(_) | Int64(_) | String(_) | Bytes(_) | Date(_) | Timestamp(_) | Uuid(_)
+            ) && old[*column] == new[*column]
+        };
+        self.path.columns().chain(&self.required).chain(&self.lists).all(is_same)
+    }
+
     /// Returns all entries for a row, in no order. A search index has one for each term.
     pub(crate) fn entries(
         &self,

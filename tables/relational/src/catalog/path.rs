@@ -68,6 +68,11 @@ impl Path {
         self.layout.id()
     }
 
+    /// The columns in the key, and those in the value.
+    pub(super) fn columns(&self) -> impl Iterator<Item = &usize> {
+        self.parts.iter().chain(&self.packed)
+    }
+
     /// Returns the column for each key part.
     pub fn parts(&self) -> &[usize] {
         &self.parts

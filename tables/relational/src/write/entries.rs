@@ -91,7 +91,9 @@ impl Entries {
     ) -> Result<()> {
         table.check_writable()?;
         for (place, index) in table.indexes().iter().enumerate() {
-            if !index.definition().is_written() {
+            if !index.definition().is_written()
+                || old.zip(new).is_some_and(|(old, new)| index.is_unaffected(old, new))
+            {
                 continue;
             }
             let entries = |row: &[Value]| index.entries(table.columns(), &table.as_stored(row));

@@ -288,6 +288,7 @@ impl<'t> Writer<'t> {
                     .by_id(*sequence)
                     .is_some_and(|of| of.ascends && self.catalog.named_sequence(of).is_some())
             {
+                self.txn.stop_assuming(); // a second attempt would skip a number
                 schema.formulas().note_number(self.moment, *sequence, *last);
             }
             for (row, value) in rows.iter_mut().zip(rules.numbered(*index, numbers)?) {
@@ -395,7 +396,7 @@ impl<'t> Writer<'t> {
         }
         let keys = keys_of(&rows);
         let is_vacant =
-            self.continues_a_load(&keys) && Box::pin(self.is_vacant(table, &keys)).await?;
+            self.locks_range_anyway(table, &keys) && Box::pin(self.is_vacant(table, &keys)).await?;
         let mut found =
             if is_vacant { Vec::new() } else { stamped::read_new(self.txn, table, &keys).await? };
         if found.iter().any(Option::is_some) && self.has_cascades() {

@@ -25,7 +25,7 @@ impl Session {
 
     /// Runs `TRUNCATE` outside a transaction. It is atomic if one commit can delete all rows.
     pub(super) async fn truncate(&mut self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
-        match self.autocommit(parsed, params).await {
+        match self.data_within(&self.timer(), parsed, params).await {
             Err(error) if error.code() == Code::Limit => {
                 self.check_unblocked(parsed).await?;
                 let hint =

@@ -65,11 +65,10 @@ impl Session {
         (reads.snapshot.fixed()? < since).then(|| reads.catalog().clone())
     }
 
-    /// Runs a statement that reads or writes rows, or shows the schema.
-    pub(super) async fn data(&mut self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
+    /// Runs a statement that reads or writes rows, or shows the schema, in the open transaction.
+    pub(super) async fn inside(&mut self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
         self.start_transaction().await?;
         match &self.state {
-            State::Idle => Box::pin(self.autocommit(parsed, params)).await,
             State::ReadWrite(transaction, _) => {
                 let result = Box::pin(transaction.run_any(parsed, params)).await;
                 self.fail_on_abort(result).await
@@ -82,7 +81,7 @@ impl Session {
                 result
             }
             State::Failed(reason) => Err(failed(reason)),
-            State::Begun(_) => Err(Error::internal("the transaction has begun")),
+            State::Idle | State::Begun(_) => Err(Error::internal("the transaction has begun")),
         }
     }
 
@@ -100,29 +99,17 @@ impl Session {
         Err(error)
     }
 
-    pub(super) async fn autocommit(
+    pub(super) async fn read_alone(
         &mut self,
         parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
-        let changes = parsed.is_dml() || parsed.needs_locks();
-        if !changes {
-            let transaction = self.database.begin_read_only(self.bound()).await?;
-            let result = transaction.run_any(parsed, params).await?;
-            if matches!(result.command, Command::Select | Command::Explain) {
-                self.has_read(transaction.timestamp());
-            }
-            return Ok(result);
+        let transaction = self.database.begin_read_only(self.bound()).await?;
+        let result = transaction.run_any(parsed, params).await?;
+        if matches!(result.command, Command::Select | Command::Explain) {
+            self.has_read(transaction.timestamp());
         }
-        let run = self.database.run(|txn| {
-            Box::pin(async move {
-                txn.inner().assume_new_keys(); // safe: the result is used only after the commit
-                txn.run_to_end(parsed, params).await
-            })
-        });
-        let (result, receipt) = Box::pin(run).await?;
-        self.has_committed(receipt.clone());
-        Ok(result.committed(receipt))
+        Ok(result)
     }
 
     pub(super) fn begin(&mut self, wanted: Characteristics) -> Result<ResultSet> {

@@ -82,12 +82,35 @@ impl Session {
         parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
-        if (parsed.is_dml() || parsed.needs_locks()) && !self.in_transaction() {
-            let work = move |txn: Transaction| async move { txn.run_to_end(parsed, params).await };
-            let (result, receipt) = self.commit_within(timer, work).await?;
-            return Ok(result.committed(receipt));
+        if self.in_transaction() {
+            within(timer, self.inside(parsed, params).boxed()).await
+        } else if parsed.is_dml() || parsed.needs_locks() {
+            self.change_alone(timer, parsed, params).await
+        } else {
+            within(timer, self.read_alone(parsed, params).boxed()).await
         }
-        within(timer, self.data(parsed, params).boxed()).await
+    }
+
+    async fn change_alone(
+        &mut self,
+        timer: &Timer,
+        parsed: &Parsed,
+        params: &Params,
+    ) -> Result<ResultSet> {
+        // The result is used only after the commit. A connection's own rules for waits need the read.
+        let assumes = self.connection.as_ref().is_none_or(|connection| {
+            parsed.inserts_values()
+                && !connection.is_read_committed()
+                && connection.lock_timeout().is_none()
+        });
+        let work = move |txn: Transaction| async move {
+            if assumes {
+                txn.txn.assume_new_keys();
+            }
+            txn.run_to_end(parsed, params).await
+        };
+        let (result, receipt) = self.commit_within(timer, work).await?;
+        Ok(result.committed(receipt))
     }
 
     /// Returns the timer for one call. Without a timeout, it never fires.
@@ -96,9 +119,6 @@ impl Session {
     }
 
     /// Runs a change in its own transaction.
-    ///
-    /// The transaction does not call `assume_new_keys`, which would defer locking the inserted keys
-    /// until the commit. An older server cannot cancel a commit that waits for them.
     pub(super) fn commit_within<'a, T, W, F>(
         &'a mut self,
         timer: &'a Timer,

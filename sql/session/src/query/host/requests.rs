@@ -17,6 +17,9 @@ impl Transactional {
         calls: &[Vec<Datum>],
     ) -> Result<Vec<Datum>> {
         self.rest();
+        if let (Reader::ReadWrite(txn, _), Some(_)) = (&self.reader, &self.connection) {
+            txn.stop_assuming(); // no rollback undoes a request
+        }
         let mut answers = Vec::with_capacity(calls.len());
         let is_joint = |one: &Vec<Datum>, next: &Vec<Datum>| match request {
             Request::NextValue | Request::Counter => one == next,
