@@ -59,7 +59,7 @@ impl Cast<'_> {
     async fn attempt(&self, task: &Task, process: &Process, call: &Call<'_>) -> Option<Stop> {
         let Script { front, mode, statements, .. } = call.script.clone();
         // A first attempt would need a clock with a bound.
-        let age = proto::Age { start: Timestamp::MIN, first: TxnId::default() };
+        let age = proto::request::Age { start: Timestamp::MIN, first: TxnId::default() };
         let next_id = || process.database.client().begin_again(age).id();
         let (began_us, first_id) = (self.now_us(), next_id());
         let work = async {
