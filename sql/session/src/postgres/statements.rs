@@ -541,12 +541,26 @@ pub(super) fn read_value(
     of: &Type,
     context: &Context<'_>,
 ) -> Result<Value> {
+    match of {
+        Type::String => return Ok(binary::utf8(bytes)?.into()),
+        Type::Int64 if !is_binary && let Some(int) = short_number(bytes) => {
+            return Ok(Value::Int64(int));
+        }
+        _ => {}
+    }
     let datum = if is_binary {
         binary::read(bytes, of, context)
     } else {
         text::read(binary::utf8(bytes)?, of, context)
     };
     Ok(datum?.to_value(of))
+}
+
+/// Reads digits that are too few to overflow.
+fn short_number(digits: &[u8]) -> Option<i64> {
+    let add =
+        |int: i64, digit: &u8| digit.is_ascii_digit().then(|| int * 10 + i64::from(digit - b'0'));
+    (1..=18).contains(&digits.len()).then(|| digits.iter().try_fold(0, add))?
 }
 
 pub(super) fn no_portal(name: &str) -> Error {

@@ -71,7 +71,9 @@ impl Writer<'_> {
         let table = self.catalog().table(table)?;
         for NewRows { columns, rows, is_sorted } in runs {
             let columns = places(table, columns)?;
-            if *is_sorted && Box::pin(self.insert_as_given(table, &columns, rows)).await? {
+            if (*is_sorted || rows.len() > ROWS_MAX)
+                && Box::pin(self.insert_as_given(table, &columns, rows, *is_sorted)).await?
+            {
                 continue;
             }
             let rows = rows.iter().map(|row| values(row, columns.len())).collect::<Result<_>>()?;

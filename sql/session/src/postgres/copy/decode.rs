@@ -2,6 +2,7 @@
 
 use super::{SIGNATURE, is_named, malformed};
 use language::postgres::parse::{CopyFormat, CopyOptions, escaped_byte};
+use memchr::{memchr2, memchr3};
 use std::ops::Range;
 use tables::Result;
 use tables::postgres::SqlState;
@@ -115,10 +116,19 @@ impl<'d> Decoder<'d> {
         Ok(None)
     }
 
+    /// The byte without which each field of a line is its own text.
+    fn marker(&self) -> u8 {
+        if self.options.format == CopyFormat::Csv { self.options.quote } else { b'\\' }
+    }
+
     /// Finds the line break that ends the next row.
     fn line_end(&mut self) -> Option<usize> {
         let CopyOptions { format, quote, escape, .. } = *self.options;
         let is_csv = format == CopyFormat::Csv;
+        if !self.is_quoted {
+            let rest = &self.input[self.scanned..];
+            self.scanned += memchr3(b'\n', b'\r', self.marker(), rest).unwrap_or(rest.len());
+        }
         while let Some(&byte) = self.input.get(self.scanned) {
             let escapes = if is_csv {
                 self.is_quoted && byte == escape && escape != quote
@@ -158,6 +168,11 @@ impl<'d> Decoder<'d> {
         self.is_ended = line == b"\\.";
         match self.options.format {
             _ if self.is_ended => return Ok(false),
+            _ if self.options.force_not_null.is_empty()
+                && memchr2(b'\r', self.marker(), line).is_none() =>
+            {
+                plain_fields(line, self.options, &mut self.fields)
+            }
             CopyFormat::Csv => csv_fields(line, self.options, self.names, &mut self.fields)?,
             _ => text_fields(line, self.options, &mut self.fields)?,
         }
@@ -182,6 +197,17 @@ impl<'d> Decoder<'d> {
             }
             None => Ok(false),
         }
+    }
+}
+
+fn plain_fields(line: &[u8], options: &CopyOptions, fields: &mut Fields) {
+    fields.bytes.extend_from_slice(line);
+    let mut start = 0;
+    for field in line.split(|byte| *byte == options.delimiter) {
+        fields
+            .ranges
+            .push((field != options.null.as_bytes()).then_some(start..start + field.len()));
+        start += field.len() + 1;
     }
 }
 

@@ -2,6 +2,7 @@
 //! range then replaces a read of each key.
 
 use super::{InsertKind, Writer, check_distinct, keys_of};
+use crate::Value;
 use crate::catalog::{Access, Table};
 use crate::error::Result;
 use crate::plants;
@@ -37,13 +38,14 @@ impl Writer<'_> {
         self.put_new(table, rows)
     }
 
-    /// Like [`insert_sorted`](Self::insert_sorted), without a copy of the rows. Writes nothing and
-    /// returns `false` unless they are whole and need no conversion.
+    /// Inserts rows in the order of their keys, without a copy. Writes nothing and returns `false`
+    /// unless they are whole, need no conversion, and have new keys.
     pub(in crate::write) async fn insert_as_given(
         &mut self,
         table: &Arc<Table>,
         columns: &[usize],
         rows: &[&Row],
+        is_sorted: bool,
     ) -> Result<bool> {
         let is_plain = columns.iter().copied().eq(0..table.columns().len())
             && table.definition().checks.is_empty()
@@ -52,11 +54,22 @@ impl Writer<'_> {
             return Ok(false);
         }
         self.catalog.check(table, Access::Insert(columns))?;
-        let keys = rows.iter().map(|row| table.encode_key(row)).collect::<Result<Vec<Key>>>()?;
-        if !keys.is_sorted_by(|one, next| one < next) || !self.is_vacant(table, &keys).await? {
+        let mut rows = rows
+            .iter()
+            .map(|row| Ok((table.encode_key(row)?, *row)))
+            .collect::<Result<Vec<(Key, &Row)>>>()?;
+        rows.sort_unstable_by(|one, other| one.0.cmp(&other.0));
+        let keys = Vec::from_iter(rows.iter().map(|(key, _)| key.clone()));
+        if !keys.is_sorted_by(|one, next| one < next) {
             return Ok(false);
         }
-        let rows: Vec<(Key, &Row)> = keys.into_iter().zip(rows.iter().copied()).collect();
+        let is_vacant = (is_sorted || self.locks_range_anyway(table, &keys))
+            && self.is_vacant(table, &keys).await?;
+        if !is_vacant
+            && stamped::read_new(self.txn, table, &keys).await?.iter().any(Option::is_some)
+        {
+            return Ok(false);
+        }
         self.check_parents(table, &rows).await?;
         for (key, row) in rows {
             self.put(table, key, None, row)?;
@@ -64,11 +77,13 @@ impl Writer<'_> {
         Ok(true)
     }
 
-    /// Whether these are many ascending keys of a transaction that locks ranges anyway (Z6).
-    pub(super) fn continues_a_load(&self, keys: &[Key]) -> bool {
+    /// Whether many distinct keys ascend, and a lock on their range would block nobody else: the
+    /// transaction is about to lock ranges, or no key fits between them (Z6).
+    pub(super) fn locks_range_anyway(&self, table: &Table, keys: &[Key]) -> bool {
         let (txn, sizes) = (self.txn, self.txn.sizes());
         keys.len() > sizes.portion_keys / LOAD_FRACTION
-            && txn.visible_writes() >= sizes.escalation_spans
+            && (txn.visible_writes() + keys.len() >= sizes.escalation_spans
+                || are_consecutive(table, keys))
             && txn.may_spill()
             && !txn.has_unknown_keys()
             && txn.snapshot_timestamp().is_none()
@@ -93,5 +108,16 @@ impl Writer<'_> {
             }
         }
         Ok(true)
+    }
+}
+
+/// Whether distinct, ascending keys differ only in a last integer, which skips no value.
+fn are_consecutive(table: &Table, keys: &[Key]) -> bool {
+    let values = |key: Option<&Key>| table.layout().decode(key?);
+    match (values(keys.first()).as_deref(), values(keys.last()).as_deref()) {
+        (Some([head @ .., Value::Int64(first)]), Some([other @ .., Value::Int64(last)])) => {
+            head == other && first.abs_diff(*last) < keys.len() as u64
+        }
+        _ => false,
     }
 }
