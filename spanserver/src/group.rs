@@ -52,6 +52,16 @@ const TICK_US: u64 = 100_000;
 /// Maximum number of chosen entries to decode ahead of applying them.
 const HEADS_MAX: usize = 256;
 
+/// Like `Vec::append`. Most lists of a step are empty, and then this neither allocates nor copies.
+#[inline]
+pub(crate) fn append<T>(to: &mut Vec<T>, more: &mut Vec<T>) {
+    if to.is_empty() {
+        std::mem::swap(to, more);
+    } else if !more.is_empty() {
+        to.append(more);
+    }
+}
+
 /// The writes and messages that a group produces in one step. The server sends the messages in
 /// `send_after` when the writes in `log` are on disk (P1).
 #[derive(Debug, Default)]
@@ -615,7 +625,16 @@ impl Group {
 
     fn carry_out(&mut self, fx: Effects, out: &mut Output, mine: &mut GroupOutput) {
         let Effects { propose, reply, read, send } = fx;
-        let steps = self.manager.take_steps().into_iter().map(Logged::Step);
+        let steps = self.manager.take_steps();
+        if steps.is_empty()
+            && propose.is_empty()
+            && reply.is_empty()
+            && read.is_empty()
+            && send.is_empty()
+        {
+            return;
+        }
+        let steps = steps.into_iter().map(Logged::Step);
         for command in steps.chain(propose.into_iter().map(Logged::Command)) {
             let mut px = paxos::Output::default();
             let level = self.levels.of(&command);
@@ -643,7 +662,8 @@ impl Group {
             // returns `NotLeader` instead of `SnapshotTooOld`.
             let too_old = matches!(answer, Err(Error::SnapshotTooOld { .. }));
             let leads = self.manager.serving().is_some();
-            let lease_end = self.replica.lease_end().filter(|_| leased || (too_old && leads));
+            let lease_end =
+                (leased || too_old && leads).then(|| self.replica.lease_end()).flatten();
             let result = match answer {
                 Err(_) if too_old && lease_end.is_none() => {
                     Err(Error::NotLeader { hint: self.hint() })
@@ -659,14 +679,14 @@ impl Group {
         out.send.extend(send.into_iter().map(|message| (self.node, Message::Txn(message))));
     }
 
-    fn take(&mut self, px: paxos::Output, mine: &mut GroupOutput) {
+    fn take(&mut self, mut px: paxos::Output, mine: &mut GroupOutput) {
         for write in px.writes {
             self.write(write, mine);
         }
-        mine.chunks.extend(px.read);
-        mine.forget.extend(px.forget);
-        mine.send.extend(px.send);
-        mine.send_after.extend(px.send_after);
+        append(&mut mine.chunks, &mut px.read);
+        append(&mut mine.forget, &mut px.forget);
+        append(&mut mine.send, &mut px.send);
+        append(&mut mine.send_after, &mut px.send_after);
     }
 
     /// Converts a Paxos write to storage operations. A snapshot also replaces the transaction

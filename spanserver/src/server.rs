@@ -15,7 +15,7 @@ pub use message::{Beat, BeatTaken, Message};
 
 use crate::beats::{Beats, Outcome};
 use crate::envelope::{Envelope, Pace};
-use crate::group::{Group, GroupOutput};
+use crate::group::{Group, GroupOutput, append};
 use crate::levels::Levels;
 use crate::meta;
 use crate::pacer::Pacer;
@@ -432,8 +432,8 @@ impl Server {
                 stages |= !mine.apply.is_empty() && !group.manager().staged().is_empty();
                 scans.extend(group.take_scans().into_iter().map(|scan| (id, scan)));
             }
-            out.apply.extend(mine.apply);
-            persisted.extend(mine.log);
+            append(&mut out.apply, &mut mine.apply);
+            append(&mut persisted, &mut mine.log);
             self.ask_around(id, &mut mine.send);
             let seat = self.groups.get(&id).map(|group| group.replica().seat()).unwrap_or_default();
             let paxos = |message| Message::Paxos { group: id, seat, message };

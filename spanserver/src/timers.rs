@@ -18,6 +18,9 @@ impl Wakes {
     /// Sets a group's timer, replacing the previous one.
     pub fn set(&mut self, id: GroupId, at: Timestamp) {
         if let Some(before) = self.at.insert(id, at) {
+            if before == at {
+                return;
+            }
             self.order.remove(&(before, id));
         }
         self.order.insert((at, id));

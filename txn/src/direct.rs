@@ -1,11 +1,13 @@
 //! Reads that a replica in the client's process answers within the call (R15).
 
-use proto::keys::Span;
+use proto::keys::{Span, key_after};
 use proto::operation::Selection;
 use proto::ranges::RangeRead;
 use proto::request::ReadSet;
 use proto::{GroupId, Key, KeyRange};
 use truetime::Timestamp;
+
+const FEW_KEYS: usize = 4;
 
 /// A read at a timestamp.
 #[derive(Clone, Copy)]
@@ -42,6 +44,20 @@ impl<'r> Sought<'r> {
             Sought::Keys(keys) => (keys, &[]),
             Sought::Page(read) => (&[], &read.ranges),
         }
+    }
+
+    /// The range from the first row to the last, unless a test of each key is cheaper.
+    pub(crate) fn hull(self) -> Option<KeyRange> {
+        Some(match self {
+            Sought::Keys(keys) if keys.len() <= FEW_KEYS => return None,
+            Sought::Keys(keys) => {
+                KeyRange { start: keys.iter().min()?.clone(), end: key_after(keys.iter().max()?) }
+            }
+            Sought::Page(read) => KeyRange {
+                start: read.ranges.first()?.start.clone(),
+                end: read.ranges.last()?.end.clone(),
+            },
+        })
     }
 
     pub(crate) fn spans(self) -> Vec<Span> {

@@ -190,6 +190,26 @@ impl Engine for Memory {
         Ok(with_prefix(&self.disk.lock().meta, prefix))
     }
 
+    /// Only an engine with a cache has short reads.
+    fn get_at_once(
+        &self,
+        group: GroupId,
+        keys: &[Key],
+        at: Timestamp,
+    ) -> Result<Option<Vec<Option<Versioned>>>, StorageError> {
+        self.cache.as_ref().map(|_| self.get_many(group, keys, at)).transpose()
+    }
+
+    fn scan_at_once(
+        &self,
+        group: GroupId,
+        read: &RangeRead,
+        at: Timestamp,
+        max_bytes: usize,
+    ) -> Result<Option<Page>, StorageError> {
+        self.cache.as_ref().map(|_| self.scan_ranges(group, read, at, max_bytes)).transpose()
+    }
+
     fn get(
         &self,
         group: GroupId,

@@ -222,7 +222,9 @@ impl Manager {
             return None;
         }
         let (keys, ranges) = what.parts();
-        self.holdings().holds_parts(keys, ranges).ok()?;
+        if !what.hull().is_some_and(|hull| self.holdings().covers(&hull)) {
+            self.holdings().holds_parts(keys, ranges).ok()?;
+        }
         run(self.tag(RequestId(0), at)).inspect(|_| self.usage.note_sought(what))
     }
 

@@ -2,8 +2,8 @@
 
 use super::Router;
 use crate::direct::{DirectRead, Sought};
+use proto::GroupId;
 use proto::request::Found;
-use proto::{GroupId, KeyRange};
 use truetime::Timestamp;
 
 /// A read of more keys or ranges is not short, nor is a scan that asks for larger pages.
@@ -20,19 +20,19 @@ impl Router {
 
     /// The group that has all rows of a short read.
     fn only_group(&self, what: Sought<'_>) -> Option<GroupId> {
+        let of_hull = || match self.placement.pieces_of(&what.hull()?)[..] {
+            [(group, _)] => Some(group),
+            _ => None,
+        };
         match what {
             Sought::Keys([first, others @ ..]) if others.len() < PARTS_MAX => {
-                let group = self.placement.group_of(first);
-                others.iter().all(|key| self.placement.group_of(key) == group).then_some(group)
+                of_hull().or_else(|| {
+                    let group = self.placement.group_of(first);
+                    others.iter().all(|key| self.placement.group_of(key) == group).then_some(group)
+                })
             }
             Sought::Page(read) if read.ranges.len() <= PARTS_MAX && read.rows <= PAGE_ROWS_MAX => {
-                read.check().ok()?;
-                let hull = KeyRange {
-                    start: read.ranges.first()?.start.clone(),
-                    end: read.ranges.last()?.end.clone(),
-                };
-                let [(group, _)] = self.placement.pieces_of(&hull)[..] else { return None };
-                Some(group)
+                read.check().ok().and_then(|()| of_hull())
             }
             _ => None,
         }
