@@ -105,6 +105,8 @@ proto::faults! {
         COPY_WITHOUT_PRECISION "copy-without-precision" "",
     }
     Queries {
+        /// Rows are written as given if the first one needs no check.
+        LATE_CELL_UNCHECKED "late-cell-unchecked" "I3",
         /// A primary key keeps the direction that its part has in an index.
         SPLICE_KEEPS_INVERSION "splice-keeps-inversion" "Q7",
         /// A plan uses a NULL_FILTERED index that lacks rows of the query.

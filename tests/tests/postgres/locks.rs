@@ -2,7 +2,7 @@
 
 use crate::Emulator;
 use crate::support::node::until;
-use crate::wire::{Wire, query};
+use crate::wire::{Wire, message, query};
 
 /// Three connections at READ COMMITTED, and a table with two rows.
 fn connect(emulator: &Emulator) -> [Wire; 3] {
@@ -119,4 +119,44 @@ fn a_role_needs_rights_for_the_new_statements() {
     ] {
         assert_eq!(wire.run(sql), "ERROR 42501; ready I", "{sql}");
     }
+}
+
+#[test]
+fn a_lone_insert_waits_for_its_key_and_fails_without_effects() {
+    let emulator = Emulator::start();
+    let [mut holder, mut lone, mut watcher] = [(); 3].map(|()| emulator.wire());
+    holder.rows("CREATE TABLE t (id serial PRIMARY KEY)");
+    holder.rows("BEGIN; INSERT INTO t VALUES (1)");
+    lone.rows("SET statement_timeout = 50");
+    assert_eq!(lone.run("INSERT INTO t VALUES (1)"), "ERROR 57014; ready I");
+    lone.rows("RESET statement_timeout");
+    block(&mut lone, &mut watcher, "INSERT INTO t VALUES (1)");
+    holder.rows("COMMIT");
+    assert_eq!(answer(&mut lone), "ERROR 23505; ready I");
+    for sql in
+        ["INSERT INTO t VALUES (DEFAULT)", "INSERT INTO t VALUES (1) RETURNING nextval('t_id_seq')"]
+    {
+        assert_eq!(lone.run(sql), "ERROR 23505; ready I", "{sql}");
+    }
+    assert_eq!(lone.rows("INSERT INTO t VALUES (7) RETURNING nextval('t_id_seq')"), ["2"]);
+
+    // The second attempt of a refused row is no reason to drop the last requests of a client.
+    let last = ["INSERT INTO t VALUES (1)", "SELECT pg_sleep(0.1)", "INSERT INTO t VALUES (8)"];
+    lone.send(&[last.map(query).concat(), message("X", &[])]);
+    until("the last row is stored", || watcher.rows("SELECT max(id) FROM t") == ["8"]);
+}
+
+#[test]
+fn a_copy_of_scattered_keys_locks_no_row_between_them() {
+    let emulator = Emulator::start();
+    let [mut loader, mut other] = [(); 2].map(|()| emulator.wire());
+    loader.rows("CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE u (id int PRIMARY KEY)");
+    loader.run("BEGIN; INSERT INTO u SELECT generate_series(1, 20000); COPY t FROM STDIN");
+    let rows = String::from_iter((0..2_000).rev().map(|n| format!("{}\n", 2 * n)));
+    assert_eq!(
+        loader.ask(&[message("d", rows.as_bytes()), message("c", &[])]),
+        ["COPY 2000", "ready T"]
+    );
+    other.rows("SET lock_timeout = '5s'; INSERT INTO t VALUES (1001)");
+    loader.rows("ROLLBACK");
 }

@@ -66,6 +66,12 @@ impl ReadWrite {
         self.shared.state.lock().has_assumed
     }
 
+    /// Whether an earlier attempt was aborted, and not only because of its assumption.
+    #[doc(hidden)]
+    pub fn follows_conflict(&self) -> bool {
+        !self.shared.is_first && !self.shared.state.lock().follows_assumption
+    }
+
     /// Adds the condition that these keys have no rows. Keys that the transaction has already
     /// written are exempt, and their buffered values are returned. Returns `None` if the attempt
     /// cannot make the assumption; the caller must then read the keys.

@@ -105,6 +105,8 @@ pub(super) struct State {
     pub assumes: bool,
     /// Whether the attempt has assumed that a key has no row.
     pub has_assumed: bool,
+    /// The same for the attempt before.
+    pub follows_assumption: bool,
     /// Whether a read has failed with `Aborted`.
     is_aborted: bool,
     /// Whether the last locking read has failed for lack of time or of a clock bound.
@@ -180,6 +182,7 @@ impl ReadWrite {
     pub fn again(&self) -> ReadWrite {
         let Shared { inner, age, options, limits, .. } = &*self.shared;
         let next = ReadWrite::new(inner.clone(), Some(*age), *options, *limits, age.start);
+        next.shared.state.lock().follows_assumption = self.has_assumed();
         next.shared.state.lock().earlier_abort = self.shared.state.lock().abort.clone();
         next.shared.state.lock().approach = self.shared.state.lock().approach.again();
         next

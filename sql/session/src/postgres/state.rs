@@ -111,7 +111,7 @@ pub(crate) struct State {
 
 impl State {
     pub(crate) fn note_writer(&self, txn: &ReadWrite) {
-        self.changing.lock().writer = Some((txn.id(), txn.age().first != txn.id()));
+        self.changing.lock().writer = Some((txn.id(), txn.follows_conflict()));
     }
 
     /// Only the lock tables know who waits, so this asks them until the connection ends.

@@ -161,3 +161,34 @@ fn a_stack_that_ignores_views_overflows() {
     let ended = test.env(crate::long_expressions::PLANTED, "1").output().expect("it starts");
     assert_eq!(ended.status.code(), None, "a signal ends the process: {ended:?}");
 }
+
+/// The last rows for which `COPY` and `INSERT` have different effects, after 2,000 unsorted ones.
+async fn differences_of_copy() -> Vec<&'static str> {
+    let database =
+        database().await.1.databases().create_postgres("postgres").await.expect("creates");
+    let start = Start { process_id: 1, user: "postgres", is_admin: true, settings: &[] };
+    let mut connection = Connection::new(database, &start).expect("connects");
+    let table = "CREATE TABLE t (id bigint PRIMARY KEY, name varchar(4) NOT NULL UNIQUE); INSERT INTO t VALUES (-1, 'old')";
+    assert!(connection.ask(table, "").await.error.is_none());
+    let first = String::from_iter((0..2_000).map(|n| format!("{},'{n}'\n", n * 7 % 2_000)));
+    let mut differences = Vec::new();
+    for last in ["2000,'new'", "9000,'new   '", "2000,NULL", "-1,'new'", "5,'new'", "9000,'old'"] {
+        let rows = first.clone() + last;
+        let insert = format!("INSERT INTO t VALUES ({})", rows.replace('\n', "), ("));
+        let mut effects = Vec::new();
+        for sql in [&insert, "COPY t FROM STDIN (FORMAT csv, QUOTE '''', NULL 'NULL')"] {
+            let answer = connection.ask(&format!("BEGIN; {sql}; TABLE t ORDER BY id"), &rows).await;
+            effects.push((answer.error.map(|error| error.state), answer.rows));
+            connection.ask("ROLLBACK", "").await;
+        }
+        differences.extend((effects[0] != effects[1]).then_some(last));
+    }
+    differences
+}
+
+#[tokio::test]
+async fn copy_checks_its_rows_as_insert_does() {
+    assert_eq!(differences_of_copy().await, [""; 0]);
+    plant_in_thread(Some(tables::plants::LATE_CELL_UNCHECKED));
+    assert_eq!(differences_of_copy().await, ["9000,'new   '", "2000,NULL"]);
+}

@@ -18,7 +18,14 @@ impl Transactional {
     ) -> Result<Vec<Datum>> {
         self.rest();
         if let (Reader::ReadWrite(txn, _), Some(_)) = (&self.reader, &self.connection) {
-            txn.stop_assuming(); // no rollback undoes a request
+            // No rollback undoes a request, so it must not precede the check of a key.
+            txn.stop_assuming();
+            if txn.has_assumed() {
+                return Err(tables::Error::new(
+                    tables::ErrorKind::Aborted,
+                    "the new keys must be read first",
+                ));
+            }
         }
         let mut answers = Vec::with_capacity(calls.len());
         let is_joint = |one: &Vec<Datum>, next: &Vec<Datum>| match request {

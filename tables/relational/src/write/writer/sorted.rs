@@ -50,7 +50,8 @@ impl Writer<'_> {
         let is_plain = columns.iter().copied().eq(0..table.columns().len())
             && table.definition().checks.is_empty()
             && !table.is_watched();
-        if !is_plain || !rows.iter().all(|row| table.takes_as_given(row)) {
+        let checked = if has_fault(plants::LATE_CELL_UNCHECKED) { 1 } else { rows.len() };
+        if !is_plain || !rows.iter().take(checked).all(|row| table.takes_as_given(row)) {
             return Ok(false);
         }
         self.catalog.check(table, Access::Insert(columns))?;
@@ -58,12 +59,13 @@ impl Writer<'_> {
             .iter()
             .map(|row| Ok((table.encode_key(row)?, *row)))
             .collect::<Result<Vec<(Key, &Row)>>>()?;
+        let ascended = rows.is_sorted_by_key(|(key, _)| key);
         rows.sort_unstable_by(|one, other| one.0.cmp(&other.0));
         let keys = Vec::from_iter(rows.iter().map(|(key, _)| key.clone()));
         if !keys.is_sorted_by(|one, next| one < next) {
             return Ok(false);
         }
-        let is_vacant = (is_sorted || self.locks_range_anyway(table, &keys))
+        let is_vacant = (is_sorted || self.locks_range_anyway(table, &keys, ascended))
             && self.is_vacant(table, &keys).await?;
         if !is_vacant
             && stamped::read_new(self.txn, table, &keys).await?.iter().any(Option::is_some)
@@ -79,15 +81,21 @@ impl Writer<'_> {
 
     /// Whether many distinct keys ascend, and a lock on their range would block nobody else: the
     /// transaction is about to lock ranges, or no key fits between them (Z6).
-    pub(super) fn locks_range_anyway(&self, table: &Table, keys: &[Key]) -> bool {
+    /// `ascended` says that they came in this order, as those of a load do.
+    pub(super) fn locks_range_anyway(&self, table: &Table, keys: &[Key], ascended: bool) -> bool {
         let (txn, sizes) = (self.txn, self.txn.sizes());
+        let escalates = || {
+            let range = KeyRange { start: keys[0].clone(), end: key_after(&keys[keys.len() - 1]) };
+            keys.len() >= sizes.escalation_spans && txn.pieces_of(&range).len() == 1
+        };
         keys.len() > sizes.portion_keys / LOAD_FRACTION
-            && (txn.visible_writes() + keys.len() >= sizes.escalation_spans
-                || are_consecutive(table, keys))
             && txn.may_spill()
             && !txn.has_unknown_keys()
             && txn.snapshot_timestamp().is_none()
             && keys.is_sorted()
+            && (ascended && txn.visible_writes() >= sizes.escalation_spans
+                || escalates()
+                || are_consecutive(table, keys))
     }
 
     /// Whether the range of the keys certainly has no row of their table.
