@@ -79,6 +79,7 @@ pub fn is_of_streams(key: &[u8]) -> bool {
 
 /// Returns the length of the key part at the start of `bytes`, including the tag. Returns `None` if
 /// the part is incomplete or its tag is unknown.
+#[inline]
 pub fn part_length(bytes: &[u8]) -> Option<usize> {
     let tag = *bytes.first()?;
     let (tag, inversion) = if tag < 0x80 { (tag, 0x00) } else { (!tag, 0xff) };

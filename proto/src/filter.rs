@@ -178,6 +178,23 @@ fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
     Some(*taken)
 }
 
+/// Splits off the next cell of a stored value, with its id.
+#[inline]
+pub(crate) fn split_cell(stored: &[u8]) -> Option<(u64, &[u8], &[u8])> {
+    // Most ids and lengths have one byte.
+    let (id, length) = match *stored {
+        [id @ ..0x80, tag, ..] if let Some(length) = fixed_length(tag) => (id.into(), 2 + length),
+        [id @ ..0x80, _, length @ ..0x80, ..] => (id.into(), 3 + usize::from(length)),
+        _ => {
+            let mut rest = stored;
+            let id = take_varint(&mut rest)?;
+            take_value(&mut rest)?;
+            (id, stored.len() - rest.len())
+        }
+    };
+    stored.split_at_checked(length).map(|(cell, rest)| (id, cell, rest))
+}
+
 #[inline]
 pub(crate) fn take_varint(rest: &mut &[u8]) -> Option<u64> {
     let mut value = 0;

@@ -27,6 +27,8 @@ use totals::Totals;
 
 /// Once a page has this many rows, it is expected to fill up.
 const LONG_PAGE_ROWS: usize = 64;
+/// The bytes to reserve before that, once a page has several rows.
+const SHORT_PAGE_BYTES: usize = 1 << 10;
 /// The most bytes to reserve for such a page.
 const RESERVED_BYTES_MAX: usize = 1 << 20;
 
@@ -113,7 +115,9 @@ impl<'r> Sieve<'r> {
             value = fields.value();
         }
         self.rows.push(row.key, value, row.written);
-        if self.rows.len() == LONG_PAGE_ROWS {
+        if self.rows.len() == 2 {
+            self.rows.reserve_total(SHORT_PAGE_BYTES);
+        } else if self.rows.len() == LONG_PAGE_ROWS {
             // A growing buffer is copied many times.
             let each = self.rows.bytes() / LONG_PAGE_ROWS;
             let expected = each.saturating_mul(self.read.rows as usize);

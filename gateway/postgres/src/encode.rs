@@ -27,7 +27,11 @@ pub(crate) fn reply(to: &mut BytesMut, reply: &Reply<'_>) {
         Reply::Parameters(_) => b't',
         Reply::Columns(..) => b'T',
         Reply::NoColumns => b'n',
-        Reply::Row(_) => b'D',
+        Reply::Row(bytes) => {
+            let [a, b, c, d] = (bytes.len() as u32 + 4).to_be_bytes();
+            to.extend_from_slice(&[b'D', a, b, c, d]);
+            return to.extend_from_slice(bytes);
+        }
         Reply::Suspended => b's',
         Reply::Done(_) => b'C',
         Reply::Empty => b'I',
@@ -64,7 +68,7 @@ fn body(to: &mut BytesMut, reply: &Reply<'_>) {
                 to.extend_from_slice(&fields);
             }
         }
-        Reply::Row(bytes) | Reply::CopyData(bytes) => to.put_slice(bytes),
+        Reply::CopyData(bytes) => to.put_slice(bytes),
         Reply::Done(tag) => text(to, tag),
         Reply::CopyIn { is_binary, columns } | Reply::CopyOut { is_binary, columns } => {
             to.put_u8(is_binary.into());

@@ -1,7 +1,7 @@
 //! Finds the fields of one row after the other, and says what their bytes mean.
 
 use crate::directory::{self, part_length};
-use crate::filter::{ROW_VERSION, Stored, take_value, take_varint};
+use crate::filter::{ROW_VERSION, Stored, split_cell, take_value, take_varint};
 use crate::keys::{Key, Row, Value};
 use crate::page::RowRef;
 use crate::plant::has_fault;
@@ -46,21 +46,21 @@ impl<'r> Fields<'r> {
         self.value.clear();
         self.value.push(ROW_VERSION);
         self.cells.clear();
-        while self.cells.len() < columns.len() && !rest.is_empty() {
-            let cell = rest;
-            let id = take_varint(&mut rest)?;
-            take_value(&mut rest)?;
-            while let Some(column) = columns.get(self.cells.len()).map(|column| u64::from(*column))
-                && column <= id
-            {
-                let start = self.value.len();
-                if column == id {
-                    self.value.extend_from_slice(&cell[..cell.len() - rest.len()]);
+        for column in columns.iter().map(|column| u64::from(*column)) {
+            let start = self.value.len();
+            while !rest.is_empty() {
+                let (id, cell, later) = split_cell(rest)?;
+                if id > column {
+                    break;
                 }
-                self.cells.push(start..self.value.len());
+                rest = later;
+                if id == column {
+                    self.value.extend_from_slice(cell);
+                    break;
+                }
             }
+            self.cells.push(start..self.value.len());
         }
-        self.cells.resize(columns.len(), 0..0);
         Some(())
     }
 

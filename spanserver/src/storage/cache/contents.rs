@@ -6,6 +6,7 @@ use super::{Heat, Sizes};
 use crate::plants;
 use crate::storage::WriteOp;
 use crate::storage::order::Order;
+use proto::keys::key_after;
 use proto::plant::has_fault;
 use proto::request::Versioned;
 use proto::{GroupId, KeyRange, Value};
@@ -15,6 +16,8 @@ use truetime::Timestamp;
 const GAPS_BYTES: usize = 128 << 10;
 /// A new entry is given up after so many that may not be evicted.
 const TRIES_MAX: usize = 16;
+/// For so many operations, a search of each key is cheaper than one of their range.
+const FEW_OPS: usize = 8;
 /// A read keeps no further span once it has replaced so many. It holds the lock meanwhile.
 const REPLACED_MAX: usize = 2_048;
 
@@ -91,7 +94,21 @@ impl Contents {
         self.spans.forget(group);
     }
 
+    /// Whether no span lies among the keys of many versions, as in a load.
+    fn misses_all_spans(&self, ops: &[WriteOp]) -> bool {
+        let places = ops.iter().filter_map(|op| match op {
+            WriteOp::PutVersion { group, key, .. } => Some((*group, key)),
+            _ => None,
+        });
+        let Some(((group, first), (other, last))) = places.clone().min().zip(places.max()) else {
+            return true;
+        };
+        let hull = KeyRange { start: first.clone(), end: key_after(last) };
+        group == other && self.spans.within(group, &hull, Order::Ascending).next().is_none()
+    }
+
     pub fn written(&mut self, ops: &[WriteOp]) {
+        let misses_spans = ops.len() > FEW_OPS && self.misses_all_spans(ops);
         for op in ops {
             let WriteOp::PutVersion { group, key, at, value } = op else { continue };
             self.watches.retain_mut(|Watch { group: watched, order, unwritten, .. }| {
@@ -107,7 +124,9 @@ impl Contents {
             if !has_fault(plants::SPAN_NOT_PATCHED) {
                 let admitted = value.as_ref().filter(|value| self.sizes.admits(key, value));
                 self.points.written(*group, key, *at, admitted);
-                self.spans.written(*group, key, *at, value.as_ref(), &self.sizes);
+                if !misses_spans {
+                    self.spans.written(*group, key, *at, value.as_ref(), &self.sizes);
+                }
             }
         }
         self.force_room(0);

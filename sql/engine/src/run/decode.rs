@@ -6,9 +6,9 @@ use scalar::Datum;
 use scalar::Timestamp;
 use tables::Result;
 use tables::catalog::{Column, Path};
-use tables::encoding::key::{decode_part_as, plain_bytes};
+use tables::encoding::key::{decode_part_as, plain_bytes, plain_integer};
 use tables::encoding::row::{Cell, Cells};
-use tables::{Code, Error, Type, Value};
+use tables::{Code, Error, Type};
 
 pub(super) struct Decoder<'s> {
     scan: &'s Scan,
@@ -38,7 +38,10 @@ impl<'s> Decoder<'s> {
     pub fn push(&self, parts: &[&[u8]], value: &[u8], batch: &mut Batch) -> Result<()> {
         let row = batch.push_nulls();
         for (slot, part, data_type) in &self.in_key {
-            row[*slot] = key_part(parts[*part], data_type)?;
+            match plain_integer(parts[*part]) {
+                Some(int) if matches!(data_type, Type::Int64) => row[*slot] = Datum::Int64(int),
+                _ => row[*slot] = key_part(parts[*part], data_type)?,
+            }
         }
         for (slot, value) in &self.missing {
             row[*slot] = value.clone();
@@ -60,9 +63,16 @@ impl<'s> Decoder<'s> {
         let column = |slot: usize| &self.scan.table.columns()[self.scan.columns[slot].position];
         let mut expected = &self.scan.by_id[..];
         let mut cells = Cells::new(value)?;
-        while let [(next, _), ..] = expected
-            && let Some(id) = cells.read_id_from(*next)?
-        {
+        while let [(next, slot), later @ ..] = expected {
+            // Numbers are the commonest cells. Two slots may want the same one.
+            if later.first().is_none_or(|(id, _)| id != next)
+                && let Some(number) = cells.read_number(*next)
+            {
+                put(&mut row[*slot], number, || column(*slot));
+                expected = later;
+                continue;
+            }
+            let Some(id) = cells.read_id_from(*next)? else { break };
             let mut start = cells.clone();
             let cell = cells.read_value()?;
             while let [(expected_id, slot), later @ ..] = expected
@@ -87,7 +97,7 @@ impl<'s> Decoder<'s> {
 }
 
 /// Each arm writes the slot itself, so that no value is built first and then moved.
-#[inline]
+#[inline(always)]
 fn put<'c>(slot: &mut Datum, cell: Cell<'_>, column: impl Fn() -> &'c Column) {
     match cell {
         Cell::Int64(int) => *slot = Datum::Int64(int),
@@ -105,11 +115,7 @@ fn key_part(part: &[u8], data_type: &Type) -> Result<Datum> {
     }
     let value =
         decode_part_as(part, data_type).ok_or_else(|| Error::internal("a key is damaged"))?;
-    Ok(if let Value::Int64(int) = value {
-        int.into()
-    } else {
-        Datum::from(&value.recoded(data_type))
-    })
+    Ok(Datum::from(&value.recoded(data_type)))
 }
 
 /// A value may have been stored before its column changed between STRING and BYTES.

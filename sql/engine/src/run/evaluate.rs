@@ -153,6 +153,13 @@ impl Run {
         if let Some(first) = rows.rows().next() {
             codes.iter().try_for_each(|code| self.known(code, first, outer).map(drop))?;
         }
+        if let [Code::Slot(slot, _)] = codes {
+            return Some(Batch::from_values(
+                1,
+                rows.len(),
+                rows.rows().map(|row| row[*slot].clone()).collect(),
+            ));
+        }
         copies.reserve(rows.len());
         for row in rows.rows() {
             copies.push(codes.iter().filter_map(|code| self.known(code, row, outer).cloned()));
@@ -356,7 +363,7 @@ impl<'e, 'c, 'r> Evaluator<'e, 'c, 'r> {
 
     /// The value of code that needs no computation, without a copy. A `Let` may hide an outer
     /// column.
-    #[inline]
+    #[inline(always)]
     fn known<'k>(&self, code: &'k Code) -> Option<&'k Datum>
     where
         'e: 'k,
@@ -488,7 +495,11 @@ impl<'e, 'c, 'r> Evaluator<'e, 'c, 'r> {
 
     fn all(&mut self, all: &'c [Code]) -> Result<bool, Stop> {
         for code in all {
-            if self.truth(code)? != Some(true) {
+            let truth = match code {
+                Code::Compare(comparison, pair) => self.compare(*comparison, pair)?,
+                _ => self.truth(code)?,
+            };
+            if truth != Some(true) {
                 return Ok(false);
             }
         }

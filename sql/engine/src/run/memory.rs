@@ -28,15 +28,30 @@ pub(super) struct Tally(BTreeSet<usize>);
 impl Tally {
     /// The memory that values add to those counted so far, in bytes.
     pub fn add(&mut self, values: &[Datum]) -> usize {
-        let added = |value: &Datum| {
-            let large = address(value).filter(|_| outer_size(value) >= SHARED_BYTES_MIN);
-            match value {
-                _ if large.is_some_and(|address| !self.0.insert(address)) => size_of::<Datum>(),
-                Datum::Array(parts) | Datum::Struct(parts) => size_of::<Datum>() + self.add(parts),
-                _ => value.size(),
+        let mut bytes = size_of_val(values);
+        for value in values {
+            if matches!(
+                value,
+                Datum::String(_)
+                    | Datum::Json(_)
+                    | Datum::Bytes(_)
+                    | Datum::Decimal(_)
+                    | Datum::Array(_)
+                    | Datum::Struct(_)
+            ) {
+                bytes += self.add_contents(value);
             }
-        };
-        values.iter().map(added).sum()
+        }
+        bytes
+    }
+
+    fn add_contents(&mut self, value: &Datum) -> usize {
+        let is_large = outer_size(value) >= SHARED_BYTES_MIN;
+        match value {
+            _ if is_large && address(value).is_some_and(|address| !self.0.insert(address)) => 0,
+            Datum::Array(parts) | Datum::Struct(parts) => self.add(parts),
+            _ => value.size() - size_of::<Datum>(),
+        }
     }
 }
 

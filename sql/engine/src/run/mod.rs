@@ -218,7 +218,7 @@ impl Run {
         if self.inputs.given.is_empty() {
             memory.set(0)?;
         }
-        let mut page = Vec::new();
+        let mut page = Vec::with_capacity(rows.size_hint().0);
         let mut bytes = 0;
         while bytes < PAGE_BYTES
             && let Some(row) = rows.next()

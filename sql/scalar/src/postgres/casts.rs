@@ -142,6 +142,9 @@ pub fn fit(value: &Datum, declared: Declared, may_cut: bool) -> Result<Datum> {
 /// The other type has no such value.
 pub fn cast(value: &Datum, from: &Type, to: &Type, context: &Context<'_>) -> Result<Datum> {
     use BaseType as B;
+    if let (Datum::Int64(int), Type::Float64) = (value, to) {
+        return Ok(Datum::Float64(*int as f64)); // arithmetic implies it for each row
+    }
     let clocks = time::clocks(context.zone);
     let has_zone = [from, to].map(|data_type| *data_type == Type::Timestamp);
     Ok(match (value, to.base()) {

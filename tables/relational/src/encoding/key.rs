@@ -434,6 +434,13 @@ pub fn plain_bytes(part: &[u8]) -> Option<&[u8]> {
     body.strip_suffix(&[0x00, 0x01]).filter(|bytes| !bytes.contains(&0x00))
 }
 
+/// Returns the value of an ascending INT64 part.
+#[inline]
+pub fn plain_integer(part: &[u8]) -> Option<i64> {
+    let [TAG_INT64, body @ ..] = part else { return None };
+    Some(unflip(u64::from_be_bytes(body.try_into().ok()?)))
+}
+
 fn decode(part: &[u8], data_type: Option<&Type>) -> Option<Value> {
     let (&tag, body) = part.split_first()?;
     if tag < 0x80 {

@@ -288,6 +288,23 @@ impl<'r> Cells<'r> {
         self.take_value().ok_or_else(damaged)
     }
 
+    /// Reads the next column if it has this id, and is an INT64 or a FLOAT64.
+    #[doc(hidden)]
+    #[inline]
+    pub fn read_number(&mut self, id: u32) -> Option<Cell<'r>> {
+        let (&[own @ ..0x80, tag, bytes @ ..], rest) = self.rest.split_first_chunk::<10>()? else {
+            return None;
+        };
+        let cell = match tag {
+            _ if u32::from(own) != id => return None,
+            TAG_INT64 => Cell::Int64(i64::from_le_bytes(bytes)),
+            TAG_FLOAT64 => Cell::Float64(f64::from_le_bytes(bytes)),
+            _ => return None,
+        };
+        self.rest = rest;
+        Some(cell)
+    }
+
     /// The nanoseconds that [`read_value`](Self::read_value) leaves out of the next value.
     #[doc(hidden)]
     #[inline]

@@ -164,6 +164,9 @@ impl Entries {
     /// # Errors
     /// `AlreadyExists` if two rows have the same values in a UNIQUE index.
     pub async fn write(mut self, txn: &ReadWrite) -> Result<()> {
+        if self.spool.is_empty() && self.changed.is_empty() {
+            return Ok(());
+        }
         if self.spool.is_empty() {
             return Entries::write_some(self.changed, txn).await;
         }

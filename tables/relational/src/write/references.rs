@@ -297,6 +297,9 @@ impl References {
         if !self.spilled.needed.is_empty() {
             Box::pin(self.check_spilled(txn, catalog)).await?;
         }
+        if self.needed.is_empty() {
+            return Ok(());
+        }
         let needed = self
             .needed
             .into_values()
