@@ -492,10 +492,10 @@ fn a_participant_adds_one_event_at_a_time() {
             bench.manager.lead(bench.ballot, ms(100), ms(90_000));
         }
         let log = ReadSet::Range { range: KeyRange::prefix(b"e"), max_rows: 100 };
-        assert_eq!(bench.manager.prepared_in(&Wanted::Plain(log)), Some(prepared), "R1");
+        assert_eq!(bench.manager.prepared_in(|| Wanted::Plain(log).spans()), Some(prepared), "R1");
         let old = ReadSet::Keys(vec![event(prepared.prev())]);
         assert_eq!(
-            bench.manager.prepared_in(&Wanted::Plain(old)),
+            bench.manager.prepared_in(|| Wanted::Plain(old).spans()),
             None,
             "it cannot get this key any more"
         );
