@@ -87,16 +87,6 @@ fn a_row_that_stays_in_its_frame_is_caught() {
 }
 
 #[test]
-fn a_spliced_key_with_the_wrong_direction_is_caught() {
-    let check = |seed: u64| Case::new(seed).check_answer("planted", with_batches(2));
-    let is_caught =
-        |seed: &u64| with(tables::plants::SPLICE_KEEPS_INVERSION, || check(*seed)).is_err();
-    let seed = { SEEDS }.find(is_caught).expect("a seed detects the fault");
-    assert_eq!(check(seed), Ok(()), "without the fault");
-    println!("seed {seed}");
-}
-
-#[test]
 fn wrong_folds_are_caught() {
     for fault in [
         proto::plants::ROW_FOLDED_AND_SENT,

@@ -2,7 +2,7 @@
 //! them.
 //!
 //! Statements run in the client's process, so each process shows only its own queries and
-//! transactions. Lookups by full key are not listed, because each returns at most one row.
+//! transactions. Lookups by full key, and single rows without a table, are too short to be listed.
 
 use super::Rows;
 use super::attempts::Attempts;

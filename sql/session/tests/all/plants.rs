@@ -112,6 +112,19 @@ async fn a_run_catches_a_false_order() {
     assert!(answer.contains("a plan wrongly claims that rows are sorted"), "{answer}");
 }
 
+#[tokio::test]
+async fn an_index_finds_rows_whose_key_has_other_directions() {
+    let mut session = database().await.1.session();
+    let script = "CREATE TABLE t (a INT64, b STRING(9), n INT64) PRIMARY KEY (a, b DESC);
+        CREATE INDEX turned ON t (b, a DESC);
+        INSERT INTO t VALUES (NULL, 'x', 1), (-1, NULL, 2), (1, '', 4)";
+    run_script(&mut session, script).await;
+    let query = "SELECT SUM(n) FROM t@{FORCE_INDEX = turned}";
+    assert_eq!(result_text(&mut session, query).await, "7");
+    plant_in_thread(Some(tables::plants::SPLICE_KEEPS_INVERSION));
+    assert!(result_text(&mut session, query).await.contains("has an entry without a row"));
+}
+
 /// Comparing all access paths detects the planted fault `null-filter-ignored`.
 #[tokio::test]
 async fn an_ignored_null_filter_is_caught() {

@@ -171,7 +171,9 @@ async fn a_late_change_has_no_effect_at_any_step() {
                 assert_eq!(kept, (100 + steps).to_string());
             }
             let Err(error) = outcome else {
-                assert!(steps > 2, "the statement waits before and after it buffers its row");
+                // A lone statement leaves the index to its commit.
+                let reads = if is_in_transaction { 2 } else { 1 };
+                assert!(steps > reads, "the statement waits for each read");
                 break;
             };
             assert_eq!(error.kind(), ErrorKind::DeadlineExceeded, "{error}");
