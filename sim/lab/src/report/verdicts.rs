@@ -208,7 +208,14 @@ pub fn of_runs(runs: &[&Study]) -> Vec<Verdict> {
         };
         Some(Verdict { text: format!("{which} {}", verdict.text), ..*verdict })
     };
-    ["anomalies", "outage", "median latency"].into_iter().enumerate().filter_map(worst).collect()
+    // The median of all transactions is often that of a read, which hides commit wait.
+    let of_writes = "median latency of writes";
+    let cost = if runs.iter().any(|run| run.value(of_writes).is_some()) {
+        of_writes
+    } else {
+        "median latency"
+    };
+    ["anomalies", "outage", cost].into_iter().enumerate().filter_map(worst).collect()
 }
 
 #[cfg(test)]
