@@ -23,22 +23,21 @@ impl Certificate {
     /// Like [`seal`](Self::seal), with a prepared key.
     #[doc(hidden)]
     pub fn seal_with(&mut self, key: &Tagger) {
+        self.seal = Bytes::new();
         self.seal = Bytes::copy_from_slice(&key.tag(&self.sealed_bytes()));
     }
 
     /// Whether the certificate was sealed with this key and has not been changed since.
     pub fn is_sealed_by(&self, key: &Key) -> bool {
         let tag = Tag::try_from(self.seal.as_ref());
-        tag.is_ok_and(|tag| key.verifies(&self.sealed_bytes(), &tag))
+        let bare = Certificate { seal: Bytes::new(), ..self.clone() };
+        tag.is_ok_and(|tag| key.verifies(&bare.sealed_bytes(), &tag))
     }
 
-    /// Returns the bytes that the seal is computed from: `CONTEXT`, then the certificate with an
-    /// empty seal.
+    /// Returns the bytes that the seal is computed from: `CONTEXT`, then the certificate, whose
+    /// seal must be empty.
     fn sealed_bytes(&self) -> Vec<u8> {
-        let bare = Certificate { seal: Bytes::new(), ..self.clone() };
-        let mut bytes = CONTEXT.to_vec();
-        bytes.extend(codec::encode(&bare));
-        bytes
+        [CONTEXT, &codec::encode(self)].concat()
     }
 }
 

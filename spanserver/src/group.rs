@@ -14,7 +14,7 @@ use crate::meta;
 use crate::pacer::Pacer;
 #[doc(hidden)]
 use crate::plants;
-use crate::server::{Answer, LONG_BYTES, Message, Output};
+use crate::server::{Answer, Message, Output};
 use crate::settings::Settings;
 use crate::snapshot::IncomingSnapshot;
 use crate::storage::{Durability, Engine, StorageError, WriteOp};
@@ -55,9 +55,12 @@ const HEADS_MAX: usize = 256;
 /// Like `Vec::append`. Most lists of a step are empty, and then this neither allocates nor copies.
 #[inline]
 pub(crate) fn append<T>(to: &mut Vec<T>, more: &mut Vec<T>) {
+    if more.is_empty() {
+        return;
+    }
     if to.is_empty() {
         std::mem::swap(to, more);
-    } else if !more.is_empty() {
+    } else {
         to.append(more);
     }
 }
@@ -103,7 +106,7 @@ pub struct Group {
     /// waiting for its timestamp to pass.
     heads: VecDeque<(Slot, Head)>,
     levels: Levels,
-    /// Large commands that this leader has proposed, with their ballots. They are cached to avoid
+    /// The commands that this leader has proposed, with their ballots. They are cached to avoid
     /// decoding them again when they are chosen.
     proposed: BTreeMap<Slot, (Ballot, Box<Logged>)>,
     /// The slot of a chosen command that this program cannot read, and the error. Neither this
@@ -623,17 +626,23 @@ impl Group {
         }
     }
 
+    /// Most calls of the manager have no effects.
+    #[inline]
     fn carry_out(&mut self, fx: Effects, out: &mut Output, mine: &mut GroupOutput) {
-        let Effects { propose, reply, read, send } = fx;
         let steps = self.manager.take_steps();
-        if steps.is_empty()
-            && propose.is_empty()
-            && reply.is_empty()
-            && read.is_empty()
-            && send.is_empty()
-        {
-            return;
+        if steps.len() + fx.propose.len() + fx.reply.len() + fx.read.len() + fx.send.len() > 0 {
+            self.carry_out_some(steps, fx, out, mine);
         }
+    }
+
+    fn carry_out_some(
+        &mut self,
+        steps: Vec<staging::Step>,
+        fx: Effects,
+        out: &mut Output,
+        mine: &mut GroupOutput,
+    ) {
+        let Effects { propose, reply, read, send } = fx;
         let steps = steps.into_iter().map(Logged::Step);
         for command in steps.chain(propose.into_iter().map(Logged::Command)) {
             let mut px = paxos::Output::default();
@@ -642,15 +651,12 @@ impl Group {
             let allowed = level <= universe || has_fault(plants::LEVEL_IGNORED);
             assert!(allowed, "E2: a command of level {level}, not {universe}");
             let bytes = Bytes::from(command.encode());
-            let is_long = bytes.len() >= LONG_BYTES || command.command().is_none();
             let slot = self.replica.propose(bytes, &mut px);
             let slot = slot.expect("only a leader's manager proposes");
             if let Logged::Command(command) = &command {
                 self.manager.proposed(slot, command);
             }
-            if is_long {
-                self.proposed.insert(slot, (self.replica.promised(), Box::new(command)));
-            }
+            self.proposed.insert(slot, (self.replica.promised(), Box::new(command)));
             self.take(px, mine);
         }
         let ballot = self.replica.promised();

@@ -96,7 +96,8 @@ pub struct Recovered {
 }
 
 fn group_key(kind: u8, group: GroupId) -> Vec<u8> {
-    let mut key = vec![kind];
+    let mut key = Vec::with_capacity(1 + size_of::<GroupId>() + size_of::<TxnId>());
+    key.push(kind);
     key.extend_from_slice(&group.0.to_be_bytes());
     key
 }

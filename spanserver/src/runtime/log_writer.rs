@@ -7,10 +7,10 @@ use super::meters::micros;
 use super::node::Shared;
 use super::shard::{ShardEvent, Stepper};
 use super::spawn;
+use crate::group::append;
 use crate::storage::{Durability, Engine, StorageError, WriteOp, mark_syncs};
 use crate::{Envelope, Input, Persist};
 use proto::NodeId;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
@@ -69,16 +69,17 @@ fn run(shared: &Shared, engine: &dyn Engine, jobs: &Mailbox<Job>) -> Result<(), 
     loop {
         let mut ops: Vec<WriteOp> = Vec::new();
         // The last batch of each shard, which stands for its earlier ones too.
-        let mut answers = BTreeMap::new();
+        let mut answers: Vec<(usize, u64)> = Vec::new();
         let mut messages = Vec::new();
         let mut long = 0;
         for job in next(engine, jobs)? {
             match job {
-                Job::Write { shard, persist, held, is_long } => {
-                    messages.extend(held);
+                Job::Write { shard, mut persist, mut held, is_long } => {
+                    append(&mut messages, &mut held);
                     long += usize::from(is_long);
-                    ops.extend(persist.ops);
-                    answers.insert(shard, persist.batch);
+                    append(&mut ops, &mut persist.ops);
+                    answers.retain(|(other, _)| *other != shard);
+                    answers.push((shard, persist.batch));
                 }
                 Job::Stop => return Ok(()),
             }

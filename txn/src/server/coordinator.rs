@@ -606,8 +606,9 @@ impl Leader<'_> {
             })
         });
         let receipt = Receipt { timestamp: record.timestamp, group: self.group, certificate };
-        for id in deciding.commit.iter().flat_map(|commit| commit.ids.iter()) {
-            out.reply.push((*id, Ok(ReplyBody::Committed(receipt.clone()))));
+        let ids = deciding.commit.as_ref().map_or(&[][..], |commit| &commit.ids);
+        for (id, receipt) in ids.iter().zip(std::iter::repeat_n(receipt, ids.len())) {
+            out.reply.push((*id, Ok(ReplyBody::Committed(receipt))));
         }
         for id in deciding.resolvers {
             let outcome = Outcome::Committed(record.timestamp);

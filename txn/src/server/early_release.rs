@@ -166,8 +166,13 @@ impl Leader<'_> {
     /// participant applies the decision once the timestamp has passed on its own clock (X8). This
     /// function sends the message once, and housekeeping resends it until it is acknowledged.
     pub(super) fn tell_participants(&mut self, record: &CommitRecord, out: &mut Effects) {
-        let logged: BTreeSet<GroupId> = record.participants.iter().map(|(g, _)| *g).collect();
         let deciding = self.leading.deciding.get_mut(&record.txn);
+        if record.participants.is_empty()
+            && deciding.as_ref().is_none_or(|deciding| deciding.only_read().next().is_none())
+        {
+            return;
+        }
+        let logged: BTreeSet<GroupId> = record.participants.iter().map(|(g, _)| *g).collect();
         let mut told = logged.clone();
         if let Some(deciding) = deciding {
             if !deciding.tell() {

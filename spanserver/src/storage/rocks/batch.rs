@@ -17,6 +17,8 @@ use truetime::Timestamp;
 const META_END: [u8; 64] = [0xff; 64];
 /// About what an operation adds to a batch besides its payload.
 const OP_BYTES: u64 = 64;
+/// Most keys and records fit into a buffer of this size.
+const BUFFER_BYTES: usize = 512;
 
 /// A batch that is being built. `key` and `value` are buffers that are reused between operations.
 pub struct Batch<'a> {
@@ -42,8 +44,8 @@ impl<'a> Batch<'a> {
             db,
             batch: WriteBatch::with_capacity_bytes(bytes as usize),
             tablets: Cow::Borrowed(tablets),
-            key: Vec::new(),
-            value: Vec::new(),
+            key: Vec::with_capacity(BUFFER_BYTES),
+            value: Vec::with_capacity(BUFFER_BYTES),
         };
         batch.batch.put_log_data(synced.to_le_bytes());
         for (n, op) in ops.iter().enumerate() {

@@ -82,8 +82,16 @@ pub fn families(cache: &Cache, logs: &[&str]) -> Result<Vec<ColumnFamilyDescript
     };
     let mut families: Vec<_> = logs.iter().map(log).collect();
     families.extend(
-        [DEFAULT_COLUMN_FAMILY_NAME, META, TABLETS]
+        [DEFAULT_COLUMN_FAMILY_NAME, TABLETS]
             .map(|name| ColumnFamilyDescriptor::new(name, small())),
+    );
+    // A commit writes an outcome and the applied slot. With a hint for each kind of record in each
+    // group, neither searches the memory table from its top.
+    let hinted = Options::default()
+        .get_options_from_string("memtable_insert_with_hint_prefix_extractor=capped:5")?;
+    families.insert(
+        families.len() - 1,
+        ColumnFamilyDescriptor::new(META, family(hinted, cache, META_BUFFER_BYTES)),
     );
     let mut versions = versions(cache)?;
     versions.set_disable_auto_compactions(true);
