@@ -119,13 +119,17 @@ where
 {
     let keys = keys.lock().take().unwrap_or_default();
     let count = keys.len();
-    let values = send(keys).await?;
+    counted(send(keys).await?, count).map(Arc::new)
+}
+
+/// Checks that an answer has a value for each key.
+pub(super) fn counted(values: Values, count: usize) -> Result<Values, Error> {
     if values.len() != count {
         let answered = values.len();
         let message = format!("the server answered {answered} values for {count} keys");
         return Err(Error::FailedPrecondition(message));
     }
-    Ok(Arc::new(values))
+    Ok(values)
 }
 
 /// Yields once, so that the task can first do any other work that is ready.

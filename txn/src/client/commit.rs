@@ -417,7 +417,8 @@ fn coordinator_of(parts: &BTreeMap<GroupId, Part>) -> Option<GroupId> {
 impl Attempt {
     /// Sends the commit, and asks for its outcome if the answer leaves that open.
     async fn decide(&self, inner: &Inner, limits: Limits) -> Result<Option<Receipt>, Error> {
-        let resolve = |error| resolve(inner, limits, self.txn, self.coordinator, false, error);
+        let resolve =
+            |error| Box::pin(resolve(inner, limits, self.txn, self.coordinator, false, error));
         match self.send(inner, limits).await {
             Ok(receipt) => Ok(receipt),
             // `Aborted` is final. If the transaction had committed, even a resent request would
@@ -441,6 +442,9 @@ impl Attempt {
 
     /// Sends all requests and waits for the coordinator.
     async fn send(&self, inner: &Inner, limits: Limits) -> Result<Option<Receipt>, Error> {
+        if self.participants.is_empty() {
+            return self.commit(inner, limits).await;
+        }
         let prepares = self.participants.iter().map(|group| self.prepare(inner, limits, *group));
         let commit = self.commit(inner, limits);
         // The participants answer the coordinator directly, so wait only for the coordinator. If a

@@ -1,7 +1,7 @@
 //! Reads of keys under locks (X1), and the call to a group that every locking read makes.
 
 use super::Inner;
-use super::batch::{KEYS_MAX, Values};
+use super::batch::{KEYS_MAX, Values, counted};
 use super::isolation::View;
 use super::options::Limits;
 use super::read_only::unexpected;
@@ -89,6 +89,12 @@ impl ReadWrite {
                     }
                 }
             }
+            if let [(index, key)] = missing[..] {
+                let group = self.shared.inner.placement.group_of(key);
+                found[index] =
+                    self.stored_values(group, vec![key.clone()], mode, view).await?.pop().flatten();
+                return Ok(found);
+            }
             let by_group = self.shared.inner.split_keys(missing.into_iter());
             let messages = by_group.iter().flat_map(|(group, (places, keys))| {
                 let parts = places.chunks(KEYS_MAX).zip(keys.chunks(KEYS_MAX));
@@ -121,15 +127,18 @@ impl ReadWrite {
     ) -> Result<Vec<Option<Value>>, Error> {
         let verify = match view {
             View::Newest => None,
+            View::Snapshot(snapshot) if !self.gathers => {
+                return Box::pin(snapshot.clone().alone().get_many(&keys)).await;
+            }
             View::Snapshot(snapshot) => return Box::pin(snapshot.get_many(&keys)).await,
             View::Unchanged(snapshot) => Some((snapshot, keys.clone())),
         };
-        let txn = self.clone();
-        let send = move |keys| async move { txn.read_keys(group, mode, keys).await };
-        let values = if self.may_wait {
+        let values = if self.may_wait && self.gathers {
+            let txn = self.clone();
+            let send = move |keys| async move { txn.read_keys(group, mode, keys).await };
             self.shared.batches.read((group, self.need(mode).claim), keys, send).await?
         } else {
-            Box::pin(send(keys)).await?
+            self.read_keys(group, mode, keys).await?
         };
         if let Some((snapshot, keys)) = verify {
             Box::pin(self.verify_keys(snapshot, keys, mode, &values)).await?;
@@ -149,7 +158,7 @@ impl ReadWrite {
             keys.iter().map(|key| (key.clone(), cache.claim_after(key, claim))).collect()
         };
         let values = match self.read(group, mode, ReadSet::Keys(keys)).await? {
-            ReplyBody::Read { found: Found::Values(values), .. } => values,
+            ReplyBody::Read { found: Found::Values(values), .. } => counted(values, cached.len())?,
             other => return Err(unexpected(&other)),
         };
         let cache = &mut self.shared.state.lock().cache;

@@ -18,7 +18,7 @@
 //! read, a client does not know whether the transaction will stay in one group. Also, a replica
 //! cannot tell the client that nothing is prepared.
 
-use super::batch::{Batches, KEYS_MAX, Values};
+use super::batch::{Batches, KEYS_MAX, Values, counted};
 use super::options::{Limits, TransactionOptions};
 use super::ranges::{Plan, Source};
 use super::{Inner, SessionToken};
@@ -65,6 +65,8 @@ pub enum TimestampBound {
 #[derive(Clone)]
 pub struct Snapshot {
     shared: Arc<Shared>,
+    /// Whether reads through this handle wait for others that may share their request.
+    gathers: bool,
 }
 
 struct Shared {
@@ -107,7 +109,7 @@ impl Snapshot {
             turn: futures::lock::Mutex::new(()),
             batches: Batches::default(),
         };
-        Ok(Snapshot { shared: Arc::new(shared) })
+        Ok(Snapshot { shared: Arc::new(shared), gathers: true })
     }
 
     /// The timestamp used for all reads. Until the first read fixes an open bound, this is the
@@ -167,6 +169,14 @@ impl Snapshot {
             return None;
         }
         inner.router.try_read(self.fixed()?, what)
+    }
+
+    /// Returns a handle to the same snapshot for reads that no other read can join.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn alone(mut self) -> Snapshot {
+        self.gathers = false;
+        self
     }
 
     fn get_where_known<'a>(
@@ -374,6 +384,9 @@ impl Snapshot {
                     shared.read(group, ReadAt::Exactly(at), ReadSet::Keys(keys)).await?;
                 values(found)
             };
+            if !self.gathers {
+                return Ok((places, counted(Box::pin(send(keys)).await?, places.len())?));
+            }
             Ok((places, self.shared.batches.read(group, keys, send).await?))
         });
         try_join_all(calls).await

@@ -46,6 +46,8 @@ pub struct ReadWrite {
     /// The snapshot of the statement that made this handle. Its rows may be read after the next one.
     pub(super) statement: Option<Snapshot>,
     pub(super) may_wait: bool,
+    /// Whether reads through this handle wait for others that may share their request.
+    pub(super) gathers: bool,
 }
 
 pub(super) struct Shared {
@@ -172,6 +174,7 @@ impl ReadWrite {
             is_viewing: false,
             statement: None,
             may_wait: true,
+            gathers: true,
         }
     }
 
@@ -240,6 +243,14 @@ impl ReadWrite {
     pub fn viewing(self) -> ReadWrite {
         let statement = self.statement.clone().or_else(|| self.statement_snapshot());
         ReadWrite { is_viewing: true, statement, ..self }
+    }
+
+    /// Returns a handle to the same transaction for reads that no other read can join.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn alone(mut self) -> ReadWrite {
+        self.gathers = false;
+        self
     }
 
     /// The opposite of [`viewing`](Self::viewing).

@@ -330,7 +330,7 @@ impl<'e, 'c, 'r> Evaluator<'e, 'c, 'r> {
             Code::Try(code) => self.or_else(code, || Datum::Struct(FAILED_KEY.clone()))?,
             Code::Early(code) => self.or_else(code, || true.into())?,
             Code::Call(call) if call.function.request.is_some() => self.request(call)?,
-            Code::Call(call) => super::stack::with_room(|| self.call(call))?,
+            Code::Call(call) => return super::stack::with_room(|| self.call(call)),
             Code::Compare(..) | Code::All(_) => self.truth(code)?.into(),
             Code::In(cell, pair) => self.is_in(*cell, pair)?,
             Code::IsNull(code) => match self.known(code) {

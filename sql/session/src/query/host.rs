@@ -10,7 +10,6 @@ use crate::query::program::StatementContext;
 use crate::system::activity::Activity;
 use engine::Host;
 use engine::sorter::Disk;
-use futures::FutureExt;
 use futures::future::{BoxFuture, try_join_all};
 use parking_lot::Mutex;
 use proto::claim::Need;
@@ -18,7 +17,6 @@ use proto::{GroupId, Key, KeyRange, Page, Value};
 use scalar::{Datum, Request};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
@@ -45,8 +43,6 @@ pub(super) struct Transactional {
     rows_read: Arc<AtomicU64>,
     /// `None` in a simulated universe, whose runs must not depend on real time.
     started: Option<Instant>,
-    /// Whether other reads of the run may join a read's request.
-    gathers_reads: bool,
     ticket: Option<super::admission::Ticket>,
     connection: Option<Arc<State>>,
     /// The rows that `SKIP LOCKED` has dropped.
@@ -54,8 +50,14 @@ pub(super) struct Transactional {
 }
 
 impl Transactional {
+    /// `gathers_reads` says whether other reads of the run may join a read's request.
     pub(super) fn new(context: StatementContext<'_>, gathers_reads: bool) -> Transactional {
         let StatementContext { engine, catalog, schema, reader, connection, .. } = context;
+        let reader = match reader {
+            Reader::ReadWrite(txn, mode) if !gathers_reads => Reader::ReadWrite(txn.alone(), mode),
+            Reader::Snapshot(snapshot) if !gathers_reads => Reader::Snapshot(snapshot.alone()),
+            reader => reader,
+        };
         Transactional {
             ticket: engine.admission.ticket(matches!(reader, Reader::ReadWrite(..))),
             reader,
@@ -65,7 +67,6 @@ impl Transactional {
             memory: engine.memory.share(),
             rows_read: engine.rows_read.clone(),
             started: (!engine.ambient.is_simulated()).then(Instant::now),
-            gathers_reads,
             connection: connection.cloned(),
             skipped: Mutex::default(),
         }
@@ -85,16 +86,7 @@ impl Transactional {
 impl Host for Transactional {
     fn get<'a>(&'a self, keys: &'a [Key], need: Need) -> BoxFuture<'a, Result<Vec<Option<Value>>>> {
         Box::pin(async move {
-            let reader = self.reader(need);
-            let mut read = pin!(reader.get_many(keys));
-            // A read first yields, so that other reads can share its request. That yield wakes
-            // another thread of the runtime. If no read can join, a poll without a waker avoids the
-            // wake-up.
-            let early = if self.gathers_reads { None } else { read.as_mut().now_or_never() };
-            let values = match early {
-                Some(values) => values?,
-                None => read.await?,
-            };
+            let values = self.reader(need).get_many(keys).await?;
             if values.iter().flatten().map(Value::len).sum::<usize>() > SHORT_READ_BYTES {
                 leave_connection().await;
             }
