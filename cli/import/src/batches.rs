@@ -1,6 +1,7 @@
 //! Converts a file's rows to values, and reads them in batches on a separate thread.
 
 use crate::columns::{Columns, Matched};
+use crate::encoded::EncodedBatch;
 use crate::file::rows::{Input, RawRow, ReadError, RejectedRow, Rows};
 use crate::values::parser::CellParser;
 use sql::{Row, Value};
@@ -31,7 +32,12 @@ pub struct FileRow {
 #[derive(Clone, Debug)]
 pub struct Key {
     pub values: Row,
-    pub hash: u64,
+}
+
+impl Key {
+    pub fn hash(&self) -> u64 {
+        hash_of(&self.values)
+    }
 }
 
 impl FileRow {
@@ -44,7 +50,7 @@ impl FileRow {
     ) -> FileRow {
         let mut row = FileRow { line, raw, matched, values, key: None };
         let key = of.key.iter().map(|column| row.value(*column).cloned());
-        row.key = key.collect::<Option<Row>>().map(|values| Key { hash: hash_of(&values), values });
+        row.key = key.collect::<Option<Row>>().map(|values| Key { values });
         row
     }
 
@@ -82,10 +88,18 @@ pub fn hash_of(values: &[Value]) -> u64 {
 pub struct Batch {
     /// The rows, in file order unless they are sorted.
     pub rows: Vec<FileRow>,
+    /// The rows, if `rows` is empty because they are encoded.
+    pub encoded: Option<EncodedBatch>,
     /// Whether all batches of the file are in the order of their keys.
     pub is_sorted: bool,
     /// Rows that do not fit the table.
     pub refused: Vec<RejectedRow>,
+}
+
+impl Batch {
+    pub fn len(&self) -> usize {
+        self.encoded.as_ref().map_or(self.rows.len(), |encoded| encoded.rows.len())
+    }
 }
 
 /// The batches of a file. An error is the last item.

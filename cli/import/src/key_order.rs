@@ -5,6 +5,7 @@
 
 use crate::batches::{Batch, Batches, FileRow};
 use crate::columns::Columns;
+use crate::encoded::Encoding;
 use crate::spool::{self, Cut, Sender, Spool};
 use sql::catalog::Table;
 use sql::{Error, Value};
@@ -69,10 +70,13 @@ impl KeyOrder {
             return Ok(());
         }
         let mut spool = Spool::new(RUN_BYTES);
+        spool.encoding = Encoding::new(&self.table, &self.columns);
         let mut failure = None;
         for batch in batches.take_while(|_| !sender.is_closed()) {
             match batch {
-                Ok(batch) => batch.rows.iter().try_for_each(|row| self.add(row, &mut spool))?,
+                Ok(batch) => {
+                    batch.rows.into_iter().try_for_each(|row| self.add(row, &mut spool))?
+                }
                 Err(error) => failure = Some(error),
             }
         }
@@ -85,7 +89,12 @@ impl KeyOrder {
         Ok(())
     }
 
-    fn add(&self, row: &FileRow, spool: &mut Spool) -> Result<(), Error> {
+    fn add(&self, mut row: FileRow, spool: &mut Spool) -> Result<(), Error> {
+        if let Some(encoded) =
+            spool.encoding.as_ref().and_then(|encoding| encoding.encode(&mut row))
+        {
+            return spool.push_encoded(row.line, &encoded);
+        }
         // The table refuses a key that it cannot encode, wherever that row comes.
         let key = row.key.as_ref().and_then(|key| self.table.layout().encode(&key.values).ok());
         spool.push(&key.unwrap_or_default(), row.line, &row.matched, &row.values)

@@ -20,6 +20,7 @@ extern crate meridian_command;
 mod batches;
 mod columns;
 mod create;
+mod encoded;
 mod file;
 mod key_order;
 mod load;
@@ -210,7 +211,7 @@ pub async fn write_converted(
         FileRow::new(line, String::new(), Arc::new(matched), values, &columns)
     };
     let batch =
-        Batch { rows: (1..).zip(rows).map(file_row).collect(), is_sorted, refused: Vec::new() };
+        Batch { rows: (1..).zip(rows).map(file_row).collect(), is_sorted, ..Batch::default() };
     Writer::new(database.clone(), table, columns).write(batch, false).await.map(drop)
 }
 

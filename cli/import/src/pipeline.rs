@@ -174,7 +174,7 @@ impl<'i> Pipeline<'i> {
                 }
                 batch = batches.recv(), if may_read => match batch {
                     Some(Ok(batch)) => match self.take(batch) {
-                        Ok(batch) => next = Some(batch).filter(|(batch, _)| !batch.rows.is_empty()),
+                        Ok(batch) => next = Some(batch).filter(|(batch, _)| batch.len() > 0),
                         Err(error) => ended = Some(Ended::NoRejects(error)),
                     },
                     Some(Err(error)) => ended = Some(Ended::Unreadable(error)),
@@ -198,17 +198,18 @@ impl<'i> Pipeline<'i> {
         for row in &batch.rows {
             self.has_keys &= row.key.is_some();
             if let Some(key) = &row.key {
-                keys.insert(key.hash);
+                let hash = key.hash();
+                keys.insert(hash);
                 self.report
                     .repeats
-                    .note(key.hash, row.line, || self.writer.describe_row(row.line, key));
+                    .note(hash, row.line, || self.writer.describe_row(row.line, key));
             }
         }
         Ok((batch, keys))
     }
 
     fn start(&self, batch: Batch) -> impl Future<Output = FinishedBatch> + use<> {
-        let rows = batch.rows.len() as u64;
+        let rows = batch.len() as u64;
         let line = |row: Option<&FileRow>| row.map_or(0, |row| row.line);
         let lines = (line(batch.rows.first()), line(batch.rows.last()));
         let commit = tokio::spawn(self.writer.clone().write(batch, self.rejects.is_some()));

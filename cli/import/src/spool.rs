@@ -2,14 +2,22 @@
 
 use crate::batches::{Batch, Batches, FileRow};
 use crate::columns::{Columns, Matched, Omitted};
+use crate::encoded::{EncodedBatch, Encoding};
 use crate::file::rows::ReadError;
-use sql::sorter::{Sorter, TemporaryFiles};
+use bytes::Bytes;
+use sql::internal::EncodedRow;
+use sql::sorter::{Sorted, Sorter, TemporaryFiles};
 use sql::{Error, Row, Value};
 use std::collections::HashMap;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
 pub type Sender = mpsc::Sender<Result<Batch, ReadError>>;
+
+/// The first byte of a record. An encoded row follows behind its line.
+const VALUES: u8 = 0;
+const ENCODED: u8 = 1;
+const ENCODED_HEAD_BYTES: usize = 9;
 
 /// The first byte of a value in a record. Small integers are the commonest cells, and skip serde.
 const SMALL: u8 = 0;
@@ -34,6 +42,8 @@ pub struct Spool {
     record: Vec<u8>,
     /// The number of rows.
     pub rows: u64,
+    /// What has encoded the rows of [`push_encoded`](Self::push_encoded).
+    pub encoding: Option<Encoding>,
 }
 
 impl Spool {
@@ -45,6 +55,7 @@ impl Spool {
             positions: HashMap::new(),
             record: Vec::new(),
             rows: 0,
+            encoding: None,
         }
     }
 
@@ -56,7 +67,7 @@ impl Spool {
         matched: &Arc<Matched>,
         values: &[Value],
     ) -> Result<(), Error> {
-        let head = (line, self.shape(matched), values.len());
+        let head = (VALUES, line, self.shape(matched), values.len());
         self.record.clear();
         postcard::to_io(&head, &mut self.record).map_err(damaged)?;
         for value in values {
@@ -68,6 +79,16 @@ impl Spool {
                 _ => _ = postcard::to_io(&(OTHER, value), &mut self.record).map_err(damaged)?,
             }
         }
+        self.rows += 1;
+        Ok(self.sorter.push(key, &self.record)?)
+    }
+
+    /// Like [`push`](Self::push).
+    pub fn push_encoded(&mut self, line: u64, (key, value): &EncodedRow) -> Result<(), Error> {
+        self.record.clear();
+        self.record.push(ENCODED);
+        self.record.extend_from_slice(&line.to_le_bytes());
+        self.record.extend_from_slice(value);
         self.rows += 1;
         Ok(self.sorter.push(key, &self.record)?)
     }
@@ -102,27 +123,68 @@ impl Spool {
             Cut::Sorted { rows, bytes } => (rows, bytes, true),
         };
         let mut sorted = self.sorter.finish()?;
-        let mut number = 0;
+        let (mut number, mut repeats_last) = (0, false);
         // A batch is decoded only when there is room for it, because it is large.
         while let Ok(room) = futures::executor::block_on(sender.reserve()) {
-            let mut rows = Vec::new();
-            let mut bytes = 0;
-            while bytes < bytes_max
-                && rows.len() < rows_max
-                && let Some((key, record)) = sorted.peek()
+            let records = take(&mut sorted, rows_max, bytes_max)?;
+            let Some((last, _)) = records.last() else { break };
+            let repeats_first = std::mem::replace(
+                &mut repeats_last,
+                sorted.peek().is_some_and(|(key, _)| key == last),
+            );
+            let is_distinct = !repeats_first
+                && !repeats_last
+                && records.is_sorted_by(|one, next| one.0 != next.0);
+            let mut batch = Batch { is_sorted, ..Batch::default() };
+            if let Some(encoding) = self.encoding.clone().filter(|_| is_distinct)
+                && let Some((lines, rows)) = records.iter().map(encoded).collect()
             {
-                bytes += key.len() + record.len();
-                number += 1;
-                rows.push(decode(record, number, &shapes, columns).map_err(damaged)?);
-                sorted.advance()?;
+                batch.encoded = Some(EncodedBatch { encoding, rows, lines });
+            } else {
+                let row = |(record, number): (&Record, i64)| match self
+                    .encoding
+                    .as_ref()
+                    .zip(encoded(record))
+                {
+                    Some((encoding, (line, row))) => encoding.decode(line, &row, columns),
+                    None => decode(&record.1, number, &shapes, columns).map_err(damaged),
+                };
+                batch.rows = records.iter().zip(number + 1..).map(row).collect::<Result<_, _>>()?;
             }
-            if rows.is_empty() {
-                break;
-            }
-            room.send(Ok(Batch { rows, is_sorted, refused: Vec::new() }));
+            number += records.len() as i64;
+            room.send(Ok(batch));
         }
         Ok(())
     }
+}
+
+/// A key and its record.
+type Record = (Bytes, Bytes);
+
+/// Takes the records of one batch. They share a buffer.
+fn take(sorted: &mut Sorted, rows_max: usize, bytes_max: usize) -> Result<Vec<Record>, Error> {
+    let (mut bytes, mut bounds) = (Vec::new(), Vec::new());
+    while bytes.len() < bytes_max
+        && bounds.len() < rows_max
+        && let Some((key, record)) = sorted.peek()
+    {
+        let start = bytes.len();
+        bytes.extend_from_slice(key);
+        bytes.extend_from_slice(record);
+        bounds.push([start, start + key.len(), bytes.len()]);
+        sorted.advance()?;
+    }
+    let bytes = Bytes::from(bytes);
+    Ok(bounds
+        .into_iter()
+        .map(|[start, middle, end]| (bytes.slice(start..middle), bytes.slice(middle..end)))
+        .collect())
+}
+
+/// The line and the row of a record, if it is encoded.
+fn encoded((key, record): &Record) -> Option<(u64, EncodedRow)> {
+    let [ENCODED, line @ ..] = *record.first_chunk::<ENCODED_HEAD_BYTES>()? else { return None };
+    Some((u64::from_le_bytes(line), (key.clone(), record.slice(ENCODED_HEAD_BYTES..))))
 }
 
 /// The columns of rows that are sent. They have the table's order, so that the writer need not copy
@@ -149,8 +211,8 @@ fn decode(
     shapes: &[Shape],
     columns: &Columns,
 ) -> postcard::Result<FileRow> {
-    let ((line, shape, count), mut rest) =
-        postcard::take_from_bytes::<(u64, usize, usize)>(record)?;
+    let ((_, line, shape, count), mut rest) =
+        postcard::take_from_bytes::<(u8, u64, usize, usize)>(record)?;
     let Shape { matched, places } = &shapes[shape];
     // The value that the record lacks is the row's number.
     let mut values = Row::from_iter(matched.written.iter().map(|_| Value::Int64(number)));

@@ -2,6 +2,7 @@
 
 use super::batches::{Batch, FileRow, Key};
 use super::columns::{Columns, Omitted};
+use crate::encoded::EncodedBatch;
 use crate::file::rows::RejectedRow;
 use crate::full_message;
 use sql::catalog::Table;
@@ -106,7 +107,15 @@ impl Writer {
     /// # Errors
     /// Returns the database's error if it rejects the batch.
     pub async fn write(mut self, batch: Batch, collect_rejected: bool) -> Result<Written, Error> {
-        let Batch { rows, is_sorted, .. } = batch;
+        let Batch { mut rows, encoded, is_sorted, .. } = batch;
+        if let Some(encoded) = encoded {
+            match self.insert_encoded(&encoded).await {
+                Err(error) if is_about_a_row(&error) || is_passing(&error) => {
+                    rows = encoded.decode(&self.columns)?
+                }
+                inserted => return Ok(Written { counts: inserted?, refused: Vec::new() }),
+            }
+        }
         self.is_sorted = is_sorted;
         if !collect_rejected && !is_sorted {
             return Ok(Written { counts: self.commit(&rows).await?, refused: Vec::new() });
@@ -202,6 +211,14 @@ impl Writer {
         Ok(Counts { inserted: rows.len() as u64, ..Counts::default() })
     }
 
+    async fn insert_encoded(&self, batch: &EncodedBatch) -> Result<Counts, Error> {
+        let insert = |txn: Transaction| async move {
+            txn.insert_encoded(&batch.encoding.encoder, &batch.rows).await
+        };
+        self.database.run(insert).await?;
+        Ok(Counts { inserted: batch.rows.len() as u64, ..Counts::default() })
+    }
+
     fn names(&self, row: &FileRow) -> impl Iterator<Item = &str> {
         row.matched.written.iter().map(|column| &self.columns.targets[*column].name[..])
     }
@@ -240,7 +257,7 @@ impl Writer {
         let mut earlier: BTreeMap<u64, &FileRow> = BTreeMap::new();
         for ((row, key), stored) in rows.iter().zip(keys).zip(stored) {
             let columns = &row.matched.written;
-            let is_same = match earlier.insert(key.hash, row) {
+            let is_same = match earlier.insert(key.hash(), row) {
                 Some(before) => {
                     Some(before.matched.written == *columns && before.values == row.values)
                 }

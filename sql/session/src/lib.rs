@@ -85,7 +85,7 @@ pub mod internal {
     pub use tables::change::Change;
     pub use tables::internal::{Broken, Dump};
     pub use tables::postgres::default_name;
-    pub use tables::write::NewRows;
+    pub use tables::write::{EncodedRow, NewRows, RowEncoder};
 }
 
 pub use execute::watch::{Watch, WatchBuilder};

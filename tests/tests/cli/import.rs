@@ -126,6 +126,30 @@ fn a_sorted_import_keeps_the_last_line_of_a_key_and_names_a_refused_line() {
     assert_eq!(universe.query(&others), ["7,99999"]);
 }
 
+/// A batch has 40,000 rows, so the two lines of the last key lie in different ones.
+#[test]
+fn encoded_rows_keep_their_columns_their_lines_and_their_order() {
+    let tables = "CREATE TABLE p (a INT64) PRIMARY KEY (a); INSERT INTO p (a) VALUES (1);
+        CREATE TABLE t (a INT64, id INT64, n INT64) PRIMARY KEY (a, id), INTERLEAVE IN PARENT p;
+        CREATE TABLE u (a INT64, id INT64, n INT64) PRIMARY KEY (a, id), INTERLEAVE IN PARENT p;";
+    let universe = Universe::with(1, tables);
+    let file = |rows: u64, last: &str| {
+        let lines: String = (0..rows).map(|n| format!("{n},{},1\n", n * 7 % rows)).collect();
+        universe.file("t.csv", &format!("n,id,a\n{lines}{last}\n"))
+    };
+    universe.import("t", &file(20_010, "5,5,0")).fails(&["line 20012", "has no parent row"]);
+    universe.import("t", &file(20_010, "5,-5,1")).ok();
+    assert_eq!(universe.query("SELECT id, n FROM t WHERE id != MOD(n * 7, 20010)"), ["-5,5"]);
+    assert_eq!(universe.query("SELECT COUNT(*) FROM t"), ["20011"]);
+
+    let summary = universe.import("u", &file(40_000, "0,39999,1")).ok();
+    assert!(
+        summary.contains("first: line 40002") && summary.contains("40000 inserted, 1 replaced"),
+        "{summary}"
+    );
+    assert_eq!(universe.query("SELECT id, n FROM u WHERE id != MOD(n * 7, 40000)"), ["39999,0"]);
+}
+
 #[test]
 fn a_sorted_import_keeps_nanoseconds() {
     let table = "CREATE TABLE t (a TIMESTAMP, b TIMESTAMP, c ARRAY<TIMESTAMP>) PRIMARY KEY (b);";

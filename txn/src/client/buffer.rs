@@ -102,14 +102,21 @@ impl State {
         self.written_bytes -= bytes(&before);
     }
 
+    /// Counts a write, and gives it its position. The caller adds it to `writes` and `undo`.
+    fn admit(&mut self, key: &Key, write: &mut Buffered) {
+        self.touch(key);
+        if let Some(keys) = write.unknown(key) {
+            self.unknown.insert(keys);
+        }
+        self.isolated.iter_mut().for_each(|isolated| isolated.note_write(key));
+        write.position = self.count();
+        self.held_bytes += ENTRY_BYTES + size(key, &write.value);
+        self.written_bytes += size(key, &write.value);
+    }
+
     /// Buffers a write, replacing any earlier write to the same key.
     pub fn buffer(&mut self, key: Key, mut write: Buffered) {
-        self.touch(&key);
-        self.unknown.extend(write.unknown(&key));
-        self.isolated.iter_mut().for_each(|isolated| isolated.note_write(&key));
-        write.position = self.count();
-        self.held_bytes += ENTRY_BYTES + size(&key, &write.value);
-        self.written_bytes += size(&key, &write.value);
+        self.admit(&key, &mut write);
         let before = match self.writes.entry(key.clone()) {
             Entry::Vacant(place) => {
                 place.insert(write);
@@ -219,6 +226,27 @@ impl ReadWrite {
         let write =
             Buffered { value, places, changed: Some((path, columns)), ..Buffered::default() };
         self.shared.state.lock().buffer(key, write);
+    }
+
+    /// Buffers whole rows of `path`, whose keys are distinct. Into an empty buffer, ascending keys
+    /// need no search.
+    #[doc(hidden)]
+    pub fn put_distinct(&self, rows: &[(Key, Value)], path: u32) {
+        let changed = Some((path, Columns::ALL));
+        let writes = rows.iter().map(|(key, value)| {
+            (key.clone(), Buffered { value: Some(value.clone()), changed, ..Buffered::default() })
+        });
+        let mut state = self.shared.state.lock();
+        if !state.writes.is_empty() {
+            return writes.for_each(|(key, write)| state.buffer(key, write));
+        }
+        state.undo.reserve(rows.len());
+        let admit = |(key, mut write): (Key, Buffered)| {
+            state.admit(&key, &mut write);
+            state.undo.push((key.clone(), None));
+            (key, write)
+        };
+        state.writes = writes.map(admit).collect();
     }
 
     /// Buffers a deletion.

@@ -35,7 +35,7 @@ use tables::postgres::SqlState;
 use tables::read::{Reader, TableRows};
 use tables::write::Deferred;
 use tables::write::Due;
-use tables::write::{Mutation, NewRows, Unchecked};
+use tables::write::{EncodedRow, Mutation, NewRows, RowEncoder, Unchecked};
 use tables::{Error, ErrorKind};
 use tables::{Row, Value};
 use truetime::Timestamp;
@@ -163,6 +163,17 @@ impl Transaction {
         self.write(Writes::Rows { table, runs }, None)
     }
 
+    /// Like [`insert_rows`](Self::insert_rows), for encoded rows in the order of their keys.
+    #[doc(hidden)]
+    pub fn insert_encoded<'a>(
+        &'a self,
+        encoder: &'a RowEncoder,
+        rows: &'a [EncodedRow],
+    ) -> BoxFuture<'a, Result<()>> {
+        self.txn.keep_whole();
+        self.write(Writes::Encoded(encoder, rows), None)
+    }
+
     pub(crate) fn write<'a>(
         &'a self,
         writes: Writes<'a>,
@@ -177,6 +188,9 @@ impl Transaction {
                 let mut writer = self.writer(&catalog).at(moment);
                 let written = match writes {
                     Writes::Mutations(mutations) => writer.apply(mutations).await,
+                    Writes::Encoded(encoder, rows) => {
+                        Box::pin(writer.insert_encoded(encoder, rows)).await
+                    }
                     Writes::Rows { table, runs } => writer.insert_rows(table, runs).await,
                     Writes::Part { table, runs, unchecked } => {
                         if catalog.find(table).is_some() {
@@ -200,7 +214,7 @@ impl Transaction {
                 };
                 // The rows may have waited for the locks of a migration (G31).
                 if self.txn.is_read_committed()
-                    && matches!(writes, Writes::Rows { .. })
+                    && matches!(writes, Writes::Rows { .. } | Writes::Encoded(..))
                     && self.pin().check().await.is_err()
                 {
                     drop(undo);
@@ -484,6 +498,7 @@ pub(super) fn explained(txn: &ReadWrite, error: Error) -> Error {
 #[derive(Clone, Copy)]
 pub(crate) enum Writes<'a> {
     Mutations(&'a [Mutation]),
+    Encoded(&'a RowEncoder, &'a [EncodedRow]),
     Rows {
         table: &'a str,
         runs: &'a [NewRows<'a>],

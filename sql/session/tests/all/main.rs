@@ -17,6 +17,7 @@ mod concurrent_clients;
 mod data_levels;
 mod databases;
 mod ddl_batches;
+mod encoded_rows;
 mod explain;
 mod exponential_growth;
 mod fake_groups;

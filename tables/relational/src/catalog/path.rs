@@ -116,7 +116,7 @@ impl Path {
     /// # Errors
     /// `Limit` if the key is too long.
     pub fn encode_key(&self, row: &[Value]) -> Result<Key> {
-        self.layout.encode(&self.key_values(row))
+        self.layout.encode_each(self.parts.iter().map(|column| &row[*column]))
     }
 
     /// Encodes the value of a row.

@@ -152,8 +152,16 @@ impl KeyLayout {
     /// # Errors
     /// `Limit` if the key is too long.
     pub fn encode(&self, values: &[Value]) -> Result<Key> {
+        self.encode_each(values.iter())
+    }
+
+    /// Like [`encode`](Self::encode), for values that lie apart.
+    pub(crate) fn encode_each<'v>(
+        &self,
+        values: impl ExactSizeIterator<Item = &'v Value>,
+    ) -> Result<Key> {
         assert_eq!(values.len(), self.parts(), "a key has all its parts");
-        let key = self.encode_prefix(values);
+        let key = self.prefix_of_each(values);
         if key.len() > KEY_BYTES_MAX {
             return Err(Error::new(
                 ErrorKind::Limit,
@@ -169,9 +177,13 @@ impl KeyLayout {
     /// The prefix is as long as possible: if `values` completes a level and another level follows,
     /// the prefix includes that level's table id.
     pub fn encode_prefix(&self, values: &[Value]) -> Vec<u8> {
+        self.prefix_of_each(values.iter())
+    }
+
+    fn prefix_of_each<'v>(&self, values: impl ExactSizeIterator<Item = &'v Value>) -> Vec<u8> {
         let mut key = Vec::with_capacity(20 + 12 * values.len());
         key.extend_from_slice(self.prefix.as_bytes());
-        let mut values = values.iter().enumerate();
+        let mut values = values.enumerate();
         for (depth, level) in self.levels.iter().enumerate() {
             key.extend_from_slice(&level.table.to_be_bytes());
             if depth == 0 {

@@ -30,4 +30,5 @@ pub(crate) use references::missing_references;
 pub use references::{Deferred, Due, Modes};
 pub(crate) use stamped::past;
 pub(crate) use writer::orphan;
+pub use writer::{EncodedRow, RowEncoder};
 pub use writer::{InsertKind, Unchecked, Writer};

@@ -19,7 +19,7 @@ use std::borrow::Cow;
 use truetime::{Interval, Timestamp};
 use txn::client::ReadWrite;
 
-fn accepts_stamps(table: &Table) -> bool {
+pub(super) fn accepts_stamps(table: &Table) -> bool {
     table.columns().iter().any(|column| column.commit_timestamp)
 }
 

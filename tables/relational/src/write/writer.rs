@@ -4,11 +4,14 @@ mod actions;
 mod checks;
 mod conflicts;
 mod deletions;
+mod encoded;
 mod keys;
 mod moves;
 mod rewrite;
 mod shared_keys;
 mod sorted;
+
+pub use encoded::{EncodedRow, RowEncoder};
 
 use super::ahead::{self, Ahead};
 use super::entries::Entries;
@@ -666,21 +669,31 @@ impl<'t> Writer<'t> {
 
     /// Checks that every row's parent exists, with one read per parent.
     async fn check_parents(&self, table: &Table, rows: &[(Key, impl Borrow<Row>)]) -> Result<()> {
+        let found = self.find_orphan(table, rows).await?;
+        found.map_or(Ok(()), |(parent, row)| Err(orphan(table, parent, row.borrow())))
+    }
+
+    /// Returns a row that has no parent row, and the parent table.
+    async fn find_orphan<'r, R>(
+        &self,
+        table: &Table,
+        rows: &'r [(Key, R)],
+    ) -> Result<Option<(&'t Table, &'r R)>> {
         let parent = self.catalog.parent(table).filter(|_| !table.definition().is_loose);
-        let Some(parent) = parent else { return Ok(()) };
-        let mut parents: BTreeMap<&[u8], &Row> = BTreeMap::new();
+        let Some(parent) = parent else { return Ok(None) };
+        let mut parents: BTreeMap<&[u8], &R> = BTreeMap::new();
         for (key, row) in rows {
             let above = table
                 .layout()
                 .parent_key(key)
                 .ok_or_else(|| Error::internal("an interleaved key has a parent's prefix"))?;
-            parents.entry(above).or_insert(row.borrow());
+            parents.entry(above).or_insert(row);
         }
         let keys: Vec<Key> = parents.keys().map(|key| Key::copy_from_slice(key)).collect();
         let reader = self.txn.claiming(Claim::reader(parent.path().id(), Columns::NONE));
         let found = Box::pin(reader.get_many(&keys, LockMode::Shared)).await?;
-        let missing = parents.values().zip(found).find(|(_, found)| found.is_none());
-        missing.map_or(Ok(()), |(row, _)| Err(orphan(table, parent, row)))
+        let missing = parents.into_values().zip(found).find(|(_, found)| found.is_none());
+        Ok(missing.map(|(row, _)| (&**parent, row)))
     }
 
     /// Adds entries for `rows` to an index that is being built. The transaction must have read the
@@ -699,7 +712,7 @@ pub(super) fn needs_old_rows(table: &Table) -> bool {
         || table.indexes().iter().any(|index| index.definition().is_written())
 }
 
-fn keys_of(rows: &[Keyed]) -> Vec<Key> {
+fn keys_of<R>(rows: &[(Key, R)]) -> Vec<Key> {
     rows.iter().map(|(key, _)| key.clone()).collect()
 }
 

@@ -61,22 +61,35 @@ impl Writer<'_> {
             .collect::<Result<Vec<(Key, &Row)>>>()?;
         let ascended = rows.is_sorted_by_key(|(key, _)| key);
         rows.sort_unstable_by(|one, other| one.0.cmp(&other.0));
-        let keys = Vec::from_iter(rows.iter().map(|(key, _)| key.clone()));
+        if !self.are_new(table, &rows, is_sorted, ascended).await? {
+            return Ok(false);
+        }
+        self.check_parents(table, &rows).await?;
+        if self.takes_bytes(table) {
+            let encoded = rows.into_iter().map(|(key, row)| Ok((key, table.encode_row(row)?)));
+            self.put_encoded(table, &encoded.collect::<Result<Vec<_>>>()?)?;
+        } else {
+            rows.into_iter().try_for_each(|(key, row)| self.put(table, key, None, row))?;
+        }
+        Ok(true)
+    }
+
+    /// Whether the keys ascend and have no rows. If so, they are locked.
+    pub(super) async fn are_new<R>(
+        &self,
+        table: &Table,
+        rows: &[(Key, R)],
+        is_sorted: bool,
+        ascended: bool,
+    ) -> Result<bool> {
+        let keys = keys_of(rows);
         if !keys.is_sorted_by(|one, next| one < next) {
             return Ok(false);
         }
         let is_vacant = (is_sorted || self.locks_range_anyway(table, &keys, ascended))
             && self.is_vacant(table, &keys).await?;
-        if !is_vacant
-            && stamped::read_new(self.txn, table, &keys).await?.iter().any(Option::is_some)
-        {
-            return Ok(false);
-        }
-        self.check_parents(table, &rows).await?;
-        for (key, row) in rows {
-            self.put(table, key, None, row)?;
-        }
-        Ok(true)
+        Ok(is_vacant
+            || stamped::read_new(self.txn, table, &keys).await?.iter().all(Option::is_none))
     }
 
     /// Whether many distinct keys ascend, and a lock on their range would block nobody else: the
@@ -101,7 +114,9 @@ impl Writer<'_> {
     /// Whether the range of the keys certainly has no row of their table.
     pub(super) async fn is_vacant(&self, table: &Table, keys: &[Key]) -> Result<bool> {
         let Some((first, last)) = keys.iter().min().zip(keys.iter().max()) else { return Ok(true) };
-        if keys.iter().any(|key| stamped::is_pending(table, table.path(), key)) {
+        if stamped::accepts_stamps(table)
+            && keys.iter().any(|key| stamped::is_pending(table, table.path(), key))
+        {
             return Ok(false);
         }
         if let Some(schema) = self.schema.filter(|_| has_fault(plants::RANGE_UNLOCKED)) {
