@@ -27,6 +27,8 @@ use proto::{Ballot, NodeId};
 use std::time::Duration;
 use truetime::{Interval, Timestamp};
 
+/// The approximate size of a part in bytes. One part is in flight, so it grows with the round trip.
+pub const SNAPSHOT_PART_BYTES: usize = 512 << 10;
 /// The maximum number of snapshots that a group's leader sends concurrently.
 const SNAPSHOTS_MAX: usize = 2;
 /// How many lease periods a member may stay silent before the leader stops sending it a snapshot.
@@ -105,7 +107,7 @@ impl Replica {
         let told =
             self.acceptor.log.in_force_at(self.applied).configuration.is_witness(to) == witness;
         let can = told && (witness || !(self.is_witness() || self.wants_tablet));
-        let again_after = self.again_after(now);
+        let again_after = self.again_after(now, None);
         let Role::Leader(leading) = &mut self.role else { return None };
         let under_way = leading.peers.values_mut().filter_map(|peer| peer.sending()).count();
         if under_way >= SNAPSHOTS_MAX || !can {
@@ -117,10 +119,12 @@ impl Replica {
         Some(Sending { id, index: 0, covers: None, again_after })
     }
 
-    fn again_after(&self, now: Interval) -> Timestamp {
-        // Parts grow by this factor, so a slow link needs that much longer.
-        let factor = window_factor(Duration::from_micros(self.round_trip_us));
-        now.latest().plus_micros(self.config.lease_ms * 1_000 * u64::from(factor))
+    /// When a part counts as lost. Parts grow with the distance, and a slow link needs longer for a
+    /// larger one. The size is `None` until the part is read.
+    fn again_after(&self, now: Interval, bytes: Option<usize>) -> Timestamp {
+        let most = window_factor(Duration::from_micros(self.round_trip_us)) as usize;
+        let factor = bytes.map_or(most, |bytes| bytes.div_ceil(SNAPSHOT_PART_BYTES).clamp(1, most));
+        now.latest().plus_micros(self.config.lease_ms * 1_000 * factor as u64)
     }
 
     /// Sends the part of a snapshot that the server has read.
@@ -134,7 +138,7 @@ impl Replica {
     ) {
         let ChunkId { snapshot: id, index } = id.into();
         let ChunkContent { data, last } = content.into();
-        let again_after = self.again_after(now);
+        let again_after = self.again_after(now, Some(data.len()));
         let Role::Leader(leading) = &mut self.role else { return out.forget.push(id) };
         let ballot = leading.ballot;
         let found = leading.peers.iter_mut().find_map(|(node, peer)| {
@@ -189,7 +193,7 @@ impl Replica {
     /// acknowledged. If a member has been silent for too long, its transfer restarts with a new
     /// snapshot.
     pub(crate) fn send_chunks(&mut self, now: Interval, out: &mut Output) {
-        let again_after = self.again_after(now);
+        let again_after = self.again_after(now, None);
         let patience_us = PATIENCE_LEASES * self.config.lease_ms * 1_000;
         let configuration = self.acceptor.log.configuration();
         let Role::Leader(leading) = &mut self.role else { return };

@@ -130,6 +130,8 @@ mod transfer;
 
 pub use acceptor::{HardState, Repair};
 pub use ballot::Position;
+#[doc(hidden)]
+pub use catch_up::SNAPSHOT_PART_BYTES;
 pub use config::{Config, Limits};
 pub use configuration::{Configuration, Member, Wanted};
 pub use message::{

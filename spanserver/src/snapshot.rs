@@ -7,7 +7,7 @@ use crate::meta;
 use crate::storage::{Engine, Pinned, StorageError, WriteOp};
 use bytes::Bytes;
 use parking_lot::Mutex;
-use paxos::{Base, ChunkContent, ChunkId, ChunkWanted, SnapshotId};
+use paxos::{Base, ChunkContent, ChunkId, ChunkWanted, SNAPSHOT_PART_BYTES, SnapshotId};
 use proto::command::{PrepareRecord, Retention};
 use proto::round_trip::window_factor;
 use proto::stamp::Stamps;
@@ -20,8 +20,6 @@ use truetime::Timestamp;
 use txn::server::staged::{AllStaged, Staged};
 use txn::server::{Holdings, OutcomeRecord, Replicated};
 
-/// The approximate size of a part in bytes. One part is in flight, so it grows with the round trip.
-const PART_BYTES: usize = 512 << 10;
 /// Maximum number of meta records per part.
 const PART_RECORDS: usize = 4_096;
 
@@ -125,7 +123,7 @@ impl Pins {
         let view = match self.views.entry((group, wanted.id)) {
             std::collections::btree_map::Entry::Occupied(view) => view.into_mut(),
             std::collections::btree_map::Entry::Vacant(position) => {
-                let part_bytes = PART_BYTES * window_factor(self.round_trip) as usize;
+                let part_bytes = SNAPSHOT_PART_BYTES * window_factor(self.round_trip) as usize;
                 position.insert(Arc::new(Mutex::new(View::pin(engine, group, part_bytes)?)))
             }
         };
@@ -310,7 +308,9 @@ mod tests {
             pins.set_round_trip(Duration::from_millis(round_trip_ms));
             let id = SnapshotId { ballot: Ballot::default(), number };
             match pins.read_chunk(&engine, group, ChunkWanted { id, index: 0, empty: false }) {
-                Ok(chunk) => (chunk.content.data.len() + PART_BYTES / 2) / PART_BYTES,
+                Ok(chunk) => {
+                    (chunk.content.data.len() + SNAPSHOT_PART_BYTES / 2) / SNAPSHOT_PART_BYTES
+                }
                 _ => panic!("the part was not read"),
             }
         };
