@@ -247,8 +247,12 @@ impl World {
         let is_intact = |other: &NodeId| !self.is(*other, |of| of.damaged.contains_key(&group));
         let last = |node| self.replica(node, group).map(|replica| replica.slots().last);
         let longest = self.node_ids().into_iter().filter_map(last).max();
-        let mut others = self.members(group).into_iter().filter(|other| *other != node);
-        let is_spare = others.any(|other| is_intact(&other) && last(other) == longest);
+        let members = self.members(group);
+        // A stopped member may have a longer log. Only one damaged tablet is safe then.
+        let is_known =
+            members.iter().all(|member| last(*member).is_some()) || members.iter().all(is_intact);
+        let mut others = members.into_iter().filter(|other| *other != node);
+        let is_spare = is_known && others.any(|other| is_intact(&other) && last(other) == longest);
         if self.faults.injecting && is_spare && is_intact(&node) {
             self.note(|| format!("a block of {group} on {node} is damaged"));
             self.patient(node).damaged.insert(group, false);
