@@ -49,10 +49,14 @@ use std::process::ExitCode;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-/// The global allocator. On Linux, RocksDB uses it too, because the `mimalloc` crate also defines
-/// `malloc` and `operator new`.
-#[global_allocator]
+/// On Linux, the `mimalloc` crate defines `malloc` and `operator new`, so RocksDB uses it too. Rust
+/// also calls that `malloc`, because this type takes the slower path for aligned blocks.
+#[cfg_attr(not(target_os = "linux"), global_allocator)]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// Makes every linker take the library.
+#[used]
+static LINKED: &(dyn std::alloc::GlobalAlloc + Sync) = &ALLOCATOR;
 
 /// A database with external consistency: SQL over Paxos groups, two-phase commit and bounded
 /// clocks.
