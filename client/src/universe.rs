@@ -11,7 +11,7 @@ use proto::seal::fingerprint;
 use proto::{GroupId, NodeId};
 use spanserver::Settings;
 use spanserver::runtime::{InProcess, Node, NodeConfig, TokioClock, readers_for_all_cores};
-use spanserver::storage::{Engine, Rocks, StorageError};
+use spanserver::storage::{CacheLimits, Engine, Rocks, StorageError};
 use sql::{Database, Databases, ErrorKind, MAIN, SqlError};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
@@ -47,6 +47,7 @@ pub struct Builder {
     clock_faults_allowed: bool,
     clock_wait: Option<Duration>,
     on_wait: Option<fn(&str)>,
+    caches: CacheLimits,
 }
 
 impl Builder {
@@ -112,6 +113,13 @@ impl Builder {
     /// Sets a callback that receives a message for the user if opening the universe has to wait.
     pub fn on_wait(mut self, tell: fn(&str)) -> Builder {
         self.on_wait = Some(tell);
+        self
+    }
+
+    /// Sets the memory for the caches of each server.
+    #[doc(hidden)]
+    pub fn caches(mut self, limits: CacheLimits) -> Builder {
+        self.caches = limits;
         self
     }
 
@@ -239,6 +247,7 @@ impl Universe {
         let folders = (1..=description.replicas).map(|node| folder.node(node)).collect();
         let key = folder.certificate_key()?;
         let engines = open_engines(folders)?;
+        engines.iter().for_each(|engine| engine.limit_caches(builder.caches));
         let key_fingerprint = fingerprint(&key);
         if existing.is_none() {
             engines.iter().try_for_each(|engine| check_unused(engine, path))?;

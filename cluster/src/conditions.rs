@@ -216,15 +216,7 @@ impl Inner {
                 page += &format!("{}meridian_{name} {}\n", family(name, help), time.as_secs());
             }
         }
-        let cache = self.node.engine().map(|engine| engine.cache_stats()).unwrap_or_default();
-        for (name, kind, help, value) in [
-            ("bytes", "gauge", "The memory of the cache of rows.", cache.bytes as u64),
-            ("hits_total", "counter", "Reads that it has answered alone.", cache.hits),
-            ("misses_total", "counter", "Reads that have needed RocksDB.", cache.misses),
-        ] {
-            let name = format!("meridian_row_cache_{name}");
-            page += &format!("# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {value}\n");
-        }
+        page += &crate::metrics::row_cache(&self.node);
         for (name, help, value) in self.root.time.iter().flat_map(|time| time.gauges()) {
             page.extend(
                 value.map(|value| format!("{}meridian_{name} {value}\n", family(name, help))),

@@ -148,6 +148,6 @@ impl Observed for Embedded {
     }
 
     fn more_metrics(&self) -> BoxFuture<'_, String> {
-        self.program.metrics()
+        self.program.metrics().map(|more| crate::metrics::row_cache(&self.nodes[0]) + &more).boxed()
     }
 }

@@ -14,6 +14,7 @@ use metrics::{Label, counter, describe_counter, describe_gauge, gauge, with_loca
 use metrics_exporter_prometheus::PrometheusBuilder;
 use proto::control::{NodeReport, PeerReport};
 use proto::request::GroupStatus;
+use spanserver::runtime::Node;
 use truetime::{Interval, Timestamp};
 
 /// Returns the page with all of the node's metrics, in the Prometheus text format.
@@ -40,6 +41,21 @@ pub fn render(
         }
     });
     recorder.handle().render()
+}
+
+/// Returns the metrics of a node's cache of rows.
+pub(crate) fn row_cache(node: &Node) -> String {
+    let cache = node.engine().map(|engine| engine.cache_stats()).unwrap_or_default();
+    let metrics = [
+        ("bytes", "gauge", "The memory of the cache of rows.", cache.bytes as u64),
+        ("hits_total", "counter", "Reads that the cache of rows has answered alone.", cache.hits),
+        ("misses_total", "counter", "Reads that have needed RocksDB.", cache.misses),
+    ];
+    let text = |(name, kind, help, value): (&str, &str, &str, u64)| {
+        let name = format!("meridian_row_cache_{name}");
+        format!("# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {value}\n")
+    };
+    metrics.map(text).concat()
 }
 
 /// Returns the metric that counts replicas whose rows differ from those of the majority.

@@ -91,6 +91,14 @@ pub struct Arguments {
     #[arg(long = "query-disk-mib", value_name = "N", default_value = "16384")]
     #[arg(value_parser = super::server::query_disk)]
     query_disk: usize,
+    /// Keep this many MiB of rows and of blocks of files in memory.
+    #[arg(long = "cache-mib", value_name = "N", default_value = "256")]
+    #[arg(value_parser = super::server::query_memory)]
+    cache: usize,
+    /// Give this share of --cache-mib to rows; 0 switches their cache off.
+    #[arg(long, value_name = "N", default_value = "50")]
+    #[arg(value_parser = super::server::row_cache_percent)]
+    row_cache_percent: u64,
     /// Refuse the statements and requests that Cloud Spanner refuses, and enforce its limits.
     #[arg(long)]
     strict: bool,
@@ -171,7 +179,8 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
             (Some(temporary), folder)
         }
     };
-    let universe = Universe::open(&folder).await.map_err(data::refused)?;
+    let caches = super::server::caches(arguments.cache, arguments.row_cache_percent);
+    let universe = Universe::builder().caches(caches).open(&folder).await.map_err(data::refused)?;
     let threads = Threads::for_statements().map_err(Exit::failed)?;
     let guard = embedded_guard(&universe);
     threads.handle().spawn(guard.clone().follow());

@@ -105,3 +105,20 @@ async fn a_running_emulator_has_metrics_and_can_be_backed_up() {
     read.args(["sql", "--format=csv", "--database=shop", "--data", &path("copy")]);
     assert_eq!(run(read.args(["-e", "SELECT a FROM t"])).ok(), "a\n1\n2\n");
 }
+
+#[test]
+fn the_cache_of_rows_has_metrics_and_can_be_switched_off() {
+    let cached_bytes = |percent: &str| -> u64 {
+        let (folder, pages) = (tempfile::tempdir().expect("a temporary folder"), free_port());
+        let mut command = meridian();
+        command.args(["emulator", "--host-port=127.0.0.1:0", "--rest-port=0", "--create", SHOP]);
+        command.args(["--row-cache-percent", percent, &format!("--http=127.0.0.1:{pages}")]);
+        let mut emulator = Process::start(command.env("TMPDIR", folder.path()));
+        assert_eq!(emulator.line().as_deref(), Some("Cloud Spanner emulator running."));
+        let page = http(pages, "GET /metrics", &["Host: x"]);
+        let value = page.lines().find_map(|line| line.strip_prefix("meridian_row_cache_bytes "));
+        value.expect("a gauge").parse().expect("a number")
+    };
+    assert!(cached_bytes("50") > 0);
+    assert_eq!(cached_bytes("0"), 0);
+}

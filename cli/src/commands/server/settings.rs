@@ -97,7 +97,7 @@ impl Settings {
             query_disk: parser.required("query-disk-mib", query_disk)?,
             caches: caches(
                 parser.required("cache-mib", query_memory)?,
-                parser.required("row-cache-percent", |text| number(text, 0..=90))?,
+                parser.required("row-cache-percent", row_cache_percent)?,
             ),
             disk_reserve: parser
                 .optional("disk-reserve-mib", |text| Ok(number(text, 0..=1 << 40)? << 20))?,
@@ -311,7 +311,13 @@ pub fn query_disk(text: &str) -> Result<usize, String> {
     Ok(usize::try_from(mib << 20).unwrap_or(usize::MAX))
 }
 
-fn caches(bytes: usize, percent_of_rows: u64) -> CacheLimits {
+/// Parses the share of rows in the caches.
+pub fn row_cache_percent(text: &str) -> Result<u64, String> {
+    number(text, 0..=90)
+}
+
+/// Divides the memory of the caches.
+pub fn caches(bytes: usize, percent_of_rows: u64) -> CacheLimits {
     let rows = bytes / 100 * percent_of_rows as usize;
     CacheLimits { rows, blocks: bytes - rows }
 }
