@@ -76,8 +76,8 @@ async fn measure(backend: &Backend, arguments: &Arguments) -> Result<(), Exit> {
     println!("{}", backend.headline().await?);
     println!("rows            {}", forum.origin());
     let store = backend.load(forum).await?;
-    let time_clients = async |statement, count| {
-        let clients = warm_up(&store, forum, statement, count).await.map_err(failed)?;
+    let time_clients = async |statement, seeds| {
+        let clients = warm_up(&store, forum, statement, seeds).await.map_err(failed)?;
         let start =
             |until| clients.into_iter().map(|client| client.repeat(statement, until)).collect();
         time(statement, arguments, start).await
@@ -91,10 +91,10 @@ async fn measure_sqlite(folder: &Path, arguments: &Arguments) -> Result<(), Exit
     println!("SQLite          {}", rusqlite::version());
     println!("rows            {}", forum.origin());
     let file = sqlite::File::load(folder, forum).map_err(failed)?;
-    let time_threads = async |statement, count| {
+    let time_threads = async |statement, seeds: Seeds| {
         let start = |until| {
             let mut tasks = Tasks::new();
-            for seed in 1..=u64::from(count) {
+            for seed in seeds {
                 let file = file.clone();
                 tasks.spawn_blocking(move || file.repeat(statement, Random(seed), until));
             }
@@ -105,17 +105,23 @@ async fn measure_sqlite(folder: &Path, arguments: &Arguments) -> Result<(), Exit
     report(results, arguments, time_threads).await
 }
 
+/// One seed for each client. No two measurements share one, or the second would find all its rows
+/// in a cache.
+type Seeds = std::ops::Range<u64>;
+
 /// Measures each statement with each number of clients.
 async fn report(
     mut results: Results<'_>,
     arguments: &Arguments,
-    measure: impl AsyncFn(Statement, u16) -> Result<Measurement, Exit>,
+    measure: impl AsyncFn(Statement, Seeds) -> Result<Measurement, Exit>,
 ) -> Result<(), Exit> {
     println!();
     println!("{HEADER}");
+    let mut seeds = 0..1;
     for count in &arguments.clients {
         for statement in &arguments.statements {
-            let measured = measure(*statement, *count).await?;
+            seeds = seeds.end..seeds.end + u64::from(*count);
+            let measured = measure(*statement, seeds.clone()).await?;
             println!("{}", line(&measured));
             results.add(measured);
         }
@@ -123,22 +129,22 @@ async fn report(
     results.end()
 }
 
-/// Returns `count` clients that have prepared and run the statement.
+/// Returns clients that have prepared and run the statement.
 async fn warm_up(
     store: &Store,
     forum: Forum,
     statement: Statement,
-    count: u16,
+    seeds: Seeds,
 ) -> Result<Vec<Client>, Error> {
     let sql = "SELECT COALESCE(MAX(id), 0) FROM comments";
     let [last] = store.connect().await?.row(sql, &Params::new()).await?;
     let last_comment = Arc::new(AtomicI64::new(integer(&last)?));
     let mut clients = Vec::new();
-    for number in 0..count {
+    for seed in seeds {
         let mut client = Client {
             connection: store.connect().await?,
             forum,
-            random: Random(u64::from(number) + 1),
+            random: Random(seed),
             last_comment: last_comment.clone(),
         };
         for _ in 0..WARM_UP_RUNS {

@@ -8,8 +8,8 @@ use rusqlite::Connection;
 use rusqlite::types::ValueRef;
 use sql::{Row, Value};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 /// The types of GoogleSQL that the forum uses, and their names in SQLite.
@@ -28,6 +28,8 @@ pub struct File {
     path: PathBuf,
     forum: Forum,
     last_comment: Arc<AtomicI64>,
+    /// The connections of earlier measurements. Each has its own cache of pages.
+    idle: Arc<Mutex<Vec<Connection>>>,
 }
 
 impl File {
@@ -35,7 +37,7 @@ impl File {
     pub fn load(folder: &Path, forum: Forum) -> Result<File, Error> {
         std::fs::create_dir_all(folder).map_err(refused)?;
         let path = folder.join(format!("{}.sqlite", Forum::NAME));
-        let file = File { path, forum, last_comment: Arc::default() };
+        let file = File { path, forum, last_comment: Arc::default(), idle: Arc::default() };
         let drops = TABLES.map(|table| format!("DROP TABLE IF EXISTS {table};")).concat();
         let translate = |sql: String, (ours, theirs): &(&str, &str)| sql.replace(ours, theirs);
         let schema = TYPES.iter().fold(Forum::SCHEMA.to_owned(), translate);
@@ -62,14 +64,15 @@ impl File {
         Ok(connection)
     }
 
-    /// Runs the statement at least once on a new connection, and returns the latencies.
+    /// Runs the statement at least once, and returns the latencies.
     pub fn repeat(
         &self,
         statement: Statement,
         mut random: Random,
         until: Instant,
     ) -> Result<Vec<Duration>, Error> {
-        let connection = self.connect()?;
+        let idle = self.idle.lock().map_err(refused)?.pop();
+        let connection = idle.map_or_else(|| self.connect(), Ok)?;
         let mut prepared = connection.prepare(statement.sql()).map_err(refused)?;
         let mut latencies = Vec::new();
         while latencies.is_empty() || Instant::now() < until {
@@ -78,6 +81,8 @@ impl File {
             trial.check(&run(&mut prepared, &trial.params)?)?;
             latencies.push(began.elapsed());
         }
+        drop(prepared);
+        self.idle.lock().map_err(refused)?.push(connection);
         Ok(latencies)
     }
 }
