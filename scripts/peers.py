@@ -9,6 +9,7 @@ import contextlib
 import csv
 import gzip
 import io
+import itertools
 import json
 import os
 import pathlib
@@ -25,6 +26,8 @@ import tempfile
 import textwrap
 import time
 import urllib.request
+from collections.abc import Callable
+from functools import partial
 
 sys.dont_write_bytecode = True
 import peers_summary
@@ -63,8 +66,13 @@ SQLITE_ROWS = [(f"embedded {text}, {clients} client{'s' * (clients > 1)}", (work
                for work, text in STATEMENTS.items() for clients in SQLITE_CLIENTS]
 PGBENCH_ROWS = [
     ("`pgbench -S`, 16 clients, one server", ("select-only", 16), ("PostgreSQL", "select-only", 16)),
-    ("`pgbench`, TPC-B, 16 clients, three servers", ("tpcb-like", 16), ("PostgreSQL", "tpcb-like", 16)),
+    *((f"`pgbench`, {level.upper()}, 16 clients, three servers", (level, 16), ("PostgreSQL", level, 16))
+      for level in ("read committed", "serializable")),
 ]
+README_ROWS = [PGBENCH_ROWS[0], PGBENCH_ROWS[1], ROWS[6], ROWS[8], ROWS[9], ROWS[13], ROWS[2], SQLITE_ROWS[0]]
+# An embedded database opens anew in each round. The first run of a query fills its caches.
+WARMED_STATEMENTS = ["--statements", "select,select,join,join,page,page,update,insert"]
+QUERY_RUNS = 3
 PGBENCH_SCALE = 10
 TPCC_CLIENTS = (1, 8)
 TPCC_REPLICATED = ["--warehouses", 4, "--clients", 16]
@@ -171,20 +179,44 @@ class Speeds:
 
     def __init__(self, options, folder):
         self.options, self.folder, self.all = options, folder, {}
+        self.is_warming = False
+
+    @property
+    def seconds(self) -> int:
+        return (self.options.seconds + 1) // 2 if self.is_warming else self.options.seconds
+
+    def in_turn(self, *sides: Callable[[], object], warms: bool = True) -> None:
+        """Runs each side once to warm it, and then once in each round. The order changes each time."""
+        for number in range(-warms, self.options.rounds):
+            self.is_warming = number < 0
+            for side in reversed(sides) if number % 2 else sides:
+                side()
 
     def add(self, program, work, clients, per_second, p50_ms):
-        self.all.setdefault((program, work, clients), []).append((per_second, p50_ms))
+        if not self.is_warming:
+            say(f"  {program}, {work}, {clients}: {per_second:,.1f}/s, {p50_ms:.3f} ms")
+            self.all.setdefault((program, work, clients), []).append((per_second, p50_ms))
+
+    def ratios(self, ours: tuple[str, int], theirs: tuple[str, str, int]) -> list[float]:
+        """The ratio of operations per second in each round."""
+        rounds = zip(self.all[("Meridian", *ours)], self.all[theirs], strict=True)
+        return [mine[0] / other[0] for mine, other in rounds]
 
     def results(self, *arguments):
         """Runs `meridian bench`, and returns its results."""
         file = self.folder / "results.jsonl"
         run([self.options.meridian, "bench", *arguments, "--results", file])
-        return [json.loads(line) for line in file.read_text().splitlines()]
+        last = {(one["work"], one["clients"]): one for one in map(json.loads, file.read_text().splitlines())}
+        return list(last.values())
 
     def bench(self, program, *arguments):
         """Runs `meridian bench`, and adds its results."""
         for one in self.results(*arguments):
             self.add(program, one["work"], one["clients"], one["per_second"], one["p50_ms"])
+
+    def side(self, program: str, *arguments: object) -> Callable[[], None]:
+        """A side for `in_turn`, which runs `meridian bench` for the time of a round."""
+        return lambda: self.bench(program, *arguments, "--seconds", self.seconds)
 
     def median(self, program, work, clients):
         """The result of the median round; None if the work was not measured."""
@@ -301,7 +333,7 @@ class Postgres:
 
     def load(self, speeds, work, script):
         """Runs a statement with pgbench, which writes the latency of each transaction to a log."""
-        seconds, logs = speeds.options.seconds, speeds.folder / "pgbench"
+        seconds, logs = speeds.seconds, speeds.folder / "pgbench"
         for clients in CLIENTS:
             logs.mkdir()
             (logs / "script.sql").write_text(script)
@@ -360,8 +392,6 @@ def compare_queries(speeds, postgres):
     run([options.meridian, "bench", "queries", "--data", universe, "--scale", options.scale, "--runs", 1,
          options.flights])
     run([options.meridian, "admin", "compact", "--data", universe])
-    speeds.bench("Meridian", "queries", "--data", universe, "--scale", options.scale, "--runs",
-                 options.rounds, "--answers", found, options.flights)
     for database in ("flights", "tpch"):
         dump = folder / database
         run([options.meridian, "dump", "--data", universe, "--database", f"bench-{database}", "--csv", dump])
@@ -370,23 +400,30 @@ def compare_queries(speeds, postgres):
     for database in ("flights", "tpch"):
         postgres.sql("VACUUM ANALYZE", database)
 
-    different, totals = [], [0, 0]
-    for line in found.read_text().splitlines():
-        answer = json.loads(line)
-        database, name = answer["query"].split()
-        query = statement(database, name).replace("@scale", str(options.scale))
-        rows, took = postgres.ask(database, query, options.rounds)
-        speeds.add("PostgreSQL", answer["query"], 1, 1000 / took, took)
+    different = set()
+
+    def add(program: str, times: dict[str, float]) -> None:
+        for name, took in (times | {"queries": sum(times.values())}).items():
+            speeds.add(program, name, 1, 1000 / took, took)
+
+    def ours() -> None:
+        results = speeds.results("queries", "--data", universe, "--scale", options.scale, "--runs", QUERY_RUNS,
+                                 "--answers", found, options.flights)
         # Compare the medians. The rate of `meridian bench` is a mean, and includes the cold first run.
-        ours = speeds.median("Meridian", answer["query"], 1)[1]
-        speeds.all["Meridian", answer["query"], 1] = [(1000 / ours, ours)]
-        totals[0] += ours
-        totals[1] += took
-        if not same(answer["rows"], rows):
-            different.append(answer["query"])
-    for program, total in zip(("Meridian", "PostgreSQL"), totals):
-        speeds.add(program, "queries", 1, 1000 / total, total)
-    return different
+        add("Meridian", {one["work"]: one["p50_ms"] for one in results})
+
+    def theirs() -> None:
+        times = {}
+        for answer in map(json.loads, found.read_text().splitlines()):
+            database, name = answer["query"].split()
+            query = statement(database, name).replace("@scale", str(options.scale))
+            rows, times[answer["query"]] = postgres.ask(database, query, QUERY_RUNS)
+            if not same(answer["rows"], rows):
+                different.add(answer["query"])
+        add("PostgreSQL", times)
+
+    speeds.in_turn(ours, theirs, warms=False)
+    return sorted(different)
 
 
 def statement(database, name):
@@ -417,7 +454,7 @@ def compare_processor_time(servers, speeds):
              "|---|---|---|---|"]
     for rows in (options.rows, 10 * options.rows):
         say(f"prepared statements, {rows:,} rows")
-        row = side_by_side(speeds, postgres, "statements", "--rows", rows)
+        row = side_by_side(speeds, postgres, "statements", "--rows", rows, *WARMED_STATEMENTS)
         lines += [row(f"{text}, {rows:,} rows", work, 1) for work, text in STATEMENTS.items()]
     say("transactions derived from TPC-C")
     row = side_by_side(speeds, postgres, "tpcc", "--warehouses", options.warehouses,
@@ -435,21 +472,21 @@ def side_by_side(speeds, postgres, *workload):
     """Runs all rounds of a workload on both sides. Returns a function that formats a row of the table."""
     universe, ours, theirs = speeds.folder / "embedded", [], []
     workload = [*workload, "--seconds", speeds.options.seconds]
-    for _ in range(speeds.options.rounds):
-        ours += speeds.results(*workload, "--data", universe)
-        theirs += speeds.results(*workload, *postgres.flags())
+    speeds.in_turn(lambda: ours.extend(speeds.results(*workload, "--data", universe)),
+                   lambda: theirs.extend(speeds.results(*workload, *postgres.flags())), warms=False)
     shutil.rmtree(universe)
 
     def cell(results, field, work, clients):
-        found = sorted((one[field], one["per_second"], one["p50_ms"]) for one in results
-                       if (one["work"], one["clients"]) == (work, clients))
-        cpu_us, per_second, p50_ms = found[(len(found) - 1) // 2]
-        return cpu_us, f"{cpu_us:,.0f} µs, {per_second:,.0f}/s, {p50_ms:.2f} ms"
+        found = [(one[field], one["per_second"], one["p50_ms"]) for one in results
+                 if (one["work"], one["clients"]) == (work, clients)]
+        cpu_us, per_second, p50_ms = statistics.median_low(found)
+        return [one[0] for one in found], f"{cpu_us:,.0f} µs, {per_second:,.0f}/s, {p50_ms:.2f} ms"
 
     def row(text, work, clients):
         our_us, our_cell = cell(ours, "cpu_us", work, clients)
         their_us, their_cell = cell(theirs, "server_cpu_us", work, clients)
-        return f"| {text} | {our_cell} | {their_cell} | {our_us / their_us:.2f} |"
+        ratios = [mine / other for mine, other in zip(our_us, their_us, strict=True)]
+        return f"| {text} | {our_cell} | {their_cell} | {peers_summary.spread(ratios)} |"
     return row
 
 
@@ -459,11 +496,10 @@ def side_by_side(speeds, postgres, *workload):
 def compare_sqlite(speeds: Speeds) -> None:
     """Runs prepared statements in an embedded universe and in SQLite, in turn."""
     options = speeds.options
-    workload = ["statements", "--rows", options.rows, "--seconds", options.seconds,
+    workload = ["statements", "--rows", options.rows, *WARMED_STATEMENTS,
                 "--clients", ",".join(map(str, SQLITE_CLIENTS))]
-    for _ in range(options.rounds):
-        speeds.bench("Meridian", *workload, "--data", speeds.folder / "beside-sqlite")
-        speeds.bench("SQLite", *workload, "--sqlite", speeds.folder / "sqlite")
+    speeds.in_turn(speeds.side("Meridian", *workload, "--data", speeds.folder / "beside-sqlite"),
+                   speeds.side("SQLite", *workload, "--sqlite", speeds.folder / "sqlite"), warms=False)
 
 
 # ------------------------------------------------------------------------------------------- pgbench
@@ -473,18 +509,24 @@ def pgbench(speeds: Speeds, work: str, urls: dict[str, str]) -> None:
     """Loads the tables of each program, and runs all rounds of one of pgbench's own scripts."""
     options, logs = speeds.options, speeds.folder / "pgbench"
     program = pathlib.Path(options.postgres) / "pgbench"
-    environment = os.environ | {"PGOPTIONS": "-c default_transaction_isolation=serializable"}
     for url in urls.values():
         run([program, "-i", "-I", "dtpg", "-s", PGBENCH_SCALE, url])
-    for name, url in options.rounds * list(urls.items()):
+    run([program, "-i", "-I", "v", urls["PostgreSQL"]])
+
+    def once(name: str, url: str, level: str) -> None:
+        environment = os.environ | {"PGOPTIONS": "-c default_transaction_isolation=" + level.replace(" ", "\\ ")}
         logs.mkdir()
         run([program, "-n", "-b", work, "-s", PGBENCH_SCALE, "-M", "prepared", "-c", 16, "-j", os.cpu_count(),
-             "-T", options.seconds, "--max-tries", 1000, "-l", url], cwd=logs, env=environment)
+             "-T", speeds.seconds, "--max-tries", 1000, "-l", url], cwd=logs, env=environment)
         # A transaction that has used up its tries has a word in place of its latency.
         fields = [line.split()[2] for log in logs.iterdir() for line in log.read_text().splitlines()]
         took = [int(field) for field in fields if field.isdigit()]
-        speeds.add(name, work, 16, len(took) / options.seconds, statistics.median(took) / 1000)
+        speeds.add(name, work if work == "select-only" else level, 16, len(took) / speeds.seconds,
+                   statistics.median(took) / 1000)
         shutil.rmtree(logs)
+
+    for level in ["read committed"] if work == "select-only" else ["read committed", "serializable"]:
+        speeds.in_turn(*(partial(once, name, url, level) for name, url in urls.items()))
 
 
 def compare_pgbench(servers: Servers, speeds: Speeds) -> list[str]:
@@ -505,8 +547,6 @@ def compare_pgbench(servers: Servers, speeds: Speeds) -> list[str]:
         pgbench(speeds, work, urls)
         servers.stop()
     lines: list[str] = table(PGBENCH_ROWS, speeds)
-    if options.document == DOCUMENT:
-        peers_summary.replace(DOCUMENT, lines, "pgbench")
     return lines
 
 
@@ -523,8 +563,7 @@ def find_emulator():
 
 def compare_emulators(servers, speeds, emulator):
     """Measures `meridian emulator` and Google's emulator, one after the other."""
-    ours = [speeds.options.meridian, "emulator"]
-    for program, command in (("Meridian", ours), ("emulator", [emulator])):
+    def once(program: str, *command: str) -> None:
         grpc, rest = free_ports(2)
         began = time.monotonic()
         servers.start(program, [*command, "--hostname", "127.0.0.1", "--grpc_port", grpc,
@@ -536,6 +575,8 @@ def compare_emulators(servers, speeds, emulator):
         speeds.bench(program, "spanner", "--connect", f"127.0.0.1:{grpc}", "--seconds",
                      speeds.options.seconds)
         servers.stop(1)
+    speeds.in_turn(partial(once, "Meridian", speeds.options.meridian, "emulator"),
+                   partial(once, "emulator", emulator), warms=False)
 
 
 # --------------------------------------------------------------------------------------------- table
@@ -550,22 +591,19 @@ def table(rows, speeds):
     lines = ["| work | Meridian | beside it | ratio |", "|---|---|---|---|"]
     for work, ours, theirs in rows:
         mine, other = speeds.median("Meridian", *ours), speeds.median(*theirs)
-        ratio = mine[0] / other[0]
+        ratio = peers_summary.spread(speeds.ratios(ours, theirs))
         lines.append(f"| {work} | {cell(mine)} | {theirs[0]} `{theirs[1]}`: {cell(other)} "
-                     f"| {ratio:.2f} |")
+                     f"| {ratio} |")
     return lines
 
 
 def summarize(speeds: Speeds) -> None:
     """Writes the chart, and the README's figures."""
-    def ratio(ours: tuple[str, int], theirs: tuple[str, str, int]) -> float:
-        return speeds.median("Meridian", *ours)[0] / speeds.median(*theirs)[0]
-    ratios = [(f"{work}: {theirs[0]}", ratio(ours, theirs)) for work, ours, theirs in ROWS + SQLITE_ROWS]
+    ratios = [(f"{work}: {theirs[0]}", statistics.median_low(speeds.ratios(ours, theirs)))
+              for work, ours, theirs in PGBENCH_ROWS + ROWS + SQLITE_ROWS]
     CHART.write_text(peers_summary.chart(ratios))
-    inserts, reads = ("INSERT", 64), ("strong", 64)
     peers_summary.replace(README, peers_summary.headline(
-        speeds.median("Meridian", *inserts)[0], ratio(inserts, ("PostgreSQL", *inserts)),
-        speeds.median("Meridian", *reads)[0], ratio(reads, ("etcd", "linearizable", 64))))
+        [(work, theirs[0], speeds.ratios(ours, theirs)) for work, ours, theirs in README_ROWS]))
 
 
 def quoted(settings):
@@ -592,7 +630,8 @@ def versions(options):
         "- With replicas, the workload derived from TPC-C has 4 warehouses of full size, and is serializable in both.",
         "- For the queries, both databases have an index on `lineitem (l_partkey, l_suppkey)`.",
         f"- Values of {VALUE_BYTES:,} bytes. Each figure is the median of {options.rounds} rounds of "
-        f"{options.seconds} s: operations per second, and the median latency.",
+        f"{options.seconds} s: operations per second, and the median latency. A ratio is the median of the "
+        "rounds' ratios, with the lowest and the highest.",
     ]
     return [textwrap.fill(line, 120, subsequent_indent="  ", break_on_hyphens=False) for line in lines]
 
@@ -615,29 +654,30 @@ def unpack(source, folder):
 def measure(servers, options):
     """Runs all rounds, and returns the lines for the document."""
     speeds, files = Speeds(options, servers.folder), unpack(options.flights, servers.folder)
-    about = versions(options)
+    about = [*versions(options), f"- The flights have {rows_of(files['flights']):,} rows, and TPC-H has scale {options.scale}."]
+    if not options.only_writes:
+        compare_pgbench(servers, speeds)
     say("starting PostgreSQL, etcd and Meridian")
     postgres = Postgres(servers, options, "postgres")
     postgres.add_standbys(servers)
     postgres.sql(POSTGRES_TABLES)
     etcd, cluster = start_etcd(servers, options), start_meridian(servers, options)
-    loads = ["--seconds", options.seconds, "--value-bytes", VALUE_BYTES]
+    loads = ["--value-bytes", VALUE_BYTES]
     reads, clients = [*loads, "--rows", ROWS_READ], ",".join(map(str, CLIENTS))
-    for number in range(options.rounds):
-        say(f"reads and writes, round {number + 1} of {options.rounds}")
-        if not options.only_writes:
-            speeds.bench("Meridian", "read", "--connect", cluster, "--readers", clients, *reads)
-            postgres.load(speeds, "SELECT", POSTGRES_SELECT)
-        speeds.bench("etcd", "etcd", "--connect", etcd, "--clients", clients, *reads)
-        speeds.bench("Meridian", "write", "--sql", "--connect", cluster, "--writers", clients, *loads)
-        postgres.load(speeds, "INSERT", POSTGRES_INSERT)
-        import_flights(speeds, cluster, files, number)
-        postgres.import_flights(speeds, files)
+    say("reads and writes")
+    readers = [partial(postgres.load, speeds, "SELECT", POSTGRES_SELECT),
+               speeds.side("Meridian", "read", "--connect", cluster, "--readers", clients, *reads)]
+    speeds.in_turn(*([] if options.only_writes else readers),
+                   speeds.side("etcd", "etcd", "--connect", etcd, "--clients", clients, *reads),
+                   speeds.side("Meridian", "write", "--sql", "--connect", cluster, "--writers", clients, *loads),
+                   partial(postgres.load, speeds, "INSERT", POSTGRES_INSERT))
+    say("imports")
+    numbers = itertools.count()
+    speeds.in_turn(lambda: import_flights(speeds, cluster, files, next(numbers)),
+                   partial(postgres.import_flights, speeds, files))
     say("transactions derived from TPC-C, with replicas")
-    tpcc = ["tpcc", *TPCC_REPLICATED, "--seconds", options.seconds]
-    for _ in range(options.rounds):
-        speeds.bench("Meridian", *tpcc, "--connect", cluster)
-        speeds.bench("PostgreSQL", *tpcc, *postgres.flags())
+    speeds.in_turn(speeds.side("Meridian", "tpcc", *TPCC_REPLICATED, "--connect", cluster),
+                   speeds.side("PostgreSQL", "tpcc", *TPCC_REPLICATED, *postgres.flags()))
     servers.stop(4)  # Meridian and etcd
     if options.only_writes:
         return [*table(WRITE_ROWS, speeds), "", *about]
@@ -645,11 +685,12 @@ def measure(servers, options):
     different = compare_queries(speeds, postgres)
     servers.stop()
 
-    lines = [*table(ROWS, speeds), ""]
+    lines = [*table(PGBENCH_ROWS + ROWS, speeds), ""]
     if different:
         lines += [f"These queries have different answers: {', '.join(different)}.", ""]
     if sys.platform == "linux":
         lines += [*compare_processor_time(servers, speeds), ""]
+        say("\n".join(lines))
     else:
         lines += ["Processor time was not compared, because that needs Linux.", ""]
     say("SQLite")
@@ -694,7 +735,7 @@ def main():
     parser.add_argument("--document", type=pathlib.Path, default=DOCUMENT)
     parser.add_argument("--only-queries", action="store_true", help="print them, and keep the document")
     parser.add_argument("--only-writes", action="store_true", help="print them, and keep the document")
-    parser.add_argument("--only-pgbench", action="store_true", help="write only its table")
+    parser.add_argument("--only-pgbench", action="store_true", help="print them, and keep the document")
     options = parser.parse_args()
     if options.document.read_text().count(BEGIN) != 1:
         sys.exit(f"peers: {options.document} has no line {BEGIN}")
@@ -705,9 +746,8 @@ def main():
         os.chmod(folder, 0o711)  # PostgreSQL may run as another user
         servers = Servers(pathlib.Path(folder))
         try:
-            if not (options.only_queries or options.only_writes):
-                print("\n".join(compare_pgbench(servers, Speeds(options, servers.folder))), flush=True)
             if options.only_pgbench:
+                print("\n".join(compare_pgbench(servers, Speeds(options, servers.folder))), flush=True)
                 return
             lines = (measure_queries if options.only_queries else measure)(servers, options)
         finally:

@@ -3,9 +3,9 @@
 import html
 import math
 import pathlib
-import textwrap
+import statistics
 
-BEGIN = "<!-- peers: begin -->"
+BEGIN, END = "<!-- peers: begin -->", "<!-- peers: end -->"
 # Pixels: a row's height, the place of the ratio 1, and the length of a factor of two.
 ROW, MIDDLE, DOUBLING = 22, 620, 45
 WIDTH = 860
@@ -41,19 +41,19 @@ def chart(ratios: list[tuple[str, float]]) -> str:
     return "\n".join(lines) + "\n"
 
 
-def headline(inserts: float, beside_postgres: float, reads: float, beside_etcd: float) -> list[str]:
-    """Returns the README's lines for the inserts and strong reads a second, and their ratios."""
-    text = (
-        f"Three servers and 64 clients share one small machine. They insert {round(inserts, -2):,.0f} rows of 1,000"
-        f" bytes a second, each in its own transaction: {beside_postgres:.1f} times as many as PostgreSQL with two"
-        f" standbys. They make {round(reads, -2):,.0f} strong reads a second: {beside_etcd:.1f} times as many as etcd."
-    )
-    return textwrap.wrap(text, 120)
+def spread(ratios: list[float]) -> str:
+    """Returns the median of the rounds, and their range."""
+    return f"{statistics.median_low(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})"
 
 
-def replace(document: pathlib.Path, lines: list[str], marker: str = "peers") -> None:
+def headline(rows: list[tuple[str, str, list[float]]]) -> list[str]:
+    """Returns the README's table. Each row has the work, the other program and the ratios."""
+    head = ["| work, on one small machine | beside | Meridian's relative speed, and its range |", "|---|---|---|"]
+    return head + [f"| {work} | {other} | {spread(ratios)} |" for work, other, ratios in rows]
+
+
+def replace(document: pathlib.Path, lines: list[str]) -> None:
     """Replaces the lines between the markers of a document."""
-    begin, end = f"<!-- {marker}: begin -->", f"<!-- {marker}: end -->"
-    before, rest = document.read_text().split(begin)
-    after = rest.split(end)[1]
-    document.write_text("\n".join([before + begin, "", *lines, "", end + after]))
+    before, rest = document.read_text().split(BEGIN)
+    after = rest.split(END)[1]
+    document.write_text("\n".join([before + BEGIN, "", *lines, "", END + after]))
