@@ -70,9 +70,8 @@ pub fn hash_of(values: &[Value]) -> u64 {
     let mut hasher = DefaultHasher::new();
     for value in values {
         match value {
-            // Adding zero turns negative zero into positive zero.
-            Value::Float64(float) => (float + 0.0).to_bits().hash(&mut hasher),
-            Value::Float32(float) => (float + 0.0).to_bits().hash(&mut hasher),
+            Value::Float64(float) => key_bits(*float).hash(&mut hasher),
+            Value::Float32(float) => key_bits(f64::from(*float)).hash(&mut hasher),
             Value::Int64(number) => number.hash(&mut hasher),
             Value::Timestamp(at) => at.hash(&mut hasher),
             Value::Date(days) => days.hash(&mut hasher),
@@ -81,6 +80,11 @@ pub fn hash_of(values: &[Value]) -> u64 {
         }
     }
     hasher.finish()
+}
+
+/// Both zeros are one key, and so are all NaNs.
+fn key_bits(float: f64) -> u64 {
+    if float.is_nan() { f64::NAN } else { float + 0.0 }.to_bits()
 }
 
 /// Rows to write in one transaction, plus any rejected rows from the same stretch of the file.

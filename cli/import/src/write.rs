@@ -95,9 +95,9 @@ impl Writer {
     /// Describes a row by its line and key: `line 4, id 1`.
     pub fn describe_row(&self, line: u64, key: &Key) -> String {
         let parts = self.columns.key.iter().zip(&key.values);
-        let parts =
-            parts.map(|(column, value)| format!("{} {value}", self.columns.targets[*column].name));
-        format!("line {line}, {}", parts.collect::<Vec<_>>().join(", "))
+        let parts = parts
+            .map(|(column, value)| format!(", {} {value}", self.columns.targets[*column].name));
+        format!("line {line}{}", parts.collect::<String>())
     }
 
     /// Writes rows in one transaction. With `collect_rejected`, a rejected batch is split

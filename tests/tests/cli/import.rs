@@ -104,6 +104,13 @@ fn the_last_line_with_a_key_wins() {
     assert_eq!(universe.query("SELECT id, word FROM things ORDER BY id"), ["7,late", "8,other"]);
 }
 
+#[test]
+fn floats_with_other_bits_can_be_one_key() {
+    let universe = Universe::with(1, "CREATE TABLE t (f FLOAT64, n INT64) PRIMARY KEY (f);");
+    universe.import("t", &universe.file("t.csv", "f,n\nNaN,1\n0,2\n-NaN,3\n-0.0,4\n")).ok();
+    assert_eq!(universe.query("SELECT n FROM t ORDER BY n"), ["3", "4"]);
+}
+
 /// I3. The file has just enough rows to be sorted.
 #[test]
 fn a_sorted_import_keeps_the_last_line_of_a_key_and_names_a_refused_line() {
