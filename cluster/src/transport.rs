@@ -52,9 +52,12 @@ impl NodeTransport {
     /// Returns the newest level that another node can read.
     ///
     /// # Errors
-    /// Same as [`control`](Self::control).
+    /// The node's own error, or `DeadlineExceeded`.
     pub async fn reads(&self, node: NodeId, within: Duration) -> Result<u32, Error> {
-        self.control(node, ControlRequest::Node, within).await?;
+        self.control(node, ControlRequest::Node, within).await.map_err(|error| match error {
+            Error::NotLeader { .. } => Error::DeadlineExceeded("no connection".into()),
+            other => other,
+        })?;
         Ok(self.target(node).map_or(0, |target| self.connections.speaks(&target)))
     }
 }

@@ -91,8 +91,9 @@ impl Control {
                 let raised: BoxFuture<'_, _> = control.any(ControlRequest::Raise(level)).boxed();
                 raised.await.map(drop).map_err(|error| {
                     let message = format!("the universe cannot use this feature yet: {error}");
-                    sql::Error::new(ErrorKind::Unavailable, message)
-                        .with_hint("nothing was changed; upgrade all servers, and try again")
+                    sql::Error::new(ErrorKind::Unavailable, message).with_hint(
+                        "nothing was changed; start or upgrade all servers, and try again",
+                    )
                 })
             }
             .boxed()

@@ -322,7 +322,13 @@ fn databases(server: &Server) -> Result<Arc<Databases>, Error> {
     let levels = server.levels();
     let raise: sql::Raise = Arc::new(move |level| {
         let levels = levels.clone();
-        Box::pin(async move { Ok(levels.raise(level).await?) })
+        Box::pin(async move {
+            levels.raise(level).await.map_err(|error| {
+                sql::Error::from(error)
+                    .within("the universe cannot use this feature yet")
+                    .with_hint("nothing was changed; start or upgrade all servers, and try again")
+            })
+        })
     });
     let databases = Databases::new(server.client(), sql::Options::shared(), Some(raise));
     let handle = server.handle();

@@ -63,6 +63,11 @@ impl Servers {
         (process, address)
     }
 
+    /// Kills the last server with `kill -9`.
+    pub fn kill_last(&mut self) {
+        self.running.pop().expect("a server runs").kill();
+    }
+
     /// Kills a server with `kill -9`, and restarts it at the same address.
     #[track_caller]
     pub fn restart(&mut self, node: u32, options: &[&str]) {
