@@ -15,8 +15,9 @@
 //! Voters may grant votes of different lengths, and may change them at any time. So each reply
 //! comes with the length of its vote, and the leader counts only that (L8).
 
+use crate::ballot::Position;
 use crate::config::Config;
-use crate::configuration::Configuration;
+use crate::log::Configured;
 use crate::message::Output;
 use crate::plants;
 use crate::replica::{Replica, Role};
@@ -33,17 +34,20 @@ pub(crate) struct Lease {
     pub start: Timestamp,
     /// For each voter, a time before which its vote does not expire (L2).
     votes: BTreeMap<NodeId, Timestamp>,
+    /// The configuration at the latest vote, and the end in it. Each step asks for that several times.
+    counted: Option<(Position, Timestamp)>,
 }
 
 impl Lease {
     pub fn new(start: Timestamp, votes: BTreeMap<NodeId, Timestamp>) -> Lease {
-        Lease { start, votes }
+        Lease { start, votes, counted: None }
     }
 
     /// Counts a vote that does not expire before `until`.
-    pub fn count(&mut self, voter: NodeId, until: Timestamp) {
-        let counted = self.votes.entry(voter).or_default();
-        *counted = until.max(*counted);
+    pub fn count(&mut self, voter: NodeId, until: Timestamp, in_force: &Configured) {
+        let vote = self.votes.entry(voter).or_default();
+        *vote = until.max(*vote);
+        self.counted = Some((in_force.at, self.end_of_quorum(in_force)));
     }
 
     fn vote_of(&self, voter: NodeId) -> Timestamp {
@@ -52,15 +56,25 @@ impl Lease {
 
     /// Returns when the lease ends, which is when the votes stop being a quorum. The lease is valid
     /// while `before(end)` holds (L2). `Timestamp::MIN` means that there is no lease.
-    pub fn end(&self, configuration: &Configuration) -> Timestamp {
-        configuration.reached(|voter| self.vote_of(voter))
+    pub fn end(&self, in_force: &Configured) -> Timestamp {
+        match self.counted {
+            Some((at, end)) if at == in_force.at => {
+                debug_assert_eq!(end, self.end_of_quorum(in_force));
+                end
+            }
+            _ => self.end_of_quorum(in_force),
+        }
+    }
+
+    fn end_of_quorum(&self, in_force: &Configured) -> Timestamp {
+        in_force.configuration.reached(|voter| self.vote_of(voter))
     }
 
     /// Returns the time after which the leader must step down. This is one lease period after the
     /// lease, or the vote on the leader's own disk, has expired. If the leader stayed on, its
     /// heartbeats would only keep another leader from being elected (P8).
-    pub fn step_down_after(&self, config: &Config, configuration: &Configuration) -> Timestamp {
-        self.end(configuration).min(self.vote_of(config.node)).plus_micros(config.lease_ms * 1_000)
+    pub fn step_down_after(&self, config: &Config, in_force: &Configured) -> Timestamp {
+        self.end(in_force).min(self.vote_of(config.node)).plus_micros(config.lease_ms * 1_000)
     }
 }
 
@@ -100,7 +114,7 @@ impl Replica {
     #[doc(hidden)]
     pub fn count_vote(&mut self, member: NodeId, until: Timestamp) {
         if let Role::Leader(leading) = &mut self.role {
-            leading.lease.count(member, until);
+            leading.lease.count(member, until, self.acceptor.log.in_force());
         }
     }
 

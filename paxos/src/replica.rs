@@ -244,8 +244,8 @@ impl Replica {
         }
         self.end_rest(now, out);
         if let Role::Leader(leading) = &self.role {
-            let configuration = self.acceptor.log.configuration();
-            let step_down = leading.lease.step_down_after(&self.config, configuration);
+            let in_force = self.acceptor.log.in_force();
+            let step_down = leading.lease.step_down_after(&self.config, in_force);
             if now.after(step_down) && now.after(self.patient_until) {
                 return self.follow(now, None, out);
             }
@@ -381,7 +381,7 @@ impl Replica {
     /// Returns when this leader's lease ends (L2). The lease is valid while `before(end)` holds.
     pub fn lease_end(&self) -> Option<Timestamp> {
         match &self.role {
-            Role::Leader(leading) => Some(leading.lease.end(self.acceptor.log.configuration())),
+            Role::Leader(leading) => Some(leading.lease.end(self.acceptor.log.in_force())),
             _ => None,
         }
     }

@@ -41,7 +41,8 @@ impl Replica {
         leading.renews_until = now.latest().plus_micros(2 * lease_us);
         self.patient_until = self.patient_until.max(leading.renews_until);
         if has_fault(plants::LAPSED_LEASE_SERVES) {
-            leading.lease.count(self.config.node, now.earliest().plus_micros(lease_us));
+            let until = now.earliest().plus_micros(lease_us);
+            leading.lease.count(self.config.node, until, self.acceptor.log.in_force());
         }
         self.own_accepted(now, out);
     }
