@@ -6,6 +6,7 @@ mod horizon;
 mod message;
 mod relay;
 mod retire;
+mod touched;
 
 pub use crate::released::Event;
 pub use answer::Answer;
@@ -33,6 +34,7 @@ use relay::Unrelayed;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
+use touched::Touched;
 use truetime::key::{Key, Tagger};
 use truetime::{Interval, Status, Timestamp};
 use txn::direct::DirectRead;
@@ -363,18 +365,18 @@ impl Server {
     pub fn advance(&mut self, now: Interval, inputs: impl IntoIterator<Item = Input>) -> Actions {
         let mut out = Output::default();
         let (mut scans, mut work) = (Vec::new(), 0);
-        let mut touched: BTreeMap<GroupId, GroupOutput> = BTreeMap::new();
+        let mut touched = Touched::default();
         self.set_pace(now);
         if std::mem::take(&mut self.clock_mended) {
             self.beats.clock_mended();
             let longest_ms = self.pacer.longest_ms;
             self.each_awake(|id, group| {
-                group.clock_mended(now, longest_ms, &mut out, touched.entry(id).or_default());
+                group.clock_mended(now, longest_ms, &mut out, touched.of(id));
             });
         }
         for id in self.wakes.due(now) {
             if let Some(group) = self.awake(id) {
-                group.tick(now, &mut out, touched.entry(id).or_default());
+                group.tick(now, &mut out, touched.of(id));
             }
         }
         for input in inputs {
@@ -382,22 +384,22 @@ impl Server {
                 Input::Persisted { batch } => self.persisted(now, batch, &mut out, &mut touched),
                 Input::ChunkRead(Chunk { group: id, id: chunk, base, content }) => {
                     if let Some(group) = self.awake(id) {
-                        group.chunk_read(now, chunk, base, content, touched.entry(id).or_default());
+                        group.chunk_read(now, chunk, base, content, touched.of(id));
                     }
                 }
                 Input::ReadDone { group: id, tag, found } => {
                     if let Some(group) = self.awake(id) {
-                        group.read_done(now, tag, found, &mut out, touched.entry(id).or_default());
+                        group.read_done(now, tag, found, &mut out, touched.of(id));
                     }
                 }
                 Input::ReadFailed(id, tag) => {
                     if let Some(group) = self.awake(id) {
-                        group.read_failed(now, tag, &mut out, touched.entry(id).or_default());
+                        group.read_failed(now, tag, &mut out, touched.of(id));
                     }
                 }
                 Input::Damaged(id) => {
                     if let Some(group) = self.awake(id) {
-                        group.damaged(now, touched.entry(id).or_default());
+                        group.damaged(now, touched.of(id));
                     }
                 }
                 Input::Retire => self.retire(now, &mut out, &mut touched),
@@ -405,17 +407,17 @@ impl Server {
                 Input::Call(id, call) => self.call(now, id, call, &mut out, &mut touched),
                 Input::ClientLeft(client) => self.each_awake(|id, group| {
                     if group.has_clients() {
-                        group.client_left(now, client, &mut out, touched.entry(id).or_default());
+                        group.client_left(now, client, &mut out, touched.of(id));
                     }
                 }),
             }
         }
-        self.beats.tick(now, touched.keys(), &mut self.beaten);
+        self.beats.tick(now, touched.ids(), &mut self.beaten);
         let Outcome { send, send_after, ops, wake } = std::mem::take(&mut self.beaten);
         for id in wake {
             if let Some(group) = self.awake(id) {
                 group.wake(now);
-                group.tick(now, &mut out, touched.entry(id).or_default());
+                group.tick(now, &mut out, touched.of(id));
             }
         }
         out.send.extend(send);
@@ -545,13 +547,7 @@ impl Server {
     }
 
     /// Sends the messages that waited for the disk.
-    fn persisted(
-        &mut self,
-        now: Interval,
-        batch: u64,
-        out: &mut Output,
-        touched: &mut BTreeMap<GroupId, GroupOutput>,
-    ) {
+    fn persisted(&mut self, now: Interval, batch: u64, out: &mut Output, touched: &mut Touched) {
         while let Some(held) = self.held.pop_front_if(|held| held.batch <= batch) {
             self.release(now, held.messages, out, touched);
         }
@@ -563,13 +559,13 @@ impl Server {
         id: RequestId,
         call: Call,
         out: &mut Output,
-        touched: &mut BTreeMap<GroupId, GroupOutput>,
+        touched: &mut Touched,
     ) {
         let to = call.group;
         self.awake(to);
         match self.groups.get_mut(&to) {
             Some(group) => {
-                group.request(now, id, call, &self.full, out, touched.entry(to).or_default());
+                group.request(now, id, call, &self.full, out, touched.of(to));
             }
             None => {
                 let error = Error::StaleRoute { descriptor: None };
@@ -584,7 +580,7 @@ impl Server {
         from: NodeId,
         envelope: Envelope,
         out: &mut Output,
-        touched: &mut BTreeMap<GroupId, GroupOutput>,
+        touched: &mut Touched,
     ) {
         let id = envelope.message.group();
         let me = self.node;
@@ -596,7 +592,7 @@ impl Server {
             Message::Beat(beat) => {
                 // Before the beat is answered, `beats` must know which groups woke up in this step,
                 // because they may have voted for another node (L1).
-                for id in touched.keys() {
+                for id in touched.ids() {
                     let asleep = self.groups.get(id).and_then(|group| group.replica().asleep());
                     self.beats.note(now, *id, asleep);
                 }
@@ -618,18 +614,18 @@ impl Server {
             Message::Beat(_) | Message::BeatTaken(_) => {}
             Message::Paxos { seat, message, .. } => {
                 let from = ReplicaId { node: from, seat };
-                group.paxos(now, from, message, vote_ms, out, touched.entry(id).or_default());
+                group.paxos(now, from, message, vote_ms, out, touched.of(id));
             }
             Message::AskMinNext { at, .. } => {
-                touched.entry(id).or_default();
+                touched.of(id);
                 group.asked(from, at);
             }
             Message::MinNext { ballot, word, .. } => {
-                let mine = touched.entry(id).or_default();
+                let mine = touched.of(id);
                 group.told(now, from, ballot, word, out, mine);
             }
             Message::Txn(message) if group.manager().serving().is_some() => {
-                group.peer(now, message, out, touched.entry(id).or_default());
+                group.peer(now, message, out, touched.of(id));
             }
             Message::Txn(message) => {
                 // A removed replica may remember an old leader forever, so trust its leader hint
@@ -667,7 +663,7 @@ impl Server {
         now: Interval,
         messages: Vec<Waiting>,
         out: &mut Output,
-        touched: &mut BTreeMap<GroupId, GroupOutput>,
+        touched: &mut Touched,
     ) {
         for (to, message) in messages {
             if to == self.node {
@@ -692,7 +688,7 @@ impl Server {
         } else {
             // No batch is pending, so send the messages now. They all come from `beats`, because in
             // this case `step` has already sent the groups' own messages.
-            let mut touched = BTreeMap::new();
+            let mut touched = Touched::default();
             self.release(now, after, out, &mut touched);
             assert!(touched.is_empty(), "all messages of groups were released");
         }

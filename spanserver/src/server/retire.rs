@@ -11,10 +11,8 @@
 //! server is asked to retire again, to make sure that it has stored the releases from the other
 //! servers.
 
-use super::{Output, Server};
-use crate::group::{Group, GroupOutput};
-use proto::GroupId;
-use std::collections::BTreeMap;
+use super::{Output, Server, Touched};
+use crate::group::Group;
 use truetime::Interval;
 
 impl Server {
@@ -26,12 +24,7 @@ impl Server {
         self.held.is_empty() && here.all(|replica| replica.has_retired())
     }
 
-    pub(super) fn retire(
-        &mut self,
-        now: Interval,
-        out: &mut Output,
-        touched: &mut BTreeMap<GroupId, GroupOutput>,
-    ) {
-        self.each_awake(|id, group| group.retire(now, out, touched.entry(id).or_default()));
+    pub(super) fn retire(&mut self, now: Interval, out: &mut Output, touched: &mut Touched) {
+        self.each_awake(|id, group| group.retire(now, out, touched.of(id)));
     }
 }
