@@ -23,6 +23,9 @@ use txn::direct::DirectRead;
 use txn::server::{Purpose, ReadJob, ReadTag, RequestId, Scan};
 use txn::sizes::Sizes;
 
+/// The time of the node, if its clock has a bound.
+type Reading = Result<Interval, ClockError>;
+
 /// The maximum time that the thread sleeps. It reads the clock after each sleep, so it quickly
 /// notices when the clock loses its bound (T5).
 const SLEEP_MAX: Duration = Duration::from_millis(100);
@@ -164,17 +167,20 @@ impl Shard {
         self.has_failed
     }
 
-    /// Whether another thread than the shard's own may step it now. Timers often write versions.
-    pub fn admits(&mut self, stepper: Stepper) -> bool {
-        self.is_sound() && (stepper == Stepper::Thread || self.now_before_timers().is_some())
+    /// Steps on another thread than the shard's own, or returns the event. A caller runs no timers,
+    /// because they often write versions.
+    pub fn try_step(&mut self, event: ShardEvent, stepper: Stepper) -> Option<ShardEvent> {
+        let now = self.now();
+        let has_no_timers = now.as_ref().is_ok_and(|now| !now.after(self.wake_after));
+        if !self.is_sound() || stepper != Stepper::Thread && !has_no_timers {
+            return Some(event);
+        }
+        self.step_at(now, vec![event], stepper);
+        None
     }
 
     fn is_sound(&self) -> bool {
         !self.has_failed && self.deferred.is_empty()
-    }
-
-    fn now_before_timers(&mut self) -> Option<Interval> {
-        self.now().ok().filter(|now| !now.after(self.wake_after))
     }
 
     /// Whether the engine has the versions of all steps.
@@ -184,7 +190,7 @@ impl Shard {
 
     /// Answers a read without a step, if it can (R15).
     pub fn try_read(&mut self, read: DirectRead<'_>) -> Option<Found> {
-        let now = self.now_before_timers()?;
+        let now = self.now().ok().filter(|now| !now.after(self.wake_after))?;
         if !self.is_sound() || !self.is_written() || self.clock_was_wrong {
             return None;
         }
@@ -203,8 +209,13 @@ impl Shard {
     }
 
     /// Processes events, and the timers that are due.
-    pub fn step(&mut self, events: Vec<ShardEvent>, stepper: Stepper) {
-        let Some(Admitted { now, inputs }) = self.admit(events) else { return };
+    pub fn step(&mut self, events: Vec<ShardEvent>) {
+        let now = self.now();
+        self.step_at(now, events, Stepper::Thread);
+    }
+
+    fn step_at(&mut self, now: Reading, events: Vec<ShardEvent>, stepper: Stepper) {
+        let Some(Admitted { now, inputs }) = self.admit(now, events) else { return };
         let (mut out, mut work) = (self.server.advance(now, inputs), 0);
         // Short reads finish immediately. A result that does not directly answer a client becomes
         // an event for another step. Loop until none is left, or a portion is done (Z1).
@@ -257,7 +268,7 @@ impl Shard {
         self.full_logs = (full, now.earliest().plus(Duration::from_secs(1)));
     }
 
-    fn now(&mut self) -> Result<Interval, ClockError> {
+    fn now(&mut self) -> Reading {
         let read = self.shared.clock.read();
         self.clock_was_wrong |= read.as_ref().is_err_and(|e| e.status == Status::Broken);
         read.map(|reading| {
@@ -273,8 +284,7 @@ impl Shard {
     /// from other nodes are dropped, and disk and reader events are deferred. To the other nodes
     /// the server appears paused: its leases expire and others take over. It resumes when the clock
     /// has a bound again. If the clock was wrong, everything that depends on it is discarded first.
-    fn admit(&mut self, events: Vec<ShardEvent>) -> Option<Admitted> {
-        let now = self.now();
+    fn admit(&mut self, now: Reading, events: Vec<ShardEvent>) -> Option<Admitted> {
         let mut admitted = std::mem::take(&mut self.deferred);
         for event in events {
             match event {

@@ -18,7 +18,7 @@ use proto::operation::{Call, Operation, Selection};
 use proto::request::Found;
 use proto::request::ReadSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::Instant;
 use txn::direct::DirectRead;
@@ -28,6 +28,8 @@ use txn::sizes::Sizes;
 const EVENT_KEYS: usize = 2;
 /// How far into the inbox a step looks for heartbeats and votes.
 const OVERTAKEN_MAX: usize = 4_096;
+/// A read looks so often whether another one has ended. That takes some tens of microseconds.
+const SPINS_MAX: usize = 500;
 
 /// A shard, and the events that wait for it.
 #[derive(Default)]
@@ -37,6 +39,8 @@ pub(super) struct Station {
     pub longest_step_us: AtomicU64,
     /// `None` while the node has no threads.
     shard: Mutex<Option<Shard>>,
+    /// Whether a read has the shard.
+    is_read: AtomicBool,
 }
 
 impl Station {
@@ -62,7 +66,7 @@ impl Station {
                 return drop(place.take());
             }
             let began = Instant::now();
-            shard.step(events, Stepper::Thread);
+            shard.step(events);
             self.longest_step_us.fetch_max(micros(began.elapsed()), Ordering::Relaxed);
             let sleep = shard.plan_sleep();
             leave(place);
@@ -72,9 +76,16 @@ impl Station {
 
     /// Answers a read if the shard is free and no event waits. Readers must not starve commits.
     pub fn try_read(&self, read: DirectRead<'_>) -> Option<Found> {
+        // Another read is short. Going through the inbox would send all later reads there too.
+        for _ in (0..SPINS_MAX).take_while(|_| self.is_read.load(Ordering::Relaxed)) {
+            std::hint::spin_loop();
+        }
         let (mut place, mut found) =
             (self.shard.try_lock().filter(|_| self.inbox.is_empty())?, None);
+        self.is_read.store(true, Ordering::Relaxed);
         ending_on_panic(|| found = place.as_mut().and_then(|shard| shard.try_read(read)));
+        drop(place);
+        self.is_read.store(false, Ordering::Relaxed);
         found
     }
 
@@ -82,10 +93,14 @@ impl Station {
     pub fn visit(&self, event: ShardEvent, stepper: Stepper) -> Option<ShardEvent> {
         let Some(mut place) = self.shard.try_lock() else { return Some(event) };
         let Some(shard) = place.as_mut() else { return Some(event) };
-        if !self.inbox.is_empty() || !shard.admits(stepper) {
+        if !self.inbox.is_empty() {
             return Some(event);
         }
-        ending_on_panic(|| shard.step(vec![event], stepper));
+        let mut declined = None;
+        ending_on_panic(|| declined = shard.try_step(event, stepper));
+        if declined.is_some() {
+            return declined;
+        }
         let is_needed = shard.needs_its_thread();
         leave(place);
         if is_needed {
