@@ -73,13 +73,23 @@ impl Contents {
         self.points.heats().chain(self.spans.heats()).for_each(|heat| _ = heat.lower(1));
     }
 
-    /// What a read at `at` finds for a key, if the cache knows that.
-    pub fn get(&self, group: GroupId, key: &[u8], at: Timestamp) -> Option<Option<Versioned>> {
+    /// What a read at `at` finds for a key, if the cache knows that. `near` is the span of the
+    /// read's previous key.
+    pub fn get<'c>(
+        &'c self,
+        (group, at): (GroupId, Timestamp),
+        key: &[u8],
+        near: &mut Option<&'c Span>,
+    ) -> Option<Option<Versioned>> {
         if let Some(row) = self.points.get(group, key) {
             return (row.0 <= at).then(|| Some(row.clone()));
         }
-        let (span, heat) = self.spans.at(group, key)?;
-        heat.raise();
+        if near.is_none_or(|span| !span.range.contains(key)) {
+            let (span, heat) = self.spans.at(group, key)?;
+            heat.raise();
+            *near = Some(span);
+        }
+        let span = (*near)?;
         match span.rows.search(key).ok().and_then(|index| span.rows.get(index)) {
             Some(row) => {
                 (row.written <= at).then(|| Some((row.written, Value::copy_from_slice(row.value))))

@@ -99,6 +99,12 @@ impl Fill {
         self.end_span(None, hidden);
     }
 
+    /// The rows that have entered spans so far.
+    #[cfg(not(target_family = "wasm"))]
+    pub fn kept_rows(&self) -> usize {
+        self.rows.len() + self.finds.spans.iter().map(|span| span.rows.len()).sum::<usize>()
+    }
+
     pub fn finish(mut self, is_long: bool) -> Finds {
         self.stop();
         Finds { is_long, ..self.finds }

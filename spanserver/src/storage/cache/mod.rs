@@ -141,6 +141,13 @@ impl Cache {
         CacheStats { bytes: self.contents.read().bytes(), hits, misses }
     }
 
+    /// Whether new rows are kept without evicting others.
+    #[cfg(not(target_family = "wasm"))]
+    pub fn has_room(&self) -> bool {
+        let contents = self.contents.read();
+        contents.bytes() < contents.sizes.limit / 8 * 7
+    }
+
     /// Lets long scans evict what two calls have found unused.
     #[cfg(not(target_family = "wasm"))]
     pub fn cool(&self) {
@@ -183,9 +190,9 @@ impl Cache {
         stored: impl Fn(&[&[u8]]) -> Result<Vec<Looked>, E>,
     ) -> Result<Vec<Option<Versioned>>, E> {
         let (contents, mut missing) = (self.contents.read(), Vec::new());
-        let (epoch, sizes) = (self.epoch(), contents.sizes);
+        let (epoch, sizes, mut near) = (self.epoch(), contents.sizes, None);
         let mut values = Vec::from_iter(keys.iter().enumerate().map(|(index, key)| {
-            contents.get(group, key.as_ref(), at).unwrap_or_else(|| {
+            contents.get((group, at), key.as_ref(), &mut near).unwrap_or_else(|| {
                 missing.push(index);
                 None
             })

@@ -100,6 +100,12 @@ impl<'r> Scanning<'r> {
         Continue(())
     }
 
+    /// Whether most of so many keys can enter the cache. Long ones and old versions cannot.
+    #[cfg(not(target_family = "wasm"))]
+    pub fn keeps_most_of(&self, keys: usize) -> bool {
+        self.fill.as_ref().is_some_and(|fill| 2 * fill.kept_rows() > keys)
+    }
+
     fn is_long(&self) -> bool {
         self.taken.0 > AT_ONCE_ROWS_MAX || self.taken.1 > AT_ONCE_BYTES_MAX
     }

@@ -14,6 +14,9 @@ use proto::{GroupId, KeyRange, Page};
 use std::cell::OnceCell;
 use truetime::Timestamp;
 
+/// After so many keys of one range, a scan stops keeping its rows a second time, as blocks.
+const KEPT_TWICE_MAX: usize = 256;
+
 /// A read of one page.
 #[derive(Clone, Copy)]
 pub(super) struct Scan<'r> {
@@ -82,9 +85,18 @@ impl Stored for Walks<'_> {
                 }
                 other => other.insert(Walk::new(rocks, (part, range), Order::of(read), at, reach)),
             };
+            let mut keys = 0;
             while let Some(found) = walk.next(&mut to.has_passed_newer)? {
                 if to.take(found).is_break() {
                     return Ok(());
+                }
+                keys += 1;
+                if keys == KEPT_TWICE_MAX
+                    && reach == Reach::Disk
+                    && rocks.rows.has_room()
+                    && to.keeps_most_of(keys)
+                {
+                    walk.leave_blocks_out();
                 }
             }
         }

@@ -131,3 +131,27 @@ fn a_long_scan_stays_within_the_limit_and_spares_what_is_in_use() {
     engine.limit_caches(CacheLimits { rows: 0, ..CacheLimits::default() });
     assert_eq!((misses(), misses(), engine.cache_stats().bytes), (2, 2, 0));
 }
+
+#[test]
+fn a_long_scan_keeps_its_rows_once() {
+    for (is_backward, rows, at) in
+        [(false, 0, 2), (false, 8 << 20, 1), (false, 8 << 20, 2), (true, 8 << 20, 2)]
+    {
+        let (_folder, engine) = open();
+        engine.limit_caches(CacheLimits { rows, ..CacheLimits::default() });
+        let versions = (1..=2).flat_map(|at| (0..5_000).map(move |n| (key(n), at)));
+        let versions = versions.map(|(key, at)| put(&key, at, Some(&[0; 100])));
+        engine.write(&Vec::from_iter(versions), Durability::Buffered).unwrap();
+        engine.settle(true);
+        let before = engine.blocks.get_usage();
+        let page =
+            engine.scan_ranges(G, &read(9_999, is_backward), Timestamp::from_micros(at), 1 << 20);
+        let mut keys = Vec::from_iter(page.unwrap().rows.iter().map(|row| row.key.to_vec()));
+        if is_backward {
+            keys.reverse();
+        }
+        assert!(keys.into_iter().eq((0..5_000).map(key)));
+        let blocks = engine.blocks.get_usage() - before;
+        assert_eq!(blocks < 200_000, rows > 0 && at == 2, "{blocks} bytes of blocks");
+    }
+}

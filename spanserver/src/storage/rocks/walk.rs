@@ -29,6 +29,8 @@ pub(super) struct Walk<'r> {
     order: Order,
     at: Timestamp,
     reach: Reach,
+    /// Whether new cursors put their blocks into RocksDB's cache.
+    keeps_blocks: bool,
     /// The keys that are left.
     range: KeyRange,
     /// A cursor over all versions.
@@ -74,12 +76,13 @@ impl<'r> Walk<'r> {
         };
         let (start, end) = covered.stored_range();
         Walk {
-            cursor: open(rocks, &start, &end, reach),
+            cursor: open(rocks, [&start, &end], reach, true),
             rocks,
             part,
             order,
             at,
             reach,
+            keeps_blocks: true,
             range,
             is_placed: false,
             is_examined: false,
@@ -118,6 +121,19 @@ impl<'r> Walk<'r> {
                 *self = Walk { steps: self.steps, ..new };
             }
         }
+    }
+
+    /// Continues after the latest key with a cursor that leaves no blocks in RocksDB's cache.
+    pub fn leave_blocks_out(&mut self) {
+        if !std::mem::take(&mut self.keeps_blocks) {
+            return;
+        }
+        if self.order == Order::Descending {
+            return self.reopen_below();
+        }
+        let (start, end) = self.part.stored_range();
+        self.cursor = open(self.rocks, [&start, &end], self.reach, false);
+        self.leap_up();
     }
 
     /// Returns the next key that has a version, or `None` at the end of the range. After that,
@@ -171,13 +187,18 @@ impl<'r> Walk<'r> {
                 return Ok(Some(if is_row { Place::Cursor } else { Place::Deleted(at) }));
             }
             if self.versions > VERSIONS_MAX {
-                self.cursor.seek([&self.key[..], &[0]].concat());
-                self.is_examined = false;
+                self.leap_up();
                 if !std::mem::replace(&mut self.is_settled, true) {
                     return self.look_up().map(Some);
                 }
             }
         }
+    }
+
+    /// Moves to the key above the latest one.
+    fn leap_up(&mut self) {
+        self.cursor.seek([&self.key[..], &[0]].concat());
+        self.is_examined = false;
     }
 
     /// Downwards, they arrive oldest first, so the cursor must pass them all.
@@ -226,7 +247,7 @@ impl<'r> Walk<'r> {
         let (start, end) =
             Part { tablet: self.part.tablet, range: self.range.clone() }.stored_range();
         let end = if self.key.is_empty() { &end[..] } else { &self.key };
-        self.cursor = open(self.rocks, &start, end, self.reach);
+        self.cursor = open(self.rocks, [&start, end], self.reach, self.keeps_blocks);
         self.cursor.seek_to_last();
     }
 
@@ -285,8 +306,9 @@ impl<'r> Walk<'r> {
     }
 }
 
-fn open<'r>(rocks: &'r Rocks, start: &[u8], end: &[u8], reach: Reach) -> Cursor<'r> {
+fn open<'r>(rocks: &'r Rocks, [start, end]: [&[u8]; 2], reach: Reach, fills: bool) -> Cursor<'r> {
     let mut options = bounds(start, end);
+    options.fill_cache(fills);
     options.set_total_order_seek(true);
     find_all(&mut options, Timestamp::MIN, Timestamp::MAX);
     reach.limit(&mut options);
