@@ -102,9 +102,14 @@ impl Filter {
         let mut rest = row.strip_prefix(&[ROW_VERSION])?;
         let mut tests = &self.tests[..];
         let mut verdict = Verdict::Passes;
-        while !tests.is_empty() {
-            let id = take_varint(&mut rest)?;
-            let (tag, bytes) = take_value(&mut rest)?;
+        while let [(next, _), ..] = tests {
+            let (id, mut cell, later) = split_cell(rest)?;
+            rest = later;
+            if id < u64::from(*next) {
+                continue;
+            }
+            take_varint(&mut cell)?;
+            let (tag, bytes) = take_value(&mut cell)?;
             while let [(column, test), later @ ..] = tests
                 && u64::from(*column) <= id
             {
