@@ -40,7 +40,10 @@ impl<'a> Sql<'a> {
         let params = self.params.to_live();
         match &self.source {
             Source::Text(text) => Ok((parse(text)?, params)),
-            Source::Prepared(statement) => statement.live().bind(&params),
+            Source::Prepared(statement) => {
+                let (parsed, params) = statement.live().bind(Cow::Owned(params))?;
+                Ok((parsed, params.into_owned()))
+            }
         }
     }
 }

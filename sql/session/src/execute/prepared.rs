@@ -12,6 +12,7 @@ use crate::query::parsed::{Parsed, StatementKind};
 use crate::query::place::leave_connection;
 use crate::query::result::ResultSet;
 use futures::future::BoxFuture;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -48,10 +49,9 @@ impl Prepared {
     }
 
     /// Converts values to their declared types, and returns them with the statement to run.
-    pub fn bind(&self, params: &Params) -> Result<(Arc<Parsed>, Params)> {
-        let mut params = params.clone();
+    pub fn bind<'p>(&self, mut params: Cow<'p, Params>) -> Result<(Arc<Parsed>, Cow<'p, Params>)> {
         for Field { name, data_type, .. } in &self.declared {
-            if let Some(value) = params.get_mut(name) {
+            if let Some(value) = params.to_mut().get_mut(name) {
                 let converted = std::mem::replace(value, Value::Null).coerce(data_type);
                 *value = converted.map_err(|error| error.within(format!("parameter `@{name}`")))?;
             }
@@ -194,7 +194,7 @@ impl Session {
         params: &'a Params,
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
-            let (parsed, params) = statement.bind(params)?;
+            let (parsed, params) = statement.bind(Cow::Borrowed(params))?;
             self.run_parsed(&parsed, &params).await
         })
     }
@@ -217,7 +217,7 @@ impl Transaction {
         params: &'a Params,
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
-            let (parsed, params) = statement.bind(params)?;
+            let (parsed, params) = statement.bind(Cow::Borrowed(params))?;
             self.run_parsed(&parsed, &params).await
         })
     }
@@ -240,7 +240,7 @@ impl ReadOnlyTransaction {
         params: &'a Params,
     ) -> BoxFuture<'a, Result<ResultSet>> {
         Box::pin(async move {
-            let (parsed, params) = statement.bind(params)?;
+            let (parsed, params) = statement.bind(Cow::Borrowed(params))?;
             self.run_parsed(&parsed, &params).await
         })
     }

@@ -280,7 +280,7 @@ impl Catalog {
     /// Returns a table by name, if it exists.
     pub fn find(&self, name: &str) -> Option<&Arc<Table>> {
         self.tables.by_name.get(name).or_else(|| {
-            let name = name.to_lowercase();
+            let name = names::lower_case(name);
             self.tables.by_name.get(&*name).or_else(|| self.tables.synonyms.get(&*name))
         })
     }
@@ -295,7 +295,7 @@ impl Catalog {
 
     /// Returns the table that owns the index `name`, if that index exists.
     pub fn table_of_index(&self, name: &str) -> Option<&Arc<Table>> {
-        self.tables.indexes.get(&*name.to_lowercase())
+        self.tables.indexes.get(&*names::lower_case(name))
     }
 
     /// Returns a table by id.

@@ -36,6 +36,12 @@ impl Dialect {
     }
 }
 
+/// The key of a name in the catalog's maps.
+pub(super) fn lower_case(name: &str) -> Cow<'_, str> {
+    let is_lower = name.bytes().all(|byte| byte.is_ascii() && !byte.is_ascii_uppercase());
+    if is_lower { name.into() } else { name.to_lowercase().into() }
+}
+
 /// The comparison by which no two names of a catalog may be the same, in either dialect (G12). It
 /// agrees with the catalog's maps, whose keys are in lower case.
 pub(crate) trait SameName {

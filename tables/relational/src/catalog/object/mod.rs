@@ -455,7 +455,10 @@ impl Objects {
     }
 
     fn named(&self, namespace: Namespace, name: &str) -> Option<&Object> {
-        self.by_id(*self.0.names.get(&(namespace, name.to_lowercase().into()))?)
+        if self.0.by_id.is_empty() {
+            return None;
+        }
+        self.by_id(*self.0.names.get(&(namespace, super::names::lower_case(name).into()))?)
     }
 
     /// Looks up an object that shares its namespace with tables, ignoring case.
