@@ -64,6 +64,9 @@ fn locks_on_rows_and_numbers_have_one_holder() {
         assert_eq!(third.run(sql), "ERROR 55P03; ready I", "{sql}");
     }
     first.rows("ROLLBACK");
+    first.rows("BEGIN; INSERT INTO t VALUES (1, 0) ON CONFLICT (id) DO UPDATE SET a = t.a + 1");
+    assert_eq!(third.run("SELECT FROM t WHERE id = 1 FOR SHARE NOWAIT"), "ERROR 55P03; ready I");
+    first.rows("ROLLBACK");
     assert_eq!(third.rows("SELECT pg_try_advisory_lock(7), pg_try_advisory_lock(8)"), ["f|t"]);
     drop(first);
     assert_eq!(second.rows("SELECT 1 FROM (SELECT pg_advisory_lock(7)) l"), ["1"]);

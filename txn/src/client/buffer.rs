@@ -108,7 +108,7 @@ impl State {
         if let Some(keys) = write.unknown(key) {
             self.unknown.insert(keys);
         }
-        self.isolated.iter_mut().for_each(|isolated| isolated.note_write(key));
+        self.isolated.iter_mut().for_each(|isolated| isolated.note_write(key, write));
         write.position = self.count();
         self.held_bytes += ENTRY_BYTES + size(key, &write.value);
         self.written_bytes += size(key, &write.value);

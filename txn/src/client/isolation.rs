@@ -11,6 +11,8 @@
 //! statement (G22).
 
 use super::Conflict;
+use super::batch::Values;
+use super::buffer::Buffered;
 use super::read_only::{Snapshot, TimestampBound};
 use super::read_write::ReadWrite;
 use super::read_write::State;
@@ -18,23 +20,27 @@ use crate::plants;
 use futures::future::BoxFuture;
 use futures::future::try_join_all;
 use proto::claim::{Claim, Need};
-use proto::keys::Value;
 use proto::plant::has_fault;
-use proto::request::LockMode;
+use proto::request::{LockMode, Versioned};
 use proto::{Error, Key, KeyRange, stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use truetime::Timestamp;
+
+/// A statement keeps at most so many changed rows for its next run.
+const CHANGED_ROWS_MAX: usize = 16;
 
 /// The state of an attempt with snapshot isolation.
 #[derive(Default)]
 pub(super) struct Isolated {
     /// The first read through a viewing handle takes the snapshot.
     snapshot: Option<Snapshot>,
-    /// The keys that have a writer's lock, and have not changed since the snapshot.
-    verified: BTreeSet<Key>,
+    /// The keys that have not changed since the snapshot, each with its writer's lock.
+    verified: BTreeMap<Key, Claim>,
     /// The other keys that the attempt has written.
     unverified: BTreeSet<Key>,
     is_read_committed: bool,
+    /// The rows that have made the current statement run again. Its writer's locks keep them as they are.
+    changed: BTreeMap<Key, (Claim, Versioned)>,
 }
 
 impl State {
@@ -50,11 +56,20 @@ impl Isolated {
         self.unverified.clear();
     }
 
-    pub fn note_write(&mut self, key: &Key) {
-        if !self.verified.contains(key) {
+    /// At READ COMMITTED, a write must also keep `FOR SHARE` out of its columns at once (G25).
+    pub fn note_write(&mut self, key: &Key, write: &Buffered) {
+        let is_enough = |held: &Claim| {
+            !self.is_read_committed || held.writes().contains(claim_of(write).writes())
+        };
+        if !self.verified.get(key).is_some_and(is_enough) {
             self.unverified.insert(key.clone());
         }
     }
+}
+
+/// The lock that a write needs.
+fn claim_of(write: &Buffered) -> Claim {
+    write.changed.map_or(Claim::EXCLUSIVE, |(path, columns)| Claim::writer(path, columns))
 }
 
 /// How a read relates to the snapshot; see the [module documentation](self).
@@ -84,17 +99,21 @@ impl ReadWrite {
         self.shared.state.lock().is_read_committed()
     }
 
-    /// Takes the snapshot of the next statement at READ COMMITTED, and returns its timestamp.
+    /// Takes the snapshot of the next run of a statement at READ COMMITTED, and returns its timestamp.
     ///
     /// # Errors
     /// `ClockUnavailable`.
     #[doc(hidden)]
-    pub async fn begin_statement(&self) -> Result<Timestamp, Error> {
+    pub async fn begin_statement(&self, is_repeated: bool) -> Result<Timestamp, Error> {
         // Locks are released early, so a locked row can be newer than the clock.
         self.shared.inner.passed(self.newest_seen()).await?;
         let (snapshot, mut state) = (self.strong_snapshot()?, self.open_state()?);
         state.patience.conflict = None;
-        Ok(state.isolated.get_or_insert_default().snapshot.insert(snapshot).timestamp())
+        let isolated = state.isolated.get_or_insert_default();
+        if !is_repeated {
+            isolated.changed.clear();
+        }
+        Ok(isolated.snapshot.insert(snapshot).timestamp())
     }
 
     /// At READ COMMITTED, lets the next writes rely on the newest rows instead of a snapshot.
@@ -144,13 +163,41 @@ impl ReadWrite {
         Snapshot::choose(self.shared.inner.clone(), TimestampBound::Strong, &self.shared.options)
     }
 
+    /// The rows that a read would find, if an earlier run of the statement has locked them all.
+    pub(super) fn changed_rows(&self, keys: &[Key], mode: LockMode, view: &View) -> Option<Values> {
+        let (View::Snapshot(snapshot) | View::Unchanged(snapshot)) = view else { return None };
+        let (state, wanted) = (self.shared.state.lock(), self.need(mode).claim);
+        let changed = &state.isolated.as_ref()?.changed;
+        let row = |key| {
+            let (held, row) = changed.get(key)?;
+            let is_locked = matches!(view, View::Snapshot(_)) || held.covers(&wanted);
+            (is_locked && row.0 <= snapshot.timestamp()).then(|| Some(row.clone()))
+        };
+        keys.iter().map(row).collect()
+    }
+
+    fn keep_changed_rows(&self, keys: Vec<Key>, claim: Claim, newest: &[Option<Versioned>]) {
+        let mut state = self.shared.state.lock();
+        let Some(isolated) = state.isolated.as_mut().filter(|of| of.is_read_committed) else {
+            return;
+        };
+        if claim.mode() == LockMode::Exclusive
+            && isolated.changed.len() + keys.len() <= CHANGED_ROWS_MAX
+        {
+            let rows = keys.into_iter().zip(newest);
+            isolated
+                .changed
+                .extend(rows.filter_map(|(key, row)| Some((key, (claim, row.clone()?)))));
+        }
+    }
+
     /// Aborts unless the newest versions of these locked keys are those of the snapshot.
     pub(super) async fn verify_keys(
         &self,
         snapshot: &Snapshot,
         keys: Vec<Key>,
         mode: LockMode,
-        newest: &[Option<(Timestamp, Value)>],
+        newest: &[Option<Versioned>],
     ) -> Result<(), Error> {
         // A read does not tell when a row was deleted.
         let absent = keys.iter().zip(newest).filter(|(_, found)| found.is_none());
@@ -161,15 +208,20 @@ impl ReadWrite {
             && !(has_fault(plants::STATEMENT_NOT_REPEATED) && self.is_read_committed())
             || snapshot.get_many(&absent).await?.iter().any(Option::is_some)
         {
+            self.keep_changed_rows(keys, self.need(mode).claim, newest);
             return Err(self.outdated());
         }
         // A write of a key with a reader's lock must still take its own.
-        if self.need(mode).claim.mode() == LockMode::Exclusive
+        let claim = self.need(mode).claim;
+        if claim.mode() == LockMode::Exclusive
             && let Some(isolated) = &mut self.shared.state.lock().isolated
         {
             for key in keys {
                 isolated.unverified.remove(&key);
-                isolated.verified.insert(key);
+                let held = isolated.verified.entry(key).or_insert(claim);
+                if !held.covers(&claim) {
+                    *held = held.union(&claim).unwrap_or(claim);
+                }
             }
         }
         Ok(())
@@ -239,8 +291,7 @@ impl ReadWrite {
         for key in isolated.flat_map(|isolated| &isolated.unverified) {
             // A key that gets the commit timestamp is new.
             if let Some(write) = state.writes.get(key).filter(|of| !stamp::is_in_key(&of.places)) {
-                let claim = write.changed.map(|(path, columns)| Claim::writer(path, columns));
-                by_claim.entry(claim.unwrap_or(Claim::EXCLUSIVE)).or_default().push(key.clone());
+                by_claim.entry(claim_of(write)).or_default().push(key.clone());
             }
         }
         by_claim

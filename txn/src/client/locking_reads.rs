@@ -125,15 +125,19 @@ impl ReadWrite {
         mode: LockMode,
         view: &View,
     ) -> Result<Vec<Option<Value>>, Error> {
+        let known = self.changed_rows(&keys, mode, view);
         let verify = match view {
             View::Newest => None,
+            View::Snapshot(_) if known.is_some() => None,
             View::Snapshot(snapshot) if !self.gathers => {
                 return Box::pin(snapshot.clone().alone().get_many(&keys)).await;
             }
             View::Snapshot(snapshot) => return Box::pin(snapshot.get_many(&keys)).await,
             View::Unchanged(snapshot) => Some((snapshot, keys.clone())),
         };
-        let values = if self.may_wait && self.gathers {
+        let values = if let Some(known) = known {
+            known
+        } else if self.may_wait && self.gathers {
             let txn = self.clone();
             let send = move |keys| async move { txn.read_keys(group, mode, keys).await };
             self.shared.batches.read((group, self.need(mode).claim), keys, send).await?

@@ -8,6 +8,7 @@ mod exactly_once;
 mod groups;
 mod ledger;
 mod overlay;
+mod repeated;
 mod stamped;
 mod together;
 mod world;

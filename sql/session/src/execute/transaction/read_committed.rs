@@ -30,7 +30,7 @@ impl Transaction {
             {
                 locks.restore(counts).await;
             }
-            let at = self.txn.begin_statement().await?;
+            let at = self.txn.begin_statement(run > 0).await?;
             let pin = self.enter().await?;
             if pin.catalog().since > at {
                 pin.schema().client().passed(pin.catalog().since).await?;
