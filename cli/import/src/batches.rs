@@ -25,19 +25,7 @@ pub struct FileRow {
     /// One value for each column in `matched.written`.
     pub values: Row,
     /// `None` if the table supplies a part of the key.
-    pub key: Option<Key>,
-}
-
-/// A primary key.
-#[derive(Clone, Debug)]
-pub struct Key {
-    pub values: Row,
-}
-
-impl Key {
-    pub fn hash(&self) -> u64 {
-        hash_of(&self.values)
-    }
+    pub key: Option<Row>,
 }
 
 impl FileRow {
@@ -50,7 +38,7 @@ impl FileRow {
     ) -> FileRow {
         let mut row = FileRow { line, raw, matched, values, key: None };
         let key = of.key.iter().map(|column| row.value(*column).cloned());
-        row.key = key.collect::<Option<Row>>().map(|values| Key { values });
+        row.key = key.collect();
         row
     }
 

@@ -69,8 +69,7 @@ impl KeyOrder {
             let _ = batches.try_for_each(|batch| sender.blocking_send(batch).ok()); // may have ended
             return Ok(());
         }
-        let mut spool = Spool::new(RUN_BYTES);
-        spool.encoding = Encoding::new(&self.table, &self.columns);
+        let mut spool = Spool::new(RUN_BYTES, Encoding::new(&self.table, &self.columns));
         let mut failure = None;
         for batch in batches.take_while(|_| !sender.is_closed()) {
             match batch {
@@ -90,13 +89,11 @@ impl KeyOrder {
     }
 
     fn add(&self, mut row: FileRow, spool: &mut Spool) -> Result<(), Error> {
-        if let Some(encoded) =
-            spool.encoding.as_ref().and_then(|encoding| encoding.encode(&mut row))
-        {
-            return spool.push_encoded(row.line, &encoded);
+        if spool.push_encoded(&mut row)? {
+            return Ok(());
         }
         // The table refuses a key that it cannot encode, wherever that row comes.
-        let key = row.key.as_ref().and_then(|key| self.table.layout().encode(&key.values).ok());
+        let key = row.key.as_ref().and_then(|key| self.table.layout().encode(key).ok());
         spool.push(&key.unwrap_or_default(), row.line, &row.matched, &row.values)
     }
 }

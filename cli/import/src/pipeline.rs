@@ -3,7 +3,7 @@
 //! Unless the rows are sorted, the reported ones are a prefix of the file. If several lines have the same key, the last
 //! one must win, so a batch waits for any running batch that writes one of its keys.
 
-use crate::batches::{Batch, Batches, FileRow};
+use crate::batches::{Batch, Batches, FileRow, hash_of};
 use crate::file::rows::{ReadError, RejectedRow};
 use crate::full_message;
 use crate::rejects::Rejects;
@@ -198,7 +198,7 @@ impl<'i> Pipeline<'i> {
         for row in &batch.rows {
             self.has_keys &= row.key.is_some();
             if let Some(key) = &row.key {
-                let hash = key.hash();
+                let hash = hash_of(key);
                 keys.insert(hash);
                 self.report
                     .repeats

@@ -42,20 +42,20 @@ pub struct Spool {
     record: Vec<u8>,
     /// The number of rows.
     pub rows: u64,
-    /// What has encoded the rows of [`push_encoded`](Self::push_encoded).
-    pub encoding: Option<Encoding>,
+    /// `None` if the table's writer must see the values of all rows.
+    encoding: Option<Encoding>,
 }
 
 impl Spool {
     /// Rows beyond `memory_bytes` go to a temporary file.
-    pub fn new(memory_bytes: usize) -> Spool {
+    pub fn new(memory_bytes: usize, encoding: Option<Encoding>) -> Spool {
         Spool {
             sorter: Sorter::new(Arc::new(TemporaryFiles::unlimited()), memory_bytes),
             shapes: Vec::new(),
             positions: HashMap::new(),
             record: Vec::new(),
             rows: 0,
-            encoding: None,
+            encoding,
         }
     }
 
@@ -83,14 +83,18 @@ impl Spool {
         Ok(self.sorter.push(key, &self.record)?)
     }
 
-    /// Like [`push`](Self::push).
-    pub fn push_encoded(&mut self, line: u64, (key, value): &EncodedRow) -> Result<(), Error> {
+    /// Adds a row as it will be stored, and returns whether that is possible.
+    pub fn push_encoded(&mut self, row: &mut FileRow) -> Result<bool, Error> {
+        let Some((key, value)) = self.encoding.as_ref().and_then(|of| of.encode(row)) else {
+            return Ok(false);
+        };
         self.record.clear();
         self.record.push(ENCODED);
-        self.record.extend_from_slice(&line.to_le_bytes());
-        self.record.extend_from_slice(value);
+        self.record.extend_from_slice(&row.line.to_le_bytes());
+        self.record.extend_from_slice(&value);
         self.rows += 1;
-        Ok(self.sorter.push(key, &self.record)?)
+        self.sorter.push(&key, &self.record)?;
+        Ok(true)
     }
 
     fn shape(&mut self, matched: &Arc<Matched>) -> usize {
@@ -256,7 +260,7 @@ mod tests {
             Arc::new(Matched { written: written.to_vec(), ..Matched::default() })
         };
         let [large, small] = [Value::Int64(1 << 40), Value::Int64(-7)];
-        let mut spool = Spool::new(1 << 10);
+        let mut spool = Spool::new(1 << 10, None);
         spool
             .push(b"y", 1, &shape(&[3, 0, 2]), &[large.clone(), Value::Null, small.clone()])
             .unwrap();

@@ -1,13 +1,13 @@
 //! Writes batches in transactions.
 
-use super::batches::{Batch, FileRow, Key};
+use super::batches::{Batch, FileRow, hash_of};
 use super::columns::{Columns, Omitted};
 use crate::encoded::EncodedBatch;
 use crate::file::rows::RejectedRow;
 use crate::full_message;
 use sql::catalog::Table;
 use sql::internal::NewRows;
-use sql::{Code, Error, ErrorKind, Mutation, MutationKind, Value};
+use sql::{Code, Error, ErrorKind, Mutation, MutationKind, Row, Value};
 use sql::{Database, Transaction};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -93,8 +93,8 @@ impl Writer {
     }
 
     /// Describes a row by its line and key: `line 4, id 1`.
-    pub fn describe_row(&self, line: u64, key: &Key) -> String {
-        let parts = self.columns.key.iter().zip(&key.values);
+    pub fn describe_row(&self, line: u64, key: &[Value]) -> String {
+        let parts = self.columns.key.iter().zip(key);
         let parts = parts
             .map(|(column, value)| format!(", {} {value}", self.columns.targets[*column].name));
         format!("line {line}{}", parts.collect::<String>())
@@ -232,7 +232,7 @@ impl Writer {
         let mut counts = Counts::default();
         for run in rows.chunk_by(|a, b| a.key.is_some() == b.key.is_some()) {
             counts.add(
-                match run.iter().map(|row| row.key.as_ref()).collect::<Option<Vec<&Key>>>() {
+                match run.iter().map(|row| row.key.as_ref()).collect::<Option<Vec<&Row>>>() {
                     Some(keys) => self.compare(txn, &keys, run).await?,
                     None => self.add(txn, run).await?,
                 },
@@ -245,10 +245,10 @@ impl Writer {
     async fn compare(
         &self,
         txn: &Transaction,
-        keys: &[&Key],
+        keys: &[&Row],
         rows: &[FileRow],
     ) -> Result<Counts, Error> {
-        let values: Vec<&[Value]> = keys.iter().map(|key| &key.values[..]).collect();
+        let values: Vec<&[Value]> = keys.iter().map(|key| &key[..]).collect();
         let stored = txn.read_to_change(&self.columns.table, &values).await?;
         let mut counts = Counts::default();
         let mut changes = Vec::with_capacity(rows.len());
@@ -257,7 +257,7 @@ impl Writer {
         let mut earlier: BTreeMap<u64, &FileRow> = BTreeMap::new();
         for ((row, key), stored) in rows.iter().zip(keys).zip(stored) {
             let columns = &row.matched.written;
-            let is_same = match earlier.insert(key.hash(), row) {
+            let is_same = match earlier.insert(hash_of(key), row) {
                 Some(before) => {
                     Some(before.matched.written == *columns && before.values == row.values)
                 }

@@ -71,7 +71,7 @@ impl Pass {
             failures: vec![None; origins.len()],
             keys: KeySearch::new(&input.columns, request.keeps_order),
             notes: Notes::new(origins.len()),
-            spool: request.keeps_rows.then(|| Spool::new(SPOOL_BYTES)),
+            spool: request.keeps_rows.then(|| Spool::new(SPOOL_BYTES, None)),
             parser: CellParser::new(input, rows.remarks.clone()),
             count: 0,
             rows,
