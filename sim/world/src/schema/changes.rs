@@ -16,7 +16,7 @@ use tables::change::{Change, ColumnDefinition, CreateIndex, CreateTable, TableCh
 use tables::databases::MAIN;
 use tables::lease::Schema;
 use tables::verify::verify;
-use tables::write::{Mutation, MutationKind, NewRows, Writer};
+use tables::write::{EncodedRow, Mutation, MutationKind, NewRows, RowEncoder, Writer};
 use tables::{Error, Prefix, Result, Type, Value, jobs};
 use truetime::Timestamp;
 use truetime::internal::SmallRng;
@@ -231,7 +231,10 @@ fn apply<'a>(
         match as_sorted(changes) {
             Some(rows) => {
                 writer = writer.with(schema);
-                writer.insert_rows(TABLE, &[rows]).await?;
+                match encoded(&catalog, &rows) {
+                    Some((encoder, rows)) => writer.insert_encoded(&encoder, &rows).await?,
+                    None => writer.insert_rows(TABLE, &[rows]).await?,
+                }
             }
             None => writer.apply(changes).await?,
         }
@@ -255,6 +258,16 @@ fn as_sorted(changes: &[Mutation]) -> Option<NewRows<'_>> {
         rows: changes.iter().map(|change| &change.values).collect(),
         is_sorted: true,
     })
+}
+
+/// While the table has no index, such a list is encoded before it is sorted.
+fn encoded(catalog: &Catalog, new: &NewRows<'_>) -> Option<(RowEncoder, Vec<EncodedRow>)> {
+    let table = catalog.find(TABLE)?;
+    let names = table.columns().iter().map(|column| &column.name);
+    let encoder = RowEncoder::new(table).filter(|_| names.eq(&new.columns))?;
+    let mut rows = new.rows.iter().map(|row| encoder.encode(row)).collect::<Option<Vec<_>>>()?;
+    rows.sort();
+    rows.is_sorted_by(|one, next| one.0 != next.0).then_some((encoder, rows))
 }
 
 async fn judge(mut process: Process, commits: Commits, notes: SharedNotes) {
