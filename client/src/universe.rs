@@ -116,10 +116,11 @@ impl Builder {
         self
     }
 
-    /// Sets the memory for the caches of each server.
+    /// Sets the memory that each node keeps of the newest rows, and of the blocks of its files
+    /// (default 128 MiB each). A `row_bytes` of 0 switches the cache of rows off.
     #[doc(hidden)]
-    pub fn caches(mut self, limits: CacheLimits) -> Builder {
-        self.caches = limits;
+    pub fn caches(mut self, row_bytes: usize, block_bytes: usize) -> Builder {
+        self.caches = CacheLimits { rows: row_bytes, blocks: block_bytes };
         self
     }
 

@@ -1,5 +1,6 @@
 //! `--data DIR`, `--replicas N` and `--clock SPEC`: the universe that a command uses.
 
+use crate::caches::Caches;
 use crate::clock::Clocks;
 use crate::exit::Exit;
 use clap::Args;
@@ -19,6 +20,8 @@ pub struct Data {
     replicas: Option<u32>,
     #[command(flatten)]
     clocks: Clocks,
+    #[command(flatten)]
+    caches: Caches,
 }
 
 impl Data {
@@ -35,7 +38,7 @@ impl Data {
     /// # Errors
     /// Same as [`open`](Self::open).
     pub async fn open_with(&self, builder: Builder) -> Result<Universe, Exit> {
-        let mut builder = self.clocks.apply(builder)?;
+        let mut builder = self.clocks.apply(self.caches.apply(builder))?;
         if let Some(replicas) = self.replicas {
             if replicas != 1 && replicas != 3 {
                 return Err(Exit::Usage(format!("--replicas {replicas}: choose 1 or 3")));

@@ -6,7 +6,7 @@
 //!
 //! | a command | modules |
 //! |---|---|
-//! | opens a folder, or connects to servers | [`target`], [`data`], with the clocks of [`clock`] |
+//! | opens a folder, or connects to servers | [`target`], [`data`], with [`clock`] and [`caches`] |
 //! | reads a folder on a full disk | [`shadow`] |
 //! | asks for a password | [`password`] |
 //! | reads text in any encoding | [`input`] |
@@ -36,6 +36,7 @@ macro_rules! eprintln {
     ($($text:tt)*) => {{ $crate::output::print_message(format_args!($($text)*)); }};
 }
 
+pub mod caches;
 pub mod clock;
 pub mod data;
 pub mod exit;

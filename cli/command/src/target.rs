@@ -2,6 +2,7 @@
 //! either opened in this process or served by other processes. Code that uses [`Opened`] works with
 //! both.
 
+use crate::caches::Caches;
 use crate::clock::{Clocks, show};
 use crate::data::{check_exists, refused};
 use crate::exit::Exit;
@@ -35,6 +36,8 @@ pub struct Target {
     replicas: Option<u32>,
     #[command(flatten)]
     clocks: Clocks,
+    #[command(flatten)]
+    caches: Caches,
 }
 
 /// The `--database` flag, which selects a database other than `main`.
@@ -114,6 +117,7 @@ impl Target {
     /// Same as [`open`](Self::open).
     pub async fn open_with(&self, builder: Builder) -> Result<Opened, Exit> {
         let Some(folder) = &self.data else {
+            self.caches.refuse()?;
             return connect(&self.connect, &self.tls, &self.clocks).await;
         };
         self.open_folder(folder, builder).await
@@ -141,7 +145,7 @@ impl Target {
 
     async fn open_folder(&self, folder: &Path, builder: Builder) -> Result<Opened, Exit> {
         self.tls.refuse()?;
-        let mut builder = self.clocks.apply(builder)?;
+        let mut builder = self.clocks.apply(self.caches.apply(builder))?;
         if let Some(replicas) = self.replicas {
             if replicas != 1 && replicas != 3 {
                 return Err(Exit::Usage(format!("--replicas {replicas}: choose 1 or 3")));
@@ -174,6 +178,14 @@ impl Target {
     /// A file is missing or invalid.
     pub fn security(&self) -> Result<Security, Exit> {
         self.tls.security()
+    }
+
+    /// Rejects the flags of the caches. Call this if another process has opened the folder.
+    ///
+    /// # Errors
+    /// One of them is present.
+    pub fn refuse_caches(&self) -> Result<(), Exit> {
+        self.caches.refuse()
     }
 
     /// Whether the flags set a clock.

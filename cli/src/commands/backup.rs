@@ -120,6 +120,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         None => None,
     };
     if let Some(emulator) = emulator {
+        target.refuse_caches()?;
         return show(&order, async |report| served::ask(emulator, &order, report).await).await;
     }
     target.check_exists()?;

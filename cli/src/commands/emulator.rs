@@ -5,6 +5,7 @@ use clap::Args;
 use client::Universe;
 use futures::FutureExt;
 use gateway::{Faults, Gateway, Origin};
+use meridian_command::caches::Caches;
 use meridian_command::data;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
@@ -91,14 +92,8 @@ pub struct Arguments {
     #[arg(long = "query-disk-mib", value_name = "N", default_value = "16384")]
     #[arg(value_parser = super::server::query_disk)]
     query_disk: usize,
-    /// Keep this many MiB of rows and of blocks of files in memory.
-    #[arg(long = "cache-mib", value_name = "N", default_value = "256")]
-    #[arg(value_parser = super::server::query_memory)]
-    cache: usize,
-    /// Give this share of --cache-mib to rows; 0 switches their cache off.
-    #[arg(long, value_name = "N", default_value = "50")]
-    #[arg(value_parser = super::server::row_cache_percent)]
-    row_cache_percent: u64,
+    #[command(flatten)]
+    caches: Caches,
     /// Refuse the statements and requests that Cloud Spanner refuses, and enforce its limits.
     #[arg(long)]
     strict: bool,
@@ -179,8 +174,8 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
             (Some(temporary), folder)
         }
     };
-    let caches = super::server::caches(arguments.cache, arguments.row_cache_percent);
-    let universe = Universe::builder().caches(caches).open(&folder).await.map_err(data::refused)?;
+    let builder = arguments.caches.apply(Universe::builder());
+    let universe = builder.open(&folder).await.map_err(data::refused)?;
     let threads = Threads::for_statements().map_err(Exit::failed)?;
     let guard = embedded_guard(&universe);
     threads.handle().spawn(guard.clone().follow());

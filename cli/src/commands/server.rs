@@ -23,7 +23,7 @@ use meridian_command::password;
 use meridian_node::{Error, LOG, Options};
 use rpc::security::SecurityError;
 use settings::Settings;
-pub use settings::{caches, query_disk, query_memory, row_cache_percent};
+pub use settings::{query_disk, query_memory};
 use sources::{Effective, Source, SourcedValue};
 use spanserver::storage::StorageError;
 use std::collections::BTreeMap;

@@ -90,6 +90,8 @@ fn wrong_flags_are_refused() {
         ("tpcc", "--postgres"),
         ("tpcc --postgres host=a --connect a:1", "cannot be used with"),
         ("tpcc --postgres host=a --replicas 3", "cannot be used with"),
+        ("tpcc --postgres host=a --cache-mib 64", "cannot be used with"),
+        ("tpcc --connect a:1 --row-cache-percent 0", "a server sets its own"),
         ("statements --postgres nonsense", "invalid connection string"),
     ] {
         let refused = run(meridian().arg("bench").args(words.split(' ')));

@@ -28,7 +28,7 @@ pub struct Flags {
     /// Measure this PostgreSQL database instead of a universe, without TLS, for example
     /// postgres://bench@127.0.0.1:5432/postgres.
     #[arg(long, value_name = "URL", group = "universe",
-          conflicts_with_all = ["replicas", "clock", "tls_cert", "tls_key", "tls_ca"])]
+          conflicts_with_all = ["replicas", "clock", "tls_cert", "tls_key", "tls_ca", "Caches"])]
     postgres: Option<String>,
     /// Also measure the processor time of the process PID and its children (Linux only).
     #[arg(long, value_name = "PID", conflicts_with = "data")]

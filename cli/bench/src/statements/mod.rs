@@ -25,7 +25,7 @@ pub struct Arguments {
     backend: Flags,
     /// Measure SQLite instead of a universe, with a file in this folder and a thread for each client.
     #[arg(long, value_name = "DIR", group = "universe",
-          conflicts_with_all = ["replicas", "clock", "tls_cert", "tls_key", "tls_ca", "server_pid"])]
+          conflicts_with_all = ["replicas", "clock", "tls_cert", "tls_key", "tls_ca", "server_pid", "Caches"])]
     sqlite: Option<PathBuf>,
     /// Run this many clients at the same time; several numbers are measured one after another.
     #[arg(long, value_name = "N,N", default_value = "1", value_delimiter = ',',

@@ -95,7 +95,7 @@ impl Settings {
             pg_isolation: parser.optional("pg-isolation", sql::postgres::isolation_level)?,
             query_memory: parser.required("query-memory-mib", query_memory)?,
             query_disk: parser.required("query-disk-mib", query_disk)?,
-            caches: caches(
+            caches: meridian_command::caches::divide(
                 parser.required("cache-mib", query_memory)?,
                 parser.required("row-cache-percent", row_cache_percent)?,
             ),
@@ -312,14 +312,8 @@ pub fn query_disk(text: &str) -> Result<usize, String> {
 }
 
 /// Parses the share of rows in the caches.
-pub fn row_cache_percent(text: &str) -> Result<u64, String> {
+fn row_cache_percent(text: &str) -> Result<u64, String> {
     number(text, 0..=90)
-}
-
-/// Divides the memory of the caches.
-pub fn caches(bytes: usize, percent_of_rows: u64) -> CacheLimits {
-    let rows = bytes / 100 * percent_of_rows as usize;
-    CacheLimits { rows, blocks: bytes - rows }
 }
 
 fn switch(text: &str) -> Result<bool, String> {
