@@ -157,7 +157,7 @@ Examples:
 
 pub const STATEMENTS: &str = "\
 The tables hold the posts, users and teams of a forum. Each client prepares a statement, and runs it
-for one random post after another, each time in its own transaction.
+for one random post after another, each time in its own transaction. One scan warms the caches.
 
   select          a post by its key
   join            a post by its key, joined to its author and to the author's team by their keys

@@ -18,6 +18,14 @@ const PAGE_ROWS: i64 = 20;
 /// The creation time of post 0, in seconds since 1970. Each post follows one second later.
 const FIRST_CREATED: i64 = 1_700_000_000;
 
+/// These read each table and index once, so that no system is measured with empty caches.
+pub const WARMING: [&str; 4] = [
+    "SELECT MAX(name) FROM teams",
+    "SELECT MAX(name) FROM users",
+    "SELECT MAX(title) FROM posts",
+    "SELECT COUNT(*) FROM posts WHERE topic >= 0",
+];
+
 /// A measured statement.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub enum Statement {

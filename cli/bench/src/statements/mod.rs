@@ -10,7 +10,7 @@ use super::{Random, failed};
 use crate::load;
 use clap::{Args, value_parser};
 use client::{Error, Params};
-use forum::{Forum, Statement};
+use forum::{Forum, Statement, WARMING};
 use meridian_command::exit::Exit;
 use meridian_command::interrupt::{self, or_stopped};
 use std::path::{Path, PathBuf};
@@ -76,6 +76,11 @@ async fn measure(backend: &Backend, arguments: &Arguments) -> Result<(), Exit> {
     println!("{}", backend.headline().await?);
     println!("rows            {}", forum.origin());
     let store = backend.load(forum).await?;
+    let mut connection = store.connect().await.map_err(failed)?;
+    for sql in WARMING {
+        connection.run(sql, &Params::new()).await.map_err(failed)?;
+    }
+    drop(connection);
     let time_clients = async |statement, seeds| {
         let clients = warm_up(&store, forum, statement, seeds).await.map_err(failed)?;
         let start =
@@ -92,6 +97,7 @@ async fn measure_sqlite(folder: &Path, arguments: &Arguments) -> Result<(), Exit
     println!("rows            {}", forum.origin());
     let file = sqlite::File::load(folder, forum).map_err(failed)?;
     let time_threads = async |statement, seeds: Seeds| {
+        file.warm(seeds.clone().count()).map_err(failed)?;
         let start = |until| {
             let mut tasks = Tasks::new();
             for seed in seeds {
@@ -106,7 +112,7 @@ async fn measure_sqlite(folder: &Path, arguments: &Arguments) -> Result<(), Exit
 }
 
 /// One seed for each client. No two measurements share one, or the second would find all its rows
-/// in a cache.
+/// in a cache that is smaller than the table.
 type Seeds = std::ops::Range<u64>;
 
 /// Measures each statement with each number of clients.

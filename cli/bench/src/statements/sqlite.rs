@@ -1,6 +1,6 @@
 //! Runs the forum's statements in SQLite, in this process. Like Meridian, it syncs each commit.
 
-use super::forum::{Forum, Statement};
+use super::forum::{Forum, Statement, WARMING};
 use crate::Random;
 use crate::backend::{Answer, Dataset};
 use client::{Error, Params};
@@ -62,6 +62,19 @@ impl File {
         connection.busy_timeout(LOCK_WAIT_MAX).map_err(refused)?;
         connection.execute_batch(SETTINGS).map_err(refused)?;
         Ok(connection)
+    }
+
+    /// Opens connections until there are so many, and fills the cache of each.
+    pub fn warm(&self, connections: usize) -> Result<(), Error> {
+        let mut idle = self.idle.lock().map_err(refused)?;
+        while idle.len() < connections {
+            let connection = self.connect()?;
+            for sql in WARMING {
+                connection.query_row(sql, [], |_| Ok(())).map_err(refused)?;
+            }
+            idle.push(connection);
+        }
+        Ok(())
     }
 
     /// Runs the statement at least once, and returns the latencies.
