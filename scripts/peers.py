@@ -70,8 +70,6 @@ PGBENCH_ROWS = [
       for level in ("read committed", "serializable")),
 ]
 README_ROWS = [PGBENCH_ROWS[0], PGBENCH_ROWS[1], ROWS[6], ROWS[8], ROWS[9], ROWS[13], ROWS[2], SQLITE_ROWS[0]]
-# An embedded database opens anew in each round. The first run of a query fills its caches.
-WARMED_STATEMENTS = ["--statements", "select,select,join,join,page,page,update,insert"]
 QUERY_RUNS = 3
 PGBENCH_SCALE = 10
 TPCC_CLIENTS = (1, 8)
@@ -90,6 +88,8 @@ TYPES = {"STRING(MAX)": "text", "STRING": "varchar", "INT64": "bigint", "FLOAT64
          "TIMESTAMP": "timestamptz"}
 # What users of PostgreSQL set on a machine of this kind. The rest has its defaults.
 POSTGRES_SETTINGS = {"shared_buffers": "1GB", "work_mem": "64MB", "max_wal_size": "4GB"}
+# As much memory as PostgreSQL and SQLite have for their caches. The servers of `demo` keep their default.
+CACHE = ["--cache-mib", 1024]
 # With the default, serializable transactions soon lock whole tables, and abort without a conflict.
 POSTGRES_SERIALIZABLE = {"max_pred_locks_per_transaction": 1024}
 POSTGRES_TABLES = f"""
@@ -408,7 +408,7 @@ def compare_queries(speeds, postgres):
 
     def ours() -> None:
         results = speeds.results("queries", "--data", universe, "--scale", options.scale, "--runs", QUERY_RUNS,
-                                 "--answers", found, options.flights)
+                                 *CACHE, "--answers", found, options.flights)
         # Compare the medians. The rate of `meridian bench` is a mean, and includes the cold first run.
         add("Meridian", {one["work"]: one["p50_ms"] for one in results})
 
@@ -454,7 +454,7 @@ def compare_processor_time(servers, speeds):
              "|---|---|---|---|"]
     for rows in (options.rows, 10 * options.rows):
         say(f"prepared statements, {rows:,} rows")
-        row = side_by_side(speeds, postgres, "statements", "--rows", rows, *WARMED_STATEMENTS)
+        row = side_by_side(speeds, postgres, "statements", "--rows", rows)
         lines += [row(f"{text}, {rows:,} rows", work, 1) for work, text in STATEMENTS.items()]
     say("transactions derived from TPC-C")
     row = side_by_side(speeds, postgres, "tpcc", "--warehouses", options.warehouses,
@@ -472,7 +472,7 @@ def side_by_side(speeds, postgres, *workload):
     """Runs all rounds of a workload on both sides. Returns a function that formats a row of the table."""
     universe, ours, theirs = speeds.folder / "embedded", [], []
     workload = [*workload, "--seconds", speeds.options.seconds]
-    speeds.in_turn(lambda: ours.extend(speeds.results(*workload, "--data", universe)),
+    speeds.in_turn(lambda: ours.extend(speeds.results(*workload, *CACHE, "--data", universe)),
                    lambda: theirs.extend(speeds.results(*workload, *postgres.flags())), warms=False)
     shutil.rmtree(universe)
 
@@ -496,9 +496,8 @@ def side_by_side(speeds, postgres, *workload):
 def compare_sqlite(speeds: Speeds) -> None:
     """Runs prepared statements in an embedded universe and in SQLite, in turn."""
     options = speeds.options
-    workload = ["statements", "--rows", options.rows, *WARMED_STATEMENTS,
-                "--clients", ",".join(map(str, SQLITE_CLIENTS))]
-    speeds.in_turn(speeds.side("Meridian", *workload, "--data", speeds.folder / "beside-sqlite"),
+    workload = ["statements", "--rows", options.rows, "--clients", ",".join(map(str, SQLITE_CLIENTS))]
+    speeds.in_turn(speeds.side("Meridian", *workload, *CACHE, "--data", speeds.folder / "beside-sqlite"),
                    speeds.side("SQLite", *workload, "--sqlite", speeds.folder / "sqlite"), warms=False)
 
 
@@ -508,13 +507,18 @@ def compare_sqlite(speeds: Speeds) -> None:
 def pgbench(speeds: Speeds, work: str, urls: dict[str, str]) -> None:
     """Loads the tables of each program, and runs all rounds of one of pgbench's own scripts."""
     options, logs = speeds.options, speeds.folder / "pgbench"
-    program = pathlib.Path(options.postgres) / "pgbench"
+    program, psql = (pathlib.Path(options.postgres) / name for name in ("pgbench", "psql"))
     for url in urls.values():
         run([program, "-i", "-I", "dtpg", "-s", PGBENCH_SCALE, url])
     run([program, "-i", "-I", "v", urls["PostgreSQL"]])
+    for url in urls.values():
+        run([psql, "-X", "-c", "SELECT sum(abalance) FROM pgbench_accounts", url])  # fills the caches
 
     def once(name: str, url: str, level: str) -> None:
         environment = os.environ | {"PGOPTIONS": "-c default_transaction_isolation=" + level.replace(" ", "\\ ")}
+        granted = run([psql, "-XAt", "-c", "SHOW transaction_isolation", url], env=environment).strip()
+        if granted != level:
+            sys.exit(f"peers: {name} runs {level} as {granted}")
         logs.mkdir()
         run([program, "-n", "-b", work, "-s", PGBENCH_SCALE, "-M", "prepared", "-c", 16, "-j", os.cpu_count(),
              "-T", speeds.seconds, "--max-tries", 1000, "-l", url], cwd=logs, env=environment)
@@ -533,7 +537,7 @@ def compare_pgbench(servers: Servers, speeds: Speeds) -> list[str]:
     """Runs pgbench on one server and on three. Returns a table in Markdown."""
     options = speeds.options
     for work, command, ready in [
-        ("select-only", ["emulator", "--host-port=127.0.0.1:0", "--rest-port=0"], "emulator running"),
+        ("select-only", ["emulator", "--host-port=127.0.0.1:0", "--rest-port=0", *CACHE], "emulator running"),
         ("tpcb-like", ["demo"], "Press Ctrl-C"),
     ]:
         say(f"pgbench, {work}")
@@ -544,6 +548,9 @@ def compare_pgbench(servers: Servers, speeds: Speeds) -> list[str]:
         log = servers.start(work, [options.meridian, *command, "--data", servers.folder / work, "--pg-listen", address])
         servers.wait(work, lambda log=log, ready=ready: ready in log.read_text())
         urls = {"Meridian": f"postgres://bench@{address}/postgres", "PostgreSQL": postgres.flags()[1]}
+        # Without a default of its own, the database would run READ COMMITTED as serializable.
+        run([postgres.bin / "psql", "-X", urls["Meridian"], "-c",
+             "ALTER DATABASE postgres SET default_transaction_isolation = 'read committed'"])
         pgbench(speeds, work, urls)
         servers.stop()
     lines: list[str] = table(PGBENCH_ROWS, speeds)
@@ -622,11 +629,11 @@ def versions(options):
     postgres = run([pathlib.Path(options.postgres) / "postgres", "--version"]).split()[2]
     lines = [
         f"- Machine: {cpu}, {os.cpu_count()} cores, {memory:.0f} GiB.",
-        f"- Meridian {run([options.meridian, '--version']).split()[1]}: three servers; for the queries, "
-        "a folder opened by the client.",
+        f"- Meridian {run([options.meridian, '--version']).split()[1]}: three servers with default settings. "
+        f"One server, and a folder that the client opens (also for the queries), have `{CACHE[0]} {CACHE[1]}`.",
         f"- etcd {etcd}: three servers with default settings.",
         f"- PostgreSQL {postgres}: {settings}. A commit waits for one of two standbys.",
-        "- SQLite: `journal_mode = WAL`, `synchronous = FULL`, and a thread for each client.",
+        "- SQLite: `journal_mode = WAL`, `synchronous = FULL`, and a thread with a cache of 1 GiB for each client.",
         "- With replicas, the workload derived from TPC-C has 4 warehouses of full size, and is serializable in both.",
         "- For the queries, both databases have an index on `lineitem (l_partkey, l_suppkey)`.",
         f"- Values of {VALUE_BYTES:,} bytes. Each figure is the median of {options.rounds} rounds of "
