@@ -257,7 +257,7 @@ impl FromSql<'_> for Cell {
     }
 
     fn accepts(of: &Type) -> bool {
-        matches!(*of, Type::INT8 | Type::TIMESTAMPTZ | Type::VARCHAR)
+        matches!(*of, Type::INT8 | Type::TIMESTAMPTZ | Type::VARCHAR | Type::TEXT)
     }
 }
 
@@ -282,5 +282,6 @@ mod tests {
             assert_eq!(Cell::from_sql(&cell.type_of(), &raw).expect("valid bytes").0, cell.0);
         }
         assert!(Cell(Value::Int64(1)).to_sql(&Type::INT4, &mut BytesMut::new()).is_err());
+        assert!(<Cell as FromSql>::accepts(&Type::TEXT), "MAX of a varchar has this type");
     }
 }
