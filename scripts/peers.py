@@ -513,6 +513,7 @@ def pgbench(speeds: Speeds, work: str, urls: dict[str, str]) -> None:
     run([program, "-i", "-I", "v", urls["PostgreSQL"]])
     for url in urls.values():
         run([psql, "-X", "-c", "SELECT sum(abalance) FROM pgbench_accounts", url])  # fills the caches
+    os.sync()  # or the kernel writes the loaded pages during some round
 
     def once(name: str, url: str, level: str) -> None:
         environment = os.environ | {"PGOPTIONS": "-c default_transaction_isolation=" + level.replace(" ", "\\ ")}
