@@ -176,7 +176,8 @@ impl Driver {
             Action::Retire { node } => self.view.set(node, NodeState::Removed),
             Action::Found { group, members, .. } => {
                 let founder = members.voters.difference(&members.witnesses).next();
-                if let Some(founder) = founder {
+                // As in `disturb`, no group may lose its only node.
+                if let Some(founder) = founder.filter(|founder| !self.gone.contains(founder)) {
                     self.view.note_group(group, *founder);
                     self.done.lock().groups_founded += 1;
                 }
