@@ -663,7 +663,9 @@ impl World {
 
     fn schedule_wake(&mut self, node: NodeId, now: Interval, wake_after: Timestamp) {
         let wait_us = wake_after.next().since(now.earliest()).as_micros().min(1_000_000) as u64;
-        self.wake_in(node, wait_us.max(1) * 1_000);
+        // A clock that is set back past its origin stands still, so no timer ever expires.
+        let least_us = if now.earliest() == Timestamp::MIN { 5_000 } else { 1 };
+        self.wake_in(node, wait_us.max(least_us) * 1_000);
     }
 
     /// Wakes a node no later than `after_ns` nanoseconds from now.
