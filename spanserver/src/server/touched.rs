@@ -1,4 +1,4 @@
-//! The groups that have handled an event in one step, and what they have produced.
+//! The output of each group that a step has touched.
 
 use crate::group::GroupOutput;
 use proto::GroupId;
