@@ -38,9 +38,10 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use truetime::{Interval, Timestamp};
 
-/// How far a session token may be ahead of this client's clock. A token can be ahead if it comes
-/// from a client with a faster clock. A read at such a timestamp waits (R5).
-const TOKEN_AHEAD_US_MAX: u64 = 1_000_000;
+/// How far a read's timestamp or a session token may be ahead of this client's clock. A strong read
+/// takes `latest` of its own client, which other clients have not reached yet. A read at such a
+/// timestamp waits (R5).
+const AHEAD_US_MAX: u64 = 1_000_000;
 
 /// How fresh the data returned by a read must be (R4).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -551,11 +552,7 @@ impl TimestampBound {
             TimestampBound::MinReadTimestamp(at) => (at, true),
             TimestampBound::Session(token) => (token.timestamp(), true),
         };
-        let ahead_us = match self {
-            TimestampBound::Session(_) => TOKEN_AHEAD_US_MAX,
-            _ => 0,
-        };
-        if at > now.latest().plus_micros(ahead_us) {
+        if at > now.latest().plus_micros(AHEAD_US_MAX) {
             return Err(Error::TimestampInFuture { at, now: now.latest() });
         }
         // R5: with an open bound, do not read close to the horizon, because the horizon advances. A

@@ -70,7 +70,7 @@ fn exact_bounds_say_their_timestamp() {
     let now_us = world.now_us();
     assert_eq!(stale.fixed(), Some(Timestamp::from_micros(now_us + EPSILON_US - 7_000)));
 
-    let future = Timestamp::from_micros(now_us + EPSILON_US + 1);
+    let future = Timestamp::from_micros(now_us + EPSILON_US + 1_000_001);
     for bound in [TimestampBound::ReadTimestamp, TimestampBound::MinReadTimestamp] {
         let refused = client.snapshot(bound(future)).err();
         assert!(matches!(refused, Some(Error::TimestampInFuture { .. })), "{refused:?}");
@@ -78,6 +78,16 @@ fn exact_bounds_say_their_timestamp() {
     // R5: the client accepts a very old timestamp. Only the servers can refuse it, because the
     // snapshot may be pinned.
     assert!(client.snapshot(TimestampBound::ExactStaleness(4_000_000 * MS)).is_ok());
+}
+
+#[test]
+fn a_client_reads_at_the_timestamp_of_a_faster_clock() {
+    for bound in [TimestampBound::ReadTimestamp, TimestampBound::MinReadTimestamp] {
+        let world = World::new(0, 1, 1);
+        let at = Timestamp::from_micros(world.now_us() + 3 * EPSILON_US);
+        let (snapshot, _) = read(&world, 1, bound(at), &[world.key(1, 0)]);
+        assert!(snapshot.timestamp() >= at);
+    }
 }
 
 #[test]
