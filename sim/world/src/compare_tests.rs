@@ -68,7 +68,7 @@ pub(crate) fn stage() -> Result<Stage, Violation> {
 }
 
 /// Changes the group's voters and waits until all members know the new configuration.
-fn change(stage: &mut Stage, voters: &'static [NodeId]) -> Result<(), Violation> {
+pub(crate) fn change(stage: &mut Stage, voters: &'static [NodeId]) -> Result<(), Violation> {
     let members = Members { voters: voters.iter().copied().collect(), ..Members::default() };
     let body = Body::Members(members);
     run(stage, |client| async move { client.router().ask(G1, body).await }.boxed())?;

@@ -1,6 +1,7 @@
 //! Tests for leaders that have a quorum but are impaired, either because two leaders cannot reach
 //! each other or because a leader's disk is slow.
 
+use crate::compare_tests::change;
 use crate::history::Violation;
 use crate::options::Options;
 use crate::stage::{Stage, key_in};
@@ -65,5 +66,31 @@ fn a_leader_with_a_slow_disk_hands_over() -> Result<(), Violation> {
     let took_ms = commits(&mut stage, &[1], 40)?;
     assert!(took_ms[20..].iter().all(|ms| *ms < 20), "{took_ms:?} ms");
     assert_ne!(stage.world.leader(GroupId(1)), Some(NodeId(1)));
+    Ok(())
+}
+
+/// X31: the client knows one replica, which is dead. The group has moved to the last of nine nodes.
+#[test]
+fn a_group_that_has_left_a_dead_node_is_found_quickly() -> Result<(), Violation> {
+    let options = Options { nodes: 9, groups: 1, epsilon_us: 100, ..Options::quiet() };
+    let mut stage = Stage::open(1, options, &[], &[NodeId(1)])?;
+    let client = stage.client();
+    let commit_ms = |stage: &mut Stage| {
+        let (client, began_us) = (client.clone(), stage.world.elapsed_us());
+        let commit = async move {
+            let txn = client.begin().expect("a clock");
+            txn.delete(key_in(GroupId(1), 1, "k"));
+            txn.commit().await.expect("it commits");
+        };
+        stage.world.spawn(commit.boxed());
+        assert!(stage.world.run(60_000_000)?, "the commit does not end");
+        Ok((stage.world.elapsed_us() - began_us) / 1_000)
+    };
+    change(&mut stage, &[NodeId(2)])?;
+    commit_ms(&mut stage)?;
+    change(&mut stage, &[NodeId(9)])?;
+    stage.world.kill(NodeId(2));
+    let took_ms = commit_ms(&mut stage)?;
+    assert!(took_ms < 1_500, "{took_ms} ms");
     Ok(())
 }

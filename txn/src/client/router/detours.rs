@@ -40,6 +40,12 @@ impl Detours {
 }
 
 impl Router {
+    /// Whether a node has given no status for longer than its distance explains.
+    pub(super) fn is_silent(&self, node: NodeId, now: Timestamp) -> bool {
+        let limit = SILENT_FOR + 2 * self.longest_round_trip();
+        self.detours.lock().unanswered.get(&node).is_some_and(|since| now.since(*since) > limit)
+    }
+
     /// Tests whether a silent leader answers through `relay`. If so, later calls go that way.
     pub(super) async fn find_detour(
         &self,
@@ -48,14 +54,7 @@ impl Router {
         relay: NodeId,
     ) -> Option<()> {
         let now = self.clock.now().ok()?.latest();
-        let limit = SILENT_FOR + 2 * self.longest_round_trip();
-        let is_silent = || {
-            self.detours
-                .lock()
-                .unanswered
-                .get(&leader)
-                .is_some_and(|since| now.since(*since) > limit)
-        };
+        let is_silent = || self.is_silent(leader, now);
         let can_relay =
             self.transport.accepts_terms(relay) && self.transport.level(relay) >= staging::LEVEL;
         if !is_silent() || !can_relay || self.transport.local() == Some(relay) {

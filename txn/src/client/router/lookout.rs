@@ -2,7 +2,8 @@
 //!
 //! A silent leader may be lost, or the request may wait for a lock. A time-out cannot tell which.
 //! So the request stays where it is, and the client asks the replicas for their status. Once
-//! another one has a lease, the request goes there.
+//! another one has a lease, the request goes there. If no replica gives a status, the group may
+//! have left them all, so the client also asks the other nodes in turn.
 
 use super::Router;
 use futures::FutureExt;
@@ -18,6 +19,8 @@ use truetime::Timestamp;
 const BEGINS_AFTER: Duration = Duration::from_millis(250);
 /// How often a client asks the replicas of a group, however many of its requests wait.
 const ASK_EVERY: Duration = Duration::from_millis(100);
+/// How many nodes without a known replica it asks each time.
+const OTHERS_MAX: usize = 3;
 
 /// What all lookouts for one group share.
 #[derive(Clone, Copy, Debug, Default)]
@@ -25,6 +28,8 @@ pub(super) struct Sightings {
     asked_at: Timestamp,
     /// The replica that has last reported a lease, and when its answer arrived.
     last: Option<(NodeId, Timestamp)>,
+    /// How many questions have gone to nodes without a known replica.
+    others_asked: usize,
 }
 
 /// The lookout for one request. Its questions stay in flight from one attempt to the next.
@@ -89,8 +94,31 @@ impl<'r> Lookout<'r> {
                 router.find_detour(group, leader, node).await;
             }
         };
-        self.questions
-            .extend(router.replicas(group).into_iter().map(|node| question(node).boxed()));
+        let replicas = router.replicas(group);
+        if replicas.iter().all(|node| router.is_silent(*node, now.latest())) {
+            self.ask_others(&replicas);
+        }
+        self.questions.extend(replicas.into_iter().map(|node| question(node).boxed()));
+    }
+
+    fn ask_others(&mut self, replicas: &[NodeId]) {
+        let Lookout { router, group, .. } = *self;
+        let mut others = router.transport.nodes();
+        others.retain(|node| !replicas.contains(node));
+        // The lease may have ended, because the leader of an idle group sleeps.
+        let question = |node| async move {
+            if let Some((status, arrived)) = router.status(node, group).await
+                && status.lease_end.is_some()
+            {
+                router.sightings.lock().entry(group).or_default().last = Some((node, arrived));
+            }
+        };
+        let mut sightings = router.sightings.lock();
+        let asked = &mut sightings.entry(group).or_default().others_asked;
+        for _ in 0..others.len().min(OTHERS_MAX) {
+            self.questions.push(question(others[*asked % others.len()]).boxed());
+            *asked += 1;
+        }
     }
 }
 
