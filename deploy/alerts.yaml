@@ -182,7 +182,7 @@ groups:
         annotations:
           summary: "{{ $value }} replicas at {{ $labels.instance }} cannot read a command"
           description: >-
-            Upgrade this server to the release of the others (docs/reference/upgrades.md).
+            Upgrade this server to the release of the others (docs/operate/upgrades.md).
 
       - alert: MeridianReplicaDiffers
         expr: increase(meridian_replicas_differing_total[1h]) > 0

@@ -18,7 +18,7 @@
 #
 # The clock is `cluster`: the pods keep the time together, and need no time source. A rolling update
 # cannot change to it. For a universe with another clock, keep that in MERIDIAN_CLOCK, or see
-# "Changing the clock" in docs/reference/clocks.md.
+# "Changing the clock" in docs/operate/clocks.md.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -35,7 +35,7 @@ aborts the second commit:
   nth = 2
   action = \"abort\"
 The other actions are unavailable, break-stream and lose-answer.
-docs/guide/cloud-spanner.md has all keys.
+docs/use/cloud-spanner.md has all keys.
 
 While it runs, `meridian backup --data DIR --to BACKUP` backs it up.
 

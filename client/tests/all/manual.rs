@@ -1,4 +1,4 @@
-//! The Rust code blocks from `docs/guide/rust.md`. `tests/tests/repository/documents/passages.rs`
+//! The Rust code blocks from `docs/use/rust.md`. `tests/tests/repository/documents/passages.rs`
 //! checks that each of them is in this file.
 
 use client::api::*;

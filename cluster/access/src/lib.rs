@@ -1,6 +1,6 @@
 //! # Users
 //!
-//! Who may do what in a universe. `docs/reference/access.md` describes it for operators, and
+//! Who may do what in a universe. `docs/operate/access.md` describes it for operators, and
 //! `docs/internals/rules.md` lists the rules U. A *listener* is a port with a protocol.
 //!
 //! ```text

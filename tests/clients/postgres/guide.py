@@ -1,4 +1,4 @@
-"""Runs the commands of docs/guide/django.md, beside a new PostgreSQL."""
+"""Runs the commands of docs/use/postgres.md, beside a new PostgreSQL."""
 
 import os
 import re
@@ -17,7 +17,7 @@ until pg_isready --quiet -h 127.0.0.1 -p 5432; do sleep 0.1; done
 
 
 def main() -> None:
-    page = (Path(__file__).resolve().parents[3] / "docs/guide/django.md").read_text()
+    page = (Path(__file__).resolve().parents[3] / "docs/use/postgres.md").read_text()
     script = POSTGRES + "".join(re.findall(r"```sh\n(.*?)```", page, re.DOTALL))
     programs = subprocess.check_output(["pg_config", "--bindir"], text=True).strip()
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:

@@ -60,7 +60,7 @@ fn alerts_dashboard_and_manual_name_the_real_metrics() {
         assert!(named.len() > 10 && unknown.is_empty(), "{file}: {unknown:?}");
     }
     let is_series = |name: &String| SERIES.iter().any(|suffix| name.ends_with(suffix));
-    let mut manual = named("docs/reference/monitoring.md");
+    let mut manual = named("docs/operate/monitoring.md");
     manual.retain(|name| !is_series(name));
     real.retain(|name| !is_series(name));
     assert_eq!(manual, real);

@@ -18,7 +18,7 @@ fn the_session_of_the_readme_can_be_typed() {
 
 #[test]
 fn the_tutorial_can_be_typed() {
-    type_session("docs/guide/tutorial.md");
+    type_session("docs/start/tutorial.md");
 }
 
 fn type_session(page: &str) {

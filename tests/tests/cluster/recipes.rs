@@ -32,7 +32,7 @@ const ORDERS: &str =
 /// The heading and the commands of each recipe.
 fn recipes() -> Vec<(String, String)> {
     let guide =
-        fs::read_to_string(repository().join("docs/guide/operations.md")).expect("the guide");
+        fs::read_to_string(repository().join("docs/operate/operations.md")).expect("the guide");
     let section =
         guide.split("\n## ").find(|part| part.starts_with("Bad days")).expect("a section");
     let recipe = |text: &str| {

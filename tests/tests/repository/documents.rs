@@ -61,7 +61,9 @@ fn documents() -> Result<Vec<String>> {
         Vec::from(["ARCHITECTURE.md", "CONTRIBUTING.md", "README.md"].map(String::from));
     for folder in [
         "docs",
-        "docs/guide",
+        "docs/start",
+        "docs/use",
+        "docs/operate",
         "docs/reference",
         "docs/reference/sql",
         "docs/internals",

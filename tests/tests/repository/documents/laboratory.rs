@@ -50,7 +50,7 @@ fn the_reports_are_true_and_the_manual_shows_them() -> Result<()> {
 #[test]
 fn the_guide_leads_to_an_anomaly_and_makes_it_vanish() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let guide = read("docs/guide/laboratory.md")?;
+    let guide = read("docs/use/laboratory.md")?;
     let mut commands = guide.lines().filter_map(|line| line.strip_prefix("meridian "));
     let mut next = || {
         let words = commands.next().expect("the guide has a command").split_whitespace();

@@ -14,10 +14,12 @@ const GUIDE_WORDS_MAX: usize = 15_000;
 #[test]
 fn the_guide_is_short() -> Result<()> {
     let mut words = 0;
-    for path in documents()?.iter().filter(|path| path.starts_with("docs/guide/")) {
+    let is_of_guide =
+        |path: &&String| path.starts_with("docs/start/") || path.starts_with("docs/use/");
+    for path in documents()?.iter().filter(is_of_guide) {
         words += read(path)?.split_whitespace().count();
     }
-    ensure!(words > 0, "docs/guide has no pages");
+    ensure!(words > 0, "the guide has no pages");
     ensure!(words <= GUIDE_WORDS_MAX, "the guide has {words} words, more than {GUIDE_WORDS_MAX}");
     Ok(())
 }

@@ -53,11 +53,11 @@ fn all_exit_codes_are_listed() -> Result<()> {
 
 #[test]
 fn all_settings_are_listed_with_their_names_and_defaults() -> Result<()> {
-    let text = read("docs/reference/settings.md")?;
+    let text = read("docs/operate/settings.md")?;
     let rows = table(&text, "## Configuration");
     let listed = rows.iter().map(|row| setting_of_row(row)).collect();
     let actual = help("server").lines().filter_map(setting_of_help).collect();
-    compare("docs/reference/settings.md", listed, actual)
+    compare("docs/operate/settings.md", listed, actual)
 }
 
 /// Fails unless a document lists the same items as the program.
