@@ -89,8 +89,8 @@
 //! `ballot`, `log`, `quorum` and `configuration` define the data types. `acceptor` is the part that
 //! is active in every replica, whatever its role. `election`, `proposer`, `lease`, `progress`,
 //! `catch_up`, `membership`, `transfer`, `sleep` and `rest` add more; `replica` ties them together.
-//! `docs/internals/messages.md` lists every message, along with the writes that must be on disk
-//! before it is sent. `tests/scripts/paxos` has example runs.
+//! [`Message`] lists every message, along with the writes that must be on disk before it is sent.
+//! `tests/scripts/paxos` has example runs.
 //!
 //! ## Deliberately absent
 //! The crate does not handle reads, because the lease lets the leader and its group serve them

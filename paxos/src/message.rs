@@ -1,5 +1,4 @@
-//! The messages that replicas exchange, and the output of a step. See `docs/internals/messages.md`
-//! for a table.
+//! The messages that replicas exchange, and the output of a step.
 
 use crate::acceptor::HardState;
 use crate::ballot::Position;
@@ -96,10 +95,15 @@ pub struct Chunk {
 }
 
 /// A message between replicas of the same group. It may be lost, duplicated, delayed or reordered.
+///
+/// *Disk first* names what the sender must have synced (P1); such a message goes into
+/// [`Output::send_after`]. The others need no sync. A replica answers questions from any sender,
+/// but counts only answers from a node and seat of its configuration (P9).
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Message {
     /// Sent by a replica before it campaigns, to ask whether the voters would promise this ballot.
     /// The request changes no state, so a replica that cannot win does not disrupt the group (P8).
+    /// A member that has heard nothing for 16 leases asks too, and so learns if it was removed.
     #[serde(rename = "Canvass")] // the name of this variant in level 1
     PreVote {
         /// The ballot that the sender would campaign with.
@@ -117,16 +121,20 @@ pub enum Message {
         /// The highest ballot that the voter has promised.
         promised: Ballot,
     },
-    /// Sent by a candidate to ask the voters to promise a ballot and grant their timed votes.
+    /// Sent by a candidate to ask the voters to promise a ballot and grant their timed votes. It
+    /// follows a quorum of `free` replies, or a handover. Disk first: the candidate's own promise.
     Prepare(Prepare),
-    /// Sent by a voter to a candidate once its promise and its timed vote are on disk.
+    /// Sent by a voter to a candidate, which may be itself. Disk first: its promise and the end of
+    /// its timed vote.
     Promise {
         /// The promised ballot.
         ballot: Ballot,
         /// Echoes `Prepare::sent`.
         sent: Timestamp,
     },
-    /// Sent by a voter to reject a candidate's or leader's ballot.
+    /// Sent by a voter to reject a candidate's or leader's ballot. The ballot is not above the
+    /// promised one, another timed vote is in force, the voter's log is more complete, or the voter
+    /// is in repair.
     Reject {
         /// The rejected ballot.
         ballot: Ballot,
@@ -135,16 +143,18 @@ pub enum Message {
         promised: Ballot,
     },
     /// Sent by the leader to ask a member to accept entries. With no entries, it serves as a
-    /// heartbeat.
+    /// heartbeat. It renews the timed vote. It needs no sync, because the leader's own copy counts
+    /// only after its own `Accepted` (P4).
     Accept(Accept),
-    /// Sent by a member to the leader after its disk write. Confirms that its log matches the
-    /// leader's up to a slot, and renews the timed vote.
+    /// Sent by a member to the leader, which may be itself. Confirms that its log matches the
+    /// leader's up to a slot, and renews the timed vote. Disk first: the entries, and the hard
+    /// state if the ballot is new or the vote has outgrown its recorded end.
     Accepted(Accepted),
     /// Sent by a member to the leader if `Accept::prev` is not in the member's log. Also renews the
-    /// timed vote.
+    /// timed vote. Disk first: the hard state, as for `Accepted`.
     Gap(Gap),
-    /// Sent by a replica to itself after a disk write. The log is durable up to `last`, unless its
-    /// tail has been cut since.
+    /// Sent by a replica to itself. The log is durable up to `last`, unless its tail has been cut
+    /// since. Newer entries may not be applied. Disk first: the entries.
     Durable {
         /// How many times the log's tail had been cut when the write started.
         cuts: u64,
@@ -158,8 +168,8 @@ pub enum Message {
         /// The part.
         chunk: Chunk,
     },
-    /// Sent by a member to the leader after its disk write, to request part `next`. The last part
-    /// is acknowledged with `Accepted` instead.
+    /// Sent by a member to the leader to request part `next`. The last part is acknowledged with
+    /// `Accepted` instead. Disk first: the staged part.
     ChunkTaken {
         /// The leader's ballot.
         ballot: Ballot,
@@ -170,30 +180,35 @@ pub enum Message {
         next: u64,
     },
     /// Sent by a leader to the other members after it has given up its lease, so that the voters
-    /// may vote for another candidate (P10, L5). The transfer target gets `TimeoutNow` instead.
+    /// may vote for another candidate (P10, L5). The transfer target gets `TimeoutNow` instead. A
+    /// leader that is about to exit sends it even without a successor. A candidate that gives up
+    /// sends it to the voters that have promised (P14).
     Release {
         /// The leader's ballot.
         ballot: Ballot,
     },
     /// Sent by a leader to its successor after it has given up its lease. Tells the successor to
-    /// campaign immediately (P10).
+    /// campaign immediately (P10). By then the successor is up to date, the leader has applied all
+    /// entries, and all its timestamps have passed (L5).
     TimeoutNow {
         /// The leader's ballot.
         ballot: Ballot,
     },
     /// Sent by the leader to ask a new member for its seat. The replica may take a new seat before
-    /// it replies; see [`Invitation`] (P9).
+    /// it replies; see [`Invitation`] (P9). Repeated at each heartbeat until answered.
     Greet {
         /// The invitation, which the reply must echo.
         invitation: Invitation,
     },
-    /// The reply to `Greet`, sent after the disk write. The sender's [`ReplicaId`] contains the
+    /// The reply to `Greet`. The sender's [`ReplicaId`] contains the seat. Disk first: the new
     /// seat.
     Greeted {
         /// Echoes `Greet::invitation`.
         invitation: Invitation,
     },
-    /// Tells a removed replica that its seat no longer belongs to the group (P9).
+    /// Tells a removed replica that its seat no longer belongs to the group (P9). The leader sends
+    /// it once that configuration is applied. Any member sends it to a non-member that asks for
+    /// votes.
     Removed {
         /// The removed seat.
         seat: Seat,

@@ -45,7 +45,8 @@ pub enum Command {
     Retain(Retention),
     /// Allows garbage collection of versions that are older than the retention period as of `at`
     /// (R5). A replica collects them only after applying this entry, so it knows about every
-    /// snapshot pinned by earlier entries.
+    /// snapshot pinned by earlier entries. A leader proposes it sixteen times per retention period,
+    /// at least every five minutes, and for `meridian admin compact`.
     Collect {
         /// The leader's clock reading when it proposed the entry.
         at: Timestamp,

@@ -31,7 +31,7 @@ pub enum ControlRequest {
     Clock(String),
     /// Asks to join the universe. Sent by a new or restarting node.
     Join(JoinRequest),
-    /// Reports that the node is alive. Sent about once a second.
+    /// Reports that the node is alive. Sent about once a second, and when its groups have changed.
     Heartbeat(Heartbeat),
     /// *Any.* Creates a replica of a new group. The root group's leader sends this to the new
     /// group's initial members once the group's row is committed.

@@ -43,9 +43,13 @@ pub struct Call {
 }
 
 /// What a client asks of a group. Every operation is safe to resend.
+///
+/// *Disk first* names the entry that must be chosen before the reply. The lease of a read is
+/// checked again as its reply leaves the process (L6).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
-    /// Read the latest committed versions under locks (X1).
+    /// Read the latest committed versions under locks (X1). The locks are only in memory, so a
+    /// change of leader aborts the attempt.
     Read(Read),
     /// Read versions at a timestamp, without locks (R1). Any replica with a tablet can serve this.
     Snapshot {
@@ -59,9 +63,10 @@ pub enum Operation {
         /// The keys to be read.
         what: ReadSet,
     },
-    /// Ask a participant to prepare (X6).
+    /// Ask a participant to prepare (X6). Disk first: the prepare record.
     Prepare(Prepare),
-    /// Ask the coordinator, or the only group, to commit (X5, X6).
+    /// Ask the coordinator, or the only group, to commit (X5, X6). Disk first: the commit record,
+    /// whose timestamp must also have passed. An attempt that has only read one group logs nothing.
     Commit(Commit),
     /// Lock writes before the commit, and perhaps store them (Z8, Z19). A required term.
     Stage(Stage),
@@ -90,18 +95,19 @@ pub enum Operation {
         is_idle: bool,
     },
     /// Ask for the outcome of an attempt that this group coordinates. If the group does not know
-    /// the attempt, it first logs an abort, so that a late commit is refused (X9).
+    /// the attempt, it first logs an abort, so that a late commit is refused (X9). Disk first: the
+    /// record of the outcome, or that abort.
     Resolve {
         /// The attempt.
         txn: TxnId,
         /// Whether to abort a commit that is not proposed yet (X24). A term.
         cancels: bool,
     },
-    /// Store versions from a range that the group will take over later (S3).
+    /// Store versions from a range that the group will take over later (S3). Disk first: the part.
     Copy(CopyPart),
     /// Ask how much of this range has been copied into the group.
     Copied(KeyRange),
-    /// Change how long versions are kept (R5).
+    /// Change how long versions are kept (R5). Disk first: the command.
     Retain(Retention),
     /// Advance the horizon at once, as far as the retention and the pinned snapshots allow (R5).
     /// The reply follows when the leader has applied the step.
@@ -115,7 +121,8 @@ pub enum Operation {
         /// The voter that should lead.
         to: NodeId,
     },
-    /// List the locks and lock waits in a range.
+    /// List the locks and lock waits in a range. It serves `SPANNER_SYS.LOCKS` and the lock
+    /// statistics.
     Locks {
         /// The range.
         range: KeyRange,

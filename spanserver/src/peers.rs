@@ -9,6 +9,8 @@
 //! The time of n2's reading lies between those of n1's two readings. So right clocks never
 //! contradict each other, however long the call takes.
 //!
+//! Each node probes every other, and connects anew for every fourth call.
+//!
 //! A node of an earlier release sends no probes, and contradicts nobody.
 
 use crate::meta;

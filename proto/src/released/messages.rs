@@ -38,30 +38,42 @@ const READINESS: ControlRequest = ControlRequest::Locks(GroupId(u32::MAX));
 pub type Message = Extended<Request, Term>;
 
 /// An addition to a request. Each term may occur once.
+///
+/// A request with terms begins with the encoding version 2 (X14). A server answers
+/// `InvalidArgument` if a term occurs twice or does not fit the request. An older server gets no
+/// terms; *without it* says what happens then (X15).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Term {
-    /// A locking read of a range locks only up to the last row of a full page (X21).
+    /// A locking read of a range locks only up to the last row of a full page (X21). Without it,
+    /// the whole ranges are locked.
     LockPage,
-    /// A read of a range returns its last rows, in descending order (R7).
+    /// A read of a range returns its last rows, in descending order (R7). Without it, the client
+    /// scans the whole range for each page, and keeps its last rows.
     Backward,
-    /// A read of a range also covers these ranges, which follow it in ascending order (R8).
+    /// A read of a range also covers these ranges, which follow it in ascending order (R8). Without
+    /// it, the client sends one request for each range, 16 at a time.
     MoreRanges(Vec<KeyRange>),
     /// A snapshot's page may lack the rows that fail this filter (R9).
     Filter(Filter),
     /// A locking read locks only this, and not all that its mode stands for (X17).
     Claim(Claim),
-    /// A commit or a prepare locks only these columns of the listed writes (X19).
+    /// A commit or a prepare locks only these columns of the listed writes (X19). Without it, the
+    /// keys are locked exclusively.
     Changes(Vec<Change>),
-    /// A keep-alive lets any transaction that needs the locks take them (X25).
+    /// A keep-alive lets any transaction that needs the locks take them (X25). Without it, the
+    /// gateway ends the transaction.
     Idle,
-    /// A request for an outcome aborts a commit that is not proposed yet (X24).
+    /// A request for an outcome aborts a commit that is not proposed yet (X24). Without it, the
+    /// client waits for the outcome.
     Cancel,
-    /// In a list of locks, each mode is the [text of a claim](Claim::to_text).
+    /// In a list of locks, each mode is the [text of a claim](Claim::to_text). Without it, the mode
+    /// is `shared`, `exclusive` or `append`.
     ListClaims,
     /// A snapshot's page may have only some columns, and folded rows (R13). It needs level 6.
     Reduction(Arc<Reduction>),
-    /// A commit may be returned without an effect (Z19). This term and the later ones need level 7.
+    /// A commit may be returned without an effect (Z19). Without it, the commit aborts. This term
+    /// and the later ones need level 7.
     Yield,
     /// A commit or a prepare includes so many staged portions (Z9).
     Portions(u32),

@@ -12,7 +12,7 @@
 //! - `judge` has the model, and `text` says the same in SQL.
 //! - `drills` has five smaller scenarios, with their own tables and tasks.
 //!
-//! `docs/internals/simulation.md` lists the checkers.
+//! `docs/internals/testing.md` lists the checkers.
 
 mod cast;
 mod changes;

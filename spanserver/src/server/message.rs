@@ -20,10 +20,12 @@ pub enum Message {
         /// The message.
         message: paxos::Message,
     },
-    /// A two-phase commit message between two group leaders.
+    /// A two-phase commit message between two group leaders. The sender's own replica of the target
+    /// group names the leader. If that leader cannot be reached, all members get the message, and
+    /// may relay it.
     Txn(PeerMessage),
     /// Sent by a follower with waiting reads to ask its leader for a `MinNext` promise up to `at`
-    /// (R2).
+    /// (R2). Repeated after 50 ms.
     AskMinNext {
         /// The group.
         group: GroupId,
@@ -32,7 +34,8 @@ pub enum Message {
     },
     /// Sent by a leader to a member, on request or unsolicited. It promises that every entry after
     /// a given slot has a timestamp above a given value (R2). All entries up to that slot are
-    /// chosen.
+    /// chosen. An awake group sends it at each tick. It needs no sync, because the value lies
+    /// within the lease.
     MinNext {
         /// The group.
         group: GroupId,
@@ -42,10 +45,10 @@ pub enum Message {
         word: MinNext,
     },
     /// One heartbeat for many groups. It covers all sleeping groups that the sender leads and that
-    /// have a replica on the receiver.
+    /// have a replica on the receiver. Each shard sends one per heartbeat interval.
     Beat(Beat),
-    /// The reply to `Beat`. If the server has renewed its votes, it sends the reply only after its
-    /// disk has synced.
+    /// The reply to `Beat`. Disk first: the end of the renewed votes, if they have outgrown the
+    /// recorded one.
     BeatTaken(BeatTaken),
 }
 

@@ -1,7 +1,7 @@
 //! Runs real servers under two workloads and injects faults: killed and paused processes,
 //! partitions, slow, failing and full disks, and faulty clocks. Afterwards, `meridian check`
 //! examines the recorded transactions and compares the replicas on disk. The results are in
-//! `docs/internals/fault-matrix.md`.
+//! `docs/internals/testing.md`.
 //!
 //! - [`nodes`] starts and stops the servers, and [`control`] sends them requests.
 //! - [`work`] runs the workloads, [`figures`] measures the effect of a fault in their histories,

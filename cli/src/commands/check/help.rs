@@ -24,7 +24,7 @@ difference.";
 pub const HISTORY: &str = "\
 The file has one JSON object per line: a header, then one transaction per line, as its client saw
 it. `meridian bench transfer --history FILE` writes such a file, and other programs can do so too;
-docs/internals/checking.md describes the format.
+docs/internals/testing.md describes the format.
 The history must be strictly serializable: the committed
 transactions in the order of their timestamps explain every read, and a transaction that began after
 the acknowledgement of another comes after it.

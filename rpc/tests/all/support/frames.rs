@@ -1,4 +1,4 @@
-//! Connections on which tests write frames by hand, following `docs/internals/messages.md`.
+//! Connections on which tests write frames by hand, following `docs/internals/frames.md`.
 
 use super::Node;
 use bytes::BufMut;

@@ -1,4 +1,4 @@
-//! Tests the rules of the planner, over tables in memory. `docs/internals/checking-queries.md`
+//! Tests the rules of the planner, over tables in memory. `docs/internals/testing.md`
 //! explains the checks.
 
 mod answers;

@@ -13,7 +13,7 @@ const NOT_SETTINGS: &[&str] = &["config", "print-config"];
 #[test]
 fn all_commands_are_listed() -> Result<()> {
     let (commands, simulation) =
-        (read("docs/reference/commands.md")?, read("docs/internals/simulation.md")?);
+        (read("docs/reference/commands.md")?, read("docs/internals/testing.md")?);
     let mut listed = Vec::new();
     for row in table(&commands, "# Commands") {
         // If the second column has code spans, they name the subcommands.
@@ -28,11 +28,7 @@ fn all_commands_are_listed() -> Result<()> {
     for row in table(&simulation, "## A run") {
         listed.extend(code(row[0]).map(|scenario| format!("sim {scenario}")));
     }
-    compare(
-        "docs/reference/commands.md or docs/internals/simulation.md",
-        listed,
-        commands_below(""),
-    )
+    compare("docs/reference/commands.md or docs/internals/testing.md", listed, commands_below(""))
 }
 
 #[test]
