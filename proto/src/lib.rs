@@ -10,7 +10,7 @@
 //! - `operation`: what clients ask of a group (X1–X9, R1–R5, X12). [`request`]: the parts of
 //!   operations, and the replies. `ranges`: reads of several ranges (R7, R8).
 //!   `filter`: tests with which a server leaves rows out (R9). `reduction`: the columns and totals
-//!   that it sends (R13). `sieve`: applies both to a page. `claim`: locks on columns (X17).
+//!   that it sends (R13). `page_builder`: applies both. `claim`: locks on columns (X17).
 //! - [`stamp`]: placeholders in written values and keys that the group fills with the commit
 //!   timestamp (C3).
 //! - [`locks`]: a group's locks, for display.
@@ -56,6 +56,8 @@ pub mod locks;
 #[doc(hidden)]
 pub mod operation;
 pub mod page;
+#[doc(hidden)]
+pub mod page_builder;
 pub mod peer;
 pub mod plant;
 #[doc(hidden)]
@@ -75,8 +77,6 @@ pub mod round_trip;
 #[doc(hidden)]
 pub mod schedule;
 pub mod seal;
-#[doc(hidden)]
-pub mod sieve;
 #[doc(hidden)]
 pub mod staging;
 pub mod stamp;

@@ -136,13 +136,13 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     }
     // An embedded universe reads the restored schema of `main` only when it opens.
     let opened = arguments.target.open_with(Universe::builder()).await?;
-    let result = mend(&opened, arguments.new_name.as_deref().or(name)).await;
+    let result = repair(&opened, arguments.new_name.as_deref().or(name)).await;
     opened.close();
     result
 }
 
 /// Y8: rebuilds the indexes of a salvaged backup, and lists broken foreign keys.
-async fn mend(opened: &Opened, only: Option<&str>) -> Result<(), Exit> {
+async fn repair(opened: &Opened, only: Option<&str>) -> Result<(), Exit> {
     let databases = opened.database().databases().clone();
     let names = match only {
         Some(name) => vec![name.to_owned()],
@@ -150,7 +150,7 @@ async fn mend(opened: &Opened, only: Option<&str>) -> Result<(), Exit> {
     };
     for name in names {
         let database = databases.open(&name).await.map_err(Exit::failed)?;
-        for finding in database.mend().await.map_err(Exit::failed)? {
+        for finding in database.repair().await.map_err(Exit::failed)? {
             println!("database {name}: {finding}");
         }
     }

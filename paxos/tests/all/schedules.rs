@@ -27,7 +27,7 @@ enum Act {
     SlowDisk,
     DiskAnswers,
     Cut,
-    Mend,
+    Reconnect,
     Truncate,
     Change,
     Transfer,
@@ -47,7 +47,7 @@ const USUAL: &[(u32, Act)] = &[
     (8, Act::SlowDisk),
     (20, Act::DiskAnswers),
     (10, Act::Cut),
-    (12, Act::Mend),
+    (12, Act::Reconnect),
     (20, Act::Truncate),
     (12, Act::Change),
     (6, Act::Transfer),
@@ -189,7 +189,7 @@ impl Schedule {
                 let to = self.any();
                 self.cluster.cut.insert((node, to));
             }
-            Act::Mend => drop(self.cluster.cut.pop_first()),
+            Act::Reconnect => drop(self.cluster.cut.pop_first()),
             Act::Truncate => {
                 if let Some(leader) = self.any_leader() {
                     self.cluster.act(leader, |r, now, out| r.advance_truncation(now, out));

@@ -164,7 +164,7 @@ pub enum Front {
     Session,
     /// The closures of a Rust program.
     Library,
-    Api(Habits),
+    Api(ApiStyle),
     /// A connection of the PostgreSQL port.
     Port(Manners),
 }
@@ -179,7 +179,7 @@ pub struct Manners {
 
 /// How a client of the Cloud Spanner API makes its calls.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Habits {
+pub struct ApiStyle {
     /// The first statement begins the transaction.
     pub begins_inline: bool,
     pub streams: bool,
@@ -341,20 +341,20 @@ impl fmt::Display for Task {
 
 impl fmt::Display for Front {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let habits = match self {
+        let style = match self {
             Front::Session => return f.write_str("a session"),
             Front::Library => return f.write_str("the library"),
             Front::Port(manners) => return write!(f, "the port, with {manners:?}"),
-            Front::Api(habits) => habits,
+            Front::Api(style) => style,
         };
-        let habits = [
+        let style = [
             (true, "the API"),
-            (habits.begins_inline, ", inline begin"),
-            (habits.streams, ", streams"),
-            (habits.batches, ", batches"),
-            (habits.marks_last, ", last_statement"),
-            (habits.repeats, ", repeated calls"),
+            (style.begins_inline, ", inline begin"),
+            (style.streams, ", streams"),
+            (style.batches, ", batches"),
+            (style.marks_last, ", last_statement"),
+            (style.repeats, ", repeated calls"),
         ];
-        habits.iter().filter(|(has, _)| *has).try_for_each(|(_, text)| f.write_str(text))
+        style.iter().filter(|(has, _)| *has).try_for_each(|(_, text)| f.write_str(text))
     }
 }

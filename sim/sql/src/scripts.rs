@@ -2,7 +2,7 @@
 
 use super::judge::model::{Key, N_LIMIT, Part, Row, Statement, Table, Tables, Verb, Write};
 use super::judge::records::Mode;
-use super::plan::{Front, Habits, Manners, Script};
+use super::plan::{ApiStyle, Front, Manners, Script};
 use crate::pick;
 use rand::Rng;
 use rand::rngs::SmallRng;
@@ -41,7 +41,7 @@ impl Scripts {
             return Front::Port(Manners { is_extended: rng.random(), copies: rng.random() });
         }
         let [begins_inline, streams, batches, marks_last, repeats] = rng.random();
-        let api = Front::Api(Habits { begins_inline, streams, batches, marks_last, repeats });
+        let api = Front::Api(ApiStyle { begins_inline, streams, batches, marks_last, repeats });
         pick(rng, &[Front::Session, Front::Library, api, api])
     }
 

@@ -67,7 +67,7 @@ impl Cast<'_> {
                 Front::Session => Box::pin(session::run(call)).await,
                 Front::Library => Box::pin(library::run(call)).await,
                 Front::Port(manners) => Box::pin(port::run(call, manners)).await,
-                Front::Api(habits) => Box::pin(api::run(call, &process.gateway, habits)).await,
+                Front::Api(style) => Box::pin(api::run(call, &process.gateway, style)).await,
             }
         };
         let (mut result, last_id) = match self.survive(task, process, work).await {

@@ -255,7 +255,7 @@ impl World {
         for (from, to) in links {
             self.network.cut(from, to);
             self.note(|| format!("cut {from} -> {to}"));
-            self.schedule(for_us * 1_000, Action::Mend { from, to });
+            self.schedule(for_us * 1_000, Action::Reconnect { from, to });
         }
     }
 

@@ -87,7 +87,7 @@ pub(crate) enum Action {
         node: NodeId,
         life: u32,
     },
-    Mend {
+    Reconnect {
         from: NodeId,
         to: NodeId,
     },

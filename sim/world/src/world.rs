@@ -549,7 +549,7 @@ impl World {
             Action::Restart { node } => self.restart(node)?,
             Action::End { node, life } if self.alive(node, life) => self.end(node),
             Action::Map => self.send_places(),
-            Action::Mend { from, to } if self.faults.injecting => self.network.mend(from, to),
+            Action::Reconnect { from, to } if self.faults.injecting => self.network.mend(from, to),
             Action::Part { side, for_ns } => self.part(side, for_ns),
             Action::Join { partition } => self.network.join(partition),
             Action::ClockBack { node } => self.node(node).skew.set(|skew| skew.lost = false),

@@ -18,8 +18,7 @@
 //! threads are unbounded. In practice their length is limited by the number of client
 //! requests, which is at most [`REQUESTS_MAX`], and by Paxos flow control.
 //!
-//! A failed write terminates the process (P1). Damage to rows or logs is repaired (`crew`).
-mod crew;
+//! A failed write terminates the process (P1). Damage to rows or logs is repaired (`threads`).
 mod housekeeper;
 mod in_process;
 mod log_writer;
@@ -33,6 +32,7 @@ mod shard;
 #[cfg(test)]
 mod space_tests;
 mod station;
+mod threads;
 mod verification;
 mod version_writer;
 

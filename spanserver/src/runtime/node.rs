@@ -1,11 +1,11 @@
 //! One server: its shards, log writer, readers and engine.
 
-use super::crew::{Crew, Plan};
 use super::long_messages::LongMessages;
 use super::mailbox::Mailbox;
 use super::meters::{self, Meters};
 use super::shard::{ShardEvent, Stepper};
 use super::station::{self, Station};
+use super::threads::{Plan, Threads};
 use super::verification::Verification;
 use super::{INBOX_MAX, Outbound, REQUESTS_MAX, Responder, housekeeper};
 use crate::server::{Message, Server};
@@ -62,7 +62,7 @@ pub struct NodeStats {
 
 /// What the program has told a node. Each new [`Server`] of a shard gets all of it.
 #[derive(Default)]
-pub(super) struct Told {
+pub(super) struct Configuration {
     places: Option<Arc<Places>>,
     folder_level: Option<u32>,
     universe_level: Option<u32>,
@@ -71,7 +71,7 @@ pub(super) struct Told {
     full: BTreeSet<NodeId>,
 }
 
-impl Told {
+impl Configuration {
     pub fn pass_to(&self, server: &mut Server) {
         self.places.iter().for_each(|places| server.set_places(places.clone()));
         self.folder_level.iter().for_each(|level| server.folder_names(*level));
@@ -92,12 +92,12 @@ pub(super) struct Shared {
     /// while this is nonzero, shards hand version writes to the version writer instead of blocking.
     pub long_writes: AtomicUsize,
     pub meters: Mutex<Meters>,
-    pub told: Mutex<Told>,
+    pub configuration: Mutex<Configuration>,
     /// The groups whose logs are full (P17).
     pub full_logs: Mutex<BTreeSet<GroupId>>,
     pub verification: Mutex<Verification>,
     /// `None` once the node has stopped. It is locked while the storage is opened again.
-    pub crew: Mutex<Option<Crew>>,
+    pub threads: Mutex<Option<Threads>>,
     pub is_reopening: AtomicBool,
     /// When the storage was last opened again for a repair.
     pub repaired: Mutex<Option<std::time::Instant>>,
@@ -241,9 +241,9 @@ impl Node {
             in_flight: AtomicUsize::new(0),
             long_writes: AtomicUsize::new(0),
             meters: Mutex::default(),
-            told: Mutex::default(),
+            configuration: Mutex::default(),
             verification: Mutex::default(),
-            crew: Mutex::default(),
+            threads: Mutex::default(),
             repaired: Mutex::default(),
             full_logs: Mutex::default(),
             is_reopening: AtomicBool::new(false),
@@ -254,10 +254,10 @@ impl Node {
             hand_offs: AtomicU64::new(0),
             outbound: RwLock::new(None),
         });
-        let mut crew = shared.crew.lock();
+        let mut threads = shared.threads.lock();
         let plan = Plan { settings, readers, collect_every };
-        *crew = Some(Crew::start(&shared, plan, &groups, &engine)?);
-        drop(crew);
+        *threads = Some(Threads::start(&shared, plan, &groups, &engine)?);
+        drop(threads);
         Ok(Node { shared })
     }
 
@@ -285,7 +285,7 @@ impl Node {
     /// Sets the locations of all groups. They are needed to reach groups that have no replica on
     /// this node.
     pub fn set_places(&self, places: &Arc<Places>) {
-        self.change(|told| told.places = Some(places.clone()));
+        self.change(|configuration| configuration.places = Some(places.clone()));
     }
 
     /// Lets other transactions take the locks of a client that has lost its connection (X25).
@@ -296,12 +296,12 @@ impl Node {
 
     /// Sets the level that is recorded in the data folder (E4).
     pub fn folder_names(&self, level: u32) {
-        self.change(|told| told.folder_level = Some(level));
+        self.change(|configuration| configuration.folder_level = Some(level));
     }
 
     /// Sets the universe level, up to which data may be written (E2).
     pub fn may_write(&self, level: u32) {
-        self.change(|told| told.universe_level = Some(level));
+        self.change(|configuration| configuration.universe_level = Some(level));
     }
 
     /// Receives a message from another node, whose identity the caller has verified. The message
@@ -319,20 +319,20 @@ impl Node {
     /// Sets the length of leases that the universe asks for (L9).
     #[doc(hidden)]
     pub fn set_lease(&self, lease_ms: u64) {
-        self.change(|told| told.lease_ms = Some(lease_ms));
+        self.change(|configuration| configuration.lease_ms = Some(lease_ms));
     }
 
     /// See [`Server::set_cluster_time`].
     #[doc(hidden)]
     pub fn set_cluster_time(&self, is_used: bool) {
-        self.change(|told| told.has_cluster_time = is_used);
+        self.change(|configuration| configuration.has_cluster_time = is_used);
     }
 
     /// Sets the nodes whose disks are below their reserve (Y19).
     #[doc(hidden)]
     pub fn set_full(&self, full: BTreeSet<NodeId>) {
-        if self.shared.told.lock().full != full {
-            self.change(|told| told.full = full);
+        if self.shared.configuration.lock().full != full {
+            self.change(|configuration| configuration.full = full);
         }
     }
 
@@ -342,9 +342,9 @@ impl Node {
         self.shared.full_logs.lock().clone()
     }
 
-    fn change(&self, change: impl FnOnce(&mut Told)) {
-        change(&mut self.shared.told.lock());
-        self.shared.tell(|| ShardEvent::Told);
+    fn change(&self, change: impl FnOnce(&mut Configuration)) {
+        change(&mut self.shared.configuration.lock());
+        self.shared.tell(|| ShardEvent::Reconfigured);
     }
 
     /// The storage, unless it is closed. Drop it soon: a repair waits for that.
@@ -547,9 +547,9 @@ impl Node {
 
     /// Stops the threads and waits for them. Pending requests get no reply.
     pub fn stop(&self) {
-        let mut crew = self.shared.crew.lock();
-        if let Some(crew) = crew.take() {
-            crew.stop(&self.shared);
+        let mut threads = self.shared.threads.lock();
+        if let Some(threads) = threads.take() {
+            threads.stop(&self.shared);
         }
         self.shared.stations.iter().for_each(|station| station.inbox.close());
         let outbound = self.shared.outbound.write().take();

@@ -36,7 +36,7 @@ pub(super) enum ShardEvent {
     Core(Input),
     Envelope(NodeId, Envelope),
     /// The program has changed [`Shared::told`].
-    Told,
+    Reconfigured,
     Request {
         id: RequestId,
         call: Call,
@@ -140,7 +140,7 @@ impl Shard {
         settings: Settings,
         workers: Workers,
     ) -> Shard {
-        shared.told.lock().pass_to(&mut server);
+        shared.configuration.lock().pass_to(&mut server);
         Shard {
             deferred: engine.damage().groups.into_iter().map(Input::Damaged).collect(),
             shared,
@@ -294,7 +294,9 @@ impl Shard {
                     admitted.push(Input::Envelope(from, envelope));
                 }
                 ShardEvent::Core(input) => admitted.push(input),
-                ShardEvent::Told => self.shared.told.lock().pass_to(&mut self.server),
+                ShardEvent::Reconfigured => {
+                    self.shared.configuration.lock().pass_to(&mut self.server)
+                }
                 ShardEvent::ClientLeft(client) => admitted.push(Input::ClientLeft(client)),
                 ShardEvent::Found { group, voters } => self.found(group, &voters),
                 ShardEvent::Horizons(asked) => {

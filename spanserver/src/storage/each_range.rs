@@ -1,8 +1,8 @@
 //! Fills a page from several ranges, with one scan for each (R8).
 
 use super::{Engine, StorageError};
+use proto::page_builder::PageBuilder;
 use proto::ranges::RangeRead;
-use proto::sieve::Sieve;
 use proto::{GroupId, Page};
 use truetime::Timestamp;
 
@@ -13,21 +13,21 @@ pub(super) fn scan(
     at: Timestamp,
     max_bytes: usize,
 ) -> Result<Page, StorageError> {
-    let mut sieve = Sieve::new(read, max_bytes);
+    let mut builder = PageBuilder::new(read, max_bytes);
     for range in read.in_order() {
-        if sieve.is_full() {
-            return Ok(sieve.finish(Some(read.before(range))));
+        if builder.is_full() {
+            return Ok(builder.finish(Some(read.before(range))));
         }
-        let (rows, bytes) = sieve.room();
+        let (rows, bytes) = builder.room();
         let part = if read.is_backward {
             engine.scan_backward(group, range, at, rows, bytes)?
         } else {
             engine.scan(group, range, at, rows, bytes)?
         };
-        part.rows.iter().for_each(|row| sieve.push(row));
+        part.rows.iter().for_each(|row| builder.push(row));
         if part.resume.is_some() {
-            return Ok(sieve.finish(part.resume));
+            return Ok(builder.finish(part.resume));
         }
     }
-    Ok(sieve.finish(None))
+    Ok(builder.finish(None))
 }

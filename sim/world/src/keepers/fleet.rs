@@ -33,7 +33,7 @@ pub(crate) enum Event {
     /// A server's question has its report.
     Asked(Question, Option<Report>),
     Reported(Question, NodeId, Report),
-    Told(Question, NodeId, Interval),
+    Answered(Question, NodeId, Interval),
     /// The write with this number has reached the disk.
     Synced(u64),
 }
@@ -164,7 +164,10 @@ impl Fleet {
                 now.earliest().minus_micros(half_us),
                 now.latest().plus_micros(half_us),
             );
-            self.handle(client, Event::Told(Question(client, 0, self.local_ns(client)), node, now));
+            self.handle(
+                client,
+                Event::Answered(Question(client, 0, self.local_ns(client)), node, now),
+            );
         }
     }
 
@@ -287,7 +290,7 @@ impl Fleet {
             }
             (Event::Asked(question, None), Some(time)) => {
                 self.out.extend(time.for_client(local_ns).map(|now| {
-                    (Wait::Network(party), question.0, Event::Told(question, node, now))
+                    (Wait::Network(party), question.0, Event::Answered(question, node, now))
                 }));
             }
             (Event::Reported(Question(_, then, asked_ns), from, report), _) if then == life => {
@@ -312,7 +315,7 @@ impl Fleet {
                 self.out.push((Wait::Time(ASK_ALL_AFTER.as_nanos() as u64), party, Event::AskAll));
             }
             Event::AskAll if client.source.is_none() => self.ask(own, None, |_| true),
-            Event::Told(Question(.., asked_ns), from, now) => {
+            Event::Answered(Question(.., asked_ns), from, now) => {
                 client.source.get_or_insert(from);
                 client.time.answered(asked_ns, now, local_ns);
                 self.machine(party).bounds = client.time.bounds(local_ns);

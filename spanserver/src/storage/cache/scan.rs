@@ -7,8 +7,8 @@ use super::spans::Span;
 use crate::storage::order::Order;
 use crate::storage::{AT_ONCE_BYTES_MAX, AT_ONCE_ROWS_MAX};
 use proto::page::RowRef;
+use proto::page_builder::PageBuilder;
 use proto::ranges::RangeRead;
-use proto::sieve::Sieve;
 use proto::{GroupId, Key, KeyRange, Page};
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::sync::Arc;
@@ -46,9 +46,9 @@ enum End {
 /// A page that is being filled.
 pub(in crate::storage) struct Scanning<'r> {
     read: &'r RangeRead,
-    sieve: Sieve<'r>,
+    builder: PageBuilder<'r>,
     must_be_short: bool,
-    /// The rows that the sieve has taken, and their size.
+    /// The rows that the builder has taken, and their size.
     taken: (usize, usize),
     /// The key of the row that has filled the page.
     last: Option<Key>,
@@ -61,8 +61,9 @@ pub(in crate::storage) struct Scanning<'r> {
 
 impl<'r> Scanning<'r> {
     pub fn new(read: &'r RangeRead, max_bytes: usize, must_be_short: bool) -> Scanning<'r> {
-        let (sieve, (taken, last, end, fill)) = (Sieve::new(read, max_bytes), Default::default());
-        Scanning { read, sieve, must_be_short, taken, last, end, fill, has_passed_newer: false }
+        let (builder, (taken, last, end, fill)) =
+            (PageBuilder::new(read, max_bytes), Default::default());
+        Scanning { read, builder, must_be_short, taken, last, end, fill, has_passed_newer: false }
     }
 
     /// Takes the next key of a cursor.
@@ -93,8 +94,8 @@ impl<'r> Scanning<'r> {
             self.end = Some(End::TooLong);
             return Break(());
         }
-        self.sieve.push(row);
-        if self.sieve.is_full() {
+        self.builder.push(row);
+        if self.builder.is_full() {
             self.last = Some(Key::copy_from_slice(row.key));
         }
         Continue(())
@@ -138,8 +139,8 @@ impl Cache {
             self.contents.write().end_watch(finds);
         }
         scanned.map(|()| match page.end {
-            None => Some(page.sieve.finish(None)),
-            Some(End::Full(resume)) => Some(page.sieve.finish(Some(resume))),
+            None => Some(page.builder.finish(None)),
+            Some(End::Full(resume)) => Some(page.builder.finish(Some(resume))),
             Some(End::TooLong) => None,
         })
     }

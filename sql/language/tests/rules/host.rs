@@ -12,8 +12,8 @@ use meridian_language::syntax::{Ast, Dml};
 use proto::claim::{Claim, Columns, Need};
 use proto::keys::key_after;
 use proto::page::RowRef;
+use proto::page_builder::PageBuilder;
 use proto::request::LockMode;
-use proto::sieve::Sieve;
 use proto::{GroupId, Key, KeyRange, Page, Value};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
@@ -193,15 +193,15 @@ impl Host for Recorder {
                 move || if read.is_backward { rows.next_back() } else { rows.next() },
             )
         });
-        let (mut sieve, mut resume) = (Sieve::new(read, usize::MAX), None);
+        let (mut builder, mut resume) = (PageBuilder::new(read, usize::MAX), None);
         for (key, value) in stored {
-            sieve.push(RowRef { key, value, written: Timestamp::MIN });
-            if sieve.is_full() {
+            builder.push(RowRef { key, value, written: Timestamp::MIN });
+            if builder.is_full() {
                 resume = Some(read.past(key));
                 break;
             }
         }
-        let page = sieve.finish(resume);
+        let page = builder.finish(resume);
         let locked = read.covered(page.resume.as_ref().filter(|_| read.locks_page));
         assert!(
             !read.is_sifted() || !self.is_locking,

@@ -25,7 +25,7 @@ async fn ids_and_numbers_are_not_used_twice() {
     run_script(&mut database.session(), EARLY).await;
     let early = &rows().await;
     run_script(&mut database.session(), LATE).await;
-    assert_eq!(database.mend().await.unwrap(), [""; 0]);
+    assert_eq!(database.repair().await.unwrap(), [""; 0]);
     let parent = database.catalog().await.table("p").unwrap().encode_key(&[1_i64.into()]).unwrap();
     let mut late = rows().await;
     late.retain(|row| !is_of_system(&row.key) && row.key != parent);
@@ -37,7 +37,7 @@ async fn ids_and_numbers_are_not_used_twice() {
     };
     salvaged.run(fill).await.unwrap();
     let database = Database::open(salvaged).await.unwrap();
-    let findings = database.mend().await.unwrap().join("\n");
+    let findings = database.repair().await.unwrap().join("\n");
     for finding in [
         "its 1 rows cannot be read",
         "table o has values",

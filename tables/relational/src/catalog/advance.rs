@@ -72,7 +72,7 @@ impl Timeline {
             return Ok(timeline);
         }
         let mut records = stored.all_records();
-        repair::mend_records(&mut records);
+        repair::repair_records(&mut records);
         let mut timeline =
             Timeline::in_zone(prefix, since, &records, &stored.objects, time_zone.as_deref())?;
         timeline.set_options(&stored.head);
@@ -175,8 +175,8 @@ fn needs_no_repair(record: &Record, all: &Records) -> bool {
         .iter()
         .flat_map(|table| &table.foreign_keys)
         .filter_map(|key| all.get(&key.table));
-    let mut mended =
+    let mut repaired =
         Vec::from_iter([record].into_iter().chain(referenced.map(Arc::as_ref)).cloned());
-    repair::mend_records(&mut mended);
-    mended[0] == *record
+    repair::repair_records(&mut repaired);
+    repaired[0] == *record
 }

@@ -1,7 +1,7 @@
 //! Finds the parts of a definition that use a column which does not exist, and removes them.
 //!
 //! Commit `03f5a21d` could store such parts: a batch of statements discarded a new column, but kept
-//! an index or a constraint on it. Every catalog is mended in memory when it is read, so that old
+//! an index or a constraint on it. Every catalog is repaired in memory when it is read, so that old
 //! versions and backups are readable too. A change that would need a repair is refused (J11).
 //!
 //! No repair touches a row of a table.
@@ -19,17 +19,18 @@ pub(crate) struct Repair {
     pub part: String,
 }
 
-/// Mends the records of a catalog. Returns the repairs of the newest definitions.
-pub(super) fn mend_records(records: &mut [Record]) -> Vec<Repair> {
+/// Repairs the records of a catalog. Returns the repairs of the newest definitions.
+pub(super) fn repair_records(records: &mut [Record]) -> Vec<Repair> {
     for former in records.iter_mut().filter_map(|record| record.before.as_mut()) {
-        mend_table(former);
+        repair_table(former);
     }
-    mend(records.iter_mut().filter_map(|record| record.after.as_mut()).collect())
+    repair_tables(records.iter_mut().filter_map(|record| record.after.as_mut()).collect())
 }
 
-/// Mends all tables of a database.
-pub(crate) fn mend(mut tables: Vec<&mut Definition>) -> Vec<Repair> {
-    let mut repairs: Vec<Repair> = tables.iter_mut().flat_map(|table| mend_table(table)).collect();
+/// Repairs all tables of a database.
+pub(crate) fn repair_tables(mut tables: Vec<&mut Definition>) -> Vec<Repair> {
+    let mut repairs: Vec<Repair> =
+        tables.iter_mut().flat_map(|table| repair_table(table)).collect();
     let columns: BTreeMap<u32, BTreeSet<u32>> =
         tables.iter().map(|table| (table.id, column_ids(table))).collect();
     let has_all = |table: u32, ids: &[u32]| {
@@ -47,8 +48,8 @@ pub(crate) fn mend(mut tables: Vec<&mut Definition>) -> Vec<Repair> {
     repairs
 }
 
-/// Mends the parts that depend only on the table's own columns.
-fn mend_table(table: &mut Definition) -> Vec<Repair> {
+/// Repairs the parts that depend only on the table's own columns.
+fn repair_table(table: &mut Definition) -> Vec<Repair> {
     let mut parts = Vec::new();
     let mut known = column_ids(table);
     let is_whole =

@@ -255,7 +255,7 @@ impl Stored {
 
     pub(crate) fn timeline(&self, prefix: Prefix, rows: &[Row]) -> Result<Timeline> {
         let mut records = self.all_records();
-        let repairs = repair::mend_records(&mut records);
+        let repairs = repair::repair_records(&mut records);
         let zone = self.head.time_zone.as_deref();
         let former = self.head.former.clone();
         let mut timeline =
@@ -398,7 +398,7 @@ impl Locked {
             return Ok(());
         }
         let mut records = stored.all_records();
-        let repairs = repair::mend_records(&mut records);
+        let repairs = repair::repair_records(&mut records);
         let is_new = |repair: &&repair::Repair| {
             changes.records.contains_key(&repair.table) || !self.timeline.repairs.contains(repair)
         };

@@ -153,7 +153,7 @@ impl Draft<'_> {
         self.set(table);
         // An older program may have added indexes or constraints that use the column.
         let mut tables: Vec<Definition> = self.tables().cloned().collect();
-        let repairs = repair::mend(tables.iter_mut().collect());
+        let repairs = repair::repair_tables(tables.iter_mut().collect());
         tables.retain(|table| repairs.iter().any(|repair| repair.table == table.id));
         tables.into_iter().for_each(|table| self.set(table));
         true

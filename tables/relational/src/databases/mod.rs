@@ -161,7 +161,7 @@ impl Databases {
                 }
                 loaded => loaded?,
             };
-            // The catalog is already mended in memory. The worker reports errors that last.
+            // The catalog is already repaired in memory. The worker reports errors that last.
             let _ = self.repair(named, &schema).await;
             batch::start(&schema).await;
             Ok(schema)

@@ -25,7 +25,7 @@ const CLIENTS: u64 = 4;
 const TRANSACTIONS: u64 = 5;
 
 /// Maps each transaction number to its reported outcome.
-type Told = Arc<Mutex<BTreeMap<u64, Outcome>>>;
+type Outcomes = Arc<Mutex<BTreeMap<u64, Outcome>>>;
 
 /// Event counts for one simulated run.
 #[derive(Default)]
@@ -41,7 +41,7 @@ struct Teller {
     client: Client,
     number: u64,
     rng: SmallRng,
-    told: Told,
+    told: Outcomes,
     /// The number of outcomes that had to be requested.
     asked: Arc<Mutex<u64>>,
     /// Outcomes that changed when they were requested again.
@@ -144,7 +144,7 @@ pub fn judge(seed: u64, forgetful: bool) -> Result<Tally, String> {
         state.groups.forgetful = forgetful;
         state.groups.group(2).leader = NodeId(2);
     }
-    let told = Told::default();
+    let told = Outcomes::default();
     let asked = Arc::new(Mutex::new(0));
     let changed = Arc::new(Mutex::new(Vec::new()));
     let tellers = (0..CLIENTS).map(|number| Teller {

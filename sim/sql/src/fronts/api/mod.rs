@@ -5,7 +5,7 @@ mod wire;
 use super::{Call, Stop};
 use crate::judge::model::{Refusal, Statement};
 use crate::judge::records::{Ending, Mode};
-use crate::plan::Habits;
+use crate::plan::ApiStyle;
 use api::commit_request::Transaction as Committed;
 use api::transaction_selector::Selector;
 use bytes::Bytes;
@@ -26,7 +26,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(100);
 struct Attempt<'c> {
     gateway: &'c Gateway,
     call: &'c Call<'c>,
-    habits: Habits,
+    style: ApiStyle,
     session: String,
     options: api::TransactionOptions,
     transaction: Option<api::Transaction>,
@@ -41,10 +41,10 @@ pub async fn create_session(gateway: &Gateway, database: &Database) -> Result<St
     Ok(gateway.create_session(Request::new(request)).await?.into_inner().name)
 }
 
-pub async fn run(call: &Call<'_>, gateway: &Gateway, habits: Habits) -> Result<Ending, Stop> {
+pub async fn run(call: &Call<'_>, gateway: &Gateway, style: ApiStyle) -> Result<Ending, Stop> {
     let options = wire::options(call.script.mode, call.bound);
     let session = create_session(gateway, &call.database).await?;
-    let mut attempt = Attempt { gateway, call, habits, session, options, transaction: None };
+    let mut attempt = Attempt { gateway, call, style, session, options, transaction: None };
     let ending = attempt.run().await;
     // This rolls back a transaction that is still open. After an error, its time-out does.
     let _ = gateway
@@ -62,7 +62,7 @@ impl Attempt<'_> {
             }
             statements => (statements, Vec::new()),
         };
-        if !self.habits.begins_inline || statements.is_empty() && script.mode != Mode::Single {
+        if !self.style.begins_inline || statements.is_empty() && script.mode != Mode::Single {
             let (session, options) = (self.session.clone(), Some(self.options.clone()));
             let request = api::BeginTransactionRequest { session, options, ..Default::default() };
             self.transaction =
@@ -70,7 +70,7 @@ impl Attempt<'_> {
         }
         while let rest @ [first, ..] = &statements[self.answered()..] {
             match rest.iter().take_while(|statement| statement.is_counted()).count() {
-                count @ 1.. if self.habits.batches => self.batch(&rest[..count]).await?,
+                count @ 1.. if self.style.batches => self.batch(&rest[..count]).await?,
                 _ => self.execute(first).await?,
             }
             if self.transaction.is_none() {
@@ -100,13 +100,13 @@ impl Attempt<'_> {
 
     /// Whether the next `count` statements get the mark `last_statement`.
     fn are_last(&self, count: usize) -> bool {
-        self.habits.marks_last && self.answered() + count == self.call.script.statements.len()
+        self.style.marks_last && self.answered() + count == self.call.script.statements.len()
     }
 
     /// Makes a call. A client that repeats its calls drops the first answer.
     async fn send<T>(&self, call: impl AsyncFn() -> Result<T, Status>) -> Result<T, Status> {
         let first = call().await;
-        if first.is_ok() && self.habits.repeats && self.transaction.is_some() {
+        if first.is_ok() && self.style.repeats && self.transaction.is_some() {
             call().await
         } else {
             first
@@ -146,7 +146,7 @@ impl Attempt<'_> {
                 key_set,
                 ..Default::default()
             });
-            if !self.habits.streams {
+            if !self.style.streams {
                 return Ok(gateway.read(request).await?.into_inner());
             }
             gateway.streaming_read(request).await?
@@ -159,7 +159,7 @@ impl Attempt<'_> {
                 last_statement: statement.is_counted() && self.are_last(1),
                 ..Default::default()
             });
-            if !self.habits.streams {
+            if !self.style.streams {
                 return Ok(gateway.execute_sql(request).await?.into_inner());
             }
             gateway.execute_streaming_sql(request).await?

@@ -5,7 +5,7 @@ use crate::bind::scope::{Level, Named};
 use crate::bind::series::SERIES;
 use crate::bind::{Binder, Operand, Output, Relation, refusal};
 use crate::googlesql::bind::signature;
-use crate::googlesql::parse::habits::FROM_FILE;
+use crate::googlesql::parse::suggestions::FROM_FILE;
 use engine::tree::{Expr, Rel};
 use scalar::Type;
 use sqlparser::ast::{self, TableFactor};

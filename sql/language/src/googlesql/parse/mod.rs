@@ -34,7 +34,6 @@ pub mod expression;
 pub(crate) mod forms;
 mod function;
 mod grouping;
-pub(crate) mod habits;
 pub mod hints;
 mod lexer;
 mod literal;
@@ -53,6 +52,7 @@ pub mod sequence;
 pub mod session;
 mod spelling;
 pub mod stream;
+pub(crate) mod suggestions;
 pub mod timeout;
 mod tokens;
 mod types;
@@ -128,7 +128,7 @@ fn whole_statement(sql: &str, is_unchecked: bool) -> Result<(Ast, hints::Stateme
     }
     let mut parser = parser_for(tokens);
     let parsed = statement(&mut parser).and_then(|ast| expect_end(&parser).map(|()| ast));
-    let mut statement = parsed.map_err(|error| habits::explain(error, sql))?;
+    let mut statement = parsed.map_err(|error| suggestions::explain(error, sql))?;
     complete(&mut statement)?;
     Ok((statement, hints))
 }
@@ -296,7 +296,7 @@ fn statement(parser: &mut Parser<'_>) -> Result<Ast> {
                 Keyword::CALL => Error::unsupported(text),
                 _ => Error::new(Code::NotAllowed, text),
             };
-            let hint = habits::statement_like(&first.token.to_string());
+            let hint = suggestions::statement_like(&first.token.to_string());
             Err(error.at(position(first.span)).with_hint(hint))
         }
     }
@@ -317,7 +317,7 @@ fn unsupported_kind(parser: &Parser<'_>, verb: &str) -> Error {
     let first = parser.peek_token().token;
     let both = format!("{first} {}", parser.peek_nth_token(1).token).to_uppercase();
     let kind = if both == GRAPH { both } else { first.to_string() };
-    unsupported(parser, &format!("{verb} {kind}")).with_hint(habits::STATEMENTS)
+    unsupported(parser, &format!("{verb} {kind}")).with_hint(suggestions::STATEMENTS)
 }
 
 /// The error for an unexpected token, with its position.

@@ -1,7 +1,7 @@
 //! The types of columns, with GoogleSQL's names and with those of other databases.
 
 use super::ddl::{eat, eat_all, next_is};
-use super::habits::type_like;
+use super::suggestions::type_like;
 use super::{bundle, expected, from_parser, position};
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;

@@ -13,7 +13,7 @@ impl Database {
     /// # Errors
     /// A read or a write has failed.
     #[doc(hidden)]
-    pub async fn mend(&self) -> Result<Vec<String>> {
+    pub async fn repair(&self) -> Result<Vec<String>> {
         let mut findings = tables::internal::advance_catalog(&self.schema).await?;
         let catalog = self.schema.fresh_at(&self.client.snapshot(TimestampBound::Strong)?).await?;
 

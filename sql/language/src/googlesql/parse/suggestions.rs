@@ -18,7 +18,7 @@ pub const FROM_FILE: &str = "load the file first: \\copy NAME from FILE --create
 /// The first words of a statement, words at the place of its error, and a hint. `*` is any part,
 /// and `'` any string.
 #[rustfmt::skip]
-const HABITS: &[(&str, &str, &str)] = &[
+const SPELLINGS: &[(&str, &str, &str)] = &[
     ("", "AS OF", "write SET READ_ONLY_STALENESS = 'EXACT_STALENESS 1s' before the query"),
     ("", "INTERVAL '", "add a unit: INTERVAL '1 day' or INTERVAL 1 DAY"),
     ("", "GRAPH_TABLE", GRAPHS),
@@ -55,7 +55,7 @@ const TIME_ZONE: &str = "write the zone in the query, as in DATE(time, 'Europe/P
     before the first table, ALTER DATABASE SET OPTIONS (default_time_zone = 'Europe/Paris')";
 const UPSERT: &str = "write INSERT OR UPDATE INTO …, or INSERT … ON CONFLICT (key) DO UPDATE SET …";
 
-/// Gives the error of a statement that cannot be parsed the hint for a habit that it shows.
+/// Gives the error of a statement that cannot be parsed the hint for a spelling that it has.
 pub(super) fn explain(error: Error, sql: &str) -> Error {
     let mut parts = parts(sql);
     parts.retain(|part| part.kind != PartKind::Comment);
@@ -71,7 +71,7 @@ pub(super) fn explain(error: Error, sql: &str) -> Error {
         let count = words.split_whitespace().count();
         (place.saturating_sub(count)..=place).any(|index| has_at(index, words))
     };
-    let found = HABITS.iter().find(|(first, near, _)| has_at(0, first) && is_near(near));
+    let found = SPELLINGS.iter().find(|(first, near, _)| has_at(0, first) && is_near(near));
     match found {
         Some((.., hint)) => error.with_hint(*hint),
         None => error,

@@ -29,9 +29,9 @@ fn read(reduction: Reduction, rows: u32) -> RangeRead {
 }
 
 fn sift(read: &RangeRead, rows: &[Row]) -> Vec<Row> {
-    let mut sieve = Sieve::new(read, 1 << 20);
-    rows.iter().cloned().collect::<Rows>().iter().for_each(|row| sieve.push(row));
-    sieve.finish(None).rows.into_iter().collect()
+    let mut builder = PageBuilder::new(read, 1 << 20);
+    rows.iter().cloned().collect::<Rows>().iter().for_each(|row| builder.push(row));
+    builder.finish(None).rows.into_iter().collect()
 }
 
 fn keys(rows: &[Row]) -> Vec<u8> {
@@ -102,10 +102,10 @@ fn a_reduced_page_ends_by_the_bytes_that_were_examined() {
     let count = Fold::Totals { same: Vec::new(), totals: Vec::new() };
     let read = read(reduction(Some(count)), 2);
     let rows: Rows = [row(1, &"x".repeat(100), None)].into_iter().collect();
-    let mut sieve = Sieve::new(&read, 1 << 20);
+    let mut builder = PageBuilder::new(&read, 1 << 20);
     let mut pushed = 0;
-    while !sieve.is_full() {
-        sieve.push(rows.get(0).unwrap());
+    while !builder.is_full() {
+        builder.push(rows.get(0).unwrap());
         pushed += 1;
     }
     assert_eq!(pushed, EXAMINED_BYTES_MAX.div_ceil(rows.bytes()));

@@ -36,7 +36,7 @@ const RESERVED_BYTES_MAX: usize = 1 << 20;
 const FOLDED_ROW_BYTES_MAX: usize = 16 << 10;
 
 /// A page that is being filled.
-pub struct Sieve<'r> {
+pub struct PageBuilder<'r> {
     read: &'r RangeRead,
     max_bytes: usize,
     /// The rows that are sent as they have arrived, apart from their columns.
@@ -53,16 +53,16 @@ enum Held<'r> {
     First(First<'r>),
 }
 
-impl<'r> Sieve<'r> {
+impl<'r> PageBuilder<'r> {
     /// Begins a page of about `max_bytes`.
-    pub fn new(read: &'r RangeRead, max_bytes: usize) -> Sieve<'r> {
+    pub fn new(read: &'r RangeRead, max_bytes: usize) -> PageBuilder<'r> {
         let reduction = read.reduction.as_deref();
         let held = reduction.and_then(|of| of.fold.as_ref()).map(|fold| match fold {
             Fold::Totals { same, totals } => Held::Totals(Totals::new(same, totals)),
             Fold::First { order, rows } => Held::First(First::new(order, *rows as usize)),
         });
         let fields = reduction.map(Fields::new);
-        Sieve { read, max_bytes, rows: Rows::default(), examined: (0, 0), fields, held }
+        PageBuilder { read, max_bytes, rows: Rows::default(), examined: (0, 0), fields, held }
     }
 
     /// The number of further rows, and their size, that the page can certainly take.

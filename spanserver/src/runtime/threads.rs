@@ -23,7 +23,7 @@ const RETIRE_WITHIN: Duration = Duration::from_secs(2);
 /// The pause between two checks whether other threads still use the engine.
 const RELEASE_EVERY: Duration = Duration::from_millis(1);
 
-/// What stays the same from one crew to the next.
+/// What stays the same from one start of the threads to the next.
 pub(super) struct Plan {
     pub settings: Settings,
     pub readers: usize,
@@ -31,7 +31,7 @@ pub(super) struct Plan {
 }
 
 /// The running threads.
-pub(super) struct Crew {
+pub(super) struct Threads {
     plan: Plan,
     threads: Vec<JoinHandle<()>>,
     log: Arc<Mailbox<log_writer::Job>>,
@@ -39,14 +39,14 @@ pub(super) struct Crew {
     versions: Sender<version_writer::Job>,
 }
 
-impl Crew {
+impl Threads {
     /// Recovers the groups and starts the threads.
     pub fn start(
         shared: &Arc<Shared>,
         plan: Plan,
         groups: &[GroupId],
         engine: &Arc<dyn Engine>,
-    ) -> Result<Crew, StorageError> {
+    ) -> Result<Threads, StorageError> {
         let shards = shared.stations.len();
         let recover = |index: usize| {
             let mine = groups.iter().copied().filter(|group| group.0 as usize % shards == index);
@@ -77,7 +77,7 @@ impl Crew {
                 Shard::new(shared.clone(), index, engine.clone(), server, settings, workers);
             threads.push(Station::start(shared, index, shard));
         }
-        Ok(Crew { plan, threads, log, reads, versions })
+        Ok(Threads { plan, threads, log, reads, versions })
     }
 
     /// Stops the threads and waits for them. Pending requests get no reply.
@@ -131,8 +131,8 @@ impl Shared {
         }
         let shared = self.clone();
         spawn(format!("{}-reopen", self.node), move || {
-            let mut crew = shared.crew.lock();
-            let Some(old) = crew.take() else { return }; // the node has stopped
+            let mut threads = shared.threads.lock();
+            let Some(old) = threads.take() else { return }; // the node has stopped
             let deadline = Instant::now() + retire_within;
             for told in shared.retire() {
                 let _ = told.recv_deadline(deadline); // a late leader loses its lease instead
@@ -140,11 +140,11 @@ impl Shared {
             let plan = old.stop(&shared);
             shared.is_reopening.store(false, Ordering::Release);
             let new = shared.start_again(plan);
-            *crew = Some(new.unwrap_or_else(|error| fatal("opening the storage again", &error)));
+            *threads = Some(new.unwrap_or_else(|error| fatal("opening the storage again", &error)));
         });
     }
 
-    fn start_again(self: &Arc<Self>, mut plan: Plan) -> Result<Crew, StorageError> {
+    fn start_again(self: &Arc<Self>, mut plan: Plan) -> Result<Threads, StorageError> {
         tracing::warn!("opening the storage again, to repair it");
         *self.repaired.lock() = Some(Instant::now());
         let old = self.engine.lock().take().expect("a running node has an engine");
@@ -157,6 +157,6 @@ impl Shared {
         // The results of the former threads mean nothing to the new ones.
         self.stations.iter().for_each(|station| station.inbox.retain(ShardEvent::outlives_crew));
         plan.settings.seed = plan.settings.seed.wrapping_add(1); // new seats must differ
-        Crew::start(self, plan, &crate::hosted(engine.as_ref())?, &engine)
+        Threads::start(self, plan, &crate::hosted(engine.as_ref())?, &engine)
     }
 }
