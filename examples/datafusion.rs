@@ -6,7 +6,7 @@
 //!
 //! Such a program depends on `client`, on `datafusion`, and on `sql` with its default features.
 
-use client::{Connection, TimestampBound, Value};
+use client::api::*;
 use datafusion::prelude::SessionContext;
 use sql::scan::provider::TableScan;
 use sql::scan::{Reader, convert};
@@ -14,14 +14,12 @@ use std::sync::Arc;
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let universe = Connection::open("temporary").await?;
-    let database = universe.database();
-    let mut session = database.session();
-    session.execute("CREATE TABLE books (id INT64, pages INT64) PRIMARY KEY (id)").await?;
-    session.execute("INSERT INTO books (id, pages) VALUES (1, 90), (2, 312), (3, 200)").await?;
+    let db = Db::open("temporary").await?;
+    db.exec("CREATE TABLE books (id INT64, pages INT64) PRIMARY KEY (id)").await?;
+    db.exec("INSERT INTO books (id, pages) VALUES (1, 90), (2, 312), (3, 200)").await?;
 
-    let books = database.catalog().await.table("books")?.clone();
-    let reader = Reader::Snapshot(database.client().snapshot(TimestampBound::Strong)?);
+    let books = db.catalog().await.table("books")?.clone();
+    let reader = Reader::Snapshot(db.client().snapshot(TimestampBound::Strong)?);
     let provider = TableScan::new(books, reader, Arc::default(), Arc::default());
     let context = SessionContext::new();
     context.register_table("books", Arc::new(provider))?;
@@ -32,7 +30,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     for batch in query.collect().await? {
         rows.extend(convert::rows(&batch)?);
     }
-    assert_eq!(rows, [[Value::Int64(512)]]);
+    assert_eq!(rows, [[sql::Value::Int64(512)]]);
     println!("{} pages", rows[0][0]);
     Ok(())
 }

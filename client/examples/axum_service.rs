@@ -18,11 +18,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let setting =
         |name: &str, default: &str| std::env::var(name).unwrap_or_else(|_| default.into());
     let db = Db::open(&setting("UNIVERSE", "temporary")).await?;
-    let schema =
-        "CREATE TABLE IF NOT EXISTS visits (page STRING(200) NOT NULL, count INT64 NOT NULL)
-                  PRIMARY KEY (page)";
-    db.exec(schema).await?;
-    let service = Router::new().route("/visits/{page}", get(count).post(visit)).with_state(db);
+    let service = router(db).await?;
     let listener = tokio::net::TcpListener::bind(setting("LISTEN", "127.0.0.1:8080")).await?;
     println!("listening on http://{}", listener.local_addr()?);
     // Shut down cleanly on Ctrl-C. Otherwise the process would end without closing the universe,
@@ -30,6 +26,15 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let stopped = async { _ = tokio::signal::ctrl_c().await };
     axum::serve(listener, service).with_graceful_shutdown(stopped).await?;
     Ok(())
+}
+
+/// Creates the table, and returns the routes. A test can call them without a socket.
+pub async fn router(db: Db) -> Result<Router, Error> {
+    let schema = "CREATE TABLE IF NOT EXISTS visits (
+                    page STRING(200) NOT NULL, count INT64 NOT NULL
+                  ) PRIMARY KEY (page)";
+    db.exec(schema).await?;
+    Ok(Router::new().route("/visits/{page}", get(count).post(visit)).with_state(db))
 }
 
 type Answer = Result<String, (StatusCode, String)>;

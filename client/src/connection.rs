@@ -2,7 +2,7 @@
 //! folder or remote servers.
 
 use crate::address::{self, SERVERS};
-use crate::{Cluster, ConnectError, OpenError, Universe};
+use crate::{Builder, Cluster, ConnectError, OpenError, Universe};
 use sql::{Database, SqlError};
 use std::sync::Arc;
 
@@ -48,19 +48,22 @@ impl Connection {
             let cluster = Cluster::connect(&servers, options).await?;
             return Ok(Connection::Connected(Box::new(cluster)));
         }
+        Ok(Connection::Embedded(Box::new(Connection::embed(address, Builder::default()).await?)))
+    }
+
+    /// Opens a universe whose address names no servers.
+    pub(crate) async fn embed(address: &str, builder: Builder) -> Result<Universe, OpenError> {
         if let Some((scheme, _)) = address.split_once("://")
             && !scheme.contains('/')
         {
             let message =
                 format!("unknown scheme {scheme}://; write a folder, or {SERVERS}HOST:PORT");
-            return Err(OpenError::Invalid(message).into());
+            return Err(OpenError::Invalid(message));
         }
-
-        let opened = match address {
-            TEMPORARY => Universe::temporary().await?,
-            folder => Universe::open(folder).await?,
-        };
-        Ok(Connection::Embedded(Box::new(opened)))
+        match address {
+            TEMPORARY => builder.temporary().await,
+            folder => builder.open(folder).await,
+        }
     }
 
     /// Returns the `main` database.

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use truetime::Timestamp;
 use txn::client::ClientClock;
 use txn::client::network::{Network, Sent};
 use txn::direct::DirectRead;
@@ -44,6 +45,8 @@ enum Fault {
     Abort,
     LoseOutcome,
     Delay(Duration),
+    /// A delay that has begun. A repeated request waits for its rest.
+    DelayUntil(Timestamp),
 }
 
 impl Faults {
@@ -89,7 +92,9 @@ impl Faults {
             }
             Operation::Resolve { txn, .. } => {
                 let fault = self.requests.lock().begun.get(txn).copied();
-                fault.filter(|fault| *fault == Fault::LoseOutcome).map(|fault| (*txn, fault))
+                let lasts =
+                    |fault: &Fault| matches!(fault, Fault::LoseOutcome | Fault::DelayUntil(_));
+                fault.filter(lasts).map(|fault| (*txn, fault))
             }
             _ => None,
         }
@@ -157,8 +162,18 @@ impl<T: Network> Faulty<T> {
             let answer = answer.await;
             match (&answer, fault) {
                 (Some(Ok(_)), Fault::Delay(by)) => {
-                    faults.done(txn);
+                    if let Ok(now) = clock.now() {
+                        let until = Fault::DelayUntil(now.latest().plus(by));
+                        faults.requests.lock().begun.insert(txn, until);
+                    }
                     clock.sleep(by).await;
+                    faults.done(txn);
+                }
+                (_, Fault::DelayUntil(end)) => {
+                    clock
+                        .sleep(clock.now().map_or(Duration::ZERO, |now| end.since(now.latest())))
+                        .await;
+                    faults.done(txn);
                 }
                 (Some(Ok(_)), _) => return Some(Err(Error::DeadlineExceeded(REQUESTED.into()))),
                 (Some(Err(Error::Aborted { .. })), _) => faults.put_back(txn),
@@ -187,7 +202,7 @@ impl<T: Network> Network for Faulty<T> {
         match (self.faults.of(&call.operation), &call.operation) {
             (None, _) => self.inner.send(node, call),
             (Some((txn, Fault::Abort)), _) => self.abort(txn, node, call),
-            (Some((txn, _)), Operation::Resolve { .. }) => {
+            (Some((txn, Fault::LoseOutcome)), Operation::Resolve { .. }) => {
                 self.faults.done(txn);
                 // The client is trying to resolve a commit whose answer was lost. Return an error
                 // that stops its retries, so that the outcome stays unknown.

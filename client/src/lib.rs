@@ -163,14 +163,14 @@
 //!
 //! ## Tests and settings
 //! The address `temporary` opens in a few milliseconds, so each test can have its own universe.
-//! [`Universe::builder`] sets replicas, retention and clocks, and [`Cluster`] controls servers. Their
-//! databases have the same calls. [`Faults`] aborts the next commit, or drops or delays its response.
+//! [`Db::builder`](api::Db::builder) sets replicas, retention, clocks and caches. [`Faults`], from
+//! `db.faults()`, aborts the next commit, or drops or delays its response.
 //!
 //! ## Features
 //! | feature | adds |
 //! |---|---|
 //! | `embedded` (default) | universes in folders. Without it, a program only connects to servers, and does not compile RocksDB |
-//! | `simulated` | `Universe::simulated`, which runs a program in simulated time, with faults from a seed |
+//! | `simulated` | `DbBuilder::simulate`, which runs a program in simulated time, with faults from a seed |
 //!
 //! ## Older calls
 //! These keep working. Most of them fail with an [`SqlError`], which `?` converts to an [`Error`].
@@ -179,12 +179,16 @@
 //! |---|---|
 //! | [`prelude`] | [`api`] |
 //! | [`Connection::open`] | [`Db::open`](api::Db::open) |
+//! | [`Universe::builder`], `Universe::simulated` | [`Db::builder`](api::Db::builder) |
+//! | [`Databases`] | [`Db::create_database`](api::Db::create_database) and its neighbours |
 //! | [`Database::run`] | [`Database::transact`] |
 //! | [`Database::read_only`] | [`snapshot`](api::DatabaseCalls::snapshot) |
 //! | [`Database::begin_transaction`] | [`begin`](api::DatabaseCalls::begin) |
 //! | [`Session::execute`] | [`SessionCalls`](api::SessionCalls) |
 //! | [`Transaction::query`], [`Typed`] | [`Queries`], [`Streams`](api::Streams) |
 //! | [`Transaction::execute`], [`Database::apply`] | [`Writes`], [`Edits`](api::Edits) |
+//! | [`Database::batch_write`] | [`mutate_groups`](api::DatabaseCalls::mutate_groups) |
+//! | [`Transaction::delete_range`], [`Transaction::delete_prefix`] | [`delete_keys`](api::Edits::delete_keys) |
 //! | [`Record::get`] | [`column`](api::Columns::column) |
 //!
 //! ## Not in this crate

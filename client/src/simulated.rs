@@ -11,13 +11,14 @@
 //! the simulated world handles its next event, which may be a response for one of the tasks. As a
 //! result, sleeping takes no real time, and the same seed produces the same events.
 //!
-//! The runtime has no timers and no sockets of its own, because they would depend on real time.
+//! The runtime's clock is paused, and advances with the world's. It has no sockets.
 
 use crate::clocks::check_nodes;
 use crate::connect::open_main;
 use crate::error::OpenError;
 use crate::faults::{Faults, Faulty};
 use crate::universe::{Builder, Universe};
+use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::{Either, select};
 use parking_lot::Mutex;
@@ -44,7 +45,8 @@ const ATTEMPT_MS: (u64, u64) = (700, 3_000);
 
 impl Universe {
     /// Prepares a simulated universe with three replicas. The seed determines everything that the
-    /// program does not determine itself, such as delays and where faults occur.
+    /// program does not determine itself, such as delays and where faults occur. Its successor is
+    /// [`DbBuilder::simulate`](crate::api::DbBuilder::simulate).
     ///
     /// ```
     /// use client::{SqlError, Typed, Universe, params};
@@ -161,10 +163,8 @@ impl Simulation {
     /// See [`SimulationError`].
     ///
     /// # Panics
-    /// Panics if the program panics, for example because it waits on a tokio timer. To wait, call
-    /// [`Client::pause`](txn::client::Client::pause) on `db.client()` instead, which works in every
-    /// universe. `run` also panics if called from an async function, because runtimes cannot be
-    /// nested.
+    /// Panics if the program panics, for example because it opens a socket. `run` also panics if
+    /// called from an async function, because runtimes cannot be nested.
     pub fn run<T, F, Fut>(self, program: F) -> Result<SimulatedRun<T>, SimulationError>
     where
         F: FnOnce(SimulatedUniverse) -> Fut,
@@ -179,6 +179,8 @@ impl Simulation {
             failed: Mutex::new(Some(sender)),
         };
         let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_time()
+            .start_paused(true)
             .on_thread_park(move || idle.work())
             .build()
             .map_err(|source| OpenError::Io { what: "cannot create a runtime".into(), source })?;
@@ -244,7 +246,11 @@ impl Idle {
     fn work(&self) {
         let failed = {
             let mut world = self.world.lock();
-            match world.turn() {
+            let before = elapsed(&world);
+            let turned = world.turn();
+            // The first poll moves the clock. The runtime then fires its timers.
+            tokio::time::advance(elapsed(&world) - before).now_or_never();
+            match turned {
                 Err(violation) => Some(SimulationError::Failed(violation.to_string())),
                 Ok(()) if elapsed(&world) > self.time_limit => {
                     Some(SimulationError::Endless(self.time_limit))

@@ -7,6 +7,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use sql::live::{self, internal::Parsed};
 use sql::{Code, Error, Mutation, Row, Value};
+use std::ops::{self, RangeBounds};
 use std::sync::Arc;
 use tables::convert::{Release, ToLive};
 use txn::client::TimestampBound;
@@ -23,6 +24,8 @@ pub enum Target<'a> {
 
 /// A statement with the values of its parameters.
 pub(crate) type Bound = (Arc<Parsed>, live::Params);
+
+type KeyRange = (ops::Bound<live::Row>, ops::Bound<live::Row>);
 
 /// Takes the rows of a call, or refuses them.
 type Accept<'a> = &'a (dyn Fn(&[Record]) -> Result<(), Error> + Sync);
@@ -118,6 +121,13 @@ impl<'a> Target<'a> {
         })
     }
 
+    pub(crate) fn delete_keys(self, table: &'a str, keys: KeyRange) -> Pending<'a, u64> {
+        self.change(move |txn| {
+            let keys = keys.clone();
+            async move { txn.delete_range(table, keys).await }
+        })
+    }
+
     /// Gives a statement's rows to `accept`. A change whose rows are refused has no effect.
     fn offer(self, sql: Sql<'a>, rows_max: usize, accept: Accept<'a>) -> Pending<'a, ()> {
         Box::pin(async move {
@@ -185,14 +195,15 @@ impl<'a> Target<'a> {
     }
 
     /// Runs `work` in the open read-write transaction, or in one of its own.
-    fn change<W, F>(self, work: W) -> Pending<'a, ()>
+    fn change<T, W, F>(self, work: W) -> Pending<'a, T>
     where
+        T: Send + 'a,
         W: Fn(live::Transaction) -> F + Send + Sync + 'a,
-        F: Future<Output = Result<(), Error>> + Send + 'a,
+        F: Future<Output = Result<T, Error>> + Send + 'a,
     {
         match self {
             Target::Database(database) => {
-                Box::pin(async move { database.run(work).await.map(drop) })
+                Box::pin(async move { database.run(work).await.map(|(value, _)| value) })
             }
             Target::ReadWrite(txn) => Box::pin(work(txn.clone())),
             Target::Session(session) => session.change(work),
@@ -208,6 +219,11 @@ pub(crate) fn key_values(key: impl ToValue) -> live::Row {
         Value::Struct(parts) => parts.values.to_live(),
         value => vec![value.to_live()],
     }
+}
+
+/// Returns the values of both bounds.
+pub(crate) fn key_range<K: ToValue + Clone>(keys: impl RangeBounds<K>) -> KeyRange {
+    (keys.start_bound().cloned().map(key_values), keys.end_bound().cloned().map(key_values))
 }
 
 /// Runs a statement to its end, and returns the number of changed rows.

@@ -59,6 +59,7 @@ pub mod delays;
 mod dial;
 #[doc(hidden)]
 pub mod disk;
+mod dispatch;
 mod envelope;
 pub mod faults;
 mod frames;

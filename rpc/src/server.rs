@@ -4,6 +4,7 @@
 use crate::accept::{Accepted, Plaintext, accept, certified};
 use crate::calls::{self, CALLS_MAX, Procedure};
 use crate::dial::{CONNECTION_WINDOW_BYTES, PING_ANSWER, PING_EVERY, STREAM_WINDOW_BYTES};
+use crate::dispatch::Dispatch;
 use crate::envelope::{ENVELOPE_BYTES, MESSAGE_BYTES_MAX, SealError, open_with, seal, speaks};
 use crate::frames::Protocol;
 use crate::hello::{Hello, Versions};
@@ -167,12 +168,14 @@ impl Server {
         let (accepted, accepting) =
             accept(listener, security, Plaintext::Grpc, certified(), limit, cut.subscribe());
         let size = MESSAGE_BYTES_MAX + ENVELOPE_BYTES;
-        let disk = crate::disk::service(handler.clone());
-        let questions = crate::question::service(handler.clone());
-        let service = Arc::new(Service { handler, links: links.clone() });
-        let grpc = MeridianServer::from_arc(service.clone())
-            .max_decoding_message_size(size)
-            .max_encoding_message_size(size);
+        let service = Arc::new(Service { handler: handler.clone(), links: links.clone() });
+        let services = Dispatch {
+            meridian: MeridianServer::from_arc(service.clone())
+                .max_decoding_message_size(size)
+                .max_encoding_message_size(size),
+            disk: crate::disk::service(handler.clone()),
+            questions: crate::question::service(handler),
+        };
         let open = stop.subscribe();
         let without_frames = ReceiverStream::new(accepted).filter_map(move |accepted| {
             let protocol = accepted.as_ref().map_or(Protocol::Http, Accepted::protocol);
@@ -198,10 +201,7 @@ impl Server {
             .max_concurrent_streams(CALLS_MAX as u32)
             // Raise this limit, because callers often cancel calls before the server has read them.
             .http2_max_pending_accept_reset_streams(Some(CALLS_MAX))
-            .add_service(grpc)
-            .add_service(disk)
-            .add_service(questions)
-            .serve_with_incoming_shutdown(without_frames, async move {
+            .serve_with_incoming_shutdown(services, without_frames, async move {
                 let _ = stopped.wait_for(|stop| *stop).await; // an error also means stop
             });
         tokio::spawn(async move {

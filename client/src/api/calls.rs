@@ -1,10 +1,11 @@
 //! Calls that complete [`Queries`] and [`Writes`].
 
 use super::sealed::Sealed;
-use crate::target::key_values;
+use crate::target::{key_range, key_values};
 use crate::{ColumnIndex, FromRow, FromValue, Record, ToRow, ToValue};
-use crate::{Error, Params, Pending, Prepared, Queries, Sql, Writes};
+use crate::{Error, Mutation, Params, Pending, Prepared, Queries, Sql, Writes};
 use futures::stream::BoxStream;
+use std::ops::RangeBounds;
 
 /// The rows of a query, as they arrive. Dropping the stream stops the query.
 pub type Rows<T> = BoxStream<'static, Result<T, Error>>;
@@ -38,6 +39,21 @@ pub trait Edits: Writes {
         keys: impl IntoIterator<Item: ToValue>,
     ) -> Pending<'a, ()> {
         Self::call_target(self).delete(table, keys.into_iter().map(key_values).collect())
+    }
+
+    /// Applies all mutations, or none.
+    fn mutate<'a>(&'a self, mutations: impl IntoIterator<Item = Mutation>) -> Pending<'a, ()> {
+        Self::call_target(self).mutate(mutations.into_iter().collect())
+    }
+
+    /// Deletes the rows in a range of primary keys, and returns their number. A bound may have only
+    /// the first columns of the key. The range is in key order, also for a `DESC` column.
+    fn delete_keys<'a, K: ToValue + Clone>(
+        &'a self,
+        table: &'a str,
+        keys: impl RangeBounds<K>,
+    ) -> Pending<'a, u64> {
+        Self::call_target(self).delete_keys(table, key_range(keys))
     }
 }
 

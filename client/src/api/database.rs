@@ -3,10 +3,11 @@
 use super::sealed::Sealed;
 use crate::queries::Executor;
 use crate::target::Target;
-use crate::{CommitReceipt, Database, Pending, Queries, Writes, migrations};
+use crate::{CommitReceipt, Database, Error, Mutation, Pending, Queries, Writes, migrations};
 use crate::{ReadOnlyTransaction, TimestampBound, Transaction};
+use futures::future::BoxFuture;
 use std::ops::Deref;
-use tables::convert::Release;
+use tables::convert::{Release, ToLive};
 
 /// The calls that only a [`Database`] has.
 pub trait DatabaseCalls: Sealed {
@@ -16,6 +17,12 @@ pub trait DatabaseCalls: Sealed {
     /// Begins a read-write transaction that the program ends. Prefer [`Database::transact`], which
     /// retries after an abort.
     fn begin(&self) -> Pending<'_, ManualTransaction>;
+
+    /// Commits each group of mutations on its own, one after another. Returns a result for each.
+    fn mutate_groups(
+        &self,
+        groups: Vec<Vec<Mutation>>,
+    ) -> BoxFuture<'_, Vec<Result<CommitReceipt, Error>>>;
 
     /// Like [`migrate`](crate::Scripts::migrate), with the name and the text of each file.
     /// [`include_migrations!`](super::include_migrations) makes this list from a folder.
@@ -31,6 +38,13 @@ impl DatabaseCalls for Database {
         Box::pin(async move {
             Ok(ManualTransaction::new(self.live().begin_transaction(None).await?.release()))
         })
+    }
+
+    fn mutate_groups(
+        &self,
+        groups: Vec<Vec<Mutation>>,
+    ) -> BoxFuture<'_, Vec<Result<CommitReceipt, Error>>> {
+        Box::pin(self.live().batch_write(groups.to_live()))
     }
 
     fn migrate_embedded(&self, files: &[(&str, &str)]) -> Pending<'_, Vec<String>> {

@@ -1,5 +1,6 @@
-//! Opens a database by address.
+//! The handle of a program.
 
+use super::DbBuilder;
 use crate::queries::Executor;
 use crate::target::Target;
 use crate::{Database, Error, Pending, Queries, Writes};
@@ -14,7 +15,17 @@ use tables::convert::Release;
 #[derive(Clone)]
 pub struct Db {
     database: Arc<Database>,
-    universe: Arc<dyn Send + Sync>,
+    home: Home,
+}
+
+/// What the handles of one universe share.
+#[derive(Clone)]
+pub(super) struct Home {
+    /// Dropping it closes the universe.
+    pub _universe: Arc<dyn Send + Sync>,
+    /// `None` on a cluster.
+    #[cfg(feature = "embedded")]
+    pub faults: Option<crate::Faults>,
 }
 
 impl Db {
@@ -34,52 +45,55 @@ impl Db {
     /// `InvalidArgument` if the address or its files are wrong. `Unavailable` if no server accepts
     /// the connection, or another process uses the folder.
     pub fn open(address: &str) -> Pending<'_, Db> {
-        Box::pin(async move {
-            let universe = open_universe(address).await?;
-            Ok(Db { database: universe.database(), universe: Arc::new(universe) })
-        })
+        Db::builder().open(address)
+    }
+
+    /// Returns a builder, which opens or simulates a universe with settings.
+    pub fn builder() -> DbBuilder {
+        DbBuilder::default()
+    }
+
+    pub(super) fn new(database: Arc<Database>, home: Home) -> Db {
+        Db { database, home }
+    }
+
+    /// Creates a database in GoogleSQL with the schema of `statements`, and opens it.
+    pub async fn create_database(&self, name: &str, statements: &[&str]) -> Result<Db, Error> {
+        let database = self.live().databases().create(name, statements).await?.release();
+        Ok(Db::new(database, self.home.clone()))
+    }
+
+    /// Returns the names of the universe's databases.
+    pub async fn list_databases(&self) -> Result<Vec<String>, Error> {
+        self.live().databases().list().await
+    }
+
+    /// Drops a database with all its tables.
+    pub async fn drop_database(&self, name: &str) -> Result<(), Error> {
+        self.live().databases().drop_database(name).await
+    }
+
+    /// Returns the handle that makes the next commits of this universe fail.
+    ///
+    /// # Errors
+    /// `Unsupported` on a cluster.
+    #[cfg(feature = "embedded")]
+    pub fn faults(&self) -> Result<&crate::Faults, Error> {
+        let refusal = || Error::unsupported("faults need an embedded or a simulated universe");
+        self.home.faults.as_ref().ok_or_else(refusal)
     }
 
     /// Opens another database of the same universe, without a role.
     pub async fn open_database(&self, name: &str) -> Result<Db, Error> {
         let database = self.live().databases().open(name).await?.release();
-        Ok(Db { database, universe: self.universe.clone() })
+        Ok(Db::new(database, self.home.clone()))
     }
 
     /// Returns a handle whose calls have only the privileges of a role.
     pub async fn with_role(&self, role: &str) -> Result<Db, Error> {
         let database = self.live().as_role(role).await?.release();
-        Ok(Db { database, universe: self.universe.clone() })
+        Ok(Db::new(database, self.home.clone()))
     }
-}
-
-#[cfg(feature = "embedded")]
-async fn open_universe(address: &str) -> Result<crate::Connection, Error> {
-    if looks_like_servers(address) && !std::path::Path::new(address).is_dir() {
-        let message = format!(
-            "the address has no scheme; write meridian://{address} for servers, or ./{address} for a folder"
-        );
-        return Err(crate::OpenError::Invalid(message).into());
-    }
-    Ok(crate::Connection::open(address).await?)
-}
-
-/// Whether an address starts with `HOST:PORT`, or has a host and a TLS option.
-#[cfg(feature = "embedded")]
-fn looks_like_servers(address: &str) -> bool {
-    let first = address.split([',', '?']).next().unwrap_or(address).trim_end_matches('/');
-    let has_port = first.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
-    !address.contains("://") && !first.contains('/') && (has_port || address.contains("?tls-"))
-}
-
-#[cfg(not(feature = "embedded"))]
-async fn open_universe(address: &str) -> Result<crate::Cluster, Error> {
-    let Some(text) = address.strip_prefix(crate::address::SERVERS) else {
-        let message = format!("cannot open `{address}` without the feature `embedded`");
-        return Err(Error::unsupported(message).with_hint("write meridian://HOST:PORT"));
-    };
-    let (servers, options) = crate::address::servers(text)?;
-    Ok(crate::Cluster::connect(&servers, options).await?)
 }
 
 impl Deref for Db {

@@ -3,27 +3,46 @@
 //! The traits of this module are not in [`prelude`](crate::prelude) or in the crate's root. There,
 //! their methods could collide with those that an existing program has added to the same types.
 
+mod builder;
 mod calls;
 mod changes;
 mod database;
 mod db;
 mod session;
+#[cfg(feature = "simulated")]
+mod simulator;
 
+pub use builder::DbBuilder;
 pub use calls::{Bind, Columns, Edits, Rows, Streams};
 pub use changes::ChangedRows;
 pub use database::{DatabaseCalls, ManualTransaction};
 pub use db::Db;
 pub use derive::include_migrations;
 pub use session::SessionCalls;
+#[cfg(feature = "simulated")]
+pub use simulator::{SimulationReport, Simulator};
+
+#[cfg(feature = "simulated")]
+#[doc(no_inline)]
+pub use crate::FaultRates;
 
 #[doc(no_inline)]
 pub use crate::{
-    ChangeKind, Code, Database, Error, FromRow, NanoTimestamp, Params, Prepared, Queries,
-    ReadOnlyTransaction, Record, Scripts, Session, SqlValue, TimestampBound, ToRow, Transaction,
-    Writes, params,
+    ChangeKind, Code, Database, Error, FromRow, Mutation, MutationKind, NanoTimestamp, Params,
+    Prepared, Queries, ReadOnlyTransaction, Record, Scripts, Session, SqlValue, TimestampBound,
+    ToRow, Transaction, Writes, params,
 };
 #[doc(no_inline)]
 pub use futures::TryStreamExt;
+
+/// What calls take and return, and a program seldom names. `use client::api::*` leaves these out.
+pub mod details {
+    #[cfg(feature = "embedded")]
+    #[doc(no_inline)]
+    pub use crate::Faults;
+    #[doc(no_inline)]
+    pub use crate::{CommitReceipt, Pending, ToValue, TransactionBuilder};
+}
 
 mod sealed {
     /// Programs cannot name this trait, so the traits that need it can grow.

@@ -1,8 +1,9 @@
 //! Typed calls on a session.
 
 use super::Rows;
-use crate::target::{Target, key_values};
-use crate::{FromRow, FromValue, Pending, Session, Sql, ToRow, ToValue};
+use crate::target::{Target, key_range, key_values};
+use crate::{FromRow, FromValue, Mutation, Pending, Session, Sql, ToRow, ToValue};
+use std::ops::RangeBounds;
 
 /// The calls of [`Queries`](crate::Queries), [`Streams`](super::Streams), [`Writes`](crate::Writes)
 /// and [`Edits`](super::Edits), on a [`Session`]. They follow its open transaction and its settings.
@@ -95,6 +96,20 @@ pub trait SessionCalls: SessionExecutor {
         keys: impl IntoIterator<Item: ToValue>,
     ) -> Pending<'a, ()> {
         Self::call_target(self).delete(table, keys.into_iter().map(key_values).collect())
+    }
+
+    /// Applies all mutations, or none.
+    fn mutate<'a>(&'a mut self, mutations: impl IntoIterator<Item = Mutation>) -> Pending<'a, ()> {
+        Self::call_target(self).mutate(mutations.into_iter().collect())
+    }
+
+    /// Deletes the rows in a range of primary keys, and returns their number.
+    fn delete_keys<'a, K: ToValue + Clone>(
+        &'a mut self,
+        table: &'a str,
+        keys: impl RangeBounds<K>,
+    ) -> Pending<'a, u64> {
+        Self::call_target(self).delete_keys(table, key_range(keys))
     }
 }
 

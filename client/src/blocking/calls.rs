@@ -2,7 +2,8 @@
 
 use super::{Db, Iter, Session, Snapshot, Transaction};
 use crate::api::{Edits, SessionCalls, Streams};
-use crate::{Error, FromRow, FromValue, Queries, Sql, ToRow, ToValue, Writes};
+use crate::{Error, FromRow, FromValue, Mutation, Queries, Sql, ToRow, ToValue, Writes};
+use std::ops::RangeBounds;
 
 /// Declares the calls that read. `$parts` borrows the handle, and a session adds `mut`.
 macro_rules! queries {
@@ -117,6 +118,25 @@ macro_rules! writes {
             ) -> Result<(), Error> {
                 let (host, handle) = self.0.$parts();
                 host.wait(handle.delete(table, keys))
+            }
+
+            /// Applies all mutations, or none.
+            pub fn mutate(
+                &$($mutable)? self,
+                mutations: impl IntoIterator<Item = Mutation>,
+            ) -> Result<(), Error> {
+                let (host, handle) = self.0.$parts();
+                host.wait(handle.mutate(mutations))
+            }
+
+            /// Deletes the rows in a [range](Edits::delete_keys) of primary keys, and counts them.
+            pub fn delete_keys<K: ToValue + Clone>(
+                &$($mutable)? self,
+                table: &str,
+                keys: impl RangeBounds<K>,
+            ) -> Result<u64, Error> {
+                let (host, handle) = self.0.$parts();
+                host.wait(handle.delete_keys(table, keys))
             }
         }
     };

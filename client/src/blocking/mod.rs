@@ -27,8 +27,9 @@ mod host;
 
 #[doc(no_inline)]
 pub use crate::api::{
-    Bind, ChangeKind, ChangedRows, Code, Columns, Error, FromRow, NanoTimestamp, Params, Prepared,
-    Record, SqlValue, TimestampBound, ToRow, include_migrations, params,
+    Bind, ChangeKind, ChangedRows, Code, Columns, DbBuilder, Error, FromRow, Mutation,
+    MutationKind, NanoTimestamp, Params, Prepared, Record, SqlValue, TimestampBound, ToRow,
+    include_migrations, params,
 };
 
 use crate::api::{self, DatabaseCalls, ManualTransaction, Rows};
@@ -61,7 +62,42 @@ pub struct Iter<T>(Hosted<Rows<T>>);
 impl Db {
     /// Opens the `main` database at an [address](api::Db::open).
     pub fn open(address: &str) -> Result<Db, Error> {
-        Host::open(address).map(Db)
+        Db::open_with(DbBuilder::default(), address)
+    }
+
+    /// Like [`open`](Self::open), with settings such as `DbBuilder::default().replicas(3)`.
+    pub fn open_with(builder: DbBuilder, address: &str) -> Result<Db, Error> {
+        Host::open(builder, address).map(Db)
+    }
+
+    /// Creates a database in GoogleSQL with the schema of `statements`, and opens it.
+    pub fn create_database(&self, name: &str, statements: &[&str]) -> Result<Db, Error> {
+        let (host, db) = self.0.parts();
+        Ok(Db(host.hold(host.wait(db.create_database(name, statements))?)))
+    }
+
+    /// Returns the names of the universe's databases.
+    pub fn list_databases(&self) -> Result<Vec<String>, Error> {
+        let (host, db) = self.0.parts();
+        host.wait(db.list_databases())
+    }
+
+    /// Drops a database with all its tables.
+    pub fn drop_database(&self, name: &str) -> Result<(), Error> {
+        let (host, db) = self.0.parts();
+        host.wait(db.drop_database(name))
+    }
+
+    /// Returns the handle that makes the next commits fail, like [`api::Db::faults`].
+    #[cfg(feature = "embedded")]
+    pub fn faults(&self) -> Result<&crate::Faults, Error> {
+        self.0.parts().1.faults()
+    }
+
+    /// Commits each group of mutations on its own, and returns a result for each.
+    pub fn mutate_groups(&self, groups: Vec<Vec<Mutation>>) -> Vec<Result<CommitReceipt, Error>> {
+        let (host, db) = self.0.parts();
+        host.wait(db.mutate_groups(groups))
     }
 
     /// Opens another database of the same universe, without a role.
@@ -111,6 +147,16 @@ impl Db {
     pub fn snapshot(&self, bound: TimestampBound) -> Result<Snapshot, Error> {
         let (host, db) = self.0.parts();
         Ok(Snapshot(host.hold(host.wait(db.snapshot(bound))?)))
+    }
+
+    /// Like [`snapshot`](Self::snapshot), with options such as `|options| options.tag("report")`.
+    pub fn snapshot_with(
+        &self,
+        options: impl FnOnce(TransactionBuilder<'_>) -> TransactionBuilder<'_>,
+        bound: TimestampBound,
+    ) -> Result<Snapshot, Error> {
+        let (host, db) = self.0.parts();
+        Ok(Snapshot(host.hold(host.wait(options(db.transaction()).snapshot(bound))?)))
     }
 
     /// Starts a session.

@@ -122,7 +122,7 @@ async fn a_leader_with_a_broken_clock_is_replaced_and_returns() {
 
 /// The results that the writers have received.
 #[derive(Default)]
-struct Told {
+struct Observed {
     acknowledged: BTreeSet<i64>,
     /// Rows whose commit outcome is unknown.
     unknown: BTreeSet<i64>,
@@ -132,7 +132,7 @@ struct Told {
 async fn keep_writing(
     universe: Arc<Universe>,
     next: Arc<AtomicI64>,
-    told: Arc<Mutex<Told>>,
+    told: Arc<Mutex<Observed>>,
     is_over: Arc<AtomicBool>,
 ) {
     while !is_over.load(Ordering::Relaxed) {
@@ -161,7 +161,7 @@ async fn keep_writing(
 async fn without_clock_bounds_statements_are_refused_and_nothing_is_lost() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let universe = Arc::new(open(folder.path()).await);
-    let (next, told): (Arc<AtomicI64>, Arc<Mutex<Told>>) = Default::default();
+    let (next, told): (Arc<AtomicI64>, Arc<Mutex<Observed>>) = Default::default();
     let is_over = Arc::new(AtomicBool::new(false));
     let writers: Vec<_> = (0..4)
         .map(|_| {

@@ -4,6 +4,7 @@
 
 mod blocking;
 mod clocks;
+mod examples;
 mod folds;
 mod isolation;
 mod jobs;

@@ -2,8 +2,6 @@
 //! checks that each of them is in this file.
 
 use client::api::*;
-use client::{FaultRates, SqlError, Typed, Universe};
-use std::sync::Arc;
 use std::time::Duration;
 
 #[allow(dead_code, reason = "only compiled: it would create a folder in the repository")]
@@ -42,17 +40,17 @@ async fn embedded_or_connected() -> Result<Db, Error> {
 /// Time is simulated, so the deadline in `transactions` does not depend on the machine.
 #[test]
 fn rows_and_transactions_behave_as_described() -> Result<(), Box<dyn std::error::Error>> {
-    let run = Universe::simulated(1).run(|universe| async move {
-        let db = universe.database();
+    let report = Db::builder().simulate(1, |simulator| async move {
+        let db = simulator.db();
         rows(&db).await?;
         prepared_statements(&db).await?;
         transactions(&db).await
     })?;
-    run.value?;
+    report.into_value()?;
     Ok(())
 }
 
-async fn rows(db: &Database) -> anyhow::Result<()> {
+async fn rows(db: &Db) -> anyhow::Result<()> {
     let schema =
         "CREATE TABLE copies (id INT64 AUTO_INCREMENT PRIMARY KEY, book_id INT64, state STRING(9))";
     db.exec(schema).await?;
@@ -84,11 +82,11 @@ async fn rows(db: &Database) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn prepared_statements(db: &Arc<Database>) -> Result<(), SqlError> {
+async fn prepared_statements(db: &Db) -> Result<(), Error> {
     let schema = "CREATE TABLE seats (
                     id INT64, price INT64, CONSTRAINT positive_price CHECK (price > 0)
                   ) PRIMARY KEY (id)";
-    db.session().execute(schema).await?;
+    db.exec(schema).await?;
 
     let insert = db.prepare("INSERT INTO seats (id, price) VALUES (@id, @price)", &[]).await?;
     db.exec(insert.bind(params! { "id" => 1, "price" => 20 })).await?;
@@ -99,7 +97,7 @@ async fn prepared_statements(db: &Arc<Database>) -> Result<(), SqlError> {
     Ok(())
 }
 
-async fn transactions(db: &Arc<Database>) -> anyhow::Result<()> {
+async fn transactions(db: &Db) -> anyhow::Result<()> {
     create_accounts(db).await?;
 
     let (_, receipt) = db
@@ -130,8 +128,8 @@ async fn transactions(db: &Arc<Database>) -> anyhow::Result<()> {
         Ok(_) => println!("created"),
     }
 
-    let found = db.session().execute("SELECT id, units FROM accounts ORDER BY id").await?;
-    assert_eq!(found.all::<(i64, i64)>().await?, [(1, 70), (2, 130)]);
+    let found: Vec<(i64, i64)> = db.query_all("SELECT id, units FROM accounts ORDER BY id").await?;
+    assert_eq!(found, [(1, 70), (2, 130)]);
     Ok(())
 }
 
@@ -144,39 +142,49 @@ async fn a_new_account_is_empty() -> Result<(), Error> {
 }
 
 #[test]
-fn units_are_never_lost() -> Result<(), Box<dyn std::error::Error>> {
+fn units_are_never_lost() -> Result<(), Error> {
     for seed in 0..10 {
-        let run = Universe::simulated(seed).run(|universe| async move {
-            let db = universe.database();
+        let report = Db::builder().simulate(seed, |simulator| async move {
+            let db = simulator.db();
             create_accounts(&db).await?;
-            universe.begin_faults(FaultRates::default());
+            simulator.begin_faults(FaultRates::default());
             transfer(&db, 1, 2, 30).await?;
-            universe.end_faults();
-            sum_of_accounts(&db).await
+            simulator.end_faults();
+            db.query_scalar::<i64>("SELECT SUM(units) FROM accounts").await
         })?;
-        assert_eq!(run.value?, 200);
-        assert!(run.anomalies.is_empty(), "{}", run.anomalies[0]);
+        assert_eq!(report.anomalies(), [""; 0]);
+        assert_eq!(report.into_value()?, 200);
     }
     Ok(())
 }
 
-async fn create_accounts(db: &Arc<Database>) -> Result<(), SqlError> {
-    db.session().execute("CREATE TABLE accounts (id INT64, units INT64) PRIMARY KEY (id)").await?;
+async fn create_accounts(db: &Db) -> Result<(), Error> {
+    db.exec("CREATE TABLE accounts (id INT64, units INT64) PRIMARY KEY (id)").await?;
     let insert = "INSERT INTO accounts (id, units) VALUES (1, 100), (2, 100), (3, 0)";
-    db.session().execute(insert).await?;
+    db.exec(insert).await?;
     Ok(())
 }
 
-async fn transfer(db: &Database, from: i64, to: i64, units: i64) -> Result<(), SqlError> {
-    let moved = db.run(|txn| async move {
+async fn transfer(db: &Db, from: i64, to: i64, units: i64) -> Result<(), Error> {
+    let moved = db.transact(|txn| async move {
         let change = "UPDATE accounts SET units = units + @by WHERE id = @id";
-        txn.execute(change, &params! { "by" => -units, "id" => from }).await?;
-        txn.execute(change, &params! { "by" => units, "id" => to }).await
+        txn.exec((change, params! { "by" => -units, "id" => from })).await?;
+        txn.exec((change, params! { "by" => units, "id" => to })).await
     });
     moved.await.map(drop)
 }
 
-async fn sum_of_accounts(db: &Arc<Database>) -> Result<i64, SqlError> {
-    let found = db.session().execute("SELECT SUM(units) FROM accounts").await?;
-    Ok(found.first::<(i64,)>().await?.expect("a sum has one row").0)
+#[tokio::test(flavor = "multi_thread")]
+async fn a_db_has_settings_databases_and_faults() -> Result<(), Error> {
+    let db = Db::builder().replicas(3).caches(0, 1 << 20).open("temporary").await?;
+    let shop = db.create_database("shop", &["CREATE TABLE t (id INT64) PRIMARY KEY (id)"]).await?;
+    shop.faults()?.lose_next_outcome();
+    let lost = shop.exec("INSERT INTO t (id) VALUES (1)").await;
+    assert_eq!(lost.map_err(|error| error.code()), Err(Code::OutcomeUnknown));
+    assert_eq!(db.list_databases().await?, ["main", "shop"]);
+    db.drop_database("shop").await?;
+    assert_eq!(db.list_databases().await?, ["main"]);
+    let cluster = Db::builder().replicas(3).open("meridian://127.0.0.1:1").await;
+    assert_eq!(cluster.err().map(|error| error.code()), Some(Code::InvalidArgument));
+    Ok(())
 }

@@ -25,8 +25,13 @@ impl World {
     /// polled by an external executor.
     #[doc(hidden)]
     pub fn turn(&mut self) -> Result<(), Violation> {
+        self.turn_within(TURN_NS_MAX)
+    }
+
+    /// Like [`turn`](Self::turn), but lets at most this time pass.
+    pub(crate) fn turn_within(&mut self, limit_ns: u64) -> Result<(), Violation> {
         self.poll_tasks();
-        self.next(self.now_ns() + TURN_NS_MAX).map(drop)
+        self.next(self.now_ns() + limit_ns).map(drop)
     }
 
     /// Starts to record messages and clock readings.

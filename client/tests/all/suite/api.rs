@@ -3,6 +3,7 @@
 use client::api::*;
 use client::{Field, Type};
 use std::sync::Arc;
+use std::time::Duration;
 
 const SCHEMA: &str = "
 CREATE TABLE stock (shop INT64, item STRING(9), units INT64) PRIMARY KEY (shop, item);
@@ -34,6 +35,28 @@ pub async fn updates_and_deletions_are_atomic(db: Arc<Database>) {
     db.update("stock", [stock("nut", 1)]).await.unwrap();
     db.delete("stock", [(1, "bolt"), (1, "nail")]).await.unwrap();
     assert_eq!(db.query_scalar(TOTAL).await, Ok(1));
+}
+
+pub async fn mutations_and_ranges_need_no_older_call(db: Arc<Database>) {
+    db.run_script(SCHEMA).await.unwrap();
+    let insert = |item| stock(item, 1).to_insert("stock");
+    assert_eq!(code(db.mutate([insert("a"), insert("nut")]).await), Some(Code::AlreadyExists));
+    let results = db.mutate_groups(vec![vec![insert("nut")], vec![insert("a"), insert("c")]]).await;
+    assert_eq!(Vec::from_iter(results.into_iter().map(code)), [Some(Code::AlreadyExists), None]);
+    assert_eq!(db.delete_keys("stock", (1, "a")..(1, "c")).await, Ok(2));
+    assert_eq!(code(db.delete_keys("stock", "a"..).await), Some(Code::Type));
+    let report = db.transaction().tag("report").snapshot(TimestampBound::Strong).await.unwrap();
+    assert_eq!(db.session().delete_keys("stock", 1..=1).await, Ok(2));
+    assert_eq!(report.query_scalar(TOTAL).await, Ok(6));
+}
+
+pub async fn a_time_out_of_tokio_ends_the_wait_for_a_lock(db: Arc<Database>) {
+    db.run_script(SCHEMA).await.unwrap();
+    let holder = db.begin().await.unwrap();
+    holder.query_all::<i64>("SELECT units FROM stock FOR UPDATE").await.unwrap();
+    tokio::time::sleep(Duration::from_millis(100)).await; // the next transaction is younger
+    assert!(tokio::time::timeout(Duration::from_millis(50), db.exec(CLEAR)).await.is_err());
+    holder.commit().await.unwrap();
 }
 
 pub async fn streams_and_prepared_statements_are_typed(db: Arc<Database>) {

@@ -6,8 +6,6 @@
 //! | [`embedded`] | `Universe::temporary`, a new one for each test |
 //! | [`simulated`] | `Universe::simulated`, a new one for each test |
 //! | [`connected`] | three servers with sockets, shared by all tests |
-//!
-//! The tests wait with `db.client().pause(…)`, because tokio timers are not simulated.
 
 mod api;
 mod calls;
@@ -55,6 +53,8 @@ macro_rules! suite {
 
 suite! {
     api::updates_and_deletions_are_atomic,
+    api::mutations_and_ranges_need_no_older_call,
+    api::a_time_out_of_tokio_ends_the_wait_for_a_lock,
     api::streams_and_prepared_statements_are_typed,
     api::typed_calls_follow_the_state_of_a_session,
     api::a_manual_transaction_reports_its_abort,

@@ -74,6 +74,9 @@ impl Default for FaultRates {
     }
 }
 
+/// The resolution of tokio's timers. The world does not know them, so no turn skips more time.
+const TIMER_NS: u64 = 1_000_000;
+
 /// A world that a program uses.
 pub struct ProgramWorld {
     world: World,
@@ -146,7 +149,7 @@ impl ProgramWorld {
             if std::mem::take(&mut self.heals) {
                 self.world.heal()?;
             }
-            self.world.turn()
+            self.world.turn_within(TIMER_NS)
         })
     }
 

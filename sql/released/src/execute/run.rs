@@ -69,7 +69,7 @@ impl Database {
 
 /// A builder that sets a transaction's options before it begins.
 #[derive(Clone)]
-#[must_use = "call `run` or `read_only`"]
+#[must_use = "call `transact` or `snapshot`"]
 pub struct TransactionBuilder<'d>(live::TransactionBuilder<'d>);
 
 wraps!(TransactionBuilder<'d> => live::TransactionBuilder<'d>);
@@ -106,7 +106,15 @@ impl TransactionBuilder<'_> {
         self.0.repeatable_read().release()
     }
 
-    /// Begins a read-only transaction with a fixed timestamp, like [`Database::read_only`].
+    /// Begins a read-only transaction with these options. It sees all tables at one timestamp.
+    ///
+    /// # Errors
+    /// `FutureTimestamp` or `SnapshotTooOld`, or `Unavailable` if a group does not respond.
+    pub async fn snapshot(self, bound: TimestampBound) -> Result<ReadOnlyTransaction, Error> {
+        self.0.read_only(bound).await.release()
+    }
+
+    /// Like its successor [`snapshot`](Self::snapshot), with the older type of error.
     ///
     /// # Errors
     /// `FutureTimestamp` or `SnapshotTooOld`, or `Unavailable` if a group does not respond.
