@@ -373,6 +373,84 @@ fn designed(line: &str, file: &str) -> String {
 }
 
 #[test]
+fn a_line_with_a_hash_is_a_comment_only_if_it_has_other_cells() {
+    let long = format!("{}id,name\n1,Ada\n", "# a, b, c; d\n".repeat(50));
+    for (file, expected, remark) in [
+        ("# v2\nid,name\n1,Ada\n# restart\n", &["1|Ada"][..], "line 1 and 1 more: skipped as a c"),
+        ("id,name\n#a,b,c\n1,Ada\n", &["1|Ada"], "line 2: skipped as a comment"),
+        (&long, &["1|Ada"], "line 1 and 49 more: skipped as a comment"),
+        ("name,id\n#1,7\n", &["7|#1"], ""),
+        ("# id,name\n1,Ada\n", &["1|Ada"], ""),
+        ("#id,name\n1,Ada,\n", &["1|Ada"], ""),
+    ] {
+        let format = Format::default();
+        assert_eq!(texts(file.as_bytes(), PERSON, &format), expected, "{file}");
+        let document = open(file.as_bytes(), &format, Ok).expect("it opens");
+        let input = Input { document, format, columns: Arc::new(columns(PERSON)) };
+        let mut rows = input.rows().expect("it fits");
+        while rows.next_valid().expect("it reads").is_some() {}
+        let remarks = rows.remarks.lines().concat();
+        assert!(
+            remarks.starts_with(remark) && remarks.is_empty() == remark.is_empty(),
+            "{remarks}"
+        );
+        assert!(designed("", file).contains("id INT64"), "{file}");
+    }
+}
+
+/// Returns a workbook whose cells are texts, with `|` between those of a row.
+fn workbook(sheets: &[(&str, &[&str])]) -> Vec<u8> {
+    let mut workbook = rust_xlsxwriter::Workbook::new();
+    for (name, rows) in sheets {
+        let sheet = workbook.add_worksheet().set_name(*name).expect("a valid name");
+        sheet.write_row_matrix(0, 0, rows.iter().map(|row| row.split('|'))).expect("they fit");
+    }
+    workbook.save_to_buffer().expect("it is valid")
+}
+
+#[test]
+fn a_first_sheet_is_skipped_only_if_it_holds_no_table() {
+    let read = |first: &[&str], second: &[&str]| {
+        let format = Format::default();
+        let file = workbook(&[("A", first), ("B", second)]);
+        let document = open(&file, &format, Ok).expect("it opens");
+        document.read(&format).expect("it reads").description
+    };
+    let (table, notes) = (&["id|name", "1|Ada"][..], &["Read me", "Prices are in euros."][..]);
+    for first in [notes, &["Report"], &[]] {
+        let found = read(first, table);
+        assert!(
+            found.starts_with("sheet A is skipped, because it holds no table; sheet B"),
+            "{found}"
+        );
+    }
+    for first in [table, &["name", "Ada", "Sam"], &["id|name"]] {
+        assert!(read(first, table).starts_with("sheet A ("), "{first:?}");
+    }
+    assert!(read(notes, notes).starts_with("sheet A ("));
+}
+
+#[test]
+fn a_text_of_a_workbook_stays_one_if_a_number_would_change_it() {
+    let file = workbook(&[("A", &["id|version|size", "1|1.1|1.5", "2|1.10|2"])]);
+    let document = open(&file, &Format::default(), Ok).expect("it opens");
+    let design = design(document, &Request { table: "t".into(), ..Request::default() });
+    let statement = design.expect("it fits").statement;
+    assert!(statement.contains("version STRING(MAX),\n  size FLOAT64"), "{statement}");
+}
+
+#[test]
+fn json_in_a_cell_keeps_its_type() {
+    assert_eq!(
+        designed("", "id,doc\n1,\"{\n\"\"a\"\":\n[\n7]}\"\n2,plain\n"),
+        "id INT64 NOT NULL, doc STRING; (id)"
+    );
+    let nested = |number: &str| designed("", &format!("{{\"id\":1,\"place\":{{\"x\":{number}}}}}"));
+    assert_eq!(nested("0.39240506000000003"), "id INT64 NOT NULL, place JSON; (id)");
+    assert!(nested("0.392405060000000031234").contains("STRING"));
+}
+
+#[test]
 fn a_new_column_gets_the_type_that_keeps_all_its_cells() {
     for (cells, expected) in [
         ("1|NA|-3", "INT64"),

@@ -67,8 +67,8 @@ pub struct Request {
 /// # Errors
 /// The file cannot be read, or has a row that fits no notation of its columns.
 pub fn design(document: Document, request: &Request) -> Result<Design, ReadError> {
-    let Named { mut format, columns, doubt } =
-        names::of(&document, &request.format, request.keeps_script).map_err(ReadError::File)?;
+    let Named { mut format, columns, mut remarks } =
+        names::read(&document, &request.format, request.keeps_script).map_err(ReadError::File)?;
     format.value_format.is_for_new_table = true;
     let target = |of: &NewColumn| Target::new(&of.name, of.declared.unwrap_or(Type::String(None)));
     let targets = columns.iter().map(target).collect();
@@ -78,7 +78,6 @@ pub fn design(document: Document, request: &Request) -> Result<Design, ReadError
     let mut input = Input { document, format, columns: Arc::new(table) };
     let Pass { rows, guesses, keys, notes, mut spool, count, .. } =
         settle_types(&mut input, &mut origins, request)?;
-    let mut remarks = Vec::from_iter(doubt);
     remarks.extend(notes.remarks(&input.columns.targets, &origins, &guesses));
     let key = keys.finish().map_err(|error| ReadError::File(unreadable(error)))?;
     let table = Arc::make_mut(&mut input.columns);

@@ -3,8 +3,9 @@
 use crate::columns::{identifier, native_identifier};
 use crate::file::cells::shortened;
 use crate::file::document::{Content, Document};
-use crate::file::layout;
+use crate::file::layout::{self, COMMENT, Guess};
 use crate::file::objects::Objects;
+use crate::file::rows::Remarks;
 use crate::options::{Format, Quote};
 use crate::values::guess::is_data;
 use meridian_command::input::Lines;
@@ -19,8 +20,8 @@ const COLUMNS_MAX: usize = 1_023;
 pub struct Named {
     pub format: Format,
     pub columns: Vec<NewColumn>,
-    /// A remark on skipped lines that may be the header.
-    pub doubt: Option<String>,
+    /// Remarks on the lines above the header.
+    pub remarks: Vec<String>,
 }
 
 pub struct NewColumn {
@@ -33,7 +34,7 @@ pub struct NewColumn {
     pub is_unnamed: bool,
 }
 
-pub fn of(document: &Document, format: &Format, keeps_script: bool) -> Result<Named, String> {
+pub fn read(document: &Document, format: &Format, keeps_script: bool) -> Result<Named, String> {
     let named = match document.read(format)?.content {
         Content::Text(lines) => of_header(lines, format.clone(), 0, keeps_script)?,
         Content::Sheet(lines) => {
@@ -60,7 +61,7 @@ fn of_header(
     keeps_script: bool,
 ) -> Result<Named, String> {
     format.no_header |= !format.columns.is_empty() && !format.header;
-    let (dialect, first, title) = layout::guess(&mut lines, &format)?;
+    let Guess { dialect, first, title, comments } = layout::guess(&mut lines, &format)?;
     if !format.header
         && !format.no_header
         && let Some(cell) = first.cells.iter().find(|cell| is_data(*cell))
@@ -108,7 +109,12 @@ fn of_header(
             shortened(title.raw.trim_end())
         )
     });
-    Ok(Named { format, columns, doubt })
+    let skipped = Remarks::default();
+    comments
+        .into_iter()
+        .filter(|line| *line < first.line)
+        .for_each(|line| skipped.add(COMMENT, line));
+    Ok(Named { format, columns, remarks: skipped.lines().into_iter().chain(doubt).collect() })
 }
 
 fn of_objects(
@@ -142,7 +148,7 @@ fn of_objects(
         names.iter().enumerate().filter(|(_, name)| !name.is_empty()).map(column).collect();
     format.map =
         written.iter().map(|name| name.trim().to_owned()).zip(names).chain(unread).collect();
-    Ok(Named { format, columns, doubt: None })
+    Ok(Named { format, columns, remarks: Vec::new() })
 }
 
 /// Returns a distinct column name for each name in a file. It is empty if --map skips the column.

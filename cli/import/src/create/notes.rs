@@ -5,9 +5,10 @@ use crate::columns::Target;
 use crate::file::cells::{Cell, Kind, null_option, shortened};
 use crate::file::rows::{RawRow, RejectedRow};
 use crate::values::guess::{FLOAT_DIGITS, TypeGuess, is_data};
-use crate::values::numbers::{is_digits, may_group};
+use crate::values::numbers::{is_digits, may_group, significant};
 use crate::values::parser::USUAL_NULLS;
 use crate::values::shape::Shape;
+use sql::json::{Json, Numbers};
 use sql::{Type, Value};
 use std::ops::Range;
 
@@ -75,10 +76,12 @@ impl Change {
     }
 }
 
-/// The digits of a number without its exponent, and without the zeros at both ends.
-fn significant(text: &str) -> String {
-    let mantissa = text.chars().take_while(|sign| !matches!(sign, 'e' | 'E'));
-    mantissa.filter(char::is_ascii_digit).collect::<String>().trim_matches('0').to_owned()
+/// Finds a number that a JSON document has had rounded.
+fn rounded_number(document: &str) -> Option<&str> {
+    let words = document.split([',', ':', '[', ']', '}']).map(str::trim);
+    words.filter(|word| word.len() > FLOAT_DIGITS.0 && word.parse::<f64>().is_ok()).find(|word| {
+        Json::parse(word, Numbers::Exact).is_err() && Json::parse(document, Numbers::Exact).is_err()
+    })
 }
 
 impl ColumnNotes {
@@ -88,6 +91,12 @@ impl ColumnNotes {
             Value::Float64(number) => self.add_number(*number, line),
             Value::Numeric(units) => self.add_number(sql::numeric::to_float(*units), line),
             Value::Bool(_) | Value::Date(_) | Value::Timestamp(_) | Value::Uuid(_) => {}
+            Value::Json(_) if self.changed[Change::Number as usize].is_none() => {
+                let rounded = rounded_number(cell.text).filter(|_| cell.kind != Kind::Text);
+                self.changed[Change::Number as usize] =
+                    rounded.map(|number| format!("{number} on line {line} is rounded to a float"));
+                return;
+            }
             _ => return,
         }
         let Some(change) = Change::of(cell, shape, value, self.last.0) else { return };

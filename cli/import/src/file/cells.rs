@@ -15,7 +15,7 @@ pub enum Kind {
     Word,
     /// A decimal in Parquet. Unlike those of a float, all its digits are exact.
     Decimal,
-    /// A string in JSON or Parquet.
+    /// A string in JSON or Parquet, or a text in a workbook that a number would change.
     Text,
     /// The source text of a JSON array or object.
     Nested,

@@ -1,7 +1,7 @@
 //! The rows of CSV and of sheets. Tells rows from the other lines that such files have.
 
 use super::cells::{Cell, Kind, shortened};
-use super::layout::{Layout, recognise};
+use super::layout::{COMMENT, Layout, recognise};
 use super::records::{BadLine, NoRecord, Record, Records};
 use super::rows::{Input, RawRow, ReadError, RejectedRow, Remarks};
 use crate::columns::{Columns, Matched};
@@ -116,11 +116,16 @@ impl DelimitedRows {
     }
 
     pub fn next(&mut self, remarks: &Remarks) -> Result<Option<RawRow>, ReadError> {
+        self.layout.comments.drain(..).for_each(|line| remarks.add(COMMENT, line));
         loop {
             let mut record = match self.records.next() {
                 Ok(Some(record)) => record,
                 Ok(None) => return Ok(None),
                 Err(NoRecord::File(error)) => return Err(ReadError::File(error.to_string())),
+                Err(NoRecord::Line(bad)) if self.is_comment(&bad.line.text) => {
+                    remarks.add(COMMENT, bad.line.number);
+                    continue;
+                }
                 Err(NoRecord::Line(bad)) => return Err(self.refuse_line(bad)),
             };
             let width = self.matched.column_indexes.len();
@@ -136,6 +141,13 @@ impl DelimitedRows {
                 remarks.add("skipped, because it closes a block of Markdown", record.line);
                 continue;
             }
+            let has_more =
+                found > width && record.cells.iter().skip(width).any(|cell| !cell.is_blank());
+            let has_other_cells = found < width || has_more;
+            if has_other_cells && record.breaks() == 0 && record.raw.starts_with('#') {
+                remarks.add(COMMENT, record.line);
+                continue;
+            }
             if self.repeats_header(&record, remarks)? {
                 continue;
             }
@@ -143,9 +155,7 @@ impl DelimitedRows {
             let reason = if self.doubts_quotes && self.swallows_rows(&record) {
                 Some(swallowed(&record))
             } else {
-                let has_more =
-                    found > width && record.cells.iter().skip(width).any(|cell| !cell.is_blank());
-                (found < width || has_more).then(|| count(found, width))
+                has_other_cells.then(|| count(found, width))
             };
             let Record { line, raw, cells, .. } = record;
             return match reason {
@@ -157,13 +167,23 @@ impl DelimitedRows {
         }
     }
 
+    /// Whether a line that cannot be split into cells is a comment.
+    fn is_comment(&self, line: &str) -> bool {
+        let cells = line.split(char::from(self.layout.dialect.delimiter)).count();
+        line.starts_with('#') && cells < self.matched.column_indexes.len()
+    }
+
     /// Gives a sheet's row its number, the kinds of its cells, and the empty cells at its end.
     fn complete_sheet_row(&mut self, record: &mut Record) {
         record.line -= self.breaks;
         self.breaks += record.breaks();
         for (range, kind) in &mut record.cells.spans {
-            let is_typed = *kind == Kind::Bare && range.start < range.end;
-            *kind = if is_typed { Kind::Word } else { Kind::Bare };
+            *kind = match (*kind, &record.cells.text[range.clone()]) {
+                (Kind::Bare, "") => Kind::Bare,
+                (Kind::Bare, _) => Kind::Word,
+                (_, text) if loses_look_as_number(text) => Kind::Text,
+                _ => Kind::Bare,
+            };
         }
         for _ in record.cells.spans.len()..self.matched.column_indexes.len() {
             record.cells.push(Kind::Bare, "");
@@ -240,6 +260,12 @@ impl DelimitedRows {
         let BadLine { line, reason, .. } = bad;
         ReadError::Row(RejectedRow { line: line.number, raw: line.text, column, reason })
     }
+}
+
+/// Whether a text such as `1.10` or `2E5` would equal another text as a number.
+fn loses_look_as_number(text: &str) -> bool {
+    (text.ends_with('0') && text.contains('.') || text.contains(['e', 'E']))
+        && text.parse::<f64>().is_ok()
 }
 
 /// Removes what a name has around it at the start of a second file.

@@ -4,7 +4,7 @@ use super::json::{JsonLines, JsonValues};
 use super::objects::Objects;
 use super::parquet::ParquetRows;
 use super::source::{Progress, Source};
-use super::workbook::Workbook;
+use super::workbook::{Sheet, Workbook};
 use crate::options::Format;
 use meridian_command::input::{Lines, decode};
 use serde::de::IgnoredAny;
@@ -65,7 +65,7 @@ pub enum Content {
 
 impl Document {
     /// Opens a file, and returns what `examine` makes of it. In a workbook, takes the first sheet
-    /// that `examine` accepts.
+    /// that holds a table which `examine` accepts. Sheets with notes come last.
     ///
     /// # Errors
     /// The file cannot be read, or `examine` refuses it.
@@ -164,15 +164,29 @@ fn first_sheet<T>(
 ) -> Result<T, String> {
     let mut workbook = Workbook::open(source.whole().map_err(unreadable)?)?;
     let mut refusal = None;
+    let mut accept = |Sheet { text, width, .. }: Sheet, name: String, skipped: &str| {
+        let form = Form::Sheet(format!("{skipped}{name}"), width);
+        let found = examine(Document { source: Source::of(text), form });
+        found.map_err(|reason| _ = refusal.get_or_insert(format!("{name}: {reason}"))).ok()
+    };
+    let (mut skipped, mut notes) = (String::new(), Vec::new());
     for name in workbook.choose(format.sheet.as_deref())? {
-        let Some((text, width)) = workbook.csv(&name, format)? else { continue };
-        let form = Form::Sheet(workbook.describe(&name), width);
-        match examine(Document { source: Source::of(text), form }) {
-            Ok(found) => return Ok(found),
-            Err(reason) => refusal.get_or_insert(format!("{}: {reason}", workbook.describe(&name))),
+        let reason = match workbook.csv(&name, format)? {
+            Some(sheet) if sheet.holds_table => {
+                match accept(sheet, workbook.describe(&name), &skipped) {
+                    Some(found) => return Ok(found),
+                    None => "does not fit the table",
+                }
+            }
+            sheet => {
+                notes.extend(sheet.map(|sheet| (sheet, workbook.describe(&name))));
+                "holds no table"
+            }
         };
+        skipped += &format!("sheet {name} is skipped, because it {reason}; ");
     }
-    Err(refusal.unwrap_or_else(|| "is empty; a row must name the columns".into()))
+    let found = notes.into_iter().find_map(|(sheet, name)| accept(sheet, name, ""));
+    found.ok_or_else(|| refusal.unwrap_or_else(|| "is empty; a row must name the columns".into()))
 }
 
 /// Whether the first line end outside of quotes is a CR without an LF.

@@ -3,8 +3,10 @@
 //! For an existing table, the header is the line that names the most columns, with the separator
 //! that yields them. For a new table, the separator is the one that gives most lines the same number
 //! of cells, and the header is the first line that fills them. Lines above the header are a title.
+//!
+//! A line that begins with `#` is a comment only if it lacks the table's number of cells.
 
-use super::cells::shortened;
+use super::cells::{Cell, shortened};
 use super::document::unreadable;
 use super::records::{Dialect, NoRecord, Record, Records};
 use super::{header, json};
@@ -16,6 +18,10 @@ use std::io::Cursor;
 
 /// Number of lines at the start of the file that are searched for the header.
 const HEAD_LINES: usize = 20;
+/// The most lines with `#` that can precede those.
+const COMMENTS_MAX: usize = 10_000;
+pub const COMMENT: &str =
+    "skipped as a comment, because it begins with # and has other cells than the header";
 const DELIMITERS: [u8; 4] = [b',', b';', b'\t', b'|'];
 /// The separator of a file with one column. No text has this control character.
 const NO_DELIMITER: u8 = 0x1f;
@@ -32,24 +38,42 @@ pub struct Layout {
     pub above: Vec<Record>,
     /// The cell names, taken from the command line, the header or the table's columns.
     pub names: Vec<String>,
+    /// The numbers of the comment lines at the start of the file.
+    pub comments: Vec<u64>,
+}
+
+/// The layout of a file for a new table.
+pub struct Guess {
+    pub dialect: Dialect,
+    /// The header, or else the first row.
+    pub first: Record,
+    /// The first skipped line with several cells.
+    pub title: Option<Record>,
+    pub comments: Vec<u64>,
 }
 
 /// The first lines of a file, and the dialects that it can have.
 struct Head {
     lines: Vec<Line>,
     dialects: Vec<Dialect>,
+    /// The numbers of the comments, which `lines` lacks.
+    comments: Vec<u64>,
 }
 
 impl Head {
     fn read(source: &mut Lines, format: &Format) -> Result<Head, String> {
         let mut lines = Vec::new();
         let mut marked = None;
-        while lines.len() < HEAD_LINES
+        let mut with_hash = 0;
+        while lines.len() < with_hash + HEAD_LINES
             && let Some(line) = source.read_line().map_err(unreadable)?
         {
             let separator = separator_line(line.content()).filter(|_| lines.is_empty());
             marked = marked.or(separator);
             if separator.is_none() && !(lines.is_empty() && line.content().trim().is_empty()) {
+                let is_leading = with_hash == lines.len() && with_hash < COMMENTS_MAX;
+                let may_be_comment = line.text.starts_with('#') || line.content().trim().is_empty();
+                with_hash += usize::from(is_leading && may_be_comment && !format.header);
                 lines.push(line);
             }
         }
@@ -66,24 +90,42 @@ impl Head {
                 skips_blanks: false,
             }));
         }
-        Ok(Head { lines, dialects })
+        let mut head = Head { lines: lines.split_off(with_hash), dialects, comments: Vec::new() };
+        head.prepend_all_but_comments(lines);
+        source.put_back(head.lines.split_off(head.lines.len().min(HEAD_LINES)).into_iter());
+        Ok(head)
+    }
+
+    /// Adds the lines with `#` at the start of the file, unless the rows show that they are comments.
+    fn prepend_all_but_comments(&mut self, mut leading: Vec<Line>) {
+        if !leading.is_empty() && !self.lines.is_empty() {
+            let dialect = self.regular_dialect();
+            let rows = Vec::from_iter(self.records(dialect).into_iter().map(|(_, row)| row.cells));
+            let count = |width: &usize| rows.iter().filter(|row| row.spans.len() == *width).count();
+            let filled = rows.iter().filter(|row| row.filled() > 0);
+            let usual =
+                filled.map(|row| row.spans.len()).max_by_key(|width| (count(width), *width));
+            // Rows may end with a separator that the header lacks.
+            let fits = |width: usize| {
+                Some(width) == usual
+                    || width > 1
+                        && Some(width) < usual
+                        && rows.iter().all(|row| row.iter().skip(width).all(Cell::is_blank))
+            };
+            leading.retain(|line| {
+                let record = first_record(std::slice::from_ref(line), dialect).unwrap_or_default();
+                let is_comment = line.text.starts_with('#') && !fits(record.cells.spans.len());
+                self.comments.extend(is_comment.then_some(line.number));
+                !is_comment
+            });
+        }
+        let blank = leading.iter().take_while(|line| line.content().trim().is_empty()).count();
+        self.lines.splice(..0, leading.drain(blank..));
     }
 
     /// The record that starts at the line with this index. It is empty if the line is invalid.
     fn record(&self, index: usize, dialect: Dialect) -> Record {
-        self.try_record(index, dialect).unwrap_or_default()
-    }
-
-    fn try_record(&self, index: usize, dialect: Dialect) -> Result<Record, String> {
-        let lines = &self.lines[index..];
-        let mut text = Lines::new(Box::new(Cursor::new([])));
-        // A header that cannot be decoded is still recognised by its other names.
-        text.put_back(lines.iter().map(|line| Line { is_damaged: false, ..line.clone() }));
-        match Records::new(text, dialect).next() {
-            Ok(record) => Ok(record.unwrap_or_default()),
-            Err(NoRecord::Line(bad)) => Err(format!("line {}: {}", bad.line.number, bad.reason)),
-            Err(NoRecord::File(error)) => Err(unreadable(error)),
-        }
+        first_record(&self.lines[index..], dialect).unwrap_or_default()
     }
 
     /// Lets a dialect skip spaces if one follows every separator in a line.
@@ -157,6 +199,17 @@ impl Head {
     }
 }
 
+fn first_record(lines: &[Line], dialect: Dialect) -> Result<Record, String> {
+    let mut text = Lines::new(Box::new(Cursor::new([])));
+    // A header that cannot be decoded is still recognised by its other names.
+    text.put_back(lines.iter().map(|line| Line { is_damaged: false, ..line.clone() }));
+    match Records::new(text, dialect).next() {
+        Ok(record) => Ok(record.unwrap_or_default()),
+        Err(NoRecord::Line(bad)) => Err(format!("line {}: {}", bad.line.number, bad.reason)),
+        Err(NoRecord::File(error)) => Err(unreadable(error)),
+    }
+}
+
 /// Detects the layout for an existing table, and reads up to the first row.
 ///
 /// # Errors
@@ -165,13 +218,14 @@ pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Resul
     let head = Head::read(lines, format)?;
     let given = Some(format.columns.clone()).filter(|names| !names.is_empty());
     let found = if format.no_header { None } else { head.find_header(format, columns) };
+    let comments = head.comments.clone();
     let (layout, skipped) = match found {
         Some((index, dialect)) => {
             let header = head.record(index, dialect);
             let names = given.unwrap_or_else(|| header.cells.texts());
             let above = (0..index).map(|above| head.record(above, dialect)).collect();
             let skipped = index + header.breaks() as usize + 1;
-            (Layout { dialect, header: Some(header), above, names }, skipped)
+            (Layout { dialect, header: Some(header), above, names, comments }, skipped)
         }
         None if format.no_header || given.is_some() => {
             let width = |dialect: &Dialect| head.record(0, *dialect).cells.spans.len();
@@ -183,7 +237,7 @@ pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Resul
             let skips_blanks =
                 (0..head.lines.len()).all(|index| head.with_blanks(index, dialect).skips_blanks);
             let dialect = Dialect { skips_blanks, ..dialect };
-            (Layout { dialect, header: None, above: Vec::new(), names: names.clone() }, 0)
+            (Layout { dialect, header: None, above: Vec::new(), names: names.clone(), comments }, 0)
         }
         None => {
             let lines = &head.lines;
@@ -194,15 +248,11 @@ pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Resul
     Ok(layout)
 }
 
-/// Detects the layout for a new table. Returns the dialect, the header or else the first row, and
-/// the first skipped line with several cells.
+/// Detects the layout for a new table.
 ///
 /// # Errors
 /// The file cannot be read.
-pub fn guess(
-    lines: &mut Lines,
-    format: &Format,
-) -> Result<(Dialect, Record, Option<Record>), String> {
+pub fn guess(lines: &mut Lines, format: &Format) -> Result<Guess, String> {
     let head = Head::read(lines, format)?;
     if let Some(reason) = late_json(&head.lines).filter(|_| format.delimiter.is_none()) {
         return Err(reason);
@@ -211,12 +261,12 @@ pub fn guess(
     let (indexes, records): (Vec<usize>, Vec<Record>) = head.records(dialect).into_iter().unzip();
     let index =
         indexes[if format.header || format.no_header { 0 } else { header::find(&records)? }];
-    let record = head.try_record(index, head.with_blanks(index, dialect))?;
+    let record = first_record(&head.lines[index..], head.with_blanks(index, dialect))?;
     if head.lines[index].is_damaged {
         return Err(format!("line {}: {}", record.line, super::records::NOT_UTF8));
     }
     let title = records.into_iter().find(|of| of.line < record.line && of.cells.filled() > 1);
-    Ok((dialect, record, title))
+    Ok(Guess { dialect, first: record, title, comments: head.comments })
 }
 
 /// Returns the separator from a line such as `sep=;`, which Excel writes.
@@ -232,7 +282,13 @@ fn separator_line(text: &str) -> Option<u8> {
 fn late_json(head: &[Line]) -> Option<String> {
     let is_json =
         |text: &str| text == "[" || text.starts_with("[{\"") || json::members(text).is_ok();
-    let first = head.iter().find(|line| is_json(line.content().trim()))?.number;
+    let mut is_quoted = false;
+    let mut outside_cells = head.iter().filter(|line| {
+        let has_odd_quotes = line.text.matches('"').count() % 2 == 1;
+        is_quoted ^= has_odd_quotes;
+        is_quoted == has_odd_quotes
+    });
+    let first = outside_cells.find(|line| is_json(line.content().trim()))?.number;
     Some(format!(
         "has JSON, but its rows start on line {first}\nHint: skip the lines above with \
          --skip-lines {}",

@@ -21,6 +21,19 @@ const SERIALS: Range<f64> = -693_593.0..2_958_466.0;
 /// The serial number of 1904-01-01, from which some workbooks count instead.
 const SERIAL_OF_1904: f64 = 1_462.0;
 
+/// Notes have at most this many lines, and half of them have this many words.
+const NOTE_LINES_MAX: usize = 20;
+const SENTENCE_WORDS: usize = 4;
+
+/// A sheet as CSV.
+pub struct Sheet {
+    pub text: File,
+    /// The most cells in a row.
+    pub width: usize,
+    /// False for a title or a few sentences.
+    pub holds_table: bool,
+}
+
 pub struct Workbook {
     file: Xlsx<BufReader<File>>,
     /// The names of the visible worksheets.
@@ -63,14 +76,13 @@ impl Workbook {
         }
     }
 
-    /// Writes a sheet to a temporary file. Also returns the most cells in a row.
-    /// Returns `None` if the sheet has no values.
-    pub fn csv(&mut self, name: &str, format: &Format) -> Result<Option<(File, usize)>, String> {
+    /// Writes a sheet to a temporary file. Returns `None` if the sheet has no values.
+    pub fn csv(&mut self, name: &str, format: &Format) -> Result<Option<Sheet>, String> {
         let damaged = |error: XlsxError| format!("sheet {name} cannot be read: {error}");
         let mut cells = self.file.worksheet_cells_reader(name).map_err(damaged)?;
         let mut out = BufWriter::new(tempfile::tempfile().map_err(unreadable)?);
         let mut last: Option<(u32, u32)> = None;
-        let mut width = 0;
+        let (mut width, mut values, mut sentences, mut has_pair) = (0, 0, 0, false);
         while let Some(cell) = cells.next_cell_with_formula().map_err(damaged)? {
             let (row, column) = cell.pos;
             if let (DataRef::Empty, Some(formula)) = (&cell.value, &cell.formula)
@@ -87,6 +99,11 @@ impl Workbook {
             if last >= Some((row, column)) || row >= SHEET_SIZE.0 || column >= SHEET_SIZE.1 {
                 return Err(format!("sheet {name} cannot be read: a cell has an invalid position"));
             }
+            has_pair |= last.is_some_and(|(last_row, _)| last_row == row);
+            values += 1;
+            if values <= NOTE_LINES_MAX && text.split_whitespace().count() >= SENTENCE_WORDS {
+                sentences += 1;
+            }
             let (last_row, last_column) = last.replace((row, column)).unwrap_or((0, 0));
             width = width.max(column as usize + 1);
             let commas = if row == last_row { column - last_column } else { column };
@@ -94,8 +111,9 @@ impl Workbook {
             write!(out, "{gap}{text}").map_err(unreadable)?;
         }
         writeln!(out).map_err(unreadable)?;
-        let file = out.into_inner().map_err(|error| unreadable(error.into_error()))?;
-        Ok(last.map(|_| (file, width)))
+        let text = out.into_inner().map_err(|error| unreadable(error.into_error()))?;
+        let is_note = values == 1 || values <= NOTE_LINES_MAX && 2 * sentences >= values;
+        Ok(last.map(|_| Sheet { text, width, holds_table: has_pair || !is_note }))
     }
 }
 

@@ -1,6 +1,8 @@
 //! Converts common number formats to SQL notation.
 
 use super::error::CellError;
+use super::guess::FLOAT_DIGITS;
+use sql::json::{Json, Numbers};
 
 /// The signs that can stand before or after a number. They do not change its value.
 const UNITS: &[&str] = &[
@@ -158,6 +160,30 @@ fn is_grouped(text: &str, separator: char) -> bool {
         && !first.starts_with('0')
         && (has_middle(3) || separator == ',' && first.len() < 3 && has_middle(2))
         && last.len() == 3
+}
+
+/// The digits of a number without its exponent, and without the zeros at both ends.
+pub fn significant(text: &str) -> String {
+    let mantissa = text.chars().take_while(|sign| !matches!(sign, 'e' | 'E'));
+    mantissa.filter(char::is_ascii_digit).collect::<String>().trim_matches('0').to_owned()
+}
+
+/// Respells a document whose floats have up to 17 digits, as C prints them. Returns `None` if the
+/// document is invalid, or if one of its numbers has more digits than a float.
+pub fn with_shortest_floats(document: &str) -> Option<String> {
+    fn has_only_floats(json: &Json) -> bool {
+        match json {
+            Json::Number(text) => {
+                text.contains('.') && significant(text).len() <= FLOAT_DIGITS.1
+                    || Json::parse(text, Numbers::Exact).is_ok()
+            }
+            Json::Array(elements) => elements.iter().all(has_only_floats),
+            Json::Object(members) => members.values().all(has_only_floats),
+            Json::Null | Json::Bool(_) | Json::String(_) => true,
+        }
+    }
+    Json::parse(document, Numbers::AsWritten).ok().filter(has_only_floats)?;
+    Json::parse(document, Numbers::Rounded).ok().map(|json| json.to_string())
 }
 
 #[cfg(test)]

@@ -161,6 +161,9 @@ impl CellParser {
     fn spell(&self, cell: Cell<'_>, column: usize, data_type: Type) -> Result<String, CellError> {
         let text = cell.text.trim();
         match (cell.kind, data_type) {
+            (Kind::Nested | Kind::Word, Type::Json) => {
+                Ok(numbers::with_shortest_floats(text).unwrap_or_else(|| text.to_owned()))
+            }
             (_, Type::Json | Type::Array(_) | Type::Interval | Type::TokenList | Type::Struct) => {
                 Ok(text.to_owned())
             }

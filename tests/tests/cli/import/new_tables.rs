@@ -56,7 +56,7 @@ fn a_file_keeps_its_order_its_names_and_its_values() {
         ("Stock,May\nk,w,v\na,b,2\nc,d,3\n", "SELECT SUM(v) FROM t", "5"),
         ("```csv\nk,v\na,2\nb,3\n```\n", "SELECT SUM(v) FROM t", "5"),
         ("{\"k\":1,\n\"v\":2}\n", "SELECT v FROM t", "2"),
-        ("{\"v\":[[0.30000000000000001]]}\n", "SELECT v FROM t", "[[0.30000000000000001]]"),
+        ("{\"v\":[[0.30000000000000001]]}\n", "SELECT v FROM t", "[[0.3]]"),
     ] {
         assert_eq!(rows(ask(text, "", query)), expected, "{text}");
     }
