@@ -7,7 +7,7 @@
 set -euo pipefail
 
 PYTHON=(google-cloud-spanner==3.72.3 spannerlib-python==0.1.1 adbc-driver-spanner==0.7.0
-    sqlalchemy-spanner==1.20.1 pyarrow)
+    sqlalchemy-spanner==1.20.1 pyarrow openpyxl==3.1.5)
 NODE=(@google-cloud/spanner@8.4.0)
 
 cache=${MERIDIAN_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/meridian}

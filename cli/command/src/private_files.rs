@@ -22,6 +22,14 @@ pub fn create_file(path: &Path) -> io::Result<File> {
     OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)
 }
 
+/// Like [`create_file`], but keeps the content of an existing file.
+///
+/// # Errors
+/// Returns the operating system error.
+pub fn open_or_create(path: &Path) -> io::Result<File> {
+    OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(path)
+}
+
 /// Opens a file for appending, and creates it if it is missing.
 ///
 /// # Errors

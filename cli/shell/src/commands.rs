@@ -28,7 +28,7 @@ pub const COMMANDS: &str = r"\h [STATEMENT]      list the statements of SQL, or 
 \d TABLE  \d+ TABLE describe a table, its indexes and constraints; + its size
 \summarize T        profile each column; \schema [T] prints CREATE statements
 \l  \c NAME         list the databases; use another one; \conninfo shows it
-\format F           table, csv, spreadsheet, json, markdown or insert [TABLE]
+\format F           table, csv, tsv, spreadsheet, json, markdown, insert [TABLE]
 \x [on|off|auto]    print a line for each value; \null TEXT prints it for NULL
 \pager  \timing     show long results in $PAGER; print durations [on|off]
 \g [FILE]  \G \gx   run the statement before it, or the last one, with its
@@ -36,7 +36,7 @@ pub const COMMANDS: &str = r"\h [STATEMENT]      list the statements of SQL, or 
 \watch [N]  \e      run it every N seconds until Ctrl-C; edit it in $EDITOR
 \i FILE  \o [FILE]  run a script; write results to a file, or print them again
 \copy T from FILE   load a file, with the options of import, such as --create
-\copy T to FILE     write a table or (QUERY) as .csv .json .parquet .md .sql
+\copy T to FILE     write T or (QUERY) as csv, tsv, xlsx, json, parquet, md, sql
 \set [NAME [VALUE]] list variables, or store a value or the first cell of the
                     last result; :{NAME} inserts it; \unset NAME removes it
 \echo TEXT  \! CMD  print a text; run a command of the system's shell
@@ -267,7 +267,8 @@ impl Shell {
                         settings.set_output(None);
                         Ok(())
                     }
-                    path => create(path).map(|file| settings.set_output(Some(file))),
+                    path => open(path, private_files::create_file)
+                        .map(|file| settings.set_output(Some(Arc::new(file)))),
                 },
                 _ => Err(format!("unknown command {command}; \\? lists all commands")),
             };
@@ -294,7 +295,8 @@ impl Shell {
             settings.set_vertical("on").map_err(ShellError::command)?;
         }
         if !argument.is_empty() {
-            settings.set_output(Some(create(argument).map_err(ShellError::command)?));
+            let file = open(argument, private_files::open_or_create);
+            settings.replace_output(file.map_err(ShellError::command)?);
         }
         self.statement_with(&statement, settings).await
     }
@@ -405,16 +407,21 @@ impl Shell {
         let format = match ending.unwrap_or_default().to_lowercase().as_str() {
             "csv" => RowFormat::Csv,
             "json" | "jsonl" | "ndjson" => RowFormat::Json,
+            "tsv" => RowFormat::Tsv,
+            "xlsx" => RowFormat::Xlsx,
             "parquet" => RowFormat::Parquet,
             "md" => RowFormat::Markdown,
             "sql" => RowFormat::Insert,
             _ => {
-                let message = format!("{path}: name the file .csv, .json, .parquet, .md or .sql");
+                let message = format!(
+                    "{path}: name the file .csv, .tsv, .xlsx, .json, .parquet, .md or .sql"
+                );
                 return Err(ShellError::command(message));
             }
         };
         let mut settings = self.settings.for_export(format, table);
-        settings.set_output(Some(create(path).map_err(ShellError::command)?));
+        let file = open(path, private_files::open_or_create);
+        settings.replace_output(file.map_err(ShellError::command)?);
         self.statement_with(query, settings).await?;
         println!("{} written to {path}", super::plural(self.rows, "row"));
         Ok(())
@@ -445,11 +452,9 @@ fn print_table(
     writeln!(out)
 }
 
-fn create(path: &str) -> Result<Arc<File>, String> {
+fn open(path: &str, how: fn(&Path) -> io::Result<File>) -> Result<File, String> {
     let path = unquoted(path);
-    private_files::create_file(Path::new(path))
-        .map(Arc::new)
-        .map_err(|error| format!("{path}: {error}"))
+    how(Path::new(path)).map_err(|error| format!("{path}: {error}"))
 }
 
 /// Removes the quotes around an argument.

@@ -5,7 +5,7 @@ use super::{Shell, ShellError};
 use clap::Parser;
 use clap::error::ContextKind;
 use meridian_command::exit::Exit;
-use meridian_command::output::{RowFormat, print_line, print_message};
+use meridian_command::output::{print_line, print_message};
 use meridian_import::{Options, import};
 use sql::catalog::{Column, Dialect};
 use sql::{parts_in, read_name};
@@ -56,7 +56,7 @@ pub async fn run(shell: &mut Shell, argument: &str) -> Result<(), ShellError> {
             error.remove(ContextKind::Usage);
             ShellError::command(error.to_string().trim_start_matches("error: ").trim())
         })?;
-    let is_binary = shell.settings.format() == RowFormat::Parquet;
+    let is_binary = shell.settings.format().is_binary();
     import(&shell.database, &options, if is_binary { print_message } else { print_line })
         .await
         .map_err(|exit| match exit {

@@ -31,7 +31,8 @@ pub fn translate(text: String) -> Result<Option<String>, String> {
         ("nullvalue", _) => format!("\\null {argument}"),
         ("mode", "line") => "\\x on".into(),
         ("mode", "box" | "duckbox" | "column") => ".mode table".into(),
-        ("mode", "list" | "tabs") => {
+        ("mode", "tabs") => ".mode tsv".into(),
+        ("mode", "list") => {
             return Err(format!("there is no mode {argument}; .mode csv prints one line per row"));
         }
         ("mode", _) => format!(".mode {argument}"),

@@ -382,6 +382,7 @@ async fn print_result(
     session.watch_jobs(None);
     view.jobs.end();
     let mut result = executed.map_err(|error| ShellError::statement(&error, sql))?;
+    settings.drop_old_content()?;
     if !result.columns.is_empty() {
         settings.claim_output().map_err(ShellError::command)?;
     }

@@ -21,8 +21,9 @@ pub struct Settings {
     pub pager: bool,
     /// The file set by `\o`. `None` means standard output.
     pub output: Option<Arc<File>>,
-    /// Whether the output has a Parquet file already.
-    has_parquet: Arc<AtomicBool>,
+    /// Whether the output has a binary file already.
+    has_binary: Arc<AtomicBool>,
+    has_old_content: bool,
 }
 
 impl Settings {
@@ -34,7 +35,8 @@ impl Settings {
             timing,
             pager: false,
             output: None,
-            has_parquet: Arc::default(),
+            has_binary: Arc::default(),
+            has_old_content: false,
         }
     }
 
@@ -47,18 +49,33 @@ impl Settings {
     /// Sends results to a file, or to standard output.
     pub fn set_output(&mut self, file: Option<Arc<File>>) {
         self.output = file;
-        self.has_parquet = Arc::default();
+        self.has_binary = Arc::default();
+    }
+
+    /// Sends the result of one statement to a file. The statement may still read the old content.
+    pub fn replace_output(&mut self, file: File) {
+        self.set_output(Some(Arc::new(file)));
+        self.has_old_content = true;
+    }
+
+    /// Empties the file of [`replace_output`](Self::replace_output).
+    pub fn drop_old_content(&self) -> io::Result<()> {
+        match &self.output {
+            Some(file) if self.has_old_content && file.metadata()?.is_file() => file.set_len(0),
+            _ => Ok(()),
+        }
     }
 
     /// Checks that the output can take one more result.
     ///
     /// # Errors
-    /// The result is Parquet, and the output is a terminal or has a result already.
+    /// The result is binary, and the output is a terminal or has a result already.
     pub fn claim_output(&self) -> Result<(), &'static str> {
-        let is_parquet = self.format() == RowFormat::Parquet;
-        if is_parquet && (self.is_watched() || self.has_parquet.swap(true, Ordering::Relaxed)) {
+        if self.format().is_binary()
+            && (self.is_watched() || self.has_binary.swap(true, Ordering::Relaxed))
+        {
             return Err(
-                "each result in Parquet needs a file of its own\nHint: redirect the output of one query, or write \\copy (QUERY) to FILE.parquet",
+                "each result in Parquet or xlsx needs a file of its own\nHint: redirect the output of one query, or write \\copy (QUERY) to FILE",
             );
         }
         Ok(())
@@ -136,7 +153,9 @@ impl Settings {
         Ok(match self.style.vertical {
             Vertical::On => "each value has its own line",
             Vertical::Off => "each row has one line",
-            Vertical::Auto => "a wide table leaves out columns, or has a line for each value",
+            Vertical::Auto => {
+                "a wide table shortens values and leaves out columns, or has a line for each value"
+            }
         })
     }
 

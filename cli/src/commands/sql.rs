@@ -27,7 +27,7 @@ it into later statements, in quotes too.
 Formats: `table` aligns columns; `csv` has a header line, an empty cell for NULL, and \"\" for an
 empty string; `spreadsheet` is CSV in which no text is read as a formula; `json` prints one object
 per row, each on its own line; `markdown` prints a table, and `insert` INSERT statements;
-`parquet` writes a Parquet file for one query.
+`tsv` is `spreadsheet` with tabs; `parquet` and `xlsx` write a file for one query.
 
 Examples:
   meridian sql                                       a prompt on a temporary universe

@@ -84,15 +84,17 @@ fn a_wide_result_fits_a_narrow_terminal() {
     let Prompt { mut terminal, universe: _universe } = prompt_with(&[], 24, 40);
     let query = "SELECT id, name, REPEAT('x', 30) AS long FROM singers WHERE id = 1;\r";
     terminal.types("SELECT id, REPEAT('x', 30) AS long, name FROM singers WHERE id = 1;\r");
-    terminal.shows(" id | … | name");
-    terminal.shows("(2 of 3 columns; \\G shows all)");
+    terminal.shows(&format!("  1 | {}… | Ada", "x".repeat(24)));
+    terminal.shows("(long values are shortened; \\G shows all)");
     terminal.types("\\G\r");
-    terminal.shows("long | xxx");
+    terminal.shows(&format!("long | {}", "x".repeat(30)));
+    terminal
+        .types("SELECT id, GENERATE_UUID() AS a, CURRENT_TIMESTAMP() AS b, name FROM singers;\r");
+    terminal.shows("(3 of 4 columns; \\G shows all)");
     terminal.types("EXPLAIN SELECT name FROM singers WHERE id > 1 ORDER BY name;\r");
     terminal.shows("\n plan\r\n");
-    terminal.types(query);
+    terminal.types("SELECT CURRENT_TIMESTAMP() AS a, CURRENT_TIMESTAMP() AS b;\r");
     terminal.shows("-[ 1 ]");
-    terminal.shows("name | Ada");
     terminal.waits_at("meridian>");
     terminal.resize(24, 100);
     terminal.types(query);

@@ -21,6 +21,7 @@ mod support;
 mod texts;
 mod times;
 mod web_pages;
+mod workbooks;
 
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::mutation::{Operation, Write as Rows};
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::spanner_client::SpannerClient;

@@ -1,4 +1,4 @@
-//! Prints results as CSV.
+//! Prints results as CSV or TSV.
 
 use super::Heading;
 use sql::Value;
@@ -14,6 +14,8 @@ pub enum Reader {
     Exact,
     /// A spreadsheet, which runs a cell that looks like a formula.
     Spreadsheet,
+    /// A spreadsheet that expects tabs between the cells.
+    Tabs,
 }
 
 /// Prints the column names.
@@ -49,7 +51,7 @@ fn as_text(text: String, reader: Reader) -> String {
         text.starts_with(['\t', '\r', '\n'])
             || text.trim_start_matches(is_invisible).starts_with(FORMULA_STARTS)
     };
-    if reader == Reader::Spreadsheet && is_risky() { format!("'{text}") } else { text }
+    if reader != Reader::Exact && is_risky() { format!("'{text}") } else { text }
 }
 
 /// Prints cells. `None` stands for NULL and becomes an empty cell. An empty string is written with
@@ -59,14 +61,15 @@ fn write_line(
     cells: impl Iterator<Item = Option<String>>,
     reader: Reader,
 ) -> io::Result<()> {
+    let separator = if reader == Reader::Tabs { '\t' } else { ',' };
     for (column, cell) in cells.enumerate() {
         if column > 0 {
-            out.write_all(b",")?;
+            out.write_all(&[separator as u8])?;
         }
         let Some(cell) = cell else { continue };
         // Some spreadsheets also begin a new cell after a semicolon or a tab.
         let splits = reader == Reader::Spreadsheet && cell.contains([';', '\t']);
-        if splits || cell.is_empty() || cell.contains([',', '"', '\n', '\r']) {
+        if splits || cell.is_empty() || cell.contains([separator, '"', '\n', '\r']) {
             write!(out, "\"{}\"", cell.replace('"', "\"\""))?;
         } else {
             out.write_all(cell.as_bytes())?;

@@ -1,19 +1,22 @@
-//! Prints results as aligned tables, CSV, JSON, Markdown, INSERT statements or Parquet.
+//! Prints results as aligned tables, CSV, TSV, JSON, Markdown, INSERT statements, Parquet or xlsx.
 //!
 //! | format | a row | NULL | other values |
 //! |---|---|---|---|
 //! | `table` | a line with aligned columns | `NULL` | [`sql::Value`], control characters escaped |
 //! | `csv` | a line below a header | an empty cell | an empty string is `""` |
 //! | `spreadsheet` | as in CSV | an empty cell | an apostrophe before text that looks like a formula |
+//! | `tsv` | the same, with tabs | an empty cell | the same |
 //! | `json` | an object on one line | `null` | JSON values; NUMERIC, BYTES, dates … as strings |
 //! | `markdown` | a line with a bar between cells | `NULL` | as in a table, Markdown's characters escaped |
 //! | `insert` | a line in an INSERT statement | `NULL` | literals |
 //! | `parquet` | part of a row group | null | the nearest Parquet type |
+//! | `xlsx` | a row of one sheet | an empty cell | numbers, booleans and dates, or else text |
 //!
 //! CSV, JSON and Markdown rows are printed as they arrive. An INSERT statement is printed once it
 //! is complete. A table is printed in pages of [`PAGE_ROWS`] rows, because the column widths depend
 //! on the values in the page. A column never gets narrower from one page to the next. A table that
-//! is too wide leaves out columns in its middle. In the [vertical layout](Vertical), each value has
+//! is too wide shortens long texts, and then leaves out columns in its middle.
+//! In the [vertical layout](Vertical), each value has
 //! its own line.
 //!
 //! Messages can quote stored text, so [`print_line`] and [`print_message`] escape all that they print.
@@ -29,6 +32,7 @@ pub mod progress;
 mod style;
 mod table;
 mod vertical;
+mod workbook;
 
 use self::parquet::Parquet;
 use crate::exit::Exit;
@@ -39,8 +43,9 @@ use inserts::Inserts;
 use sql::{Row, Type, Value};
 use std::fmt;
 use std::io::{self, Write};
-use std::ops::Range;
 pub use style::{Format, RowFormat, Style, Vertical, dialect_named};
+use table::Fit;
+use workbook::Workbook;
 
 /// A result column.
 #[derive(Clone, Debug)]
@@ -84,9 +89,7 @@ pub fn print_message(text: fmt::Arguments<'_>) {
 #[derive(Clone)]
 enum Layout {
     /// A line for each row.
-    Rows,
-    /// A line for each row, without these columns.
-    Without(Range<usize>),
+    Rows(Fit),
     /// A line for each value.
     Vertical,
 }
@@ -104,6 +107,7 @@ pub struct Printer<'w> {
     widths: Vec<u16>,
     inserts: Inserts,
     parquet: Option<Parquet>,
+    workbook: Option<Workbook>,
     rows: u64,
 }
 
@@ -120,23 +124,36 @@ impl<'w> Printer<'w> {
         let style = style.into();
         let needs_names = matches!(style.format, RowFormat::Json | RowFormat::Parquet);
         let headings = if needs_names { json::distinct(headings) } else { headings };
-        let mut parquet = None;
+        let (mut parquet, mut workbook) = (None, None);
         match style.format {
             RowFormat::Csv => csv::write_header(out, &headings, Reader::Exact)?,
             RowFormat::Spreadsheet => csv::write_header(out, &headings, Reader::Spreadsheet)?,
+            RowFormat::Tsv => csv::write_header(out, &headings, Reader::Tabs)?,
+            RowFormat::Xlsx => workbook = Some(Workbook::new(&headings)?),
             RowFormat::Markdown => markdown::write_header(out, &headings)?,
             RowFormat::Parquet => parquet = Some(Parquet::new(&headings)?),
             RowFormat::Table | RowFormat::Json | RowFormat::Insert => {}
         }
         let layout = match style.vertical {
-            Vertical::Off => Some(Layout::Rows),
+            Vertical::Off => Some(Layout::Rows(Fit::WHOLE)),
             Vertical::On => Some(Layout::Vertical),
             Vertical::Auto => None,
         };
         let inserts = Inserts::new(&style, &headings);
         let page = Vec::new();
         let widths = Vec::new();
-        Ok(Printer { out, style, headings, layout, page, widths, inserts, parquet, rows: 0 })
+        Ok(Printer {
+            out,
+            style,
+            headings,
+            layout,
+            page,
+            widths,
+            inserts,
+            parquet,
+            workbook,
+            rows: 0,
+        })
     }
 
     /// Prints a row or, for a table, adds it to the current page.
@@ -148,6 +165,8 @@ impl<'w> Printer<'w> {
         match self.style.format {
             RowFormat::Csv => csv::write_row(self.out, &row, Reader::Exact),
             RowFormat::Spreadsheet => csv::write_row(self.out, &row, Reader::Spreadsheet),
+            RowFormat::Tsv => csv::write_row(self.out, &row, Reader::Tabs),
+            RowFormat::Xlsx => self.workbook.as_mut().map_or(Ok(()), |file| file.row(&row)),
             RowFormat::Json => json::write_row(self.out, &self.headings, &row),
             RowFormat::Markdown => markdown::write_row(self.out, &row, &self.style.null),
             RowFormat::Insert => self.inserts.row(self.out, &row),
@@ -170,9 +189,18 @@ impl<'w> Printer<'w> {
         if self.style.format == RowFormat::Table && (nothing_printed || !self.page.is_empty()) {
             self.write_page()?;
         }
-        if let Some(Layout::Without(hidden)) = &self.layout {
+        if let Some(Layout::Rows(fit)) = &self.layout
+            && !fit.is_whole()
+        {
             let all = self.headings.len();
-            writeln!(self.out, "({} of {all} columns; \\G shows all)", all - hidden.len())?;
+            let shown = match fit.hidden.len() {
+                0 => "long values are shortened".to_owned(),
+                hidden => format!("{} of {all} columns", all - hidden),
+            };
+            writeln!(self.out, "({shown}; \\G shows all)")?;
+        }
+        if let Some(workbook) = self.workbook {
+            workbook.end(self.out)?;
         }
         if let Some(parquet) = self.parquet {
             parquet.end(self.out)?;
@@ -185,12 +213,9 @@ impl<'w> Printer<'w> {
     fn write_page(&mut self) -> io::Result<()> {
         let null = &self.style.null;
         let layout = self.layout.get_or_insert_with(|| {
-            let widths = table::widths(&self.headings, &self.page, null);
-            match table::hidden(&widths, self.style.width.unwrap_or(usize::MAX)) {
-                Some(hidden) if hidden.is_empty() => Layout::Rows,
-                Some(hidden) if self.style.hides_columns => Layout::Without(hidden),
-                _ => Layout::Vertical,
-            }
+            table::fit(&self.headings, &self.page, null, self.style.width.unwrap_or(usize::MAX))
+                .filter(|fit| fit.is_whole() || self.style.hides_columns)
+                .map_or(Layout::Vertical, Layout::Rows)
         });
         match layout {
             // An empty result is printed as a table with only its header.
@@ -200,15 +225,20 @@ impl<'w> Printer<'w> {
                     vertical::write_row(self.out, &self.headings, row, number, null)?;
                 }
             }
-            Layout::Without(hidden) => {
-                let mut headings = self.headings.clone();
-                headings.splice(hidden.clone(), [Heading::new(table::GAP, Type::String(None))]);
-                for row in &mut self.page {
-                    row.splice(hidden.clone(), [Value::from(table::GAP)]);
-                }
-                table::write_page(self.out, &headings, &self.page, &mut self.widths, null)?;
+            Layout::Vertical => {
+                table::write_page(self.out, &self.headings, &[], &mut self.widths, null, None)?;
             }
-            _ => table::write_page(self.out, &self.headings, &self.page, &mut self.widths, null)?,
+            Layout::Rows(Fit { hidden, text_width }) => {
+                let mut headings = self.headings.clone();
+                if hidden.start < hidden.end {
+                    headings.splice(hidden.clone(), [Heading::new(table::GAP, Type::String(None))]);
+                    for row in &mut self.page {
+                        row.splice(hidden.clone(), [Value::from(table::GAP)]);
+                    }
+                }
+                let widths = &mut self.widths;
+                table::write_page(self.out, &headings, &self.page, widths, null, *text_width)?;
+            }
         }
         self.page.clear();
         Ok(())
@@ -337,7 +367,7 @@ mod tests {
     fn a_table_that_is_too_wide_is_turned() {
         let style = Style {
             vertical: Vertical::Auto,
-            width: Some(20),
+            width: Some(16),
             null: "-".into(),
             ..Format::Table.into()
         };
@@ -360,6 +390,31 @@ mod tests {
             print(Style { vertical: Vertical::On, ..style }, vec![]),
             " name | n\n------+---\n"
         );
+    }
+
+    #[test]
+    fn a_long_text_is_shortened_before_a_column_is_left_out() {
+        let style = Style { vertical: Vertical::Auto, width: Some(24), ..Format::Table.into() };
+        let rows =
+            vec![vec!["x".repeat(40).into(), 1.into()], vec!["界".repeat(9).into(), 22.into()]];
+        let expected = [
+            " name             |  n",
+            "------------------+----",
+            " xxxxxxxxxxxxxxx… |  1",
+            " 界界界界界界界…  | 22",
+            "(long values are shortened; \\G shows all)",
+            "",
+        ];
+        assert_eq!(print(style, rows), expected.join("\n"));
+    }
+
+    #[test]
+    fn tsv_keeps_text_as_text() {
+        let text = print(RowFormat::Tsv, rows());
+        assert_eq!(text, "name\tn\n\"a, \"\"b\"\"\n\"\t7\n\"\"\t\n\t1000\n");
+        for (text, cell) in [("=1+1", "'=1+1"), ("a\t=1", "\"a\t=1\""), ("a, b", "a, b")] {
+            assert_eq!(line(RowFormat::Tsv, text), format!("{cell}\t-1"));
+        }
     }
 
     #[test]

@@ -33,6 +33,17 @@ pub enum RowFormat {
     Insert,
     /// Write a Parquet file.
     Parquet,
+    /// Print cells between tabs: text that looks like a formula gets a leading apostrophe.
+    Tsv,
+    /// Write an Excel workbook.
+    Xlsx,
+}
+
+impl RowFormat {
+    /// Whether a result is a whole file, to which nothing can be added.
+    pub fn is_binary(self) -> bool {
+        matches!(self, RowFormat::Parquet | RowFormat::Xlsx)
+    }
 }
 
 impl From<Format> for RowFormat {
@@ -69,7 +80,7 @@ pub struct Style {
     pub vertical: Vertical,
     /// The terminal width in columns, or `None` if the output is not a terminal.
     pub width: Option<usize>,
-    /// Whether a table that is too wide may leave out columns.
+    /// Whether a table that is too wide may shorten values and leave out columns.
     pub hides_columns: bool,
     /// The table name to use in INSERT statements.
     pub table: String,
