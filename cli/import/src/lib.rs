@@ -30,6 +30,7 @@ mod rejects;
 mod report;
 mod spool;
 mod sqlite;
+mod table;
 #[cfg(test)]
 mod tests;
 mod values;
@@ -47,7 +48,8 @@ use meridian_command::interrupt;
 use options::Format;
 use sql::Database;
 use sql::catalog::Table;
-use sql::{Error, Row, Type};
+use sql::internal::FileTable;
+use sql::{Code, Error, Row, Type};
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -194,6 +196,41 @@ pub fn import<'a>(
     })
 }
 
+/// Reads a file as a table of a query, and prints the remarks on it.
+///
+/// # Errors
+/// The file holds no table, or Ctrl-C is pressed.
+pub async fn read_table(path: &str) -> Result<Arc<dyn FileTable>, Error> {
+    const OPTIONS: &str = "options need an import: \\copy NAME from FILE --create OPTIONS";
+    let name = path.to_owned();
+    let read =
+        apart(Path::new(path), move || table::Table::read(&name)).await.map_err(
+            |exit| match exit {
+                Exit::Interrupted(_) => Error::new(Code::Cancelled, "stopped"),
+                Exit::Failed(reason) | Exit::Usage(reason) | Exit::Disk(reason) => {
+                    Error::internal(reason)
+                }
+            },
+        )?;
+    let (table, remarks) = read.map_err(|error| {
+        let reason = match error {
+            ReadError::File(reason) => format!("{path}: {reason}"),
+            ReadError::Row(row) => row.describe(path),
+        };
+        let mut lines = reason.lines().map(|line| line.trim_start_matches("Hint: "));
+        let error = Error::new(Code::UnknownTable, lines.next().unwrap_or_default());
+        match lines.next() {
+            Some(hint) => error.with_hint(format!("{hint}; {OPTIONS}")),
+            None => error,
+        }
+    })?;
+    remarks.iter().for_each(|remark| eprintln!("{path}: {remark}"));
+    if remarks.len() > 1 {
+        eprintln!("{path}: {OPTIONS}");
+    }
+    Ok(Arc::new(table))
+}
+
 /// Writes one batch of rows that need no conversion, as an import does. Each has values for the
 /// first columns of the table. `is_sorted` says that the batch comes from a sorted file.
 ///
@@ -263,7 +300,7 @@ async fn create(database: &Arc<Database>, options: &Options, print: Print) -> Re
     };
     let document = Document::open(&options.file, &loading.format, Ok)
         .map_err(|reason| options.failure(reason))?;
-    let design = apart(options, move || create::design(document, &request)).await?;
+    let design = apart(&options.file, move || create::design(document, &request)).await?;
     let design = design.map_err(|error| match error {
         ReadError::File(reason) => options.failure(reason),
         ReadError::Row(row) => Exit::failed(format!(
@@ -284,13 +321,13 @@ async fn create(database: &Arc<Database>, options: &Options, print: Print) -> Re
 
 /// Examines a file on a thread, which, unlike a blocking task, lets the process end after Ctrl-C.
 async fn apart<T: Send + 'static>(
-    options: &Options,
+    file: &Path,
     examine: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Exit> {
     let (sender, examined) = tokio::sync::oneshot::channel();
     std::thread::spawn(move || drop(sender.send(examine())));
     tokio::select! {
-        found = examined => found.map_err(|_| options.failure("cannot be examined")),
+        found = examined => found.map_err(|_| Exit::failed(format!("{}: cannot be examined", file.display()))),
         () = interrupt::ctrl_c() => Err(Exit::Interrupted("no table was created".into())),
     }
 }

@@ -24,6 +24,7 @@ mod copy;
 mod describe;
 mod dot;
 mod editor;
+mod files;
 mod help;
 mod jobs;
 mod leaders;
@@ -370,6 +371,7 @@ async fn print_result(
         .then(|| QueryProgress::start(session.database().clone()));
     let parsed =
         session.database().parse(sql).map_err(|error| ShellError::statement(&error, sql))?;
+    let parsed = parsed.with_files(Arc::new(files::StatementFiles::new()));
     if let Some(key) = session.database().forgotten_key(&parsed).await {
         return Err(ShellError::command(format!(
             "the insert leaves out the key `{key}`, which has no default\nHint: give it a value, or declare it as SERIAL to number the rows"

@@ -113,6 +113,7 @@ impl Printer<'_> {
             }
             Operator::Values(rows) => ("Values", vec![format!("count={}", rows.len())]),
             Operator::Given => ("Given", vec![]),
+            Operator::File { table, .. } => ("FileScan", vec![format!("file={}", table.name())]),
             Operator::System { name, .. } => ("SystemScan", vec![format!("table={name}")]),
             Operator::Window { window, .. } => ("Window", self.window(window)),
             Operator::Unnest(array) => ("Unnest", vec![self.code(array)]),

@@ -30,6 +30,7 @@
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
 mod explain;
+mod file;
 mod host;
 pub mod plan;
 #[doc(hidden)]
@@ -40,6 +41,7 @@ pub use tables::sorter;
 pub mod tree;
 
 pub use explain::{Step, key_text};
+pub use file::FileTable;
 pub use host::Host;
 pub use plan::{Plan, Rule, Settings, Statistics};
 pub use run::{Figures, Inputs, Run};

@@ -80,6 +80,8 @@ pub mod internal {
     pub use crate::query::place::{leave_connection, on_connection};
     pub use crate::query::stored::refuse_pending;
     pub use crate::system::statements::{Recent, Totals};
+    pub use engine::FileTable;
+    pub use language::bind::Files;
     pub use language::googlesql::parse::user::holds_secret;
     pub use language::googlesql::strict;
     pub use tables::change::Change;

@@ -1,5 +1,6 @@
 //! Tests `meridian sql` with statements from standard input, the command line and files.
 
+mod files;
 mod stored_text;
 
 use crate::support::{Ended, Process, Universe, feed, run};

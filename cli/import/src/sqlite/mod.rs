@@ -90,7 +90,8 @@ async fn prepare(database: &Arc<Database>, options: &Options) -> Result<(Connect
         let file = schema::open(&path).map_err(unreadable)?;
         Plan::of(&file, only.as_deref(), has_extensions).map(|plan| (file, plan))
     };
-    let (file, plan) = apart(options, examine).await?.map_err(|reason| options.failure(reason))?;
+    let (file, plan) =
+        apart(&options.file, examine).await?.map_err(|reason| options.failure(reason))?;
     if plan.tables.is_empty() {
         list_left_out(&plan, options);
         let name = loading.table.as_deref().filter(|_| plan.left_out.is_empty());

@@ -276,6 +276,12 @@ impl Planner {
                 let given = self.source(Operator::Given, columns.clone(), 1);
                 self.filter(given, &conditions)
             }
+            Rel::File { table, columns } => {
+                let (positions, columns) = self.needed_among(columns);
+                let operator = Operator::File { table: table.clone(), positions };
+                let file = self.source(operator, columns, table.rows());
+                self.filter(file, &conditions)
+            }
             Rel::System { name, index, columns } => {
                 let system = self.system(name, *index, columns);
                 self.filter(system, &conditions)
@@ -343,9 +349,13 @@ impl Planner {
         Ok(self.source(Operator::Values(rows), columns.to_vec(), count))
     }
 
+    /// The columns that the statement uses, and their positions.
+    fn needed_among(&self, columns: &[Col]) -> (Vec<usize>, Vec<Col>) {
+        columns.iter().enumerate().filter(|(_, column)| self.needed.contains(column)).unzip()
+    }
+
     fn system(&mut self, name: &str, index: usize, columns: &[Col]) -> Arc<Node> {
-        let needed = columns.iter().enumerate().filter(|(_, column)| self.needed.contains(column));
-        let (positions, columns) = needed.unzip();
+        let (positions, columns) = self.needed_among(columns);
         let operator = Operator::System { name: name.to_owned(), index, positions };
         self.source(operator, columns, SYSTEM_ROWS)
     }

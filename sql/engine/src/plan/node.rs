@@ -47,6 +47,11 @@ pub(crate) enum Operator {
         index: usize,
         positions: Vec<usize>,
     },
+    /// The same for a file.
+    File {
+        table: Arc<dyn crate::FileTable>,
+        positions: Vec<usize>,
+    },
     Unnest(Code),
     Filter {
         input: Arc<Node>,
@@ -315,6 +320,7 @@ impl Node {
             | Operator::Values(_)
             | Operator::Given
             | Operator::System { .. }
+            | Operator::File { .. }
             | Operator::Unnest(_) => {
                 vec![]
             }
@@ -352,6 +358,7 @@ impl Node {
             Operator::Limit { offset, limit, .. } => offset.iter().chain(limit).collect(),
             Operator::Given
             | Operator::System { .. }
+            | Operator::File { .. }
             | Operator::Window { .. }
             | Operator::LookupJoin { .. }
             | Operator::Sort(_)

@@ -18,7 +18,7 @@ impl Planner {
             return false;
         }
         let passing: &[Col] = match rel {
-            Rel::System { .. } | Rel::Values { .. } | Rel::Unnest { .. } => &[],
+            Rel::System { .. } | Rel::File { .. } | Rel::Values { .. } | Rel::Unnest { .. } => &[],
             Rel::Map { input, .. } if matches!(**input, Rel::Unnest { .. }) => &[],
             Rel::Order { limit: Some(_), .. } | Rel::Recursion(_) => &[],
             Rel::Aggregate { keys, .. } => keys,

@@ -249,6 +249,7 @@ impl Run {
             Operator::Scan(scan) => self.scan(node, scan, outer, start),
             Operator::Values(rows) => self.values(rows, node.columns.len(), outer),
             Operator::Given => self.given(node.columns.len()),
+            Operator::File { table, positions } => self.file(&**table, positions),
             Operator::System { index, positions, .. } => self.system(*index, positions),
             Operator::Unnest(array) => self.unnest(array, outer),
             Operator::Filter { input, condition } if requests::tries_locks(condition) => {
@@ -337,6 +338,19 @@ impl Run {
                 self.pause(rows.len()).await?;
                 let rows = rows.iter().map(|row| positions.iter().map(|position| row[*position].clone()));
                 yield Batch::of(positions.len(), rows);
+            }
+        })
+    }
+
+    fn file<'r>(&'r self, table: &'r dyn crate::FileTable, positions: &'r [usize]) -> Batches<'r> {
+        Box::pin(try_stream! {
+            for index in 0.. {
+                let Some(page) = table.page(index)? else { break };
+                for rows in page.chunks(self.batch_rows()) {
+                    self.pause(rows.len()).await?;
+                    let rows = rows.iter().map(|row| positions.iter().map(|position| Datum::from(&row[*position])));
+                    yield Batch::of(positions.len(), rows);
+                }
             }
         })
     }

@@ -72,6 +72,7 @@ fn defer(rel: &mut Rel) -> Definitions {
         | Rel::Values { .. }
         | Rel::Given { .. }
         | Rel::System { .. }
+        | Rel::File { .. }
         | Rel::Unnest { .. } => Definitions::new(),
     }
 }

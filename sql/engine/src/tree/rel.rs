@@ -22,6 +22,8 @@ pub enum Rel {
     /// The rows of the system table at `index` in [`Inputs::system`](crate::Inputs::system). Each
     /// of its columns has a counterpart.
     System { name: String, index: usize, columns: Vec<Col> },
+    /// The rows of a file. Each of its columns has a counterpart.
+    File { table: Arc<dyn crate::FileTable>, columns: Vec<Col> },
     /// A row for each element of an array, with its position from 0.
     Unnest { array: Expr, element: Col, offset: Col },
     /// The rows for which all conditions are true.
@@ -236,6 +238,7 @@ impl Rel {
             | Rel::Values { .. }
             | Rel::Given { .. }
             | Rel::System { .. }
+            | Rel::File { .. }
             | Rel::Unnest { .. } => vec![],
             Rel::Filter { input, .. }
             | Rel::Map { input, .. }
@@ -254,6 +257,7 @@ impl Rel {
             Rel::Scan(_)
             | Rel::Given { .. }
             | Rel::System { .. }
+            | Rel::File { .. }
             | Rel::Window { .. }
             | Rel::Recursion(_)
             | Rel::Union { .. } => vec![],
@@ -287,6 +291,7 @@ impl Rel {
             Rel::Values { columns, .. }
             | Rel::Given { columns }
             | Rel::System { columns, .. }
+            | Rel::File { columns, .. }
             | Rel::Union { columns, .. } => columns.clone(),
             Rel::Recursion(recursion) => vec![recursion.row, recursion.previous],
             Rel::Unnest { element, offset, .. } => vec![*element, *offset],

@@ -166,6 +166,10 @@ impl Binder<'_> {
             refuse_if(index.is_some(), "FORCE_INDEX for a WITH query")?;
             return Ok(self.source_of(relation, Some(alias)));
         }
+        if self.names_file(path) {
+            refuse_if(index.is_some(), "FORCE_INDEX for a file")?;
+            return self.file(short, name_of(given));
+        }
         let name = &self.dialect.table_name(self, short)?[..];
         let built_in = || {
             let of_sequence = || {

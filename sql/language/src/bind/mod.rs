@@ -6,6 +6,7 @@
 //! | `from`, `join`, `sample`, `series`, `repeats` | tables, views, arrays and joins |
 //! | `select`, `items` | the clauses of one `SELECT`, in their order (B3) |
 //! | `aggregate`, `window`, `frame` | aggregate and window functions |
+//! | `files` | `FROM 'sales.csv'` |
 //! | `grouping_sets` | `ROLLUP`, `CUBE` and `GROUPING SETS` |
 //! | `query`, `with`, `sets`, `pipes` | what surrounds a `SELECT` |
 //! | `dialect` | what a dialect decides: types, calls and the syntax of expressions |
@@ -26,6 +27,7 @@ pub(crate) mod dialect;
 mod digits;
 mod encoded;
 mod expr;
+mod files;
 mod frame;
 pub(crate) mod from;
 mod functions;
@@ -57,6 +59,7 @@ mod with;
 pub use change::{Given, Receiver, Target, changed_rows, inserted, over_rows, proto_names, values};
 pub use dialect::deparsed;
 pub(crate) use encoded::plain;
+pub use files::Files;
 pub use items::implicit_name;
 pub use operand::{Form, Operand};
 pub use parameters::{Declared, Parameters, Params, parameter_name, parameter_uses};
@@ -99,6 +102,8 @@ pub struct Environment<'e> {
     pub hints: &'e StatementHints,
     /// Finds the columns of a system table, by its schema and its name.
     pub system: fn(&str, &str) -> Result<&'static [Column]>,
+    /// Set if the statement may read files.
+    pub files: Option<&'e dyn Files>,
     /// Set if the statement is in PostgreSQL's dialect.
     pub postgres: Option<&'e crate::postgres::Options>,
 }

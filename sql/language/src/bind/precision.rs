@@ -53,7 +53,7 @@ impl Cutter<'_> {
                 let columns = columns.filter(|at| has_micros(&scan.table.columns()[at.position]));
                 self.origins.extend(columns.map(|at| (at.column, Origin::Micros)));
             }
-            Rel::Given { .. } | Rel::System { .. } => {}
+            Rel::Given { .. } | Rel::System { .. } | Rel::File { .. } => {}
             Rel::Values { columns, rows } => {
                 let cells = rows.iter_mut().flat_map(|row| columns.iter().zip(row));
                 cells.for_each(|(column, value)| self.define(*column, value));

@@ -68,6 +68,7 @@ impl Statement {
             parameters,
             hints: &hints,
             system: bind::no_system_tables,
+            files: None,
         };
         let bound = match &ast {
             Ast::Query(query) => bind::query(environment, query)?,

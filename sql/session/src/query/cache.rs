@@ -3,7 +3,7 @@
 use super::postgres::Scope;
 use super::program::Program;
 use crate::query::Params;
-use language::bind::{Declared, Parameters};
+use language::bind::{Declared, Files, Parameters};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -62,10 +62,11 @@ pub(crate) struct Key<'k> {
     pub(crate) params: &'k Params,
     pub(crate) declared: &'k Declared,
     pub(crate) scope: Option<&'k Arc<Scope>>,
+    pub(crate) files: Option<&'k dyn Files>,
 }
 
 impl Entry {
-    fn fits(&self, Key { catalog, params, declared, scope }: Key<'_>) -> bool {
+    fn fits(&self, Key { catalog, params, declared, scope, .. }: Key<'_>) -> bool {
         self.schema == (catalog.prefix, catalog.since)
             && self.scope.as_ref() == scope
             && self.parameters.fit(params, declared)
@@ -114,7 +115,9 @@ impl Cache {
         // Errors for unknown tables and columns are not cached. A catalog with the same timestamp
         // may have a new table, and the hint for a column must not reach a session with a role.
         let kind = program.as_ref().err().map(Error::kind);
-        if !matches!(kind, Some(ErrorKind::UnknownTable | ErrorKind::UnknownColumn)) {
+        if !matches!(kind, Some(ErrorKind::UnknownTable | ErrorKind::UnknownColumn))
+            && !key.files.is_some_and(Files::is_used)
+        {
             let mut entries = self.entries.lock();
             if entries.len() >= ENTRIES_MAX {
                 entries.remove(0);

@@ -17,7 +17,7 @@ use crate::parser::{
 };
 use crate::system;
 use engine::Settings;
-use language::bind::{self, Bound, Declared, Environment, Parameters, parameter_name};
+use language::bind::{self, Bound, Declared, Environment, Files, Parameters, parameter_name};
 use language::googlesql::parse::written;
 use proto::KeyRange;
 use scalar::Zone;
@@ -58,6 +58,8 @@ pub struct Parsed {
     settings: Settings,
     /// The primary key range to which a partitioned change or query is restricted.
     pub(crate) within: Option<KeyRange>,
+    /// Set if the statement may read files.
+    files: Option<Arc<dyn Files>>,
     pub(crate) programs: Arc<Cache>,
 }
 
@@ -162,6 +164,7 @@ impl Parsed {
             is_profiled: false,
             is_always_strict: false,
             within: None,
+            files: None,
             programs: Arc::default(),
         }
     }
@@ -172,6 +175,7 @@ impl Parsed {
             tree: self.tree.clone(),
             text: self.text.clone(),
             within: self.within.clone(),
+            files: self.files.clone(),
             declared: self.declared.clone(),
             postgres: self.postgres.clone(),
             examples: self.examples.clone(),
@@ -189,6 +193,7 @@ impl Parsed {
             postgres: self.postgres.clone(),
             examples: self.examples.clone(),
             settings: self.settings,
+            files: self.files.clone(),
             is_always_strict: self.is_always_strict,
             shows_schema: self.shows_schema,
             ..Parsed::of(ast, self.text.clone())
@@ -198,6 +203,11 @@ impl Parsed {
     /// Returns the same statement for another connection. Both share their programs.
     pub(crate) fn with_postgres(&self, postgres: Postgres) -> Parsed {
         Parsed { postgres: Some(postgres), programs: self.programs.clone(), ..self.uncached() }
+    }
+
+    /// Returns the same statement for one run that may read these files.
+    pub fn with_files(&self, files: Arc<dyn Files>) -> Parsed {
+        Parsed { files: Some(files), programs: self.programs.clone(), ..self.uncached() }
     }
 
     /// Returns the same statement for other settings of the planner.
@@ -338,7 +348,7 @@ impl Parsed {
 
     fn key<'k>(&'k self, catalog: &'k Catalog, params: &'k Params) -> Key<'k> {
         let scope = self.postgres.as_ref().map(|postgres| &postgres.scope);
-        Key { catalog, params, declared: &self.declared, scope }
+        Key { catalog, params, declared: &self.declared, scope, files: self.files.as_deref() }
     }
 
     /// The text, as the user wrote it.
@@ -545,6 +555,7 @@ impl Parsed {
                 parameters,
                 hints: &self.hints,
                 system: system::columns,
+                files: self.files.as_deref(),
                 postgres: scope.map(|scope| &scope.options),
             })?;
             if catalog.is_strict() && scope.is_none() {

@@ -146,7 +146,8 @@ fn unnested(table: &TableFactor, known: &BTreeSet<String>) -> Option<TableFactor
     let names: Vec<Ident> =
         name.0.iter().map(|part| part.as_ident().cloned()).collect::<Option<_>>()?;
     let [first, .., last] = &names[..] else { return None };
-    if !known.contains(&first.value.to_lowercase()) {
+    let is_file = matches!(first.quote_style, Some('\'' | '"'));
+    if is_file || !known.contains(&first.value.to_lowercase()) {
         return None;
     }
     let own = || TableAlias { explicit: true, name: last.clone(), columns: Vec::new(), at: None };

@@ -12,8 +12,8 @@ const FIRST_WORDS: &str = "ABORT ALTER ANALYZE BEGIN CANCEL COMMIT CREATE DELETE
     SHOW START TRUNCATE UPDATE USE WITH";
 
 /// The hint for a query that names a file.
-pub const FROM_FILE: &str = "load the file first: \\copy NAME from FILE --create at the prompt, or \
-    meridian sql FILE";
+pub const FROM_FILE: &str = "meridian sql reads a file whose name is a string: FROM 'sales.csv'; \
+    for other clients, load it with meridian import";
 
 /// The first words of a statement, words at the place of its error, and a hint. `*` is any part,
 /// and `'` any string.

@@ -512,6 +512,11 @@ impl Parser<'_> {
             }
             return Ok(factor);
         }
+        if self.token().kind == Kind::String {
+            let file = self.take();
+            let name = Ident::with_quote_and_span('\'', file.span, file.text);
+            return Ok(table(vec![name], self.alias()?));
+        }
         self.eat("only");
         self.refuse("rows from")?;
         let mut name = if self.word_at(1) == "(" { vec![self.label()?] } else { self.path()? };

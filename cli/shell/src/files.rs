@@ -1,0 +1,32 @@
+//! The files that one statement reads with `FROM 'sales.csv'`.
+
+use sql::Error;
+use sql::internal::{FileTable, Files};
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use tokio::runtime::Handle;
+use tokio::task::block_in_place;
+
+/// Reads each file once, so that all parts and attempts of a statement get the same rows.
+pub struct StatementFiles {
+    runtime: Handle,
+    read: Mutex<HashMap<String, sql::Result<Arc<dyn FileTable>>>>,
+}
+
+impl StatementFiles {
+    pub fn new() -> StatementFiles {
+        StatementFiles { runtime: Handle::current(), read: Mutex::default() }
+    }
+}
+
+impl Files for StatementFiles {
+    fn open(&self, path: &str) -> Result<Arc<dyn FileTable>, Error> {
+        let load = || block_in_place(|| self.runtime.block_on(meridian_import::read_table(path)));
+        let mut read = self.read.lock().unwrap_or_else(PoisonError::into_inner);
+        read.entry(path.to_owned()).or_insert_with(load).clone()
+    }
+
+    fn is_used(&self) -> bool {
+        !self.read.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
+    }
+}
