@@ -15,6 +15,7 @@ use super::state::SUMS;
 use super::{Outer, Run, Start};
 use crate::plan::Rule;
 use crate::plan::node::{AccessPath, Accumulation, Code, Grouping, Node, Operator, Scan, Sort};
+use crate::tree::ScanColumn;
 use async_stream::try_stream;
 use futures::stream::BoxStream;
 use proto::reduction::{self, FOLDED_MAX, Field, Fold, Folded, Reduction, Total};
@@ -120,7 +121,15 @@ impl<'r> Chain<'r> {
         let (untested, steps) = self.untested();
         let keeps_all =
             untested.is_empty() && steps.iter().all(|step| matches!(step, Operator::Map { .. }));
-        let is_stored = sort.keys.iter().all(|(slot, _)| *slot < self.scan.columns.len());
+        // The stored bytes of an array do not sort as its elements do.
+        let has_order = |slot: usize| {
+            let declared = |read: &ScanColumn| self.scan.table.columns()[read.position].data_type;
+            self.scan
+                .columns
+                .get(slot)
+                .is_some_and(|read| !matches!(declared(read), tables::Type::Array(_)))
+        };
+        let is_stored = sort.keys.iter().all(|(slot, _)| has_order(*slot));
         let order = sort.keys.iter().map(|(slot, key)| (*slot, key.is_descending)).collect();
         let rows = u32::try_from(rows).ok().filter(|rows| *rows > 0)?;
         (keeps_all && is_stored && sort.keys.len() <= FOLDED_MAX)

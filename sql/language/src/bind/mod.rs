@@ -295,6 +295,19 @@ impl Output {
 }
 
 impl<'b> Binder<'b> {
+    /// Checks that a clause can sort or group values of a type. GoogleSQL has no order for arrays and
+    /// structs, so outside strict mode they are compared part by part, as in PostgreSQL.
+    pub(crate) fn check_sortable(&self, clause: &str, data_type: &Type) -> Result<()> {
+        let by_parts = self.environment.postgres.is_none() && !self.environment.catalog.is_strict();
+        match data_type {
+            Type::Array(element) if by_parts => self.check_sortable(clause, element),
+            Type::Struct(fields) if by_parts => {
+                fields.iter().try_for_each(|field| self.check_sortable(clause, &field.of))
+            }
+            _ => self.dialect.check_order(clause, data_type),
+        }
+    }
+
     pub(crate) fn new(environment: Environment<'b>) -> Binder<'b> {
         let mut binder = Binder {
             environment,

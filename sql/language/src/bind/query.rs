@@ -227,7 +227,7 @@ impl Binder<'_> {
                 None => None,
             };
             let key = listed.map_or_else(|| self.expr(expr).map(|operand| operand.expr), Ok)?;
-            self.dialect.check_order("ORDER BY", &key.data_type)?;
+            self.check_sortable("ORDER BY", &key.data_type)?;
             let key = match collation {
                 Some(collation) => self.dialect.collated(self, key, collation)?,
                 None => key,

@@ -243,7 +243,7 @@ impl Binder<'_> {
                     self.listed_key("DISTINCT ON", key, &positions)?
                 };
                 let key = listed.map_or_else(|| self.expr(key).map(|key| key.expr), Ok)?;
-                self.dialect.check_order("DISTINCT ON", &key.data_type)?;
+                self.check_sortable("DISTINCT ON", &key.data_type)?;
                 clauses.distinct_on.push(key);
             }
         }
@@ -290,7 +290,7 @@ impl Binder<'_> {
         let sets = sets.unwrap_or_else(|| vec![(0..keys.len()).collect()]);
         let mut columns = Vec::new();
         for key in keys {
-            self.dialect.check_order("GROUP BY", &key.data_type)?;
+            self.check_sortable("GROUP BY", &key.data_type)?;
             if self.level().is_aggregated(&key) || self.level().is_windowed(&key) {
                 return Err(Error::syntax("GROUP BY cannot use an aggregate or window function")
                     .with_state(SqlState::GroupingError));
@@ -517,7 +517,7 @@ impl Binder<'_> {
     pub(super) fn distinct(&self, rel: Rel, outputs: &[Output]) -> Result<Rel> {
         refuse_if(outputs.is_empty(), "DISTINCT without columns")?;
         for output in outputs {
-            self.dialect.check_order("DISTINCT", &output.data_type)?;
+            self.check_sortable("DISTINCT", &output.data_type)?;
         }
         let mut seen = BTreeSet::new();
         let keys = outputs.iter().map(|output| output.column).filter(|column| seen.insert(*column));

@@ -57,7 +57,7 @@ impl Binder<'_> {
         if !is_all || operator != SetOperator::Union {
             let name = format!("{operator} {}", if is_all { "ALL" } else { "DISTINCT" });
             for output in &outputs {
-                self.dialect.check_order(&name, &output.data_type)?;
+                self.check_sortable(&name, &output.data_type)?;
             }
         }
         let inputs = inputs.into_iter().map(|input| self.converted(input, &outputs));

@@ -125,7 +125,7 @@ impl Binder<'_> {
         let mut partition = Vec::with_capacity(spec.partition_by.len());
         for key in &spec.partition_by {
             let key = self.expr(key)?.expr;
-            self.dialect.check_order("PARTITION BY", &key.data_type)?;
+            self.check_sortable("PARTITION BY", &key.data_type)?;
             let column = self.column_for(key, "key", &locals, &mut windows.computed);
             partition.extend((!partition.contains(&column)).then_some(column));
         }

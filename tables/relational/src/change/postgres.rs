@@ -48,8 +48,7 @@ impl Draft<'_> {
         CreateIndex { name, table, columns, storing, clauses, .. }: &CreateIndex,
     ) -> String {
         match self.catalog.dialect {
-            Dialect::GoogleSql => name.clone(),
-            Dialect::Postgres if name.is_empty() => {
+            _ if name.is_empty() => {
                 // The name of a hidden column ends with a dollar sign and a number.
                 let label = |name: &String| {
                     name.rsplit_once('$')
@@ -61,6 +60,7 @@ impl Draft<'_> {
                 let columns = Vec::from_iter(columns.filter(|label| !label.is_empty()));
                 in_schema_of(table, &self.free_name(table, &columns, "idx", &[]))
             }
+            Dialect::GoogleSql => name.clone(),
             Dialect::Postgres => in_schema_of(table, name),
         }
     }

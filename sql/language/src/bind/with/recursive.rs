@@ -23,7 +23,7 @@ impl Binder<'_> {
         for output in &mut start.outputs {
             output.flexible = None;
             if is_distinct {
-                self.dialect.check_order("UNION DISTINCT", &output.data_type)?;
+                self.check_sortable("UNION DISTINCT", &output.data_type)?;
             }
         }
         let (outputs, is_value) = (start.outputs.clone(), start.is_value);

@@ -34,9 +34,9 @@ impl Binder<'_> {
             function = super::within_group(function, key.options.asc == Some(false))?;
         }
         if written.is_distinct {
-            arguments.iter().try_for_each(|argument| {
-                self.dialect.check_order("DISTINCT", &argument.data_type)
-            })?;
+            arguments
+                .iter()
+                .try_for_each(|argument| self.check_sortable("DISTINCT", &argument.data_type))?;
         }
         if data_type.element().is_some_and(|element| element.element().is_some()) {
             return Err(not_allowed("arrays of arrays are not supported"));

@@ -34,8 +34,13 @@ pub(super) fn create_index(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
         return if unique || null_filtered { Err(expected(parser, "INDEX")) } else { Ok(None) };
     }
     let if_not_exists = parser.parse_keywords(&[Keyword::IF, Keyword::NOT, Keyword::EXISTS]);
-    let name = Name::parse(parser)?.text;
-    if !parser.parse_keyword(Keyword::ON) {
+    let is_on = |at: usize| matches!(parser.peek_nth_token(at).token, Token::Word(word) if word.keyword == Keyword::ON && word.quote_style.is_none());
+    let is_unnamed = is_on(0) && !is_on(1);
+    if is_unnamed && (if_not_exists || is_search || is_vector) {
+        return Err(expected(parser, "the name of the index"));
+    }
+    let name = if is_unnamed { String::new() } else { Name::parse(parser)?.text };
+    if !is_unnamed && name.is_empty() || !parser.parse_keyword(Keyword::ON) {
         return Err(expected(parser, "ON and a table"));
     }
     let table = Name::parse(parser)?.text;
@@ -49,6 +54,9 @@ pub(super) fn create_index(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
         null_filtered,
         ..CreateIndex::default()
     };
+    if is_unnamed {
+        index.clauses.note_extension("an index without a name", "write a name before ON");
+    }
     if eat(parser, "STORING") {
         index.storing = names(parser)?;
     }

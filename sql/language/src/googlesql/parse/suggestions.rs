@@ -29,8 +29,6 @@ const SPELLINGS: &[(&str, &str, &str)] = &[
     ("CLOSE", "", "write COMMIT"),
     ("COMMENT", "", "the schema stores no comments; write -- and a comment in your script"),
     ("COPY", "", "write \\copy TABLE from FILE or \\copy TABLE to FILE at the prompt"),
-    ("CREATE INDEX ON", "", INDEX_NAME),
-    ("CREATE UNIQUE INDEX ON", "", INDEX_NAME),
     ("CREATE OR REPLACE TABLE", "", "write DROP TABLE IF EXISTS name, then CREATE TABLE"),
     ("CREATE TEMP", "", TEMPORARY),
     ("CREATE TEMPORARY", "", TEMPORARY),
@@ -49,7 +47,6 @@ const SPELLINGS: &[(&str, &str, &str)] = &[
 ];
 
 const GRAPHS: &str = "property graphs are not supported";
-const INDEX_NAME: &str = "give the index a name: CREATE INDEX name ON table (column)";
 const TEMPORARY: &str = "write CREATE TABLE, and DROP TABLE when you are done";
 const TIME_ZONE: &str = "write the zone in the query, as in DATE(time, 'Europe/Paris'); \
     before the first table, ALTER DATABASE SET OPTIONS (default_time_zone = 'Europe/Paris')";

@@ -216,15 +216,14 @@ fn declared_columns(bound: &[ResultColumn], names: &[String]) -> Result<Vec<Colu
 
 /// The columns for a result in GoogleSQL.
 fn columns(rows: &ResultSet) -> Result<Vec<ColumnDefinition>> {
-    let mut columns = Vec::new();
+    let mut columns: Vec<ColumnDefinition> = Vec::new();
     for (index, column) in rows.columns.iter().enumerate() {
-        if !rows.is_named(index) {
-            return Err(Error::new(
-                Code::InvalidDefinition,
-                format!("`{}` has no name", column.name),
-            )
-            .with_hint("name each column with AS"));
-        }
+        let name = if rows.is_named(index) {
+            column.name.clone()
+        } else {
+            let given = rows.columns.iter().map(|column| &column.name);
+            name_for(&column.name, given.chain(columns.iter().map(|made| &made.name)))
+        };
         if matches!(column.data_type, Type::Struct | Type::Array(Element::Struct)) {
             return Err(Error::unsupported(format!(
                 "column `{}` cannot store a STRUCT",
@@ -239,12 +238,23 @@ fn columns(rows: &ResultSet) -> Result<Vec<ColumnDefinition>> {
             other => other,
         };
         let precision = rows.bound.as_ref().and_then(|bound| bound[index].precision);
-        columns.push(ColumnDefinition {
-            precision,
-            ..ColumnDefinition::new(&column.name, data_type, false)
-        });
+        columns
+            .push(ColumnDefinition { precision, ..ColumnDefinition::new(&name, data_type, false) });
     }
     Ok(columns)
+}
+
+/// Names a column after the first word of its expression, with a number if that is `taken`.
+fn name_for<'t>(expression: &str, taken: impl Iterator<Item = &'t String> + Clone) -> String {
+    let words = expression.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
+    let word = words.take(1).find(|word| word.starts_with(char::is_alphabetic) && word.len() < 64);
+    let word = word.unwrap_or("column").to_lowercase();
+    let (mut name, mut number) = (word.clone(), 1);
+    while taken.clone().any(|other| other.eq_ignore_ascii_case(&name)) {
+        number += 1;
+        name = format!("{word}_{number}");
+    }
+    name
 }
 
 /// Drops an unfinished table. If that fails, the table stays, and its name says what it is.
