@@ -102,6 +102,8 @@ pub struct Environment<'e> {
     pub hints: &'e StatementHints,
     /// Finds the columns of a system table, by its schema and its name.
     pub system: fn(&str, &str) -> Result<&'static [Column]>,
+    /// The `WITH` queries that stand for the rows of steps (G7).
+    pub steps: &'e [crate::postgres::parse::StepMark],
     /// Set if the statement may read files.
     pub files: Option<&'e dyn Files>,
     /// Set if the statement is in PostgreSQL's dialect.

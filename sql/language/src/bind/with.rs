@@ -8,6 +8,7 @@ mod recursive;
 
 use super::{Binder, Output, Relation, refuse_if};
 use crate::postgres::STEPS;
+use crate::postgres::parse::StepMark;
 use crate::syntax::walk::{self, Node};
 use engine::tree::{Expr, Rel, SubqueryKind};
 use sqlparser::ast;
@@ -59,7 +60,7 @@ impl Binder<'_> {
                 definition;
             let name = &alias.name.value;
             let key = name.to_lowercase();
-            refuse_if(from.is_some() && self.environment.postgres.is_none(), "this form of WITH")?;
+            refuse_if(from.is_some(), "this form of WITH")?;
             let own_uses = recursive.then(|| uses_in(query).remove(&key)).flatten().unwrap_or(0);
             let is_recursive = own_uses > 0;
             if self.with_queries[first..]
@@ -103,13 +104,19 @@ impl Binder<'_> {
             binder.with_lock(binder.least_lock(), |binder| binder.query(&definition.query))
         };
         // The table of a change is never a `WITH` query.
-        let is_change = definition.from.is_some() && definition.materialized.is_none();
-        let relation = if is_change { self.apart(0, 0, bind) } else { bind(self) };
-        let relation = match &definition.from {
-            Some(step) => self.rows_of_step(&step.value, &relation?.outputs)?,
+        let step = self.step_mark(definition).map(|mark| mark.is_change);
+        let relation = if step == Some(true) { self.apart(0, 0, bind) } else { bind(self) };
+        let relation = match step {
+            Some(_) => self.rows_of_step(&definition.alias.name.value, &relation?.outputs)?,
             None => relation?,
         };
         relation.with_names(&definition.alias, self.dialect.rules())
+    }
+
+    /// The text of a view has no steps.
+    fn step_mark(&self, definition: &ast::Cte) -> Option<&StepMark> {
+        let marks = if self.expanded.is_empty() { self.environment.steps } else { &[] };
+        marks.iter().find(|mark| mark.marks(definition))
     }
 
     /// The rows that a step of the statement has left (G7). They arrive as those of a system table.
@@ -188,8 +195,8 @@ impl Binder<'_> {
                 relation
             }
         };
-        let is_silent =
-            relation.outputs.is_empty() && self.with_queries[index].definition.from.is_some();
+        let is_silent = relation.outputs.is_empty()
+            && self.step_mark(&self.with_queries[index].definition).is_some();
         refuse_if(is_silent, "a use of a change without RETURNING")?;
         Ok(Some(relation))
     }

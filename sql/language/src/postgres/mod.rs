@@ -32,9 +32,9 @@ pub const PUBLIC: &str = "public";
 pub struct Options {
     /// The schemas in which names are looked for.
     pub search_path: Vec<String>,
-    /// Whether the client has all types of PostgreSQL. Otherwise it gets rows and names of the
-    /// catalog as text.
-    pub has_all_types: bool,
+    /// Whether the statement comes from a connection to the PostgreSQL port. Other clients get rows
+    /// and names of the catalog as text, and their `bigint` fits an argument of a narrower type.
+    pub is_of_port: bool,
     /// Whether operators compute with 64 bits, whatever the types of their integers (G35).
     pub has_wide_integers: bool,
     /// Whether the statement runs at READ COMMITTED, where queries lock single rows (G25).
@@ -45,7 +45,7 @@ impl Default for Options {
     fn default() -> Options {
         Options {
             search_path: vec![PUBLIC.to_owned()],
-            has_all_types: false,
+            is_of_port: false,
             has_wide_integers: false,
             is_read_committed: false,
         }

@@ -68,6 +68,7 @@ impl Statement {
             parameters,
             hints: &hints,
             system: bind::no_system_tables,
+            steps: &[],
             files: None,
         };
         let bound = match &ast {

@@ -292,7 +292,7 @@ impl Values {
             .map(|schema| if schema == "$user" { user.to_owned() } else { schema })
             .filter(|schema| !schema.is_empty());
         let options =
-            Options { search_path: schemas.collect(), has_all_types: true, ..Options::default() };
+            Options { search_path: schemas.collect(), is_of_port: true, ..Options::default() };
         let mut zone = Zone::of_setting(get("timezone"));
         zone.iter_mut()
             .for_each(|zone| zone.has_iso_intervals = get("intervalstyle") == "iso_8601");

@@ -555,6 +555,7 @@ impl Parsed {
                 parameters,
                 hints: &self.hints,
                 system: system::columns,
+                steps: self.postgres.as_ref().map_or(&[], |postgres| &postgres.facts.step_marks),
                 files: self.files.as_deref(),
                 postgres: scope.map(|scope| &scope.options),
             })?;

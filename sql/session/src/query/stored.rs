@@ -277,6 +277,7 @@ pub(crate) fn without_tables<T>(
         parameters,
         hints: &StatementHints::default(),
         system: bind::no_system_tables,
+        steps: &[],
         files: None,
     })
 }

@@ -40,6 +40,7 @@ fn planned(catalog: &Catalog, object: &Object) -> Result<(Uses, Places)> {
             parameters: &Parameters::of(&NO_PARAMS),
             hints: &StatementHints::default(),
             system: system::columns,
+            steps: &[],
             files: None,
         };
         let (bound, uses, places) = bind::declared(environment, object)?;

@@ -250,6 +250,7 @@ impl Transition<'_> {
             parameters: &Parameters::default(),
             hints: &StatementHints::default(),
             system: self.system,
+            steps: &[],
             files: None,
         }) {
             Err(error) if error.code() == Code::NotInCloudSpanner => Err(error),

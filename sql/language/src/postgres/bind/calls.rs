@@ -165,9 +165,9 @@ impl Binder<'_> {
         let candidates =
             Vec::from_iter(all.iter().map(|signature| signature.slots(operands.len())));
         let mut chosen = choose(&candidates, &all_given(&operands), is_symbol(name));
-        let is_of_port = self.view.is_none()
-            && self.environment.postgres.is_some_and(|options| options.has_all_types);
-        if matches!(chosen, Err(Failure::NoneFits)) && !is_of_port {
+        let is_exact = self.view.is_none()
+            && self.environment.postgres.is_some_and(|options| options.is_of_port);
+        if matches!(chosen, Err(Failure::NoneFits)) && !is_exact {
             operands = self.narrowed(name, &candidates, operands)?;
             chosen = choose(&candidates, &all_given(&operands), is_symbol(name));
         }
@@ -431,7 +431,7 @@ impl Binder<'_> {
                 BaseType::RegType.into(),
             )),
             ("current_database" | "current_catalog", [], _)
-                if !self.environment.postgres.is_some_and(|options| options.has_all_types) =>
+                if !self.environment.postgres.is_some_and(|options| options.is_of_port) =>
             {
                 Ok(self
                     .expanded_text("(SELECT datname FROM pg_catalog.pg_database)", Vec::new())?

@@ -83,6 +83,7 @@ pub(crate) fn over_columns(columns: &[Column], written: &str) -> tables::Result<
         parameters,
         hints,
         system: crate::bind::no_system_tables,
+        steps: &[],
         files: None,
     });
     let (level, expr) = (level_of(&mut binder, columns), expression(written)?);

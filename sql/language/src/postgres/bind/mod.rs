@@ -317,8 +317,7 @@ impl Dialect for Postgres {
         use BaseType as B;
         let data_type = given(&value).cloned().unwrap_or(Type::String);
         let value = Operand::from(binder.convert(value, &data_type)?);
-        let has_all_types =
-            binder.environment.postgres.is_some_and(|options| options.has_all_types);
+        let is_of_port = binder.environment.postgres.is_some_and(|options| options.is_of_port);
         let element = data_type.element().unwrap_or(&data_type).base();
         let is_name = matches!(data_type.base(), Some(B::RegClass | B::RegNamespace))
             || data_type.base() == Some(B::RegType) && binder.has_enums()
@@ -329,13 +328,13 @@ impl Dialect for Postgres {
             element,
             None | Some(B::RegClass | B::RegNamespace | B::RegType | B::Int2Vector | B::OidVector)
         );
-        if !is_name && (has_all_types || !is_special) {
+        if !is_name && (is_of_port || !is_special) {
             return Ok(value);
         }
         let text = binder
             .converted_at(value, &Type::String, Place::Assignment)?
             .ok_or_else(|| Error::internal("a value has no text"))?;
-        Ok(if has_all_types {
+        Ok(if is_of_port {
             Expr::call(&scalar::postgres::casts::RELABEL, vec![text], data_type)
         } else {
             text

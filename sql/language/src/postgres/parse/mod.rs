@@ -34,7 +34,7 @@ pub use self::tables::sequence_of;
 pub use command::{Command, Copy, CopyFormat, CopyOptions, TableLock};
 pub use ddl::{Alteration, Ddl, LabelChange, ObjectClass};
 pub use lexer::escaped_byte;
-pub use steps::Step;
+pub use steps::{Step, StepMark};
 pub use types::TypeName;
 
 use crate::googlesql::parse::hints::StatementHints;
@@ -93,6 +93,8 @@ pub struct Facts {
     pub hints: StatementHints,
     /// The parts of its `WITH` clause that run first (G7).
     pub steps: Arc<[Step]>,
+    /// Their places in the tree. The statement of a step keeps them.
+    pub step_marks: Vec<StepMark>,
 }
 
 struct Parser<'t> {

@@ -2,13 +2,13 @@
 //!
 //! Each change is a step, which runs before the statement and leaves its rows under its name. So is
 //! a query that several separately planned parts may use, because all must get the same rows. In the
-//! tree, a step is a query with the step's columns, and with a mark.
+//! tree, a step is a query with the step's columns, and a [`StepMark`] names its place.
 
 use super::Parser;
 use super::query::{alone, cte_of, query_of, select_of, table, with_of};
 use crate::syntax::walk::{self, Node};
 use crate::syntax::{Ast, Dml};
-use sqlparser::ast::{Cte, CteAsMaterialized, Ident, Query, SetExpr, TableAlias, VisitorMut, With};
+use sqlparser::ast::{Cte, Ident, Query, SetExpr, TableAlias, VisitorMut, With};
 use std::ops::ControlFlow;
 use tables::postgres::SqlState;
 use tables::{Error, Result};
@@ -24,6 +24,22 @@ pub struct Step {
     pub name: String,
     /// A query or a change.
     pub statement: Ast,
+}
+
+/// Says that a `WITH` query of a tree stands for the rows of a step.
+#[derive(Clone, Debug)]
+pub struct StepMark {
+    /// The name, with its place in the text. Copies of the query keep both.
+    name: Ident,
+    /// Whether the step changes rows.
+    pub is_change: bool,
+}
+
+impl StepMark {
+    pub(crate) fn marks(&self, query: &Cte) -> bool {
+        let name = &query.alias.name;
+        self.name.value == name.value && self.name.span == name.span
+    }
 }
 
 /// What the parser has seen of the uses of `WITH` queries.
@@ -94,12 +110,8 @@ impl Parser<'_> {
             let query = self.enclosed(Self::query)?;
             (query.clone(), Ast::Query(Query { with, ..*query_of(SetExpr::Query(query)) }.into()))
         };
-        let materialized = (!is_change).then_some(CteAsMaterialized::Materialized);
-        clause.cte_tables.push(Cte {
-            from: Some(name.clone()),
-            materialized,
-            ..cte_of(alias, query)
-        });
+        clause.cte_tables.push(cte_of(alias, query));
+        self.facts.step_marks.push(StepMark { name: name.clone(), is_change });
         Ok(Some(Step { name: name.value, statement }))
     }
 

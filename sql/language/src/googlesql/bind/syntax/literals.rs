@@ -161,6 +161,7 @@ mod tests {
             parameters: &Parameters::default(),
             hints: &StatementHints::default(),
             system: bind::no_system_tables,
+            steps: &[],
             files: None,
         };
         let rows = [vec![generated(literal).expect(literal)]];
