@@ -75,7 +75,8 @@ impl Shell {
                 "\\i" => return self.include(argument).await,
                 "\\?" => println!("{COMMANDS}\n"),
                 "\\h" | "\\help" => {
-                    println!("{}\n", help::about(argument).map_err(ShellError::command)?)
+                    let text = help::about(argument, self.database.dialect());
+                    println!("{}\n", text.map_err(ShellError::command)?)
                 }
                 "\\echo" => println!("{}", self.variables.words(argument).join(" ")),
                 "\\conninfo" => println!("{}", self.connection()),
@@ -129,7 +130,8 @@ impl Shell {
     async fn describe(&mut self, command: &str, argument: &str) -> Result<(), ShellError> {
         let list = match command {
             "\\df" => {
-                return self.show(&["function", "types", "result"], describe::functions(argument));
+                let (headings, rows) = describe::functions(argument, self.database.dialect());
+                return self.show(headings, rows);
             }
             "\\l" => "SHOW DATABASES",
             "\\di" => "SHOW INDEXES",

@@ -1,10 +1,11 @@
 //! `\d`, `\df` and similar commands: describe schema objects.
 
+use crate::help::{self, Function};
 use client::TimestampBound;
 use proto::units;
 use sql::Row;
 use sql::catalog::Column;
-use sql::functions::Function;
+use sql::catalog::Dialect;
 use sql::{Database, Error};
 use std::sync::Arc;
 
@@ -26,15 +27,16 @@ SELECT table_name AS view, view_definition AS definition FROM information_schema
 ORDER BY table_schema, table_name";
 
 /// `\df`: returns a row for each function that has `part` in its name.
-pub fn functions(part: &str) -> Vec<Row> {
-    let all = sql::functions::FUNCTIONS.iter();
-    let found = all.filter(|function| function.name.contains(&part.to_uppercase()));
-    let call = |function: &Function| format!("{}({})", function.name, function.arguments);
-    let row = |function: &Function| -> Row {
-        let types = function.signatures().join("; ");
-        vec![call(function).into(), types.into(), function.help.into()]
+pub fn functions(part: &str, dialect: Dialect) -> (&'static [&'static str], Vec<Row>) {
+    let is_meant = |function: &Function| {
+        matches(part, function.name) || function.name.to_uppercase().contains(&part.to_uppercase())
     };
-    found.map(row).collect()
+    let row = |Function { call, types, result, .. }: Function| -> Row {
+        [call.into(), types.into()].into_iter().chain(result.map(Into::into)).collect()
+    };
+    let headings =
+        &["function", "types", "result"][..if dialect == Dialect::Postgres { 2 } else { 3 }];
+    (headings, help::functions(dialect).into_iter().filter(is_meant).map(row).collect())
 }
 
 /// Whether a name matches a pattern in which `*` is any text and `?` any character.

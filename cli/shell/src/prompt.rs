@@ -174,6 +174,7 @@ async fn prepare(shell: &Shell, assistant: &mut EditorHelper, splitter: &Splitte
     // A long statement is pasted, not completed, and copying it for each line would be slow.
     let above = Some(splitter.pending()).filter(|above| above.len() <= ABOVE_BYTES_MAX);
     assistant.above = above.unwrap_or_default().to_owned();
+    assistant.names.dialect = shell.database.dialect();
     assistant.is_quoted = splitter.open_quote().is_some();
     if !splitter.is_pending() {
         learn_names(shell, assistant).await;

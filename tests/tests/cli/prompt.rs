@@ -42,6 +42,23 @@ fn names_are_completed_and_statements_have_colours() {
 }
 
 #[test]
+fn completion_and_help_follow_the_dialect() {
+    let Prompt { mut terminal, universe: _universe } = prompt();
+    terminal.types("select name from singers group by rol\t");
+    terminal.waits_at("meridian> select name from singers group by rollup");
+    terminal.types(" (name); CREATE DATABASE p DIALECT POSTGRESQL; USE p;\r");
+    terminal.waits_at("meridian:p>");
+    terminal.types("\\df jsonb_pret\t\r");
+    terminal.shows("jsonb_pretty | (jsonb) -> text");
+    terminal.waits_at("meridian:p>");
+    terminal.types("\\h refresh\r");
+    terminal.shows("REFRESH MATERIALIZED VIEW [CONCURRENTLY]");
+    terminal.waits_at("meridian:p>");
+    terminal.types("create mat\t");
+    terminal.waits_at("meridian:p> create materialized");
+}
+
+#[test]
 fn a_password_stays_out_of_the_history() {
     let Prompt { mut terminal, universe } = prompt();
     terminal.types("CREATE USER ada ADMIN\rPASSWORD 'a marker password';\r");

@@ -1,7 +1,8 @@
 //! Syntax highlighting for statements on the terminal.
 
-use super::keywords::is_keyword;
-use sql::{Part, PartKind, parts};
+use super::Names;
+use crate::help;
+use sql::{Part, PartKind, parts_in};
 
 const KEYWORD: &str = "\x1b[1;34m";
 const STRING: &str = "\x1b[32m";
@@ -12,8 +13,12 @@ const PLAIN: &str = "\x1b[0m";
 
 /// Adds colours to a statement, and highlights the bracket beside the cursor and its matching
 /// bracket.
-pub fn paint(text: &str, cursor: usize) -> String {
-    let parts = parts(text);
+pub fn paint(text: &str, cursor: usize, names: &Names) -> String {
+    let parts = parts_in(text, names.dialect);
+    let is_keyword = |word: &str| {
+        help::grammar(names.dialect).keywords.contains(&word.to_ascii_uppercase()[..])
+            && (help::is_reserved(word, names.dialect) || !names.has(word))
+    };
     let marked = pair_at(text, &parts, cursor);
     let mut painted = String::with_capacity(text.len() * 2);
     let mut end = 0;
@@ -84,7 +89,7 @@ mod tests {
     fn shown(text: &str, cursor: usize) -> String {
         let codes =
             [(KEYWORD, "K<"), (STRING, "S<"), (NUMBER, "N<"), (COMMENT, "C<"), (BRACKET, "B<")];
-        let painted = paint(text, cursor).replace(PLAIN, ">");
+        let painted = paint(text, cursor, &Names::default()).replace(PLAIN, ">");
         codes.iter().fold(painted, |text, (code, letter)| text.replace(code, letter))
     }
 

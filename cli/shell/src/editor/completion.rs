@@ -1,19 +1,19 @@
 //! Completes names, functions, keywords, shell commands and paths.
 //!
-//! The preceding word determines the suggestions. After `FROM`, tables are suggested. After
-//! `orders.`, or an alias of `orders` followed by a dot, that table's columns are suggested.
-//! Elsewhere, columns from the statement's tables come first, then functions and keywords.
+//! The grammar of the dialect says what can stand at the cursor. After `orders.`, or an alias of
+//! `orders` followed by a dot, that table's columns are suggested.
 
-use super::keywords::KEYWORDS;
 use crate::commands;
+use crate::help::{self, Symbol};
 use rustyline::completion::{Completer, FilenameCompleter, Pair, unescape};
 use rustyline::{Context, Result};
-use sql::catalog::{Catalog, quoted_name};
-use sql::functions::FUNCTIONS;
-use sql::{PartKind, parts};
+use sql::catalog::{Catalog, Dialect};
+use sql::{PartKind, parts_in};
+use std::collections::BTreeSet;
 
-/// The keywords that are followed by a table name.
-const BEFORE_TABLE: [&str; 7] = ["FROM", "JOIN", "INTO", "UPDATE", "TABLE", "DESCRIBE", "PARENT"];
+/// After more tokens, any word is offered. The time for the grammar can be cubic in their number.
+const TOKENS_MAX: usize = 400;
+const QUOTES: [char; 2] = ['`', '"'];
 
 /// The table, column and database names that are offered as completions.
 #[derive(Debug, Default)]
@@ -22,6 +22,7 @@ pub struct Names {
     pub tables: Vec<(String, Vec<String>)>,
     /// The databases in the universe.
     pub databases: Vec<String>,
+    pub dialect: Dialect,
 }
 
 impl Names {
@@ -33,6 +34,19 @@ impl Names {
         let tables = catalog.tables().map(|table| (table.name().to_owned(), columns(table)));
         let views = catalog.objects.iter().filter(|object| object.view().is_some());
         self.tables = tables.chain(views.map(|view| (view.name.clone(), Vec::new()))).collect();
+    }
+
+    /// Whether a table or a column has this name.
+    pub fn has(&self, word: &str) -> bool {
+        let mut all = self.tables.iter().flat_map(|(table, columns)| columns.iter().chain([table]));
+        all.any(|name| name.eq_ignore_ascii_case(word))
+    }
+
+    /// Returns the names that start with `word`, ignoring case. Names are quoted where necessary.
+    fn matching<'n>(&self, word: &str, names: impl Iterator<Item = &'n str>) -> Vec<Pair> {
+        let pair =
+            |name: &str| Pair { display: name.to_owned(), replacement: self.dialect.quoted(name) };
+        names.filter(|name| begins(name, word)).map(pair).collect()
     }
 }
 
@@ -52,14 +66,21 @@ pub fn complete(
             None => Ok((0, plain(before, commands::NAMES.iter().copied()))),
             Some(("i" | "o" | "g", _)) => paths(line, cursor, context),
             Some(("copy", rest)) if rest.trim_start().contains(' ') => paths(line, cursor, context),
-            Some(("h", _)) => Ok((start, matching(word, crate::help::first_words()))),
-            Some(("c", _)) => {
-                Ok((start, matching(word, names.databases.iter().map(String::as_str))))
+            Some(("h", topic)) => {
+                let topic = topic.trim_start();
+                Ok((cursor - topic.len(), plain(topic, help::names(names.dialect))))
             }
-            Some(_) => Ok((start, matching(word, tables(names)))),
+            Some(("df", _)) => {
+                let functions = help::functions(names.dialect);
+                Ok((start, plain(word, functions.iter().map(|function| function.name))))
+            }
+            Some(("c", _)) => {
+                Ok((start, names.matching(word, names.databases.iter().map(String::as_str))))
+            }
+            Some(_) => Ok((start, names.matching(word, tables(names)))),
         };
     }
-    Ok((start, words(names, before, word, line)))
+    in_statement(names, line, (start, cursor), context)
 }
 
 /// Completes a path. A path that contains spaces is quoted, because shell commands do not support
@@ -86,72 +107,105 @@ fn tables(names: &Names) -> impl Iterator<Item = &str> {
     names.tables.iter().map(|(name, _)| &name[..])
 }
 
-/// Returns the completions for `word`. `before` is the text before the cursor, which ends with
-/// `word`.
-fn words(names: &Names, before: &str, word: &str, line: &str) -> Vec<Pair> {
-    let text = &before[..before.len() - word.len()];
-    let found = parts(text);
-    let inside = found.last().is_some_and(|last| {
-        matches!(last.kind, PartKind::String | PartKind::Comment) && last.range.end == text.len()
-    });
-    if inside {
-        return Vec::new();
+/// Completes the word from `start` to the `cursor` of a statement, or the name of a file.
+fn in_statement(
+    names: &Names,
+    line: &str,
+    (start, cursor): (usize, usize),
+    context: &Context<'_>,
+) -> Result<(usize, Vec<Pair>)> {
+    let (text, word) = (&line[..start], &line[start..cursor]);
+    let grammar = help::grammar(names.dialect);
+    // A letter more shows whether the last quote or comment is still open.
+    let probe = format!("{text}x");
+    let found = parts_in(&probe, names.dialect);
+    let previous =
+        |back: usize| found.iter().rev().nth(back).map(|part| &probe[part.range.clone()]);
+    if let Some(open) = found.last().filter(|last| last.range.start < start) {
+        let before = help::tokens(&text[..open.range.start], names.dialect);
+        let is_file = open.kind == PartKind::String
+            && before.len() <= TOKENS_MAX
+            && grammar.after(&before).symbols.contains(&Symbol::File);
+        return if is_file { paths(line, cursor, context) } else { Ok((start, Vec::new())) };
     }
-    let previous = |back: usize| found.iter().rev().nth(back).map(|part| &text[part.range.clone()]);
-    if previous(0) == Some(".") && text.ends_with('.') {
-        let columns = previous(1).and_then(|owner| columns_of(names, line, owner));
-        return matching(word, columns.into_iter().flatten().map(String::as_str));
+    if text.ends_with('.') {
+        let columns = previous(2).and_then(|owner| columns_of(names, line, owner));
+        return Ok((
+            start,
+            names.matching(word, columns.into_iter().flatten().map(String::as_str)),
+        ));
     }
-    let is_before_table =
-        |word: &str| BEFORE_TABLE.iter().any(|before| before.eq_ignore_ascii_case(word));
-    if previous(0).is_some_and(is_before_table) {
-        return matching(word, tables(names));
+    let tokens = help::tokens(text, names.dialect);
+    let expected = (tokens.len() <= TOKENS_MAX).then(|| grammar.after(&tokens));
+    let mut found =
+        expected.as_ref().map_or(Vec::new(), |next| words(names, &next.symbols, word, line));
+    if found.is_empty() && expected.is_none_or(|next| next.skipped > 0) {
+        let mut any: BTreeSet<Symbol> =
+            grammar.keywords.iter().copied().map(Symbol::Keyword).collect();
+        any.extend([Symbol::Column, Symbol::Function]);
+        found = words(names, &any, word, line);
     }
-    let named = parts(line);
-    let is_named = |name: &str| {
-        named
-            .iter()
-            .any(|part| line[part.range.clone()].trim_matches('`').eq_ignore_ascii_case(name))
-    };
-    let of = |is_selected: &dyn Fn(&str) -> bool| -> Vec<&str> {
-        let selected = names.tables.iter().filter(|(name, _)| is_selected(name));
-        selected.flat_map(|(_, all)| all).map(String::as_str).collect()
-    };
-    let mut columns = of(&is_named);
-    if columns.is_empty() {
-        // The statement names no table yet, because users type the columns before `FROM`. Offer the
-        // columns of all tables.
-        columns = of(&|_| true);
+    Ok((start, found))
+}
+
+/// Returns the names, functions and keywords among `symbols` that begin with `word`.
+fn words(names: &Names, symbols: &BTreeSet<Symbol>, word: &str, line: &str) -> Vec<Pair> {
+    let [has_column, has_table] =
+        [Symbol::Column, Symbol::Table].map(|name| symbols.contains(&name));
+    let mut found = Vec::new();
+    if has_column {
+        found = names.matching(word, columns_in(names, line).into_iter());
     }
-    columns.sort_unstable();
-    columns.dedup();
-    let mut found = matching(word, columns.into_iter());
-    if word.is_empty() {
+    // The name of a table can precede that of its column.
+    if has_table && !has_column || has_column && !word.is_empty() {
+        found.extend(names.matching(word, tables(names)));
+    }
+    if word.is_empty() && !found.is_empty() {
         return found;
     }
-    let is_lower = word.chars().all(|c| !c.is_uppercase());
-    let cased = |word: &str| if is_lower { word.to_lowercase() } else { word.to_owned() };
-    let calls = FUNCTIONS.iter().map(|function| format!("{}(", cased(function.name)));
-    let keywords = KEYWORDS.iter().map(|keyword| cased(keyword));
-    let others: Vec<String> = calls.chain(keywords).collect();
+    let is_lower = !word.is_empty() && word.chars().all(|c| !c.is_uppercase());
+    let cased = |word: &str| if is_lower { word.to_lowercase() } else { word.to_uppercase() };
+    let mut others = Vec::new();
+    if has_column && symbols.contains(&Symbol::Function) && !word.is_empty() {
+        let functions = help::functions(names.dialect);
+        others.extend(functions.iter().map(|function| format!("{}(", cased(function.name))));
+    }
+    others.extend(symbols.iter().filter_map(|symbol| match symbol {
+        Symbol::Keyword(keyword) => Some(cased(keyword)),
+        _ => None,
+    }));
     found.extend(plain(word, others.iter().map(String::as_str)));
-    found.extend(matching(word, tables(names)));
     found
+}
+
+/// The columns of the tables that a statement names. Users type columns before `FROM`, so a
+/// statement without a table has those of all tables.
+fn columns_in<'n>(names: &'n Names, line: &str) -> BTreeSet<&'n str> {
+    let parts = parts_in(line, names.dialect);
+    let is_named = |name: &str| {
+        let own = name.rsplit('.').next().unwrap_or(name);
+        parts
+            .iter()
+            .any(|part| line[part.range.clone()].trim_matches(QUOTES).eq_ignore_ascii_case(own))
+    };
+    let has_any = names.tables.iter().any(|(name, columns)| !columns.is_empty() && is_named(name));
+    let tables = names.tables.iter().filter(|(name, _)| !has_any || is_named(name));
+    tables.flat_map(|(_, columns)| columns).map(String::as_str).collect()
 }
 
 /// Returns the columns of the table that `owner` refers to. `owner` is a table name or an alias.
 fn columns_of<'n>(names: &'n Names, line: &str, owner: &str) -> Option<&'n [String]> {
-    let owner = owner.trim_matches('`');
+    let owner = owner.trim_matches(QUOTES);
     let direct = |name: &str| {
-        let name = name.trim_matches('`');
+        let name = name.trim_matches(QUOTES);
         let mut all = names.tables.iter();
         all.find(|(table, _)| table.eq_ignore_ascii_case(name)).map(|(_, columns)| &columns[..])
     };
     direct(owner).or_else(|| {
-        let found = parts(line);
+        let found = parts_in(line, names.dialect);
         let words: Vec<&str> = found.iter().map(|part| &line[part.range.clone()]).collect();
         words.iter().enumerate().find_map(|(index, word)| {
-            let is_alias = word.trim_matches('`').eq_ignore_ascii_case(owner);
+            let is_alias = word.trim_matches(QUOTES).eq_ignore_ascii_case(owner);
             let before = index.checked_sub(1).map(|at| words[at])?;
             let table = if before.eq_ignore_ascii_case("AS") {
                 words[index.checked_sub(2)?]
@@ -161,13 +215,6 @@ fn columns_of<'n>(names: &'n Names, line: &str, owner: &str) -> Option<&'n [Stri
             is_alias.then(|| direct(table)).flatten()
         })
     })
-}
-
-/// Returns the names that start with `word`, ignoring case. Names are quoted where necessary.
-fn matching<'n>(word: &str, names: impl Iterator<Item = &'n str>) -> Vec<Pair> {
-    let pair =
-        |name: &str| Pair { display: name.to_owned(), replacement: quoted_name(name).into_owned() };
-    names.filter(|name| begins(name, word)).map(pair).collect()
 }
 
 /// Returns the keywords, functions and commands that start with `word`, ignoring case.
@@ -185,21 +232,25 @@ mod tests {
     use super::*;
     use rustyline::history::DefaultHistory;
 
-    fn names() -> Names {
+    fn names(dialect: Dialect) -> Names {
         let columns = |all: &[&str]| all.iter().map(|name| (*name).to_owned()).collect();
         let tables = vec![
             ("Customers".to_owned(), columns(&["id", "name", "note"])),
             ("orders".to_owned(), columns(&["id", "total", "zip"])),
         ];
-        Names { tables, databases: vec!["main".into(), "shop".into()] }
+        Names { tables, databases: vec!["main".into(), "shop".into()], dialect }
     }
 
     /// Returns the completions for a line in which `|` marks the cursor.
     fn completed(line: &str) -> Vec<String> {
-        let cursor = line.find('|').expect("a cursor");
+        completed_in(line, Dialect::GoogleSql)
+    }
+
+    fn completed_in(line: &str, dialect: Dialect) -> Vec<String> {
+        let cursor = line.rfind('|').expect("a cursor");
         let history = DefaultHistory::new();
-        let line = line.replace('|', "");
-        let found = complete(&names(), &line, cursor, &Context::new(&history)).unwrap().1;
+        let line = [&line[..cursor], &line[cursor + 1..]].concat();
+        let found = complete(&names(dialect), &line, cursor, &Context::new(&history)).unwrap().1;
         found.into_iter().map(|pair| pair.replacement).collect()
     }
 
@@ -215,6 +266,45 @@ mod tests {
         assert_eq!(completed("sel|"), ["select"]);
         assert_eq!(completed("SEL|"), ["SELECT"]);
         assert_eq!(completed("SELECT 'sel|"), [""; 0]);
+    }
+
+    #[test]
+    fn the_grammar_decides_which_keywords_can_follow() {
+        for dialect in [Dialect::GoogleSql, Dialect::Postgres] {
+            for (line, expected) in [
+                ("select id from orders group by rol|", "rollup"),
+                ("select count(*), -1.5, o.* from orders o where id <> 2 group by rol|", "rollup"),
+                ("select 1; rol|", "rollback"),
+                ("select id from orders order by id de|", "desc"),
+                ("select sum(id) over (par|", "partition"),
+                ("explain insert into orders values (1), (2) on con|", "conflict"),
+                ("create unique in|", "index"),
+                ("update orders set id = 1, z|", "zip"),
+                ("select id from orders where coale|", "coalesce("),
+                ("select 1 from Customers left join ord|", "orders"),
+            ] {
+                assert_eq!(completed_in(line, dialect), [expected], "{line} in {dialect:?}");
+            }
+        }
+        assert_eq!(completed("from orders |> where id > 1 |> agg|"), ["aggregate"]);
+        assert_eq!(completed("create mat|"), [""; 0]);
+        assert_eq!(completed_in("create mat|", Dialect::Postgres), ["materialized"]);
+        assert_eq!(completed_in("table cus|", Dialect::Postgres), ["\"Customers\""]);
+        assert_eq!(completed("SELECT * FROM 'Cargo.to|"), ["Cargo.toml'"]);
+        assert_eq!(completed("SELECT 'Cargo.to|"), [""; 0]);
+    }
+
+    #[test]
+    fn each_function_is_completed() {
+        for dialect in [Dialect::GoogleSql, Dialect::Postgres] {
+            let functions = help::functions(dialect);
+            let names = functions.iter().map(|function| function.name);
+            let first_letters: BTreeSet<String> =
+                names.clone().map(|name| name[..1].into()).collect();
+            let line = |letter: &String| completed_in(&format!("SELECT {letter}|"), dialect);
+            let offered: BTreeSet<String> = first_letters.iter().flat_map(line).collect();
+            names.for_each(|name| assert!(offered.contains(&format!("{name}(")), "{name}"));
+        }
     }
 
     #[test]

@@ -2,7 +2,6 @@
 
 mod colours;
 mod completion;
-mod keywords;
 
 pub use completion::Names;
 use rustyline::completion::{Completer, Pair};
@@ -51,7 +50,7 @@ impl Highlighter for EditorHelper {
         if line.len() > COLOURED_MAX || self.is_quoted {
             return Cow::Borrowed(line);
         }
-        Cow::Owned(colours::paint(line, position))
+        Cow::Owned(colours::paint(line, position, &self.names))
     }
 
     fn highlight_char(&self, line: &str, _: usize, _: CmdKind) -> bool {

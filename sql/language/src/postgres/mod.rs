@@ -6,6 +6,7 @@
 
 pub(crate) mod bind;
 pub mod ddl;
+mod functions;
 pub mod parse;
 pub(crate) mod resolve;
 pub mod restate;
@@ -13,6 +14,7 @@ pub(crate) mod strict;
 pub mod texts;
 mod views;
 
+pub use functions::functions;
 pub use views::{catalog_view, catalog_views};
 
 use tables::catalog::clauses::NamedSequence;

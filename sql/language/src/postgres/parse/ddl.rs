@@ -154,8 +154,10 @@ impl Parser<'_> {
     pub(super) fn ddl(&mut self) -> Result<Ast> {
         let verb = self.take().text;
         let or_replace = self.eat("or replace");
-        self.eat("unlogged");
-        self.eat_any("global local");
+        if verb == "create" {
+            self.eat("unlogged");
+            self.eat_any("global local");
+        }
         let is_temporary = self.eat_any("temp temporary");
         if is_temporary && !(verb == "create" && self.is("table")) {
             return Err(self.refusal("a temporary view or sequence"));

@@ -1,0 +1,172 @@
+//! What the shell knows about SQL: the topics of `\h`, the grammar in them, and the functions.
+
+mod grammar;
+#[cfg(test)]
+mod tests;
+
+pub use grammar::{Grammar, Symbol, Token};
+use sql::catalog::Dialect;
+use sql::{PartKind, parts_in};
+use std::sync::LazyLock;
+
+/// The width of the list of topics.
+const WIDTH: usize = 80;
+
+/// Each topic's names, and its text. In a file, a topic has a line with `#` and its names, a
+/// description, indented rules, and an example.
+fn topics(dialect: Dialect) -> impl Iterator<Item = (Vec<&'static str>, &'static str)> {
+    let own = match dialect {
+        Dialect::GoogleSql => include_str!("googlesql.txt"),
+        Dialect::Postgres => include_str!("postgres.txt"),
+    };
+    let topics = [own, include_str!("shared.txt")].into_iter().flat_map(|file| file.split("\n# "));
+    let topics = topics.filter_map(|topic| topic.trim_start_matches("# ").split_once('\n'));
+    topics.map(|(names, text)| (names.split(", ").collect(), text.trim_end()))
+}
+
+/// The rules of all topics. A rule begins behind two spaces, and continues behind more.
+fn rules(dialect: Dialect) -> impl Iterator<Item = &'static str> {
+    topics(dialect).flat_map(|(_, text)| {
+        let blocks = text.split("\n\n").filter(|block| block.starts_with("  "));
+        blocks.flat_map(|block| {
+            let breaks = block.match_indices('\n').map(|(at, _)| at);
+            let ends = breaks.filter(|at| !block[*at..].starts_with("\n   ")).chain([block.len()]);
+            ends.scan(0, |start, end| Some(block[std::mem::replace(start, end)..end].trim()))
+        })
+    })
+}
+
+pub fn grammar(dialect: Dialect) -> &'static Grammar {
+    static GOOGLE_SQL: LazyLock<Grammar> =
+        LazyLock::new(|| Grammar::new(rules(Dialect::GoogleSql)));
+    static POSTGRES: LazyLock<Grammar> = LazyLock::new(|| Grammar::new(rules(Dialect::Postgres)));
+    match dialect {
+        Dialect::GoogleSql => &GOOGLE_SQL,
+        Dialect::Postgres => &POSTGRES,
+    }
+}
+
+/// Whether a word needs quotes to be a name.
+pub fn is_reserved(word: &str, dialect: Dialect) -> bool {
+    let word = word.to_ascii_lowercase();
+    word.is_ascii() && dialect.quoted(&word) != word
+}
+
+/// The tokens of the last statement in a text, without comments and hints.
+pub fn tokens(text: &str, dialect: Dialect) -> Vec<Token<'_>> {
+    let (mut tokens, mut is_in_hint) = (Vec::new(), false);
+    for part in parts_in(text, dialect) {
+        let text = &text[part.range];
+        let token = match part.kind {
+            PartKind::Comment => continue,
+            PartKind::Word => Token::Word { text, is_reserved: is_reserved(text, dialect) },
+            PartKind::String if dialect == Dialect::GoogleSql || !text.starts_with('"') => {
+                Token::Text
+            }
+            PartKind::String | PartKind::QuotedName => Token::Name,
+            PartKind::Number => Token::Number,
+            PartKind::Sign => Token::Sign(text),
+        };
+        // The number of earlier tokens that belong to this one, and what stands for all of them.
+        let (joined, token) = match (&tokens[..], token) {
+            (_, Token::Sign("}")) => {
+                is_in_hint = false;
+                continue;
+            }
+            _ if is_in_hint => continue,
+            ([.., Token::Sign("@")], Token::Sign("{")) => {
+                is_in_hint = true;
+                (1, None)
+            }
+            (all, Token::Sign(";")) => (all.len(), None),
+            ([.., Token::Sign("|")], Token::Sign(">")) => (1, Some(Token::Sign("|>"))),
+            ([.., _, Token::Sign(".")], Token::Word { .. }) => (2, Some(Token::Name)),
+            ([.., _, Token::Sign(".")], last) => (2, Some(last)),
+            (_, token) => (0, Some(token)),
+        };
+        tokens.truncate(tokens.len() - joined);
+        tokens.extend(token);
+    }
+    tokens
+}
+
+/// A function, as `\df` shows it.
+pub struct Function {
+    pub name: &'static str,
+    /// The name with its arguments.
+    pub call: String,
+    pub types: String,
+    /// What it returns. PostgreSQL's manual describes the functions of that dialect.
+    pub result: Option<&'static str>,
+}
+
+pub fn functions(dialect: Dialect) -> Vec<Function> {
+    let of_google = |function: &sql::functions::Function| Function {
+        name: function.name,
+        call: format!("{}({})", function.name, function.arguments),
+        types: function.signatures().join("; "),
+        result: Some(function.help),
+    };
+    let of_postgres = |(name, types): (&'static str, Vec<String>)| Function {
+        name,
+        call: name.to_owned(),
+        types: types.join("; "),
+        result: None,
+    };
+    match dialect {
+        Dialect::GoogleSql => sql::functions::FUNCTIONS.iter().map(of_google).collect(),
+        Dialect::Postgres => sql::postgres::functions().into_iter().map(of_postgres).collect(),
+    }
+}
+
+/// The names of all topics.
+pub fn names(dialect: Dialect) -> impl Iterator<Item = &'static str> {
+    topics(dialect).flat_map(|(names, _)| names)
+}
+
+/// Explains the statements that begin with some words. Without words, lists all statements.
+///
+/// # Errors
+/// No statement begins with them.
+pub fn about(words: &str, dialect: Dialect) -> Result<String, String> {
+    let words = words.split_whitespace().collect::<Vec<&str>>().join(" ").to_uppercase();
+    if words.is_empty() {
+        return Ok(format!(
+            "{}\n\n\\h SELECT explains one; \\? lists the shell's commands.",
+            list(names(dialect))
+        ));
+    }
+    let begins = |long: &str, short: &str| format!("{long} ").starts_with(&format!("{short} "));
+    let with = |is_meant: &dyn Fn(&str) -> bool| -> Vec<(Vec<&str>, &str)> {
+        topics(dialect).filter(|(names, _)| names.iter().any(|name| is_meant(name))).collect()
+    };
+    let tries = [
+        with(&|name| name == words),
+        with(&|name| begins(name, &words)),
+        with(&|name| begins(&words, name)),
+    ];
+    match tries.iter().find(|found| !found.is_empty()).map(Vec::as_slice) {
+        Some([(_, text)]) => Ok((*text).to_owned()),
+        Some(several) => Ok(list(
+            several
+                .iter()
+                .flat_map(|(names, _)| names)
+                .copied()
+                .filter(|name| begins(name, &words) || begins(&words, name)),
+        )),
+        None => Err(format!(
+            "no statement begins with {words}\nHint: \\h lists the statements, and \\df {words} finds functions"
+        )),
+    }
+}
+
+/// Arranges names in columns.
+fn list<'n>(names: impl Iterator<Item = &'n str>) -> String {
+    let mut names: Vec<&str> = names.collect();
+    names.sort_unstable();
+    let width = names.iter().map(|name| name.len() + 2).max().unwrap_or(WIDTH);
+    let line = |names: &[&str]| {
+        names.iter().map(|name| format!("{name:width$}")).collect::<String>().trim_end().to_owned()
+    };
+    names.chunks(WIDTH / width).map(line).collect::<Vec<String>>().join("\n")
+}
