@@ -57,7 +57,7 @@ impl<'r> PageBuilder<'r> {
     /// Begins a page of about `max_bytes`.
     pub fn new(read: &'r RangeRead, max_bytes: usize) -> PageBuilder<'r> {
         let reduction = read.reduction.as_deref();
-        let held = reduction.and_then(|of| of.fold.as_ref()).map(|fold| match fold {
+        let held = reduction.and_then(|reduction| reduction.fold.as_ref()).map(|fold| match fold {
             Fold::Totals { same, totals } => Held::Totals(Totals::new(same, totals)),
             Fold::First { order, rows } => Held::First(First::new(order, *rows as usize)),
         });

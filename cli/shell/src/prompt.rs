@@ -118,7 +118,8 @@ async fn run_pieces(shell: &mut Shell, pieces: &[Piece], splitter: &mut Splitter
         let mut dropped = pieces[index + 1..].iter().chain(&unfinished);
         if let Some(first) = dropped.next() {
             let count = plural(1 + dropped.count() as u64, "statement");
-            let start: String = first.text.chars().take_while(|of| *of != '\n').take(40).collect();
+            let start: String =
+                first.text.chars().take_while(|sign| *sign != '\n').take(40).collect();
             eprintln!("Dropped the rest of the input: {count}, from `{start}` on.");
         }
         eprintln!();

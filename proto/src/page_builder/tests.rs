@@ -65,8 +65,9 @@ fn equal_rows_become_one_and_a_missing_cell_makes_another_group() {
     let rows: Vec<Row> = rows.map(|((id, text), number)| row(id, text, number)).collect();
     let found = sift(&read, &rows);
     assert_eq!(keys(&found), [1, 2, 3]);
-    let folded =
-        |at: usize| Folded::decode(&found[at].value).unwrap().map(|of| (of.rows, of.totals));
+    let folded = |at: usize| {
+        Folded::decode(&found[at].value).unwrap().map(|folded| (folded.rows, folded.totals))
+    };
     let greatest =
         Subtotal::Extreme(rows[3].key.clone(), vec![1, 3, 3, 7, 0, 0, 0, 0, 0, 0, 0].into());
     let sums = [4, 11, 8].map(Subtotal::Sum);

@@ -240,8 +240,8 @@ fn simulate<F: Future>(
     })
 }
 
-fn pick<T: Copy>(rng: &mut SmallRng, of: &[T]) -> T {
-    of[rng.random_range(0..of.len())]
+fn pick<T: Copy>(rng: &mut SmallRng, items: &[T]) -> T {
+    items[rng.random_range(0..items.len())]
 }
 
 #[cfg(test)]

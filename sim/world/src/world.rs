@@ -714,7 +714,8 @@ impl World {
     /// The groups of which a node has a replica, or may get one.
     fn groups_of(&self, node: NodeId) -> Vec<GroupId> {
         let replicas = &self.calls.lock().replicas;
-        let is_hosted = |group: &GroupId| replicas.get(group).is_none_or(|of| of.contains(&node));
+        let is_hosted =
+            |group: &GroupId| replicas.get(group).is_none_or(|nodes| nodes.contains(&node));
         self.groups.iter().copied().filter(is_hosted).collect()
     }
 

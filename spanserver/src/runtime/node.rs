@@ -482,8 +482,11 @@ impl Node {
     pub async fn meters(&self) -> Meters {
         let shards = self.inspect(meters::of_groups).await;
         let mut meters = *self.shared.meters.lock();
-        let steps =
-            self.shared.stations.iter().map(|of| of.longest_step_us.load(Ordering::Relaxed));
+        let steps = self
+            .shared
+            .stations
+            .iter()
+            .map(|station| station.longest_step_us.load(Ordering::Relaxed));
         meters.longest_step_us = steps.max().unwrap_or(0);
         for (tally, lag) in shards {
             meters.tally += tally;

@@ -70,7 +70,8 @@ pub fn design(document: Document, request: &Request) -> Result<Design, ReadError
     let Named { mut format, columns, mut remarks } =
         names::read(&document, &request.format, request.keeps_script).map_err(ReadError::File)?;
     format.value_format.is_for_new_table = true;
-    let target = |of: &NewColumn| Target::new(&of.name, of.declared.unwrap_or(Type::String(None)));
+    let target =
+        |new: &NewColumn| Target::new(&new.name, new.declared.unwrap_or(Type::String(None)));
     let targets = columns.iter().map(target).collect();
     let mut table =
         Columns { table: request.table.clone(), targets, key: Vec::new(), map: format.map.clone() };
@@ -83,7 +84,7 @@ pub fn design(document: Document, request: &Request) -> Result<Design, ReadError
     let table = Arc::make_mut(&mut input.columns);
     // A sheet often has a margin.
     for (margin, _) in
-        columns.iter().zip(&guesses).filter(|(of, guess)| of.is_unnamed && guess.is_empty())
+        columns.iter().zip(&guesses).filter(|(new, guess)| new.is_unnamed && guess.is_empty())
     {
         input
             .format
@@ -98,7 +99,7 @@ pub fn design(document: Document, request: &Request) -> Result<Design, ReadError
     let unique = key.and_then(|key| position(&columns[key.column].name));
     set_key(table, unique.into_iter().collect());
     let synonym = |column: usize| {
-        let new = columns.iter().find(|of| of.name == table.targets[column].name)?;
+        let new = columns.iter().find(|new| new.name == table.targets[column].name)?;
         Some(format!("SYNONYM ({})", quoted(new.synonym.as_ref()?)))
     };
     let last = request.counts_on.then_some(count);
@@ -118,11 +119,11 @@ fn choose_types(
     request: &Request,
 ) -> Result<Vec<Origin>, String> {
     let mut origins: Vec<Origin> =
-        columns.iter().map(|of| of.declared.map_or(Origin::Cells, |_| Origin::File)).collect();
+        columns.iter().map(|new| new.declared.map_or(Origin::Cells, |_| Origin::File)).collect();
     for (name, data_type) in &request.types {
         let found = table.find_all([&name[..]].into_iter())?.written.first().copied();
         let found =
-            found.or_else(|| columns.iter().position(|of| of.synonym.as_ref() == Some(name)));
+            found.or_else(|| columns.iter().position(|new| new.synonym.as_ref() == Some(name)));
         let column = found.ok_or_else(|| format!("--type: the file has no column {name}"))?;
         table.targets[column].data_type = *data_type;
         origins[column] = Origin::User;
@@ -172,7 +173,7 @@ fn follow(guesses: &[TypeGuess], input: &mut Input, origins: &[Origin]) -> bool 
 pub fn set_key(table: &mut Columns, mut key: Vec<usize>) {
     if key.is_empty() {
         let name = unused_name("rowid", |name| {
-            table.targets.iter().any(|of| of.name.eq_ignore_ascii_case(name))
+            table.targets.iter().any(|target| target.name.eq_ignore_ascii_case(name))
         });
         key.push(table.targets.len());
         table

@@ -99,7 +99,8 @@ fn of_header(
     format.header = !format.no_header;
     format.skip_lines = first.line - 1;
     format.delimiter = Some(dialect.delimiter);
-    format.quote = format.quote.or(Some(Quote(dialect.quote)).filter(|of| of.0 != Some(b'"')));
+    format.quote =
+        format.quote.or(Some(Quote(dialect.quote)).filter(|quote| quote.0 != Some(b'"')));
     let doubt = title.map(|title| {
         format!(
             "the lines above line {} are skipped as a title; --header --skip-lines {} makes '{}' \
@@ -154,7 +155,7 @@ fn of_objects(
 /// Returns a distinct column name for each name in a file. It is empty if --map skips the column.
 fn assign(written: &[String], map: &[(String, String)]) -> Result<Vec<String>, String> {
     if let Some((name, _)) =
-        map.iter().find(|(from, _)| !written.iter().any(|of| of.trim() == from))
+        map.iter().find(|(from, _)| !written.iter().any(|name| name.trim() == from))
     {
         return Err(format!("--map: the file has no column {name}"));
     }

@@ -226,7 +226,7 @@ impl Notes {
     }
 
     fn totals_remark(&self, guesses: &[TypeGuess]) -> Option<String> {
-        let has_numbers = self.columns.iter().any(|of| of.numbers > 1)
+        let has_numbers = self.columns.iter().any(|column| column.numbers > 1)
             || guesses.iter().any(|guess| guess.obstacle().is_some());
         let last = self.last.as_ref().filter(|_| has_numbers)?;
         // 1, 2, 3 is no sum, unless the row lacks its label.

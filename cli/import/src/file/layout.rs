@@ -177,9 +177,14 @@ impl Head {
     fn regular_dialect(&self) -> Dialect {
         let regularity = |dialect: &Dialect| {
             let records = self.records(*dialect);
-            let widths: Vec<usize> = records.iter().map(|(_, of)| of.cells.spans.len()).collect();
+            let widths: Vec<usize> =
+                records.iter().map(|(_, record)| record.cells.spans.len()).collect();
             let lines = |width: usize| widths.iter().filter(|other| **other == width).count();
-            let best = widths.iter().filter(|width| **width > 1).map(|of| (lines(*of), *of)).max();
+            let best = widths
+                .iter()
+                .filter(|width| **width > 1)
+                .map(|width| (lines(*width), *width))
+                .max();
             best.filter(|(count, _)| *count > 1 || widths[0] > 1)
         };
         let has_single_quotes = |line: &Line| {
@@ -192,7 +197,9 @@ impl Head {
         };
         let candidates = self.dialects.iter().filter(|dialect| dialect.quote == quote);
         let is_given = candidates.clone().count() == 1;
-        let best = candidates.filter_map(|of| Some((regularity(of)?, *of))).max_by_key(|of| of.0);
+        let best = candidates
+            .filter_map(|candidate| Some((regularity(candidate)?, *candidate)))
+            .max_by_key(|candidate| candidate.0);
         // A single column has no separator, so its commas are text.
         let delimiter = if is_given { self.dialects[0].delimiter } else { NO_DELIMITER };
         best.map_or(Dialect { delimiter, quote, ..self.dialects[0] }, |(_, dialect)| dialect)
@@ -231,7 +238,7 @@ pub fn recognise(lines: &mut Lines, format: &Format, columns: &Columns) -> Resul
             let width = |dialect: &Dialect| head.record(0, *dialect).cells.spans.len();
             let lists = given.map_or_else(|| columns.orders(), |names| vec![names]);
             let fitting = lists.iter().find_map(|names| {
-                Some((*head.dialects.iter().find(|of| width(of) == names.len())?, names))
+                Some((*head.dialects.iter().find(|dialect| width(dialect) == names.len())?, names))
             });
             let (dialect, names) = fitting.unwrap_or((head.dialects[0], &lists[0]));
             let skips_blanks =
@@ -265,7 +272,8 @@ pub fn guess(lines: &mut Lines, format: &Format) -> Result<Guess, String> {
     if head.lines[index].is_damaged {
         return Err(format!("line {}: {}", record.line, super::records::NOT_UTF8));
     }
-    let title = records.into_iter().find(|of| of.line < record.line && of.cells.filled() > 1);
+    let title =
+        records.into_iter().find(|above| above.line < record.line && above.cells.filled() > 1);
     Ok(Guess { dialect, first: record, title, comments: head.comments })
 }
 
@@ -324,7 +332,9 @@ impl Layout {
     }
 
     pub fn describe_header(&self) -> String {
-        self.header.as_ref().map_or("no header".into(), |of| format!("header on line {}", of.line))
+        self.header
+            .as_ref()
+            .map_or("no header".into(), |header| format!("header on line {}", header.line))
     }
 }
 

@@ -43,7 +43,9 @@ pub fn is_null(cell: Cell<'_>, data_type: Type, options: &ValueFormat) -> bool {
     match (cell.kind, data_type) {
         (Kind::Null, _) => true,
         (Kind::Nested | Kind::Bytes, _) => false,
-        (Kind::Word, of) if cell.text == "NaN" && !matches!(of, Type::Float64 | Type::Float32) => {
+        (Kind::Word, wanted)
+            if cell.text == "NaN" && !matches!(wanted, Type::Float64 | Type::Float32) =>
+        {
             true
         }
         (Kind::Bare | Kind::Word | Kind::Decimal, Type::String(_)) => is_listed(cell.text),
@@ -70,7 +72,8 @@ impl CellParser {
 
     fn survey(&self) -> Result<&Survey, CellError> {
         let survey = || {
-            let survey = Survey::of(&self.input, |cell, of| is_null(cell, of, self.options()))?;
+            let survey =
+                Survey::of(&self.input, |cell, wanted| is_null(cell, wanted, self.options()))?;
             let remarks = survey.remarks(&self.input.columns.targets);
             remarks.for_each(|(text, line)| self.remarks.add_once(text, line));
             Ok(survey)

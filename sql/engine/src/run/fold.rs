@@ -149,14 +149,16 @@ fn add_slots(codes: &[Code], slots: &mut BTreeSet<usize>) {
 
 /// The total with which servers can help a call, and the slot of its argument.
 fn total_of(call: &Accumulation) -> Option<(Total, usize)> {
-    let ([Code::Slot(slot, _)], [of]) = (&call.arguments[..], &call.types[..]) else { return None };
+    let ([Code::Slot(slot, _)], [data_type]) = (&call.arguments[..], &call.types[..]) else {
+        return None;
+    };
     let total = match call.function {
         function if *function == COUNT => Total::Count,
         function if *function == MIN => Total::Min,
         function if *function == MAX => Total::Max,
         function
             if SUMS.contains(&function)
-                && matches!(of.stored(), tables::Type::Int64 | tables::Type::Numeric) =>
+                && matches!(data_type.stored(), tables::Type::Int64 | tables::Type::Numeric) =>
         {
             Total::Sum
         }

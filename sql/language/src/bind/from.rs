@@ -496,11 +496,11 @@ fn system_type(column: &tables::catalog::Column) -> Result<Type> {
     if column.options.is_empty() {
         return Ok(Type::of_column(column));
     }
-    let field = |(name, of): &(String, String)| {
-        let of = of
+    let field = |(name, data_type): &(String, String)| {
+        let data_type = data_type
             .parse::<tables::Type>()
-            .map_err(|_| Error::internal(format!("unknown type {of}")))?;
-        Ok(scalar::Field { name: name.clone(), of: (&of).into() })
+            .map_err(|_| Error::internal(format!("unknown type {data_type}")))?;
+        Ok(scalar::Field { name: name.clone(), of: (&data_type).into() })
     };
     Ok(Type::Struct(column.options.iter().map(field).collect::<Result<_>>()?).array())
 }

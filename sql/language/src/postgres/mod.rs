@@ -57,7 +57,8 @@ impl Default for Options {
 impl Options {
     /// The options for the expressions of a table, with a catalog from [`Catalog::around`].
     pub fn of_stored(catalog: &Catalog) -> Options {
-        let schemas = catalog.objects.iter().filter_map(|of| Some(of.name.split_once('.')?.0));
+        let schemas =
+            catalog.objects.iter().filter_map(|object| Some(object.name.split_once('.')?.0));
         Options {
             search_path: [PUBLIC].into_iter().chain(schemas).map(str::to_owned).collect(),
             ..Options::default()
@@ -133,7 +134,9 @@ pub(crate) fn sequence<'c>(
 ) -> Result<NamedSequence<'c>> {
     let find = |name: &String| match object(catalog, name) {
         Some(found) => catalog.named_sequence(found),
-        None if name.ends_with("_seq") => catalog.named_sequences().find(|of| of.name == *name),
+        None if name.ends_with("_seq") => {
+            catalog.named_sequences().find(|sequence| sequence.name == *name)
+        }
         None => None,
     };
     meanings(written, path).iter().find_map(find).ok_or_else(|| {

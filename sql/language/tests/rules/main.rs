@@ -33,7 +33,7 @@ fn rules_change_no_answer_and_locks_protect_it() {
     let mut with_rows = 0;
     for seed in seeds() {
         let mut case = Case::new(seed);
-        let answers = all.iter().try_for_each(|(name, of)| case.check_answer(name, *of));
+        let answers = all.iter().try_for_each(|(name, answer)| case.check_answer(name, *answer));
         if let Err(failure) = answers.and_then(|()| case.check_locks()) {
             panic!("{failure}");
         }

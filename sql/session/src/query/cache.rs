@@ -85,10 +85,10 @@ impl Cache {
 
     pub(crate) fn inferred(&self, catalog: &Catalog, declared: &[Field]) -> Option<Inferred> {
         let kept = self.inference.lock();
-        let fits = |of: &&Inference| {
-            of.schema == (catalog.prefix, catalog.since) && of.declared == declared
+        let fits = |known: &&Inference| {
+            known.schema == (catalog.prefix, catalog.since) && known.declared == declared
         };
-        kept.as_ref().filter(fits).map(|of| of.types.clone())
+        kept.as_ref().filter(fits).map(|known| known.types.clone())
     }
 
     pub(crate) fn keep_inferred(&self, catalog: &Catalog, declared: &[Field], types: Inferred) {

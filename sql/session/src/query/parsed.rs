@@ -267,9 +267,9 @@ impl Parsed {
     /// The kind of a change, and its table.
     pub(crate) fn changed_table(&self) -> Option<(Command, &Name)> {
         match self.statement() {
-            Ast::Dml(Dml::Insert(of), _) => Some((Command::Insert, &of.table)),
-            Ast::Dml(Dml::Update(of), _) => Some((Command::Update, &of.table)),
-            Ast::Dml(Dml::Delete(of), _) => Some((Command::Delete, &of.table)),
+            Ast::Dml(Dml::Insert(dml), _) => Some((Command::Insert, &dml.table)),
+            Ast::Dml(Dml::Update(dml), _) => Some((Command::Update, &dml.table)),
+            Ast::Dml(Dml::Delete(dml), _) => Some((Command::Delete, &dml.table)),
             _ => None,
         }
     }
@@ -283,7 +283,7 @@ impl Parsed {
     /// An INTERVAL is given as its text.
     pub fn typed(self: &Arc<Self>, types: &[Field], params: &Params) -> Arc<Parsed> {
         let needed: Vec<Field> =
-            types.iter().filter(|of| Parameters::needs(params, of)).cloned().collect();
+            types.iter().filter(|field| Parameters::needs(params, field)).cloned().collect();
         if needed.is_empty() {
             return self.clone();
         }
@@ -493,8 +493,8 @@ impl Parsed {
         let (Ast::Query(query) | Ast::Explain { query, .. }) = self.statement() else {
             return Err(Error::internal("the statement is not a query"));
         };
-        let bind = |of: Environment<'_>| {
-            let mut bound = bind::query(of, query)?;
+        let bind = |environment: Environment<'_>| {
+            let mut bound = bind::query(environment, query)?;
             if let Some(range) = &self.within {
                 let scan = bound.tree.rel.driving_scan();
                 scan.ok_or_else(|| Error::new(Code::NotAllowed, "the query has no partitions"))?

@@ -153,8 +153,8 @@ impl Stored {
             dialect,
             columns.iter().chain(texts.iter().filter_map(|text| text.target)),
         );
-        let bound = without_tables(&catalog, zone.as_ref(), &NO_PARAMS, |of| {
-            bind::over_rows(of, &given, &[], &values)
+        let bound = without_tables(&catalog, zone.as_ref(), &NO_PARAMS, |environment| {
+            bind::over_rows(environment, &given, &[], &values)
         });
         // A position would refer to the stored text, and not to the statement.
         let (bound, used) = bound.map_err(|error| with_signatures(error).without_position())?;
@@ -228,14 +228,14 @@ pub fn refuse_pending(value: &Value) -> Result<()> {
 /// constant.
 pub(crate) fn constant(
     expr: &Expr,
-    of: &Type,
+    data_type: &Type,
     zone: Option<&Zone>,
     params: &Params,
 ) -> Result<Option<Value>> {
     let rows = [vec![expr.clone()]];
     let bound: Bound =
         match without_tables(&Catalog::empty(Dialect::GoogleSql), zone, params, |environment| {
-            bind::values(environment, &rows, &[bind::Receiver::of(of)])
+            bind::values(environment, &rows, &[bind::Receiver::of(data_type)])
         }) {
             Err(error)
                 if matches!(error.kind(), ErrorKind::UnknownColumn | ErrorKind::UnknownTable) =>
@@ -257,7 +257,7 @@ pub(crate) fn constant(
     let value =
         Program::new(bound, Vec::new(), Settings::default())?.plan.evaluate(inputs)?.concat().pop();
     match (value, zone) {
-        (Some(value), Some(zone)) => zone.fit(value, of).map(Some),
+        (Some(value), Some(zone)) => zone.fit(value, data_type).map(Some),
         (value, _) => Ok(value),
     }
 }

@@ -100,7 +100,8 @@ impl Timeline {
         let catalog = |start, _: Option<&str>| {
             let mut tables = Tables::clone(&last.tables);
             ids.iter().for_each(|id| tables.remove(*id));
-            let by_id = |id| records.get(&id).and_then(|of| of.at(start).or(of.newest()));
+            let by_id =
+                |id| records.get(&id).and_then(|versions| versions.at(start).or(versions.newest()));
             for record in &changed {
                 tables.add(record, (last.prefix, start, &last.time_zone), &by_id)?;
             }

@@ -48,12 +48,12 @@ pub(super) fn typed_column(
         return Ok(ColumnDefinition { identity, ascends: true, not_null: true, ..column });
     }
     let location = position(parser.peek_token().span);
-    let mut of = named(parser, &mut column, extra)?;
+    let mut parsed = named(parser, &mut column, extra)?;
     while parser.consume_tokens(&[Token::LBracket, Token::RBracket]) || eat_all(parser, "ARRAY") {
-        extra.note_extension("this spelling of an array type", &format!("write ARRAY<{of}>"));
-        of = array_of(of).map_err(|error| error.at(location))?;
+        extra.note_extension("this spelling of an array type", &format!("write ARRAY<{parsed}>"));
+        parsed = array_of(parsed).map_err(|error| error.at(location))?;
     }
-    Ok(ColumnDefinition { data_type: of, ..column })
+    Ok(ColumnDefinition { data_type: parsed, ..column })
 }
 
 /// Parses a type without `[]`. Stores its precision, or its protocol buffer name, in `column`.
@@ -71,7 +71,7 @@ fn named(
     let name = word.value.to_uppercase();
     parser.next_token();
     let located = |error: Error| error.at(position(token.span));
-    let of = match &name[..] {
+    let parsed = match &name[..] {
         "BOOL" | "INT64" | "FLOAT32" | "FLOAT64" | "NUMERIC" | "JSON" | "UUID" | "DATE"
         | "TIMESTAMP" => name.parse::<Type>()?,
         "STRING" => Type::String(length(parser)?),
@@ -95,32 +95,32 @@ fn named(
         }
         "TOKENLIST" => Type::TokenList,
         _ => {
-            let of = usual_type(&name).ok_or_else(|| located(unknown(&name)))?;
-            let of = sized(parser, &name, of)?;
-            extra.note_extension(&format!("the type {name}"), &format!("write {of}"));
-            of
+            let parsed = usual_type(&name).ok_or_else(|| located(unknown(&name)))?;
+            let parsed = sized(parser, &name, parsed)?;
+            extra.note_extension(&format!("the type {name}"), &format!("write {parsed}"));
+            parsed
         }
     };
-    if let Some(precision) = precision(parser, of)? {
-        extra.note_extension(&format!("the type {precision}"), &format!("write {of}"));
+    if let Some(precision) = precision(parser, parsed)? {
+        extra.note_extension(&format!("the type {precision}"), &format!("write {parsed}"));
         column.precision = Some(precision);
     }
-    if of == Type::Timestamp
+    if parsed == Type::Timestamp
         && (eat_all(parser, "WITH TIME ZONE") || eat_all(parser, "WITHOUT TIME ZONE"))
     {
         extra.note_extension("TIME ZONE in a type", "write TIMESTAMP");
     }
-    Ok(of)
+    Ok(parsed)
 }
 
 /// Parses the second word and the size of the [`usual_type`] with this name.
-fn sized(parser: &mut Parser<'_>, name: &str, of: Type) -> Result<Type> {
+fn sized(parser: &mut Parser<'_>, name: &str, parsed: Type) -> Result<Type> {
     if name == "DOUBLE" {
         eat(parser, "PRECISION");
     }
     let is_fixed = matches!(name, "CHAR" | "CHARACTER") && !eat(parser, "VARYING");
     let has_size = parser.peek_token().token == Token::LParen;
-    Ok(match of {
+    Ok(match parsed {
         Type::String(_) if has_size => Type::String(length(parser)?),
         Type::String(_) if is_fixed => Type::String(Some(1)),
         Type::Bytes(_) if has_size => Type::Bytes(length(parser)?),
@@ -128,18 +128,18 @@ fn sized(parser: &mut Parser<'_>, name: &str, of: Type) -> Result<Type> {
             parser.next_token();
             let bits = number_in(parser, "a precision", 1..=53)?;
             parser.expect_token(&Token::RParen).map_err(from_parser)?;
-            if u32::from(bits) <= f32::MANTISSA_DIGITS { Type::Float32 } else { of }
+            if u32::from(bits) <= f32::MANTISSA_DIGITS { Type::Float32 } else { parsed }
         }
-        _ => of,
+        _ => parsed,
     })
 }
 
 /// Parses `(10, 2)` after `NUMERIC`, or `(3)` after `TIMESTAMP`.
-fn precision(parser: &mut Parser<'_>, of: Type) -> Result<Option<Precision>> {
-    if !matches!(of, Type::Numeric | Type::Timestamp) || !parser.consume_token(&Token::LParen) {
+fn precision(parser: &mut Parser<'_>, parsed: Type) -> Result<Option<Precision>> {
+    if !matches!(parsed, Type::Numeric | Type::Timestamp) || !parser.consume_token(&Token::LParen) {
         return Ok(None);
     }
-    let precision = if of == Type::Timestamp {
+    let precision = if parsed == Type::Timestamp {
         Precision::Timestamp(number_in(parser, "a precision", 0..=9)?)
     } else {
         let digits = number_in(parser, "a precision", 1..=38)?;

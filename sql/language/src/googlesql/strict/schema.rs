@@ -58,7 +58,9 @@ struct Transition<'c> {
 
 impl Transition<'_> {
     fn check(&self, change: &Change) -> Result<()> {
-        if let Some((spelling, hint)) = change.clauses().and_then(|of| of.extension.as_deref()) {
+        if let Some((spelling, hint)) =
+            change.clauses().and_then(|clauses| clauses.extension.as_deref())
+        {
             return Err(refusal(spelling, hint));
         }
         match change {
@@ -197,7 +199,7 @@ impl Transition<'_> {
             table.definition().column_named(&column.name).filter(|own| own.proto.is_some());
         let data_type = stored.map_or(&column.data_type, |own| &own.data_type);
         let to = bind::Receiver::of(data_type).stored_in(stored);
-        expressions.try_for_each(|of| self.expression(table, of, to.clone()))
+        expressions.try_for_each(|text| self.expression(table, text, to.clone()))
     }
 
     fn constraint(&self, table: &Table, check: &NewCheck) -> Result<()> {
@@ -267,8 +269,9 @@ impl Transition<'_> {
 }
 
 fn check_columns<'n>(table: &Table, names: impl IntoIterator<Item = &'n String>) -> Result<()> {
-    let check =
-        |name: &String| table.columns().iter().try_for_each(|of| check_case(name, &of.name));
+    let check = |name: &String| {
+        table.columns().iter().try_for_each(|column| check_case(name, &column.name))
+    };
     names.into_iter().try_for_each(check)
 }
 

@@ -111,7 +111,7 @@ impl Binder<'_> {
         }
         let is_integer = |operand: &Operand| {
             given(operand)
-                .is_some_and(|of| matches!(of.base(), Some(BaseType::Int2 | BaseType::Int4)))
+                .is_some_and(|given| matches!(given.base(), Some(BaseType::Int2 | BaseType::Int4)))
         };
         if self.environment.postgres.is_some_and(|options| options.has_wide_integers)
             && operands.iter().all(is_integer)
@@ -154,7 +154,8 @@ impl Binder<'_> {
         mut operands: Vec<Operand>,
         row: Option<Type>,
     ) -> Result<Resolved> {
-        if !name.contains("json") && operands.iter().any(|of| super::is_matrix(&of.expr.data_type))
+        if !name.contains("json")
+            && operands.iter().any(|operand| super::is_matrix(&operand.expr.data_type))
         {
             return Err(crate::bind::refusal("an array with several dimensions"));
         }

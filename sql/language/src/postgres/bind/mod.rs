@@ -81,13 +81,13 @@ impl<'b> Binder<'b> {
             .catalog
             .objects
             .iter()
-            .any(|of| matches!(of.kind, ::tables::catalog::ObjectKind::Enum(_)))
+            .any(|object| matches!(object.kind, ::tables::catalog::ObjectKind::Enum(_)))
     }
 
     /// Looks up the name of an enum.
     fn known_type(&mut self, name: TypeName) -> Result<TypeName> {
         let name = name.resolved(self.environment.catalog, self.search_path())?;
-        name.declared.as_enum().into_iter().for_each(|of| self.note_id(of.id));
+        name.declared.as_enum().into_iter().for_each(|labels| self.note_id(labels.id));
         Ok(name)
     }
 
@@ -166,7 +166,7 @@ impl Dialect for Postgres {
         let path = binder.search_path();
         own.map_or_else(|| postgres::relation(catalog, written, path), Ok).or_else(|error| {
             postgres::sequence(catalog, written, path)
-                .map(|of| of.object.name.clone())
+                .map(|sequence| sequence.object.name.clone())
                 .or(Err(error))
         })
     }

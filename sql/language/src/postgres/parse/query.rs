@@ -212,14 +212,15 @@ impl Parser<'_> {
             self.clause("of", |parser| parser.list(|parser| Ok(Some(parser.path()?.into()))))?;
         let options =
             [("nowait", ast::NonBlock::Nowait), ("skip locked", ast::NonBlock::SkipLocked)];
-        let nonblock = options.into_iter().find(|(words, _)| self.eat(words)).map(|(_, of)| of);
+        let nonblock =
+            options.into_iter().find(|(words, _)| self.eat(words)).map(|(_, option)| option);
         self.facts.needs_locks |= is_exclusive || nonblock.is_some();
         self.facts.locks_rows = true;
         let lock_type = if is_exclusive { ast::LockType::Update } else { ast::LockType::Share };
         Ok(names
             .unwrap_or(vec![None])
             .into_iter()
-            .map(|of| ast::LockClause { lock_type, of, nonblock })
+            .map(|table| ast::LockClause { lock_type, of: table, nonblock })
             .collect())
     }
 

@@ -154,9 +154,9 @@ impl VisitorMut for Sharer<'_> {
 /// A query with the columns that a change returns.
 fn returned(change: &Ast) -> Box<Query> {
     let (name, alias, returning) = match change {
-        Ast::Dml(Dml::Insert(of), clauses) => (&of.table, &clauses.alias, &of.returning),
-        Ast::Dml(Dml::Update(of), _) => (&of.table, &of.alias, &of.returning),
-        Ast::Dml(Dml::Delete(of), _) => (&of.table, &of.alias, &of.returning),
+        Ast::Dml(Dml::Insert(dml), clauses) => (&dml.table, &clauses.alias, &dml.returning),
+        Ast::Dml(Dml::Update(dml), _) => (&dml.table, &dml.alias, &dml.returning),
+        Ast::Dml(Dml::Delete(dml), _) => (&dml.table, &dml.alias, &dml.returning),
         _ => return query_of(SetExpr::Select(select_of(Vec::new(), Vec::new()).into())),
     };
     let ident = |name: &str| Ident::with_quote('"', name);

@@ -59,31 +59,32 @@ pub(super) fn is_too_large(operand: &Operand) -> bool {
 /// Binds a literal such as `DATE '2024-01-31'`.
 pub(super) fn typed(typed: &TypedString, zone: Option<&Zone>) -> Result<Operand> {
     let TypedString { data_type, value, uses_odbc_syntax: _ } = typed;
-    let of = types::named(data_type)?;
+    let wanted = types::named(data_type)?;
     let text = value.value.clone().into_string();
     // `ARRAY<INT64> '1'` has one element.
-    if let (Type::Array(_), Some(text)) = (&of, &text) {
+    if let (Type::Array(_), Some(text)) = (&wanted, &text) {
         return Ok(
-            Expr::call(&CAST_TO_TYPE, vec![Expr::literal(&text[..], Type::String)], of).into()
+            Expr::call(&CAST_TO_TYPE, vec![Expr::literal(&text[..], Type::String)], wanted).into()
         );
     }
-    let Some(text) = text.filter(|_| of == Type::Json || is_possible(&Type::String, &of)) else {
-        return Err(Error::type_error(format!("{value} is not a literal of type {of}")));
+    let Some(text) = text.filter(|_| wanted == Type::Json || is_possible(&Type::String, &wanted))
+    else {
+        return Err(Error::type_error(format!("{value} is not a literal of type {wanted}")));
     };
-    let read = match of {
+    let read = match wanted {
         Type::Bool => {
             let text = Expr::literal(text, Type::String);
-            return Ok(Expr::call(&TRUTH, vec![text], of).into());
+            return Ok(Expr::call(&TRUTH, vec![text], wanted).into());
         }
         // A cast would round the number, and does not parse JSON.
-        Type::Numeric | Type::Float32 | Type::Json => strictly(&text, &of),
-        _ => cast(&text.into(), &of, zone),
+        Type::Numeric | Type::Float32 | Type::Json => strictly(&text, &wanted),
+        _ => cast(&text.into(), &wanted, zone),
     };
-    Ok(Expr::literal(read.map_err(|error| error.at(position(value.span)))?, of).into())
+    Ok(Expr::literal(read.map_err(|error| error.at(position(value.span)))?, wanted).into())
 }
 
-fn strictly(text: &str, of: &Type) -> Result<Datum> {
-    Ok(Datum::from(&Value::parse(text, &of.stored())?))
+fn strictly(text: &str, wanted: &Type) -> Result<Datum> {
+    Ok(Datum::from(&Value::parse(text, &wanted.stored())?))
 }
 
 /// Binds the new value of a column. A number literal takes the column's type if that is NUMERIC or
@@ -109,7 +110,7 @@ pub(crate) fn for_column(
 /// Binds a value. If `column` is NUMERIC or FLOAT32, number literals get that type.
 pub(crate) fn adapted(binder: &mut Binder<'_>, expr: &ast::Expr, column: &Type) -> Result<Operand> {
     if let (ast::Expr::Array(array), Type::Array(element)) = (expr, column) {
-        let elements = array.elem.iter().map(|of| adapted(binder, of, element));
+        let elements = array.elem.iter().map(|item| adapted(binder, item, element));
         let elements = elements.collect::<Result<_>>()?;
         return constructors::array_of(elements, binder.zone());
     }
@@ -153,7 +154,7 @@ mod tests {
     use tables::catalog::Catalog;
 
     /// Computes a literal as `INSERT` does for a column of the type `of`.
-    fn read(literal: &str, of: Type) -> Value {
+    fn read(literal: &str, wanted: Type) -> Value {
         let environment = Environment {
             postgres: None,
             catalog: &Catalog::default(),
@@ -165,7 +166,7 @@ mod tests {
             files: None,
         };
         let rows = [vec![generated(literal).expect(literal)]];
-        let bound = bind::values(environment, &rows, &[bind::Receiver::of(of)]).expect(literal);
+        let bound = bind::values(environment, &rows, &[bind::Receiver::of(wanted)]).expect(literal);
         let plan = Arc::new(Plan::new(bound.tree, Settings::default()).expect(literal));
         plan.evaluate(Inputs::default()).expect(literal)[0][0].clone()
     }
@@ -193,8 +194,8 @@ mod tests {
             let literal = Literal(&value).to_string();
             prop_assert!(!literal.contains(char::is_control), "{literal:?}");
             prop_assert!(!literal.contains(":{"), "{literal}");
-            let of = value.type_of().as_ref().map_or(Type::String, Type::from);
-            prop_assert_eq!(read(&literal, of), value);
+            let wanted = value.type_of().as_ref().map_or(Type::String, Type::from);
+            prop_assert_eq!(read(&literal, wanted), value);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What the shell does about the habits of other databases.
+//! What the shell does about the spellings of other databases.
 
 use crate::support::Universe;
 
