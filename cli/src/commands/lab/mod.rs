@@ -96,8 +96,8 @@ The exit code is 1 when a result differs from the expected one, 2 when a paramet
 invalid, and 130 after Ctrl-C, which leaves no incomplete file.";
 
 const AFTER_HELP_FIND: &str = "\
-`offset` and `drift` mean the clocks to which the file gives that key, or else the clock of n1. Both
-signs are tried. The result is exact to 1 %.
+`offset` and `drift` mean the clocks to which the file gives that key, or else the first of three
+leaders that has a threshold. Both signs are tried. The result is exact to 1 %.
 
 Examples:
   meridian lab find mine.toml                               the offset of one clock

@@ -1,4 +1,4 @@
-//! Checks the manual as a whole: the length of the guide, the index, links to headings, and the
+//! Checks the manual as a whole: the length of its parts, the index, links to headings, and the
 //! source files that pages name.
 
 use std::path::Path;
@@ -8,19 +8,24 @@ use anyhow::{Result, ensure};
 use super::{code, documents, read};
 use crate::support::repository;
 
-/// A new user should be able to read the whole guide. Details belong in the reference.
-const GUIDE_WORDS_MAX: usize = 15_000;
+/// The most words in each part. A new page must fit, or repetition must go.
+const WORDS_MAX: [(&str, usize); 5] = [
+    ("start", 1_960),
+    ("use", 7_350),
+    ("operate", 15_590),
+    ("reference", 48_290),
+    ("internals", 32_470),
+];
 
 #[test]
-fn the_guide_is_short() -> Result<()> {
-    let mut words = 0;
-    let is_of_guide =
-        |path: &&String| path.starts_with("docs/start/") || path.starts_with("docs/use/");
-    for path in documents()?.iter().filter(is_of_guide) {
-        words += read(path)?.split_whitespace().count();
+fn each_part_is_short() -> Result<()> {
+    for (part, words_max) in WORDS_MAX {
+        let mut words = 0;
+        for path in documents()?.iter().filter(|path| path.starts_with(&format!("docs/{part}/"))) {
+            words += read(path)?.split_whitespace().count();
+        }
+        ensure!((1..=words_max).contains(&words), "{part} has {words} words, not 1 to {words_max}");
     }
-    ensure!(words > 0, "the guide has no pages");
-    ensure!(words <= GUIDE_WORDS_MAX, "the guide has {words} words, more than {GUIDE_WORDS_MAX}");
     Ok(())
 }
 
