@@ -417,7 +417,7 @@ fn a_first_sheet_is_skipped_only_if_it_holds_no_table() {
         document.read(&format).expect("it reads").description
     };
     let (table, notes) = (&["id|name", "1|Ada"][..], &["Read me", "Prices are in euros."][..]);
-    for first in [notes, &["Report"], &[]] {
+    for first in [notes, &["Report"], &["Made by Ada", "Made on Monday"], &[]] {
         let found = read(first, table);
         assert!(
             found.starts_with("sheet A is skipped, because it holds no table; sheet B"),

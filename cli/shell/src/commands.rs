@@ -128,6 +128,7 @@ impl Shell {
     }
 
     async fn describe(&mut self, command: &str, argument: &str) -> Result<(), ShellError> {
+        let tables = describe::tables(self.database.dialect());
         let list = match command {
             "\\df" => {
                 let (headings, rows) = describe::functions(argument, self.database.dialect());
@@ -136,7 +137,7 @@ impl Shell {
             "\\l" => "SHOW DATABASES",
             "\\di" => "SHOW INDEXES",
             "\\dv" => describe::VIEWS,
-            "\\d+" => describe::TABLES,
+            "\\d+" => &tables,
             _ => "SHOW TABLES",
         };
         match command {

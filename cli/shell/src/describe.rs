@@ -10,20 +10,27 @@ use sql::{Database, Error};
 use std::sync::Arc;
 
 /// `\d+`: all tables, with their column and index counts.
-pub const TABLES: &str = "\
-SELECT t.table_name AS `table`, t.parent_table_name AS parent,
+pub fn tables(dialect: Dialect) -> String {
+    let table = dialect.quoted("table");
+    format!(
+        "\
+SELECT t.table_name AS {table}, t.parent_table_name AS parent,
   (SELECT COUNT(*) FROM information_schema.columns AS c
    WHERE c.table_schema = t.table_schema AND c.table_name = t.table_name) AS columns,
   (SELECT COUNT(*) FROM information_schema.indexes AS i
    WHERE i.table_schema = t.table_schema AND i.table_name = t.table_name
      AND i.index_type = 'INDEX') AS indexes
 FROM information_schema.tables AS t
-WHERE t.table_type = 'BASE TABLE' AND t.table_schema NOT IN ('INFORMATION_SCHEMA', 'SPANNER_SYS')
-ORDER BY t.table_schema, t.table_name";
+WHERE t.table_type = 'BASE TABLE'
+  AND LOWER(t.table_schema) NOT IN ('information_schema', 'spanner_sys', 'pg_catalog')
+ORDER BY t.table_schema, t.table_name"
+    )
+}
 
 /// `\dv`: the views.
 pub const VIEWS: &str = "\
 SELECT table_name AS view, view_definition AS definition FROM information_schema.views
+WHERE table_schema NOT IN ('information_schema', 'pg_catalog')
 ORDER BY table_schema, table_name";
 
 /// `\df`: returns a row for each function that has `part` in its name.

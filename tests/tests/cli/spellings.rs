@@ -31,3 +31,12 @@ fn the_shell_counts_the_values_that_became_null() {
         ended.stderr
     );
 }
+
+#[test]
+fn the_lists_of_tables_and_views_work_in_postgresqls_dialect() {
+    let script = "CREATE DATABASE p DIALECT POSTGRESQL; USE p; CREATE TABLE t (id int PRIMARY KEY);
+        CREATE VIEW v AS SELECT 1;\n\\format csv\n\\d+\n\\dv";
+    let printed = Universe::new(1).sql(script).ok();
+    let names: Vec<&str> = printed.lines().filter_map(|line| line.split(',').next()).collect();
+    assert_eq!(names, ["table", "t", "view", "v"], "{printed}");
+}

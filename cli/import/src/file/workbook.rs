@@ -21,9 +21,8 @@ const SERIALS: Range<f64> = -693_593.0..2_958_466.0;
 /// The serial number of 1904-01-01, from which some workbooks count instead.
 const SERIAL_OF_1904: f64 = 1_462.0;
 
-/// Notes have at most this many lines, and half of them have this many words.
+/// Notes have at most this many lines.
 const NOTE_LINES_MAX: usize = 20;
-const SENTENCE_WORDS: usize = 4;
 
 /// A sheet as CSV.
 pub struct Sheet {
@@ -82,7 +81,7 @@ impl Workbook {
         let mut cells = self.file.worksheet_cells_reader(name).map_err(damaged)?;
         let mut out = BufWriter::new(tempfile::tempfile().map_err(unreadable)?);
         let mut last: Option<(u32, u32)> = None;
-        let (mut width, mut values, mut sentences, mut has_pair) = (0, 0, 0, false);
+        let (mut width, mut words, mut has_pair) = (0, Vec::new(), false);
         while let Some(cell) = cells.next_cell_with_formula().map_err(damaged)? {
             let (row, column) = cell.pos;
             if let (DataRef::Empty, Some(formula)) = (&cell.value, &cell.formula)
@@ -100,9 +99,8 @@ impl Workbook {
                 return Err(format!("sheet {name} cannot be read: a cell has an invalid position"));
             }
             has_pair |= last.is_some_and(|(last_row, _)| last_row == row);
-            values += 1;
-            if values <= NOTE_LINES_MAX && text.split_whitespace().count() >= SENTENCE_WORDS {
-                sentences += 1;
+            if words.len() <= NOTE_LINES_MAX {
+                words.push(text.split_whitespace().count());
             }
             let (last_row, last_column) = last.replace((row, column)).unwrap_or((0, 0));
             width = width.max(column as usize + 1);
@@ -112,9 +110,15 @@ impl Workbook {
         }
         writeln!(out).map_err(unreadable)?;
         let text = out.into_inner().map_err(|error| unreadable(error.into_error()))?;
-        let is_note = values == 1 || values <= NOTE_LINES_MAX && 2 * sentences >= values;
-        Ok(last.map(|_| Sheet { text, width, holds_table: has_pair || !is_note }))
+        Ok(last.map(|_| Sheet { text, width, holds_table: has_pair || !is_note(&words) }))
     }
+}
+
+/// Whether lines with these numbers of words are a title or sentences, and not a column.
+fn is_note(words: &[usize]) -> bool {
+    let with = |least: usize| words.iter().filter(|count| **count >= least).count();
+    let lines = words.len();
+    lines == 1 || lines <= NOTE_LINES_MAX && (with(3) == lines || 2 * with(4) >= lines)
 }
 
 /// Spells a cell for CSV. Returns `None` if it is empty.
