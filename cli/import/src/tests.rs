@@ -398,6 +398,15 @@ fn a_line_with_a_hash_is_a_comment_only_if_it_has_other_cells() {
     }
 }
 
+#[test]
+fn rows_that_begin_with_a_hash_are_never_comments() {
+    let found = |file: &str| texts(file.as_bytes(), PERSON, &Format::default()).join("\n");
+    let damaged = found("name,id\n#a,1\n# note\n#b,c,2\n");
+    assert!(damaged.starts_with("1|#a\nfile, line 4: 3 cells"), "{damaged}");
+    let footer = found("#name,id\n#a,1\n#b,2\nMade by Ada, in Rome, today\nPage 1, of 1, end\n");
+    assert!(footer.starts_with("1|#a\n2|#b\nfile, line 4: 3 cells"), "{footer}");
+}
+
 /// Returns a workbook whose cells are texts, with `|` between those of a row.
 fn workbook(sheets: &[(&str, &[&str])]) -> Vec<u8> {
     let mut workbook = rust_xlsxwriter::Workbook::new();

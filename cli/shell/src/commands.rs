@@ -270,7 +270,7 @@ impl Shell {
                         settings.set_output(None);
                         Ok(())
                     }
-                    path => open(path, private_files::create_file)
+                    path => open(note_format(path, settings.format()), private_files::create_file)
                         .map(|file| settings.set_output(Some(Arc::new(file)))),
                 },
                 _ => Err(format!("unknown command {command}; \\? lists all commands")),
@@ -298,7 +298,8 @@ impl Shell {
             settings.set_vertical("on").map_err(ShellError::command)?;
         }
         if !argument.is_empty() {
-            let file = open(argument, private_files::open_or_create);
+            let file =
+                open(note_format(argument, settings.format()), private_files::open_or_create);
             settings.replace_output(file.map_err(ShellError::command)?);
         }
         self.statement_with(&statement, settings).await
@@ -406,22 +407,11 @@ impl Shell {
         table: Option<String>,
         path: &str,
     ) -> Result<(), ShellError> {
-        let ending = Path::new(path).extension().and_then(|ending| ending.to_str());
-        let format = match ending.unwrap_or_default().to_lowercase().as_str() {
-            "csv" => RowFormat::Csv,
-            "json" | "jsonl" | "ndjson" => RowFormat::Json,
-            "tsv" => RowFormat::Tsv,
-            "xlsx" => RowFormat::Xlsx,
-            "parquet" => RowFormat::Parquet,
-            "md" => RowFormat::Markdown,
-            "sql" => RowFormat::Insert,
-            _ => {
-                let message = format!(
-                    "{path}: name the file .csv, .tsv, .xlsx, .json, .parquet, .md or .sql"
-                );
-                return Err(ShellError::command(message));
-            }
-        };
+        let format = format_of(path).ok_or_else(|| {
+            ShellError::command(format!(
+                "{path}: name the file .csv, .tsv, .xlsx, .json, .parquet, .md or .sql"
+            ))
+        })?;
         let mut settings = self.settings.for_export(format, table);
         let file = open(path, private_files::open_or_create);
         settings.replace_output(file.map_err(ShellError::command)?);
@@ -453,6 +443,31 @@ fn print_table(
     rows.into_iter().try_for_each(|row| printer.row(row))?;
     printer.end()?;
     writeln!(out)
+}
+
+/// Points out a file whose name promises another format than it gets. Returns the path.
+fn note_format(path: &str, format: RowFormat) -> &str {
+    if format_of(unquoted(path))
+        .is_some_and(|named| named != format && (named.is_binary() || named == RowFormat::Tsv))
+    {
+        eprintln!(
+            "meridian: note: {path} gets the current \\format; only \\copy follows the name of a file"
+        );
+    }
+    path
+}
+
+fn format_of(path: &str) -> Option<RowFormat> {
+    Some(match &Path::new(path).extension()?.to_str()?.to_lowercase()[..] {
+        "csv" => RowFormat::Csv,
+        "tsv" => RowFormat::Tsv,
+        "xlsx" => RowFormat::Xlsx,
+        "json" | "jsonl" | "ndjson" => RowFormat::Json,
+        "parquet" => RowFormat::Parquet,
+        "md" => RowFormat::Markdown,
+        "sql" => RowFormat::Insert,
+        _ => return None,
+    })
 }
 
 fn open(path: &str, how: fn(&Path) -> io::Result<File>) -> Result<File, String> {

@@ -1,7 +1,7 @@
 //! The files that one statement reads with `FROM 'sales.csv'`.
 
-use sql::Error;
 use sql::internal::{FileTable, Files};
+use sql::{Code, Error, ErrorKind};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::runtime::Handle;
@@ -16,6 +16,18 @@ pub struct StatementFiles {
 impl StatementFiles {
     pub fn new() -> StatementFiles {
         StatementFiles { runtime: Handle::current(), read: Mutex::default() }
+    }
+
+    /// Adds the hints that only the owner of the files can give.
+    pub fn explain(&self, error: Error) -> Error {
+        let names_file = error.table().is_some_and(|name| std::path::Path::new(name).is_file());
+        if error.code() == Code::UnknownTableInView && names_file {
+            error.with_hint("a view cannot read a file; store its rows with CREATE TABLE … AS")
+        } else if error.kind() == ErrorKind::Type && error.hint().is_none() && self.is_used() {
+            error.with_hint("the types of a file are guesses; write a CAST, or load a table with \\copy TABLE from FILE")
+        } else {
+            error
+        }
     }
 }
 

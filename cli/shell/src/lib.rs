@@ -371,7 +371,8 @@ async fn print_result(
         .then(|| QueryProgress::start(session.database().clone()));
     let parsed =
         session.database().parse(sql).map_err(|error| ShellError::statement(&error, sql))?;
-    let parsed = parsed.with_files(Arc::new(files::StatementFiles::new()));
+    let files = Arc::new(files::StatementFiles::new());
+    let parsed = parsed.with_files(files.clone());
     if let Some(key) = session.database().forgotten_key(&parsed).await {
         return Err(ShellError::command(format!(
             "the insert leaves out the key `{key}`, which has no default\nHint: give it a value, or declare it as SERIAL to number the rows"
@@ -383,8 +384,7 @@ async fn print_result(
     session.watch_moves(None);
     session.watch_jobs(None);
     view.jobs.end();
-    let mut result = executed.map_err(|error| ShellError::statement(&error, sql))?;
-    settings.drop_old_content()?;
+    let mut result = executed.map_err(|error| ShellError::statement(&files.explain(error), sql))?;
     if !result.columns.is_empty() {
         settings.claim_output().map_err(ShellError::command)?;
     }
@@ -412,6 +412,7 @@ async fn print_result(
     // Ignore write errors if the user has quit the pager, because they are expected in that case.
     if !screen.is_closed() {
         remarked?;
+        screen.drop_old_content()?;
         screen.finish()?;
     }
     Ok(rows.map(|rows| Printed { rows, first_cell }))

@@ -23,7 +23,8 @@ pub struct Settings {
     pub output: Option<Arc<File>>,
     /// Whether the output has a binary file already.
     has_binary: Arc<AtomicBool>,
-    has_old_content: bool,
+    /// Whether the file must be emptied before its first byte.
+    pub has_old_content: bool,
 }
 
 impl Settings {
@@ -52,18 +53,10 @@ impl Settings {
         self.has_binary = Arc::default();
     }
 
-    /// Sends the result of one statement to a file. The statement may still read the old content.
+    /// Sends the result of one statement to a file. The old content stays until then.
     pub fn replace_output(&mut self, file: File) {
         self.set_output(Some(Arc::new(file)));
         self.has_old_content = true;
-    }
-
-    /// Empties the file of [`replace_output`](Self::replace_output).
-    pub fn drop_old_content(&self) -> io::Result<()> {
-        match &self.output {
-            Some(file) if self.has_old_content && file.metadata()?.is_file() => file.set_len(0),
-            _ => Ok(()),
-        }
     }
 
     /// Checks that the output can take one more result.

@@ -1,11 +1,13 @@
 //! `\summarize`: counts, the range and a histogram of each column, from one scan in bounded memory.
 
 use super::ShellError;
+use super::files::StatementFiles;
 use meridian_command::interrupt::ctrl_c;
 use meridian_command::output::Heading;
 use sql::{Error, Row, Session, Type, Value};
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
+use std::sync::Arc;
 
 /// Distinct values are counted up to this number.
 const DISTINCT_MAX: usize = 10_000;
@@ -44,7 +46,8 @@ pub async fn of(session: &mut Session, source: &str) -> Result<Vec<Row>, ShellEr
 }
 
 async fn scan(session: &mut Session, query: &str) -> Result<Vec<Row>, Error> {
-    let mut result = session.execute(query).await?;
+    let parsed = session.database().parse(query)?.with_files(Arc::new(StatementFiles::new()));
+    let mut result = session.run_parsed(&parsed, &sql::internal::NO_PARAMS).await?;
     let mut summaries = vec![Summary::default(); result.columns.len()];
     while let Some(batch) = result.next_batch().await? {
         for row in batch {
@@ -156,6 +159,7 @@ fn position(value: &Value) -> Option<f64> {
         Value::Float64(number) => *number,
         Value::Float32(number) => f64::from(*number),
         Value::Numeric(units) => *units as f64,
+        Value::Decimal(_) => value.to_string().parse().ok()?,
         Value::Date(days) => f64::from(*days),
         Value::Timestamp(at) => at.micros as f64,
         _ => return None,

@@ -41,7 +41,10 @@ pub mod details {
     #[doc(no_inline)]
     pub use crate::Faults;
     #[doc(no_inline)]
-    pub use crate::{CommitReceipt, Pending, ToValue, TransactionBuilder};
+    pub use crate::{
+        ChangeBatch, CommitReceipt, Field, Pending, RowChange, Timestamp, ToValue,
+        TransactionBuilder, Type, Value, Watch,
+    };
 }
 
 mod sealed {

@@ -27,10 +27,10 @@ fn openpyxl_reads_the_types_and_finds_no_formula() {
     ];
     let (values, expected): (Vec<&str>, Vec<&str>) = cells.into_iter().unzip();
     export(&format!("SELECT 1 AS `=a`, {}", values.join(", "))).ok();
-    // An invalid statement leaves the file as it is.
+    // An export that fails leaves the file as it is.
+    export("SELECT REPEAT('x', 40000) AS long").fails(&["row 1, column `long`"]);
     export("SELECT nothing").fails(&["nothing"]);
     let read = run(client("", "python3", "workbook.py").arg(folder.path().join("out.xlsx"))).ok();
     assert!(read.starts_with("s:=a|"), "{read}");
     assert_eq!(read.lines().nth(1), Some(&format!("n:1|{}", expected.join("|"))[..]));
-    export("SELECT REPEAT('x', 40000) AS long").fails(&["row 1, column `long`"]);
 }

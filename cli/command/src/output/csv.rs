@@ -37,10 +37,16 @@ pub fn write_row(out: &mut dyn Write, row: &[Value], reader: Reader) -> io::Resu
 fn is_finite_number(value: &Value) -> bool {
     match value {
         Value::Int64(_) | Value::Numeric(_) => true,
+        Value::Decimal(_) => value.to_string().parse().is_ok_and(f64::is_finite),
         Value::Float64(float) => float.is_finite(),
         Value::Float32(float) => float.is_finite(),
         _ => false,
     }
+}
+
+/// Whether a spreadsheet's cell for a value begins with an added apostrophe.
+pub fn is_guarded(value: &Value) -> bool {
+    matches!(value, Value::String(text) if as_text(text.clone(), Reader::Tabs).len() > text.len())
 }
 
 /// For a spreadsheet, puts an apostrophe before text that could be read as a formula. Spreadsheets

@@ -108,6 +108,7 @@ pub struct Printer<'w> {
     inserts: Inserts,
     parquet: Option<Parquet>,
     workbook: Option<Workbook>,
+    has_apostrophes: bool,
     rows: u64,
 }
 
@@ -152,6 +153,7 @@ impl<'w> Printer<'w> {
             inserts,
             parquet,
             workbook,
+            has_apostrophes: false,
             rows: 0,
         })
     }
@@ -165,7 +167,15 @@ impl<'w> Printer<'w> {
         match self.style.format {
             RowFormat::Csv => csv::write_row(self.out, &row, Reader::Exact),
             RowFormat::Spreadsheet => csv::write_row(self.out, &row, Reader::Spreadsheet),
-            RowFormat::Tsv => csv::write_row(self.out, &row, Reader::Tabs),
+            RowFormat::Tsv => {
+                if !self.has_apostrophes && row.iter().any(csv::is_guarded) {
+                    self.has_apostrophes = true;
+                    eprintln!(
+                        "meridian: note: in TSV, an apostrophe keeps texts such as =1 and -x from being formulas; CSV and xlsx keep them unchanged"
+                    );
+                }
+                csv::write_row(self.out, &row, Reader::Tabs)
+            }
             RowFormat::Xlsx => self.workbook.as_mut().map_or(Ok(()), |file| file.row(&row)),
             RowFormat::Json => json::write_row(self.out, &self.headings, &row),
             RowFormat::Markdown => markdown::write_row(self.out, &row, &self.style.null),

@@ -95,6 +95,14 @@ fn of_header(
             columns.push(NewColumn { name: name.clone(), synonym, declared: None, is_unnamed });
         }
     }
+    let skipped = Remarks::default();
+    if !format.header && !format.no_header && first.raw.starts_with("# ") {
+        let option = format!("--skip-lines {} skips it as a comment", first.line);
+        skipped.add(
+            &format!("read as the header, because it has the cells of a row; {option}"),
+            first.line,
+        );
+    }
     format.map.clear();
     format.header = !format.no_header;
     format.skip_lines = first.line - 1;
@@ -110,7 +118,6 @@ fn of_header(
             shortened(title.raw.trim_end())
         )
     });
-    let skipped = Remarks::default();
     comments
         .into_iter()
         .filter(|line| *line < first.line)

@@ -1,7 +1,7 @@
 //! The rows of CSV and of sheets. Tells rows from the other lines that such files have.
 
 use super::cells::{Cell, Kind, shortened};
-use super::layout::{COMMENT, Layout, recognise};
+use super::layout::{COMMENT, Layout, has_hash_in_cell, recognise};
 use super::records::{BadLine, NoRecord, Record, Records};
 use super::rows::{Input, RawRow, ReadError, RejectedRow, Remarks};
 use crate::columns::{Columns, Matched};
@@ -23,6 +23,8 @@ pub struct DelimitedRows {
     doubts_quotes: bool,
     /// The line breaks inside the cells of a sheet so far. They do not start a row.
     breaks: u64,
+    /// Whether a row has begun with `#`.
+    has_hashes: bool,
 }
 
 impl DelimitedRows {
@@ -52,6 +54,7 @@ impl DelimitedRows {
             is_sheet,
             doubts_quotes: layout.dialect.delimiter == b'\t' && format.quote.is_none(),
             breaks: layout.header.as_ref().map_or(0, Record::breaks),
+            has_hashes: false,
             layout,
         };
         if !format.header {
@@ -144,10 +147,11 @@ impl DelimitedRows {
             let has_more =
                 found > width && record.cells.iter().skip(width).any(|cell| !cell.is_blank());
             let has_other_cells = found < width || has_more;
-            if has_other_cells && record.breaks() == 0 && record.raw.starts_with('#') {
+            if has_other_cells && record.breaks() == 0 && self.may_be_comment(&record.raw) {
                 remarks.add(COMMENT, record.line);
                 continue;
             }
+            self.has_hashes |= !has_other_cells && has_hash_in_cell(&record.raw);
             if self.repeats_header(&record, remarks)? {
                 continue;
             }
@@ -167,10 +171,15 @@ impl DelimitedRows {
         }
     }
 
+    /// Among rows that begin like it, a line with other cells is a damaged row.
+    fn may_be_comment(&self, line: &str) -> bool {
+        line.starts_with('#') && !(self.has_hashes && has_hash_in_cell(line))
+    }
+
     /// Whether a line that cannot be split into cells is a comment.
     fn is_comment(&self, line: &str) -> bool {
         let cells = line.split(char::from(self.layout.dialect.delimiter)).count();
-        line.starts_with('#') && cells < self.matched.column_indexes.len()
+        self.may_be_comment(line) && cells < self.matched.column_indexes.len()
     }
 
     /// Gives a sheet's row its number, the kinds of its cells, and the empty cells at its end.

@@ -112,9 +112,23 @@ impl Head {
                         && Some(width) < usual
                         && rows.iter().all(|row| row.iter().skip(width).all(Cell::is_blank))
             };
+            let width = |line: &Line| {
+                first_record(std::slice::from_ref(line), dialect)
+                    .unwrap_or_default()
+                    .cells
+                    .spans
+                    .len()
+            };
+            // If the rows themselves begin with `#`, the other lines are only a footer.
+            let are_rows = |pair: &[Line]| {
+                pair.iter().all(|line| has_hash_in_cell(&line.text))
+                    && width(&pair[0]) > 1
+                    && width(&pair[0]) == width(&pair[1])
+            };
+            let has_rows = leading.last_chunk::<2>().is_some_and(|pair| are_rows(pair))
+                || usual.is_none_or(|usual| count(&usual) < 2);
             leading.retain(|line| {
-                let record = first_record(std::slice::from_ref(line), dialect).unwrap_or_default();
-                let is_comment = line.text.starts_with('#') && !fits(record.cells.spans.len());
+                let is_comment = line.text.starts_with('#') && !has_rows && !fits(width(line));
                 self.comments.extend(is_comment.then_some(line.number));
                 !is_comment
             });
@@ -204,6 +218,11 @@ impl Head {
         let delimiter = if is_given { self.dialects[0].delimiter } else { NO_DELIMITER };
         best.map_or(Dialect { delimiter, quote, ..self.dialects[0] }, |(_, dialect)| dialect)
     }
+}
+
+/// Whether a line begins as an order number or a colour does: `#1001`.
+pub fn has_hash_in_cell(line: &str) -> bool {
+    line.strip_prefix('#').is_some_and(|rest| rest.starts_with(char::is_alphanumeric))
 }
 
 fn first_record(lines: &[Line], dialect: Dialect) -> Result<Record, String> {

@@ -166,8 +166,9 @@ fn words(names: &Names, symbols: &BTreeSet<Symbol>, word: &str, line: &str) -> V
     let is_lower = !word.is_empty() && word.chars().all(|c| !c.is_uppercase());
     let cased = |word: &str| if is_lower { word.to_lowercase() } else { word.to_uppercase() };
     let mut others = Vec::new();
-    if has_column && symbols.contains(&Symbol::Function) && !word.is_empty() {
-        let functions = help::functions(names.dialect);
+    if symbols.contains(&Symbol::Function) && !word.is_empty() {
+        let mut functions = help::functions(names.dialect);
+        functions.retain(|function| has_column || function.returns_rows);
         others.extend(functions.iter().map(|function| format!("{}(", cased(function.name))));
     }
     others.extend(symbols.iter().filter_map(|symbol| match symbol {

@@ -96,6 +96,7 @@ pub struct Function {
     /// The name with its arguments.
     pub call: String,
     pub types: String,
+    pub returns_rows: bool,
     /// What it returns. PostgreSQL's manual describes the functions of that dialect.
     pub result: Option<&'static str>,
 }
@@ -105,12 +106,14 @@ pub fn functions(dialect: Dialect) -> Vec<Function> {
         name: function.name,
         call: format!("{}({})", function.name, function.arguments),
         types: function.signatures().join("; "),
+        returns_rows: function.name == "GENERATE_SERIES",
         result: Some(function.help),
     };
     let of_postgres = |(name, types): (&'static str, Vec<String>)| Function {
         name,
         call: name.to_owned(),
         types: types.join("; "),
+        returns_rows: sql::postgres::returns_rows(name),
         result: None,
     };
     match dialect {

@@ -39,6 +39,11 @@ pub fn functions() -> BTreeMap<&'static str, Vec<String>> {
     undeclared.chain(names().filter(is_written).map(declared)).collect()
 }
 
+/// Whether a function can stand for a table.
+pub fn returns_rows(name: &str) -> bool {
+    signatures(name).iter().any(|signature| signature.is_set)
+}
+
 fn types(signature: &Signature) -> String {
     let is_aggregate = matches!(signature.implementation, Implementation::Aggregate(_));
     let mut text = String::from(if is_aggregate { "aggregate (" } else { "(" });

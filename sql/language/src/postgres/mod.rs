@@ -14,7 +14,7 @@ pub(crate) mod strict;
 pub mod texts;
 mod views;
 
-pub use functions::functions;
+pub use functions::{functions, returns_rows};
 pub use views::{catalog_view, catalog_views};
 
 use tables::catalog::clauses::NamedSequence;

@@ -22,7 +22,7 @@ mod state;
 mod statements;
 mod transcript;
 
-pub use language::postgres::functions;
+pub use language::postgres::{functions, returns_rows};
 pub use messages::{Client, Column, Formats, Reply, Request, Status, Target};
 pub use report::Report;
 pub use settings::isolation_level;

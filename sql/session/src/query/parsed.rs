@@ -19,6 +19,7 @@ use crate::system;
 use engine::Settings;
 use language::bind::{self, Bound, Declared, Environment, Files, Parameters, parameter_name};
 use language::googlesql::parse::written;
+use language::postgres::parse::Ddl;
 use proto::KeyRange;
 use scalar::Zone;
 use sqlparser::ast::{self, Expr, SelectItem, SetExpr};
@@ -207,7 +208,14 @@ impl Parsed {
 
     /// Returns the same statement for one run that may read these files.
     pub fn with_files(&self, files: Arc<dyn Files>) -> Parsed {
-        Parsed { files: Some(files), programs: self.programs.clone(), ..self.uncached() }
+        // A materialized view keeps its query, as other views do.
+        let is_kept =
+            matches!(self.postgres_ddl(), Some(Ddl::CreateTableAs { materialized: Some(_), .. }));
+        Parsed {
+            files: Some(files).filter(|_| !is_kept),
+            programs: self.programs.clone(),
+            ..self.uncached()
+        }
     }
 
     /// Returns the same statement for other settings of the planner.

@@ -38,6 +38,10 @@ fn a_file_joins_fills_tables_and_stores_nothing() {
         fails("CREATE VIEW v AS SELECT region FROM 'sales.csv'", "cannot read a file");
         fails("SELECT * FROM 'none.csv'", "none.csv: No such file");
     }
+    let kept = "CREATE MATERIALIZED VIEW v AS SELECT * FROM 'sales.csv'";
+    script(folder.path(), &[&POSTGRES[..], &[kept]].concat()).fails(&["only a query or a change"]);
+    let summary = script(folder.path(), &["\\summarize 'sales.csv'"]).ok();
+    assert!(summary.contains("amount,FLOAT64,3,0,3,1.5,3,"), "{summary}");
 }
 
 #[test]

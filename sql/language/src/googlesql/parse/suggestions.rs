@@ -12,8 +12,8 @@ const FIRST_WORDS: &str = "ABORT ALTER ANALYZE BEGIN CANCEL COMMIT CREATE DELETE
     SHOW START TRUNCATE UPDATE USE WITH";
 
 /// The hint for a query that names a file.
-pub const FROM_FILE: &str = "meridian sql reads a file whose name is a string: FROM 'sales.csv'; \
-    for other clients, load it with meridian import";
+pub const FROM_FILE: &str = "only a query or a change in meridian sql reads a file, as in \
+    FROM 'sales.csv'; meridian import --create makes a table of it";
 
 /// The first words of a statement, words at the place of its error, and a hint. `*` is any part,
 /// and `'` any string.
