@@ -75,6 +75,10 @@ proto::faults! {
         CANCEL_ASSUMED "cancel-assumed" "X24",
         /// With snapshot isolation, a write replaces a row that is newer than the snapshot.
         NEWER_ROW_ACCEPTED "newer-row-accepted" "X29",
+        /// An optimistic transaction commits without checking the keys that it has read.
+        KEYS_NOT_VALIDATED "keys-not-validated" "X33",
+        /// The same for its ranges.
+        RANGES_NOT_VALIDATED "ranges-not-validated" "X33",
     }
     Schema {
         /// A move hands over a copy with rows that were cleared meanwhile.

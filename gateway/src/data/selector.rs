@@ -4,8 +4,10 @@ use super::results::Resume;
 use crate::convert;
 use crate::convert::failure::{self, Request};
 use crate::gateway::{Gateway, Session};
+use crate::session::transactions::Reading;
 use crate::session::transactions::{OpenTransaction, is_read_write};
 use bytes::{Buf, BufMut, Bytes};
+use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_options::read_write::ReadLockMode;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_options::{
     IsolationLevel, Mode, ReadOnly, read_only::TimestampBound as Wanted,
 };
@@ -207,16 +209,18 @@ async fn begin_read_write(
     let level = IsolationLevel::try_from(options.isolation_level)
         .map_err(|_| failure::invalid("The isolation level does not exist"))?;
     let is_repeatable_read = level == IsolationLevel::RepeatableRead;
-    let previous = match &options.mode {
-        Some(Mode::ReadWrite(mode)) => mode.multiplexed_session_previous_transaction_id.clone(),
-        _ => Bytes::new(),
+    let (previous, locks) = match &options.mode {
+        Some(Mode::ReadWrite(mode)) => {
+            (mode.multiplexed_session_previous_transaction_id.clone(), mode.read_lock_mode())
+        }
+        _ => Default::default(),
     };
     let begun = gateway.transactions.begin(
         &gateway.ambient,
         &session.database,
         &previous,
         session.regular.as_deref(),
-        is_repeatable_read,
+        Reading { is_repeatable_read, is_optimistic: locks == ReadLockMode::Optimistic },
     );
     let open = begun.await?;
     open.is_excluded.store(options.exclude_txn_from_change_streams, Ordering::Relaxed);

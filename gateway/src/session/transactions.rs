@@ -84,6 +84,13 @@ pub(crate) struct Transactions {
 /// The results of recent commits and their databases, keyed by transaction number.
 type Commits = Mutex<BTreeMap<u64, (Timestamp, Prefix, Committed)>>;
 
+/// How a read-write transaction has asked to read.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Reading {
+    pub is_repeatable_read: bool,
+    pub is_optimistic: bool,
+}
+
 /// A client's read-write transaction.
 pub(crate) struct OpenTransaction {
     /// The id that clients send.
@@ -92,7 +99,7 @@ pub(crate) struct OpenTransaction {
     pub age: Age,
     /// Whether change streams may leave the transaction out.
     pub is_excluded: AtomicBool,
-    is_repeatable_read: bool,
+    reading: Reading,
     number: u64,
     /// The transaction, for keep-alives and rollbacks. `None` once it has ended.
     alive: Mutex<Option<ReadWrite>>,
@@ -168,7 +175,7 @@ impl Transactions {
         database: &Arc<Database>,
         previous: &Bytes,
         session: Option<&str>,
-        is_repeatable_read: bool,
+        reading: Reading,
     ) -> Result<Arc<OpenTransaction>, Status> {
         if self.is_stopping.load(Ordering::Relaxed) {
             return Err(crate::stop::stopping());
@@ -190,8 +197,8 @@ impl Transactions {
         {
             earlier.rollback().await;
         }
-        let transaction = begin_attempt(database, age, is_repeatable_read).await?;
-        let open = self.open(ambient, number, database, transaction, is_repeatable_read);
+        let transaction = begin_attempt(database, age, reading).await?;
+        let open = self.open(ambient, number, database, transaction, reading);
         let mut known = self.known.lock();
         if known.len() >= KNOWN_MAX {
             let ended = known.iter().find(|(_, open)| open.alive.lock().is_none());
@@ -208,7 +215,7 @@ impl Transactions {
         number: u64,
         database: &Arc<Database>,
         transaction: Transaction,
-        is_repeatable_read: bool,
+        reading: Reading,
     ) -> Arc<OpenTransaction> {
         let age = transaction.age();
         let began = ambient.now();
@@ -222,7 +229,7 @@ impl Transactions {
             id: self.id(number),
             database: database.clone(),
             age,
-            is_repeatable_read,
+            reading,
             number,
             alive,
             is_excluded: AtomicBool::new(false),
@@ -450,12 +457,15 @@ impl Drop for OpenTransaction {
 async fn begin_attempt(
     database: &Database,
     age: Option<Age>,
-    is_repeatable_read: bool,
+    reading: Reading,
 ) -> Result<Transaction, Status> {
     let begun = database.begin_transaction(age).await;
     let transaction = begun.map_err(|error| failure::status(&error, Request::Sql))?;
-    if is_repeatable_read {
+    if reading.is_repeatable_read {
         transaction.ask_for_repeatable_read();
+    }
+    if reading.is_optimistic {
+        transaction.inner().be_optimistic();
     }
     Ok(transaction)
 }
@@ -682,8 +692,8 @@ impl TransactionGuard {
         if let State::Unsettled(..) = &self.turn.state {
             return Ok(false);
         }
-        let OpenTransaction { database, age, is_repeatable_read, .. } = &*self.open;
-        let transaction = begin_attempt(database, Some(*age), *is_repeatable_read).await?;
+        let OpenTransaction { database, age, reading, .. } = &*self.open;
+        let transaction = begin_attempt(database, Some(*age), *reading).await?;
         let mut alive = self.open.alive.lock();
         if self.open.is_rolled_back.load(Ordering::SeqCst) {
             return Ok(false);

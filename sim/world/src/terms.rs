@@ -10,6 +10,7 @@ use crate::sizes::SCALED;
 use crate::workloads::Workload;
 use crate::workloads::bulk::Bulk;
 use crate::workloads::ranges::Ranges;
+use crate::workloads::validating::Validating;
 use crate::workloads::yielding::Yielding;
 use crate::world::World;
 use proto::GroupId;
@@ -35,6 +36,8 @@ pub enum Scenario {
     Mixed,
     /// Clients leave transactions idle, cancel commits, and use snapshot isolation.
     Yielding,
+    /// Optimistic transactions run beside locking ones.
+    Validating,
     /// Like `Moving`, and servers load versions in parts, as they do for large commits.
     Loading,
     /// Transactions of a hundred portions, among faults and moves.
@@ -50,6 +53,7 @@ impl Scenario {
         Scenario::Moving,
         Scenario::Mixed,
         Scenario::Yielding,
+        Scenario::Validating,
         Scenario::Loading,
         Scenario::Size,
         Scenario::Steady,
@@ -66,6 +70,8 @@ pub const CONTROLS: &[(Fault, Scenario, &str)] = &[
     (txn::plants::IDLE_KEEPS_LOCKS, Scenario::Yielding, "progress"),
     (txn::plants::CANCEL_ASSUMED, Scenario::Yielding, "snapshot"),
     (txn::plants::NEWER_ROW_ACCEPTED, Scenario::Yielding, "history"),
+    (txn::plants::KEYS_NOT_VALIDATED, Scenario::Validating, "snapshot"),
+    (txn::plants::RANGES_NOT_VALIDATED, Scenario::Validating, "snapshot"),
     (spanserver::plants::REFUSED_RUN_LOST, Scenario::Loading, "agreement"),
     (spanserver::plants::APPLIED_BEFORE_LOAD, Scenario::Loading, "agreement"),
     (spanserver::plants::SPAN_NOT_PATCHED, Scenario::Moving, "history"),
@@ -93,9 +99,11 @@ pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violati
             return run_large(scenario == Scenario::Steady, seed, checker, trace);
         }
         Scenario::Hashed => scenario::Scenario::FollowerReads,
-        Scenario::Moving | Scenario::Mixed | Scenario::Yielding | Scenario::Loading => {
-            scenario::Scenario::SplitMerge
-        }
+        Scenario::Moving
+        | Scenario::Mixed
+        | Scenario::Yielding
+        | Scenario::Validating
+        | Scenario::Loading => scenario::Scenario::SplitMerge,
     };
     let mut options = scenario::options(like, seed);
     if scenario == Scenario::Mixed {
@@ -103,6 +111,7 @@ pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violati
     }
     let workload: Arc<dyn Workload> = match scenario {
         Scenario::Yielding => Arc::new(Yielding::new(&options)),
+        Scenario::Validating => Arc::new(Validating::new(&options)),
         _ => Arc::new(Ranges::new(&options)),
     };
     let mut world = World::new(seed, options, trace);

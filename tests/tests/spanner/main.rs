@@ -11,6 +11,7 @@ mod dialect;
 mod emulator;
 mod hand_offs;
 mod migrations;
+mod options;
 mod plain;
 mod protos;
 mod repetitions;

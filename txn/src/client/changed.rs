@@ -16,6 +16,7 @@ impl ReadWrite {
     /// Returns `Aborted` if the whole transaction must be retried.
     #[doc(hidden)]
     pub async fn freeze(&self, range: &KeyRange) -> Result<(), Error> {
+        Box::pin(self.validate()).await?;
         self.lock(range, LockMode::Exclusive).await?;
         self.shared.inner.passed(self.newest_seen()).await
     }

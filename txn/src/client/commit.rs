@@ -230,6 +230,9 @@ impl ReadWrite {
 
     /// Checks the writes. Returns whether they are staged or locked first.
     async fn begin_commit(&self) -> Result<bool, Error> {
+        if !self.has_ended() {
+            self.validate_for_commit().await.inspect_err(|_| self.release())?;
+        }
         if let Some(at) = self.snapshot_timestamp().filter(|_| !self.has_ended()) {
             Box::pin(self.leave_snapshot(at)).await.inspect_err(|_| self.release())?;
         }
@@ -260,7 +263,8 @@ impl ReadWrite {
                     "the schema may have changed since the transaction began",
                 ));
             }
-            return Ok(Some(Receipt::plain(now.latest(), GroupId::ROOT)));
+            let read_at = self.snapshot_timestamp().filter(|_| self.reads_optimistically());
+            return Ok(Some(Receipt::plain(read_at.unwrap_or(now.latest()), GroupId::ROOT)));
         };
         if has_fault(plants::RETRY_NEW_ID) {
             return Box::pin(retry_under_new_ids(inner, request, limits)).await;

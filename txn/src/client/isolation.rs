@@ -133,20 +133,26 @@ impl ReadWrite {
             .lock()
             .isolated
             .as_ref()
-            .filter(|of| of.is_read_committed)?
+            .filter(|isolated| isolated.is_read_committed)?
             .snapshot
             .clone()
     }
 
-    /// The timestamp of the snapshot, once an attempt with snapshot isolation has taken it.
+    /// The timestamp of the snapshot, once an attempt that reads one has taken it.
     #[doc(hidden)]
     pub fn snapshot_timestamp(&self) -> Option<Timestamp> {
-        Some(self.shared.state.lock().isolated.as_ref()?.snapshot.as_ref()?.timestamp())
+        let state = self.shared.state.lock();
+        let isolated = state.isolated.as_ref().map(|isolated| &isolated.snapshot);
+        let snapshot = isolated.or_else(|| Some(&state.optimistic.as_ref()?.snapshot))?;
+        Some(snapshot.as_ref()?.timestamp())
     }
 
     /// Decides how a read in `mode` through this handle is served.
     pub(super) fn view(&self, mode: LockMode) -> Result<View, Error> {
         let mut state = self.open_state()?;
+        if let Some(optimistic) = &mut state.optimistic {
+            return self.optimistic_view(optimistic);
+        }
         let Some(Isolated { snapshot, .. }) = &mut state.isolated else { return Ok(View::Newest) };
         if self.is_viewing && snapshot.is_none() && self.statement.is_none() {
             *snapshot = Some(self.strong_snapshot()?);
@@ -178,7 +184,8 @@ impl ReadWrite {
 
     fn keep_changed_rows(&self, keys: Vec<Key>, claim: Claim, newest: &[Option<Versioned>]) {
         let mut state = self.shared.state.lock();
-        let Some(isolated) = state.isolated.as_mut().filter(|of| of.is_read_committed) else {
+        let Some(isolated) = state.isolated.as_mut().filter(|isolated| isolated.is_read_committed)
+        else {
             return;
         };
         if claim.mode() == LockMode::Exclusive
@@ -290,7 +297,9 @@ impl ReadWrite {
         let mut by_claim: BTreeMap<Claim, Vec<Key>> = BTreeMap::new();
         for key in isolated.flat_map(|isolated| &isolated.unverified) {
             // A key that gets the commit timestamp is new.
-            if let Some(write) = state.writes.get(key).filter(|of| !stamp::is_in_key(&of.places)) {
+            if let Some(write) =
+                state.writes.get(key).filter(|write| !stamp::is_in_key(&write.places))
+            {
                 by_claim.entry(claim_of(write)).or_default().push(key.clone());
             }
         }

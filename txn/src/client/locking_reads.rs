@@ -74,7 +74,7 @@ impl ReadWrite {
             // After the deadline, a read must fail.
             let may_repeat =
                 matches!(view, View::Newest) && (self.deadline().is_none() || !self.is_late());
-            {
+            let is_optimistic = {
                 let state = self.open_state()?;
                 let cache = may_repeat.then_some(&state.cache);
                 for (index, key) in keys.iter().enumerate() {
@@ -88,6 +88,11 @@ impl ReadWrite {
                         None => missing.push((index, key)),
                     }
                 }
+                state.optimistic.is_some() && matches!(view, View::Snapshot(_))
+            };
+            if is_optimistic {
+                let stored = Vec::from_iter(missing.iter().map(|(_, key)| (*key).clone()));
+                Box::pin(self.note_read(&stored, &[])).await?;
             }
             if let [(index, key)] = missing[..] {
                 let group = self.shared.inner.placement.group_of(key);
@@ -176,7 +181,7 @@ impl ReadWrite {
     #[doc(hidden)]
     pub fn keeps_rows(&self) -> bool {
         let state = self.shared.state.lock();
-        state.isolated.is_none() && state.cache.has_room()
+        state.isolated.is_none() && !state.reads_optimistically() && state.cache.has_room()
     }
 
     pub(super) async fn read(

@@ -50,12 +50,16 @@ impl ReadWrite {
         self.check_known(std::slice::from_ref(range))?;
         let ask = || async move {
             let (group, part) = shared.inner.placement.first_of(group, range);
+            let is_optimistic = self.reads_optimistically();
             let page = Locking { txn: self, mode }.plain(group, &part, max_rows).await?;
             let end = page.resume.clone().unwrap_or_else(|| part.end.clone());
             let covered = KeyRange { start: part.start.clone(), end };
             if let View::Unchanged(snapshot) = self.view(mode)? {
                 Box::pin(self.verify_ranges(&snapshot, std::slice::from_ref(&covered), mode))
                     .await?;
+            }
+            if is_optimistic {
+                Box::pin(self.note_read(&[], std::slice::from_ref(&covered))).await?;
             }
             let page = self.overlay(group, page, &covered, max_rows)?;
             let rest = (part.end != range.end).then_some(part.end);
@@ -79,7 +83,11 @@ impl ReadWrite {
             let plan = Plan::new(shared.inner.placement.as_ref(), read)?;
             plan.run(&Locking { txn: self, mode }, read).await
         };
+        let is_optimistic = self.reads_optimistically();
         let page = shared.inner.follow(shared.limits, ask).await?;
+        if is_optimistic {
+            Box::pin(self.note_read(&[], &read.covered(page.resume.as_ref()))).await?;
+        }
         if let View::Unchanged(snapshot) = self.view(mode)? {
             let covered = read.covered(page.resume.as_ref());
             Box::pin(self.verify_ranges(&snapshot, &covered, mode)).await?;
@@ -94,7 +102,7 @@ impl ReadWrite {
     #[doc(hidden)]
     pub async fn lock(&self, range: &KeyRange, mode: LockMode) -> Result<(), Error> {
         if let View::Snapshot(_) = self.view(mode)? {
-            return Ok(());
+            return Box::pin(self.note_read(&[], std::slice::from_ref(range))).await;
         }
         let shared = &self.shared;
         let lock = |(group, range)| self.read(group, mode, ReadSet::Range { range, max_rows: 0 });

@@ -35,6 +35,7 @@ mod mover;
 #[doc(hidden)]
 pub mod network;
 mod notes;
+mod optimistic;
 mod options;
 mod part;
 mod patience;

@@ -12,6 +12,7 @@ use super::cache::Cache;
 use super::commit::Coordinator;
 use super::isolation::Isolated;
 use super::notes::Notes;
+use super::optimistic::Optimistic;
 use super::options::{Limits, TransactionOptions};
 use super::patience::Patience;
 use super::spill::Spilled;
@@ -44,6 +45,7 @@ pub struct ReadWrite {
     /// Whether reads through this handle see the snapshot, if the attempt has snapshot isolation.
     pub(super) is_viewing: bool,
     /// The snapshot of the statement that made this handle. Its rows may be read after the next one.
+    /// In an optimistic attempt, the snapshot against which this handle validates.
     pub(super) statement: Option<Snapshot>,
     pub(super) may_wait: bool,
     /// Whether reads through this handle wait for others that may share their request.
@@ -86,6 +88,8 @@ pub(super) struct State {
     pub cache: Cache,
     /// `None` unless the attempt has snapshot isolation.
     pub isolated: Option<Isolated>,
+    /// `None` unless the attempt validates its reads at the commit.
+    pub optimistic: Option<Box<Optimistic>>,
     /// The groups where locks are held, with the ballot under which they were taken (X3).
     pub locked: BTreeMap<GroupId, Ballot>,
     /// The groups that were asked for locks, including those that have not answered.

@@ -36,6 +36,7 @@ pub mod pinned;
 pub(crate) mod ranges;
 pub mod settling;
 pub(crate) mod stamped;
+pub(crate) mod validating;
 pub mod worker;
 pub mod write_skew;
 pub(crate) mod yielding;

@@ -94,7 +94,7 @@ impl Yielding {
     }
 }
 
-fn ending(committed: Result<Receipt, Error>) -> Ending {
+pub(super) fn ending(committed: Result<Receipt, Error>) -> Ending {
     match committed {
         Ok(receipt) => Ending::At(receipt.timestamp),
         Err(Error::Aborted { .. }) => Ending::Nothing,
