@@ -232,6 +232,10 @@ impl<T: Network> Network for Faulty<T> {
         self.inner.local()
     }
 
+    fn zone(&self, node: NodeId) -> Option<String> {
+        self.inner.zone(node)
+    }
+
     fn locate(&self, group: GroupId) -> Option<Descriptor> {
         self.inner.locate(group)
     }

@@ -112,6 +112,10 @@ impl Network for NodeTransport {
         self.target(node).map_or(0, |target| self.connections.speaks(&target))
     }
 
+    fn zone(&self, node: NodeId) -> Option<String> {
+        Some(self.map_cache.get().nodes.get(&node)?.zone.clone())
+    }
+
     fn locate(&self, group: GroupId) -> Option<Descriptor> {
         self.map_cache.get().groups.get(&group).filter(|d| !d.nodes().is_empty()).cloned()
     }

@@ -81,6 +81,10 @@ impl Network for Remote {
         self.map.nodes()
     }
 
+    fn zone(&self, node: NodeId) -> Option<String> {
+        Some(self.map.get().nodes.get(&node)?.zone.clone())
+    }
+
     fn locate(&self, group: GroupId) -> Option<Descriptor> {
         self.map.get().groups.get(&group).cloned()
     }

@@ -5,6 +5,7 @@ mod cascades;
 mod changes;
 pub(crate) mod chunks;
 mod commit;
+mod directed;
 mod partitions;
 pub(crate) mod plan;
 mod query;

@@ -119,7 +119,9 @@ async fn run(
         let result = plan::describe(&session, &chosen, &statement.parsed, &statement.params).await;
         return output.send(statement.finish(result, &chosen).await?).await;
     }
-    match choose(gateway, &session, request.transaction, output.resume()).await? {
+    let chosen = choose(gateway, &session, request.transaction, output.resume()).await?;
+    super::directed::direct(&chosen, request.directed_read_options.as_ref())?;
+    match chosen {
         Chosen::ReadOnly(transaction, reply) => {
             let parsed = &*statement.parsed;
             let params = &statement.params;

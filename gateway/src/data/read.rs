@@ -237,7 +237,9 @@ async fn begin(
         Err(_) => return Err(failure::invalid("The limit must not be negative")),
     };
     let status = |error| failure::status(&error, Request::Rows);
-    match choose(gateway, &session, request.transaction.clone(), resume).await? {
+    let chosen = choose(gateway, &session, request.transaction.clone(), resume).await?;
+    super::directed::direct(&chosen, request.directed_read_options.as_ref())?;
+    match chosen {
         Chosen::ReadOnly(transaction, reply) => {
             let source =
                 transaction.source(&request.table, index_name(&request)).await.map_err(status)?;

@@ -1,7 +1,12 @@
 //! The options of requests and transactions that change how they run.
 
 use crate::plain::{Client, SHOP, TwoDatabases, connect, query, session};
+use crate::support::node::{Node, http, ready};
+use googleapis_tonic_google_spanner_v1::google::spanner::v1::DirectedReadOptions;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::commit_request::Transaction;
+use googleapis_tonic_google_spanner_v1::google::spanner::v1::directed_read_options::{
+    ExcludeReplicas, IncludeReplicas, ReplicaSelection, Replicas,
+};
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_options::read_write::ReadLockMode;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_options::{
     Mode, ReadWrite,
@@ -11,7 +16,8 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
     BeginTransactionRequest, CommitRequest, ExecuteSqlRequest, TransactionOptions,
     TransactionSelector,
 };
-use tonic::Code;
+use std::time::Duration;
+use tonic::{Code, Request};
 
 /// Runs statements in a new transaction, and returns the request that commits it.
 async fn work(
@@ -58,4 +64,57 @@ async fn an_optimistic_transaction_blocks_nobody_and_is_validated() {
         assert_eq!(ended.map(drop).map_err(|status| status.code()), outcome, "{older:?}");
     }
     assert_eq!(crate::plain::rows(client, shop).await, 6);
+}
+
+fn reads_at(node: &Node) -> u64 {
+    let metrics = http(node.http, "GET /metrics", &["Host: localhost"]);
+    let lines = metrics.lines().filter(|line| line.starts_with("meridian_reads_total"));
+    lines.filter_map(|line| line.rsplit(' ').next()?.parse::<u64>().ok()).sum()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_directed_read_is_served_by_the_named_replica() {
+    const READS: u64 = 50;
+    let nodes: [Node; 3] = Node::all();
+    let start = |node: &Node| ready(node.command().arg(format!("--zone=z{}", node.number)));
+    let [_first, _second, third] = nodes.each_ref().map(start);
+    nodes[0].until_three_voters();
+    nodes[0].ask(&["sql", "-e", crate::plain::SCHEMA]).ok();
+    let client = &mut connect(nodes[0].api).await;
+    let main = &session(client, "projects/p/instances/default/databases/main").await;
+    let selections = |zones: &[&str]| -> Vec<ReplicaSelection> {
+        zones.iter().map(|zone| ReplicaSelection { location: (*zone).into(), r#type: 0 }).collect()
+    };
+    let only = |zones: &[&str], auto_failover_disabled: bool| {
+        Replicas::IncludeReplicas(IncludeReplicas {
+            replica_selections: selections(zones),
+            auto_failover_disabled,
+        })
+    };
+    let directed = |replicas: &Replicas| ExecuteSqlRequest {
+        directed_read_options: Some(DirectedReadOptions { replicas: Some(replicas.clone()) }),
+        ..query(main, "SELECT a FROM t")
+    };
+    let others = Replicas::ExcludeReplicas(ExcludeReplicas {
+        replica_selections: selections(&["z1", "z3"]),
+    });
+    for (replicas, node) in
+        [(only(&["z3"], true), 2), (only(&["moon", "z2", "z3"], true), 1), (others, 1)]
+    {
+        let before = reads_at(&nodes[node]);
+        for _ in 0..READS {
+            client.execute_sql(directed(&replicas)).await.expect("it is served");
+        }
+        crate::support::node::until("the replica has counted the reads", || {
+            reads_at(&nodes[node]) >= before + READS
+        });
+    }
+
+    third.kill();
+    for replicas in [only(&["z3"], false), only(&["moon"], true)] {
+        client.execute_sql(directed(&replicas)).await.expect("another replica serves it");
+    }
+    let mut request = Request::new(directed(&only(&["z3"], true)));
+    request.set_timeout(Duration::from_millis(500));
+    client.execute_sql(request).await.expect_err("no other replica may serve it");
 }

@@ -71,6 +71,8 @@ pub use placements::{Assignment, Placements};
 pub use raise::{RaiseSteps, raise};
 pub use read_only::{Snapshot, TimestampBound};
 pub use read_write::ReadWrite;
+#[doc(hidden)]
+pub use router::{Direction, Replicas};
 pub use token::SessionToken;
 
 use crate::sizes::Sizes;

@@ -43,6 +43,10 @@ pub trait Network: Send + Sync {
         let _ = group;
         None
     }
+    /// The zone of a node, if it is known.
+    fn zone(&self, _node: NodeId) -> Option<String> {
+        None
+    }
     /// The newest level that a node can read, or 0 if this is unknown because the node has not
     /// replied to a request yet.
     fn level(&self, node: NodeId) -> u32 {

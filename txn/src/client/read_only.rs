@@ -21,7 +21,7 @@
 use super::batch::{Batches, KEYS_MAX, Values, counted};
 use super::options::{Limits, TransactionOptions};
 use super::ranges::{Plan, Source};
-use super::{Inner, SessionToken};
+use super::{Direction, Inner, SessionToken};
 use crate::direct::Sought;
 use crate::plants;
 use futures::future::BoxFuture;
@@ -31,7 +31,7 @@ use proto::keys::{Row, Value};
 use proto::operation::{Operation, Selection, unsupported};
 use proto::plant::has_fault;
 use proto::ranges::RangeRead;
-use proto::request::{Found, ReadAt, ReadSet, ReplyBody};
+use proto::request::{Found, ReadAt, ReadSet, Reply, ReplyBody};
 use proto::{Error, GroupId, Key, KeyRange, Page};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -82,6 +82,8 @@ struct Shared {
     /// The lock that a read holds while it determines the timestamp.
     turn: futures::lock::Mutex<()>,
     batches: Batches<GroupId>,
+    /// The replicas that the caller has chosen.
+    direction: OnceLock<Box<Direction>>,
 }
 
 /// For each group, the keys to read there and the index of each key in the caller's list.
@@ -109,6 +111,7 @@ impl Snapshot {
             at,
             turn: futures::lock::Mutex::new(()),
             batches: Batches::default(),
+            direction: OnceLock::new(),
         };
         Ok(Snapshot { shared: Arc::new(shared), gathers: true })
     }
@@ -117,6 +120,12 @@ impl Snapshot {
     /// oldest timestamp allowed; see [`fixed`](Self::fixed) and [`settle`](Self::settle).
     pub fn timestamp(&self) -> Timestamp {
         self.fixed().unwrap_or(self.shared.at_least)
+    }
+
+    /// Chooses the replicas for all further reads (R16). Only the first call has an effect.
+    #[doc(hidden)]
+    pub fn direct(&self, direction: Direction) {
+        self.shared.direction.get_or_init(|| Box::new(direction));
     }
 
     /// The timestamp used for all reads, if it is fixed.
@@ -165,8 +174,10 @@ impl Snapshot {
     }
 
     fn try_read(&self, what: Sought<'_>) -> Option<Found> {
-        let Shared { inner, limits, .. } = &*self.shared;
-        if limits.deadline.is_some() && limits.is_over(inner.clock.now().ok()?) {
+        let Shared { inner, limits, direction, .. } = &*self.shared;
+        if direction.get().is_some()
+            || limits.deadline.is_some() && limits.is_over(inner.clock.now().ok()?)
+        {
             return None;
         }
         inner.router.try_read(self.fixed()?, what)
@@ -477,7 +488,7 @@ impl Shared {
         let latest = self.inner.clock.now()?.latest();
         let asks = reads.into_iter().map(|(group, what)| async move {
             let body = Operation::SafeTime { what };
-            let reply = self.inner.router.ask_nearest(group, body, self.limits).await?;
+            let reply = self.ask(group, body, None).await?.ok_or_else(unsupported)?;
             match reply.body {
                 ReplyBody::SafeTime(at) => Ok(at),
                 other => Err(unexpected(&other)),
@@ -485,6 +496,20 @@ impl Shared {
         });
         let safe = try_join_all(asks).await?.into_iter().min();
         Ok(safe.unwrap_or(latest).min(latest).max(self.at_least))
+    }
+
+    /// Without the box, each caller would copy 4 KiB several times.
+    fn ask(
+        &self,
+        group: GroupId,
+        body: Operation,
+        strong_at: Option<Timestamp>,
+    ) -> BoxFuture<'_, Result<Option<Reply>, Error>> {
+        let (router, limits) = (&self.inner.router, self.limits);
+        match self.direction.get() {
+            None => Box::pin(router.call_replicas(group, body, strong_at, limits)),
+            Some(chosen) => Box::pin(router.call_directed(group, body, strong_at, chosen, limits)),
+        }
     }
 
     /// Implements a planted fault that uses one group's last commit timestamp.
@@ -522,9 +547,7 @@ impl Shared {
             ReadAt::Exactly(at) if self.is_strong => Some(at),
             _ => None,
         };
-        let call = self.inner.router.call_replicas(group, body, strong_at, self.limits);
-        // Without the box, each caller would copy 4 KiB several times.
-        let Some(reply) = Box::pin(call).await? else { return Ok(None) };
+        let Some(reply) = self.ask(group, body, strong_at).await? else { return Ok(None) };
         let ReplyBody::Snapshot { at: served, found } = reply.body else {
             return Err(unexpected(&reply.body));
         };

@@ -6,6 +6,7 @@
 
 mod detours;
 mod direct;
+mod directed;
 mod distance;
 mod lookout;
 mod nearest;
@@ -17,6 +18,7 @@ use super::network::Network;
 use super::options::{Limits, micros, too_late};
 use super::{ClientClock, ClientConfig, Placement};
 use crate::plants;
+pub use directed::{Direction, Replicas};
 use distance::Distances;
 use futures::future::BoxFuture;
 use futures::future::{self, Either};

@@ -48,6 +48,12 @@ impl Database {
 }
 
 impl ReadOnlyTransaction {
+    /// Chooses the replicas for all further reads.
+    #[doc(hidden)]
+    pub fn direct(&self, direction: txn::client::Direction) {
+        self.snapshot.direct(direction);
+    }
+
     /// Returns a tagged handle to the same transaction. `SPANNER_SYS.OLDEST_ACTIVE_QUERIES` shows
     /// the tag for each query that runs through this handle.
     #[must_use]

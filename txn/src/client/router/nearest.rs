@@ -55,26 +55,12 @@ struct HedgedRead<'a> {
 }
 
 impl Router {
-    /// Tries a group's nearest replica first, then the others. Use this only for requests that any
-    /// replica can serve and that are safe to resend.
-    ///
-    /// # Errors
-    /// The same as for [`call`](Router::call), which is used if no replica answers.
-    pub(crate) async fn ask_nearest(
-        &self,
-        group: GroupId,
-        operation: Operation,
-        limits: Limits,
-    ) -> Result<Reply, Error> {
-        self.call_replicas(group, operation, None, limits).await?.ok_or_else(unsupported)
-    }
-
-    /// Like [`ask_nearest`](Router::ask_nearest), for a strong read at timestamp `at`. The leader
+    /// Like [`call_replicas`](Router::call_replicas), for a strong read at timestamp `at`. The leader
     /// is asked first, unless the timestamp is old enough for followers to serve the read without
     /// asking the leader.
     ///
     /// # Errors
-    /// The same as for [`ask_nearest`](Router::ask_nearest).
+    /// The same as for [`call`](Router::call).
     pub(crate) async fn ask_strong(
         &self,
         group: GroupId,
@@ -85,8 +71,9 @@ impl Router {
         self.call_replicas(group, operation, Some(at), limits).await?.ok_or_else(unsupported)
     }
 
-    /// Like [`ask_nearest`](Router::ask_nearest), or like [`ask_strong`](Router::ask_strong) if
-    /// `strong_at` is set. Skips replicas that are too old for the terms.
+    /// Tries a group's nearest replica first, then the others, and at last the leader. Use this only
+    /// for requests that any replica can serve and that are safe to resend. `strong_at` is the
+    /// timestamp of a strong read. Skips replicas that are too old for the terms.
     pub(crate) async fn call_replicas(
         &self,
         group: GroupId,
@@ -97,7 +84,7 @@ impl Router {
         let now = self.clock.now()?;
         let give_up = limits.give_up_at(now)?;
         let nodes = self.replicas(group);
-        let leader = self.leaders.lock().get(&group).and_then(|known| Some(known.ballot?.node));
+        let leader = self.known_leader(group);
         let is_recent = strong_at.is_some_and(|at| now.latest().since(at) < TOLD_EVERY);
         let near = leader.and_then(|leader| self.much_nearer(leader, &nodes));
         let first = near.or_else(|| if is_recent { leader } else { self.neighbour(&nodes) });
@@ -106,16 +93,7 @@ impl Router {
             distances.earn();
             distances.order(group, nodes, first, self.transport.local(), now.latest())
         };
-        let read = HedgedRead {
-            router: self,
-            group,
-            operation,
-            give_up,
-            rest: rest.into(),
-            asked: Vec::new(),
-            calls: Vec::new(),
-            hedges: 0,
-        };
+        let read = HedgedRead::new(self, group, operation, rest, give_up);
         let found =
             match future::select(pin!(self.survey(group, now.latest())), pin!(read.run())).await {
                 Either::Left(((), read)) => read.await,
@@ -125,6 +103,19 @@ impl Router {
             Ok(reply) => Ok(Some(reply)),
             Err(operation) => self.call_within(group, operation, None, limits).await,
         }
+    }
+
+    /// Tries only these replicas, the nearest first. Returns `None` if none serves the request.
+    pub(super) async fn ask_among(
+        &self,
+        group: GroupId,
+        operation: &Operation,
+        nodes: &[NodeId],
+        give_up: Timestamp,
+    ) -> Served {
+        let (local, now) = (self.transport.local(), self.clock.now()?.latest());
+        let nodes = self.distances.lock().order(group, nodes.to_vec(), None, local, now);
+        Ok(HedgedRead::new(self, group, operation.clone(), nodes, give_up).run().await?.ok())
     }
 
     /// Records the leader's ballot as reported by a replica. An older ballot is ignored, because
@@ -139,6 +130,26 @@ impl Router {
 }
 
 impl<'a> HedgedRead<'a> {
+    fn new(
+        router: &'a Router,
+        group: GroupId,
+        operation: Operation,
+        nodes: Vec<NodeId>,
+        give_up: Timestamp,
+    ) -> HedgedRead<'a> {
+        let (asked, calls) = (Vec::new(), Vec::new());
+        HedgedRead {
+            router,
+            group,
+            operation,
+            give_up,
+            rest: nodes.into(),
+            asked,
+            calls,
+            hedges: 0,
+        }
+    }
+
     /// Returns the first usable answer, or an error that every replica would give. If no replica
     /// can answer, returns the request, so that the caller sends it to the leader.
     async fn run(mut self) -> Result<Result<Reply, Operation>, Error> {

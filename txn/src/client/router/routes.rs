@@ -38,7 +38,7 @@ impl Routes {
 
     /// Returns the newest known descriptor. Removes the entry in `corrected` once the transport's
     /// copy is at least as new.
-    fn newest(&mut self, group: GroupId, transport: &dyn Network) -> Option<Descriptor> {
+    pub fn newest(&mut self, group: GroupId, transport: &dyn Network) -> Option<Descriptor> {
         let copy = transport.locate(group);
         let corrected = self.corrected.get(&group);
         let caught_up = |corrected: &Descriptor| {

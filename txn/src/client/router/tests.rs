@@ -210,7 +210,8 @@ fn news_of_moves_shows_which_node_is_silent() {
         Client::new(world.clone(), Arc::new(world.clone()), layout, ClientConfig::default());
     let router = client.router();
     let ask = || {
-        let answer = block_on(router.ask_nearest(GROUP, Body::Status.into(), router.limits()));
+        let answer =
+            block_on(router.call_replicas(GROUP, Body::Status.into(), None, router.limits()));
         assert!(matches!(answer, Err(Error::Moved { fragment: Some(_) })), "{answer:?}");
         world.now_us.load(Ordering::Relaxed)
     };
