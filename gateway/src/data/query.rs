@@ -201,6 +201,7 @@ impl Statement {
             statement.parsed = Arc::new(statement.parsed.measured());
         }
         let tags = Tags::of(request.request_options.as_ref());
+        statement.parsed = tags.ranked(statement.parsed);
         Ok(Statement {
             mode,
             change: Change::new(number, digest, call),
@@ -657,7 +658,9 @@ async fn changes(
             if ready.is_empty() {
                 ready = prepare_ahead(session, guard, &statements[index..], caller).await?;
             }
-            let statement = ready.pop_front().expect("the first statement is prepared or fails");
+            let mut statement =
+                ready.pop_front().expect("the first statement is prepared or fails");
+            statement.parsed = tags.ranked(statement.parsed);
             let one = change(guard, &statement, tags, None, true).await?;
             results::whole(one.head.clone(), &mut one.pages()).await
         };

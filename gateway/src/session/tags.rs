@@ -1,16 +1,20 @@
 //! The tags that clients attach to requests and transactions. `SPANNER_SYS` shows them.
 
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::RequestOptions;
+use googleapis_tonic_google_spanner_v1::google::spanner::v1::request_options::Priority;
 use sql::Transaction;
+use sql::internal::Parsed;
+use std::sync::Arc;
 
 /// Maximum tag length in characters. Longer tags are truncated.
 const CHARACTERS_MAX: usize = 50;
 
-/// The tags of a request.
+/// The tags and the priority of a request.
 #[derive(Debug, Default)]
 pub(crate) struct Tags {
     pub request: Option<String>,
     pub transaction: Option<String>,
+    has_low_priority: bool,
 }
 
 impl Tags {
@@ -22,7 +26,13 @@ impl Tags {
         options.map_or_else(Tags::default, |options| Tags {
             request: tag(&options.request_tag),
             transaction: tag(&options.transaction_tag),
+            has_low_priority: options.priority() == Priority::Low,
         })
+    }
+
+    /// Gives a statement the priority of the request.
+    pub fn ranked(&self, parsed: Arc<Parsed>) -> Arc<Parsed> {
+        if self.has_low_priority { Arc::new(parsed.with_low_priority()) } else { parsed }
     }
 
     /// Tags a read-write transaction, and the statements that run through the returned value.

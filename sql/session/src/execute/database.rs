@@ -309,6 +309,7 @@ impl Database {
             connection: None,
             steps: &[],
             is_measured: false,
+            has_low_priority: false,
         })
     }
 

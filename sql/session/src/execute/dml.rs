@@ -208,6 +208,7 @@ impl<'c> Change<'c> {
             connection: self.parsed.connection(),
             steps: self.steps,
             is_measured,
+            has_low_priority: self.parsed.has_low_priority,
         }
     }
 

@@ -233,6 +233,7 @@ impl Partitioned<'_> {
             connection: None,
             steps: &[],
             is_measured: false,
+            has_low_priority: parsed.has_low_priority,
         };
         let mut keys = pages(program.start(context, Vec::new()).await?);
         let mut starts: BTreeSet<Key> = BTreeSet::from([range.start.clone()]);

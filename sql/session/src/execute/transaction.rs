@@ -422,6 +422,7 @@ impl Transaction {
             connection: parsed.connection(),
             steps: &[],
             is_measured: parsed.is_profiled,
+            has_low_priority: parsed.has_low_priority,
         };
         if parsed.has_steps() {
             return Box::pin(self.run_steps(context, parsed)).await;
@@ -676,6 +677,7 @@ impl ReadOnlyTransaction {
             connection: parsed.connection(),
             steps: &[],
             is_measured: parsed.is_profiled,
+            has_low_priority: parsed.has_low_priority,
         };
         match read_statement(context, parsed, &self.request_tag).await {
             Some(result) => result,

@@ -8,7 +8,8 @@
 //! ```
 //! Waiters are served in order. Under overload the newest is next, because the client of an old one
 //! has probably given up. Statements that have computed for long take turns in a second set of slots,
-//! so that they do not keep out shorter ones.
+//! so that they do not keep out shorter ones. A statement with a low priority takes only a slot that no other
+//! one waits for, and is never refused.
 
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
@@ -59,6 +60,8 @@ struct State {
     /// The other waiters that have had a slot.
     started: VecDeque<Waiter>,
     fresh: VecDeque<Waiter>,
+    /// The waiters with a low priority, unless others may wait for their locks.
+    low: VecDeque<Waiter>,
     refused: u64,
     last_refusal: Option<Instant>,
 }
@@ -90,18 +93,19 @@ impl Admission {
         let state = self.state.lock();
         let since_refusal = state.last_refusal.map(|at| at.elapsed());
         Load {
-            waiting: state.old.len() + state.started.len() + state.fresh.len(),
+            waiting: state.old.len() + state.started.len() + state.fresh.len() + state.low.len(),
             refused: state.refused,
             since_refusal,
         }
     }
 
     /// A statement's ticket, unless the process has no limit.
-    pub fn ticket(self: &Arc<Self>, has_locks: bool) -> Option<Ticket> {
+    pub fn ticket(self: &Arc<Self>, has_locks: bool, is_low: bool) -> Option<Ticket> {
         (self.slots.load(Relaxed) > 0).then(|| Ticket {
             admission: self.clone(),
             id: OnceLock::new(),
             has_locks,
+            is_low,
             has_slot: false.into(),
             first_slot: tokio::sync::Mutex::default(),
         })
@@ -137,6 +141,11 @@ impl Admission {
             state.started.pop_front()
         } else if old + state.old.len() > WAITERS_PER_SLOT * slots {
             None // more of them would only delay each other
+        } else if state.fresh.is_empty() {
+            let has_room = |waiter: &Waiter| {
+                old < slots || !waiter.first_slot.is_some_and(|first| self.is_old(first))
+            };
+            state.low.remove(state.low.iter().position(has_room)?)
         } else if self.is_overloaded(state) {
             let holder = state.fresh.iter().rposition(|waiter| waiter.has_locks);
             state.fresh.remove(holder.unwrap_or(state.fresh.len() - 1))
@@ -153,6 +162,7 @@ pub(crate) struct Ticket {
     /// Drawn when the statement first asks.
     id: OnceLock<u64>,
     has_locks: bool,
+    is_low: bool,
     has_slot: AtomicBool,
     /// Locked while one part of the statement waits for all of them.
     first_slot: tokio::sync::Mutex<Option<Instant>>,
@@ -174,6 +184,7 @@ impl Ticket {
             state.last_id += 1;
             let id = *self.id.get_or_init(|| state.last_id);
             let queue = match (is_old, first_slot.is_some()) {
+                _ if self.is_low && !self.has_locks => &mut state.low,
                 (true, _) => &mut state.old,
                 (false, true) => &mut state.started,
                 (false, false) => &mut state.fresh,
@@ -190,8 +201,8 @@ impl Ticket {
         while timeout(admission.waits.overloaded, &mut admitted).await.is_err() {
             let mut state = admission.state.lock();
             admission.admit(&mut state); // holders have grown old
-            let is_hopeless =
-                admission.is_overloaded(&state) || asked.elapsed() > admission.waits.longest;
+            let is_hopeless = !self.is_low
+                && (admission.is_overloaded(&state) || asked.elapsed() > admission.waits.longest);
             if let Some(at) = state.fresh.iter().position(|waiter| waiter.id == id && is_hopeless) {
                 state.fresh.remove(at);
                 state.refused += 1;
@@ -224,6 +235,7 @@ impl Ticket {
         state.old.retain(|waiter| !waiter.admit.is_closed());
         state.started.retain(|waiter| !waiter.admit.is_closed());
         state.fresh.retain(|waiter| !waiter.admit.is_closed());
+        state.low.retain(|waiter| !waiter.admit.is_closed());
         self.admission.admit(&mut state);
     }
 }
@@ -251,14 +263,14 @@ mod tests {
         let waits = Waits { overloaded: SOON, longest, old_after };
         let admission = Arc::new(Admission { waits, ..Admission::default() });
         admission.set_slots(1);
-        let tickets = (0..count).map(|_| admission.ticket(false).unwrap()).collect();
+        let tickets = (0..count).map(|_| admission.ticket(false, false).unwrap()).collect();
         (admission, tickets)
     }
 
     #[tokio::test]
     async fn waiters_go_in_order_after_started_statements_and_lock_holders() {
         let (admission, all) = tickets(3, NEVER, NEVER);
-        let locker = admission.ticket(true).unwrap();
+        let locker = admission.ticket(true, false).unwrap();
         all[0].turn().await.unwrap();
         let mut waiting = [&all[1], &all[2], &locker].map(|ticket| ticket.turn().boxed());
         assert!(waiting.iter_mut().all(|turn| turn.now_or_never().is_none()));
@@ -284,10 +296,30 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_low_priority_yields_and_is_never_refused() {
+        let (admission, all) = tickets(3, SOON, NEVER);
+        let [low, locker] =
+            [false, true].map(|has_locks| admission.ticket(has_locks, true).unwrap());
+        all[0].turn().await.unwrap();
+        let mut waiting = [&low, &locker].map(|ticket| ticket.turn().boxed());
+        assert!(waiting.iter_mut().all(|turn| turn.now_or_never().is_none()));
+        assert_eq!(all[1].turn().await.unwrap_err().code(), Code::Overloaded);
+        let mut later = all[2].turn().boxed();
+        assert_eq!((&mut later).now_or_never(), None);
+        let [mut low_turn, locker_turn] = waiting;
+        all[0].rest();
+        assert_eq!(locker_turn.await, Ok(()));
+        locker.rest();
+        assert_eq!((later.await, (&mut low_turn).now_or_never()), (Ok(()), None));
+        all[2].rest();
+        assert_eq!((low_turn.await, admission.load().refused), (Ok(()), 1));
+    }
+
+    #[tokio::test]
     async fn a_statement_with_locks_can_be_refused_before_its_first_slot() {
         let (admission, all) = tickets(1, SOON, NEVER);
         all[0].turn().await.unwrap();
-        let locker = admission.ticket(true).unwrap();
+        let locker = admission.ticket(true, false).unwrap();
         assert_eq!(locker.turn().await.unwrap_err().code(), Code::Overloaded);
     }
 

@@ -52,14 +52,18 @@ pub(super) struct Transactional {
 impl Transactional {
     /// `gathers_reads` says whether other reads of the run may join a read's request.
     pub(super) fn new(context: StatementContext<'_>, gathers_reads: bool) -> Transactional {
-        let StatementContext { engine, catalog, schema, reader, connection, .. } = context;
+        let StatementContext {
+            engine, catalog, schema, reader, connection, has_low_priority, ..
+        } = context;
         let reader = match reader {
             Reader::ReadWrite(txn, mode) if !gathers_reads => Reader::ReadWrite(txn.alone(), mode),
             Reader::Snapshot(snapshot) if !gathers_reads => Reader::Snapshot(snapshot.alone()),
             reader => reader,
         };
         Transactional {
-            ticket: engine.admission.ticket(matches!(reader, Reader::ReadWrite(..))),
+            ticket: engine
+                .admission
+                .ticket(matches!(reader, Reader::ReadWrite(..)), has_low_priority),
             reader,
             catalog: catalog.clone(),
             schema: schema.cloned(),

@@ -45,7 +45,8 @@ pub struct Parsed {
     pub(crate) shows_schema: bool,
     /// Whether the result keeps its plan for profiling.
     pub(crate) is_profiled: bool,
-
+    /// Whether the statement waits for all others under overload (Y17).
+    pub(crate) has_low_priority: bool,
     /// Whether the statement is a query that may call the function of a change stream.
     reads_stream: bool,
     /// Whether strict mode applies in every database.
@@ -163,6 +164,7 @@ impl Parsed {
             tree: Arc::new(Box::new(ast)),
             text,
             is_profiled: false,
+            has_low_priority: false,
             is_always_strict: false,
             within: None,
             files: None,
@@ -196,6 +198,7 @@ impl Parsed {
             settings: self.settings,
             files: self.files.clone(),
             is_always_strict: self.is_always_strict,
+            has_low_priority: self.has_low_priority,
             shows_schema: self.shows_schema,
             ..Parsed::of(ast, self.text.clone())
         }
@@ -234,6 +237,11 @@ impl Parsed {
     /// Returns the same query or change, with a result that keeps its plan.
     pub fn measured(&self) -> Parsed {
         Parsed { is_profiled: true, programs: self.programs.clone(), ..self.uncached() }
+    }
+
+    /// Returns the same statement with a low priority.
+    pub fn with_low_priority(&self) -> Parsed {
+        Parsed { has_low_priority: true, programs: self.programs.clone(), ..self.uncached() }
     }
 
     /// Returns the same statement, with a plan that shows these parameters by their names.

@@ -60,6 +60,7 @@ pub(crate) struct StatementContext<'o> {
     /// The rows that the statement's steps have left, by their names (G7).
     pub(crate) steps: &'o [(&'o str, Vec<Row>)],
     pub(crate) is_measured: bool,
+    pub(crate) has_low_priority: bool,
 }
 
 impl StatementContext<'_> {
