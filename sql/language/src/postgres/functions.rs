@@ -32,7 +32,9 @@ const UNDECLARED: &[(&str, &str)] = &[
 pub fn functions() -> BTreeMap<&'static str, Vec<String>> {
     // The other names are operators, and forms that only the binder chooses.
     let is_written = |name: &&str| {
-        name.starts_with(char::is_alphabetic) && !name.contains('.') && !name.ends_with("_by_key")
+        name.starts_with(char::is_alphabetic)
+            && !name.ends_with(".utf8")
+            && !name.ends_with("_by_key")
     };
     let declared = |name| (name, signatures(name).iter().map(types).collect());
     let undeclared = UNDECLARED.iter().map(|(name, types)| (*name, vec![(*types).to_owned()]));

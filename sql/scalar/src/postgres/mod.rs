@@ -24,6 +24,7 @@ pub mod order;
 mod patterns;
 pub mod session;
 pub mod signature;
+mod spanner;
 pub mod strings;
 pub mod text;
 pub mod time;

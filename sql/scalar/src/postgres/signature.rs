@@ -184,6 +184,7 @@ static TABLE: LazyLock<BTreeMap<&'static str, Vec<Signature>>> = LazyLock::new(|
         numbers::ROWS,
         patterns::ROWS,
         session::ROWS,
+        super::spanner::ROWS,
         strings::ROWS,
         strings::bytes::ROWS,
         time::ROWS,

@@ -15,12 +15,13 @@ use scalar::postgres::signature::{Implementation, Signature, Slot, signatures};
 use scalar::postgres::{name_of, oid_of};
 use scalar::{Datum, Field, Type};
 use sqlparser::ast::{self, FunctionArg, FunctionArgExpr, FunctionArguments};
+use scalar::postgres::signature::names;
 use tables::postgres::quote_path;
 use tables::postgres::{BaseType, STREAM_FUNCTION, SqlState};
 use tables::{Error, Result};
 
 /// The names of the parameters of the functions that take named arguments, with their defaults.
-const NAMED: [(&str, &[(&str, &str)]); 3] = [
+const NAMED: [(&str, &[(&str, &str)]); 6] = [
     (
         "make_interval",
         &[
@@ -37,11 +38,15 @@ const NAMED: [(&str, &[(&str, &str)]); 3] = [
         "jsonb_set",
         &[("jsonb_in", ""), ("path", ""), ("replacement", ""), ("create_if_missing", "true")],
     ),
+    ("spanner.approx_cosine_distance", APPROXIMATE),
+    ("spanner.approx_dot_product", APPROXIMATE),
+    ("spanner.approx_euclidean_distance", APPROXIMATE),
     (
         "jsonb_insert",
         &[("jsonb_in", ""), ("path", ""), ("replacement", ""), ("insert_after", "false")],
     ),
 ];
+const APPROXIMATE: &[(&str, &str)] = &[("vector1", ""), ("vector2", ""), ("options", "")];
 /// Functions of PostgreSQL that Meridian lacks, or has only for some types.
 const ABSENT: &str = "pg_notify pg_advisory_lock_shared pg_try_advisory_lock_shared \
     pg_advisory_unlock_shared pg_advisory_xact_lock_shared pg_try_advisory_xact_lock_shared to_char to_number gcd lcm txid_current pg_current_xact_id \
@@ -89,6 +94,12 @@ pub(super) fn function_name(name: &ast::ObjectName) -> Result<&str> {
     match parts[..] {
         [name] | [CATALOG | "information_schema" | postgres::PUBLIC, name] => Ok(name),
         ["spanner", name @ ("pending_commit_timestamp" | "timestamp_with_nanos")] => Ok(name),
+        ["spanner", name]
+            if let Some(full) =
+                names().find(|full| full.strip_prefix("spanner.") == Some(name)) =>
+        {
+            Ok(full)
+        }
         ["spanner", name] if name.starts_with(STREAM_FUNCTION) => {
             let error = Error::unsupported("a change stream cannot be read by this statement");
             Err(error

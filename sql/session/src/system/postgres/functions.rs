@@ -43,7 +43,7 @@ fn function(oid: i64, name: &str, signature: &Signature) -> Vec<Datum> {
 }
 
 fn functions(_: &Source<'_>) -> Rows {
-    let named = names().filter(|name| name.starts_with(char::is_lowercase));
+    let named = names().filter(|name| name.starts_with(char::is_lowercase) && !name.contains('.'));
     let all =
         named.flat_map(|name| signatures(name).iter().map(move |signature| (name, signature)));
     all.zip(BUILT_IN_OIDS..)
