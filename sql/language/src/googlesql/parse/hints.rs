@@ -16,9 +16,10 @@ use tables::read::BASE_TABLE;
 use tables::{Code, Error, Position};
 
 /// Hints that are ignored, because Meridian makes these choices itself or lacks the feature.
-const IGNORED: [&str; 24] = [
+const IGNORED: [&str; 26] = [
     "allow_distributed_merge",
     "allow_timestamp_predicate_pushdown",
+    "auto_parameter",
     "batch_mode",
     "constant_folding",
     "disable_inline",
@@ -36,6 +37,7 @@ const IGNORED: [&str; 24] = [
     "optimizer_version",
     "parameter_sensitive",
     "pdml_max_parallelism",
+    "randomize_query_root",
     "require_enhance_query",
     "scan_method",
     "seekable_key_size",

@@ -63,13 +63,18 @@ fn words_of(text: &str, wanted: &BTreeSet<&str>) -> Vec<Word> {
 fn snippet(text: &str, skipped: usize, words: &[Word]) -> String {
     let highlight = |word: &Word| {
         let [start, end] = [word.chars.start, word.chars.end].map(|at| at - skipped + 1);
-        format!("{{\"end_position\":{end},\"start_position\":{start}}}")
+        // Cloud Spanner writes `begin` and `end` as strings. The other two are those of its emulator.
+        format!(
+            r#"{{"begin":"{start}","end":"{end}","end_position":{end},"start_position":{start}}}"#
+        )
     };
     let highlights: Vec<String> =
         words.iter().filter(|word| word.is_wanted).map(highlight).collect();
     format!(
-        "{{\"highlights\":[{}],\"snippet\":{}}}",
+        "{{\"highlights\":[{}],\"snippet\":{},\"source_begin\":{},\"source_end\":{}}}",
         highlights.join(","),
-        Json::String(text.to_owned())
+        Json::String(text.to_owned()),
+        skipped + 1,
+        skipped + text.chars().count() + 1
     )
 }
