@@ -84,6 +84,7 @@ pub mod internal {
     pub use language::bind::Files;
     pub use language::googlesql::parse::user::holds_secret;
     pub use language::googlesql::strict;
+    pub use scalar::declarations::all as declarations;
     pub use tables::change::Change;
     pub use tables::internal::{Broken, Dump};
     pub use tables::postgres::default_name;

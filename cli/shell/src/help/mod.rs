@@ -102,13 +102,6 @@ pub struct Function {
 }
 
 pub fn functions(dialect: Dialect) -> Vec<Function> {
-    let of_google = |function: &sql::functions::Function| Function {
-        name: function.name,
-        call: format!("{}({})", function.name, function.arguments),
-        types: function.signatures().join("; "),
-        returns_rows: function.name == "GENERATE_SERIES",
-        result: Some(function.help),
-    };
     let of_postgres = |(name, types): (&'static str, Vec<String>)| Function {
         name,
         call: name.to_owned(),
@@ -117,9 +110,30 @@ pub fn functions(dialect: Dialect) -> Vec<Function> {
         result: None,
     };
     match dialect {
-        Dialect::GoogleSql => sql::functions::FUNCTIONS.iter().map(of_google).collect(),
+        Dialect::GoogleSql => google_functions(),
         Dialect::Postgres => sql::postgres::functions().into_iter().map(of_postgres).collect(),
     }
+}
+
+/// The functions of the reference, those of other pages, and the one table function.
+fn google_functions() -> Vec<Function> {
+    let function = |name, arguments: &str, types: String, result| Function {
+        name,
+        call: format!("{name}({arguments})"),
+        types,
+        returns_rows: false,
+        result: Some(result),
+    };
+    let listed = sql::functions::FUNCTIONS.iter().map(|listed| {
+        function(listed.name, listed.arguments, listed.signatures().join("; "), listed.help)
+    });
+    let others = sql::internal::declarations().filter_map(|declared| {
+        let usage = declared.usage?;
+        Some(function(declared.name, usage.arguments, declared.types().join("; "), usage.summary))
+    });
+    let series =
+        function("GENERATE_SERIES", "start, end[, step]", String::new(), "a row for each value");
+    listed.chain(others).chain([Function { returns_rows: true, ..series }]).collect()
 }
 
 /// The names of all topics.

@@ -98,7 +98,8 @@ fn called(statement: &str, dialect: Dialect) -> Vec<String> {
     let end = tokens.iter().position(|token| is(token, "FROM")).unwrap_or(tokens.len());
     let names = tokens[..end].windows(3).filter_map(|three| match three {
         [before, Token::Word { text, .. }, Token::Sign("(")]
-            if *before != Token::Sign(":") && !is(before, "AS") && !is(before, "NEW") =>
+            if *before != Token::Sign(":")
+                && !["AS", "NEW", "WITH", "RECURSIVE"].iter().any(|word| is(before, word)) =>
         {
             Some(text.to_uppercase())
         }
@@ -109,6 +110,13 @@ fn called(statement: &str, dialect: Dialect) -> Vec<String> {
 
 #[test]
 fn no_function_is_missing() {
+    // The help omits the functions that remain only for stored expressions.
+    let legacy = [
+        include_str!("../../../../tests/sql/functions/legacy.script"),
+        include_str!("../../../../tests/sql/legacy/aggregates.script"),
+        include_str!("../../../../tests/sql/legacy/select.script"),
+    ];
+    let legacy = legacy.concat().to_uppercase();
     for dialect in DIALECTS {
         let cases = accepted_cases(dialect);
         // The cases declare some functions themselves.
@@ -124,6 +132,7 @@ fn no_function_is_missing() {
             !listed.contains(name)
                 && !grammar(dialect).keywords.contains(&name[..])
                 && !own.contains(&format!(" {name}("))
+                && (dialect == Dialect::Postgres || !legacy.contains(&format!("{name}(")))
         });
         assert_eq!(names, [].into(), "{dialect:?}");
     }

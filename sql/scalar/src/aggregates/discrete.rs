@@ -10,12 +10,14 @@ use tables::Result;
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;
     &[
-        extension("MODE").unlisted().aggregate(&[signature(&[T], T, &MODE)]),
-        extension("PERCENTILE_DISC").unlisted().aggregate(&[signature(
-            &[T, Float64],
+        extension("MODE").unlisted("value", "the most frequent value").aggregate(&[signature(
+            &[T],
             T,
-            &PERCENTILE_DISC,
+            &MODE,
         )]),
+        extension("PERCENTILE_DISC")
+            .unlisted("value, fraction", "the first value at or above a fraction of the rows")
+            .aggregate(&[signature(&[T, Float64], T, &PERCENTILE_DISC)]),
     ]
 };
 

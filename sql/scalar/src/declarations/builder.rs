@@ -1,6 +1,6 @@
 //! The steps that build a [`Declaration`]: availability, help, example, and then the rest.
 
-use super::{Availability, Binding, Declaration, Group, Help, Signature};
+use super::{Availability, Binding, Declaration, Group, Help, Signature, Usage};
 use crate::Function;
 use crate::aggregates::Aggregate;
 
@@ -46,10 +46,14 @@ impl NeedsHelp {
         NeedsExample { declaration: self.0, group, arguments, summary }
     }
 
-    /// Leaves the function out of the reference, of completion and of the fuzzers' calls. This is
-    /// for a function that the manual describes elsewhere, such as those of sequences and search.
-    pub(crate) const fn unlisted(self) -> Declaration {
-        self.0
+    /// Leaves the function out of the reference and of the fuzzers' calls. This is for a function
+    /// that the manual describes elsewhere, such as those of sequences and search.
+    pub(crate) const fn unlisted(
+        self,
+        arguments: &'static str,
+        summary: &'static str,
+    ) -> Declaration {
+        Declaration { usage: Some(Usage { arguments, summary }), ..self.0 }
     }
 }
 
@@ -69,6 +73,7 @@ impl Declaration {
             legacy_aliases: &[],
             availability,
             help: None,
+            usage: None,
             scalar: &[],
             aggregate: &[],
             binding: Binding::Signatures,

@@ -46,6 +46,8 @@ pub struct Declaration {
     pub availability: Availability,
     /// The entry in the function reference, or `None` if the reference does not list the function.
     pub help: Option<Help>,
+    /// What the shell says about a function that the manual describes on another page.
+    pub usage: Option<Usage>,
     /// The signatures for one row. Among those that fit a call equally well, the first is chosen.
     pub scalar: &'static [Signature<Function>],
     /// The signatures for many rows, in the same order of preference.
@@ -83,6 +85,15 @@ pub struct Help {
     pub example: &'static str,
     /// The example's result in the first row, as the shell prints it in CSV. Empty if it varies.
     pub result: &'static str,
+}
+
+/// The fields of [`Help`] that the shell needs.
+#[derive(Clone, Copy)]
+pub struct Usage {
+    /// The arguments, with optional ones in brackets.
+    pub arguments: &'static str,
+    /// What the function returns, in one line.
+    pub summary: &'static str,
 }
 
 /// The sections of the function reference, in their order.

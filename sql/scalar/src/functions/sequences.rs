@@ -7,9 +7,15 @@ use crate::{Function, Request};
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;
     &[
-        spanner("GET_INTERNAL_SEQUENCE_STATE").unlisted().bound_by(Binding::Special),
-        spanner("GET_NEXT_SEQUENCE_VALUE").unlisted().bound_by(Binding::Special),
-        spanner("GET_TABLE_COLUMN_IDENTITY_STATE").unlisted().bound_by(Binding::Special),
+        spanner("GET_INTERNAL_SEQUENCE_STATE")
+            .unlisted("SEQUENCE name", "the counter of a sequence")
+            .bound_by(Binding::Special),
+        spanner("GET_NEXT_SEQUENCE_VALUE")
+            .unlisted("SEQUENCE name", "the next value of a sequence")
+            .bound_by(Binding::Special),
+        spanner("GET_TABLE_COLUMN_IDENTITY_STATE")
+            .unlisted("'table.column'", "the counter of an identity column")
+            .bound_by(Binding::Special),
     ]
 };
 

@@ -9,9 +9,15 @@ use tables::Result;
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;
     &[
-        spanner("APPROX_COSINE_DISTANCE").unlisted().bound_by(Binding::Search),
-        spanner("APPROX_DOT_PRODUCT").unlisted().bound_by(Binding::Search),
-        spanner("APPROX_EUCLIDEAN_DISTANCE").unlisted().bound_by(Binding::Search),
+        spanner("APPROX_COSINE_DISTANCE")
+            .unlisted("vector, vector", "same as COSINE_DISTANCE")
+            .bound_by(Binding::Search),
+        spanner("APPROX_DOT_PRODUCT")
+            .unlisted("vector, vector", "same as DOT_PRODUCT")
+            .bound_by(Binding::Search),
+        spanner("APPROX_EUCLIDEAN_DISTANCE")
+            .unlisted("vector, vector", "same as EUCLIDEAN_DISTANCE")
+            .bound_by(Binding::Search),
         spanner("COSINE_DISTANCE")
             .help(Group::Arrays, "vector, vector", "1 minus the cosine of the angle between them")
             .example("COSINE_DISTANCE([1.0, 0.0], [0.0, 2.0])", "1")

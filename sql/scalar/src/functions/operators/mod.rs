@@ -72,7 +72,9 @@ pub(crate) static DECLARATIONS: &[Declaration] = {
             .example("REPLACE_FIELDS(STRUCT(1 AS a), 2 AS a).a", "2")
             .shown_as(&["(STRUCT, INT64 AS field) -> STRUCT"])
             .bound_by(Binding::Special),
-        spanner("WITH").unlisted().bound_by(Binding::Special),
+        spanner("WITH")
+            .unlisted("name AS value, ..., result", "the result, which can use the names")
+            .bound_by(Binding::Special),
     ]
 };
 

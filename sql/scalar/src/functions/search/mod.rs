@@ -20,20 +20,44 @@ use words::{folded, without_markup, words};
 pub(crate) static DECLARATIONS: &[Declaration] = {
     use crate::declarations::prelude::*;
     &[
-        spanner("SCORE").unlisted().bound_by(Binding::Search),
-        spanner("SCORE_NGRAMS").unlisted().bound_by(Binding::Search),
-        spanner("SEARCH").unlisted().bound_by(Binding::Search),
-        spanner("SEARCH_NGRAMS").unlisted().bound_by(Binding::Search),
-        spanner("SEARCH_SUBSTRING").unlisted().bound_by(Binding::Search),
-        spanner("SNIPPET").unlisted().bound_by(Binding::Search),
-        spanner("TOKEN").unlisted().bound_by(Binding::Search),
-        spanner("TOKENIZE_BOOL").unlisted().bound_by(Binding::Search),
-        spanner("TOKENIZE_FULLTEXT").unlisted().bound_by(Binding::Search),
-        spanner("TOKENIZE_JSON").unlisted().bound_by(Binding::Search),
-        spanner("TOKENIZE_NGRAMS").unlisted().bound_by(Binding::Search),
-        spanner("TOKENIZE_NUMBER").unlisted().bound_by(Binding::Search),
-        spanner("TOKENIZE_SUBSTRING").unlisted().bound_by(Binding::Search),
-        spanner("TOKENLIST_CONCAT").unlisted().bound_by(Binding::Search),
+        spanner("SCORE")
+            .unlisted("tokens, query", "how well the words match the query")
+            .bound_by(Binding::Search),
+        spanner("SCORE_NGRAMS")
+            .unlisted("tokens, query", "the share of common trigrams")
+            .bound_by(Binding::Search),
+        spanner("SEARCH")
+            .unlisted("tokens, query", "whether the words match the query")
+            .bound_by(Binding::Search),
+        spanner("SEARCH_NGRAMS")
+            .unlisted("tokens, query", "whether the n-grams resemble the query")
+            .bound_by(Binding::Search),
+        spanner("SEARCH_SUBSTRING")
+            .unlisted("tokens, query", "whether each word is part of a word")
+            .bound_by(Binding::Search),
+        spanner("SNIPPET")
+            .unlisted("text, query", "the parts that match, as JSON")
+            .bound_by(Binding::Search),
+        spanner("TOKEN").unlisted("value", "the value as one token").bound_by(Binding::Search),
+        spanner("TOKENIZE_BOOL").unlisted("value", "the token of a BOOL").bound_by(Binding::Search),
+        spanner("TOKENIZE_FULLTEXT")
+            .unlisted("text", "the words, for SEARCH")
+            .bound_by(Binding::Search),
+        spanner("TOKENIZE_JSON")
+            .unlisted("json", "the tokens of a JSON value")
+            .bound_by(Binding::Search),
+        spanner("TOKENIZE_NGRAMS")
+            .unlisted("text", "the n-grams, for SEARCH_NGRAMS")
+            .bound_by(Binding::Search),
+        spanner("TOKENIZE_NUMBER")
+            .unlisted("number", "the tokens of a number")
+            .bound_by(Binding::Search),
+        spanner("TOKENIZE_SUBSTRING")
+            .unlisted("text", "the n-grams, for SEARCH_SUBSTRING")
+            .bound_by(Binding::Search),
+        spanner("TOKENLIST_CONCAT")
+            .unlisted("array", "the tokens of all lists")
+            .bound_by(Binding::Search),
     ]
 };
 

@@ -66,7 +66,7 @@ pub(crate) static DECLARATIONS: &[Declaration] = {
             .example("OCTET_LENGTH('né')", "3")
             .scalar(BYTE_LENGTH_SIGNATURES),
         extension("OVERLAY")
-            .unlisted()
+            .unlisted("text, part, position[, length]", "the text with a part replaced")
             .scalar(&[signature(&[String, String, Int64, Int64], String, &OVERLAY).optional(1)])
             .bound_by(Binding::Text),
         spanner("REPEAT")

@@ -46,7 +46,9 @@ pub(crate) static DECLARATIONS: &[Declaration] = {
             .help(Group::Time, "days", "the date this many days after 1970-01-01")
             .example("DATE_FROM_UNIX_DATE(19782)", "2024-02-29")
             .scalar(&[signature(&[Int64], Date, &DATE_FROM_UNIX_DATE)]),
-        spanner("PENDING_COMMIT_TIMESTAMP").unlisted().bound_by(Binding::Special),
+        spanner("PENDING_COMMIT_TIMESTAMP")
+            .unlisted("", "the timestamp of the commit, as the value of a column")
+            .bound_by(Binding::Special),
         spanner("STRING")
             .help(Group::Conversion, "value[, zone]", "a JSON string, a date or a time as STRING")
             .example(
