@@ -47,18 +47,30 @@ impl Router {
     ) -> Served {
         let give_up = limits.give_up_at(self.clock.now()?)?;
         let fails_over = matches!(direction, Direction::Include { fails_over: true, .. });
-        if direction.names_leader() && self.known_leader(group).is_none() {
-            self.call_within(group, Operation::Status, None, limits).await?;
-        }
+        let mut knows_leader = self.known_leader(group).is_some();
         loop {
-            let choices = self.chosen(group, direction);
+            if direction.names_leader() && !knows_leader {
+                self.call_within(group, Operation::Status, None, limits).await?;
+            }
+            let (choices, mut refusal) = (self.chosen(group, direction), None);
             for nodes in &choices {
-                if let Some(reply) = self.ask_among(group, &operation, nodes, give_up).await? {
-                    return Ok(Some(reply));
+                match self.ask_among(group, &operation, nodes, give_up).await? {
+                    Ok(reply) => return Ok(Some(reply)),
+                    Err(unserved) => refusal = unserved.refusal.or(refusal),
                 }
             }
             if choices.is_empty() || fails_over {
                 return self.call_replicas(group, operation, strong_at, limits).await;
+            }
+            match refusal.map(|refusal| *refusal) {
+                // The caller asks in another form.
+                Some(answer @ (Ok(None) | Err(Error::FailedPrecondition(_)))) => return answer,
+                // The caller asks again at once, and the replica may be lagging.
+                Some(Err(moved @ Error::Moved { .. })) => {
+                    self.clock.sleep(PAUSE).await;
+                    return Err(moved);
+                }
+                _ => knows_leader = false,
             }
             if self.clock.now()?.latest() >= give_up {
                 let message = format!("no chosen replica of {group} has served the read");

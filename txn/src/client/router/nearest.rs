@@ -52,6 +52,14 @@ struct HedgedRead<'a> {
     asked: Vec<Asked>,
     calls: Vec<BoxFuture<'a, Answer>>,
     hedges: u32,
+    refusal: Option<Box<Served>>,
+}
+
+/// A request that none of the asked replicas has served.
+pub(super) struct Unserved {
+    operation: Operation,
+    /// The last answer of one of them.
+    pub refusal: Option<Box<Served>>,
 }
 
 impl Router {
@@ -101,21 +109,23 @@ impl Router {
             };
         match found? {
             Ok(reply) => Ok(Some(reply)),
-            Err(operation) => self.call_within(group, operation, None, limits).await,
+            Err(Unserved { operation, .. }) => {
+                self.call_within(group, operation, None, limits).await
+            }
         }
     }
 
-    /// Tries only these replicas, the nearest first. Returns `None` if none serves the request.
+    /// Tries only these replicas, the nearest first.
     pub(super) async fn ask_among(
         &self,
         group: GroupId,
         operation: &Operation,
         nodes: &[NodeId],
         give_up: Timestamp,
-    ) -> Served {
+    ) -> Result<Result<Reply, Unserved>, Error> {
         let (local, now) = (self.transport.local(), self.clock.now()?.latest());
         let nodes = self.distances.lock().order(group, nodes.to_vec(), None, local, now);
-        Ok(HedgedRead::new(self, group, operation.clone(), nodes, give_up).run().await?.ok())
+        HedgedRead::new(self, group, operation.clone(), nodes, give_up).run().await
     }
 
     /// Records the leader's ballot as reported by a replica. An older ballot is ignored, because
@@ -147,12 +157,13 @@ impl<'a> HedgedRead<'a> {
             asked,
             calls,
             hedges: 0,
+            refusal: None,
         }
     }
 
     /// Returns the first usable answer, or an error that every replica would give. If no replica
     /// can answer, returns the request, so that the caller sends it to the leader.
-    async fn run(mut self) -> Result<Result<Reply, Operation>, Error> {
+    async fn run(mut self) -> Result<Result<Reply, Unserved>, Error> {
         self.ask_next()?;
         while !self.calls.is_empty() {
             let patience = self.patience();
@@ -175,7 +186,8 @@ impl<'a> HedgedRead<'a> {
                 }
             };
             match answer {
-                Some(Ok(None)) => {} // the node is too old for the terms, but still serves others
+                // The node is too old for the terms, but still serves others.
+                Some(Ok(None)) => self.refusal = Some(Box::new(Ok(None))),
                 Some(Ok(Some(reply))) => {
                     // Ignore a clock error while recording the round trip, because the reply is
                     // valid anyway.
@@ -187,7 +199,7 @@ impl<'a> HedgedRead<'a> {
                     // The group has moved to other replicas. Record them, and let the caller send
                     // the request to the leader.
                     self.router.reroute(*descriptor);
-                    return Ok(Err(self.operation));
+                    return Ok(Err(Unserved { operation: self.operation, refusal: None }));
                 }
                 Some(Err(Error::Moved { fragment: Some(fragment) }))
                     if self.router.placement.learn(&fragment) =>
@@ -200,6 +212,7 @@ impl<'a> HedgedRead<'a> {
                 Some(Err(error)) if is_elsewhere(&error) => {
                     let now = self.router.clock.now()?.latest();
                     self.router.distances.lock().refused(self.group, node, now);
+                    self.refusal = Some(Box::new(Err(error)));
                 }
                 Some(Err(error)) => return Err(error),
                 None => {
@@ -215,7 +228,7 @@ impl<'a> HedgedRead<'a> {
             self.asked.retain(|asked| asked.node != node);
             self.ask_next()?;
         }
-        Ok(Err(self.operation))
+        Ok(Err(Unserved { operation: self.operation, refusal: self.refusal }))
     }
 
     /// How long to wait before also asking another node, or `None` if no other node may be asked.
