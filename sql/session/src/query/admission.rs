@@ -60,7 +60,7 @@ struct State {
     /// The other waiters that have had a slot.
     started: VecDeque<Waiter>,
     fresh: VecDeque<Waiter>,
-    /// The waiters with a low priority, unless others may wait for their locks.
+    /// The waiters with a low priority, unless they have begun and others may wait for their locks.
     low: VecDeque<Waiter>,
     refused: u64,
     last_refusal: Option<Instant>,
@@ -184,7 +184,7 @@ impl Ticket {
             state.last_id += 1;
             let id = *self.id.get_or_init(|| state.last_id);
             let queue = match (is_old, first_slot.is_some()) {
-                _ if self.is_low && !self.has_locks => &mut state.low,
+                (_, has_begun) if self.is_low && !(has_begun && self.has_locks) => &mut state.low,
                 (true, _) => &mut state.old,
                 (false, true) => &mut state.started,
                 (false, false) => &mut state.fresh,
@@ -201,8 +201,8 @@ impl Ticket {
         while timeout(admission.waits.overloaded, &mut admitted).await.is_err() {
             let mut state = admission.state.lock();
             admission.admit(&mut state); // holders have grown old
-            let is_hopeless = !self.is_low
-                && (admission.is_overloaded(&state) || asked.elapsed() > admission.waits.longest);
+            let is_hopeless =
+                admission.is_overloaded(&state) || asked.elapsed() > admission.waits.longest;
             if let Some(at) = state.fresh.iter().position(|waiter| waiter.id == id && is_hopeless) {
                 state.fresh.remove(at);
                 state.refused += 1;
@@ -308,11 +308,11 @@ mod tests {
         assert_eq!((&mut later).now_or_never(), None);
         let [mut low_turn, locker_turn] = waiting;
         all[0].rest();
-        assert_eq!(locker_turn.await, Ok(()));
-        locker.rest();
         assert_eq!((later.await, (&mut low_turn).now_or_never()), (Ok(()), None));
         all[2].rest();
-        assert_eq!((low_turn.await, admission.load().refused), (Ok(()), 1));
+        assert_eq!(low_turn.await, Ok(()));
+        low.rest();
+        assert_eq!((locker_turn.await, admission.load().refused), (Ok(()), 1));
     }
 
     #[tokio::test]
