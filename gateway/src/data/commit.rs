@@ -266,6 +266,10 @@ fn apply<'a>(
 ) -> BoxFuture<'a, Result<i64, Refusal>> {
     Box::pin(async move {
         let steps = mutations.iter().map(Step::of).collect::<Result<Vec<Step<'_>>, Status>>()?;
+        if !steps.is_empty() {
+            // Mutations apply to the rows at the time of the commit.
+            transaction.inner().end_optimism().await?;
+        }
         let tables: Vec<&str> = steps.iter().map(Step::table).collect();
         let catalog = transaction.catalog_with(&tables).await?;
         let mut batch = Batch {

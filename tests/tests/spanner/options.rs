@@ -7,13 +7,14 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::commit_request::Tra
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::directed_read_options::{
     ExcludeReplicas, IncludeReplicas, ReplicaSelection, Replicas,
 };
+use googleapis_tonic_google_spanner_v1::google::spanner::v1::mutation::{Operation, Write};
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_options::read_write::ReadLockMode;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_options::{
     Mode, ReadWrite,
 };
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::transaction_selector::Selector;
 use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
-    BeginTransactionRequest, CommitRequest, ExecuteSqlRequest, TransactionOptions,
+    BeginTransactionRequest, CommitRequest, ExecuteSqlRequest, Mutation, TransactionOptions,
     TransactionSelector,
 };
 use std::time::Duration;
@@ -64,6 +65,16 @@ async fn an_optimistic_transaction_blocks_nobody_and_is_validated() {
         assert_eq!(ended.map(drop).map_err(|status| status.code()), outcome, "{older:?}");
     }
     assert_eq!(crate::plain::rows(client, shop).await, 6);
+
+    // A mutation finds a row that is newer than the snapshot.
+    let commit =
+        work(client, shop, ReadLockMode::Optimistic, &["SELECT a FROM t WHERE a = 1"]).await;
+    let other = work(client, shop, ReadLockMode::Pessimistic, &["INSERT t (a) VALUES (7)"]).await;
+    client.commit(other).await.expect("nothing is locked");
+    let values = vec![prost_types::ListValue { values: vec!["7".to_owned().into()] }];
+    let row = Write { table: "t".into(), columns: vec!["a".into()], values };
+    let update = Mutation { operation: Some(Operation::Update(row)) };
+    client.commit(CommitRequest { mutations: vec![update], ..commit }).await.expect("it exists");
 }
 
 fn reads_at(node: &Node) -> u64 {

@@ -82,13 +82,27 @@ impl ReadWrite {
         if noted > NOTED_MAX { Box::pin(self.validate()).await } else { Ok(()) }
     }
 
-    /// Validates the reads of an attempt that has more to commit than its snapshot.
-    pub(super) async fn validate_for_commit(&self) -> Result<(), Error> {
+    /// Validates the reads of an attempt that has more to commit than its snapshot. The commit
+    /// does so too.
+    ///
+    /// # Errors
+    /// `Aborted` if a row has changed since the snapshot.
+    #[doc(hidden)]
+    pub async fn validate_for_commit(&self) -> Result<(), Error> {
         let needs_it = {
             let state = self.shared.state.lock();
             state.optimistic.is_some() && (state.count() > 0 || !state.asked.is_empty())
         };
         if needs_it { Box::pin(self.validate()).await } else { Ok(()) }
+    }
+
+    /// Validates the reads of an optimistic attempt. Its further reads lock the newest rows.
+    ///
+    /// # Errors
+    /// `Aborted` if a row has changed since the snapshot.
+    #[doc(hidden)]
+    pub async fn end_optimism(&self) -> Result<(), Error> {
+        if self.reads_optimistically() { Box::pin(self.validate()).await } else { Ok(()) }
     }
 
     /// Locks what the attempt has read, and aborts if any of it has changed since the snapshot.

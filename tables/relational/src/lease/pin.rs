@@ -160,6 +160,8 @@ impl SchemaPin {
     #[doc(hidden)]
     pub async fn bind_as(&self, txn: &ReadWrite, author: &Author) -> Result<()> {
         self.end_work(txn, author).await?;
+        // Within the commit, the validation would use up the lease.
+        txn.validate_for_commit().await?;
         if txn.bind_with(Arc::new(self.clone())) {
             return self.follow(txn).await.map(drop); // the commit stages or waits first (Z19)
         }
