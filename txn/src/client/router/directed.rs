@@ -10,6 +10,7 @@ use truetime::Timestamp;
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// The replicas that may serve a read.
+#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub enum Direction {
     /// Those of the first choice that answers.
@@ -24,6 +25,7 @@ pub enum Direction {
 }
 
 /// The replicas that meet all of some conditions.
+#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Replicas {
     /// The name of their zone.
