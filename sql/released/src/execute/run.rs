@@ -110,7 +110,10 @@ impl TransactionBuilder<'_> {
     ///
     /// # Errors
     /// `FutureTimestamp` or `SnapshotTooOld`, or `Unavailable` if a group does not respond.
-    pub async fn snapshot(self, bound: TimestampBound) -> Result<ReadOnlyTransaction, Error> {
+    pub async fn snapshot(
+        self,
+        bound: TimestampBound,
+    ) -> std::result::Result<ReadOnlyTransaction, Error> {
         self.0.read_only(bound).await.release()
     }
 
