@@ -445,7 +445,7 @@ fn print_table(
     writeln!(out)
 }
 
-/// Points out a file whose name promises another format than it gets. Returns the path.
+/// Warns if the file's extension does not match the output format. Returns the path.
 fn note_format(path: &str, format: RowFormat) -> &str {
     if format_of(unquoted(path))
         .is_some_and(|named| named != format && (named.is_binary() || named == RowFormat::Tsv))

@@ -18,7 +18,7 @@ pub struct Db {
     home: Home,
 }
 
-/// What the handles of one universe share.
+/// The state that all handles of one universe share.
 #[derive(Clone)]
 pub(super) struct Home {
     /// Dropping it closes the universe.

@@ -35,7 +35,7 @@ pub use crate::{
 #[doc(no_inline)]
 pub use futures::TryStreamExt;
 
-/// What calls take and return, and a program seldom names. `use client::api::*` leaves these out.
+/// Argument and result types that programs seldom name. `use client::api::*` leaves these out.
 pub mod details {
     #[cfg(feature = "embedded")]
     #[doc(no_inline)]

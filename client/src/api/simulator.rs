@@ -11,7 +11,7 @@ use std::time::Duration;
 #[derive(Clone)]
 pub struct Simulator(SimulatedUniverse);
 
-/// What a simulated program has returned and met.
+/// The report of a simulated run, with the program's result.
 #[derive(Clone, Debug)]
 pub struct SimulationReport<T>(SimulatedRun<T>);
 

@@ -26,7 +26,7 @@ const RANGES_AT_ONCE: usize = 64;
 pub(super) struct Optimistic {
     /// The first read takes it.
     pub snapshot: Option<Snapshot>,
-    /// What was read, and is not yet validated.
+    /// The part of the read set that is not yet validated.
     keys: BTreeSet<Key>,
     ranges: BTreeSet<KeyRange>,
     /// Whether further reads take locks.
@@ -66,11 +66,11 @@ impl ReadWrite {
         self.shared.state.lock().reads_optimistically()
     }
 
-    /// Notes what a read has returned from the snapshot, before its caller sees that.
+    /// Adds keys and ranges to the read set. Call it before the read returns its rows.
     pub(super) async fn note_read(&self, keys: &[Key], ranges: &[KeyRange]) -> Result<(), Error> {
         let noted = {
             let mut state = self.open_state()?;
-            // The commit has validated all that it could know of.
+            // The commit has begun, so a later read would not be validated.
             if state.approach.has_begun {
                 return Err(Error::FailedPrecondition("the transaction has ended".into()));
             }
@@ -105,7 +105,7 @@ impl ReadWrite {
         if self.reads_optimistically() { Box::pin(self.validate()).await } else { Ok(()) }
     }
 
-    /// Locks what the attempt has read, and aborts if any of it has changed since the snapshot.
+    /// Locks the read set, and aborts if any row in it has changed since the snapshot.
     pub(super) async fn validate(&self) -> Result<(), Error> {
         let (snapshot, keys, ranges) = {
             let mut state = self.open_state()?;

@@ -1,6 +1,6 @@
 //! Completes names, functions, keywords, shell commands and paths.
 //!
-//! The grammar of the dialect says what can stand at the cursor. After `orders.`, or an alias of
+//! The grammar of the dialect gives the candidates at the cursor. After `orders.`, or an alias of
 //! `orders` followed by a dot, that table's columns are suggested.
 
 use crate::commands;

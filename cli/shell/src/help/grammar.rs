@@ -1,4 +1,4 @@
-//! Compiles the syntax that `\h` prints, and finds what can follow the start of a statement.
+//! Compiles the syntax that `\h` prints, and predicts the next symbols of a statement.
 //!
 //! | notation | meaning |
 //! |---|---|
@@ -15,11 +15,11 @@
 use std::collections::{BTreeSet, HashMap};
 use std::iter::Peekable;
 
-/// The rule whose alternatives are all statements.
+/// The start rule. It has one alternative for each statement.
 const STATEMENT: &str = "statement";
 const OPERATOR_SIGNS: &str = "+-*/%|&^~<>=!@#?";
 
-/// What a rule accepts at one place.
+/// One element of a rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Symbol {
     Keyword(&'static str),
@@ -89,7 +89,7 @@ pub struct Grammar {
     pub keywords: BTreeSet<&'static str>,
 }
 
-/// What can come next in a statement.
+/// The symbols that can come next in a statement.
 pub struct Expected {
     pub symbols: BTreeSet<Symbol>,
     /// The number of tokens that fitted no rule.
@@ -223,7 +223,7 @@ impl Grammar {
         end
     }
 
-    /// Returns what can follow the first tokens of a statement.
+    /// Returns the symbols that can follow the first tokens of a statement.
     pub fn after(&self, tokens: &[Token<'_>]) -> Expected {
         let mut sets = Vec::new();
         self.close(vec![(self.rules[STATEMENT].0, 0)], &mut sets);

@@ -1,4 +1,4 @@
-//! What the shell knows about SQL: the topics of `\h`, the grammar in them, and the functions.
+//! The shell's help on SQL: the topics of `\h`, the grammar in them, and the functions.
 
 mod grammar;
 #[cfg(test)]
@@ -67,7 +67,7 @@ pub fn tokens(text: &str, dialect: Dialect) -> Vec<Token<'_>> {
             PartKind::Number => Token::Number,
             PartKind::Sign => Token::Sign(text),
         };
-        // The number of earlier tokens that belong to this one, and what stands for all of them.
+        // The number of earlier tokens to merge with this one, and the merged token.
         let (joined, token) = match (&tokens[..], token) {
             (_, Token::Sign("}")) => {
                 is_in_hint = false;
@@ -97,7 +97,7 @@ pub struct Function {
     pub call: String,
     pub types: String,
     pub returns_rows: bool,
-    /// What it returns. PostgreSQL's manual describes the functions of that dialect.
+    /// A description of the result. `None` in PostgreSQL's dialect, which has its own manual.
     pub result: Option<&'static str>,
 }
 

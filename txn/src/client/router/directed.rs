@@ -1,4 +1,4 @@
-//! Reads whose caller chooses the replicas, by zone and by kind (R16).
+//! Directed reads: the caller chooses the replicas, by zone and by kind (R16).
 
 use super::{Limits, Router, Served};
 use proto::operation::Operation;
@@ -65,9 +65,9 @@ impl Router {
                 return self.call_replicas(group, operation, strong_at, limits).await;
             }
             match refusal.map(|refusal| *refusal) {
-                // The caller asks in another form.
+                // The caller falls back to a request that older servers support.
                 Some(answer @ (Ok(None) | Err(Error::FailedPrecondition(_)))) => return answer,
-                // The caller asks again at once, and the replica may be lagging.
+                // The caller retries without a pause, so give a lagging replica time here.
                 Some(Err(moved @ Error::Moved { .. })) => {
                     self.clock.sleep(PAUSE).await;
                     return Err(moved);
