@@ -25,7 +25,7 @@ PROJECT, INSTANCE, DATABASE = "suites", "suites", "compliance"
 URL = f"spanner+spanner:///projects/{PROJECT}/instances/{INSTANCE}/databases/{DATABASE}"
 OUTCOMES = ["passed", "failed", "skipped"]
 # How many tests Meridian must pass. docs/reference/compatibility.md explains the others.
-PASSED_MIN = {"system": 188, "system-without-intervals": 187, "system-postgres": 117,
+PASSED_MIN = {"system": 189, "system-without-intervals": 187, "system-postgres": 117,
               "sqlalchemy": 271, "go": 27, "go-sql": 18, "java": 573, "jdbc": 96}
 
 

@@ -5,7 +5,7 @@ use crate::pace;
 use crate::root::{ALIVE_FOR, LeaderState, Root};
 use crate::rows;
 use futures::future::join_all;
-use placement::{Action, Group, Node, Situation, Step, plan};
+use placement::{Action, Group, Node, Situation, Step, plan_with};
 use proto::control::ControlReply;
 use proto::operation::{Operation, Question};
 use proto::request::Members;
@@ -86,8 +86,8 @@ pub(crate) async fn run(root: Arc<Root>) {
             last_event = Instant::now();
         }
         let situation = situation(&root).await;
-        let steps =
-            plan(&situation).into_iter().filter(|step| !would_disturb(keepers.as_ref(), step));
+        let steps = plan_with(&situation, &root.leader_zones.lock());
+        let steps = steps.into_iter().filter(|step| !would_disturb(keepers.as_ref(), step));
         for step in steps.filter(|step| !would_return(&root, &situation, step)) {
             if would_abort_large_work(&root, &situation, &step).await {
                 continue;
@@ -109,7 +109,8 @@ pub(crate) async fn why(root: &Root, group: GroupId) -> Result<ControlReply, Err
         tokio::time::sleep(HEARTBEATS_POLL).await;
         root.check_leader().await?;
     }
-    let mut lines = placement::why(&situation(root).await, group);
+    let situation = situation(root).await;
+    let mut lines = placement::why_with(&situation, &root.leader_zones.lock(), group);
     lines.extend(root.operations.lock().describe(group));
     Ok(ControlReply::Why(lines))
 }

@@ -43,6 +43,9 @@ pub struct PaceReport {
     /// The keepers, if the node has cluster time.
     #[serde(default)]
     pub time: Option<truetime::cluster::Overview>,
+    /// The read requests that the node has answered since its start.
+    #[serde(default)]
+    pub reads: Option<u64>,
 }
 
 fn key() -> Key {
@@ -119,6 +122,7 @@ impl Inner {
             lease_ms: self.node.inspect(Server::lease_ms).await.into_iter().max().unwrap_or(0),
             round_trips: measured.into_iter().flatten().collect(),
             time: self.root.time.as_ref().map(|time| time.overview()),
+            reads: Some(self.node.meters().await.reads.count()),
         }
     }
 }

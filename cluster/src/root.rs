@@ -85,6 +85,8 @@ pub(crate) struct Root {
     pub layout: Arc<SharedLayout>,
     /// The placement options assigned to keys.
     pub placement_options: Mutex<Arc<Placements>>,
+    /// The keys of the databases that have a `default_leader`, each with that zone.
+    pub leader_zones: Mutex<Vec<(proto::KeyRange, String)>>,
     pub operations: Mutex<Operations>,
     /// The level of this node's folder.
     pub level: Arc<FolderLevel>,
@@ -127,6 +129,7 @@ impl Root {
     pub async fn reload_placement_options(&self) -> Result<(), Error> {
         self.client.look_up_layout().await?;
         *self.placement_options.lock() = Arc::new(self.client.placements().await?);
+        *self.leader_zones.lock() = self.client.leader_zones().await?;
         Ok(())
     }
 

@@ -14,11 +14,27 @@ use crate::situation::{Group, Situation};
 use crate::spread::chain;
 use crate::step::Action;
 use crate::usage::Usage;
-use proto::{GroupId, NodeId};
+use proto::{GroupId, KeyRange, NodeId};
 use std::collections::BTreeMap;
 
+/// The zone that the keys of each group ask for. A name that no node has is without effect.
+pub(crate) fn default_zones<'z>(
+    s: &Situation,
+    leader_zones: &'z [(KeyRange, String)],
+) -> BTreeMap<GroupId, &'z str> {
+    let mut zones = BTreeMap::new();
+    for (keys, zone) in leader_zones {
+        if s.nodes.values().any(|node| node.zone == *zone) {
+            for fragment in s.fragments.iter().filter(|fragment| fragment.range.overlaps(keys)) {
+                zones.entry(fragment.group).or_insert(&zone[..]);
+            }
+        }
+    }
+    zones
+}
+
 /// Plans leadership transfers.
-pub(crate) fn lead(draft: &mut Draft<'_>, usage: &Usage<'_>) {
+pub(crate) fn lead(draft: &mut Draft<'_>, usage: &Usage<'_>, zones: &BTreeMap<GroupId, &str>) {
     let s = draft.s;
     let mut leaderships = Leaderships { counts: BTreeMap::new(), able: BTreeMap::new() };
     for node in s.nodes.keys().filter(|node| s.is_fit(**node)) {
@@ -30,7 +46,7 @@ pub(crate) fn lead(draft: &mut Draft<'_>, usage: &Usage<'_>) {
             *count += 1;
         }
         if !draft.busy.contains(id) {
-            leaderships.able.insert(*id, (leader, able(s, group)));
+            leaderships.able.insert(*id, (leader, able(s, group, zones.get(id).copied())));
         }
     }
     let before = draft.steps.len();
@@ -47,10 +63,11 @@ pub(crate) fn lead(draft: &mut Draft<'_>, usage: &Usage<'_>) {
 
 /// Returns the nodes that can lead a group. If any of them is in the group's preferred zone,
 /// returns only the nodes in that zone.
-fn able(s: &Situation, group: &Group) -> Vec<NodeId> {
+fn able(s: &Situation, group: &Group, default: Option<&str>) -> Vec<NodeId> {
     let full = group.members.voters.difference(&group.members.witnesses).copied();
     let fit: Vec<NodeId> = full.filter(|node| s.is_fit(*node)).collect();
-    let preferred = s.options_of(group).and_then(|options| options.leader_zone.as_deref());
+    let preferred =
+        s.options_of(group).and_then(|options| options.leader_zone.as_deref()).or(default);
     let near = fit.iter().copied().filter(|node| Some(s.zone(*node)) == preferred);
     let near: Vec<NodeId> = near.collect();
     if near.is_empty() { fit } else { near }

@@ -60,9 +60,10 @@ mod why;
 pub use situation::{Fragment, Group, Limits, Node, Sample, Situation};
 pub use step::{Action, Cause, Step};
 pub use tail::expected;
-pub use why::why;
+pub use why::{why, why_with};
 
 use draft::Draft;
+use proto::KeyRange;
 use proto::universe::NodeState;
 use std::collections::BTreeSet;
 use usage::Usage;
@@ -70,19 +71,26 @@ use usage::Usage;
 /// Returns the next steps. The list is empty if no step is necessary or possible, or if placement
 /// is paused.
 pub fn plan(situation: &Situation) -> Vec<Step> {
-    if situation.paused { Vec::new() } else { draw(situation).steps }
+    plan_with(situation, &[])
+}
+
+/// Like [`plan`]. `leader_zones` names a zone for the leaders of some keys. If a group has keys of
+/// several entries, the first entry applies. The group's placement options take precedence.
+#[doc(hidden)]
+pub fn plan_with(situation: &Situation, leader_zones: &[(KeyRange, String)]) -> Vec<Step> {
+    if situation.paused { Vec::new() } else { draw(situation, leader_zones).steps }
 }
 
 /// Computes the plan, even if placement is paused. The result includes notes on the steps that are
 /// impossible.
-fn draw(situation: &Situation) -> Draft<'_> {
+fn draw<'s>(situation: &'s Situation, leader_zones: &[(KeyRange, String)]) -> Draft<'s> {
     let mut draft = Draft::new(situation);
     let fragments = ranges::join(&situation.fragments);
     let fine = replicas::heal(&mut draft);
     spread::replicas(&mut draft, &fine);
     let mut usage = Usage::new(situation, fine, &fragments);
     let before = draft.steps.len();
-    leaders::lead(&mut draft, &usage);
+    leaders::lead(&mut draft, &usage, &leaders::default_zones(situation, leader_zones));
     let leaders_rest = draft.steps.len() == before;
     ranges::arrange(&mut draft, &mut usage, fragments, leaders_rest);
     retire(&mut draft);

@@ -2,22 +2,32 @@
 
 use crate::situation::{Group, Situation};
 use crate::step::Step;
-use crate::{draw, ranges};
-use proto::{GroupId, NodeId};
+use crate::{draw, leaders, ranges};
+use proto::{GroupId, KeyRange, NodeId};
 use std::collections::BTreeSet;
 
 /// Returns a few sentences about a group: its intended and actual members, anything that blocks a
 /// change, and the planned steps.
 pub fn why(situation: &Situation, id: GroupId) -> Vec<String> {
-    let s = situation;
+    why_with(situation, &[], id)
+}
+
+/// Like [`why`], for the plan of [`plan_with`](crate::plan_with).
+#[doc(hidden)]
+pub fn why_with(s: &Situation, leader_zones: &[(KeyRange, String)], id: GroupId) -> Vec<String> {
     let Some(group) = s.groups.get(&id) else {
         let known = s.groups.len();
         return vec![format!("unknown group {id}; the number of groups is {known}")];
     };
     let mut says = vec![wanted(s, id, group), has(s, id, group)];
     says.extend(holds(s, id));
+    if s.options_of(group).is_none_or(|options| options.leader_zone.is_none())
+        && let Some(zone) = leaders::default_zones(s, leader_zones).get(&id)
+    {
+        says.push(format!("the default_leader of a database asks for a leader in zone {zone}"));
+    }
     says.extend(silent(s, group));
-    let draft = draw(s);
+    let draft = draw(s, leader_zones);
     let mut fine = true;
     if let Some(notes) = draft.notes.get(&id) {
         let distinct: BTreeSet<&String> = notes.iter().collect();

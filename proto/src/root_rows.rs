@@ -11,6 +11,7 @@
 //! | `j` database:u32 table:u32 … | the progress of a job (level 2) | `tables::jobs` |
 //! | `k` database:u32 | how long a database asks to keep old versions (level 2) | `tables::databases` |
 //! | `m` database:u32 name | a batch of schema statements; older programs never read it | `tables` |
+//! | `w` database:u32 | the zone of a database's leaders; older programs never read it | `txn::client` |
 //! | `i` | no row; the changes of a catalog lock it | `tables::lease` |
 //! | `v` number | an advisory lock; older programs never read it | `tables::lease` |
 //! | `ag` database:u32 user | what a user may do in a database (level 5) | `access` |
@@ -76,6 +77,9 @@ pub const TURN: &[u8] = b"i";
 /// An advisory lock, by its number (G26).
 #[doc(hidden)]
 pub const ADVISORY: &[u8] = b"v";
+/// The kind tag for rows that name the zone of a database's leaders.
+#[doc(hidden)]
+pub const LEADER_ZONE: &[u8] = b"w";
 /// The kind tag for rows that hold a user's rights in one database.
 #[doc(hidden)]
 pub const GRANT: &[u8] = b"ag";

@@ -401,8 +401,8 @@ def describe(database):
     database.logger.disabled = True
     stats = database.run_in_transaction(work, transaction_tag="hire").commit_stats
     database.log_commit_stats = False
-    # Two rows with three cells and one index entry each, and one deletion.
-    assert stats.mutation_count == 9, stats
+    # Two rows with three cells and an index entry with a stored column each, and one deletion.
+    assert stats.mutation_count == 11, stats
     sql = "SELECT REQUEST_TAG FROM SPANNER_SYS.OLDEST_ACTIVE_QUERIES"
     assert ["page"] in select(database, sql, request_options={"request_tag": "page"})
 

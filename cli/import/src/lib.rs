@@ -275,7 +275,7 @@ async fn open(database: &Arc<Database>, options: &Options) -> Result<Feed, Exit>
 
 /// Creates a table for the file, and returns its rows.
 async fn create(database: &Arc<Database>, options: &Options, print: Print) -> Result<Feed, Exit> {
-    let keeps_script = options.mirrors_file && !database.is_strict();
+    let keeps_script = options.mirrors_file && !database.is_strict_googlesql();
     let table = options.table(keeps_script);
     let catalog = database.catalog().await;
     if catalog.find(&table).is_some() {
@@ -294,7 +294,7 @@ async fn create(database: &Arc<Database>, options: &Options, print: Print) -> Re
         may_reject: loading.rejects.is_some(),
         keeps_order: options.mirrors_file,
         keeps_script,
-        counts_on: options.is_temporary && !database.is_strict(),
+        counts_on: options.is_temporary && !database.is_strict_googlesql(),
         keeps_rows: loading.rejects.is_none() && loading.batch.is_none(),
         dialect: database.dialect(),
     };

@@ -11,10 +11,10 @@ use futures::future::BoxFuture;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt::ctrl_c;
 use meridian_command::output::{Heading, Printer, RowFormat, Style, escape};
-use meridian_command::private_files;
+use meridian_command::private_files::{self, Replacement};
 use meridian_command::temporary::TemporaryFolder;
 use sql::{Row, Type};
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, Write};
 use std::path::Path;
 use std::process::Command;
@@ -297,12 +297,23 @@ impl Shell {
         if matches!(command, "\\gx" | "\\G") {
             settings.set_vertical("on").map_err(ShellError::command)?;
         }
-        if !argument.is_empty() {
-            let file =
-                open(note_format(argument, settings.format()), private_files::open_or_create);
-            settings.replace_output(file.map_err(ShellError::command)?);
+        if argument.is_empty() {
+            return self.statement_with(&statement, settings).await;
         }
-        self.statement_with(&statement, settings).await
+        self.write_to(note_format(argument, settings.format()), &statement, settings).await
+    }
+
+    /// Replaces the content of a file by the result of a statement, unless that fails.
+    async fn write_to(
+        &mut self,
+        path: &str,
+        statement: &str,
+        mut settings: settings::Settings,
+    ) -> Result<(), ShellError> {
+        let file = open(path, Replacement::of).map_err(ShellError::command)?;
+        settings.set_output(Some(file.draft.clone()));
+        self.statement_with(statement, settings).await?;
+        Ok(block_in_place(|| file.complete())?)
     }
 
     async fn watch(
@@ -412,10 +423,7 @@ impl Shell {
                 "{path}: name the file .csv, .tsv, .xlsx, .json, .parquet, .md or .sql"
             ))
         })?;
-        let mut settings = self.settings.for_export(format, table);
-        let file = open(path, private_files::open_or_create);
-        settings.replace_output(file.map_err(ShellError::command)?);
-        self.statement_with(query, settings).await?;
+        self.write_to(path, query, self.settings.for_export(format, table)).await?;
         println!("{} written to {path}", super::plural(self.rows, "row"));
         Ok(())
     }
@@ -470,7 +478,7 @@ fn format_of(path: &str) -> Option<RowFormat> {
     })
 }
 
-fn open(path: &str, how: fn(&Path) -> io::Result<File>) -> Result<File, String> {
+fn open<T>(path: &str, how: fn(&Path) -> io::Result<T>) -> Result<T, String> {
     let path = unquoted(path);
     how(Path::new(path)).map_err(|error| format!("{path}: {error}"))
 }

@@ -80,7 +80,8 @@ pub async fn table(
     let definition = table.definition();
     let text = |formula| definition.written(formula);
     let mut lines = Vec::new();
-    for Column { name, default, generated, sequence, hidden, .. } in table.columns() {
+    let declared = table.columns().iter().filter(|column| !column.serves_index);
+    for Column { name, default, generated, sequence, hidden, .. } in declared {
         lines.extend(default.iter().map(|value| format!("{name} DEFAULT ({})", text(value))));
         lines.extend(generated.iter().map(|value| format!("{name} AS ({})", text(value))));
         lines.extend(sequence.iter().map(|_| format!("{name} takes its default from a sequence")));

@@ -412,7 +412,6 @@ async fn print_result(
     // Ignore write errors if the user has quit the pager, because they are expected in that case.
     if !screen.is_closed() {
         remarked?;
-        screen.drop_old_content()?;
         screen.finish()?;
     }
     Ok(rows.map(|rows| Printed { rows, first_cell }))

@@ -22,7 +22,6 @@ pub struct Screen {
     progress: Option<QueryProgress>,
     /// Whether a pager is running. If so, the shell ignores Ctrl-C, because the pager handles it.
     is_paging: Arc<AtomicBool>,
-    has_old_content: bool,
 }
 
 enum Target {
@@ -57,17 +56,7 @@ impl Screen {
             }
             (None, None) => Target::Terminal(BufWriter::new(io::stdout())),
         };
-        Screen { target, progress, is_paging, has_old_content: settings.has_old_content }
-    }
-
-    /// Empties a file that the result replaces, once.
-    pub fn drop_old_content(&mut self) -> io::Result<()> {
-        match (&self.target, std::mem::take(&mut self.has_old_content)) {
-            (Target::File(out), true) if out.get_ref().metadata()?.is_file() => {
-                out.get_ref().set_len(0)
-            }
-            _ => Ok(()),
-        }
+        Screen { target, progress, is_paging }
     }
 
     /// Whether the user has quit the pager, in which case no more rows are needed.
@@ -127,7 +116,6 @@ impl Drop for Screen {
 
 impl Write for Screen {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.drop_old_content()?;
         match &mut self.target {
             Target::Terminal(out) => {
                 self.progress = None;

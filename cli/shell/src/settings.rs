@@ -23,8 +23,6 @@ pub struct Settings {
     pub output: Option<Arc<File>>,
     /// Whether the output has a binary file already.
     has_binary: Arc<AtomicBool>,
-    /// Whether the file must be emptied before its first byte.
-    pub has_old_content: bool,
 }
 
 impl Settings {
@@ -37,7 +35,6 @@ impl Settings {
             pager: false,
             output: None,
             has_binary: Arc::default(),
-            has_old_content: false,
         }
     }
 
@@ -51,12 +48,6 @@ impl Settings {
     pub fn set_output(&mut self, file: Option<Arc<File>>) {
         self.output = file;
         self.has_binary = Arc::default();
-    }
-
-    /// Sends the result of one statement to a file. The old content stays until then.
-    pub fn replace_output(&mut self, file: File) {
-        self.set_output(Some(Arc::new(file)));
-        self.has_old_content = true;
     }
 
     /// Checks that the output can take one more result.

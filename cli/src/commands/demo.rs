@@ -67,6 +67,9 @@ pub struct Arguments {
     /// Serve psql and the drivers of PostgreSQL on this address of loopback, at the first node.
     #[arg(long, value_name = "HOST:PORT")]
     pg_listen: Option<String>,
+    /// Serve the API of Cloud Spanner on this address of loopback, at the first node.
+    #[arg(long, value_name = "HOST:PORT")]
+    spanner_listen: Option<String>,
     /// Create a new cluster with this many data groups.
     #[arg(long, value_name = "N", default_value_t = 4)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=10_000))]

@@ -36,6 +36,7 @@ const SHARED_ROWS: &[(&[u8], &str)] = &[
     (root_rows::SCHEDULE, "change a backup schedule"),
     (root_rows::RETENTION, "pin or release a snapshot, as a backup or dump does"),
     (MAP, "change placement"),
+    (root_rows::LEADER_ZONE, "set the default leader"),
 ];
 
 /// Whose keys they are.
@@ -243,7 +244,7 @@ fn keys_at(key: &[u8]) -> (Keys, &[u8]) {
     let Some(tagged) = prefix(1) else { return (Keys::Closed, key) };
     match (&tagged[ROOT_PREFIX.len()..], prefix(5)) {
         (MAP | LEVEL_ROW | DATABASE | KEPT, _) => (Keys::Common, tagged),
-        (JOB | BATCH | root_rows::RETIRED, Some(own)) => {
+        (JOB | BATCH | root_rows::RETIRED | root_rows::LEADER_ZONE, Some(own)) => {
             (Keys::Of(DatabaseId::of(&own[tagged.len()..])), own)
         }
         (root_rows::TURN, _) => (MAIN, tagged),

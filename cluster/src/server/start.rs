@@ -169,6 +169,7 @@ impl Start {
             transport: transport.clone(),
             layout,
             placement_options: Mutex::default(),
+            leader_zones: Mutex::default(),
             operations: Mutex::default(),
             level: level.clone(),
             limits: self.config.limits.clone(),

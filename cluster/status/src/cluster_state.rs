@@ -32,6 +32,8 @@ pub struct ClusterState {
     pub time: Option<cluster::internal::Overview>,
     /// The round trip between each two zones.
     pub round_trips: BTreeMap<[String; 2], Duration>,
+    /// The read requests that each node has answered since its start.
+    pub reads: BTreeMap<NodeId, u64>,
 }
 
 /// The responses from one node.

@@ -94,6 +94,7 @@ pub async fn collect(control: &impl Nodes) -> Result<ClusterState, String> {
         lease: None,
         time: None,
         round_trips: Default::default(),
+        reads: Default::default(),
     })
 }
 
@@ -125,17 +126,21 @@ fn distinct<T: DeserializeOwned + PartialEq>(answers: Vec<Option<Value>>) -> Vec
     all
 }
 
-/// Adds the lease, the keepers and the round trips. `ask` lets one node of each zone measure other nodes.
+/// Adds the lease, the keepers, the reads and the round trips. `ask` lets a node measure other nodes.
+/// One node of each zone does so.
 pub async fn add_pace<F>(cluster: &mut ClusterState, ask: impl Fn(NodeId, Vec<NodeId>) -> F)
 where
     F: Future<Output = Option<PaceReport>>,
 {
     let answering = cluster.present().filter(|info| cluster.answer(info.node).is_some());
-    let of_zones = BTreeMap::from_iter(answering.map(|info| (&info.zone, info.node)));
-    let nodes = Vec::from_iter(of_zones.into_values());
-    let asked = Vec::from_iter((0..nodes.len()).map(|at| ask(nodes[at], nodes[at + 1..].to_vec())));
+    let answering = Vec::from_iter(answering);
+    let of_zones = BTreeMap::from_iter(answering.iter().map(|info| (&info.zone, info.node)));
+    let later = |node| of_zones.values().copied().skip_while(move |own| *own != node).skip(1);
+    let nodes = Vec::from_iter(answering.iter().map(|info| info.node));
+    let asked = Vec::from_iter(nodes.iter().map(|node| ask(*node, later(*node).collect())));
     for (from, report) in nodes.into_iter().zip(join_all(asked).await) {
-        let Some(PaceReport { lease_ms, round_trips, time }) = report else { continue };
+        let Some(PaceReport { lease_ms, round_trips, time, reads }) = report else { continue };
+        cluster.reads.extend(reads.map(|count| (from, count)));
         cluster.time =
             cluster.time.take().into_iter().chain(time).max_by_key(|view| view.answering.len());
         cluster.lease = cluster.lease.max(Some(Duration::from_millis(lease_ms)));

@@ -165,6 +165,7 @@ impl DatabaseAdmin for Gateway {
         let whole = self.registry.open(&name).await?;
         let retention =
             Some(super::databases::retention(&whole).await?).filter(|period| *period != default);
+        let catalog = sql::catalog::Catalog::clone(&catalog).with_strict(database.is_strict());
         let statements = schema::statements(&catalog, &name.database, retention);
         let proto_descriptors = protos::descriptors(&catalog)?.into();
         Ok(Response::new(GetDatabaseDdlResponse { statements, proto_descriptors }))

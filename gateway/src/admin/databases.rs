@@ -12,6 +12,7 @@ use googleapis_tonic_google_spanner_admin_database_v1::google::spanner::admin::d
 use sql::catalog::Dialect;
 use sql::internal::Ddl;
 use std::sync::Arc;
+use tables::internal::DEFAULT_LEADER;
 use tonic::{Code, Status};
 use truetime::Timestamp;
 
@@ -131,8 +132,11 @@ impl Gateway {
         let earliest = self.ambient.now().minus_micros(kept_ms.saturating_mul(1_000));
         let created = stored.create_time.as_ref().map(convert::read_timestamp).transpose()?;
         let earliest = created.map_or(earliest, |created| earliest.max(created));
+        let mut options = open.catalog().await.objects.database_options().into_iter();
+        let leader = options.find_map(|(name, zone)| (name == DEFAULT_LEADER).then_some(zone));
         Ok(Database {
             state: State::Ready as i32,
+            default_leader: leader.unwrap_or_default(),
             version_retention_period: retention(open).await?,
             earliest_version_time: Some(convert::write_timestamp(earliest)),
             database_dialect: dialect_of(open),
@@ -151,6 +155,7 @@ pub(crate) async fn create_database(
 ) -> Result<Database, Status> {
     let registry = &gateway.registry;
     let all = ddl::parse(schema, dialect, descriptors)?;
+    let all = Vec::from_iter(all.into_iter().flat_map(Ddl::split));
     if registry.databases().is_strict_with(&all) {
         registry.databases().check_strictly(&all).map_err(schema_status)?;
     }

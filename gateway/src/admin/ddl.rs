@@ -58,7 +58,7 @@ pub(super) async fn update(
         let checked = database.check_rights(statement.parsed()).await;
         checked.map_err(|error| failure::status(&error, failure::Request::Sql))?;
     }
-    if database.is_strict() {
+    if database.is_strict_googlesql() {
         crate::strict::check_changes(&request.statements, &request.operation_id)?;
     }
     let operation = match find(gateway, &name.to_string(), &request, call).await? {

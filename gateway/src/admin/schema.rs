@@ -2,7 +2,7 @@
 
 use crate::registry::TIME_ZONE;
 use sql::catalog::{Catalog, Dialect, Statements};
-use tables::internal::options_text;
+use tables::internal::{DEFAULT_SEQUENCE_KIND, options_text};
 
 /// Returns the statements that recreate a schema in another database through the API. `retention` is
 /// the period, unless the database has the default one.
@@ -31,8 +31,13 @@ pub(super) fn statements(
             )
         }
     };
-    let options = own.chain(catalog.objects.database_options()).map(set);
-    options.chain(Statements::as_google_prints(catalog)).collect()
+    let mut options = catalog.objects.database_options();
+    // This option would change the kind of an older `serial` column.
+    let has_serial =
+        catalog.dialect == Dialect::Postgres && catalog.objects.iter().any(|of| of.ascends);
+    let late = options.extract_if(.., |(name, _)| has_serial && name == DEFAULT_SEQUENCE_KIND);
+    let late = Vec::from_iter(late.map(set));
+    own.chain(options).map(set).chain(Statements::as_google_prints(catalog)).chain(late).collect()
 }
 
 #[cfg(test)]

@@ -24,9 +24,10 @@ use googleapis_tonic_google_spanner_v1::google::spanner::v1::{
 use sql::catalog::Dialect;
 use sql::{COMMIT_DELAY_MAX, Error, Mutation, MutationKind, Row, Transaction};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use tables::catalog::{Catalog, Table};
 use tables::read::Span;
-use tables::write::Writer;
+use tables::write::{Cells, Writer};
 use tokio::sync::mpsc;
 use tonic::Status;
 use txn::client::Retryable;
@@ -258,8 +259,7 @@ pub(super) async fn batch_write(
 }
 
 /// Buffers mutations in a transaction, in order, and checks the constraints at their end. Returns
-/// the mutation count: the number of written cells and index entries, and of deleted keys and
-/// ranges. After an error, the transaction must be rolled back.
+/// the mutation count of the whole transaction. After an error, the transaction must be rolled back.
 fn apply<'a>(
     transaction: &'a Transaction,
     mutations: &'a [api::Mutation],
@@ -272,10 +272,11 @@ fn apply<'a>(
         }
         let tables: Vec<&str> = steps.iter().map(Step::table).collect();
         let catalog = transaction.catalog_with(&tables).await?;
+        let of_indexes = AtomicUsize::new(0);
         let mut batch = Batch {
             transaction,
             catalog: &catalog,
-            writer: transaction.writer(&catalog),
+            writer: transaction.writer(&catalog).counting(&of_indexes),
             waiting: Vec::new(),
             cascades: Cascades::default(),
         };
@@ -291,11 +292,18 @@ fn apply<'a>(
                 Step::Delete(delete) => batch.delete(table, delete).await?,
             };
         }
-        if transaction.is_strict() {
-            transaction.check_mutations(count)?;
-        }
+        let check = |count| {
+            if transaction.is_strict() {
+                sql::internal::strict::check_mutations(count)
+            } else {
+                Ok(())
+            }
+        };
+        check(count)?;
         batch.flush().await?;
         batch.writer.finish().await?;
+        count += of_indexes.load(Ordering::Relaxed);
+        check(count)?;
         Ok(i64::try_from(transaction.mutations() + count).unwrap_or(i64::MAX))
     })
 }
@@ -333,7 +341,7 @@ impl<'m> Step<'m> {
 }
 
 /// The mutations of one commit. They share one writer, which checks UNIQUE indexes and foreign keys
-/// when it finishes. Each method returns a mutation count.
+/// when it finishes. Each method returns a mutation count without the index entries.
 struct Batch<'t> {
     transaction: &'t Transaction,
     catalog: &'t Catalog,
@@ -354,9 +362,9 @@ impl Batch<'_> {
         write: &Write,
         kind: MutationKind,
     ) -> Result<usize, Refusal> {
-        let (_, mutations) = self.convert(table, write, kind)?;
+        let (places, mutations) = self.convert(table, write, kind)?;
         self.waiting.extend(mutations);
-        Ok(cells(table, write))
+        Ok(write.values.len() * cells(table, &places, kind != MutationKind::Update))
     }
 
     /// Deletes rows and inserts them again. Omitted columns become NULL or get their defaults.
@@ -365,7 +373,7 @@ impl Batch<'_> {
         let rows: Vec<Row> = insertions.into_iter().map(|insertion| insertion.values).collect();
         self.flush().await?;
         self.writer.delete_and_insert(table, &places, rows).await?;
-        Ok(cells(table, write))
+        Ok(write.values.len() * cells(table, &places, true))
     }
 
     /// Deletes the rows in a key set.
@@ -420,9 +428,10 @@ impl Batch<'_> {
     }
 }
 
-/// The number of cells and index entries that a write sets.
-fn cells(table: &Table, write: &Write) -> usize {
-    write.values.len() * (write.columns.len() + table.indexes().len())
+/// The count for one row. Cloud Spanner writes computed values in a second mutation, with the key.
+fn cells(table: &Table, places: &[usize], is_new: bool) -> usize {
+    let Cells { given, computed } = Cells::of(table, places, is_new);
+    given + if computed > 0 { computed + table.key().len() } else { 0 }
 }
 
 /// Returns the positions of a write's columns.

@@ -98,3 +98,21 @@ fn two_busy_groups_do_not_share_a_node() {
     assert_ne!(s.groups[&GroupId(1)].leader, s.groups[&GroupId(2)].leader);
     assert_eq!(plan(&s), []);
 }
+
+#[test]
+fn a_default_leader_yields_to_a_placement_and_to_a_newer_one() {
+    let mut s = situation(&["a", "b", "c"], &vec![group(&[1, 2, 3], 1); 4]);
+    let keys = |prefix: &str| KeyRange::prefix(prefix.as_bytes());
+    let fragment = |(group, prefix)| Fragment::quiet(keys(prefix), GroupId(group));
+    s.fragments = [(1, "pa"), (2, "pb"), (3, "pc"), (3, "q")].map(fragment).into();
+    let all = [("a", 1, 0, 0), ("b", 1, 0, 0), ("c", 1, 0, 0)];
+    s.options.insert("own".into(), options(&all, Some("a")));
+    s.groups.get_mut(&GroupId(2)).unwrap().options = Some("own".into());
+    let zones = [("p", "moon"), ("q", "c"), ("p", "b")].map(|(of, zone)| (keys(of), zone.into()));
+    for _ in 0..3 {
+        let steps = plan_with(&s, &zones);
+        apply(&mut s, &steps);
+    }
+    let leaders = [1, 2, 3].map(|group| s.groups[&GroupId(group)].leader.unwrap().0);
+    assert_eq!(leaders, [2, 1, 3]);
+}

@@ -32,7 +32,7 @@ const TABLES: [&str; 6] = [
         words TOKENLIST AS (TOKENIZE_FULLTEXT(CONCAT('an order w', CAST(a AS STRING)))) HIDDEN)
         PRIMARY KEY (id)",
     "CREATE TABLE notes (id INT64 NOT NULL, a INT64, n INT64) PRIMARY KEY (id)",
-    "CREATE INDEX notes_by_a ON notes (a)",
+    "CREATE INDEX notes_by_a ON notes (a, (2 * n))",
     "CREATE VIEW shown SQL SECURITY INVOKER AS SELECT t.id, t.a, t.n FROM owners AS t",
 ];
 

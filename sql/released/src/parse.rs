@@ -154,6 +154,19 @@ pub fn parse(sql: &str) -> Result<Statement> {
         Ast::Session(SessionCommand::SetTimeout(_) | SessionCommand::ShowTimeout) => {
             return Err(parser::session::needs_session().into());
         }
+        Ast::Database(DatabaseCommand::Tune { database, options, others })
+            if options.iter().all(|(name, _)| name == "default_sequence_kind") =>
+        {
+            let (keys, retention, placement, time_zone) =
+                (parser::Keys::Database, None, None, None);
+            let nothing = parser::SetOptions { keys, database, retention, placement, time_zone };
+            Statement::SetOptions(others.unwrap_or(nothing))
+        }
+        Ast::Schema(SchemaCommand::Change(Change::CreateIndex(index)))
+            if index.clauses.shape.is_some() =>
+        {
+            return Err(needs_session("an index on an expression"));
+        }
         Ast::Database(DatabaseCommand::Tune { .. }) => return Err(needs_session("this option")),
         Ast::Operator(_) => return Err(needs_session("a statement of an operator")),
         Ast::Postgres(_) => return Err(needs_session("a statement of PostgreSQL")),

@@ -7,8 +7,8 @@
 //! | `-0.0` | equals `0.0` | equals `0.0` |
 
 use crate::Datum;
-use crate::postgres::order::document_key;
 use std::cmp::Ordering;
+use tables::postgres::Jsonb;
 
 /// A comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -141,6 +141,40 @@ pub fn write_key(key: &mut Vec<u8>, value: &Datum) {
             key.push(0);
         }
     }
+}
+
+/// The key of a document, in which `1` and `1.0` are equal. A text that is no `jsonb` is its own key.
+fn document_key(text: &str) -> Vec<u8> {
+    let Ok(document) = Jsonb::parse(text) else { return text.into() };
+    let mut key = Vec::new();
+    write_document(&mut key, &document);
+    key
+}
+
+/// Cloud Spanner's order. Arrays compare by their elements, and objects by their sorted members.
+fn write_document(key: &mut Vec<u8>, document: &Jsonb) {
+    let (rank, scalar) = match document {
+        Jsonb::Null => (1, Datum::Null),
+        Jsonb::String(text) => (2, text[..].into()),
+        Jsonb::Number(number) => (3, number.clone().into()),
+        Jsonb::Bool(truth) => (4, (*truth).into()),
+        Jsonb::Array(_) => (5, Datum::Null),
+        Jsonb::Object(_) => (6, Datum::Null),
+    };
+    key.push(rank);
+    match document {
+        Jsonb::Array(elements) => elements.iter().for_each(|element| write_document(key, element)),
+        Jsonb::Object(members) => {
+            let mut members = Vec::from_iter(members.iter());
+            members.sort_by(|(one, _), (other, _)| one[..].cmp(&other[..]));
+            for (name, value) in members {
+                write_key(key, &name[..].into());
+                write_document(key, value);
+            }
+        }
+        _ => write_key(key, &scalar),
+    }
+    key.push(0);
 }
 
 fn write_int(key: &mut Vec<u8>, int: i64) {

@@ -83,6 +83,7 @@ pub mod internal {
     pub use crate::catalog::dump::{Broken, Dump};
     pub use crate::catalog::indexes::options_text;
     pub use crate::catalog::meaning::{PLAIN_TYPES, is_unit_of_time, marked, meant};
+    pub use crate::catalog::options::{DEFAULT_LEADER, DEFAULT_SEQUENCE_KIND};
     pub use crate::catalog::role::{ALL_READER, ROLE_SEPARATOR};
     pub use crate::catalog::rules::NEXT_NUMBER;
     pub use crate::catalog::spelling::{SEQUENCE_CLAUSES, SEQUENCE_START, Spellings, loose};

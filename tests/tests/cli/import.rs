@@ -49,6 +49,20 @@ fn an_export_comes_back_as_the_same_table() {
 }
 
 #[test]
+fn an_export_that_fails_late_keeps_the_old_file() {
+    let universe = Universe::with(1, SCHEMA);
+    let file = universe.file("out.csv", "the old content\n");
+    let export = |last: u32| {
+        let query = format!("SELECT DIV(1, 15000 - i) a FROM UNNEST(GENERATE_ARRAY(1, {last})) i");
+        universe.sql(&format!("\\copy ({query}) to {}\n", file.display()))
+    };
+    export(15_000).fails(&["division by zero"]);
+    assert_eq!(std::fs::read_to_string(&file).expect("it stays"), "the old content\n");
+    export(1).ok();
+    assert_eq!(std::fs::read_to_string(&file).expect("it is new"), "a\n0\n");
+}
+
+#[test]
 fn the_export_of_an_empty_table_can_be_imported() {
     let universe = Universe::with(1, SCHEMA);
     for format in ["csv", "json"] {

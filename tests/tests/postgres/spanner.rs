@@ -160,11 +160,15 @@ fn strict_mode_refuses_the_tables_that_cloud_spanner_refuses() {
     let emulator = Emulator::start();
     let mut wire = emulator.wire();
     wire.rows("ALTER DATABASE postgres SET spanner.strict = true");
+    assert_eq!(state(&mut wire, "CREATE TABLE t (id serial PRIMARY KEY)"), "0A000");
+    wire.rows(
+        "ALTER DATABASE postgres SET spanner.default_sequence_kind = 'bit_reversed_positive'",
+    );
     wire.rows("CREATE TABLE t (id bigint PRIMARY KEY, a varchar(3)[], b numeric, c jsonb, e uuid, f bigserial)");
-    for of in ["smallint", "serial", "char(3)", "timestamp", "numeric(5)", "json"] {
+    for of in ["smallint", "char(3)", "timestamp", "numeric(5)", "json"] {
         assert_eq!(state(&mut wire, &format!("ALTER TABLE t ADD d {of}")), "0A000", "{of}");
     }
-    for rest in ["(id bigint)", "(id numeric PRIMARY KEY)", "AS TABLE t"] {
+    for rest in ["(id bigint UNIQUE)", "(id numeric PRIMARY KEY)", "AS TABLE t"] {
         assert_eq!(state(&mut wire, &format!("CREATE TABLE u {rest}")), "0A000", "{rest}");
     }
 }

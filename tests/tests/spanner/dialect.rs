@@ -29,7 +29,7 @@ fn the_api_creates_changes_and_reads_such_a_database() {
     );
     assert_eq!(call("GET", shop, json!({}))["databaseDialect"], "POSTGRESQL");
     let statements = [
-        "CREATE TABLE items (\n  id bigint NOT NULL,\n  price numeric,\n  tags jsonb,\n  CONSTRAINT items_pkey PRIMARY KEY (id)\n)",
+        "CREATE TABLE items (\n  id bigint NOT NULL,\n  price numeric,\n  tags jsonb,\n  PRIMARY KEY(id)\n)",
         "CREATE INDEX by_price ON items (price DESC)",
         "CREATE CHANGE STREAM news FOR items(price)",
     ];

@@ -84,7 +84,7 @@ fn reads_at(node: &Node) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_directed_read_is_served_by_the_named_replica() {
+async fn options_choose_the_replica_of_a_read_and_the_zone_of_leaders() {
     const READS: u64 = 50;
     let nodes: [Node; 3] = Node::all();
     let start = |node: &Node| ready(node.command().arg(format!("--zone=z{}", node.number)));
@@ -118,6 +118,19 @@ async fn a_directed_read_is_served_by_the_named_replica() {
         }
         crate::support::node::until("the replica has counted the reads", || {
             reads_at(&nodes[node]) >= before + READS
+        });
+    }
+
+    assert!(nodes[0].ask(&["admin", "status"]).ok().contains(" at n3 (z3)"));
+
+    for node in [1, 0] {
+        let zone = format!("z{}", node + 1);
+        let option = format!("ALTER DATABASE SET OPTIONS (default_leader = '{zone}')");
+        nodes[0].ask(&["sql", "-e", &option]).ok();
+        let ranges = nodes[0].ask(&["sql", "--format", "csv", "-e", "SHOW RANGES FROM t"]).ok();
+        let group = ranges.trim_end().rsplit(",g").next().expect("a group");
+        crate::support::node::until("the leader is in the zone", || {
+            nodes[0].ask(&["admin", "why", group]).ok().contains(&format!("n{} leads", node + 1))
         });
     }
 

@@ -80,3 +80,73 @@ fn the_flag_applies_to_all_requests_and_stores_nothing() {
     drop(strict);
     assert_eq!(Emulator::start(&data, &[]).query("SELECT NOW()"), "ok");
 }
+
+#[test]
+fn mutations_are_counted_as_in_cloud_spanner() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let emulator = Emulator::start(&folder.path().join("data"), &["--strict"]);
+    let table = "CREATE TABLE k (id INT64, a INT64, b INT64, c INT64) PRIMARY KEY (id)";
+    for sql in [table, "CREATE INDEX by_a ON k (a) STORING (b)"] {
+        assert_eq!(emulator.change(sql), "ok");
+    }
+    let write = |kind: &str, column: &str, value: &str| json!({kind: {"table": "k", "columns": ["id", column], "values": [["1", value]]}});
+    for (mutations, count) in [
+        (json!([write("insert", "a", "1")]), "4"),
+        (json!([write("update", "c", "1")]), "2"),
+        (json!([write("update", "a", "1")]), "2"),
+        (json!([write("update", "a", "2")]), "5"),
+        (json!([write("update", "b", "1")]), "4"),
+        (json!([write("update", "b", "1")]), "4"),
+        (json!([{"delete": {"table": "k", "keySet": {"all": true}}}]), "2"),
+    ] {
+        let commit = json!({"singleUseTransaction": {"readWrite": {}}, "returnCommitStats": true, "mutations": mutations});
+        let path = format!("{}:commit", emulator.session);
+        let answer = rest(emulator.port, "POST", &path, commit.to_string().as_bytes());
+        assert_eq!(
+            answer.expect("an answer").1["commitStats"]["mutationCount"],
+            count,
+            "{mutations}"
+        );
+    }
+
+    let partitions = |sql: &str| {
+        let request = json!({"sql": sql, "transaction": {"begin": {"readOnly": {}}}});
+        emulator.send("POST", &format!("{}:partitionQuery", emulator.session), &request)
+    };
+    assert_eq!(partitions("SELECT id FROM k WHERE c > 1"), "ok");
+    assert_has(&partitions("SELECT id FROM k ORDER BY c"), "not root partitionable");
+    assert_has(&partitions("SELECT a.id FROM k a JOIN k b USING (c)"), "not root partitionable");
+}
+
+#[test]
+fn each_statement_of_an_operation_has_one_timestamp() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let emulator = Emulator::start(&folder.path().join("data"), &[]);
+    let statements = [
+        TABLE,
+        "CREATE INDEX by_parts ON t ((a * 2), (a * 3))",
+        "DROP INDEX by_parts",
+        "ALTER DATABASE shop SET OPTIONS (strict = true)",
+        "CREATE TABLE last (id INT64) PRIMARY KEY (id)",
+    ];
+    let request = json!({"statements": statements}).to_string();
+    let answer = rest(emulator.port, "PATCH", &format!("{SHOP}/ddl"), request.as_bytes());
+    let name = answer.expect("an operation").1["name"].as_str().expect("its name").to_owned();
+    let operation = || rest(emulator.port, "GET", &name, b"").expect("the operation").1;
+    crate::support::node::until("the operation is done", || operation()["done"] == true);
+    let timestamps = operation()["metadata"]["commitTimestamps"].as_array().map(Vec::len);
+    assert_eq!(timestamps, Some(statements.len()));
+    assert_eq!(emulator.query("SELECT id FROM last"), "ok");
+
+    let (all, _) = SHOP.rsplit_once('/').expect("a name");
+    let new = json!({"createStatement": "CREATE DATABASE other", "databaseDialect": "POSTGRESQL"});
+    assert_eq!(emulator.send("POST", all, &new), "ok");
+    let change = |sql: &str| {
+        emulator.send("PATCH", &format!("{all}/other/ddl"), &json!({"statements": [sql]}))
+    };
+    assert_eq!(change("ALTER DATABASE other SET spanner.strict = true"), "ok");
+    assert_has(
+        &change("CREATE TABLE u (id bigint PRIMARY KEY, n text UNIQUE)"),
+        "UNIQUE constraint",
+    );
+}

@@ -29,6 +29,7 @@ mod compare;
 mod confirm;
 mod isolation;
 mod keep_alive;
+mod leader_zones;
 mod locking_reads;
 mod locking_scans;
 mod mover;

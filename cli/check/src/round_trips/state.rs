@@ -22,7 +22,7 @@ pub async fn schema(database: &Database) -> Vec<String> {
             generated,
             sequence,
             ..
-        } in table.columns().iter().filter(|column| !column.serves_index())
+        } in table.columns().iter().filter(|column| !column.serves_index)
         {
             // A copy gives its enums other ids.
             let declared =
@@ -90,7 +90,7 @@ pub async fn cells(
         for (mut value, column) in page
             .into_iter()
             .flat_map(|row| row.into_iter().zip(table.columns()))
-            .filter(|(_, column)| !column.serves_index())
+            .filter(|(_, column)| !column.serves_index)
         {
             kept(&mut value);
             lines.push(format!(

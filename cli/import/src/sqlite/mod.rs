@@ -85,7 +85,7 @@ async fn prepare(database: &Arc<Database>, options: &Options) -> Result<(Connect
         ));
     }
     let (path, only) = (options.file.clone(), loading.table.clone());
-    let has_extensions = !database.is_strict();
+    let has_extensions = !database.is_strict_googlesql();
     let examine = move || {
         let file = schema::open(&path).map_err(unreadable)?;
         Plan::of(&file, only.as_deref(), has_extensions).map(|plan| (file, plan))

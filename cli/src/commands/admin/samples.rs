@@ -41,6 +41,7 @@ pub fn healthy() -> ClusterState {
         conditions: Vec::new(),
         lease: None,
         round_trips: Default::default(),
+        reads: Default::default(),
         time: None,
     }
 }

@@ -17,6 +17,7 @@ one line per node (see `meridian admin nodes --help`).
   lag      replica with the most entries left to apply, and the age of its newest write, which
            limits how recent the reads are that it serves on its own
   lease    how long a group waits for a lost leader
+  reads    read requests that each node has answered since its start
   zones    round trip between each two zones
 
 With --check, the exit code is 1 unless the cluster is healthy: it serves all groups, and would
@@ -104,6 +105,12 @@ pub fn print(out: &mut (dyn Write + Send), cluster: &ClusterState) -> io::Result
     }
     if let Some(lease) = cluster.lease {
         writeln!(out, "lease    {}", units::time(lease))?;
+    }
+    if !cluster.reads.is_empty() {
+        let of_node = |(node, count): (&NodeId, &u64)| {
+            format!("{} at {node} ({})", units::count(*count), cluster.zone(*node))
+        };
+        writeln!(out, "reads    {}", Vec::from_iter(cluster.reads.iter().map(of_node)).join("; "))?;
     }
     for (index, ([one, other], round_trip)) in cluster.round_trips.iter().enumerate() {
         let label = if index == 0 { "zones" } else { "" };
@@ -195,6 +202,7 @@ pub fn object(cluster: &ClusterState) -> serde_json::Value {
         .round_trips
         .iter()
         .map(|(zones, time)| json!({ "zones": zones, "us": time.as_micros() }));
+    let reads = cluster.reads.iter().map(|(node, count)| json!({ "node": node.0, "count": count }));
     let has = |severity| warnings.iter().any(|warning| warning.severity == severity);
     json!({
         "cluster": cluster.map.founding.cluster,
@@ -203,6 +211,7 @@ pub fn object(cluster: &ClusterState) -> serde_json::Value {
         "map_version_us": cluster.map.version.micros(),
         "lease_ms": cluster.lease.map(|lease| lease.as_millis()),
         "round_trips": Vec::from_iter(round_trips),
+        "reads": Vec::from_iter(reads),
         "time": cluster.time,
         "replicas_wanted": cluster.map.founding.replicas,
         "warnings": objects.collect::<Vec<_>>(),

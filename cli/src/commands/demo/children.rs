@@ -238,6 +238,7 @@ fn flags(plan: &Plan, node: &Node, folder: &Folder) -> Vec<String> {
     if node.number == 1 {
         all.extend(["--init", "--groups", &groups, "--replicas", &replicas]);
         all.extend(plan.pg_listen.iter().flat_map(|address| ["--pg-listen", address]));
+        all.extend(plan.spanner_listen.iter().flat_map(|address| ["--spanner-listen", address]));
     }
     all.into_iter().map(str::to_owned).collect()
 }

@@ -33,6 +33,8 @@ pub struct Plan {
     /// The first node's `--pg-listen`.
     #[serde(skip)]
     pub pg_listen: Option<String>,
+    /// The first node's `--spanner-listen`.
+    pub spanner_listen: Option<String>,
 }
 
 /// A node.
@@ -76,7 +78,12 @@ impl Plan {
             let text = toml::to_string(&plan).map_err(|error| failed(&error))?;
             fs::write(&path, text).map_err(|error| failed(&error))?;
         }
-        Ok(Plan { regions: arguments.regions, pg_listen: arguments.pg_listen.clone(), ..plan })
+        Ok(Plan {
+            regions: arguments.regions,
+            pg_listen: arguments.pg_listen.clone(),
+            spanner_listen: arguments.spanner_listen.clone(),
+            ..plan
+        })
     }
 
     /// The flag that puts a process into the region of a node.
@@ -90,7 +97,14 @@ impl Plan {
         let node = |(number, port)| Node { number, port, zone: zone(&arguments.zones, number) };
         let nodes = (1..).zip(ports).map(node).collect();
         let replicas = if count < 3 { 1 } else { 3 };
-        Ok(Plan { replicas, groups: arguments.groups, nodes, regions: None, pg_listen: None })
+        Ok(Plan {
+            replicas,
+            groups: arguments.groups,
+            nodes,
+            regions: None,
+            pg_listen: None,
+            spanner_listen: None,
+        })
     }
 
     /// Returns the plan stored in an existing folder, unless the arguments contradict it.
@@ -254,7 +268,16 @@ mod tests {
 
     fn arguments(nodes: Option<u32>, zones: &[&str], base_port: Option<u16>) -> Arguments {
         let zones = zones.iter().map(|zone| (*zone).to_owned()).collect();
-        Arguments { nodes, zones, regions: None, data: None, base_port, pg_listen: None, groups: 4 }
+        Arguments {
+            nodes,
+            zones,
+            regions: None,
+            data: None,
+            base_port,
+            pg_listen: None,
+            spanner_listen: None,
+            groups: 4,
+        }
     }
 
     fn zones(plan: &Plan) -> Vec<&str> {

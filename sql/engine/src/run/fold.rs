@@ -121,13 +121,12 @@ impl<'r> Chain<'r> {
         let (untested, steps) = self.untested();
         let keeps_all =
             untested.is_empty() && steps.iter().all(|step| matches!(step, Operator::Map { .. }));
-        // The stored bytes of an array do not sort as its elements do.
+        // The stored bytes of an array or a document do not sort as its parts do.
         let has_order = |slot: usize| {
             let declared = |read: &ScanColumn| self.scan.table.columns()[read.position].data_type;
-            self.scan
-                .columns
-                .get(slot)
-                .is_some_and(|read| !matches!(declared(read), tables::Type::Array(_)))
+            self.scan.columns.get(slot).is_some_and(|read| {
+                !matches!(declared(read), tables::Type::Array(_) | tables::Type::Json)
+            })
         };
         let is_stored = sort.keys.iter().all(|(slot, _)| has_order(*slot));
         let order = sort.keys.iter().map(|(slot, key)| (*slot, key.is_descending)).collect();
@@ -154,6 +153,7 @@ fn total_of(call: &Accumulation) -> Option<(Total, usize)> {
     };
     let total = match call.function {
         function if *function == COUNT => Total::Count,
+        _ if data_type.stored() == tables::Type::Json => return None,
         function if *function == MIN => Total::Min,
         function if *function == MAX => Total::Max,
         function

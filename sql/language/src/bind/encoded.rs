@@ -68,6 +68,14 @@ impl Binder<'_> {
         Some((declared.id, tokenizer(table, declared, LISTS_DEPTH_MAX)?))
     }
 
+    /// Whether a value is a `TOKENLIST` column that a search index has.
+    pub(crate) fn has_search_index(&self, value: &Expr) -> bool {
+        let encoded = value.as_column().and_then(|column| self.encoded.get(&column));
+        let Some(Encoded::Tokens(table, position)) = encoded else { return false };
+        let mut searches = table.declared_indexes().flat_map(|index| &index.definition().search);
+        searches.any(|search| search.lists.contains(&table.columns()[*position].id))
+    }
+
     /// The name of the protocol buffer type of a value, or of its elements.
     pub(super) fn proto_of<'e>(&'e self, expr: &'e Expr) -> Option<&'e str> {
         match &expr.kind {
@@ -377,7 +385,7 @@ fn enum_cast(value: Expr, name: &str, values: &EnumDescriptorProto, is_safe: boo
 }
 
 fn tokenizer(table: &Table, column: &Column, depth: usize) -> Option<Tokenizer> {
-    let expr = crate::googlesql::parse::stored(&column.generated.as_ref()?.text).ok()?;
+    let expr = super::indexes::formula(column)?;
     tokenizer_of(&expr, &|name| {
         tokenizer(table, table.definition().column_named(name)?, depth.checked_sub(1)?)
     })

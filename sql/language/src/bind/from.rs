@@ -291,8 +291,8 @@ impl Binder<'_> {
             }
             names.push(Named {
                 is_hidden: declared.hidden,
-                // No name reaches the hidden key of PostgreSQL's dialect (G13).
-                is_named: !declared.hidden || declared.declared.is_none(),
+                // Cloud Spanner shows the hidden key by its name, and PostgreSQL has none (G13).
+                is_named: !declared.is_internal() || self.is_strict() && !declared.serves_index,
                 synonym: declared.synonym.clone(),
                 proto: declared.proto.clone(),
                 has_tokens: declared.is_tokenlist(),
@@ -319,24 +319,21 @@ impl Binder<'_> {
         if let Some(first) = columns.first().filter(|_| self.lock != Lock::Read) {
             self.locked_aliases.insert(first.column, alias.to_owned());
         }
-        let table = table.clone();
-        (
-            Scan {
-                table,
-                columns,
-                lock: if self.lock == Lock::Update {
-                    LockMode::Exclusive
-                } else {
-                    LockMode::Shared
-                },
-                is_for_share: self.lock == Lock::Share,
-                changes: None,
-                forced: None,
-                is_forced_loosely: false,
-                within: None,
-            },
-            names,
-        )
+        let scan = Scan {
+            table: table.clone(),
+            columns,
+            lock: if self.lock == Lock::Update { LockMode::Exclusive } else { LockMode::Shared },
+            is_for_share: self.lock == Lock::Share,
+            changes: None,
+            forced: None,
+            is_forced_loosely: false,
+            within: None,
+        };
+        // What a view uses must not depend on indexes.
+        if self.recorder.is_none() {
+            self.note_indexed_values(&scan, &names);
+        }
+        (scan, names)
     }
 
     pub(super) fn has_all_rights(&self) -> bool {

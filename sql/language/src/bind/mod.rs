@@ -13,6 +13,7 @@
 //! | `expr`, `paths`, `parts` | names, subqueries, and the parts of rows |
 //! | `functions`, `encoded` | declared functions; protocol buffer fields and lists of tokens |
 //! | `change` | the rows of a change, and expressions over given rows (B10) |
+//! | `indexes` | expressions that an index has |
 //! | `precision` | parameters that meet a column with microseconds |
 //! | `nested` | statements that change an array |
 //! | `uses` | what a view or a function of the schema depends on |
@@ -32,6 +33,7 @@ mod frame;
 pub(crate) mod from;
 mod functions;
 mod grouping_sets;
+mod indexes;
 pub(crate) mod items;
 mod join;
 mod nested;
@@ -204,6 +206,8 @@ pub(crate) struct Binder<'b> {
     encoded: BTreeMap<Col, encoded::Encoded>,
     /// The descriptors that these columns keep for the expressions of a schema, which see no bundle.
     pub(crate) pinned: Vec<String>,
+    /// The expressions of indexes over the scans so far, each with the column that has its values.
+    indexed_values: Vec<(Expr, Expr)>,
     /// See [`proto_names`].
     proto_names: std::cell::RefCell<Vec<String>>,
 }
@@ -341,6 +345,7 @@ impl<'b> Binder<'b> {
             operand_types: Vec::new(),
             encoded: BTreeMap::new(),
             pinned: Vec::new(),
+            indexed_values: Vec::new(),
             proto_names: Default::default(),
         };
         binder.lock = binder.least_lock();
@@ -379,10 +384,14 @@ impl<'b> Binder<'b> {
         };
         let columns = outputs.iter().map(described).collect();
         let outputs = outputs.into_iter().map(|output| (output.column, output.data_type)).collect();
-        let tree = Tree { rel, outputs, names: self.names, zone: self.environment.zone.cloned() };
+        let mut tree =
+            Tree { rel, outputs, names: self.names, zone: self.environment.zone.cloned() };
         let searches_unhinted = self.searches && !self.environment.hints.allows_search;
-        let Binder { mut privileges, is_for_update, system, .. } = self;
+        let Binder { mut privileges, is_for_update, system, indexed_values, .. } = self;
         privileges.keep(&engine::plan::needed(&tree));
+        if !indexed_values.is_empty() {
+            indexes::read_stored(&mut tree.rel, &indexed_values);
+        }
         Bound { tree, columns, privileges, is_for_update, searches_unhinted, system }
     }
 

@@ -49,12 +49,7 @@ impl Binder<'_> {
         let id = match (argument_of(call, name), column_of(call)) {
             _ if self.view.is_some() => return Err(misplaced(name)),
             (Some(sequence), _) => catalog.objects.sequence(&sequence)?.0,
-            (_, Some(column)) if name == IDENTITY_STATE => {
-                identity(column, catalog).ok_or_else(|| {
-                    Error::schema(format!("`{column}` is not an identity column"))
-                        .with_hint("write its name as 'table.column'")
-                })?
-            }
+            (_, Some(column)) if name == IDENTITY_STATE => identity(column, catalog)?,
             _ => return Err(misplaced(name)),
         };
         let table = catalog.objects.by_id(id).and_then(|object| object.sequence()?.identity_of);
@@ -78,8 +73,13 @@ fn column_of(call: &ast::Expr) -> Option<&str> {
 }
 
 /// Returns the id of the sequence behind the identity column `table.column`.
-fn identity(name: &str, catalog: &Catalog) -> Option<u32> {
-    let (table, column) = name.rsplit_once('.')?;
-    let id = catalog.find(table)?.definition().column_named(column)?.sequence?;
-    catalog.objects.by_id(id)?.sequence()?.identity_of.is_some().then_some(id)
+pub(crate) fn identity(name: &str, catalog: &Catalog) -> Result<u32> {
+    let found = name.rsplit_once('.').and_then(|(table, column)| {
+        let id = catalog.find(table)?.definition().column_named(column)?.sequence?;
+        catalog.objects.by_id(id)?.sequence()?.identity_of.is_some().then_some(id)
+    });
+    found.ok_or_else(|| {
+        Error::schema(format!("`{name}` is not an identity column"))
+            .with_hint("write its name as 'table.column'")
+    })
 }

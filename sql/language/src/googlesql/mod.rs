@@ -2,6 +2,7 @@
 //! refuses what Cloud Spanner refuses. `legacy` has the functions that only earlier releases offered.
 
 pub mod bind;
+pub mod indexes;
 pub(crate) mod legacy;
 pub mod parse;
 pub mod strict;

@@ -7,6 +7,7 @@ mod alter;
 mod cascades;
 mod indexes;
 mod objects;
+mod spanner;
 
 pub use objects::setting;
 mod foreign_keys;
@@ -17,6 +18,7 @@ use super::{enum_type, sequence};
 use crate::postgres::parse::{Ddl, ObjectClass};
 use crate::syntax::dml::Name;
 use crate::syntax::with_nanos;
+use tables::catalog::clauses::in_schema_of;
 use tables::catalog::{Catalog, Dialect, ElementKind, Object, Table};
 use tables::change::edit::ObjectEdit;
 use tables::change::{
@@ -128,7 +130,7 @@ fn differs_in_case() -> Error {
 }
 
 fn has_column(table: &Table, name: &str) -> bool {
-    table.columns().iter().any(|column| column.name == name && !column.hidden)
+    table.columns().iter().any(|column| column.name == name && !column.is_internal())
 }
 
 /// Refuses a name that the catalog would take for a column with another spelling (G12).
@@ -265,7 +267,9 @@ impl Planner<'_> {
                 });
             }
             Ddl::Grant(grant) => self.grant(grant)?,
-            Ddl::CreateSequence { name, if_not_exists, sequence, ascends, options } => {
+            Ddl::Spanner(change) => self.spanner(change)?,
+            Ddl::CreateSequence { name, if_not_exists, sequence, ascends, mut options } => {
+                let ascends = self.ascends(ascends, &mut options);
                 if let Some(name) = self.created(&name.text, if_not_exists)? {
                     self.object(
                         name,
@@ -325,6 +329,7 @@ impl Planner<'_> {
     fn resolve_column(&mut self, column: &mut ColumnDefinition) -> Result<()> {
         column.sequence =
             column.sequence.take().map(|name| self.named_sequence(&name)).transpose()?;
+        self.choose_sequence_kind(column);
         if let Some(own) = column.proto.take() {
             column.declared = Some(enum_type(self.catalog, &own, self.path)?);
         }
@@ -340,6 +345,7 @@ impl Planner<'_> {
             self.catalog.find(&key.table).map(|to| check_exact(to, &key.referenced)).transpose()?;
         }
         check_declared(&table, &name)?;
+        table.synonyms.iter_mut().for_each(|synonym| *synonym = in_schema_of(&name, synonym));
         for key in &table.foreign_keys {
             self.object_to(key, |name| {
                 table.columns.iter().find(|column| column.name == name)?.declared
@@ -465,6 +471,7 @@ impl Planner<'_> {
             Some(object) if object.is_schema() => ObjectClass::Schema,
             Some(object) if object.view().is_some() => ObjectClass::View,
             Some(object) if object.stream().is_some() => ObjectClass::Stream,
+            Some(object) if object.vector_index().is_some() => ObjectClass::Index,
             Some(_) => ObjectClass::Sequence,
             None if sequence(self.catalog, name, &[PUBLIC.to_owned()]).is_ok() => {
                 ObjectClass::Sequence
@@ -547,12 +554,15 @@ impl Planner<'_> {
             self.release(name);
             self.drop_columns_of(name)?;
         }
-        let of_index = self.hidden_columns_of(name);
+        let of_index = indexes::dropped_columns(catalog, name);
         let name = name.to_owned();
         self.push(match class {
             ObjectClass::Type => Change::Edit(name, ObjectEdit::DropType),
             ObjectClass::MaterializedView | ObjectClass::Table => {
                 Change::DropTableAndIndexes { name, if_exists: false }
+            }
+            ObjectClass::Index if catalog.objects.find(&name).is_some() => {
+                Change::DropObject { what: ElementKind::VectorIndex, name, if_exists: false }
             }
             ObjectClass::Index => Change::DropIndex { name, if_exists: false },
             ObjectClass::View => {

@@ -10,7 +10,7 @@ mod functions;
 pub mod parse;
 pub(crate) mod resolve;
 pub mod restate;
-pub(crate) mod strict;
+pub mod strict;
 pub mod texts;
 mod views;
 
@@ -92,7 +92,10 @@ fn meanings(written: &str, path: &[String]) -> Vec<String> {
 /// The full name of the table, index, view or sequence that a name means, if there is one.
 pub fn find(catalog: &Catalog, written: &str, path: &[String]) -> Option<String> {
     meanings(written, path).into_iter().find(|name| {
-        let table = catalog.find(name).map(|table| table.name());
+        let table = catalog.find(name).map(|table| {
+            let synonym = table.definition().synonyms.iter().find(|own| *own == name);
+            synonym.map_or(table.name(), String::as_str)
+        });
         let index = || {
             catalog
                 .table_of_index(name)

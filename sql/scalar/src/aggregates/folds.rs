@@ -50,6 +50,7 @@ pub(crate) static DECLARATIONS: &[Declaration] = {
                 signature(&[Date], Date, &MAX),
                 signature(&[Timestamp], Timestamp, &MAX),
                 signature(&[Uuid], Uuid, &MAX),
+                signature(&[Json], Json, &MAX),
             ])
             .shown_as(&["(T) -> T"]),
         spanner("MIN")
@@ -67,6 +68,7 @@ pub(crate) static DECLARATIONS: &[Declaration] = {
                 signature(&[Date], Date, &MIN),
                 signature(&[Timestamp], Timestamp, &MIN),
                 signature(&[Uuid], Uuid, &MIN),
+                signature(&[Json], Json, &MIN),
             ])
             .shown_as(&["(T) -> T"]),
     ]

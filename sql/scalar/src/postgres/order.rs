@@ -42,11 +42,6 @@ pub static KEY: Function = Function::new("ORDER_KEY", |call, values| {
 })
 .infallible();
 
-/// The key of a document, in which `1` and `1.0` are equal. A text that is no `jsonb` is its own key.
-pub(crate) fn document_key(text: &str) -> Vec<u8> {
-    key_of(&Datum::Json(text.into())).unwrap_or_else(|_| text.into())
-}
-
 pub(super) fn key_of(value: &Datum) -> Result<Vec<u8>> {
     let mut key = Vec::new();
     write(&mut key, value).map(|()| key)

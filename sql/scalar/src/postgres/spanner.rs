@@ -1,6 +1,7 @@
 //! The functions that Cloud Spanner adds to the dialect. Most have the body of GoogleSQL's function.
 
-use super::signature::{Row, shared, sql};
+use super::signature::{Row, aggregate, shared, sql};
+use crate::aggregates::COUNT_DISTINCT;
 use crate::functions::arrays::vectors::{COSINE_DISTANCE, DOT_PRODUCT, EUCLIDEAN_DISTANCE};
 use crate::functions::json::conversions::{
     BOOL_ARRAY, FLOAT32_ARRAY, FLOAT64_ARRAY, INT64_ARRAY, STRING_ARRAY,
@@ -19,6 +20,10 @@ pub(super) static ROWS: &[Row] = &[
     shared("spanner.generate_uuid", "> text", &GENERATE_UUID),
     shared("spanner.soundex", "text > text", &SOUNDEX),
     shared("spanner.split_substr", "text text int8 int8? > text", &SPLIT_SUBSTR),
+
+    aggregate("spanner.approx_count_distinct", "any > int8", &COUNT_DISTINCT),
+    sql("pg.ilike", "text text > bool", "a1 ILIKE a2"),
+    sql("pg.not_ilike", "text text > bool", "a1 NOT ILIKE a2"),
 
     shared("spanner.cosine_distance", VECTORS, &COSINE_DISTANCE),
     shared("spanner.dot_product", VECTORS, &DOT_PRODUCT),

@@ -5,6 +5,7 @@ use crate::parser::{
     Ast, DatabaseCommand, Keys, Name, PlacementCommand, SchemaCommand, SetOptions,
 };
 use crate::query::parsed::Parsed;
+use language::googlesql::indexes::needs_catalog;
 use language::postgres::ddl::add_to;
 use std::sync::Arc;
 use tables::Error;
@@ -48,6 +49,18 @@ impl Ddl {
 
     fn with(&self, ast: Ast) -> Ddl {
         Ddl(Arc::new(Parsed::of(ast, self.0.text.clone())))
+    }
+
+    /// Separates the options of `ALTER DATABASE` that are part of the schema from the others.
+    pub fn split(self) -> Vec<Ddl> {
+        let Ast::Database(DatabaseCommand::Tune { options, others: Some(others), .. }) =
+            self.0.statement()
+        else {
+            return vec![self];
+        };
+        let own = DatabaseCommand::Tune { database: None, options: options.clone(), others: None };
+        let others = PlacementCommand::SetOptions(others.clone());
+        vec![self.with(Ast::Placement(others)), self.with(Ast::Database(own))]
     }
 
     /// The statement, for a session.
@@ -129,7 +142,8 @@ impl Ddl {
 
 /// Parses statements.
 pub(super) fn parse_all(statements: &[&str]) -> Result<Vec<Ddl>> {
-    statements.iter().map(|sql| Ddl::parse(sql, Dialect::GoogleSql)).collect()
+    let all = statements.iter().map(|sql| Ddl::parse(sql, Dialect::GoogleSql));
+    Ok(all.collect::<Result<Vec<Ddl>>>()?.into_iter().flat_map(Ddl::split).collect())
 }
 
 /// Returns the schema changes that statements make in a catalog.
@@ -141,9 +155,18 @@ pub(super) fn changes(
     let other =
         || Error::unsupported("a new database takes only statements that change the schema");
     let (mut plan, mut changes) = (Plan::new(catalog), Vec::new());
+    let is_expanded = |Ddl(parsed): &Ddl| match parsed.statement() {
+        Ast::Schema(SchemaCommand::Change(change)) => needs_catalog(change),
+        _ => parsed.postgres_ddl().is_some(),
+    };
+    let needs_plan = statements.iter().any(is_expanded);
     for Ddl(parsed) in statements {
         match parsed.postgres_ddl() {
             Some(ddl) => changes.extend(add_to(&mut plan, ddl, parsed.search_path(), formulas)?),
+            None if needs_plan => {
+                parsed.statement().schema_change().ok_or_else(other)?;
+                changes.extend(parsed.add_to(&mut plan, formulas)?)
+            }
             None => changes.push(parsed.schema_change().ok_or_else(other)?),
         }
     }

@@ -33,6 +33,7 @@ use search::{Statement, heading};
 use sqlparser::ast::Expr;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, OnceLock};
 use tables::Result;
 use tables::catalog::Numbering;
@@ -64,6 +65,7 @@ pub(crate) struct Change<'c> {
     /// Counts the rows for `THEN RETURN`.
     returned: Share,
     moment: stored::Writing,
+    index_mutations: AtomicUsize,
 }
 
 impl<'s> Statement<'s> {
@@ -109,6 +111,7 @@ impl<'c> Change<'c> {
                 now: engine.ambient.now(),
                 connection: parsed.connection().cloned(),
             },
+            index_mutations: AtomicUsize::new(0),
         }
     }
 
@@ -118,8 +121,8 @@ impl<'c> Change<'c> {
     }
 
     /// Runs an `INSERT`, `UPDATE` or `DELETE`. The result contains the affected row count and any
-    /// `THEN RETURN` rows.
-    pub(crate) async fn run(self) -> Result<ResultSet> {
+    /// `THEN RETURN` rows. Also returns the mutations of index entries.
+    pub(crate) async fn run(self) -> Result<(ResultSet, usize)> {
         let statement = self.parsed.statement();
         let result = match statement {
             Ast::Dml(Dml::Insert(insert), _) => Box::pin(self.insert(insert)).await,
@@ -135,7 +138,7 @@ impl<'c> Change<'c> {
             let rows = result.affected.and_then(|rows| usize::try_from(rows).ok());
             search.of_change(heading(self.parsed, self.catalog), rows)
         });
-        Ok(result.with_profile(profile))
+        Ok((result.with_profile(profile), self.index_mutations.into_inner()))
     }
 
     /// Finds the changed table. The statement is not short if the writer computes with its values,
@@ -192,6 +195,7 @@ impl<'c> Change<'c> {
             .with(self.schema)
             .at(Some(&self.moment))
             .deferring(self.deferred)
+            .counting(&self.index_mutations)
     }
 
     fn statement(&self) -> Statement<'c> {

@@ -3,10 +3,12 @@
 use super::{Params, ReadOnlyTransaction};
 use crate::query::host::split_points;
 use crate::query::parsed::Parsed;
+use crate::query::program::Program;
+use language::googlesql::strict::refusal;
 use proto::{Key, KeyRange};
 use std::sync::Arc;
 use tables::Result;
-use tables::catalog::{Access, Table};
+use tables::catalog::{Access, Catalog, Table};
 use tables::internal::marks;
 
 /// A range with fewer parts by its files is small enough to count its rows.
@@ -29,6 +31,9 @@ impl ReadOnlyTransaction {
     ) -> Result<Vec<KeyRange>> {
         let catalog = self.schema.settle().await?;
         let program = parsed.query_program(&catalog, params, false)?;
+        if self.engine.is_strict(&catalog) && !parsed.skips_partition_check() {
+            check_partitionable(&program, &catalog)?;
+        }
         // The ranges show keys, so the session must be allowed to read those.
         let is_readable = |table: &&Arc<Table>| {
             catalog.check(table, Access::Select(table.path().parts())).is_ok()
@@ -57,4 +62,19 @@ impl ReadOnlyTransaction {
         let ends = split_points.iter().cloned().chain([Key::new()]);
         Ok(starts.zip(ends).map(|(start, end)| KeyRange { start, end }).collect())
     }
+}
+
+/// Cloud Spanner partitions a query only if each directory gives its rows without the others.
+fn check_partitionable(program: &Program, catalog: &Catalog) -> Result<()> {
+    let root = |table: &Arc<Table>| {
+        std::iter::successors(Some(table), |table| catalog.parent(table)).last().map(|of| of.id())
+    };
+    let tables = program.plan.tables();
+    let is_one_family = tables.windows(2).all(|pair| root(&pair[0]) == root(&pair[1]));
+    if tables.is_empty() || is_one_family && !program.gathers_rows {
+        return Ok(());
+    }
+    let hint = "read one table and its interleaved tables, without ORDER BY, LIMIT, DISTINCT, \
+                aggregates and set operations";
+    Err(refusal("partitions of a query that is not root partitionable", hint))
 }

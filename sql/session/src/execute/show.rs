@@ -33,7 +33,7 @@ pub(crate) fn describe(table: &Table) -> ResultSet {
         .columns()
         .iter()
         .enumerate()
-        .filter(|(_, column)| !column.filling)
+        .filter(|(_, column)| !column.filling && !column.serves_index)
         .map(|(index, column)| {
             let key = table.key_places()[index].map(|part| {
                 let desc = if table.key()[part].desc { " DESC" } else { "" };

@@ -4,21 +4,21 @@
 use super::database::Database;
 use super::databases::Databases;
 use super::ddl::Ddl;
-use super::dml::columns::insert_columns;
 use super::dml::search::Statement;
 use super::transaction::Transaction;
-use crate::parser::{Ast, DatabaseCommand, Dml, InsertSource, Update, pending};
+use crate::parser::{Ast, DatabaseCommand, Dml, InsertSource, pending};
 use crate::query::parsed::Parsed;
 use crate::query::stack;
 use crate::system;
 use language::googlesql::strict;
+use language::postgres::ddl::add_to;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use tables::Result;
 use tables::catalog::Switch;
-use tables::catalog::{Catalog, Index, Table};
+use tables::catalog::{Catalog, Dialect, Table};
 use tables::formula::Formulas;
 use tables::internal::Plan;
+use tables::write::Cells;
 
 /// What a transaction remembers of its statements, for strict mode and the statistics of a commit.
 #[derive(Clone, Default)]
@@ -32,6 +32,14 @@ pub(super) struct Ledger {
 pub(super) fn check_change(parsed: &Parsed, plan: &Plan, formulas: &dyn Formulas) -> Result<()> {
     let Some(change) = parsed.statement().schema_change() else { return Ok(()) };
     stack::parsing(|| strict::check_change(parsed.text(), &change, plan, formulas, system::columns))
+}
+
+/// Examines a schema change in PostgreSQL's dialect.
+pub(super) fn check_postgres(parsed: &Parsed, catalog: &Catalog) -> Result<()> {
+    let (Some(ddl), Some(postgres)) = (parsed.postgres_ddl(), &parsed.postgres) else {
+        return Ok(());
+    };
+    stack::parsing(|| language::postgres::strict::check_ddl(ddl, &postgres.facts, catalog))
 }
 
 impl Databases {
@@ -63,12 +71,24 @@ impl Databases {
     /// Examines the statements of a new database, up to the first that is invalid in both modes.
     #[doc(hidden)]
     pub fn check_strictly(&self, statements: &[Ddl]) -> Result<()> {
-        let mut plan = Plan::new(Arc::default());
+        let is_postgres = statements.iter().any(|ddl| ddl.parsed().postgres.is_some());
+        let dialect = if is_postgres { Dialect::Postgres } else { Dialect::GoogleSql };
+        let mut plan = Plan::new(Catalog::empty(dialect).into());
         for parsed in statements.iter().map(Ddl::parsed) {
-            parsed.postgres_ddl().map(strict::check_postgres).transpose()?;
-            let Some(change) = parsed.statement().schema_change() else { continue };
-            check_change(parsed, &plan, &*self.engine)?;
-            if plan.add(&change, &*self.engine).is_err() {
+            if let Some(ddl) = parsed.postgres_ddl() {
+                check_postgres(parsed, &plan.catalog()?)?;
+                match add_to(&mut plan, ddl, parsed.search_path(), &*self.engine) {
+                    Ok(_) => continue,
+                    Err(_) => break,
+                }
+            }
+            if parsed.statement().schema_change().is_none() {
+                continue;
+            }
+            if !is_postgres {
+                check_change(parsed, &plan, &*self.engine)?;
+            }
+            if parsed.add_to(&mut plan, &*self.engine).is_err() {
                 break;
             }
         }
@@ -83,15 +103,15 @@ impl Database {
         self.engine.is_strict(&self.schema.last())
     }
 
-    /// Whether a transaction may have DDL. Cloud Spanner refuses that.
-    pub(crate) fn has_atomic_ddl(&self) -> bool {
-        !self.is_strict() && !self.engine.has_strict_schema(&self.schema.last())
+    /// Whether the database is in strict mode, and has GoogleSQL.
+    #[doc(hidden)]
+    pub fn is_strict_googlesql(&self) -> bool {
+        self.is_strict() && self.dialect() == Dialect::GoogleSql
     }
 
-    /// In strict mode, examines a schema change in PostgreSQL's dialect.
-    pub(super) fn check_postgres(&self, ddl: &language::postgres::parse::Ddl) -> Result<()> {
-        let is_strict = self.engine.has_strict_schema(&self.schema.last());
-        if is_strict { strict::check_postgres(ddl) } else { Ok(()) }
+    /// Whether a transaction may have DDL. Cloud Spanner refuses that.
+    pub(crate) fn has_atomic_ddl(&self) -> bool {
+        !self.is_strict()
     }
 }
 
@@ -102,13 +122,7 @@ impl Transaction {
         self.engine.is_strict(self.catalog())
     }
 
-    /// Checks that a commit in strict mode can have `more` mutations than the transaction has.
-    #[doc(hidden)]
-    pub fn check_mutations(&self, more: usize) -> Result<()> {
-        strict::check_mutations(self.mutations().saturating_add(more))
-    }
-
-    /// The number of values and index entries that the transaction's statements have written.
+    /// The mutations of the transaction's statements, as Cloud Spanner counts them.
     #[doc(hidden)]
     pub fn mutations(&self) -> usize {
         self.ledger.lock().mutations
@@ -141,25 +155,33 @@ impl Transaction {
         Ok(())
     }
 
-    /// Counts the values and index entries that a statement has written for `rows` rows.
-    pub(super) fn count_change(&self, parsed: &Parsed, catalog: &Catalog, rows: u64) -> Result<()> {
+    /// Counts the mutations of a statement that has changed `rows` rows.
+    pub(super) fn count_change(
+        &self,
+        statement: Statement<'_>,
+        rows: u64,
+        of_indexes: usize,
+    ) -> Result<()> {
+        let Statement { parsed, catalog, .. } = statement;
         let Ast::Dml(change, _) = parsed.statement() else { return Ok(()) };
         let Some((_, name)) = parsed.changed_table().filter(|_| rows > 0) else { return Ok(()) };
         let table = catalog.table(&parsed.table_name(catalog, name)?)?;
-        let each = match change {
+        let Cells { given, computed } = match change {
             Dml::Insert(insert) => {
-                insert.columns.as_ref().map_or(0, Vec::len) + table.indexes().len()
+                Cells::of(table, &statement.insert_columns(insert, table)?, true)
             }
             Dml::Update(update) => {
-                table.key().len() + update.set.len() + changed_indexes(table, update)
+                let set = update.set.iter().filter_map(|(name, _)| table.column(&name.text).ok());
+                Cells::of(table, &Vec::from_iter(set), false)
             }
-            Dml::Delete(_) => 1 + table.indexes().len(),
+            Dml::Delete(_) => Cells { given: 1, computed: 0 },
         };
-        let more = each.saturating_mul(usize::try_from(rows).unwrap_or(usize::MAX));
+        let rows = usize::try_from(rows).unwrap_or(usize::MAX);
+        let more = (given + computed).saturating_mul(rows).saturating_add(of_indexes);
         if self.is_strict() {
-            self.check_mutations(more)?;
+            strict::check_mutations(more)?;
             let ids = |position: usize| (table.id(), table.columns()[position].id);
-            let stamped = stamped_columns(table, change)?;
+            let stamped = stamped_columns(statement, table, change)?;
             self.ledger.lock().stamped.extend(stamped.into_iter().map(ids));
         }
         self.ledger.lock().mutations += more;
@@ -168,10 +190,10 @@ impl Transaction {
 }
 
 /// The positions of the columns to which a statement assigns `PENDING_COMMIT_TIMESTAMP()`.
-fn stamped_columns(table: &Table, change: &Dml) -> Result<Vec<usize>> {
+fn stamped_columns(statement: Statement<'_>, table: &Table, change: &Dml) -> Result<Vec<usize>> {
     match change {
         Dml::Insert(insert) if let InsertSource::Values(rows) = &insert.source => {
-            let columns = insert_columns(insert.columns.as_deref(), table)?;
+            let columns = statement.insert_columns(insert, table)?;
             let values = rows.iter().flat_map(|row| row.iter().zip(&columns));
             Ok(values.filter(|(value, _)| pending::is_call(value)).map(|(_, at)| *at).collect())
         }
@@ -181,14 +203,4 @@ fn stamped_columns(table: &Table, change: &Dml) -> Result<Vec<usize>> {
         }
         _ => Ok(Vec::new()),
     }
-}
-
-/// The number of indexes that have a column which an `UPDATE` sets.
-fn changed_indexes(table: &Table, update: &Update) -> usize {
-    let positions = update.set.iter().filter_map(|(name, _)| table.column(&name.text).ok());
-    let ids: Vec<u32> = positions.map(|position| table.columns()[position].id).collect();
-    let has_one = |index: &&Index| {
-        index.key.iter().map(|part| &part.column).chain(&index.storing).any(|id| ids.contains(id))
-    };
-    table.definition().indexes.iter().filter(has_one).count()
 }

@@ -410,7 +410,8 @@ impl Transaction {
         parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
-        if self.is_strict() {
+        // The drivers of PostgreSQL read its catalog inside their transactions.
+        if self.is_strict() && parsed.connection().is_none() {
             self.check_reads(Statement { parsed, catalog, params })?;
         }
         let context = StatementContext {
@@ -459,13 +460,13 @@ impl Transaction {
         if result.as_ref().err().is_none_or(is_mixed) {
             Box::pin(self.txn.verify_writes()).await?;
         }
-        let result = result?;
+        let (result, of_indexes) = result?;
         if let Some(connection) = statement.parsed.connection() {
             connection.rest().await;
         }
         let counted = self.written.set(self.txn.bytes_in_memory());
         counted.map_err(|error| error.with_hint("change fewer rows in one transaction"))?;
-        self.count_change(statement.parsed, statement.catalog, result.affected.unwrap_or(0))?;
+        self.count_change(statement, result.affected.unwrap_or(0), of_indexes)?;
         undo.keep();
         Ok(result)
     }

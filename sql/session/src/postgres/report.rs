@@ -86,7 +86,7 @@ impl Report {
                 column
                     .generated
                     .as_ref()
-                    .filter(|_| column.serves_index())
+                    .filter(|_| column.serves_index)
                     .map_or(&column.name[..], |formula| &formula.text)
             });
             format!("Key ({})={}", Vec::from_iter(names).join(", "), error.key().unwrap_or("(…)"))

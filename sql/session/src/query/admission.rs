@@ -40,6 +40,15 @@ impl Default for Waits {
     }
 }
 
+/// How a statement waits for its first slot.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Priority {
+    High,
+    Low,
+    /// Low, but others may wait for the locks of its transaction. It queues with them, and is never refused.
+    Inherited,
+}
+
 /// The slots of a process.
 #[derive(Default)]
 pub(crate) struct Admission {
@@ -100,12 +109,12 @@ impl Admission {
     }
 
     /// A statement's ticket, unless the process has no limit.
-    pub fn ticket(self: &Arc<Self>, has_locks: bool, is_low: bool) -> Option<Ticket> {
+    pub fn ticket(self: &Arc<Self>, has_locks: bool, priority: Priority) -> Option<Ticket> {
         (self.slots.load(Relaxed) > 0).then(|| Ticket {
             admission: self.clone(),
             id: OnceLock::new(),
             has_locks,
-            is_low,
+            priority,
             has_slot: false.into(),
             first_slot: tokio::sync::Mutex::default(),
         })
@@ -162,7 +171,7 @@ pub(crate) struct Ticket {
     /// Drawn when the statement first asks.
     id: OnceLock<u64>,
     has_locks: bool,
-    is_low: bool,
+    priority: Priority,
     has_slot: AtomicBool,
     /// Locked while one part of the statement waits for all of them.
     first_slot: tokio::sync::Mutex<Option<Instant>>,
@@ -183,8 +192,9 @@ impl Ticket {
             let mut state = admission.state.lock();
             state.last_id += 1;
             let id = *self.id.get_or_init(|| state.last_id);
+            let is_low = self.priority == Priority::Low;
             let queue = match (is_old, first_slot.is_some()) {
-                (_, has_begun) if self.is_low && !(has_begun && self.has_locks) => &mut state.low,
+                (_, has_begun) if is_low && !(has_begun && self.has_locks) => &mut state.low,
                 (true, _) => &mut state.old,
                 (false, true) => &mut state.started,
                 (false, false) => &mut state.fresh,
@@ -201,8 +211,8 @@ impl Ticket {
         while timeout(admission.waits.overloaded, &mut admitted).await.is_err() {
             let mut state = admission.state.lock();
             admission.admit(&mut state); // holders have grown old
-            let is_hopeless =
-                admission.is_overloaded(&state) || asked.elapsed() > admission.waits.longest;
+            let is_hopeless = self.priority == Priority::High
+                && (admission.is_overloaded(&state) || asked.elapsed() > admission.waits.longest);
             if let Some(at) = state.fresh.iter().position(|waiter| waiter.id == id && is_hopeless) {
                 state.fresh.remove(at);
                 state.refused += 1;
@@ -263,14 +273,15 @@ mod tests {
         let waits = Waits { overloaded: SOON, longest, old_after };
         let admission = Arc::new(Admission { waits, ..Admission::default() });
         admission.set_slots(1);
-        let tickets = (0..count).map(|_| admission.ticket(false, false).unwrap()).collect();
+        let tickets =
+            (0..count).map(|_| admission.ticket(false, Priority::High).unwrap()).collect();
         (admission, tickets)
     }
 
     #[tokio::test]
     async fn waiters_go_in_order_after_started_statements_and_lock_holders() {
         let (admission, all) = tickets(3, NEVER, NEVER);
-        let locker = admission.ticket(true, false).unwrap();
+        let locker = admission.ticket(true, Priority::High).unwrap();
         all[0].turn().await.unwrap();
         let mut waiting = [&all[1], &all[2], &locker].map(|ticket| ticket.turn().boxed());
         assert!(waiting.iter_mut().all(|turn| turn.now_or_never().is_none()));
@@ -299,7 +310,7 @@ mod tests {
     async fn a_low_priority_yields_and_is_never_refused() {
         let (admission, all) = tickets(3, SOON, NEVER);
         let [low, locker] =
-            [false, true].map(|has_locks| admission.ticket(has_locks, true).unwrap());
+            [false, true].map(|has_locks| admission.ticket(has_locks, Priority::Low).unwrap());
         all[0].turn().await.unwrap();
         let mut waiting = [&low, &locker].map(|ticket| ticket.turn().boxed());
         assert!(waiting.iter_mut().all(|turn| turn.now_or_never().is_none()));
@@ -316,10 +327,25 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_low_priority_does_not_yield_while_it_holds_locks() {
+        let (admission, all) = tickets(3, SOON, NEVER);
+        let holder = admission.ticket(true, Priority::Inherited).unwrap();
+        all[0].turn().await.unwrap();
+        let mut turn = holder.turn().boxed();
+        let refused = futures::future::select(&mut turn, all[1].turn().boxed()).await;
+        assert!(matches!(refused, futures::future::Either::Right((Err(_), _))));
+        drop(refused);
+        let mut later = all[2].turn().boxed();
+        assert_eq!(((&mut turn).now_or_never(), (&mut later).now_or_never()), (None, None));
+        all[0].rest();
+        assert_eq!((turn.await, admission.load().refused), (Ok(()), 1));
+    }
+
+    #[tokio::test]
     async fn a_statement_with_locks_can_be_refused_before_its_first_slot() {
         let (admission, all) = tickets(1, SOON, NEVER);
         all[0].turn().await.unwrap();
-        let locker = admission.ticket(true, false).unwrap();
+        let locker = admission.ticket(true, Priority::High).unwrap();
         assert_eq!(locker.turn().await.unwrap_err().code(), Code::Overloaded);
     }
 

@@ -72,16 +72,11 @@ impl Engine {
     /// Puts all databases into strict mode.
     pub(crate) fn make_strict(&self) {
         self.is_always_strict.store(true, Ordering::Relaxed);
-        *self.parsed[Grammar::GoogleSql as usize].lock() = Texts::new();
+        self.parsed.iter().for_each(|texts| *texts.lock() = Texts::new());
     }
 
     /// Whether the database with this catalog is in strict mode.
     pub(crate) fn is_strict(&self, catalog: &Catalog) -> bool {
-        catalog.dialect == Dialect::GoogleSql && self.has_strict_schema(catalog)
-    }
-
-    /// Whether strict mode examines the changes of the schema. It does so in both dialects.
-    pub(crate) fn has_strict_schema(&self, catalog: &Catalog) -> bool {
         catalog.is_strict() || self.is_always_strict.load(Ordering::Relaxed)
     }
 
@@ -96,16 +91,16 @@ impl Engine {
         if let Some(known) = self.kept(sql, grammar) {
             return Ok(known);
         }
-        let parsed = Arc::new(match grammar {
+        let mut parsed = match grammar {
             Grammar::Postgres => Parsed::in_postgres(sql)?,
             Grammar::WidePostgres => Parsed::with_width(sql, true)?,
             Grammar::GoogleSql => {
                 let checks_index = !self.skips_index_check.load(Ordering::Relaxed);
-                let mut parsed = Parsed::with_index_check(sql, checks_index)?;
-                parsed.is_always_strict = self.is_always_strict.load(Ordering::Relaxed);
-                parsed
+                Parsed::with_index_check(sql, checks_index)?
             }
-        });
+        };
+        parsed.is_always_strict = self.is_always_strict.load(Ordering::Relaxed);
+        let parsed = Arc::new(parsed);
         if sql.len() <= PARSED_BYTES_MAX && parsed.is_repeatable() {
             self.parsed[grammar as usize].lock().insert(sql, parsed.clone());
         }

@@ -3,6 +3,7 @@
 mod catalog;
 mod requests;
 
+use super::admission::{Priority, Ticket};
 use crate::postgres::State;
 use crate::query::memory::Share;
 use crate::query::place::leave_connection;
@@ -43,7 +44,7 @@ pub(super) struct Transactional {
     rows_read: Arc<AtomicU64>,
     /// `None` in a simulated universe, whose runs must not depend on real time.
     started: Option<Instant>,
-    ticket: Option<super::admission::Ticket>,
+    ticket: Option<Ticket>,
     connection: Option<Arc<State>>,
     /// The rows that `SKIP LOCKED` has dropped.
     skipped: Mutex<BTreeSet<Key>>,
@@ -60,10 +61,13 @@ impl Transactional {
             Reader::Snapshot(snapshot) if !gathers_reads => Reader::Snapshot(snapshot.alone()),
             reader => reader,
         };
+        let priority = match &reader {
+            _ if !has_low_priority => Priority::High,
+            Reader::ReadWrite(txn, _) if txn.has_touched(|_| true) => Priority::Inherited,
+            _ => Priority::Low,
+        };
         Transactional {
-            ticket: engine
-                .admission
-                .ticket(matches!(reader, Reader::ReadWrite(..)), has_low_priority),
+            ticket: engine.admission.ticket(matches!(reader, Reader::ReadWrite(..)), priority),
             reader,
             catalog: catalog.clone(),
             schema: schema.cloned(),

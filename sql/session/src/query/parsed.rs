@@ -29,7 +29,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use tables::Result;
 use tables::catalog::Catalog;
-use tables::internal::Change;
+use tables::formula::Formulas;
+use tables::internal::{Change, Plan};
 use tables::write::InsertKind;
 use tables::{Code, Error, ErrorKind, Field};
 
@@ -451,6 +452,24 @@ impl Parsed {
         Some(change)
     }
 
+    /// Like [`schema_change`](Self::schema_change), with the changes that this one needs beside it.
+    pub(crate) fn schema_changes(&self, catalog: &Catalog) -> Result<Vec<Change>> {
+        let change = self.schema_change().ok_or_else(|| Error::internal("not a schema change"))?;
+        stack::parsing(|| language::googlesql::indexes::expanded(change, catalog))
+    }
+
+    /// Adds the changes of a statement in GoogleSQL to a plan, and returns them. After an error, the
+    /// plan is unchanged.
+    pub(crate) fn add_to(&self, plan: &mut Plan, formulas: &dyn Formulas) -> Result<Vec<Change>> {
+        let change = self.schema_change().ok_or_else(|| Error::internal("not a schema change"))?;
+        stack::parsing(|| language::googlesql::indexes::add_to(plan, change, formulas))
+    }
+
+    /// Whether the statement has the hint with which Google's emulator partitions any query.
+    pub(crate) fn skips_partition_check(&self) -> bool {
+        self.hints.skips_partition_check
+    }
+
     /// The `ON CONFLICT` clause of an `INSERT`.
     pub(crate) fn conflict(&self) -> Option<&OnConflict> {
         let Ast::Dml(_, clauses) = self.statement() else { return None };
@@ -562,7 +581,10 @@ impl Parsed {
         let scope = self.postgres.as_ref().map(|postgres| &postgres.scope);
         let own = scope.and_then(|scope| scope.zone.clone());
         let zone = own.map_or_else(|| Zone::of(catalog), |zone| Ok(Some(zone)))?;
-        let forced = self.is_always_strict.then(|| catalog.clone().with_strict(true));
+        // Strict mode does not examine what the port sends to a database in GoogleSQL.
+        let is_native = scope.is_none() || catalog.dialect == tables::catalog::Dialect::Postgres;
+        let forced =
+            (self.is_always_strict && is_native).then(|| catalog.clone().with_strict(true));
         let catalog = forced.as_ref().unwrap_or(catalog);
         let compile = AssertUnwindSafe(|| {
             let (bound, used) = bind(Environment {
@@ -575,8 +597,12 @@ impl Parsed {
                 files: self.files.as_deref(),
                 postgres: scope.map(|scope| &scope.options),
             })?;
-            if catalog.is_strict() && scope.is_none() {
-                language::googlesql::strict::check(&self.text, catalog)?;
+            match &self.postgres {
+                _ if !catalog.is_strict() || !is_native => {}
+                None => language::googlesql::strict::check(&self.text, catalog)?,
+                Some(Postgres { facts, .. }) => {
+                    language::postgres::strict::check(self.statement(), facts, catalog)?
+                }
             }
             Program::new(bound, used, self.settings)
         });

@@ -9,6 +9,7 @@ use super::result::{Command, ResultSet, RowStream};
 use super::statistics::Plans;
 use crate::postgres::State;
 use crate::system::{self, wanted::Wanted};
+use engine::tree::Rel;
 use engine::{Inputs, Plan, Run, Settings, Statistics};
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
@@ -46,6 +47,8 @@ pub(crate) struct Program {
     pub(crate) used: Vec<usize>,
     /// The table whose ranges divide the result, if there is one.
     pub(crate) divisible: Option<Arc<Table>>,
+    /// Whether the statement sorts, counts, groups or unites rows, or reads a table twice, outside its subqueries.
+    pub(crate) gathers_rows: bool,
 }
 
 /// What one run of a program gets.
@@ -76,6 +79,12 @@ impl Program {
         let parameters = parameter_uses(&tree.rel);
         let wanted = if system.is_empty() { Wanted::default() } else { Wanted::of(&tree.rel) };
         let divisible = tree.rel.driving_scan().map(|scan| scan.table.clone());
+        let (mut gathers_rows, mut scanned) = (false, std::collections::BTreeSet::new());
+        tree.rel.each(&mut |rel| {
+            let is_step = matches!(rel, Rel::Filter { .. } | Rel::Map { .. } | Rel::Join(_));
+            gathers_rows |= !is_step && !rel.inputs().is_empty();
+            gathers_rows |= matches!(rel, Rel::Scan(scan) if !scanned.insert(scan.table.id()));
+        });
         let plan = Arc::new(Plan::informed(&tree, settings, Statistics::default())?);
         let is_settled = plan.tables().is_empty() || plan.reads_single_key();
         let others = (!is_settled).then(|| Plans::new(tree, settings));
@@ -91,6 +100,7 @@ impl Program {
             wanted,
             used,
             divisible,
+            gathers_rows,
         })
     }
 

@@ -36,7 +36,7 @@ fn columns(catalog: &Catalog) -> Vec<Row> {
     let statements = Statements::new(catalog);
     let mut rows = Vec::new();
     for table in catalog.tables() {
-        for (column, index) in table.columns().iter().zip(1..) {
+        for (column, index) in table.columns().iter().filter(|of| !of.serves_index).zip(1..) {
             let state = if column.filling { "VALIDATING" } else { "COMMITTED" };
             let identity = identity(catalog, column);
             let text = |formula: &Formula| table.definition().written(formula).into_owned();

@@ -17,7 +17,8 @@ pub(super) const TABLES: &[Declaration] = &[
     Declaration {
         name: "INDEX_COLUMNS",
         columns: "TABLE_CATALOG, TABLE_SCHEMA, TABLE_NAME, INDEX_NAME, INDEX_TYPE, COLUMN_NAME,
-            ORDINAL_POSITION INT64 NULL, COLUMN_ORDERING NULL, IS_NULLABLE NULL, SPANNER_TYPE NULL",
+            ORDINAL_POSITION INT64 NULL, COLUMN_ORDERING NULL, IS_NULLABLE NULL, SPANNER_TYPE NULL,
+            EXPRESSION NULL",
         rows: index_columns,
     },
     Declaration {
@@ -155,7 +156,9 @@ fn columns_of_index(table: &Table, index: &TableIndex) -> Vec<Row> {
     let column = |id: u32| table.definition().column(id);
     let key = definition.key.iter().zip(1..).filter_map(|(part, position)| {
         let order = Some((position, part.desc));
-        Some(column_row(names, column(part.column)?, order, definition.null_filtered))
+        let mut row = column_row(names, column(part.column)?, order, definition.null_filtered);
+        *row.last_mut()? = table.expression_of(part.column).map(|text| format!("({text})")).into();
+        Some(row)
     });
     let stored = definition.storing.iter().filter_map(|id| column(*id));
     key.chain(stored.map(|column| column_row(names, column, None, false))).collect()
@@ -178,6 +181,7 @@ fn column_row(
         order.map(|(_, desc)| if desc { "DESC" } else { "ASC" }).into(),
         yes(!column.not_null && !has_no_null).into(),
         column.described_type().into(),
+        Value::Null,
     ]);
     row
 }

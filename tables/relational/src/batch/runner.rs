@@ -82,7 +82,11 @@ impl Runner {
     pub fn commit_timestamps(&self) -> Vec<Timestamp> {
         let record = &self.record;
         let is_settled = record.jobs.is_empty() || record.failure.is_some();
-        record.commits[..if is_settled { record.applied } else { record.waiting() }].to_vec()
+        let made = &record.commits[..if is_settled { record.applied } else { record.waiting() }];
+        let is_own = |index: &usize| {
+            record.statements.get(*index).is_none_or(|change| change.column_of_index().is_none())
+        };
+        (0..made.len()).filter(is_own).map(|index| made[index]).collect()
     }
 
     /// The timestamp at which the last statement of a successful batch took effect.
@@ -304,8 +308,7 @@ impl Runner {
         let Some(current) = &self.current else { return };
         let statements = self.record.statements.clone();
         let index = self.record.waiting();
-        let explain =
-            move |error| counted(named(error, &statements, index), index, statements.len());
+        let explain = move |error| counted(named(error, &statements, index), &statements, index);
         *current.lock() = Current { jobs: jobs.to_vec(), explain: Some(Arc::new(explain)) };
     }
 }

@@ -3,7 +3,7 @@
 use super::record::{AwaitedJob, ColumnRule, Failure, Record};
 use crate::catalog::Catalog;
 use crate::catalog::formula::Formulas;
-use crate::change::{Change, Draft, Plan, named};
+use crate::change::{Change, Draft, Plan, named, written};
 use crate::error::{Error, Result};
 use crate::jobs::Kind;
 use crate::plants;
@@ -53,6 +53,9 @@ impl Step<'_> {
         } else if !record.is_exhausted() {
             self.apply_next(record, draft)?;
         }
+        if record.failure.is_some() {
+            draft.release_abandoned_columns(&record.statements);
+        }
         record.jobs = awaited_jobs(draft);
         Ok(())
     }
@@ -100,15 +103,16 @@ impl Step<'_> {
 
 /// Ends a batch at the statement with the index `failed`.
 fn stop(record: &mut Record, failed: usize, error: Error) {
-    let error = counted(error, failed, record.statements.len());
+    let error = counted(error, &record.statements, failed);
     let hint = error.hint().map(str::to_owned);
     record.failure = Some(Failure { message: error.message().to_owned(), hint });
     record.applied = failed;
     record.commits.truncate(failed);
 }
 
-/// Adds a hint that says how many of `total` statements are in effect.
-pub(super) fn counted(mut error: Error, in_effect: usize, total: usize) -> Error {
+/// Adds a hint that says how many statements are in effect: those before the index `failed`.
+pub(super) fn counted(mut error: Error, statements: &[Change], failed: usize) -> Error {
+    let (in_effect, total) = (written(&statements[..failed]), written(statements));
     if total > 1 {
         let count = match in_effect {
             0 => format!("none of the {total} statements is in effect"),

@@ -19,6 +19,8 @@ pub struct Changes {
     pub continued: BTreeSet<u32>,
     /// The new value of the `default_time_zone` option, or `None` if it is unchanged.
     pub time_zone: Option<Option<String>>,
+    /// The same for `default_leader`.
+    pub leader_zone: Option<Option<String>>,
     /// The dialect, if the changes create a database.
     pub dialect: Dialect,
     /// The id to assign to the next new table, index, constraint or object.
@@ -49,6 +51,7 @@ impl Changes {
             objects,
             continued,
             time_zone,
+            leader_zone: None,
             dialect: Dialect::GoogleSql,
             next_id,
             dropped,

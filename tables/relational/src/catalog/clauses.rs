@@ -302,9 +302,17 @@ impl Catalog {
 pub const ALL_LETTERS: (&str, &str) = ("lc_ctype", "C.UTF-8");
 
 impl Column {
-    /// Whether the column has the values of an index's expression or predicate (G34).
-    pub fn serves_index(&self) -> bool {
-        self.hidden && self.declared.is_some() && self.generated.is_some()
+    /// Whether no statement has declared the column, and none can name it (G13, G34).
+    pub fn is_internal(&self) -> bool {
+        self.serves_index || self.hidden && self.declared.is_some() && self.generated.is_none()
+    }
+
+    /// Whether programs below level 7 would print the column wrongly in PostgreSQL's dialect.
+    fn needs_spanner_clauses(&self) -> bool {
+        self.generated.is_some() && (self.hidden || !self.is_stored)
+            || self.on_update.is_some()
+            || self.vector_length.is_some()
+            || !self.options.is_empty()
     }
 }
 
@@ -356,11 +364,16 @@ impl Definition {
     /// Whether a program below level 7 would write, change or dump the table wrongly.
     pub(super) fn has_clauses_of_level_7(&self) -> bool {
         let is_new = |column: &Column| {
-            column.serves_index()
+            column.serves_index
+                || column.declared.is_some() && column.needs_spanner_clauses()
                 || column.declared.is_some_and(|of| of.base.needs_level_7())
                 || column.has_all_letters && (column.generated.is_some() || !self.checks.is_empty())
         };
+        let is_tuned = !self.synonyms.is_empty()
+            || !self.options.is_empty()
+            || self.indexes.iter().any(|index| !index.options.is_empty());
         self.materialized.is_some()
+            || is_tuned && self.dialect() == Dialect::Postgres
             || !self.unproven.is_empty()
             || self.restricted.iter().any(|(_, conduct)| conduct.needs_level_7())
             || self.columns.iter().any(is_new)

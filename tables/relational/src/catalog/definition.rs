@@ -99,6 +99,9 @@ pub struct Column {
     /// See [`Catalog::has_all_letters`](super::Catalog::has_all_letters). Expressions see only columns.
     #[serde(rename = "letters", default, skip_serializing_if = "is_default")]
     pub has_all_letters: bool,
+    /// Whether the column has the values of an index's expression or predicate (G34, level 7).
+    #[serde(rename = "of_index", default, skip_serializing_if = "is_default")]
+    pub serves_index: bool,
     /// `OPTIONS` that have no effect.
     #[serde(default, skip_serializing_if = "is_default")]
     pub options: Options,
@@ -195,6 +198,7 @@ impl Column {
             declared: None,
             numbering: None,
             has_all_letters: false,
+            serves_index: false,
             options: Options::new(),
             unknown: Unknown::new(),
         }
@@ -447,6 +451,11 @@ pub struct Index {
 }
 
 impl Index {
+    /// Whether the column is a part of the key, or is stored.
+    pub(crate) fn has_column(&self, id: u32) -> bool {
+        self.key.iter().any(|part| part.column == id) || self.storing.contains(&id)
+    }
+
     /// Whether this is the index's name or its synonym.
     pub fn is_named(&self, name: &str) -> bool {
         self.name.is_same_name(name) || self.synonym.iter().any(|own| own.is_same_name(name))
@@ -798,11 +807,23 @@ impl Definition {
         self.columns.iter().find(|column| column.names().any(|own| own.is_same_name(name)))
     }
 
+    /// Removes indexes, with the columns of their expressions.
+    pub(crate) fn remove_indexes(&mut self, is_gone: impl Fn(&Index) -> bool) {
+        let gone = Vec::from_iter(self.indexes.extract_if(.., |index| is_gone(index)));
+        self.remove_unindexed(|column| gone.iter().any(|index| index.has_column(column.id)));
+    }
+
+    /// Removes columns that stand for expressions, unless an index has them.
+    pub(crate) fn remove_unindexed(&mut self, is_meant: impl Fn(&Column) -> bool) {
+        let is_indexed = |id: u32| self.indexes.iter().any(|index| index.has_column(id));
+        self.columns.retain(|of| !of.serves_index || !is_meant(of) || is_indexed(of.id));
+    }
+
     /// Returns the definition as it will be once all its jobs have finished, for a table without
     /// rows.
     pub(crate) fn at_rest(mut self) -> Definition {
         let replaced: Vec<u32> = self.indexes.iter().filter_map(|index| index.replaces).collect();
-        self.indexes.retain(|index| index.is_written() && !replaced.contains(&index.id));
+        self.remove_indexes(|index| !index.is_written() || replaced.contains(&index.id));
         for index in &mut self.indexes {
             (index.phase, index.replaces) = (Phase::Public, None);
         }

@@ -157,6 +157,7 @@ impl Dump {
         after.extend(statements.last_of_objects(self.catalog.objects.iter()));
         after.extend(statements.grants());
         after.extend(statements.settings());
+        after.extend(statements.sequence_kind());
         // These options come last, because the objects above may be older than `strict`.
         let switches = self.catalog.switches().map(|switch| switch.name());
         after.extend(switches.map(|name| format!("ALTER DATABASE SET OPTIONS ({name} = true)")));

@@ -21,7 +21,7 @@ pub(super) fn options_clause(options: &Options) -> String {
     clause(" OPTIONS (", &options_text(options), ")")
 }
 
-fn clause(before: &str, content: &str, after: &str) -> String {
+pub(super) fn clause(before: &str, content: &str, after: &str) -> String {
     if content.is_empty() { String::new() } else { format!("{before}{content}{after}") }
 }
 
@@ -54,8 +54,18 @@ impl Table {
                 .all(|part| filter.contains(&part.column) || has_no_null(part.column))
     }
 
+    /// The expression of an index that a column stands for.
+    pub fn expression_of(&self, id: u32) -> Option<String> {
+        let column = self.definition().column(id).filter(|column| column.serves_index)?;
+        Some(self.definition().written(column.generated.as_ref()?).into_owned())
+    }
+
     fn ordered(&self, parts: impl Iterator<Item = (u32, bool)>) -> String {
-        let part = |(id, desc)| self.listed(&[id], if desc { " DESC" } else { "" }, "");
+        let part = |(id, desc)| {
+            let order = if desc { " DESC" } else { "" };
+            let computed = self.expression_of(id).map(|text| format!("({text}){order}"));
+            computed.unwrap_or_else(|| self.listed(&[id], order, ""))
+        };
         parts.map(part).collect::<Vec<String>>().join(", ")
     }
 

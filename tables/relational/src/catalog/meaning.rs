@@ -6,6 +6,7 @@
 //! |---|---|
 //! | `x::DATE`, `x::BOOL` | `x::PLAIN_DATE`, `x::PLAIN_BOOL` |
 //! | `x + INTERVAL 9 HOUR` | `x + INTERVAL (9) HOUR` |
+//! | `CAST(x AS JSON)` | `CAST(x AS JSONB)`, which reads a text |
 //!
 //! A new text with one of them begins with a mark. The binder and the printer get each stored text
 //! through [`meant`], so neither knows of levels.
@@ -100,6 +101,9 @@ impl<'t> Tokens<'t> {
         if self.is(at, "INTERVAL") {
             return self.count_of_interval(at);
         }
+        if self.is(at, "JSON") && self.is_target_of_cast(at) {
+            return Some((self.ranges[at].clone(), "JSONB".to_owned()));
+        }
         if !self.is(at, "::") || self.get(at, 2) == "[" {
             return None;
         }
@@ -112,6 +116,22 @@ impl<'t> Tokens<'t> {
             _ => return None,
         };
         Some((self.ranges[at + 1].clone(), name.to_owned()))
+    }
+
+    fn is_target_of_cast(&self, at: usize) -> bool {
+        if !self.get(at, -1).eq_ignore_ascii_case("AS") || self.get(at, 1) != ")" {
+            return false;
+        }
+        if self.get(at, -3) == "(" && self.get(at, -2).eq_ignore_ascii_case("NULL") {
+            return false;
+        }
+        let mut depth = 1;
+        let open = (0..at).rfind(|before| {
+            depth += i32::from(self.is(*before, ")")) - i32::from(self.is(*before, "("));
+            depth == 0
+        });
+        let name = open.map_or("", |open| self.get(open, -1));
+        ["CAST", "SAFE_CAST", "TRY_CAST"].iter().any(|cast| name.eq_ignore_ascii_case(cast))
     }
 
     fn count_of_interval(&self, at: usize) -> Option<(Range<usize>, String)> {
@@ -173,6 +193,10 @@ mod tests {
             ("s::DATE > é :: /* a */ date", "s::PLAIN_DATE > é :: /* a */ PLAIN_DATE"),
             ("'\\'' || s::BOOLEAN", "'\\'' || s::PLAIN_BOOL"),
             ("d+interval 9hour+interval r'9' hour", "d+interval (9)hour+interval (r'9') hour"),
+            (
+                "f(CAST(g(s) AS JSON), (SELECT 1 AS json))",
+                "f(CAST(g(s) AS JSONB), (SELECT 1 AS json))",
+            ),
             ("d + (INTERVAL -1.5 HOUR)", "d + (INTERVAL (-1.5) HOUR)"),
             ("f(1, INTERVAL '1 2' DAY TO HOUR + d)", "f(1, INTERVAL ('1 2') DAY TO HOUR + d)"),
         ] {

@@ -1,10 +1,11 @@
 //! The statements that recreate a schema in PostgreSQL's dialect (G37).
 
-use super::clauses::{ALL_LETTERS, Commented, Counting};
+use super::clauses::{ALL_LETTERS, Commented, Counting, default_name};
+use super::indexes::clause;
 use super::stream::Stream;
 use super::{
-    Column, Dialect, ForeignKey, Grant, Index, Numbering, Object, ObjectKind, OnDelete, Privilege,
-    Role, Sequence, Statements, Table,
+    Column, Dialect, ForeignKey, Grant, Index, Numbering, Object, ObjectKind, OnDelete, Options,
+    Privilege, Role, Search, Sequence, Statements, Table, VectorIndex,
 };
 use crate::internal::options_text;
 use crate::value::{Declared, Type};
@@ -60,6 +61,49 @@ fn action(action: OnDelete) -> &'static str {
     if action == OnDelete::Cascade { " ON DELETE CASCADE" } else { "" }
 }
 
+/// `LOCALITY GROUP` and `COLUMNAR POLICY`, in this order.
+fn tuning(options: &Options) -> String {
+    let clause = |name: &str| {
+        let (_, value) = options.iter().find(|(own, _)| own == name)?;
+        Some(format!(" {} {}", name.replace('_', " ").to_uppercase(), quote_ident(value)))
+    };
+    ["locality_group", "columnar_policy"].into_iter().filter_map(clause).collect()
+}
+
+/// The conditions of `WHERE … IS NOT NULL`.
+fn filter(table: &Table, ids: &[u32]) -> String {
+    let all = ids.iter().map(|id| format!("{} IS NOT NULL", names(table, [*id])));
+    clause(" WHERE (", &Vec::from_iter(all).join(" AND "), ")")
+}
+
+fn search_index(table: &Table, index: &Index, search: &Search, parent: Option<&str>) -> String {
+    let list = |ids: &[u32]| names(table, ids.iter().copied());
+    let key = |(id, descends): &(u32, bool)| list(&[*id]) + if *descends { " DESC" } else { "" };
+    let (name, on) = (own_name(&index.name), quote_path(table.name()));
+    [
+        format!("CREATE SEARCH INDEX {name} ON {on} ({})", list(&search.lists)),
+        clause(" INCLUDE (", &list(&search.storing), ")"),
+        clause(" PARTITION BY ", &list(&search.partition), ""),
+        clause(" ORDER BY ", &Vec::from_iter(search.order.iter().map(key)).join(", "), ""),
+        clause(" INTERLEAVE IN ", &parent.map(quote_path).unwrap_or_default(), ""),
+        filter(table, &index.filter),
+        clause(" WITH (", &options_text(&index.options), ")"),
+    ]
+    .concat()
+}
+
+fn vector_index(name: &str, table: &Table, index: &VectorIndex) -> String {
+    let list = |ids: &[u32]| names(table, ids.iter().copied());
+    let (name, on) = (own_name(name), quote_path(table.name()));
+    [
+        format!("CREATE INDEX {name} ON {on} USING scann ({})", list(&index.columns)),
+        clause(" INCLUDE (", &list(&index.storing), ")"),
+        clause(" WITH (", &options_text(&index.options), ")"),
+        filter(table, &index.filter),
+    ]
+    .concat()
+}
+
 impl Statements<'_> {
     pub(super) fn postgres_table(
         &self,
@@ -68,15 +112,19 @@ impl Statements<'_> {
         has_references: bool,
     ) -> String {
         let (definition, visible) =
-            (table.definition(), table.columns().iter().filter(|column| !column.hidden));
+            (table.definition(), table.columns().iter().filter(|column| !column.is_internal()));
         let mut items = Vec::from_iter(visible.map(|column| self.postgres_column(column)));
         let key = names(table, definition.key.iter().map(|part| part.column));
-        items.extend(
-            definition
-                .key_name
-                .iter()
-                .map(|name| format!("CONSTRAINT {} PRIMARY KEY ({key})", own_name(name))),
-        );
+        items.extend(definition.key_name.iter().map(|name| {
+            // Cloud Spanner refuses a name for a primary key.
+            let is_generated =
+                own_name(name) == quote_ident(&default_name(table.name(), "", "pkey"));
+            if self.is_google && (is_generated || self.catalog.is_strict()) {
+                format!("PRIMARY KEY({key})")
+            } else {
+                format!("CONSTRAINT {} PRIMARY KEY ({key})", own_name(name))
+            }
+        }));
         items.extend(
             definition.checks.iter().filter(|check| !definition.unproven.contains(&check.id)).map(
                 |check| {
@@ -91,8 +139,10 @@ impl Statements<'_> {
                 .filter(|_| has_references)
                 .filter_map(|key| self.postgres_reference(table, key)),
         );
+        items.extend(definition.synonyms.iter().map(|name| format!("SYNONYM({})", own_name(name))));
         let mut text =
             format!("CREATE TABLE {} (\n  {}\n)", quote_path(table.name()), items.join(",\n  "));
+        text += &tuning(&definition.options);
         match table.interleave().zip(parent.map(quote_path)) {
             Some((_, parent)) if definition.is_loose => text += &format!(" INTERLEAVE IN {parent}"),
             Some((link, parent)) => {
@@ -110,6 +160,8 @@ impl Statements<'_> {
             .and_then(Object::sequence)
             .is_some_and(|sequence| sequence.identity_of.is_some());
         let numbering = column.numbering.filter(|_| is_own);
+        let numbering =
+            numbering.map(|own| if self.is_portable() { Numbering::ByDefault } else { own });
         let data_type =
             match (numbering, column.declared.map(|declared| declared.base.facts().length)) {
                 (Some(Numbering::Serial), Some(bytes)) => format!("serial{bytes}"),
@@ -131,21 +183,35 @@ impl Statements<'_> {
             )),
             _ => column.default.as_ref().map(|default| format!(" DEFAULT ({})", default.text)),
         };
-        let generated = column
-            .generated
-            .as_ref()
-            .map(|value| format!(" GENERATED ALWAYS AS ({}) STORED", value.text));
+        let generated = column.generated.as_ref().map(|value| {
+            let kind = if column.is_stored { "STORED" } else { "VIRTUAL" };
+            let hidden = if column.hidden { " HIDDEN" } else { "" };
+            format!(" GENERATED ALWAYS AS ({}) {kind}{hidden}", value.text)
+        });
+        let on_update = column.on_update.iter().map(|value| format!(" ON UPDATE ({})", value.text));
+        let length = column.vector_length.map(|length| format!(" VECTOR LENGTH {length}"));
+        let more = String::from_iter(on_update.chain(length));
         let not_null = if column.not_null { " NOT NULL" } else { "" };
         format!(
-            "{} {data_type}{}{not_null}",
+            "{} {data_type}{}{more}{not_null}{}",
             quote_ident(&column.name),
-            clause.or(generated).unwrap_or_default()
+            clause.or(generated).unwrap_or_default(),
+            tuning(&column.options)
         )
+    }
+
+    /// Whether the text must load in strict mode, which has only bit-reversed sequences.
+    fn is_portable(&self) -> bool {
+        self.is_google && self.catalog.is_strict()
     }
 
     fn postgres_sequence(&self, object: &Object, sequence: &Sequence) -> String {
         let skip = sequence.skip.map(|(first, last)| format!(" SKIP RANGE {first} {last}"));
         let start = self.counters.get(&object.id).copied().unwrap_or(sequence.start).max(1);
+        if self.is_portable() {
+            let skip = skip.unwrap_or_default();
+            return format!("BIT_REVERSED_POSITIVE{skip} START COUNTER WITH {start}");
+        }
         let name = (sequence.identity_of.is_some() && !object.is_unnamed())
             .then(|| format!(" SEQUENCE NAME {}", own_name(&object.name)));
         let own = Counting::of(object, None);
@@ -310,7 +376,15 @@ impl Statements<'_> {
         ))
     }
 
-    pub(super) fn postgres_index(table: &Table, index: &Index, parent: Option<&str>) -> String {
+    pub(super) fn postgres_index(
+        &self,
+        table: &Table,
+        index: &Index,
+        parent: Option<&str>,
+    ) -> String {
+        if let Some(search) = &index.search {
+            return search_index(table, index, search, parent);
+        }
         let shape = table.definition().shape(index);
         let parts = index.key.iter().zip(&shape.parts).map(|(part, declared)| {
             let own = declared
@@ -320,11 +394,11 @@ impl Statements<'_> {
             own + &declared.clauses(part.desc)
         });
         let is_shown =
-            |id: &u32| table.definition().column(*id).is_some_and(|column| !column.hidden);
+            |id: &u32| table.definition().column(*id).is_some_and(|column| !column.serves_index);
         let included = names(table, index.storing.iter().copied().filter(is_shown));
         let (name, on, key) =
             (own_name(&index.name), quote_path(table.name()), Vec::from_iter(parts).join(", "));
-        if index.is_constraint {
+        if index.is_constraint && (index.is_primary || !self.is_portable()) {
             return format!(
                 "ALTER TABLE {on} ADD CONSTRAINT {name} {} ({key})",
                 if index.is_primary { "PRIMARY KEY" } else { "UNIQUE" }
@@ -336,6 +410,7 @@ impl Statements<'_> {
         );
         text.extend((!included.is_empty()).then(|| format!(" INCLUDE ({included})")));
         text.extend((index.unique && !index.null_filtered).then_some(" NULLS NOT DISTINCT"));
+        text += &tuning(&index.options);
         text.extend(parent.map(|parent| format!(" INTERLEAVE IN {}", quote_path(parent))));
         text.extend(shape.predicate.map(|predicate| format!(" WHERE {predicate}")));
         text
@@ -405,12 +480,31 @@ impl Statements<'_> {
                 Some(format!("CREATE TYPE {name} AS ENUM ({})", labels.join(", ")))
             }
             ObjectKind::View(view) => {
-                let security = if view.is_definer { "" } else { " SQL SECURITY INVOKER" };
+                let security = match (view.is_definer, self.is_google) {
+                    (false, _) => " SQL SECURITY INVOKER",
+                    (true, true) => " SQL SECURITY DEFINER",
+                    (true, false) => "",
+                };
                 Some(format!("CREATE VIEW {name}{security} AS {}", view.query))
             }
             ObjectKind::ChangeStream(stream) => Some(self.postgres_stream(&name, stream)),
             ObjectKind::Sequence(sequence) if sequence.identity_of.is_none() => {
                 Some(format!("CREATE SEQUENCE {name} {}", self.postgres_sequence(object, sequence)))
+            }
+            ObjectKind::VectorIndex(index) => {
+                Some(vector_index(&object.name, self.catalog.by_id(index.table)?, index))
+            }
+            ObjectKind::LocalityGroup(options)
+                if object.name != "default" || !options.is_empty() =>
+            {
+                let verb = if object.name == "default" { "ALTER" } else { "CREATE" };
+                let clause = |(name, value): &(String, String)| {
+                    format!(" {} {}", name.to_uppercase(), Dialect::Postgres.string(value))
+                };
+                Some(format!(
+                    "{verb} LOCALITY GROUP {name}{}",
+                    String::from_iter(options.iter().map(clause))
+                ))
             }
             ObjectKind::Schema => Some(format!("CREATE SCHEMA {name}")),
             _ => None,

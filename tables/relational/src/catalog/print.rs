@@ -60,6 +60,7 @@ impl Dialect {
         match self {
             Dialect::GoogleSql => column.declared_type(),
             Dialect::Postgres if column.commit_timestamp => "spanner.commit_timestamp".to_owned(),
+            Dialect::Postgres if column.is_tokenlist() => "spanner.tokenlist".to_owned(),
             Dialect::Postgres => type_text(column.data_type, column.declared),
         }
     }

@@ -76,6 +76,9 @@ impl Column {
         let Some(Rule { data_type, not_null, defaults, .. }) = self.unchecked.clone() else {
             return;
         };
+        if data_type != self.data_type {
+            self.declared = self.declared.map(|_| crate::postgres::Declared::of_stored(data_type));
+        }
         self.set_type(data_type);
         self.not_null = not_null;
         if let Some(former) = defaults {

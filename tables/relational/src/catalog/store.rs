@@ -488,6 +488,9 @@ fn write(txn: &ReadWrite, prefix: Prefix, head: Head, changes: &Changes, former:
             None => txn.delete(note.key.clone()),
         }
     }
+    if let Some(zone) = &changes.leader_zone {
+        txn.set_leader_zone(prefix.as_bytes(), zone.as_deref());
+    }
     let dropped = changes.dropped.or(head.dropped);
     let mut head = Head { next_id: changes.next_id, dropped, ..head };
     if let Some(zone) = &changes.time_zone {

@@ -54,7 +54,7 @@ impl Draft<'_> {
                 drop_column(&mut table, name)?;
                 self.drop_identities(table.id, Some(&table));
             }
-            TableChange::SetType(new) if new.declared.is_some() => {
+            TableChange::SetType(new) if super::postgres::needs_widening(&table, new) => {
                 super::postgres::widen(&mut table, new)?;
             }
             TableChange::SetType(declared) => {
@@ -63,6 +63,8 @@ impl Draft<'_> {
                     &mut table,
                     &ColumnDefinition { not_null, ..self.resolved(declared)? },
                 )?;
+                let position = column(&table, &declared.name)?;
+                table.columns[position].declared = declared.declared;
             }
             TableChange::SetNotNull { name, not_null } => {
                 let old = &table.columns[column(&table, name)?];
@@ -399,10 +401,7 @@ fn drop_column(table: &mut Definition, name: &str) -> Result<()> {
     }
     // A dropped index may still have entries to delete. They can be found only while the index's
     // columns exist.
-    let leaving = |index: &crate::catalog::Index| {
-        index.key.iter().any(|part| part.column == id) || index.storing.contains(&id)
-    };
-    if let Some(index) = table.indexes.iter().find(|index| leaving(index)) {
+    if let Some(index) = table.indexes.iter().find(|index| index.has_column(id)) {
         let message =
             format!("cannot drop column `{name}` yet: index `{}` is being deleted", index.name);
         return Err(Error::schema(message).with_hint("try again in a moment"));

@@ -62,6 +62,7 @@ impl Draft<'_> {
             sequence,
             commit_timestamp: declared.commit_timestamp,
             hidden: declared.hidden,
+            serves_index: declared.serves_index,
             vector_length: declared.vector_length,
             precision: declared.precision,
             synonym: declared.synonym.clone(),

@@ -33,6 +33,8 @@ pub struct Draft<'c> {
     pub(super) continued: BTreeSet<u32>,
     /// The new value of the `default_time_zone` option, or `None` if it is unchanged.
     pub(super) time_zone: Option<Option<String>>,
+    /// The same for `default_leader`.
+    pub(super) leader_zone: Option<Option<String>>,
     /// The indexes that new constraints need on existing tables, each paired with its table's id.
     pub(super) first: Vec<(u32, Index)>,
     /// The tables that the last statement has changed, each with the draft's previous definition.
@@ -69,6 +71,7 @@ impl<'c> Draft<'c> {
             objects: BTreeMap::new(),
             continued: BTreeSet::new(),
             time_zone: None,
+            leader_zone: None,
             first: Vec::new(),
             replaced: BTreeMap::new(),
             older_uses: Arc::default(),
@@ -98,6 +101,7 @@ impl<'c> Draft<'c> {
         self.objects.clear();
         self.continued.clear();
         self.time_zone = None;
+        self.leader_zone = None;
         self.notes.clear();
         self.rewritten = None;
         self.next_id = self.first_id;
@@ -364,6 +368,7 @@ impl<'c> Draft<'c> {
             objects,
             continued,
             time_zone,
+            leader_zone: self.leader_zone,
             dialect,
             notes,
             ..Changes::of(records, self.next_id)

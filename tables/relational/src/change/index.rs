@@ -2,11 +2,11 @@
 
 use super::alter::column;
 use super::draft::Draft;
-use super::statement::{AlterIndex, CreateIndex};
+use super::statement::{AlterIndex, Change, CreateIndex};
 use super::table::{key_columns, limit};
 use crate::catalog::SameName;
 use crate::catalog::Table;
-use crate::catalog::{Definition, Index, Phase, Unknown, unknown_column};
+use crate::catalog::{Definition, Index, KeyColumn, Phase, Unknown, unknown_column};
 use crate::error::{Code, Error, ErrorKind, Result, nearest};
 
 /// The maximum number of indexes per table (as in Cloud Spanner).
@@ -33,6 +33,11 @@ impl Draft<'_> {
         }
         let key = key_columns(&format!("index `{name}`"), &statement.columns, &table.columns)?;
         let storing = stored_columns(statement, &table)?;
+        let named = key.iter().map(|part| &part.column).chain(&storing);
+        let mut computed = named.filter_map(|id| table.column(*id)).filter(|of| of.serves_index);
+        if let Some(taken) = computed.find(|of| table.indexes.iter().any(|i| i.has_column(of.id))) {
+            return Err(Error::unknown_column(&table.name, &taken.name));
+        }
 
         let mut index = Index {
             id: self.take_id(),
@@ -100,7 +105,9 @@ impl Draft<'_> {
         let id = table.column_named(column).map(|column| column.id);
         let id = id.ok_or_else(|| unknown_column(&table.name, column, names))?;
         super::unique::check_alterable(old)?;
-        if table.shapes.iter().any(|(id, _)| *id == old.id) {
+        let is_computed =
+            |part: &KeyColumn| table.column(part.column).is_some_and(|of| of.serves_index);
+        if table.shapes.iter().any(|(id, _)| *id == old.id) || old.key.iter().any(is_computed) {
             return Err(Error::unsupported(
                 "ALTER INDEX is not supported for an index with these clauses",
             ));
@@ -179,6 +186,18 @@ impl Draft<'_> {
         Ok(())
     }
 
+    /// Drops the columns that these statements have added for an index which does not exist.
+    pub(crate) fn release_abandoned_columns(&mut self, statements: &[Change]) {
+        for (name, column) in statements.iter().filter_map(Change::column_of_index) {
+            let Some(old) = self.find(name) else { continue };
+            let mut table = old.clone();
+            table.remove_unindexed(|of| of.name == column);
+            if table != *old {
+                self.set(table);
+            }
+        }
+    }
+
     /// Moves an index to its next phase. If `to` is `None`, removes the index from its table's
     /// definition, in which case the entries must already have been deleted. Returns `false` if the
     /// index has already left the phase `from`.
@@ -198,7 +217,7 @@ impl Draft<'_> {
                 let old = table.indexes.iter_mut().filter(|old| Some(old.id) == replaced);
                 old.filter(|_| is_done).for_each(|old| old.phase = Phase::Leaving);
             }
-            None => table.indexes.retain(|index| index.id != id),
+            None => table.remove_indexes(|index| index.id == id),
         }
         self.set(table);
         true

@@ -123,8 +123,15 @@ impl Draft<'_> {
 
 /// If there are several statements, adds the failed statement's number and first words to an error.
 pub(crate) fn named(mut error: Error, statements: &[Change], index: usize) -> Error {
-    if let Some(failed) = statements.get(index).filter(|_| statements.len() > 1) {
-        error = error.within(format!("statement {}, {}", index + 1, failed.title()));
+    let failed = statements.iter().skip(index).find(|change| change.column_of_index().is_none());
+    if let Some(failed) = failed.filter(|_| written(statements) > 1) {
+        let number = written(&statements[..index]) + 1;
+        error = error.within(format!("statement {number}, {}", failed.title()));
     }
     error
+}
+
+/// The number of statements that these changes stand for.
+pub(crate) fn written(changes: &[Change]) -> usize {
+    changes.iter().filter(|change| change.column_of_index().is_none()).count()
 }

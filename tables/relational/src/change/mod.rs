@@ -43,7 +43,7 @@ pub use crate::catalog::changes::Changes;
 pub use codec::StoredChange;
 pub use draft::Draft;
 pub use index::INDEXES_MAX;
-pub(crate) use list::named;
+pub(crate) use list::{named, written};
 pub(crate) use plan::Plan;
 pub use postgres::default_name;
 pub use role::ROLES_MAX;

@@ -4,6 +4,7 @@ use super::draft::Draft;
 use super::statement::{Element, NewOptions};
 use crate::catalog::SameName;
 use crate::catalog::options::change_options;
+use crate::catalog::options::{DEFAULT_LEADER, DEFAULT_SEQUENCE_KIND};
 use crate::catalog::{Namespace, Object, ObjectKind, Options};
 use crate::error::{Error, Result};
 
@@ -53,6 +54,9 @@ impl Draft<'_> {
                 drop(objects);
                 change_options(&mut options, new);
                 self.put_object(id, "", ObjectKind::DatabaseOptions(options));
+                if let Some((_, zone)) = new.iter().rfind(|(name, _)| name == DEFAULT_LEADER) {
+                    self.leader_zone = Some(zone.clone());
+                }
                 return Ok(());
             }
             Element::LocalityGroup(name) => {
@@ -82,6 +86,12 @@ impl Draft<'_> {
         }
         self.set(table);
         Ok(())
+    }
+
+    /// Whether `default_sequence_kind` is set.
+    pub(super) fn reverses_bits(&self) -> bool {
+        let mut all = self.all_objects().filter_map(options_of).flatten();
+        all.any(|(name, _)| name == DEFAULT_SEQUENCE_KIND)
     }
 
     /// The options of a locality group. The group `default` always exists.

@@ -7,6 +7,7 @@ use super::table::key_columns;
 pub use crate::catalog::clauses::{default_name, in_schema_of};
 use crate::catalog::{Definition, Dialect, Object, ObjectKind, Phase, SameName, Sequence};
 use crate::error::{Code, Error, Result};
+use crate::postgres::{BaseType, Declared};
 
 impl Draft<'_> {
     /// A name such as `users_mail_key`, without a schema. `more` are tables outside the draft.
@@ -105,7 +106,7 @@ impl Draft<'_> {
             return Err(Error::schema(format!("the key of table `{}` is in use", old.name)));
         }
         table.key_name = Some(self.key_name(&old, key)?);
-        table.columns.retain(|column| !column.hidden);
+        table.columns.retain(|column| !column.is_internal());
         let parts = Vec::from_iter(key.columns.iter().map(|name| (name.clone(), false)));
         table.key = key_columns("the primary key", &parts, &table.columns)?;
         for name in &key.columns {
@@ -138,6 +139,16 @@ impl Draft<'_> {
             self.continued.insert(id);
         }
     }
+}
+
+/// Whether a new type needs [`widen`]. Texts and bytes otherwise change as in GoogleSQL.
+pub(super) fn needs_widening(table: &Definition, new: &ColumnDefinition) -> bool {
+    let old = table.column_named(&new.name).and_then(|old| old.declared);
+    let is_plain =
+        |of: Declared| matches!(of.base, BaseType::Bytea | BaseType::Text | BaseType::Varchar);
+    new.declared.is_some_and(|new| {
+        old.is_none_or(|old| new.includes(old) || !is_plain(old) || !is_plain(new))
+    })
 }
 
 /// `ALTER COLUMN … TYPE`, if no stored value has to change.

@@ -444,6 +444,9 @@ pub struct ColumnDefinition {
     /// The further options of that sequence.
     #[serde(default, skip_serializing_if = "is_default")]
     pub counting: Vec<SequenceOption>,
+    /// See [`Column::serves_index`](crate::catalog::Column::serves_index).
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub serves_index: bool,
 }
 
 impl ColumnDefinition {
@@ -469,6 +472,7 @@ impl ColumnDefinition {
             declared: None,
             numbering: None,
             counting: Vec::new(),
+            serves_index: false,
         }
     }
 
@@ -637,6 +641,15 @@ pub enum TableChange {
 }
 
 impl Change {
+    /// The names of the table and the column, if the change only prepares the index after it.
+    pub(crate) fn column_of_index(&self) -> Option<(&str, &str)> {
+        let Change::AlterTable { name, change: TableChange::AddColumn { column, .. }, .. } = self
+        else {
+            return None;
+        };
+        column.serves_index.then_some((name, &column.name))
+    }
+
     /// The first words of the statement, such as `CREATE INDEX ByCity`.
     pub fn title(&self) -> String {
         match self {

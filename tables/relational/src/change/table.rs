@@ -6,6 +6,7 @@ use super::statement::{ColumnDefinition, CreateTable};
 use crate::catalog::SameName;
 use crate::catalog::unknown_column;
 use crate::catalog::{Column, Definition, Deletion, Dialect, Interleave, KeyColumn, Sequence};
+use crate::catalog::{Object, ObjectKind};
 use crate::error::{Code, Error, ErrorKind, Result, SqlState};
 use crate::value::{BaseType, NAME_BYTES_MAX, Type, kind_name};
 use std::collections::BTreeSet;
@@ -67,15 +68,16 @@ impl Draft<'_> {
             CreateTable { columns: resolved.collect::<Result<_>>()?, ..statement.clone() };
         if self.catalog.dialect == Dialect::Postgres
             && statement.primary_key.is_some()
-            && statement.columns.iter().all(|column| !column.hidden)
+            && statement.columns.iter().all(|column| !column.hidden || column.generated.is_some())
         {
             statement.key_name.get_or_insert_with(|| self.free_name(name, &[], "pkey", &[]));
         }
+        let ascends = !self.is_strict && !self.reverses_bits();
         if statement.interleave.is_none() && !statement.columns.is_empty() {
-            statement.ensure_key(true);
+            statement.ensure_key(ascends);
         }
         if self.catalog.dialect == Dialect::Postgres && statement.columns.is_empty() {
-            statement.ensure_key(true);
+            statement.ensure_key(ascends);
             statement.columns.iter_mut().for_each(|key| key.declared = Some(BaseType::Int8.into()));
         }
         let statement = &statement;
@@ -148,13 +150,18 @@ impl Draft<'_> {
             let why = "other tables have foreign keys to it";
             return refuse(why, &referring, "drop those foreign keys first");
         }
-        if let Some(user) = self.object_using(table, None) {
+        let table = table.clone();
+        let is_own = |object: &&Object| matches!(&object.kind, ObjectKind::VectorIndex(index) if index.table == table.id);
+        let own = self.all_objects().filter(is_own).filter(|_| with_indexes);
+        let own = Vec::from_iter(own.map(|object| (object.id, None)));
+        self.objects.extend(own);
+        if let Some(user) = self.object_using(&table, None) {
             return Err(Error::schema(format!(
                 "cannot drop table `{}`: {user} uses it",
                 table.name
             )));
         }
-        let Definition { id, name, foreign_keys: referenced, materialized, .. } = table.clone();
+        let Definition { id, name, foreign_keys: referenced, materialized, .. } = table;
         self.revoke_on(id, None);
         self.check_not_granted("table", &name, id, None)?;
         self.objects.extend(materialized.map(|of| (of.view, None)));

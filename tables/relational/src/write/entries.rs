@@ -10,7 +10,7 @@
 //! 3. While a UNIQUE index is being built, a row that has no entry yet may have the same values as
 //!    a row with an entry. An old entry is then deleted only if it points to the changed row (W7).
 
-use super::stamped;
+use super::{count, stamped};
 use crate::catalog::{Phase, Table, TableIndex};
 use crate::error::{Code, Error, Result};
 use crate::plants;
@@ -35,6 +35,8 @@ pub(super) struct Entries {
     tables: BTreeMap<u32, Arc<Table>>,
     /// The key id of an index that is written in parts. Its changes stay in memory until then.
     early: Option<u32>,
+    /// The [mutations](count) that no change in `changed` or `spool` stands for.
+    counted: usize,
 }
 
 /// The changes to one entry.
@@ -72,6 +74,13 @@ impl Entry {
         let definition = self.index().definition();
         let is_taken = !self.holders.is_empty() && self.released_by.is_empty();
         definition.unique && (is_taken || self.is_building())
+    }
+
+    fn mutations(&self) -> usize {
+        let is_same_row =
+            matches!((&self.released_by[..], &self.holders[..]), ([old], [new]) if *old == new.row);
+        let (released, held) = (self.released_by.len(), self.holders.len());
+        count::of_entry(self.index().definition(), released, held, is_same_row)
     }
 
     fn is_building(&self) -> bool {
@@ -114,6 +123,24 @@ impl Entries {
         Ok(())
     }
 
+    /// Counts the entries that store one of the `set` columns, although the update leaves them as they are.
+    pub fn rewrite(&mut self, table: &Table, set: &[usize], old: &[Value], new: &[Value]) {
+        for index in table.indexes().iter().filter(|index| index.definition().is_written()) {
+            let stores = |at: &usize| index.definition().storing.contains(&table.columns()[*at].id);
+            let entries = |row| index.entries(table.columns(), &table.as_stored(row)).ok();
+            if set.iter().any(stores)
+                && entries(new).is_some_and(|new| !new.is_empty() && entries(old) == Some(new))
+            {
+                self.counted += count::of_entry(index.definition(), 1, 1, true);
+            }
+        }
+    }
+
+    /// Counts rows that the action of a foreign key has deleted.
+    pub fn count_deleted(&mut self, rows: usize) {
+        self.counted += rows;
+    }
+
     /// Adds the entry for an existing row to an index that is being built.
     pub fn fill(
         &mut self,
@@ -145,7 +172,8 @@ impl Entries {
     pub async fn write_early(&mut self, txn: &ReadWrite, index: &TableIndex) -> Result<()> {
         let id = *self.early.insert(index.path().id());
         let own = self.changed.extract_if(.., |_, entry| entry.index().path().id() == id).collect();
-        Entries::write_some(own, txn).await
+        self.counted += Entries::write_some(own, txn).await?;
+        Ok(())
     }
 
     /// Moves the changes so far out of memory.
@@ -159,16 +187,16 @@ impl Entries {
         Ok(())
     }
 
-    /// Checks uniqueness, and buffers all deletions and writes.
+    /// Checks uniqueness, and buffers all deletions and writes. Returns the [mutations](count).
     ///
     /// # Errors
     /// `AlreadyExists` if two rows have the same values in a UNIQUE index.
-    pub async fn write(mut self, txn: &ReadWrite) -> Result<()> {
+    pub async fn write(mut self, txn: &ReadWrite) -> Result<usize> {
         if self.spool.is_empty() && self.changed.is_empty() {
-            return Ok(());
+            return Ok(self.counted);
         }
         if self.spool.is_empty() {
-            return Entries::write_some(self.changed, txn).await;
+            return Ok(self.counted + Entries::write_some(self.changed, txn).await?);
         }
         self.early = None;
         self.spill(txn)?;
@@ -181,13 +209,15 @@ impl Entries {
             }
             // The next portion may have further changes of the last entry.
             let open = spooled.key().map(|next| self.changed.split_off(next)).unwrap_or_default();
-            Box::pin(Entries::write_some(std::mem::replace(&mut self.changed, open), txn)).await?;
+            let complete = std::mem::replace(&mut self.changed, open);
+            self.counted += Box::pin(Entries::write_some(complete, txn)).await?;
             Box::pin(txn.spill()).await?;
         }
-        Ok(())
+        Ok(self.counted)
     }
 
-    async fn write_some(changed: BTreeMap<Key, Entry>, txn: &ReadWrite) -> Result<()> {
+    async fn write_some(changed: BTreeMap<Key, Entry>, txn: &ReadWrite) -> Result<usize> {
+        let mutations = changed.values().map(Entry::mutations).sum();
         let must_read = |entry: &Entry| entry.must_be_read() && !has_fault(plants::UNIQUE_UNREAD);
         let (mut new, mut old, mut stored) = (Vec::new(), Vec::new(), BTreeMap::new());
         for (key, entry) in changed.iter().filter(|(_, entry)| must_read(entry)) {
@@ -232,7 +262,7 @@ impl Entries {
         for (entry, key, value) in writes {
             stamped::put(txn, &entry.table, entry.index().path(), key, value, Columns::ALL);
         }
-        Ok(())
+        Ok(mutations)
     }
 }
 

@@ -14,6 +14,7 @@
 
 mod ahead;
 mod children;
+mod count;
 mod entries;
 mod mutation;
 mod references;
@@ -21,6 +22,8 @@ mod stamped;
 mod writer;
 
 pub use ahead::Ahead;
+#[doc(hidden)]
+pub use count::Cells;
 pub(crate) use entries::put_filled;
 #[doc(hidden)]
 pub use mutation::NewRows;

@@ -32,6 +32,7 @@ use proto::request::LockMode;
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use truetime::Timestamp;
 use txn::client::ReadWrite;
 
@@ -76,6 +77,8 @@ pub struct Writer<'t> {
     checks_shared_stamps: bool,
     /// The rows that get their new keys later, or `None` if they get them at once.
     moved: Option<Spool<proto::Value>>,
+    /// See [`counting`](Self::counting).
+    index_mutations: Option<&'t AtomicUsize>,
 }
 
 /// The foreign keys of the earlier rows of a statement.
@@ -105,6 +108,7 @@ impl<'t> Writer<'t> {
             inserted_keys: None,
             checks_shared_stamps: false,
             moved: None,
+            index_mutations: None,
         }
     }
 
@@ -156,6 +160,12 @@ impl<'t> Writer<'t> {
     pub fn deferring(mut self, to: Option<&Arc<super::Deferred>>) -> Writer<'t> {
         self.references.deferred = to.cloned();
         self
+    }
+
+    /// Adds the mutations of index entries to a sum, as Cloud Spanner counts them.
+    #[must_use]
+    pub fn counting(self, sum: &'t AtomicUsize) -> Writer<'t> {
+        Writer { index_mutations: Some(sum), ..self }
     }
 
     /// Lets defaults see the time of a statement.
@@ -262,8 +272,7 @@ impl<'t> Writer<'t> {
         // Deleting a row releases its keys only once, so this loop ends even if the foreign keys
         // form a cycle.
         loop {
-            let written = std::mem::take(&mut self.entries).write(self.txn).await;
-            written.map_err(|error| self.catalog.conceal(error))?;
+            self.write_entries().await?;
             if !self.has_cascades() {
                 return Ok(());
             }
@@ -272,6 +281,15 @@ impl<'t> Writer<'t> {
                 None => Box::pin(self.remove_referring()).await?,
             }
         }
+    }
+
+    async fn write_entries(&mut self) -> Result<()> {
+        let written = std::mem::take(&mut self.entries).write(self.txn).await;
+        let count = written.map_err(|error| self.catalog.conceal(error))?;
+        if let Some(sum) = self.index_mutations {
+            sum.fetch_add(count, Ordering::Relaxed);
+        }
+        Ok(())
     }
 
     /// Fills each column that has no value with a number from its sequence, or with its default.
@@ -494,6 +512,7 @@ impl<'t> Writer<'t> {
         for ((key, new), old) in keyed.into_iter().zip(old) {
             check_kept(table, rules, &key, &new)?;
             capture::note(self.txn, table, &key, old.as_deref(), Some(&new), columns)?;
+            old.iter().for_each(|old| self.entries.rewrite(table, columns, old, &new));
             self.put(table, key, old.as_deref(), &new)?;
         }
         Ok(count)
@@ -576,6 +595,7 @@ impl<'t> Writer<'t> {
             let key = table.encode_key(old)?;
             check_kept(table, self.rules(table)?, &key, new)?;
             capture::note(self.txn, table, &key, Some(old), Some(new), set)?;
+            self.entries.rewrite(table, set, old, new);
             self.put(table, key, Some(old), new)?;
         }
         Ok(())

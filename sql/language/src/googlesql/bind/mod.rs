@@ -101,7 +101,7 @@ impl Dialect for GoogleSql {
     }
 
     fn check_order(&self, clause: &str, data_type: &Type) -> Result<()> {
-        if data_type.has_order() {
+        if data_type.has_order() || *data_type == Type::Json {
             return Ok(());
         }
         Err(Error::type_error(format!("{clause} does not accept {data_type}")))
@@ -235,6 +235,9 @@ impl Dialect for GoogleSql {
             let mut value = output.operand();
             if to.proto.is_none() {
                 assign(&binder, &mut value, data_type)?;
+                if binder.is_strict() && strict::types::type_of(&value).is_some() {
+                    strict::types::check_assigned(&value.expr, data_type)?;
+                }
             }
             if matches!(value.form, Form::Number(_))
                 && matches!(data_type, Type::Numeric | Type::Float32)

@@ -1,6 +1,5 @@
 //! Full-text search, and the approximate distances of vectors. These functions have named arguments.
 
-use super::conversions::{convert, cost};
 use super::signature::misuse;
 use crate::bind::{Binder, Operand};
 use engine::tree::Expr;
@@ -29,7 +28,7 @@ struct Arguments<'c> {
 }
 
 /// Binds a call of one of these functions. `name` is in upper case.
-pub(super) fn special(
+pub(crate) fn special(
     binder: &mut Binder<'_>,
     name: &str,
     call: &ast::Function,
@@ -88,11 +87,12 @@ fn tokenize(binder: &mut Binder<'_>, given: &mut Arguments<'_>) -> Result<Expr> 
     let operands =
         given.plain.iter().map(|value| binder.expr(value)).collect::<Result<Vec<Operand>>>()?;
     let [value] = &operands[..] else { return Err(misuse(given.function, &operands)) };
-    let fitting =
-        [Type::String, Type::String.array()].into_iter().find(|of| cost(value, of).is_some());
+    let fitting = [Type::String, Type::String.array()]
+        .into_iter()
+        .find(|of| binder.dialect.converts(value, of));
     let value = match fitting {
         _ if tokenizer == Tokenizer::Exact => value.expr.clone(),
-        Some(of) => convert(value.clone(), &of, None)?,
+        Some(of) => binder.convert(value.clone(), &of)?,
         None => return Err(misuse(given.function, &operands)),
     };
     let content_type = given.optional(binder, "content_type", "text/plain", Type::String)?;
@@ -120,6 +120,10 @@ fn search(binder: &mut Binder<'_>, given: &mut Arguments<'_>) -> Result<Expr> {
             &SEARCH_NGRAMS
         }
     };
+    if given.function != "SEARCH_NGRAMS" && !binder.has_search_index(&all[0]) {
+        let feature = format!("{} without a search index", given.function);
+        binder.refuse_if_strict(&feature, "run CREATE SEARCH INDEX for the TOKENLIST column")?;
+    }
     let of = Type::Bytes.array();
     let terms = match all[0].as_column().and_then(|column| binder.tokens_of(column)) {
         Some((id, tokenizer)) if !all[1].has_subquery() && !all[2].has_subquery() => {
@@ -146,7 +150,7 @@ pub(crate) fn tokenizer_of(
         ast::Expr::Nested(inner) => tokenizer_of(inner, of_column),
         ast::Expr::Identifier(name) => of_column(&name.value),
         ast::Expr::Function(call) => {
-            let name = call.name.to_string().to_uppercase();
+            let name = call.name.0.last()?.to_string().to_uppercase();
             let mut given = Arguments::of(&name, call).ok()?;
             match &given.plain[..] {
                 [ast::Expr::Array(lists)] if name == "TOKENLIST_CONCAT" => {
@@ -190,11 +194,11 @@ impl<'c> Arguments<'c> {
     fn operands(&self, binder: &mut Binder<'_>, types: &[Type]) -> Result<Vec<Expr>> {
         let operands =
             self.plain.iter().map(|value| binder.expr(value)).collect::<Result<Vec<Operand>>>()?;
-        let fits = |(operand, of): (&Operand, &Type)| cost(operand, of).is_some();
+        let fits = |(operand, of): (&Operand, &Type)| binder.dialect.converts(operand, of);
         if operands.len() != types.len() || !operands.iter().zip(types).all(fits) {
             return Err(misuse(self.function, &operands));
         }
-        operands.into_iter().zip(types).map(|(operand, of)| convert(operand, of, None)).collect()
+        operands.into_iter().zip(types).map(|(operand, of)| binder.convert(operand, of)).collect()
     }
 
     fn optional(
@@ -206,13 +210,13 @@ impl<'c> Arguments<'c> {
     ) -> Result<Expr> {
         let Some(value) = self.take(name) else { return Ok(Expr::literal(default, of)) };
         let operand = binder.expr(value)?;
-        if cost(&operand, &of).is_none() {
+        if !binder.dialect.converts(&operand, &of) {
             return Err(Error::type_error(format!(
                 "`{name}` of {} must have the type {of}",
                 self.function
             )));
         }
-        convert(operand, &of, None)
+        binder.convert(operand, &of)
     }
 
     /// Reads an argument that decides the stored tokens. It must be a literal.

@@ -42,7 +42,7 @@ pub(super) fn in_parentheses(parser: &mut Parser<'_>) -> Result<Expression> {
 }
 
 /// Converts an expression to the form in which a schema stores it.
-pub(super) fn declared(expr: Expr) -> Expression {
+pub(crate) fn declared(expr: Expr) -> Expression {
     Expression { columns: columns_of(&expr), text: text(expr) }
 }
 
@@ -50,7 +50,18 @@ pub(super) fn declared(expr: Expr) -> Expression {
 /// Error messages use `owner` to say what the expression belongs to.
 pub(super) fn deterministic(parser: &mut Parser<'_>, owner: &str) -> Result<Expression> {
     let location = position(parser.peek_token().span);
-    let expr = of_one_row(parser)?;
+    of_one_row(parser).and_then(|expr| unchanging(expr, owner, location))
+}
+
+/// Parses the expression of an index. A call needs no parentheses around it.
+pub(super) fn of_index(parser: &mut Parser<'_>) -> Result<Expression> {
+    let location = position(parser.peek_token().span);
+    let is_enclosed = parser.peek_token().token == Token::LParen;
+    let expr = if is_enclosed { of_one_row(parser) } else { bare(parser) };
+    unchanging(expr?, "an index", location)
+}
+
+fn unchanging(expr: Expr, owner: &str, location: Option<tables::Position>) -> Result<Expression> {
     let found = walk::expressions(&expr, |part| {
         let Expr::Function(function) = part else { return ControlFlow::Continue(()) };
         let name = function.name.to_string().to_uppercase();

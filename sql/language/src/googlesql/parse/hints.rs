@@ -62,6 +62,8 @@ pub struct StatementHints {
     pub locks_exclusively: bool,
     /// `ALLOW_SEARCH_INDEXES_IN_TRANSACTION=TRUE`, which only strict mode asks for.
     pub(crate) allows_search: bool,
+    /// Whether strict mode lets any query have partitions.
+    pub skips_partition_check: bool,
     /// The hints for all joins.
     all_joins: JoinHints,
     /// The hints of single joins, each with the position of the first word of its right side.
@@ -87,8 +89,15 @@ impl StatementHints {
 }
 
 impl From<Hints> for StatementHints {
-    fn from(Hints { join, locks_exclusively, allows_search, .. }: Hints) -> StatementHints {
-        StatementHints { locks_exclusively, allows_search, all_joins: join, joins: Vec::new() }
+    fn from(hints: Hints) -> StatementHints {
+        let Hints { join, locks_exclusively, allows_search, skips_partition_check, .. } = hints;
+        StatementHints {
+            locks_exclusively,
+            allows_search,
+            skips_partition_check,
+            all_joins: join,
+            joins: Vec::new(),
+        }
     }
 }
 
@@ -134,6 +143,7 @@ pub(super) fn take(
         let inside: Vec<TokenWithSpan> = inside.filter(|token| !is_blank(token)).skip(1).collect();
         let hints = Hints::read(&inside)?;
         found.allows_search |= hints.allows_search;
+        found.skips_partition_check |= hints.skips_partition_check;
         let place = kept.iter().rposition(|token| matches!(token.token, Token::Word(_)));
         // A statement may ask for the primary keys of all its tables. That concerns only speed.
         let is_base = |index: &String| index.eq_ignore_ascii_case(BASE_TABLE);
@@ -187,6 +197,7 @@ pub(crate) struct Hints {
     join: JoinHints,
     pub locks_exclusively: bool,
     allows_search: bool,
+    skips_partition_check: bool,
 }
 
 impl Hints {
@@ -253,6 +264,9 @@ impl Hints {
                     let error =
                         Error::new(Code::NotAllowed, format!("unknown hint `{}`", name.token));
                     return Err(error.at(position(name.span)));
+                }
+                ("spanner_emulator", "disable_query_partitionability_check") => {
+                    hints.skips_partition_check = text(value) == "true";
                 }
                 ("spanner_emulator", UNCHECKED_HINT) => hints.is_unchecked = text(value) == "true",
                 _ => {}

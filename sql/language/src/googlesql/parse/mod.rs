@@ -41,7 +41,7 @@ pub mod messages;
 pub mod nested;
 mod object;
 pub mod operator;
-mod options;
+pub(crate) mod options;
 mod paths;
 pub(crate) mod pipes;
 pub mod placement;

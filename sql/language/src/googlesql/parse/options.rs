@@ -9,12 +9,12 @@ use sqlparser::parser::Parser;
 use tables::Result;
 use tables::internal::{Change, Element, NewOptions};
 
-pub(super) const OF_DATABASE: &str = "columnar_policy, default_leader, enable_key_visualizer, \
-    optimizer_statistics_package, optimizer_version, read_lease_regions, score_version, witness_location";
+pub(super) const OF_DATABASE: &str = "columnar_policy, default_leader, default_sequence_kind, \
+    enable_key_visualizer, optimizer_statistics_package, optimizer_version, read_lease_regions, score_version, witness_location";
 pub(super) const OF_TABLE: &str = "columnar_policy, locality_group";
 pub(super) const OF_COLUMN: &str = "locality_group";
-pub(super) const OF_SEARCH_INDEX: &str = "disable_automatic_uid_column, sort_order_sharding";
-pub(super) const OF_VECTOR_INDEX: &str =
+pub(crate) const OF_SEARCH_INDEX: &str = "disable_automatic_uid_column, sort_order_sharding";
+pub(crate) const OF_VECTOR_INDEX: &str =
     "disable_search, distance_type, locality_group, num_branches, num_leaves, tree_depth";
 const OF_GROUP: &str = "ssd_to_hdd_spill_timespan, storage";
 

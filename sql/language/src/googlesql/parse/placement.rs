@@ -172,10 +172,13 @@ pub(crate) fn alter_database(database: Option<Name>, settings: Vec<Setting>) -> 
     }
 }
 
-/// Separates the options that have no effect from the others.
+/// Separates the options that the schema stores as texts from the others.
 fn set_options(keys: Keys, database: Option<Name>, mut settings: Vec<Setting>) -> Result<Ast> {
     let options = match keys {
-        Keys::Database => options::take(&mut settings, options::OF_DATABASE),
+        Keys::Database => {
+            settings.iter().try_for_each(check_sequence_kind)?;
+            options::take(&mut settings, options::OF_DATABASE)
+        }
         Keys::Table(_) => options::take(&mut settings, options::OF_TABLE),
         Keys::Directory(..) => Vec::new(),
     };
@@ -198,6 +201,15 @@ fn set_options(keys: Keys, database: Option<Name>, mut settings: Vec<Setting>) -
     }
 }
 
+fn check_sequence_kind(Setting { name, value, position }: &Setting) -> Result<()> {
+    let is_known = value.as_deref().is_none_or(|kind| kind == "bit_reversed_positive");
+    if is_known || !name.text.eq_ignore_ascii_case(tables::internal::DEFAULT_SEQUENCE_KIND) {
+        return Ok(());
+    }
+    Err(Error::unsupported("default_sequence_kind can only be 'bit_reversed_positive'")
+        .at(*position))
+}
+
 fn effective(keys: Keys, database: Option<Name>, settings: Vec<Setting>) -> Result<SetOptions> {
     let mut set = SetOptions { keys, database, retention: None, placement: None, time_zone: None };
     for Setting { name, value, position } in settings {
@@ -206,10 +218,6 @@ fn effective(keys: Keys, database: Option<Name>, settings: Vec<Setting>) -> Resu
                 let name = |text: String| Name { text: text.to_lowercase(), position };
                 set.placement = Some(value.map(name));
             }
-            // All Meridian sequences are bit-reversed, so this option has no effect.
-            "default_sequence_kind"
-                if set.keys == Keys::Database
-                    && value.as_deref().is_none_or(|kind| kind == "bit_reversed_positive") => {}
             "default_time_zone" if set.keys == Keys::Database => {
                 set.time_zone = Some(value.map(|text| Name { text, position }));
             }

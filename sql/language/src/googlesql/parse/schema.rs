@@ -2,8 +2,8 @@
 
 use super::constraint::{Constraint, column_options, constraint, default, deletion};
 use super::ddl::{cascades, eat_all, interleave};
-use super::ddl::{column, eat, key_columns, names, on_delete};
-use super::expression::in_parentheses;
+use super::ddl::{column, eat, names, on_delete};
+use super::expression::{in_parentheses, of_index};
 use super::object::{Changed, clauses};
 use super::options;
 use super::spelling::is;
@@ -16,6 +16,7 @@ use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 use tables::Result;
+use tables::catalog::clauses::{IndexPart, Shape};
 use tables::change::{AlterIndex, CreateIndex, TableChange};
 use tables::internal::{Change, Clauses, Element, NewSearchIndex};
 use tables::{Error, Type};
@@ -44,7 +45,7 @@ pub(super) fn create_index(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
         return Err(expected(parser, "ON and a table"));
     }
     let table = Name::parse(parser)?.text;
-    let columns = key_columns(parser)?;
+    let (columns, parts): (Vec<_>, Vec<_>) = index_parts(parser)?.into_iter().unzip();
     let mut index = CreateIndex {
         name,
         if_not_exists,
@@ -54,6 +55,14 @@ pub(super) fn create_index(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
         null_filtered,
         ..CreateIndex::default()
     };
+    if parts.iter().any(|part| part.expression.is_some()) {
+        if is_search || is_vector || is_unnamed {
+            return Err(Error::unsupported(
+                "only an ordinary index with a name can have expressions",
+            ));
+        }
+        index.clauses.shape = Some(Shape { parts, predicate: None }.into());
+    }
     if is_unnamed {
         index.clauses.note_extension("an index without a name", "write a name before ON");
     }
@@ -74,6 +83,28 @@ pub(super) fn create_index(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
     let options = Vec::from_iter((!options.is_empty()).then_some((None, options)));
     index.clauses.options = options;
     Ok(Some(Change::CreateIndex(index).into()))
+}
+
+/// Parses the key of an index: each part, and whether it descends. An expression has no name.
+fn index_parts(parser: &mut Parser<'_>) -> Result<Vec<((String, bool), IndexPart)>> {
+    if !parser.consume_token(&Token::LParen) {
+        return Err(expected(parser, "`(` and the key's columns"));
+    }
+    let mut parts = Vec::new();
+    while !parser.consume_token(&Token::RParen) {
+        let is_open = |at| parser.peek_nth_token(at).token == Token::LParen;
+        let (name, expression) = if is_open(0) || is_open(1) {
+            (String::new(), Some(of_index(parser)?.text))
+        } else {
+            (Name::parse(parser)?.text, None)
+        };
+        let descends = !eat(parser, "ASC") && eat(parser, "DESC");
+        parts.push(((name, descends), IndexPart { expression, ..IndexPart::default() }));
+        if !parser.consume_token(&Token::Comma) && parser.peek_token().token != Token::RParen {
+            return Err(expected(parser, "`,` or `)` after a key column"));
+        }
+    }
+    Ok(parts)
 }
 
 /// Parses what follows the `STORING` clause of a search index.

@@ -5,6 +5,7 @@
 //! | `text` | the spelling of literals, names and clauses, which the parser forgets |
 //! | `syntax` | the nodes of queries and changes |
 //! | `expressions`, `functions` | the nodes of expressions |
+//! | `approximate` | the place of an approximate distance in its query |
 //! | `limits` | the size of a statement, a commit and a value |
 //! | `types` | the types of operands, which the binder reports |
 //! | `schema`, `views` | the statement of a schema change |
@@ -17,18 +18,18 @@
 //! gets the same error in both modes. Stored views and expressions are never examined again.
 
 mod alterations;
+pub(crate) mod approximate;
 mod expressions;
 mod functions;
 mod limits;
 mod names;
 mod rules;
 mod schema;
-mod syntax;
+pub(crate) mod syntax;
 mod text;
 pub(crate) mod types;
 mod views;
 
-pub use crate::postgres::strict::check_postgres;
 pub use limits::{check_mutations, check_value};
 pub use schema::check_change;
 pub use text::check_request;
@@ -46,7 +47,9 @@ use tables::{Code, Error};
 pub fn check(sql: &str, catalog: &Catalog) -> Result<()> {
     let text = text::Text::new(sql);
     text.check()?;
-    syntax::statement(&parse::parse(sql)?, &text, catalog)
+    let ast = parse::parse(sql)?;
+    syntax::statement(&ast, &text, catalog)?;
+    approximate::check(&ast, catalog)
 }
 
 /// The error for a feature that Cloud Spanner lacks. `hint` says what to write instead.
@@ -60,6 +63,6 @@ pub(crate) fn refuse_if(is_used: bool, feature: &str, hint: &str) -> Result<()> 
 }
 
 /// Whether a list of words in upper case, separated by white space, has a word in any case.
-fn is_listed(list: &str, word: &str) -> bool {
+pub(crate) fn is_listed(list: &str, word: &str) -> bool {
     list.split_ascii_whitespace().any(|own| own.eq_ignore_ascii_case(word))
 }

@@ -4,8 +4,8 @@ use super::syntax::Examiner;
 use super::text::Text;
 use super::{alterations, limits, names, refusal, refuse_if, rules, views};
 use crate::bind::{self, Environment, Given, Parameters};
-use crate::googlesql::parse;
 use crate::googlesql::parse::hints::StatementHints;
+use crate::googlesql::{indexes, parse};
 use crate::syntax::Ast;
 use scalar::{Type, Zone};
 use sqlparser::ast::SelectItem;
@@ -35,7 +35,7 @@ pub fn check_change(
     system: SystemColumns,
 ) -> Result<()> {
     let mut next = plan.clone();
-    if next.add(change, formulas).is_err() {
+    if indexes::add_to(&mut next, change.clone(), formulas).is_err() {
         return Ok(());
     }
     let text = Text::new(sql);
@@ -154,6 +154,14 @@ impl Transition<'_> {
     fn create_index(&self, index: &CreateIndex) -> Result<()> {
         self.text.check_name(&index.name)?;
         let Some(table) = self.table(&index.table)? else { return Ok(()) };
+        let parts = index.clauses.shape.iter().flat_map(|shape| &shape.parts);
+        for (part, (_, descends)) in parts.zip(&index.columns) {
+            let Some(text) = &part.expression else { continue };
+            refuse_if(*descends, "DESC after the expression of an index", "leave it out")?;
+            let column = indexes::column_for(self.before, table, text)?;
+            let to = bind::Receiver::of(&column.data_type);
+            column.generated.iter().try_for_each(|of| self.expression(table, of, to.clone()))?;
+        }
         let names = || index.columns.iter().map(|(name, _)| name).chain(&index.storing);
         names().try_for_each(|name| self.text.check_name(name))?;
         check_columns(table, names())
@@ -264,6 +272,12 @@ impl Transition<'_> {
     fn table(&self, name: &str) -> Result<Option<&Table>> {
         self.text.check_name(name)?;
         let table = self.before.find(name).or_else(|| self.after.find(name));
+        if let Some(table) = table.filter(|table| !table.name().eq_ignore_ascii_case(name))
+            && self.before.find(name).is_some()
+        {
+            let feature = format!("the synonym `{name}` in a schema change");
+            return Err(refusal(feature, format!("write {}", table.name())));
+        }
         table.map(|table| check_case(name, table.name()).map(|()| &**table)).transpose()
     }
 }

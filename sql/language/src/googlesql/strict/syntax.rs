@@ -80,6 +80,8 @@ impl<'s> Examiner<'s> {
 
     fn change(&mut self, change: &'s Dml, clauses: &Clauses, text: &Text<'_>) -> Result<()> {
         clauses.foreign.map_or(Ok(()), |(feature, hint)| Err(refusal(feature, hint)))?;
+        let hint = "compare the count of changed rows in the program";
+        refuse_if(clauses.asserted.is_some(), "ASSERT_ROWS_MODIFIED", hint)?;
         let (table, alias, returning) = match change {
             Dml::Insert(insert) => {
                 let hint = "name the columns: INSERT INTO t (a, b) …";
@@ -217,7 +219,7 @@ impl Visitor for Examiner<'_> {
     }
 }
 
-pub(super) fn flow(result: Result<()>) -> ControlFlow<Error> {
+pub(crate) fn flow(result: Result<()>) -> ControlFlow<Error> {
     result.map_or_else(ControlFlow::Break, ControlFlow::Continue)
 }
 

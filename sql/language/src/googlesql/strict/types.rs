@@ -5,7 +5,7 @@ use crate::bind::{Form, Operand};
 use crate::googlesql::bind::conversions::cost;
 use crate::googlesql::parse::expression::name_of;
 use engine::tree::{Expr, ExprKind};
-use scalar::Type;
+use scalar::{Datum, Type};
 use sqlparser::ast::{self, BinaryOperator, DuplicateTreatment, FunctionArguments};
 use tables::Error;
 use tables::Result;
@@ -23,6 +23,9 @@ pub(crate) fn check(node: &ast::Expr, operands: &[Type], result: &Type) -> Resul
     };
     use ast::Expr as E;
     let has = |of: Type| operands.contains(&of);
+    if has(Type::Bytes) && has(Type::String) {
+        refuse_if(takes_text_for_bytes(node), "a STRING in place of BYTES", "write b'…'")?;
+    }
     match node {
         E::BinaryOp { op: Plus | Minus, .. } => {
             let moves_date = has(Type::Date) && (has(Type::Int64) || has(Type::Interval));
@@ -85,6 +88,21 @@ pub(crate) fn check(node: &ast::Expr, operands: &[Type], result: &Type) -> Resul
     }
 }
 
+/// Whether a comparison has a literal text. A parameter takes the type that it needs.
+fn takes_text_for_bytes(node: &ast::Expr) -> bool {
+    let is_text = |operand: &ast::Expr| {
+        use ast::Value::{DoubleQuotedString, SingleQuotedString};
+        matches!(operand, ast::Expr::Value(literal)
+            if matches!(literal.value, SingleQuotedString(_) | DoubleQuotedString(_)))
+    };
+    match node {
+        ast::Expr::BinaryOp { left, right, .. } => is_text(left) || is_text(right),
+        ast::Expr::Between { low, high, .. } => is_text(low) || is_text(high),
+        ast::Expr::InList { list, .. } => list.iter().any(is_text),
+        _ => false,
+    }
+}
+
 fn check_condition(is_bool: bool) -> Result<()> {
     refuse_if(!is_bool, "a condition that is no BOOL", "write a comparison, such as x != 0")
 }
@@ -144,18 +162,23 @@ fn check_call(call: &ast::Function, operands: &[Type]) -> Result<()> {
 
 /// Checks the new value of a column. The row writer would convert it.
 pub(crate) fn check_assigned(value: &Expr, column: &Type) -> Result<()> {
-    if matches!(value.kind, ExprKind::Parameter(_)) {
+    use Type as T;
+    let is_typeless = matches!(value.kind, ExprKind::Parameter(_) | ExprKind::Literal(Datum::Null));
+    if is_typeless || value.data_type == *column {
         return Ok(());
     }
     if changes_elements(&value.data_type, column) {
         return Err(array_conversion(&value.data_type, column));
     }
     // Without strict mode, this fails only when a row is written.
-    let takes_no_other = matches!(column, Type::Bool | Type::Int64 | Type::String | Type::Bytes);
-    let is_mismatch = takes_no_other && value.data_type != *column;
-    let is_computed =
-        value.data_type == Type::String && !matches!(value.kind, ExprKind::Literal(_));
-    if is_mismatch || is_computed && matches!(column, Type::Date | Type::Timestamp | Type::Uuid) {
+    let is_literal = matches!(value.kind, ExprKind::Literal(_));
+    let converts = match (&value.data_type, column) {
+        (T::Int64, T::Numeric | T::Float64) | (T::Numeric | T::Float32, T::Float64) => true,
+        (T::Int64 | T::Numeric | T::Float64, T::Numeric | T::Float32) => is_literal,
+        (T::String, T::Date | T::Timestamp | T::Uuid) => is_literal,
+        (from, to) => is_struct(from) || from.element().is_some() && to.element().is_some(),
+    };
+    if !converts {
         let feature = format!("this {} for a column of type {column}", value.data_type);
         return Err(refusal(feature, format!("write CAST(x AS {column})")));
     }

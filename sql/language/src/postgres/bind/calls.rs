@@ -9,7 +9,7 @@ use crate::postgres::parse::{expression, sequence_of};
 use crate::postgres::resolve::{Binding, Failure, choose};
 use crate::postgres::{self, CATALOG};
 use engine::tree::{Expr, ExprKind};
-use scalar::functions::sequences::NEXT_VALUE;
+use scalar::functions::sequences::{COUNTER, NEXT_VALUE};
 use scalar::postgres::order::EXTREMES;
 use scalar::postgres::signature::names;
 use scalar::postgres::signature::{Implementation, Signature, Slot, signatures};
@@ -53,6 +53,14 @@ const ABSENT: &str = "pg_notify pg_advisory_lock_shared pg_try_advisory_lock_sha
     has_table_privilege has_schema_privilege has_database_privilege has_column_privilege pg_has_role pg_cancel_backend \
     pg_terminate_backend jsonb_path_query jsonb_path_query_first jsonb_path_query_array jsonb_path_exists to_tsvector \
     to_tsquery plainto_tsquery regr_slope regr_intercept regr_r2 regr_count";
+/// The functions of Cloud Spanner that GoogleSQL's rules bind.
+const SEARCH: &str = "spanner.score spanner.score_ngrams spanner.search spanner.search_ngrams \
+    spanner.search_substring spanner.snippet spanner.token spanner.tokenize_bool \
+    spanner.tokenize_fulltext spanner.tokenize_jsonb spanner.tokenize_ngrams spanner.tokenize_number \
+    spanner.tokenize_substring spanner.tokenlist_concat";
+/// Those that read a counter.
+const COUNTERS: [&str; 2] =
+    ["spanner.get_internal_sequence_state", "spanner.get_table_column_identity_state"];
 /// The OID of the type `unknown`.
 const UNKNOWN_OID: u32 = 705;
 
@@ -95,10 +103,17 @@ pub(super) fn function_name(name: &ast::ObjectName) -> Result<&str> {
         [name] | [CATALOG | "information_schema" | postgres::PUBLIC, name] => Ok(name),
         ["spanner", name @ ("pending_commit_timestamp" | "timestamp_with_nanos")] => Ok(name),
         ["spanner", name]
-            if let Some(full) =
-                names().find(|full| full.strip_prefix("spanner.") == Some(name)) =>
+            if let Some(full) = names()
+                .chain(SEARCH.split(' '))
+                .chain(COUNTERS)
+                .find(|full| full.strip_prefix("spanner.") == Some(name)) =>
         {
             Ok(full)
+        }
+        ["pg", "ilike"] => Ok("pg.ilike"),
+        ["pg", "not_ilike"] => Ok("pg.not_ilike"),
+        ["spanner", "debug_tokenlist" | "ml_predict_row"] | ["hll_count", _] => {
+            Err(crate::bind::refusal(&parts.join(".")))
         }
         ["spanner", name] if name.starts_with(STREAM_FUNCTION) => {
             let error = Error::unsupported("a change stream cannot be read by this statement");
@@ -331,6 +346,7 @@ impl Binder<'_> {
             {
                 match name {
                     "grouping" => self.grouping_bits(&plain, list),
+                    _ if SEARCH.split(' ').any(|own| own == name) => self.search_call(name, call),
                     "lower" | "upper" | "initcap"
                         if let [ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(text))] =
                             &list.args[..]
@@ -354,6 +370,31 @@ impl Binder<'_> {
             }
             _ => wrong_kind("is not an aggregate or window function"),
         }
+    }
+
+    fn search_call(&mut self, name: &str, call: &ast::Function) -> Result<Expr> {
+        let own = name.trim_start_matches("spanner.").to_uppercase();
+        let bound = crate::googlesql::bind::search::special(self, &own, call)?;
+        let bound = bound.ok_or_else(|| Error::internal("a search function has no body"))?;
+        Ok(self.dialect.imported(bound.expr))
+    }
+
+    /// The counter of a sequence, or of the identity column `table.column`.
+    fn counter(&mut self, function: &str, name: Operand) -> Result<Expr> {
+        crate::bind::refuse_if(self.view.is_some(), "the counter of a sequence in a view")?;
+        let id = match &name.expr.kind {
+            _ if function == COUNTERS[0] => self.sequence_id(name)?,
+            ExprKind::Literal(Datum::String(text)) => {
+                let (catalog, path) = (self.environment.catalog, self.search_path());
+                let mut parts = scalar::postgres::session::name_parts(text);
+                let column = parts.pop().unwrap_or_default();
+                let table = postgres::relation(catalog, &parts.join("."), path)?;
+                let id = crate::bind::sequences::identity(&format!("{table}.{column}"), catalog)?;
+                Expr::literal(i64::from(id), Type::Int64)
+            }
+            _ => return Err(crate::bind::refusal("a computed name of an identity column")),
+        };
+        Ok(Expr::call(&COUNTER, vec![id], Type::Int64))
     }
 
     /// The id of the sequence that a name or an OID stands for.
@@ -433,6 +474,22 @@ impl Binder<'_> {
                 let arguments = vec![call.arguments[0].clone(), self.applied(call)?];
                 let text = "CASE WHEN a1 < 16384 THEN a2 ELSE coalesce((SELECT shown FROM pg_catalog.pg_type WHERE oid = a1), a2) END";
                 Ok(with_variables(variables, self.expanded_text(text, arguments)?.expr))
+            }
+            (_, [_], _) if COUNTERS.contains(&name) => self.counter(name, operands.remove(0)),
+            // Cloud Spanner gives NULL where PostgreSQL skips a NULL argument.
+            ("concat" | "array_cat", [_, ..], _)
+                if self.is_strict()
+                    && self.environment.catalog.dialect == tables::catalog::Dialect::Postgres =>
+            {
+                let (mut call, mut variables) = (self.resolved(name, operands, None)?, Vec::new());
+                for argument in &mut call.arguments {
+                    *argument = self.variable(argument.clone(), &mut variables);
+                }
+                let has_null = Expr::or(call.arguments.iter().cloned().map(Expr::is_null));
+                let value = self.applied(call)?;
+                let data_type = value.data_type.clone();
+                let arms = vec![has_null, Expr::literal(Datum::Null, data_type.clone()), value];
+                Ok(with_variables(variables, Expr { kind: ExprKind::Case(arms), data_type }))
             }
             ("nullif", [_, _], _) => {
                 let other = operands.remove(1);

@@ -8,9 +8,9 @@ use tables::catalog::clauses::in_schema_of;
 use tables::catalog::{Column, Index, Numbering, Table};
 use tables::change::Expression;
 use tables::change::edit::{Restated, SequenceOption, TableEdit};
-use tables::change::{Change, ColumnDefinition, TableChange};
-use tables::postgres::{SqlState, quote_ident};
-use tables::{Error, Result};
+use tables::change::{Change, ColumnDefinition, Element, TableChange};
+use tables::postgres::{BaseType, Declared, SqlState, quote_ident};
+use tables::{Error, Result, Type};
 
 impl Ddl {
     /// The statements to plan one after the other. `ALTER TABLE` drops first, but a `USING` can still read a
@@ -24,7 +24,7 @@ impl Ddl {
         let converts = alterations.iter().any(|clause| matches!(clause, A::Retype(_, Some(_))));
         steps.sort_by_key(|step| match step[0] {
             A::DropColumn { .. } if converts => -1,
-            A::Retype(..) => -2,
+            A::Retype(..) | A::Recode(_) => -2,
             A::DropColumn { .. }
             | A::DropConstraint { .. }
             | A::IfExists(_)
@@ -55,8 +55,22 @@ fn exact<'t>(table: &'t Table, name: &str) -> Result<&'t Column> {
     table
         .columns()
         .iter()
-        .find(|column| column.name == name && !column.hidden)
+        .find(|column| column.name == name && !column.is_internal())
         .ok_or_else(|| Error::unknown_column(table.name(), name))
+}
+
+/// Whether a column changes between text and bytes, or between two lengths of a text.
+fn is_recoding(old: &Column, new: &ColumnDefinition) -> bool {
+    let is_plain = |declared: Option<Declared>| {
+        declared.is_some_and(|of| {
+            matches!(of.base, BaseType::Bytea | BaseType::Text | BaseType::Varchar)
+        })
+    };
+    let is_array = |of: Type| matches!(of, Type::Array(_));
+    is_plain(old.declared)
+        && is_plain(new.declared)
+        && old.declared != new.declared
+        && is_array(old.data_type) == is_array(new.data_type)
 }
 
 /// The texts of a table that `edit` changes.
@@ -142,6 +156,21 @@ impl Planner<'_> {
                 self.drop_column(table, &name, cascades)?
             }
             Alteration::Retype(column, using) => self.retype(table, column, using)?,
+            Alteration::Recode(column) => self.recode(table, column)?,
+            Alteration::RenameWithSynonym(to) => {
+                let synonym = Some(table.name().to_owned());
+                self.change(table, TableChange::Rename { to, synonym })?
+            }
+            Alteration::SetOptions(column, options) => {
+                let name = table.name().to_owned();
+                let element =
+                    column.map_or(Element::Table(name.clone()), |of| Element::Column(name, of));
+                self.push(Change::SetOptions(element, options))
+            }
+            Alteration::SetInterleave(parent, on_delete) => {
+                let (table, parent) = (table.name().to_owned(), self.existing(&parent)?);
+                self.push(Change::SetInterleave { table, parent, on_delete })
+            }
             Alteration::SetNumberedDefault(column, default, sequence) => {
                 self.free_default(table, &column)?;
                 let sequence = self.named_sequence(&sequence)?;
@@ -193,7 +222,9 @@ impl Planner<'_> {
                 check_exact(table, [&*name])?
             }
             TableChange::AddUnique(key) => check_exact(table, &key.columns)?,
-            TableChange::Rename { to, .. } => *to = in_schema_of(table.name(), to),
+            TableChange::Rename { to, .. }
+            | TableChange::AddSynonym(to)
+            | TableChange::DropSynonym(to) => *to = in_schema_of(table.name(), to),
             _ => {}
         }
         self.push(altered(table.name(), change));
@@ -215,9 +246,18 @@ impl Planner<'_> {
                     key.iter().map(|position| &table.columns()[*position].name),
                 );
             }
+            TableEdit::AlterIdentity { column, numbering: None, options }
+                if self.is_bit_reversed(table, column)
+                    && options.iter().all(|option| {
+                        matches!(option, SequenceOption::Min(None) | SequenceOption::Max(None))
+                    }) =>
+            {
+                return Ok(()); // such a sequence has no bounds
+            }
             // A dump gives a `serial` column its counter in this way.
             TableEdit::AlterIdentity { column, numbering: None, options }
-                if exact(table, column)?.numbering == Some(Numbering::Serial)
+                if (exact(table, column)?.numbering == Some(Numbering::Serial)
+                    || self.is_bit_reversed(table, column))
                     && let [SequenceOption::Restart(start @ Some(_))] = options[..] =>
             {
                 return self.change(
@@ -248,6 +288,15 @@ impl Planner<'_> {
         own.map_or(Ok(()), |own| self.named_sequence(&texts::with_schema(&own.name)).map(drop))
     }
 
+    /// Changes a type as Cloud Spanner does: between text and bytes, the stored bytes stay.
+    fn recode(&mut self, table: &Table, column: ColumnDefinition) -> Result<()> {
+        if !is_recoding(exact(table, &column.name)?, &column) {
+            return self.retype(table, column, None);
+        }
+        self.push(altered(table.name(), TableChange::SetType(column)));
+        Ok(())
+    }
+
     fn retype(
         &mut self,
         table: &Table,
@@ -256,6 +305,9 @@ impl Planner<'_> {
     ) -> Result<()> {
         self.resolve_column(&mut column)?;
         let old = exact(table, &column.name)?;
+        if using.is_none() && self.is_strict() && is_recoding(old, &column) {
+            return self.recode(table, column);
+        }
         super::indexes::check_types_kept(table, old.id, &column)?;
         if using.is_none()
             && old.data_type.same_kind(&column.data_type)
@@ -292,8 +344,17 @@ impl Planner<'_> {
         Ok(())
     }
 
+    fn is_strict(&self) -> bool {
+        self.catalog.is_strict() || self.formulas.is_always_strict()
+    }
+
     fn drop_constraint(&mut self, table: &Table, name: String, if_exists: bool, cascades: bool) {
         let definition = table.definition();
+        // Cloud Spanner finds a constraint in any letter case.
+        let own = definition.foreign_keys.iter().map(|key| &key.name);
+        let own = own.chain(definition.checks.iter().map(|check| &check.name));
+        let similar = own.filter(|own| self.is_strict() && own.eq_ignore_ascii_case(&name));
+        let name = similar.min_by_key(|own| **own != name).cloned().unwrap_or(name);
         if definition.key_name.as_ref() == Some(&name) {
             let is_key = |ids: &[u32]| {
                 ids.len() == definition.key.len()
@@ -318,7 +379,7 @@ impl Planner<'_> {
         if cascades {
             self.drop_dependents(table, id)?;
             let mut generated = table.columns().iter().filter(|other| {
-                !other.hidden && other.generated.iter().any(|of| of.uses.contains(&id))
+                !other.is_internal() && other.generated.iter().any(|of| of.uses.contains(&id))
             });
             generated.try_for_each(|other| self.drop_column(table, &other.name, true))?;
         }

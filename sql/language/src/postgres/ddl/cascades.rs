@@ -73,7 +73,7 @@ impl Planner<'_> {
         for table in self.catalog.tables() {
             let dropped =
                 Change::DropTableAndIndexes { name: table.name().to_owned(), if_exists: false };
-            for column in table.columns().iter().filter(|column| !column.hidden) {
+            for column in table.columns().iter().filter(|column| !column.is_internal()) {
                 if column.declared.and_then(|of| of.as_enum()).is_some_and(|of| of.name == name)
                     && !self.plan.changes.contains(&dropped)
                 {

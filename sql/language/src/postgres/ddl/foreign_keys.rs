@@ -64,7 +64,7 @@ impl Planner<'_> {
             .iter()
             .zip(&referenced)
             .filter_map(|(own, other)| Some([type_of(own)?.base, other.declared?.base]));
-        if !is_unique || referenced.iter().any(|column| column.hidden) {
+        if !is_unique || referenced.iter().any(|column| column.is_internal()) {
             self.plan.objection = Some(SqlState::InvalidForeignKey.error(format!(
                 "there is no unique constraint matching given keys for referenced table \"{}\"",
                 to.name

@@ -39,7 +39,7 @@ pub(super) fn check_types_kept(table: &Table, id: u32, new: &ColumnDefinition) -
         .iter_mut()
         .filter(|column| column.id == id)
         .for_each(|column| (column.data_type, column.declared) = (new.data_type, new.declared));
-    for hidden in columns.iter().filter(|column| column.serves_index()) {
+    for hidden in columns.iter().filter(|column| column.serves_index) {
         if let Some(formula) = &hidden.generated
             && Some(type_of(&columns, &formula.text)?.declared) != hidden.declared
         {
@@ -50,6 +50,16 @@ pub(super) fn check_types_kept(table: &Table, id: u32, new: &ColumnDefinition) -
         }
     }
     Ok(())
+}
+
+/// The changes that drop the hidden columns of an index. A transaction cannot wait for its job.
+pub(super) fn dropped_columns(catalog: &tables::catalog::Catalog, index: &str) -> Vec<Change> {
+    let Some(table) = catalog.table_of_index(index) else { return Vec::new() };
+    let index = table.index(index).map(|index| index.definition()).into_iter();
+    let ids = index.flat_map(|of| of.key.iter().map(|part| &part.column).chain(&of.storing));
+    let hidden = ids.filter_map(|id| table.definition().column(*id)).filter(|of| of.serves_index);
+    let dropped = hidden.map(|column| TableChange::DropColumn { name: column.name.clone() });
+    dropped.map(|change| altered(table.name(), TableChange::IfExists(change.into()))).collect()
 }
 
 impl Planner<'_> {
@@ -100,30 +110,10 @@ impl Planner<'_> {
             generated: Some(Expression { text, columns: Vec::new() }),
             is_stored: true,
             hidden: true,
+            serves_index: true,
             ..plain
         };
         self.push(altered(table.name(), TableChange::AddColumn { column, if_not_exists: false }));
         Ok(name)
-    }
-
-    /// The changes that drop the hidden columns of an index.
-    pub(super) fn hidden_columns_of(&self, name: &str) -> Vec<Change> {
-        let Some(table) = self.catalog.table_of_index(name) else { return Vec::new() };
-        let index = table.index(name).map(|index| index.definition()).into_iter();
-        let ids =
-            index.flat_map(|index| index.key.iter().map(|part| &part.column).chain(&index.storing));
-        let hidden = ids
-            .filter_map(|id| table.definition().column(*id))
-            .filter(|column| column.serves_index());
-        hidden
-            .map(|column| {
-                altered(
-                    table.name(),
-                    TableChange::IfExists(
-                        TableChange::DropColumn { name: column.name.clone() }.into(),
-                    ),
-                )
-            })
-            .collect()
     }
 }

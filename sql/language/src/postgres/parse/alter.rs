@@ -5,8 +5,9 @@ use super::lexer::Kind;
 use super::tables::Constraint;
 use super::{Alteration, Ddl, Parser};
 use tables::Result;
+use tables::catalog::OnDelete;
 use tables::change::edit::{SequenceOption, TableEdit};
-use tables::change::{Clauses, TableChange};
+use tables::change::{Change, Clauses, Skip, TableChange};
 
 fn edit(edit: TableEdit) -> Alteration {
     Alteration::Change(TableChange::Edit(edit))
@@ -30,14 +31,62 @@ impl Parser<'_> {
     pub(super) fn alter_table(&mut self, class: Option<ObjectClass>) -> Result<Ddl> {
         let if_exists = self.eat("if exists");
         self.eat("only");
-        let (name, alterations) = (self.name()?, self.list(Self::alteration)?.concat());
+        let name = self.name()?;
+        if self.is("rename to")
+            && [self.word_at(3), self.word_at(4)] == [",", "alter"]
+            && self.word_at(5) == "table"
+        {
+            return self.renames(name.text);
+        }
+        let alterations = self.list(Self::alteration)?.concat();
         if reads_converted(&alterations) {
             return Err(self.refusal("USING with a column that an earlier clause converts"));
         }
         Ok(Ddl::AlterTable { name, class, if_exists, alterations })
     }
 
+    /// `RENAME TO b, ALTER TABLE c RENAME TO d`, which renames all tables at once.
+    fn renames(&mut self, first: String) -> Result<Ddl> {
+        let (mut pairs, mut next) = (Vec::new(), Some(first));
+        while let Some(name) = next {
+            pairs.push((name, self.expect("rename to").and_then(|()| self.word())?));
+            next = self.clause(", alter table", Self::name)?.map(|name| name.text);
+        }
+        Ok(Ddl::Spanner(Change::RenameTables(pairs)))
+    }
+
+    /// The clauses that only Cloud Spanner has.
+    fn spanner_alteration(&mut self) -> Result<Option<Alteration>> {
+        // A column can have the name `synonym`, and then its type or the end of the clause follows.
+        let names_synonym = self.word_at(1) == "synonym"
+            && matches!(self.ahead(2).kind, Kind::Word | Kind::Quoted)
+            && (self.ahead(3).kind == Kind::End || self.word_at(3) == ";")
+            && !super::is_among("cascade restrict serial bigserial smallserial", self.word_at(2))
+            && super::type_name(self.word_at(2)).ok().is_none_or(|name| name.own.is_some());
+        Ok(Some(match () {
+            _ if names_synonym && self.eat("add synonym") => {
+                Alteration::Change(TableChange::AddSynonym(self.word()?))
+            }
+            _ if names_synonym && self.eat("drop synonym") => {
+                Alteration::Change(TableChange::DropSynonym(self.word()?))
+            }
+            _ if self.eat("rename with synonym to") => Alteration::RenameWithSynonym(self.word()?),
+            _ if self.sets_tuning() => Alteration::SetOptions(None, self.tuning()?),
+            _ if self.eat("set interleave in") => {
+                let (has_rule, parent) = (self.eat("parent"), self.name()?.text);
+                let action =
+                    has_rule.then(|| self.clause("on delete", Self::action)).transpose()?;
+                let action = action.map(|action| action.unwrap_or(OnDelete::NoAction));
+                Alteration::SetInterleave(parent, action)
+            }
+            _ => return Ok(None),
+        }))
+    }
+
     pub(super) fn alteration(&mut self) -> Result<Vec<Alteration>> {
+        if let Some(clause) = self.spanner_alteration()? {
+            return Ok(vec![clause]);
+        }
         let change = if let Some(edit) = self.table_edit()? {
             TableChange::Edit(edit)
         } else if self.eat("add ttl") || self.eat("alter ttl") {
@@ -109,6 +158,7 @@ impl Parser<'_> {
         all.extend(constraints.into_iter().map(|constraint| match constraint {
             Constraint::PrimaryKey(key) => Alteration::AddPrimaryKey(key),
             Constraint::Unique(key) => Alteration::Change(TableChange::AddUnique(key)),
+            Constraint::Options(column, options) => Alteration::SetOptions(Some(column), options),
             Constraint::Check(check) => {
                 Alteration::AddConstraint(TableChange::AddCheck(check), clauses.clone())
             }
@@ -170,6 +220,9 @@ impl Parser<'_> {
             _ if self.eat("type") || self.eat("set data type") => {
                 let column = self.type_name()?.column(&name)?;
                 self.collation()?;
+                if self.widened.is_some() && !self.is("using") {
+                    return Ok(Alteration::Recode(column));
+                }
                 return Ok(Alteration::Retype(
                     column,
                     self.clause("using", |parser| parser.with_text(Self::expr))?
@@ -184,6 +237,20 @@ impl Parser<'_> {
                 (default, None) => TableChange::SetDefault { name, default },
             },
             _ if self.eat("drop default") => TableChange::SetDefault { name, default: None },
+            _ if self.eat("set on update") => {
+                TableChange::SetOnUpdate { name, on_update: self.default(Self::expr)?.0 }
+            }
+            _ if self.eat("drop on update") => TableChange::SetOnUpdate { name, on_update: None },
+            _ if self.sets_tuning() => {
+                return Ok(Alteration::SetOptions(Some(name), self.tuning()?));
+            }
+            _ if self.eat("set skip range") => {
+                let skip = Some(Skip::Range(self.integer()?, self.integer()?));
+                TableChange::AlterIdentity { name, start: None, skip }
+            }
+            _ if self.eat("set no skip range") => {
+                TableChange::AlterIdentity { name, start: None, skip: Some(Skip::Nothing) }
+            }
             _ if self.eat("set not null") => TableChange::SetNotNull { name, not_null: true },
             _ if self.eat("drop not null") => TableChange::SetNotNull { name, not_null: false },
             _ if self.eat("drop") => {
@@ -211,6 +278,7 @@ impl Parser<'_> {
             if !ascends || sequence.skip.is_some() {
                 return Err(self.refusal("adding a bit-reversed identity"));
             }
+            options.retain(|option| !matches!(option, SequenceOption::Start(_)));
             options.push(SequenceOption::Start(sequence.start));
             return Ok(TableEdit::AddIdentity { column, numbering, options });
         }

@@ -8,10 +8,10 @@ use crate::syntax::dml::Name;
 use crate::syntax::{Ast, DatabaseCommand};
 use sqlparser::ast::Query;
 use tables::Result;
-use tables::catalog::Sequence;
+use tables::catalog::{OnDelete, Sequence};
 use tables::change::edit::{Part, SequenceOption, TableEdit};
 use tables::change::{
-    AlterIndex, CreateIndex, CreateTable, GrantOrRevoke, NewUnique, Skip, TableChange,
+    AlterIndex, Change, CreateIndex, CreateTable, GrantOrRevoke, NewUnique, Skip, TableChange,
 };
 use tables::change::{Clauses, ColumnDefinition, Expression};
 use tables::internal::{NewOptions, Watched};
@@ -97,6 +97,8 @@ pub enum Ddl {
         options: NewOptions,
     },
     Grant(GrantOrRevoke),
+    /// A statement that only Cloud Spanner has, as the change that GoogleSQL makes of it.
+    Spanner(Change),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -132,6 +134,14 @@ pub enum Alteration {
     AddConstraint(TableChange, Clauses),
     /// `ALTER COLUMN … TYPE`, with the text after `USING`.
     Retype(ColumnDefinition, Option<String>),
+    /// The same through the Cloud Spanner API, where `text` and `bytea` keep their bytes.
+    Recode(ColumnDefinition),
+    /// `RENAME WITH SYNONYM TO`: the old name becomes a synonym.
+    RenameWithSynonym(String),
+    /// Options of the table, or of a column.
+    SetOptions(Option<String>, NewOptions),
+    /// `SET INTERLEAVE IN`. Without `PARENT`, there is no action.
+    SetInterleave(String, Option<OnDelete>),
     /// A column, and a default that computes with this sequence.
     SetNumberedDefault(String, Expression, String),
     /// `DROP IDENTITY` or `DROP EXPRESSION`, with `IF EXISTS`.
@@ -155,7 +165,8 @@ impl Parser<'_> {
         let verb = self.take().text;
         let or_replace = self.eat("or replace");
         if verb == "create" {
-            self.eat("unlogged");
+            let is_unlogged = self.eat("unlogged");
+            self.note_foreign(is_unlogged, "UNLOGGED", "leave it out");
             self.eat_any("global local");
         }
         let is_temporary = self.eat_any("temp temporary");
@@ -236,6 +247,16 @@ impl Parser<'_> {
             ("drop", "change") if self.eat("stream") => {
                 ("DROP CHANGE STREAM", self.drop(ObjectClass::Stream)?)
             }
+            ("create", "search") if self.eat("index") => {
+                ("CREATE SEARCH INDEX", self.create_search_index()?)
+            }
+            ("alter", "search") if self.eat("index") => {
+                ("ALTER SEARCH INDEX", self.alter_object(None, Self::alter_index)?)
+            }
+            ("drop", "search") if self.eat("index") => {
+                ("DROP SEARCH INDEX", self.drop(ObjectClass::Index)?)
+            }
+            (verb, "locality") if self.eat("group") => self.locality_group(verb)?,
             ("drop", "table") => ("DROP TABLE", self.drop(ObjectClass::Table)?),
             ("drop", "index") => ("DROP INDEX", self.drop(ObjectClass::Index)?),
             ("drop", "view") => ("DROP VIEW", self.drop(ObjectClass::View)?),
@@ -318,6 +339,7 @@ impl Parser<'_> {
 
     /// They have no effect.
     pub(super) fn storage_parameters(&mut self) -> Result<()> {
+        self.note_foreign(self.is("with ("), "storage parameters", "leave them out");
         (self.is("with (") && self.eat("with")).then(|| self.options()).transpose().map(drop)
     }
 
@@ -326,6 +348,9 @@ impl Parser<'_> {
         let (_, columns) =
             self.with_text(|parser| parser.is("(").then(|| parser.words()).transpose())?;
         self.refuse("with")?;
+        let hint = "write SQL SECURITY INVOKER before AS";
+        self.note_foreign(!self.is("sql security"), "a view without SQL SECURITY", hint);
+        self.note_foreign(is_recursive || !columns.is_empty(), "this form of a view", "write AS");
         let is_definer = self.eat("sql security definer") || !self.eat("sql security invoker");
         let (_, mut query) = self.expect("as").and_then(|()| self.with_text(Self::query))?;
         self.refuse("with")?;

@@ -5,14 +5,14 @@ use crate::syntax::dml::Name;
 use sqlparser::ast::{BinaryOperator, Expr};
 use tables::Result;
 use tables::catalog::clauses::{IndexPart, Shape};
-use tables::change::{AlterIndex, CreateIndex};
+use tables::change::{AlterIndex, Change, CreateIndex, Element};
 
 fn bare(expr: &Expr) -> &Expr {
     if let Expr::Nested(inner) = expr { bare(inner) } else { expr }
 }
 
 /// The columns of a condition that only asks them to have values.
-fn not_null(condition: &Expr) -> Option<Vec<String>> {
+pub(super) fn not_null(condition: &Expr) -> Option<Vec<String>> {
     match bare(condition) {
         Expr::IsNotNull(value) if let Expr::Identifier(name) = bare(value) => {
             Some(vec![name.value.clone()])
@@ -40,6 +40,9 @@ impl Parser<'_> {
         self.expect("on")?;
         self.eat("only");
         index.table = self.name()?.text;
+        if self.eat("using scann") {
+            return self.create_vector_index(index);
+        }
         if self.clause("using", Self::word)?.is_some_and(|method| method != "btree") {
             return Err(self.refusal("an index other than btree"));
         }
@@ -50,6 +53,8 @@ impl Parser<'_> {
         self.eat("nulls distinct");
         index.null_filtered &= !self.eat("nulls not distinct");
         self.storage_parameters()?;
+        let options = self.tuning()?;
+        index.clauses.options.extend((!options.is_empty()).then_some((None, options)));
         index.interleave_in = self.clause("interleave in", Self::name)?.map(|name| name.text);
         if let Some((condition, text)) =
             self.clause("where", |parser| parser.with_text(Self::expr))?
@@ -104,6 +109,9 @@ impl Parser<'_> {
     }
 
     pub(super) fn alter_index(&mut self, name: Name, if_exists: bool) -> Result<Ddl> {
+        if !if_exists && self.sets_tuning() {
+            return Ok(Ddl::Spanner(Change::SetOptions(Element::Index(name.text), self.tuning()?)));
+        }
         let is_added = self.is("add");
         if if_exists || !self.eat("add include column") && !self.eat("drop include column") {
             return Err(self.refusal("this form of ALTER INDEX"));

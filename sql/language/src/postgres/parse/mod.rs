@@ -75,6 +75,8 @@ pub struct Facts {
     pub texts: Arc<[usize]>,
     /// Whether it may read `pg_catalog`, so that it needs the newest catalog.
     pub reads_catalog: bool,
+    /// Whether it has a name that only `pg_catalog` has. Strict mode does not examine such a query.
+    pub is_of_driver: bool,
     /// Whether it is a query that needs a read-write transaction.
     pub needs_locks: bool,
     /// Whether it has `FOR UPDATE` or `FOR SHARE`.
@@ -89,6 +91,10 @@ pub struct Facts {
     pub chains: bool,
     /// Whether a statement about an index has `CONCURRENTLY`.
     pub is_concurrent: bool,
+    /// Whether `int` is `bigint`, because the statement comes through the Cloud Spanner API (G35).
+    pub is_of_api: bool,
+    /// A spelling that Cloud Spanner lacks and the tree forgets, and what to write there.
+    pub foreign: Option<(&'static str, &'static str)>,
     /// The hints that its tree has no place for.
     pub hints: StatementHints,
     /// The parts of its `WITH` clause that run first (G7).
@@ -127,6 +133,7 @@ pub fn parse(text: &str) -> Result<(Ast, Facts)> {
 /// As for [`parse`].
 pub fn parse_wide(text: &str) -> Result<(Ast, Facts)> {
     let (ast, facts) = whole(Parser { widened: Some(BTreeMap::new()), ..Parser::new(text)? })?;
+    let facts = Facts { is_of_api: true, ..facts };
     // Google's clients repeat a query after a lost answer, so it would change rows twice.
     if !facts.steps.is_empty() && matches!(ast, Ast::Query(_)) {
         return Err(Error::unsupported(
@@ -232,6 +239,11 @@ impl<'t> Parser<'t> {
             into: None,
             may_select_into: false,
         })
+    }
+
+    /// Notes a spelling that strict mode refuses.
+    fn note_foreign(&mut self, is_used: bool, feature: &'static str, hint: &'static str) {
+        self.facts.foreign = self.facts.foreign.or(is_used.then_some((feature, hint)));
     }
 
     fn statement(&mut self) -> Result<Ast> {
@@ -433,10 +445,14 @@ impl<'t> Parser<'t> {
 
     /// Any word, as after `AS` or a dot.
     fn label(&mut self) -> Result<Ident> {
+        const OF_DRIVERS: &str = "col_description information_schema obj_description regclass \
+            regnamespace regproc regprocedure regrole regtype shobj_description";
         if !matches!(self.token().kind, Kind::Word | Kind::Quoted) {
             return Err(self.unexpected());
         }
         let Token { text, span, .. } = self.take();
+        self.facts.is_of_driver |=
+            text.starts_with("pg_") || text.starts_with("to_reg") || is_among(OF_DRIVERS, &text);
         self.facts.reads_catalog |= text.starts_with("pg_")
             || text.starts_with("to_reg")
             || text.starts_with("reg")

@@ -69,7 +69,8 @@ impl Parser<'_> {
         }))
     }
 
-    /// Also returns whether the sequence ascends, and the options that differ from the defaults.
+    /// Also returns whether the sequence may ascend, and the options that differ from the defaults.
+    /// `START` without `COUNTER` is among them, because it asks for a sequence that ascends.
     pub(super) fn new_sequence(&mut self) -> Result<(Sequence, bool, Vec<O>)> {
         let (mut sequence, mut ascends, mut options) = (Sequence::default(), true, Vec::new());
         while self.token().kind == Kind::Word {
@@ -78,8 +79,12 @@ impl Parser<'_> {
             } else if self.eat("skip range") {
                 sequence.skip = Some((self.integer()?, self.integer()?));
             } else {
+                let is_counter = self.is("start counter");
                 match self.sequence_option()? {
-                    Some(O::Start(start)) => sequence.start = start,
+                    Some(O::Start(start)) => {
+                        sequence.start = start;
+                        options.extend((!is_counter).then_some(O::Start(start)));
+                    }
                     Some(
                         O::Min(None | Some(1))
                         | O::Max(None | Some(i64::MAX))

@@ -1,13 +1,17 @@
-//! What Cloud Spanner adds to this dialect: change streams, options of a database, and hints (G36).
+//! What Cloud Spanner adds to this dialect: change streams, search and vector indexes, locality
+//! groups, options of a database, and hints (G36).
 
 use super::{Command, command};
 use super::{Ddl, Kind, Parser};
 use crate::googlesql::parse::hints::Hints;
+use crate::googlesql::parse::options::{OF_SEARCH_INDEX, OF_VECTOR_INDEX};
 use crate::googlesql::parse::placement::{Setting, alter_database};
 use crate::googlesql::parse::position;
 use crate::syntax::Ast;
 use crate::syntax::dml::Name;
-use tables::internal::{NewOptions, Watched};
+use tables::catalog::ElementKind;
+use tables::change::CreateIndex;
+use tables::internal::{Change, Element, NewOptions, NewSearchIndex, Watched};
 use tables::{Error, Result};
 
 impl Parser<'_> {
@@ -48,6 +52,89 @@ impl Parser<'_> {
             parser.expect("=").and_then(|()| parser.option_value()).map(|value| (name, value))
         };
         self.enclosed(|parser| parser.list(option))
+    }
+
+    /// `WITH (name = value, …)`, if that comes next.
+    fn options_among(&mut self, known: &str) -> Result<NewOptions> {
+        let options = self.clause("with", Self::stream_options)?.unwrap_or_default();
+        match options.iter().find(|(name, _)| known.split(", ").all(|own| own != name)) {
+            Some((other, _)) => Err(self.refusal(&format!("the option {other}"))),
+            None => Ok(options),
+        }
+    }
+
+    /// `LOCALITY GROUP g` and `COLUMNAR POLICY p`, as far as they come next.
+    pub(super) fn tuning(&mut self) -> Result<NewOptions> {
+        let mut options = Vec::new();
+        for clause in ["locality group", "columnar policy"] {
+            let value =
+                |parser: &mut Self| (!parser.eat("null")).then(|| parser.plain_value()).transpose();
+            options
+                .extend(self.clause(clause, value)?.map(|value| (clause.replace(' ', "_"), value)));
+        }
+        Ok(options)
+    }
+
+    /// Consumes `SET` if one of the clauses of [`tuning`](Self::tuning) follows it.
+    pub(super) fn sets_tuning(&mut self) -> bool {
+        (self.is("set locality group") || self.is("set columnar policy")) && self.eat("set")
+    }
+
+    pub(super) fn locality_group(&mut self, verb: &str) -> Result<(&'static str, Ddl)> {
+        let if_exists = verb == "drop" && self.eat("if exists");
+        let (name, mut options) = (self.plain_value()?, Vec::new());
+        while verb != "drop" && self.is_any("storage ssd_to_hdd_spill_timespan") {
+            options.push((self.take().text, self.option_value()?));
+            self.eat(",");
+        }
+        let (tag, change) = match verb {
+            "create" => ("CREATE LOCALITY GROUP", Change::CreateLocalityGroup(name, options)),
+            "alter" => {
+                ("ALTER LOCALITY GROUP", Change::SetOptions(Element::LocalityGroup(name), options))
+            }
+            _ => {
+                let what = ElementKind::LocalityGroup;
+                ("DROP LOCALITY GROUP", Change::DropObject { what, name, if_exists })
+            }
+        };
+        Ok((tag, Ddl::Spanner(change)))
+    }
+
+    pub(super) fn create_search_index(&mut self) -> Result<Ddl> {
+        let (if_not_exists, name) = (self.eat("if not exists"), self.word()?);
+        let table = self.expect("on").and_then(|()| self.name())?.text;
+        let columns = self.words()?.into_iter().map(|name| (name, false)).collect();
+        let mut index = CreateIndex { name, if_not_exists, table, columns, ..Default::default() };
+        index.storing = self.clause("include", Self::words)?.unwrap_or_default();
+        let partition = self.clause("partition by", |parser| parser.list(Self::word))?;
+        let key =
+            |parser: &mut Self| Ok((parser.word()?, !parser.eat("asc") && parser.eat("desc")));
+        let order = self.clause("order by", |parser| parser.list(key))?;
+        index.interleave_in = self.clause("interleave in", Self::name)?.map(|name| name.text);
+        index.not_null = self.columns_with_values()?;
+        let (partition, order) = (partition.unwrap_or_default(), order.unwrap_or_default());
+        let options = self.options_among(OF_SEARCH_INDEX)?;
+        let new = NewSearchIndex { index, partition, order, options };
+        Ok(Ddl::Spanner(Change::CreateSearchIndex(new)))
+    }
+
+    /// Parses what follows `USING scann`.
+    pub(super) fn create_vector_index(&mut self, mut index: CreateIndex) -> Result<Ddl> {
+        if index.unique || index.name.is_empty() {
+            return Err(self.refusal("a vector index that is unique or has no name"));
+        }
+        index.columns = self.words()?.into_iter().map(|name| (name, false)).collect();
+        index.storing = self.clause("include", Self::words)?.unwrap_or_default();
+        let options = [self.options_among(OF_VECTOR_INDEX)?, self.tuning()?].concat();
+        index.not_null = self.columns_with_values()?;
+        Ok(Ddl::Spanner(Change::CreateVectorIndex(index, options)))
+    }
+
+    /// The columns of `WHERE a IS NOT NULL AND …`, if that comes next.
+    fn columns_with_values(&mut self) -> Result<Vec<String>> {
+        let Some(condition) = self.clause("where", Self::expr)? else { return Ok(Vec::new()) };
+        super::indexes::not_null(&condition)
+            .ok_or_else(|| self.refusal("a condition other than IS NOT NULL for this index"))
     }
 
     /// `None` removes an option.

@@ -10,7 +10,7 @@ use tables::catalog::clauses::{Action, Conduct, Deferral};
 use tables::catalog::{Numbering, OnDelete, Sequence};
 use tables::change::edit::SequenceOption;
 use tables::change::{
-    ColumnDefinition, CreateTable, Expression, NewCheck, NewForeignKey, NewUnique,
+    ColumnDefinition, CreateTable, Expression, NewCheck, NewForeignKey, NewOptions, NewUnique,
 };
 use tables::postgres::{BaseType, Modifier, SqlState};
 use tables::{Error, Result, Type};
@@ -26,6 +26,8 @@ pub(super) enum Constraint {
     Unique(NewUnique),
     Check(NewCheck),
     ForeignKey(NewForeignKey, Conduct),
+    /// The locality group of a column, which stands among its constraints.
+    Options(String, NewOptions),
 }
 
 impl TypeName {
@@ -116,6 +118,10 @@ impl Parser<'_> {
             }
             parser.list(|parser| {
                 parser.refuse("like")?;
+                if parser.is("synonym (") && parser.eat("synonym") {
+                    table.synonyms.extend(parser.words()?);
+                    return Ok(());
+                }
                 match parser.constraint(None)? {
                     // A new table has no rows, so its constraints are valid.
                     Some(constraint) => {
@@ -131,6 +137,8 @@ impl Parser<'_> {
         self.refuse_any("inherits partition tablespace using")?;
         self.storage_parameters()?;
         self.eat("without oids");
+        let options = self.tuning()?;
+        table.clauses.options.extend((!options.is_empty()).then_some((None, options)));
         if self.eat("interleave in") {
             table.clauses.is_loose = !self.eat("parent");
             table.interleave = Some((
@@ -187,6 +195,10 @@ impl Parser<'_> {
                     .column(name)?;
             return Ok(ColumnDefinition { commit_timestamp: true, ..column });
         }
+        if self.eat("spanner . tokenlist") {
+            let column = ColumnDefinition::new(name, Type::TokenList, false);
+            return Ok(ColumnDefinition { declared: Some(BaseType::Bytea.into()), ..column });
+        }
         let Some((_, base)) = SERIALS.iter().find(|(names, _)| self.eat_any(names)) else {
             return self.type_name()?.column(name);
         };
@@ -220,6 +232,16 @@ impl Parser<'_> {
                 }
                 (column.default, column.sequence) =
                     self.default(|parser| parser.above(Power::Is))?;
+            } else if self.eat("on update") {
+                column.on_update = self.default(|parser| parser.above(Power::Is))?.0;
+            } else if self.eat("vector length") {
+                let length = u32::try_from(self.integer()?);
+                column.vector_length =
+                    Some(length.map_err(|_| self.refusal("this VECTOR LENGTH"))?);
+            } else if self.is("locality group") {
+                constraints.push(Constraint::Options(name.clone(), self.tuning()?));
+            } else if column.generated.is_some() && self.eat("hidden") {
+                column.hidden = true;
             } else if self.eat("generated") {
                 self.generation(&mut column)?;
             } else if self.eat("null") {
@@ -308,8 +330,9 @@ impl Parser<'_> {
             return Err(self.unexpected());
         }
         if !self.eat("identity") {
-            (column.generated, column.is_stored) = (Some(self.enclosed_expression()?), true);
-            return self.refuse("virtual").and_then(|()| self.expect("stored"));
+            column.generated = Some(self.enclosed_expression()?);
+            column.is_stored = !self.eat("virtual");
+            return if column.is_stored { self.expect("stored") } else { Ok(()) };
         }
         let (sequence, ascends, options) = self.identity_options()?;
         column.counting = options;
@@ -448,6 +471,7 @@ fn add(table: &mut CreateTable, constraint: Constraint) -> Result<()> {
         }
         Constraint::Unique(key) => table.uniques.push(key),
         Constraint::Check(check) => table.checks.push(check),
+        Constraint::Options(column, options) => table.clauses.options.push((Some(column), options)),
         Constraint::ForeignKey(key, restrict) => {
             table.foreign_keys.push(key);
             if restrict != Conduct::default() || !table.clauses.restricts.is_empty() {

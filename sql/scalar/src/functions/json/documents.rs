@@ -76,6 +76,23 @@ pub static SAFE_TO_JSON: Function =
     Function::new("SAFE_TO_JSON", |call, of| document(&json_of(&of[0], &call.arguments[0], true)?))
         .taking_null();
 
+/// `CAST(value AS JSON)`. Unlike `TO_JSON`, it keeps NULL, and refuses floats that are not finite.
+pub static CAST_TO_JSON: Function = Function::new("CAST", |call, of| {
+    check_finite(&of[0])?;
+    document(&json_of(&of[0], &call.arguments[0], false)?)
+});
+
+fn check_finite(value: &Datum) -> Result<()> {
+    match value {
+        Datum::Array(parts) | Datum::Struct(parts) => parts.iter().try_for_each(check_finite),
+        Datum::Float32(float) => check_finite(&f64::from(*float).into()),
+        Datum::Float64(float) if let Json::String(name) = float_of(*float) => {
+            Err(out_of_range(format!("{name} is not a valid JSON number")))
+        }
+        _ => Ok(()),
+    }
+}
+
 /// `TO_JSON_STRING(json[, pretty_print])`.
 pub static TO_JSON_STRING: Function = Function::new("TO_JSON_STRING", |_, of| {
     let text = if of[0].is_null() { "null" } else { text_of(&of[0])? };

@@ -123,7 +123,7 @@ pub(super) fn key_columns(table: &Table) -> Vec<usize> {
 pub(super) fn position_of(table: &Table, name: &Name) -> Result<usize> {
     let position = table.column(&name.text).map_err(|error| error.at(name.position))?;
     let column = &table.columns()[position];
-    if column.declared.is_some() && (column.name != name.text || column.hidden) {
+    if column.declared.is_some() && (column.name != name.text || column.is_internal()) {
         return Err(Error::unknown_column(table.name(), &name.text).at(name.position));
     }
     Ok(position)

@@ -221,7 +221,7 @@ fn unique_keys(table: &Table, clause: &OnConflict) -> Result<Vec<Option<usize>>>
         takes_all
             || named
                 == BTreeSet::from_iter(
-                    columns.iter().copied().filter(|at| !table.columns()[*at].serves_index()),
+                    columns.iter().copied().filter(|at| !table.columns()[*at].serves_index),
                 )
     };
     let mut keys = Vec::new();
@@ -233,8 +233,10 @@ fn unique_keys(table: &Table, clause: &OnConflict) -> Result<Vec<Option<usize>>>
             && index.definition().unique
             && is_meant(index.indexed())
             && (takes_all
-                || table.definition().dialect() == Dialect::GoogleSql
-                || infers(table, index.definition(), expressions, predicate.as_ref())?)
+                || match table.definition().dialect() {
+                    Dialect::GoogleSql => index.indexed().iter().all(|at| named.contains(at)),
+                    _ => infers(table, index.definition(), expressions, predicate.as_ref())?,
+                })
         {
             keys.push(Some(place));
         }

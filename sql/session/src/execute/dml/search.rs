@@ -38,7 +38,11 @@ impl<'s> Statement<'s> {
 
     /// The columns for which an `INSERT` has values. In PostgreSQL's dialect, one without a list of
     /// columns can leave out the last ones.
-    pub(super) fn insert_columns(self, insert: &Insert, table: &Table) -> Result<Vec<usize>> {
+    pub(in crate::execute) fn insert_columns(
+        self,
+        insert: &Insert,
+        table: &Table,
+    ) -> Result<Vec<usize>> {
         let mut columns = insert_columns(insert.columns.as_deref(), table)?;
         let Some(clauses) = self.parsed.clauses().filter(|_| self.parsed.postgres.is_some()) else {
             return Ok(columns);

@@ -45,7 +45,9 @@ impl Session {
             return Err(state_error("CREATE TABLE … AS cannot be part of a batch").with_hint(END));
         }
         if let (Some(batch), Some(ddl)) = (&mut self.batch, parsed.postgres_ddl()) {
-            self.database.check_postgres(ddl)?;
+            if self.database.is_strict() {
+                strict::check_postgres(parsed, &batch.plan.catalog()?)?;
+            }
             let changes = ddl::add_to(
                 &mut batch.plan,
                 ddl,
@@ -56,18 +58,17 @@ impl Session {
             batch.texts.push(parsed.text.clone());
             return Ok(ResultSet::done(Command::Batched));
         }
-        let Some(change) = parsed.schema_change() else {
+        if parsed.statement().schema_change().is_none() {
             let message =
                 "a batch consists of CREATE, ALTER and DROP statements for tables and indexes";
             return Err(state_error(message).with_hint(END));
-        };
+        }
         if let Some(batch) = &mut self.batch {
             let formulas = self.database.schema.formulas();
-            if self.database.is_strict() {
+            if self.database.is_strict_googlesql() {
                 strict::check_change(parsed, &batch.plan, formulas)?;
             }
-            batch.plan.add(&change, formulas)?;
-            batch.statements.push(change);
+            batch.statements.extend(parsed.add_to(&mut batch.plan, formulas)?);
             batch.texts.push(parsed.text.clone());
         }
         Ok(ResultSet::done(Command::Batched))

@@ -38,7 +38,7 @@ impl Session {
         parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
-        if self.database.is_strict() {
+        if self.database.is_strict_googlesql() {
             let hint = "write CREATE TABLE, then INSERT … SELECT";
             return Err(strict::refusal("CREATE TABLE … AS", hint));
         }

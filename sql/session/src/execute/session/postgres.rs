@@ -85,8 +85,9 @@ impl Session {
 
     /// Runs DDL outside a transaction. A single change is online, and several are a transaction (G27).
     async fn define(&mut self, ddl: &Ddl, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
-        self.database.check_postgres(ddl)?;
-
+        if self.database.is_strict() {
+            crate::execute::strict::check_postgres(parsed, &*self.database.catalog().await)?;
+        }
         let is_fenced = !parsed.is_concurrent() && self.has_advisory_lock();
         let needs_draft = matches!(
             ddl,

@@ -137,7 +137,7 @@ impl Session {
         let change = change.ok_or_else(|| Error::internal("not a schema change"))?;
         self.check_supported(&change).await?;
         let schema = &self.database.schema;
-        if self.database.is_strict() {
+        if self.database.is_strict_googlesql() {
             strict::check_change(parsed, &Plan::new(schema.newest().await), schema.formulas())?;
         }
         let tag = Command::of(&change);
@@ -145,7 +145,8 @@ impl Session {
             Ast::Schema(SchemaCommand::DropTable { name, .. }) => name.position,
             _ => None,
         };
-        let applied = self.apply_noted(&[change], std::slice::from_ref(&parsed.text)).await;
+        let changes = parsed.schema_changes(&*schema.newest().await)?;
+        let applied = self.apply_noted(&changes, std::slice::from_ref(&parsed.text)).await;
         let receipt = applied.map_err(|error| error.at(position))?;
         Ok(ResultSet::done(tag).committed(receipt))
     }

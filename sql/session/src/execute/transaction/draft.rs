@@ -155,7 +155,9 @@ impl Definer<'_> {
             _ => {
                 let change =
                     parsed.schema_change().ok_or_else(|| Error::internal("not a schema change"))?;
-                self.transaction.apply(&change, None).await?;
+                for change in parsed.schema_changes(self.transaction.catalog())? {
+                    self.transaction.apply(&change, None).await?;
+                }
                 Ok(ResultSet::done(Command::of(&change)))
             }
         }

@@ -56,7 +56,7 @@ pub(crate) fn key_name(table: &Table) -> String {
 
 pub(super) fn indexes(table: &Table) -> Vec<Index> {
     let mut all = Vec::new();
-    if table.key().iter().any(|part| !table.columns()[part.column].hidden) {
+    if table.key().iter().any(|part| !table.columns()[part.column].is_internal()) {
         let name = full_name(
             table.name().split_once('.').map_or(PUBLIC, |(schema, _)| schema),
             &key_name(table),
@@ -88,7 +88,7 @@ pub(super) fn indexes(table: &Table) -> Vec<Index> {
                 key: key.collect(),
                 included: positions(table, &index.storing)
                     .into_iter()
-                    .filter(|at| !table.columns()[*at].hidden)
+                    .filter(|at| !table.columns()[*at].is_internal())
                     .collect(),
                 shape: table.definition().shape(index),
                 is_unique: index.unique,

@@ -94,11 +94,11 @@ impl Source<'_> {
         &'t self,
         table: &'t Table,
     ) -> impl Iterator<Item = (usize, &'t Column)> {
-        table
-            .columns()
-            .iter()
-            .enumerate()
-            .filter(|(_, column)| is_listed(column) && self.knows(table.id(), Some(column.id)))
+        // This dialect can declare a column `HIDDEN`, and then the catalog has it.
+        let is_declared = |of: &Column| of.declared.is_some() && !of.is_internal() && !of.filling;
+        table.columns().iter().enumerate().filter(move |(_, column)| {
+            (is_listed(column) || is_declared(column)) && self.knows(table.id(), Some(column.id))
+        })
     }
 
     /// An expression of a table with all its parentheses, and with fewer.
@@ -333,7 +333,7 @@ fn attributes(source: &Source<'_>) -> Rows {
             for (position, number) in index.positions().zip(1..) {
                 let own = &table.columns()[position];
                 let column = Column {
-                    name: if own.hidden { "expr".to_owned() } else { own.name.clone() },
+                    name: if own.is_internal() { "expr".to_owned() } else { own.name.clone() },
                     not_null: false,
                     numbering: None,
                     generated: None,

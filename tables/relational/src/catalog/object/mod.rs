@@ -74,7 +74,7 @@ pub enum ObjectKind {
     VectorIndex(VectorIndex),
     /// `CREATE LOCALITY GROUP`. It has no effect.
     LocalityGroup(Options),
-    /// The options of the database that have no effect. A database has at most one such object.
+    /// The options of the database that are stored as texts. A database has at most one such object.
     DatabaseOptions(Options),
     /// `CREATE TYPE … AS ENUM`, with its labels (level 7).
     Enum(Vec<String>),
@@ -477,7 +477,13 @@ impl Objects {
         self.iter().filter_map(|object| Some((object, object.stream()?)))
     }
 
-    /// The options of the database that have no effect.
+    /// Whether `default_sequence_kind` is set.
+    #[doc(hidden)]
+    pub fn reverses_bits(&self) -> bool {
+        self.options().iter().any(|(name, _)| name == super::options::DEFAULT_SEQUENCE_KIND)
+    }
+
+    /// The options of the database that are stored as texts.
     pub fn database_options(&self) -> Options {
         self.options().iter().filter(|(name, _)| !name.starts_with(SETTING)).cloned().collect()
     }

@@ -115,7 +115,9 @@ impl Change {
     /// Whether programs below level 7 cannot read the change, or would overlook a part of it.
     pub fn needs_level_7(&self) -> bool {
         let is_new = |column: &ColumnDefinition| {
-            !column.counting.is_empty() || column.declared.is_some_and(|of| of.base.needs_level_7())
+            column.serves_index
+                || !column.counting.is_empty()
+                || column.declared.is_some_and(|of| of.base.needs_level_7())
         };
         self.clauses().is_some_and(|clauses| clauses.need_level_7())
             || match self {

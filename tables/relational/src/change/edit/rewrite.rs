@@ -74,7 +74,7 @@ impl Draft<'_> {
         let (name, position) = (&new.name, column(table, &new.name)?);
         let id = table.columns[position].id;
         let is_used = |other: &Column| {
-            !other.hidden && other.generated.as_ref().is_some_and(|of| of.uses.contains(&id))
+            !other.is_internal() && other.generated.as_ref().is_some_and(|of| of.uses.contains(&id))
         };
         let is_key = table.key.iter().any(|part| part.column == id);
         if table.columns.iter().any(is_used)
@@ -138,7 +138,7 @@ impl Draft<'_> {
             return self.add_primary_key(table, key);
         }
         table.key_name = Some(self.key_name(table, key)?);
-        table.columns.retain(|column| !column.hidden || column.serves_index());
+        table.columns.retain(|column| !column.hidden || column.generated.is_some());
         let parts = Vec::from_iter(key.columns.iter().map(|name| (name.clone(), false)));
         table.key = key_columns("the primary key", &parts, &table.columns)?;
         for index in &mut table.indexes {

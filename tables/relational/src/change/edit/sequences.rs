@@ -156,6 +156,7 @@ impl Draft<'_> {
                         "this sequence cannot get another owner or name",
                     ));
                 }
+                O::Min(None) | O::Max(None) if !object.ascends => {}
                 _ if !object.ascends => {
                     return Err(Error::unsupported(
                         "this option is not supported for a bit-reversed sequence",

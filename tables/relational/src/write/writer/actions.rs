@@ -61,7 +61,6 @@ impl Writer<'_> {
         }
         self.move_rows(table, &set, pairs).await?;
         // The next search must find the rows under their new keys.
-        let written = std::mem::take(&mut self.entries).write(self.txn).await;
-        written.map_err(|error| self.catalog.conceal(error))
+        self.write_entries().await
     }
 }

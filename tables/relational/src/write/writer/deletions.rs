@@ -129,7 +129,9 @@ impl Writer<'_> {
                 let mut resume = None;
                 loop {
                     let rows = referring(self.txn, &gone, &mut resume).await?;
-                    self.remove(&gone.from, gone.still_referring(self.catalog, rows)?).await?;
+                    let rows = gone.still_referring(self.catalog, rows)?;
+                    self.entries.count_deleted(rows.len());
+                    self.remove(&gone.from, rows).await?;
                     if resume.is_none() {
                         break;
                     }

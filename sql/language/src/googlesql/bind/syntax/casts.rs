@@ -10,6 +10,7 @@ use crate::googlesql::strict::types::check_implicit;
 use engine::tree::{Expr, ExprKind};
 use scalar::functions::casts::standard::{FROM_TEXT, SHORT_CAST, USUAL_CAST};
 use scalar::functions::casts::{self, CAST, is_possible};
+use scalar::functions::json::documents::CAST_TO_JSON;
 use scalar::functions::json::queries::TEXT_ARROW;
 use scalar::functions::time::conversions::DATE;
 use scalar::{Datum, Function, Type};
@@ -44,6 +45,11 @@ pub(super) fn bind(
         bind_as(binder, of, &target.of, is_safe)?
     } else {
         let of = binder.expr(of)?;
+        // `::json` and `JSONB` read a text, as PostgreSQL does.
+        let reads = of.expr.data_type == Type::String && (is_short || target.is_foreign);
+        if target.of == Type::Json && !reads {
+            return to_json(binder, of, is_safe);
+        }
         let of = binder.without_proto(of, &target.of, is_safe)?;
         converts = of.expr.data_type != target.of;
         let read = standard_step(binder, kind, &of.expr, &target, is_safe)?;
@@ -56,6 +62,15 @@ pub(super) fn bind(
     // A default time zone takes precedence over `AT TIME ZONE`.
     let expr = if binder.zone().is_some() { expr } else { time::in_explicit_zone(expr) };
     Ok(Operand { expr, form: if target.is_foreign { Form::Fixed } else { form } })
+}
+
+/// Converts any value to a document. A text becomes a JSON string.
+pub(super) fn to_json(binder: &Binder<'_>, mut value: Operand, is_safe: bool) -> Result<Operand> {
+    if matches!(value.form, Form::Null) || value.expr.data_type == Type::Json {
+        return cast(value, &Type::Json, is_safe);
+    }
+    binder.spell(&mut value, &Type::Json)?;
+    Ok(attempt(&CAST_TO_JSON, vec![value.expr], &Type::Json, is_safe).into())
 }
 
 /// The type for which `PLAIN_DATE` or `PLAIN_BOOL` stands.
@@ -104,10 +119,7 @@ fn standard_step(
             | (CastKind::Cast, Type::Interval)
     );
     Ok(match (&value.data_type, &value.kind) {
-        (Type::String, _) if *to == Type::Json => {
-            binder.refuse_if_strict("a cast to JSON", "write PARSE_JSON(x)")?;
-            Some(read())
-        }
+        (Type::String, _) if *to == Type::Json => Some(read()),
         (Type::Json, _) if target.is_foreign && *to != Type::Json => {
             Some(signature::call("TO_JSON_STRING", vec![value.clone().into()], None)?)
         }

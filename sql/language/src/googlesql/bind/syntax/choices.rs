@@ -64,7 +64,8 @@ pub(super) fn call(binder: &Binder<'_>, name: &str, mut operands: Vec<Operand>) 
         ("LEAST", 1..) => &LEAST,
         _ => return Err(misuse(name, &operands)),
     };
-    if let Some(unordered) = operands.iter().find(|operand| !operand.expr.data_type.has_order()) {
+    let has_order = |of: &Type| of.has_order() || *of == Type::Json;
+    if let Some(unordered) = operands.iter().find(|operand| !has_order(&operand.expr.data_type)) {
         return Err(Error::type_error(format!(
             "{name} does not accept {}",
             unordered.expr.data_type

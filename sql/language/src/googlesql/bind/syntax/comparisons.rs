@@ -1,6 +1,6 @@
 //! Comparisons: `=` and `<`, `IS`, `BETWEEN`, `IN` and `ANY`.
 
-use super::{bind_all, literals, sharing};
+use super::{bind_all, casts, literals, sharing};
 use crate::bind::construct;
 use crate::bind::{Binder, Form, Operand, plain};
 use crate::googlesql::bind::conversions::{Mismatch, convert, convert_all, find_common};
@@ -60,6 +60,9 @@ pub(super) fn same(binder: &mut Binder<'_>, left: &ast::Expr, right: &ast::Expr)
 /// Binds `IS TRUE`, `IS FALSE`, and `IS UNKNOWN` for `None`.
 pub(super) fn is(binder: &mut Binder<'_>, of: &ast::Expr, truth: Option<bool>) -> Result<Expr> {
     let both = [binder.expr(of)?, Expr::literal(truth, Type::Bool).into()];
+    if both[0].expr.data_type == Type::Json {
+        return Err(incomparable([Type::Json, Type::Bool], column_among([of])));
+    }
     let both = comparable(binder, both, column_among([of]))?;
     Ok(Expr::call(&IS_NOT_DISTINCT, both.into(), Type::Bool))
 }
@@ -137,6 +140,9 @@ fn among(
     mut list: Vec<Operand>,
     column: Option<&str>,
 ) -> Result<Expr> {
+    if value.expr.data_type == Type::Json {
+        list.iter_mut().try_for_each(|element| beside_json(binder, element))?;
+    }
     binder.read_enums(&value.expr, &mut list)?;
     if !matches!(value.form, Form::Null) {
         list.iter_mut().try_for_each(|of| read_literal(binder, of, &value.expr.data_type))?;
@@ -190,12 +196,24 @@ pub(super) fn comparable<const N: usize>(
     mut operands: [Operand; N],
     column: Option<&str>,
 ) -> Result<[Expr; N]> {
+    if operands.iter().any(|operand| operand.expr.data_type == Type::Json) {
+        operands.iter_mut().try_for_each(|operand| beside_json(binder, operand))?;
+    }
     binder.read_enums_among(&mut operands)?;
     read_literals_among(binder, &mut operands)?;
     let common = compared_type(operands.iter(), column)?;
     let converted = convert_all(operands.into(), &common, binder.zone())?;
     let converted: Vec<Expr> = converted.into_iter().map(plain).collect();
     converted.try_into().map_err(|_| Error::internal("a conversion lost an operand"))
+}
+
+/// Converts a value that is compared with a document. A STRUCT or an INTERVAL stays, and is refused.
+fn beside_json(binder: &Binder<'_>, value: &mut Operand) -> Result<()> {
+    let of = &value.expr.data_type;
+    if !matches!(of.element().unwrap_or(of), Type::Struct(_) | Type::Interval) {
+        *value = casts::to_json(binder, value.clone(), false)?;
+    }
+    Ok(())
 }
 
 /// Returns the type in which operands are compared. An error names `column`, which helps the user
@@ -222,7 +240,7 @@ pub(super) fn compared_type<'o>(
 fn without_order(of: &Type) -> Option<&Type> {
     match of {
         Type::Struct(fields) => fields.iter().find_map(|field| without_order(&field.of)),
-        _ => Some(of).filter(|of| !of.has_order()),
+        _ => Some(of).filter(|of| !of.has_order() && **of != Type::Json),
     }
 }
 

@@ -1,0 +1,118 @@
+//! Cloud Spanner computes an approximate distance only to find the nearest rows in a vector index.
+
+use super::refusal;
+use super::syntax::flow;
+use crate::syntax::{Ast, walk};
+use sqlparser::ast::{
+    Expr, FunctionArg, FunctionArgExpr, FunctionArguments, OrderBy, OrderByKind, Query, SelectItem,
+    Visitor,
+};
+use std::ops::ControlFlow;
+use tables::catalog::{Catalog, Object};
+use tables::{Error, Result};
+
+/// Each function, with the `distance_type` of its index.
+const FUNCTIONS: [(&str, &str); 3] = [
+    ("APPROX_COSINE_DISTANCE", "COSINE"),
+    ("APPROX_DOT_PRODUCT", "DOT_PRODUCT"),
+    ("APPROX_EUCLIDEAN_DISTANCE", "EUCLIDEAN"),
+];
+
+/// Examines a query in either dialect.
+pub(crate) fn check(ast: &Ast, catalog: &Catalog) -> Result<()> {
+    let (Ast::Query(query) | Ast::Explain { query, .. }) = ast else { return Ok(()) };
+    walk::visit(query, &mut Calls { catalog, sorting: Vec::new() })
+        .break_value()
+        .map_or(Ok(()), Err)
+}
+
+struct Calls<'c> {
+    catalog: &'c Catalog,
+    /// For each enclosing query, its only sort key if it also has `LIMIT`.
+    sorting: Vec<Option<Expr>>,
+}
+
+fn sort_key(query: &Query) -> Option<&Expr> {
+    let OrderBy { kind: OrderByKind::Expressions(keys), .. } = query.order_by.as_ref()? else {
+        return None;
+    };
+    let ([key], Some(_)) = (&keys[..], &query.limit_clause) else { return None };
+    let items = query.body.as_select().map_or(&[][..], |select| &select.projection);
+    let named = items.iter().find_map(|item| match (item, &key.expr) {
+        (SelectItem::ExprWithAlias { expr, alias }, Expr::Identifier(name)) => {
+            alias.value.eq_ignore_ascii_case(&name.value).then_some(expr)
+        }
+        _ => None,
+    });
+    named.or(Some(&key.expr))
+}
+
+impl Calls<'_> {
+    fn call(&self, expr: &Expr) -> Result<()> {
+        let Expr::Function(call) = expr else { return Ok(()) };
+        let written = call.name.0.last().and_then(|part| part.as_ident()).map(|name| &name.value);
+        let is_meant =
+            |(name, _): &&(&str, &str)| written.is_some_and(|own| own.eq_ignore_ascii_case(name));
+        let (Some((name, distance)), FunctionArguments::List(list)) =
+            (FUNCTIONS.iter().find(is_meant), &call.args)
+        else {
+            return Ok(());
+        };
+        let exact = format!("call {} for the exact distance", &name["APPROX_".len()..]);
+        if self.sorting.last().and_then(Option::as_ref) != Some(expr) {
+            return Err(refusal(
+                format!("{name} except as the one key of ORDER BY … LIMIT"),
+                exact,
+            ));
+        }
+        if !list.args.iter().any(|argument| matches!(argument, FunctionArg::Named { .. })) {
+            return Err(refusal(format!("{name} without options"), "give num_leaves_to_search"));
+        }
+        if !list.args.iter().filter_map(column_name).any(|column| self.has_index(column, distance))
+        {
+            return Err(refusal(format!("{name} without a vector index for {distance}"), exact));
+        }
+        Ok(())
+    }
+
+    fn has_index(&self, column: &str, distance: &str) -> bool {
+        self.catalog.objects.iter().filter_map(Object::vector_index).any(|index| {
+            let table = self.catalog.by_id(index.table);
+            let indexed =
+                table.and_then(|table| table.definition().column(*index.columns.first()?));
+            let mut options = index.options.iter();
+            indexed.is_some_and(|own| own.name.eq_ignore_ascii_case(column))
+                && options.any(|(name, value)| {
+                    name == "distance_type" && value.eq_ignore_ascii_case(distance)
+                })
+        })
+    }
+}
+
+fn column_name(argument: &FunctionArg) -> Option<&str> {
+    match argument {
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Identifier(name))) => Some(&name.value),
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::CompoundIdentifier(path))) => {
+            Some(&path.last()?.value)
+        }
+        _ => None,
+    }
+}
+
+impl Visitor for Calls<'_> {
+    type Break = Error;
+
+    fn pre_visit_query(&mut self, query: &Query) -> ControlFlow<Error> {
+        self.sorting.push(sort_key(query).cloned());
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_query(&mut self, _: &Query) -> ControlFlow<Error> {
+        self.sorting.pop();
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<Error> {
+        flow(self.call(expr))
+    }
+}
