@@ -25,8 +25,8 @@ PROJECT, INSTANCE, DATABASE = "suites", "suites", "compliance"
 URL = f"spanner+spanner:///projects/{PROJECT}/instances/{INSTANCE}/databases/{DATABASE}"
 OUTCOMES = ["passed", "failed", "skipped"]
 # How many tests Meridian must pass. docs/reference/compatibility.md explains the others.
-PASSED_MIN = {"system": 189, "system-without-intervals": 187, "system-postgres": 117,
-              "sqlalchemy": 271, "go": 27, "go-sql": 18, "java": 573, "jdbc": 96}
+PASSED_MIN = {"system": 189, "system-without-intervals": 188, "system-postgres": 117,
+              "sqlalchemy": 271, "go": 27, "go-sql": 18, "java": 574, "jdbc": 96}
 
 
 def say(text):
