@@ -143,7 +143,8 @@ pub fn write_key(key: &mut Vec<u8>, value: &Datum) {
     }
 }
 
-/// The key of a document, in which `1` and `1.0` are equal. A text that is no `jsonb` is its own key.
+/// Returns the sort key of a JSON document, in which `1` and `1.0` are equal. If the text does not
+/// parse as `jsonb`, the key is its bytes.
 fn document_key(text: &str) -> Vec<u8> {
     let Ok(document) = Jsonb::parse(text) else { return text.into() };
     let mut key = Vec::new();

@@ -548,7 +548,7 @@ impl<'c> Statements<'c> {
         if let Some(object) = identity
             && let Some(sequence) = object.sequence().filter(|own| own.identity_of.is_some())
         {
-            // Cloud Spanner has no ascending keys, and nobody has declared the order of this one.
+            // Print the implicit `rowid` as bit-reversed, because Cloud Spanner has no ascending keys.
             let is_implicit = self.is_google && column.hidden && object.ascends;
             let sequence = if is_implicit {
                 "BIT_REVERSED_POSITIVE".to_owned()

@@ -140,7 +140,7 @@ pub enum Alteration {
     RenameWithSynonym(String),
     /// Options of the table, or of a column.
     SetOptions(Option<String>, NewOptions),
-    /// `SET INTERLEAVE IN`. Without `PARENT`, there is no action.
+    /// `SET INTERLEAVE IN`: the parent table and its `ON DELETE` action, or `None` without `PARENT`.
     SetInterleave(String, Option<OnDelete>),
     /// A column, and a default that computes with this sequence.
     SetNumberedDefault(String, Expression, String),
