@@ -33,9 +33,10 @@ const POSTGRES: &str = include_str!("../../../tests/levels/6/head.txt");
 const PAUSED: &str = include_str!("../../../tests/levels/7/head.txt");
 
 /// The files that define the stored types.
-const TYPES: [&str; 17] = [
+const TYPES: [&str; 18] = [
     include_str!("catalog/bundle.rs"),
     include_str!("catalog/definition.rs"),
+    include_str!("catalog/graph.rs"),
     include_str!("catalog/object/mod.rs"),
     include_str!("catalog/object/codec.rs"),
     include_str!("catalog/record.rs"),

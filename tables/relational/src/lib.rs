@@ -81,6 +81,7 @@ pub mod internal {
     pub use crate::batch::{RESULT_KEPT, is_idle, run, run_once};
     pub use crate::capture::{Author, ChangeRecord, ChangedColumn};
     pub use crate::catalog::dump::{Broken, Dump};
+    pub use crate::catalog::graph::{ElementTable, End, Graph, Label, Property};
     pub use crate::catalog::indexes::options_text;
     pub use crate::catalog::meaning::{PLAIN_TYPES, is_unit_of_time, marked, meant};
     pub use crate::catalog::options::{DEFAULT_LEADER, DEFAULT_SEQUENCE_KIND};

@@ -69,8 +69,24 @@ impl Sample {
         ]);
         if dialect == Dialect::Postgres {
             sample.add_postgres_objects();
+        } else {
+            sample.add_graph();
         }
         sample
+    }
+
+    /// Adds a property graph in which each child is a loop at its parent.
+    fn add_graph(&mut self) {
+        let text = self.literal();
+        let [parent, child] = &self.tables[..] else { return };
+        let [nodes, edges, key, label] =
+            [&parent.name, &child.name, &child.columns[0].0, &child.columns[1].0]
+                .map(|name| self.quoted(name));
+        self.statements.push(format!(
+            "CREATE PROPERTY GRAPH linked NODE TABLES ({nodes}) EDGE TABLES ({edges} AS link \
+             SOURCE KEY ({key}) REFERENCES {nodes} DESTINATION KEY ({key}) REFERENCES {nodes} \
+             PROPERTIES ({label} || {text} AS `its note`))"
+        ));
     }
 
     /// Adds some of the objects and clauses that GoogleSQL lacks.

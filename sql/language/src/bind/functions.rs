@@ -60,9 +60,16 @@ impl Binder<'_> {
 
     /// Binds a stored expression that sees only these names.
     fn closed(&mut self, text: &str, names: Vec<Named>) -> Result<Operand> {
-        let expr = stored(text)?;
-        let bound =
-            self.apart(0, 0, |binder| binder.within(Level::of(names), |binder| binder.expr(&expr)));
+        Ok(self.closed_all([text].into_iter(), names)?.remove(0))
+    }
+
+    pub(super) fn closed_all<'t>(
+        &mut self,
+        texts: impl Iterator<Item = &'t str>,
+        names: Vec<Named>,
+    ) -> Result<Vec<Operand>> {
+        let bind = |binder: &mut Self| texts.map(|text| binder.expr(&stored(text)?)).collect();
+        let bound = self.apart(0, 0, |binder| binder.within(Level::of(names), bind));
         Ok(bound.map_err(Error::without_position)?.0)
     }
 

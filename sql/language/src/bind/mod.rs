@@ -7,6 +7,7 @@
 //! | `select`, `items` | the clauses of one `SELECT`, in their order (B3) |
 //! | `aggregate`, `window`, `frame` | aggregate and window functions |
 //! | `files` | `FROM 'sales.csv'` |
+//! | `graph` | property graphs |
 //! | `grouping_sets` | `ROLLUP`, `CUBE` and `GROUPING SETS` |
 //! | `query`, `with`, `sets`, `pipes` | what surrounds a `SELECT` |
 //! | `dialect` | what a dialect decides: types, calls and the syntax of expressions |
@@ -32,6 +33,7 @@ mod files;
 mod frame;
 pub(crate) mod from;
 mod functions;
+mod graph;
 mod grouping_sets;
 mod indexes;
 pub(crate) mod items;
@@ -195,6 +197,8 @@ pub(crate) struct Binder<'b> {
     layers: usize,
     /// Whether the current text is that of a view or a `WITH` query, which each use copies.
     is_copy: bool,
+    /// Whether the current text is the value of a graph's property.
+    is_in_property: bool,
     /// The given columns and new values that stand for a column with microseconds.
     micros: BTreeSet<Col>,
     subquery_depth: usize,
@@ -339,6 +343,7 @@ impl<'b> Binder<'b> {
             copies: 0,
             layers: 0,
             is_copy: false,
+            is_in_property: false,
             micros: BTreeSet::new(),
             subquery_depth: 0,
             depth: 0,

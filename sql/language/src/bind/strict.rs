@@ -7,9 +7,10 @@ use sqlparser::ast::{self, Spanned};
 use tables::Result;
 
 impl Binder<'_> {
-    /// Whether strict mode applies to the current text. It does not apply to a stored view.
+    /// Whether strict mode applies to the current text. It does not apply to a stored view or
+    /// property.
     pub(crate) fn is_strict(&self) -> bool {
-        self.environment.catalog.is_strict() && self.view.is_none()
+        self.environment.catalog.is_strict() && self.view.is_none() && !self.is_in_property
     }
 
     /// Binds an expression, and checks the types of its operands.

@@ -23,7 +23,7 @@ pub(super) struct Recorder {
     origins: BTreeMap<Col, (u32, u32)>,
 }
 
-/// Binds the query of a view, or a call of a function.
+/// Binds the query of a view, a call of a function, or the properties of a graph.
 ///
 /// # Errors
 /// The text is invalid in the environment's catalog.
@@ -32,6 +32,7 @@ pub fn declared(environment: Environment<'_>, object: &Object) -> Result<(Bound,
     binder.recorder = Some(Box::default());
     let relation = match object.view() {
         Some(view) => binder.expanding(object, |binder| binder.view(&object.name, view))?,
+        None if object.graph().is_some() => binder.whole_graph(object)?,
         None => binder.example_call(object)?,
     };
     let Recorder { uses, places, .. } = *binder.recorder.take().unwrap_or_default();
@@ -61,7 +62,7 @@ impl Binder<'_> {
         bind: impl FnOnce(&mut Self) -> Result<T>,
     ) -> Result<T> {
         if self.expanded.contains(&object.id) {
-            let verb = if object.view().is_some() { "read" } else { "call" };
+            let verb = if object.function().is_some() { "call" } else { "read" };
             return Err(Error::schema(format!(
                 "{} `{}` would {verb} itself",
                 object.what(),

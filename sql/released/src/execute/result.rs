@@ -184,6 +184,8 @@ impl FromLive<Command> for Tag {
             | Command::DropFunction
             | Command::CreateChangeStream
             | Command::DropChangeStream
+            | Command::CreateGraph
+            | Command::DropGraph
             | Command::CreateLocalityGroup
             | Command::DropLocalityGroup => Tag::Alter,
             Command::CreatePlacement => Tag::CreatePlacement,

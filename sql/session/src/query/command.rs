@@ -47,6 +47,10 @@ pub enum Command {
     CreateLocalityGroup,
     /// `DROP LOCALITY GROUP`.
     DropLocalityGroup,
+    /// `CREATE PROPERTY GRAPH`.
+    CreateGraph,
+    /// `DROP PROPERTY GRAPH`.
+    DropGraph,
     /// `CREATE ROLE`.
     CreateRole,
     /// `DROP ROLE`.
@@ -125,6 +129,7 @@ impl Command {
                 NewObject::Schema => Command::CreateSchema,
             },
             C::CreateFunction { .. } => Command::CreateFunction,
+            C::CreateGraph { .. } => Command::CreateGraph,
             C::CreateStream { .. } => Command::CreateChangeStream,
             C::CreateLocalityGroup(..) => Command::CreateLocalityGroup,
             C::DropObject { what, .. } => match what {
@@ -134,6 +139,7 @@ impl Command {
                 ElementKind::Schema => Command::DropSchema,
                 ElementKind::ChangeStream => Command::DropChangeStream,
                 ElementKind::Function | ElementKind::TableFunction => Command::DropFunction,
+                ElementKind::Graph => Command::DropGraph,
                 ElementKind::VectorIndex => Command::DropIndex,
                 ElementKind::LocalityGroup => Command::DropLocalityGroup,
             },
@@ -180,6 +186,8 @@ impl fmt::Display for Command {
             Command::DropChangeStream => "DROP CHANGE STREAM",
             Command::CreateLocalityGroup => "CREATE LOCALITY GROUP",
             Command::DropLocalityGroup => "DROP LOCALITY GROUP",
+            Command::CreateGraph => "CREATE PROPERTY GRAPH",
+            Command::DropGraph => "DROP PROPERTY GRAPH",
             Command::CreateRole => "CREATE ROLE",
             Command::DropRole => "DROP ROLE",
             Command::Grant => "GRANT",

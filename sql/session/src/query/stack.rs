@@ -6,7 +6,7 @@
 
 use crate::plants;
 use proto::plant::has_fault;
-use tables::catalog::Catalog;
+use tables::catalog::{Catalog, Object};
 
 /// The stack size that any statement may need. In an unoptimised build, 3,000 conditions need 33 MB.
 const TO_PLAN: usize = 64 << 20;
@@ -39,5 +39,11 @@ fn stored_bytes(catalog: &Catalog) -> usize {
     }
     let views = catalog.objects.iter().filter_map(|object| Some(object.view()?.query.len()));
     let lists = catalog.tables().flat_map(|table| table.columns()).filter(|of| of.is_tokenlist());
-    views.chain(lists.filter_map(|list| Some(list.generated.as_ref()?.text.len()))).sum()
+    let tables = catalog.objects.iter().filter_map(Object::graph).flat_map(|graph| &graph.elements);
+    let properties = tables.flat_map(|table| &table.labels).flat_map(|label| &label.properties);
+    let longest = properties.map(|property| property.value.len()).max();
+    views
+        .chain(longest)
+        .chain(lists.filter_map(|list| Some(list.generated.as_ref()?.text.len())))
+        .sum()
 }

@@ -15,6 +15,7 @@ mod columns;
 mod constraints;
 mod database;
 mod declaration;
+mod graphs;
 mod indexes;
 mod intervals;
 mod jobs;
@@ -82,6 +83,7 @@ static TABLES: LazyLock<Vec<SystemTable>> = LazyLock::new(|| {
         columns::TABLES,
         constraints::TABLES,
         database::TABLES,
+        graphs::TABLES,
         indexes::TABLES,
         privileges::TABLES,
         relations::TABLES,

@@ -20,6 +20,7 @@ mod dialect;
 pub(crate) mod dump;
 pub(crate) mod former;
 pub mod formula;
+pub(crate) mod graph;
 mod index;
 pub(crate) mod indexes;
 pub(crate) mod meaning;

@@ -137,8 +137,8 @@ impl<'c> Statements<'c> {
         all.into_iter().filter_map(|object| self.object(object)).collect()
     }
 
-    /// Returns the objects that need tables: vector indexes, functions, views and change streams.
-    /// Each comes after those that it uses.
+    /// Returns the objects that need tables: vector indexes, functions, graphs, views and change
+    /// streams. Each comes after those that it uses.
     #[doc(hidden)]
     pub fn readers(&self) -> Vec<&Object> {
         let mut rest: Vec<&Object> =
@@ -416,6 +416,7 @@ impl<'c> Statements<'c> {
             ObjectKind::Schema => format!("CREATE SCHEMA {name}"),
             ObjectKind::ChangeStream(stream) => self.stream(&name, stream),
             ObjectKind::Function(function) => create_function(object, function),
+            ObjectKind::Graph(graph) => graph.statement(&object.name),
             ObjectKind::VectorIndex(index) => {
                 indexes::vector(&object.name, self.catalog.by_id(index.table)?, index, self.gap())
             }
@@ -647,7 +648,7 @@ fn create_function(object: &Object, function: &Function) -> String {
 fn follows_tables(object: &Object) -> bool {
     use ObjectKind as K;
     match object.kind {
-        K::ChangeStream(_) | K::Function(_) | K::VectorIndex(_) => true,
+        K::ChangeStream(_) | K::Function(_) | K::Graph(_) | K::VectorIndex(_) => true,
         K::View(_)
         | K::Sequence(_)
         | K::Schema

@@ -18,14 +18,14 @@ pub struct Uses {
     pub scopes: BTreeSet<(u64, u64, usize)>,
     /// The ids of the indexes that hints force.
     pub indexes: BTreeSet<u32>,
-    /// The columns of the view, or the result of the function.
+    /// The columns of the view, the result of the function, or the properties of the graph.
     pub results: Vec<Field>,
 }
 
 impl Object {
-    /// Whether the object is a view or a function.
+    /// Whether the object is a view, a function or a graph.
     pub(crate) fn has_text(&self) -> bool {
-        self.view().is_some() || self.function().is_some()
+        self.view().is_some() || self.function().is_some() || self.graph().is_some()
     }
 
     /// The same view with another text.
@@ -49,6 +49,8 @@ impl Catalog {
     pub(crate) fn sources(&self, user: &Object) -> BTreeSet<u32> {
         user.resolved.clone().unwrap_or_else(|| {
             let names = user.function().into_iter().flat_map(|function| &function.tables);
+            let elements = user.graph().into_iter().flat_map(|graph| &graph.elements);
+            let names = names.chain(elements.map(|element| &element.table));
             let ids = user.view().into_iter().flat_map(|view| view.uses.clone());
             ids.chain(names.filter_map(|name| self.id_of(name))).collect()
         })

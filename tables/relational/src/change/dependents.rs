@@ -1,4 +1,4 @@
-//! Keeps views and functions valid (J14).
+//! Keeps views, functions and graphs valid (J14).
 //!
 //! A new text is bound once. After a statement that changes what it uses, it is bound again, and
 //! must mean the same. A text that was invalid before the statement forbids nothing.
@@ -190,6 +190,9 @@ impl Draft<'_> {
             Change::DropIndex { name, .. } => format!("drop index `{name}`"),
             Change::DropObject { what, name, .. } => format!("drop {what} `{name}`"),
             Change::CreateObject(new) => format!("replace {}", self.object(&new.name)?.described()),
+            Change::CreateGraph { name, .. } => {
+                format!("replace {}", self.object(name)?.described())
+            }
             Change::AlterBundle(_) | Change::DropBundle => "change the proto bundle".to_owned(),
             _ => return None,
         };
@@ -198,10 +201,11 @@ impl Draft<'_> {
 }
 
 impl Change {
-    /// The name of the view or function that the statement creates or replaces.
+    /// The name of the view, function or graph that the statement creates or replaces.
     pub fn declared_text(&self) -> Option<&str> {
         match self {
             Change::CreateFunction { name, .. }
+            | Change::CreateGraph { name, .. }
             | Change::CreateObject(CreateObject { name, kind: NewObject::View { .. }, .. }) => {
                 Some(name)
             }

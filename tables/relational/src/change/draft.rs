@@ -216,6 +216,9 @@ impl<'c> Draft<'c> {
             Change::CreateFunction { name, or_replace, if_not_exists, function } => {
                 self.create_function(name, [*or_replace, *if_not_exists], function)
             }
+            Change::CreateGraph { name, or_replace, if_not_exists, graph } => {
+                self.create_graph(name, [*or_replace, *if_not_exists], graph)
+            }
         }
     }
 

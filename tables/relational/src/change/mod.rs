@@ -22,6 +22,7 @@ pub mod edit;
 mod fields;
 mod formula;
 mod function;
+mod graph;
 mod index;
 mod interleave;
 mod list;

@@ -168,7 +168,7 @@ impl Draft<'_> {
             ElementKind::Sequence => {
                 matches!(privilege, Privilege::Select | Privilege::Update | Privilege::Usage)
             }
-            ElementKind::VectorIndex | ElementKind::LocalityGroup => false,
+            ElementKind::VectorIndex | ElementKind::LocalityGroup | ElementKind::Graph => false,
         };
         if !is_possible {
             let message = format!("{privilege} is not a privilege on a {kind}");

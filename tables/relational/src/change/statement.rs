@@ -7,6 +7,7 @@
 use super::edit::{ObjectEdit, SequenceOption, TableEdit};
 use crate::catalog::clauses::{Conduct, Shape};
 use crate::catalog::codec::is_default;
+use crate::catalog::graph::Graph;
 use crate::catalog::record::LEVEL_5;
 use crate::catalog::spelling::Spellings;
 use crate::catalog::{ElementKind, Function, Numbering, OnDelete, Privilege, Sequence};
@@ -123,6 +124,12 @@ pub enum Change {
         or_replace: bool,
         if_not_exists: bool,
         function: Function,
+    },
+    CreateGraph {
+        name: String,
+        or_replace: bool,
+        if_not_exists: bool,
+        graph: Graph,
     },
     /// A change of the object with this name.
     Edit(String, ObjectEdit),
@@ -701,6 +708,7 @@ impl Change {
             Change::CreateStream { name, .. } => format!("CREATE CHANGE STREAM {name}"),
             Change::AlterStream { name, .. } => format!("ALTER CHANGE STREAM {name}"),
             Change::CreateFunction { name, .. } => format!("CREATE FUNCTION {name}"),
+            Change::CreateGraph { name, .. } => format!("CREATE PROPERTY GRAPH {name}"),
         }
     }
 
@@ -790,6 +798,7 @@ impl Change {
             | C::CreateVectorIndex(..)
             | C::CreateStream { .. }
             | C::AlterStream { .. }
+            | C::CreateGraph { .. }
             | C::CreateFunction { .. } => true,
         }
     }

@@ -19,7 +19,7 @@ fn element_kind<'d, D: Deserializer<'d>>(from: D) -> Result<ElementKind, D::Erro
     found.ok_or_else(|| D::Error::custom(format!("unknown kind `{text}`")))
 }
 
-const KINDS: [&str; 9] = [
+const KINDS: [&str; 10] = [
     "table",
     "view",
     "sequence",
@@ -29,6 +29,7 @@ const KINDS: [&str; 9] = [
     "function",
     "vector index",
     "locality group",
+    "property graph",
 ];
 
 /// A schema change.

@@ -61,6 +61,14 @@ pub(super) fn of_index(parser: &mut Parser<'_>) -> Result<Expression> {
     unchanging(expr?, "an index", location)
 }
 
+/// Parses the value of a graph's property. Returns its text, and its name if it is a column.
+pub(super) fn of_property(parser: &mut Parser<'_>) -> Result<(String, Option<String>)> {
+    let location = position(parser.peek_token().span);
+    let expr = above(parser, GoogleSql.prec_unknown())?;
+    let column = if let Expr::Identifier(name) = &expr { Some(name.value.clone()) } else { None };
+    Ok((unchanging(expr, "a property", location)?.text, column))
+}
+
 fn unchanging(expr: Expr, owner: &str, location: Option<tables::Position>) -> Result<Expression> {
     let found = walk::expressions(&expr, |part| {
         let Expr::Function(function) = part else { return ControlFlow::Continue(()) };

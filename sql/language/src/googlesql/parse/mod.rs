@@ -7,6 +7,7 @@
 //! - [`schema`]: indexes and `ALTER TABLE`
 //! - `object`: views, sequences and named schemas
 //! - `function`, [`stream`]: SQL functions and change streams
+//! - `graph`: property graphs
 //! - `options`: locality groups, and the options without an effect
 //! - `bundle`: protocol buffer types
 //! - [`database`]: statements about databases
@@ -33,6 +34,7 @@ pub mod dml;
 pub mod expression;
 pub(crate) mod forms;
 mod function;
+pub(crate) mod graph;
 mod grouping;
 pub mod hints;
 mod lexer;

@@ -25,12 +25,15 @@ pub(super) fn create(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
     if eat(parser, "FUNCTION") {
         return super::function::create(parser, or_replace).map(Some);
     }
+    if eat_all(parser, "PROPERTY GRAPH") {
+        return super::graph::declaration::create(parser, or_replace).map(Some);
+    }
     let what = if eat(parser, "VIEW") {
         "VIEW"
     } else if eat(parser, "SCHEMA") {
         "SCHEMA"
     } else if or_replace {
-        return Err(expected(parser, "VIEW, SCHEMA or FUNCTION"));
+        return Err(expected(parser, "VIEW, SCHEMA, FUNCTION or PROPERTY GRAPH"));
     } else if eat(parser, "SEQUENCE") {
         "SEQUENCE"
     } else {
@@ -239,7 +242,8 @@ pub(super) fn alter_sequence(parser: &mut Parser<'_>) -> Result<Ast> {
 /// Parses what follows `DROP`. Returns `None` for other statements.
 pub(super) fn drop(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
     use tables::catalog::ElementKind as K;
-    let kinds = [K::View, K::Sequence, K::Schema, K::Function, K::ChangeStream, K::LocalityGroup];
+    let kinds =
+        [K::View, K::Sequence, K::Schema, K::Function, K::ChangeStream, K::LocalityGroup, K::Graph];
     let Some(what) = kinds.into_iter().find(|kind| eat_all(parser, kind.words())) else {
         return Ok(None);
     };

@@ -74,6 +74,7 @@ impl Transition<'_> {
             }
             Change::CreateIndex(index) => self.create_index(index),
             Change::CreateObject(object) => self.create_object(object),
+            Change::CreateGraph { name, .. } => self.create_graph(name),
             Change::DropTable { name, .. } => self.table(name).and(self.text.check_drop(name)),
             Change::DropIndex { name, if_exists: false }
             | Change::DropObject { what: ElementKind::View, name, if_exists: false } => {
@@ -179,6 +180,28 @@ impl Transition<'_> {
             Some(bound) => views::check(&query, &bound.columns, self.after),
             None => Ok(()),
         }
+    }
+
+    fn create_graph(&self, name: &str) -> Result<()> {
+        self.text.check_name(name)?;
+        let graph = self.after.objects.find(name).and_then(|object| object.graph());
+        for element in graph.iter().flat_map(|graph| &graph.elements) {
+            let table = self.after.table(&element.table)?;
+            let key = element.key.iter().map(|name| table.column(name));
+            let key = key.collect::<Result<Vec<usize>>>()?;
+            let is_covered = |columns: &[usize]| columns.iter().all(|column| key.contains(column));
+            let mut unique = table.declared_indexes().filter(|index| index.definition().unique);
+            refuse_if(
+                !is_covered(table.path().parts())
+                    && !unique.any(|index| is_covered(index.indexed())),
+                &format!("a KEY of `{}` that is not unique", element.alias),
+                "use the primary key, or the columns of a unique index",
+            )?;
+            for property in element.properties() {
+                Examiner::default().part(&parse::stored(&property.value)?)?;
+            }
+        }
+        Ok(())
     }
 
     /// Refuses a new type for a column if a view could use only the old one.

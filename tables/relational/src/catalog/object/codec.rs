@@ -7,6 +7,7 @@ use super::{Function, Object, ObjectKind, Sequence, VectorIndex, View};
 use crate::catalog::bundle::Bundle;
 use crate::catalog::codec::{is_default, sorted};
 use crate::catalog::definition::Unknown;
+use crate::catalog::graph::Graph;
 use crate::catalog::options::Options;
 use crate::catalog::record::Needs;
 use crate::catalog::role::{Privilege, Role};
@@ -62,6 +63,7 @@ enum Extension {
     VectorIndex(VectorIndex),
     LocalityGroup(Options),
     DatabaseOptions(Options),
+    Graph(Graph),
 }
 
 impl From<Object> for Stored {
@@ -88,6 +90,7 @@ impl From<Object> for Stored {
             ObjectKind::Bundle(bundle) => (Kind::Bundle(bundle), None),
             ObjectKind::ChangeStream(stream) => extended(Extension::Stream(stream)),
             ObjectKind::Function(function) => extended(Extension::Function(function)),
+            ObjectKind::Graph(graph) => extended(Extension::Graph(graph)),
             ObjectKind::VectorIndex(index) => extended(Extension::VectorIndex(index)),
             ObjectKind::DroppedStream => {
                 name = format!("${id}");
@@ -143,6 +146,7 @@ impl From<Stored> for Object {
             (Some(Extension::Stream(stream)), _) => ObjectKind::ChangeStream(stream),
             (Some(Extension::DroppedStream), _) => ObjectKind::DroppedStream,
             (Some(Extension::Function(function)), _) => ObjectKind::Function(function),
+            (Some(Extension::Graph(graph)), _) => ObjectKind::Graph(graph),
             (Some(Extension::VectorIndex(index)), _) => ObjectKind::VectorIndex(index),
             (Some(Extension::LocalityGroup(options)), _) => ObjectKind::LocalityGroup(options),
             (Some(Extension::DatabaseOptions(options)), _) => ObjectKind::DatabaseOptions(options),

@@ -7,6 +7,7 @@ mod codec;
 use super::bundle::Bundle;
 use super::clauses::Counting;
 use super::definition::Unknown;
+use super::graph::Graph;
 use super::meaning::is_marked;
 use super::options::Options;
 use super::record::{LEVEL_3, LEVEL_4, LEVEL_5, LEVEL_6, LEVEL_7, Needs, unreadable};
@@ -36,7 +37,7 @@ pub struct Object {
     pub name: String,
     /// The kind.
     pub kind: ObjectKind,
-    /// For a view or function, the ids that the binder has resolved in its text (J14). `None` if an
+    /// For a view, function or graph, the ids that the binder has resolved in its text (J14). `None` if an
     /// older program has written the text, or if the binder does not support it.
     pub resolved: Option<BTreeSet<u32>>,
     /// How the author has spelled the declaration.
@@ -78,6 +79,8 @@ pub enum ObjectKind {
     DatabaseOptions(Options),
     /// `CREATE TYPE … AS ENUM`, with its labels (level 7).
     Enum(Vec<String>),
+    /// `CREATE PROPERTY GRAPH` (level 7).
+    Graph(Graph),
 }
 
 /// A set of names that must differ.
@@ -113,6 +116,8 @@ pub enum ElementKind {
     VectorIndex,
     #[serde(rename = "locality group")]
     LocalityGroup,
+    #[serde(rename = "property graph")]
+    Graph,
 }
 
 impl ElementKind {
@@ -128,6 +133,7 @@ impl ElementKind {
             ElementKind::Function => "function",
             ElementKind::VectorIndex => "vector index",
             ElementKind::LocalityGroup => "locality group",
+            ElementKind::Graph => "property graph",
         }
     }
 
@@ -141,6 +147,7 @@ impl ElementKind {
             | K::Function
             | K::VectorIndex
             | K::LocalityGroup => LEVEL_5,
+            K::Graph => LEVEL_7,
         }
     }
 }
@@ -238,7 +245,7 @@ impl Object {
         let level = match &kind {
             K::View(view) if is_marked(&view.query) => LEVEL_7,
             K::Function(function) if function.texts().any(is_marked) => LEVEL_7,
-            K::Enum(_) => LEVEL_7,
+            K::Enum(_) | K::Graph(_) => LEVEL_7,
             K::View(_) | K::Sequence(_) | K::Schema => LEVEL_3,
             K::Role(_) | K::Bundle(_) => LEVEL_4,
             K::ChangeStream(_)
@@ -315,6 +322,12 @@ impl Object {
         if let ObjectKind::Function(function) = &self.kind { Some(function) } else { None }
     }
 
+    /// Returns the property graph, if the object is one.
+    #[doc(hidden)]
+    pub fn graph(&self) -> Option<&Graph> {
+        if let ObjectKind::Graph(graph) = &self.kind { Some(graph) } else { None }
+    }
+
     /// Returns the vector index, if the object is one.
     pub fn vector_index(&self) -> Option<&VectorIndex> {
         if let ObjectKind::VectorIndex(index) = &self.kind { Some(index) } else { None }
@@ -337,6 +350,7 @@ impl Object {
             ObjectKind::ChangeStream(_) => "change stream",
             ObjectKind::DroppedStream => "dropped change stream",
             ObjectKind::Function(_) => "function",
+            ObjectKind::Graph(_) => "property graph",
             ObjectKind::VectorIndex(_) => "vector index",
             ObjectKind::LocalityGroup(_) => "locality group",
             ObjectKind::DatabaseOptions(_) => "list of options",
@@ -352,6 +366,7 @@ impl Object {
             K::Schema => ElementKind::Schema,
             K::ChangeStream(_) => ElementKind::ChangeStream,
             K::Function(_) => ElementKind::Function,
+            K::Graph(_) => ElementKind::Graph,
             K::VectorIndex(_) => ElementKind::VectorIndex,
             K::LocalityGroup(_) => ElementKind::LocalityGroup,
             K::Enum(_) | K::Role(_) | K::Bundle(_) | K::DroppedStream | K::DatabaseOptions(_) => {
@@ -371,6 +386,7 @@ impl Object {
             | K::ChangeStream(_)
             | K::Function(_)
             | K::Enum(_)
+            | K::Graph(_)
             | K::VectorIndex(_) => Some(Namespace::Main),
             K::Role(_) => Some(Namespace::Roles),
             K::LocalityGroup(_) => Some(Namespace::LocalityGroups),
@@ -391,6 +407,7 @@ impl Object {
             | K::ChangeStream(_)
             | K::Function(_)
             | K::Enum(_)
+            | K::Graph(_)
             | K::VectorIndex(_) => false,
         }
     }

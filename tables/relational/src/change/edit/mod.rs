@@ -126,6 +126,8 @@ impl Change {
                     is_new(column)
                 }
                 Change::CreateTable(table) => table.columns.iter().any(is_new),
+                Change::CreateGraph { .. }
+                | Change::DropObject { what: crate::catalog::ElementKind::Graph, .. } => true,
                 _ => false,
             }
     }

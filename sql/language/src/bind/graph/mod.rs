@@ -1,0 +1,3 @@
+//! Binds property graphs.
+
+mod definition;

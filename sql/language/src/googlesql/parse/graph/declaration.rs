@@ -1,0 +1,152 @@
+//! `CREATE PROPERTY GRAPH`.
+//!
+//! ```text
+//! CREATE PROPERTY GRAPH g
+//!   NODE TABLES (towns AS town KEY (id) LABEL place PROPERTIES (name, people / area AS density))
+//!   EDGE TABLES (roads SOURCE KEY (a) REFERENCES town DESTINATION KEY (b) REFERENCES town (id))
+//! ```
+
+use crate::googlesql::parse::ddl::{eat, eat_all};
+use crate::googlesql::parse::expression::of_property;
+use crate::googlesql::parse::spelling::is;
+use crate::googlesql::parse::{expected, from_parser, unsupported};
+use crate::syntax::Ast;
+use crate::syntax::dml::Name;
+use sqlparser::parser::Parser;
+use sqlparser::tokenizer::Token;
+use tables::internal::{Change, ElementTable, End, Graph, Label, Property};
+use tables::{Error, Result};
+
+/// Parses what follows `CREATE PROPERTY GRAPH`.
+pub(in crate::googlesql::parse) fn create(
+    parser: &mut Parser<'_>,
+    or_replace: bool,
+) -> Result<Ast> {
+    let if_not_exists = eat_all(parser, "IF NOT EXISTS");
+    if or_replace && if_not_exists {
+        return Err(Error::syntax("a graph cannot have both OR REPLACE and IF NOT EXISTS"));
+    }
+    let name = Name::parse(parser)?.text;
+    refuse_options(parser)?;
+    expect(parser, "NODE TABLES")?;
+    let mut elements = list(parser, |parser| element(parser, false))?;
+    if eat_all(parser, "EDGE TABLES") {
+        elements.extend(list(parser, |parser| element(parser, true))?);
+    }
+    refuse_options(parser)?;
+    Ok(Change::CreateGraph { name, or_replace, if_not_exists, graph: Graph { elements } }.into())
+}
+
+fn element(parser: &mut Parser<'_>, is_edge: bool) -> Result<ElementTable> {
+    let table = Name::parse(parser)?.text;
+    let alias = if eat(parser, "AS") { word(parser)? } else { last_part(&table) };
+    let key = if eat(parser, "KEY") { columns(parser)? } else { Vec::new() };
+    let ends = if is_edge {
+        Some([end(parser, "SOURCE KEY")?, end(parser, "DESTINATION KEY")?])
+    } else {
+        None
+    };
+    let mut labels = Vec::new();
+    loop {
+        let name = if eat(parser, "LABEL") {
+            word(parser)?
+        } else if eat_all(parser, "DEFAULT LABEL") {
+            alias.clone()
+        } else {
+            break;
+        };
+        labels.push(label(parser, name)?);
+    }
+    if labels.is_empty() {
+        labels.push(label(parser, alias.clone())?);
+    }
+    if is(&parser.peek_token_ref().token, "DYNAMIC") {
+        let what = parser.peek_nth_token_ref(1).token.to_string().to_uppercase();
+        return Err(unsupported(parser, &format!("DYNAMIC {what}")));
+    }
+    refuse_options(parser)?;
+    Ok(ElementTable { alias, table, key, labels, ends })
+}
+
+fn end(parser: &mut Parser<'_>, words: &str) -> Result<End> {
+    expect(parser, words)?;
+    let own = columns(parser)?;
+    expect(parser, "REFERENCES")?;
+    let node = last_part(&Name::parse(parser)?.text);
+    let has_columns = parser.peek_token_ref().token == Token::LParen;
+    let referenced = if has_columns { columns(parser)? } else { Vec::new() };
+    Ok(End { columns: own, node, referenced })
+}
+
+/// Parses the properties of a label. Without a clause, they are all columns.
+fn label(parser: &mut Parser<'_>, name: String) -> Result<Label> {
+    refuse_options(parser)?;
+    let mut label = Label { name, properties: Vec::new(), all_except: None };
+    if eat_all(parser, "NO PROPERTIES") {
+        return Ok(label);
+    }
+    if !eat(parser, "PROPERTIES") {
+        label.all_except = Some(Vec::new());
+    } else if eat_all(parser, "ARE ALL COLUMNS") || eat_all(parser, "ALL COLUMNS") {
+        label.all_except = Some(if eat(parser, "EXCEPT") { columns(parser)? } else { Vec::new() });
+    } else {
+        label.properties = list(parser, property)?;
+    }
+    Ok(label)
+}
+
+fn property(parser: &mut Parser<'_>) -> Result<Property> {
+    let (value, column) = of_property(parser)?;
+    let name = match column {
+        _ if eat(parser, "AS") => word(parser)?,
+        Some(column) => column,
+        None => return Err(expected(parser, "AS and the name of the property")),
+    };
+    refuse_options(parser)?;
+    Ok(Property { name, value })
+}
+
+/// Parses a list in parentheses. It has at least one item, and may end with a comma.
+fn list<T>(parser: &mut Parser<'_>, item: impl Fn(&mut Parser<'_>) -> Result<T>) -> Result<Vec<T>> {
+    parser.expect_token(&Token::LParen).map_err(from_parser)?;
+    let mut all = Vec::new();
+    loop {
+        all.push(item(parser)?);
+        let has_comma = parser.consume_token(&Token::Comma);
+        if parser.consume_token(&Token::RParen) {
+            return Ok(all);
+        }
+        if !has_comma {
+            return Err(expected(parser, "`,` or `)`"));
+        }
+    }
+}
+
+fn columns(parser: &mut Parser<'_>) -> Result<Vec<String>> {
+    list(parser, word)
+}
+
+fn word(parser: &mut Parser<'_>) -> Result<String> {
+    match parser.peek_token().token {
+        Token::Word(word) if !word.value.is_empty() => {
+            parser.advance_token();
+            Ok(word.value)
+        }
+        _ => Err(expected(parser, "a name")),
+    }
+}
+
+fn last_part(name: &str) -> String {
+    name.rsplit('.').next().unwrap_or(name).to_owned()
+}
+
+fn expect(parser: &mut Parser<'_>, words: &str) -> Result<()> {
+    if eat_all(parser, words) { Ok(()) } else { Err(expected(parser, words)) }
+}
+
+fn refuse_options(parser: &Parser<'_>) -> Result<()> {
+    if is(&parser.peek_token_ref().token, "OPTIONS") {
+        return Err(unsupported(parser, "OPTIONS in a property graph"));
+    }
+    Ok(())
+}

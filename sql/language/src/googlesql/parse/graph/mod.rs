@@ -1,0 +1,3 @@
+//! Property graphs: their declaration.
+
+pub(super) mod declaration;
