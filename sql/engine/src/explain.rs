@@ -5,7 +5,7 @@ use crate::plan::node::{Access, AccessPath, Code, Hashed, Node, Operator, Scan};
 use crate::run::spans::range_of;
 use crate::run::stack::with_room;
 use crate::run::{Figures, Run};
-use crate::tree::{Col, JoinKind, SortKey, Window};
+use crate::tree::{Col, JoinKind, Keep, SortKey, Window};
 use futures::FutureExt;
 use proto::keys::Span;
 use proto::request::LockMode;
@@ -151,7 +151,12 @@ impl Printer<'_> {
                 ("Limit", limit.iter().map(|code| self.code(code)).chain(offset).collect())
             }
             Operator::Recursion(recursion) => {
-                ("Recursion", Vec::from_iter(recursion.is_distinct.then(|| "distinct".to_owned())))
+                let rule = match recursion.keep {
+                    Keep::All => None,
+                    Keep::Distinct => Some("distinct"),
+                    Keep::Nearest { .. } => Some("nearest"),
+                };
+                ("Recursion", Vec::from_iter(rule.map(str::to_owned)))
             }
             Operator::Union(_) => ("Union", vec![]),
         }

@@ -50,6 +50,8 @@ proto::faults! {
         SPAN_UNLOCKED "span-unlocked" "O21",
         /// Reads by key take only shared locks (breaks O22 and O23).
         KEYS_SHARED "keys-shared" "O22",
+        /// A search for the nearest rows ignores the first field of their key.
+        WRONG_KEEP "wrong-keep" "",
         /// A join on disk misses the equal keys behind the end of a chunk.
         SPILL_DROPS_TIES "spill-drops-ties" "Q9",
     }

@@ -470,14 +470,10 @@ impl Planner {
         self.filter(union, &above)
     }
 
-    /// Plans `WITH RECURSIVE`. No condition enters it, because a dropped row can lead to a wanted one.
+    /// Plans a recursion. No condition enters it, because a dropped row can lead to a wanted one.
     fn recursion(&mut self, recursion: &Recursion<Rel>) -> Result<Arc<Node>> {
-        let Recursion {
-            row,
-            previous,
-            is_distinct,
-            inputs: [(ref start, first), (ref step, next)],
-        } = *recursion;
+        let Recursion { row, previous, keep, inputs: [(ref start, first), (ref step, next)] } =
+            *recursion;
         let start = self.plan(start, Vec::new(), Goal::ALL)?;
         let was_repeated = std::mem::replace(&mut self.is_repeated, true);
         let enclosing = self.previous_round.replace(previous);
@@ -485,7 +481,7 @@ impl Planner {
         (self.is_repeated, self.previous_round) = (was_repeated, enclosing);
         let inputs = [(start, first), (step?, next)];
         let estimate = Estimate::of_union(inputs.iter().map(|(input, _)| input.estimate));
-        let operator = Operator::Recursion(Recursion { row, previous, inputs, is_distinct });
+        let operator = Operator::Recursion(Recursion { row, previous, inputs, keep });
         Ok(self.node(operator, vec![row], Sorted::default(), estimate))
     }
 

@@ -18,6 +18,7 @@ use proto::Key;
 use proto::keys::Span;
 use proto::plant::has_fault;
 use scalar::Datum;
+use std::sync::Arc;
 use tables::Result;
 
 /// The most rows that are read, or handed out, for one batch of runs. Beyond that each run reads
@@ -76,9 +77,27 @@ impl Run {
         Ok(values.rows().map(outer_values).collect())
     }
 
-    /// Reads the leading scan of a plan for several runs. Returns the rows of each run, or nothing
+    /// Reads the leading scans of a plan for several runs. Returns the rows of each run, or nothing
     /// if the runs must read for themselves.
     pub(super) async fn prefetch(
+        &self,
+        plan: &Node,
+        outers: &Outers,
+        demand: Option<usize>,
+    ) -> Result<Vec<Share>> {
+        // Under a limit, a run may never reach the later inputs of a union.
+        let Some(inputs) = leading_union(plan).filter(|_| demand.is_none()) else {
+            return self.prefetch_scan(plan, outers, demand).await;
+        };
+        let mut all = vec![Share::default(); outers.len()];
+        for (input, _) in inputs {
+            let mut shares = Box::pin(self.prefetch_scan(input, outers, None)).await?.into_iter();
+            all.iter_mut().for_each(|share| share.branches.push(shares.next()));
+        }
+        Ok(all)
+    }
+
+    async fn prefetch_scan(
         &self,
         plan: &Node,
         outers: &Outers,
@@ -116,6 +135,17 @@ impl Run {
             }
         }
         Ok(shares(&rows, cursor.keys.unwrap_or_default(), &each, node, scan).unwrap_or_default())
+    }
+}
+
+/// The inputs of the union that every run of a plan reads first.
+fn leading_union(node: &Node) -> Option<&[(Arc<Node>, Vec<usize>)]> {
+    match &node.operator {
+        Operator::Union(inputs) => Some(inputs),
+        Operator::Filter { input, .. }
+        | Operator::Map { input, .. }
+        | Operator::LookupJoin { left: input, .. } => leading_union(input),
+        _ => None,
     }
 }
 

@@ -276,7 +276,7 @@ impl Run {
                 self.limit(input, [offset, limit], outer, start)
             }
             Operator::Recursion(recursion) => self.recursion(recursion, outer),
-            Operator::Union(inputs) => self.union(inputs, outer, start.demand),
+            Operator::Union(inputs) => self.union(inputs, outer, start),
         }
     }
 
@@ -448,10 +448,11 @@ impl Run {
         &'r self,
         inputs: &'r [(Arc<Node>, Vec<usize>)],
         outer: &'r Outer,
-        demand: Option<usize>,
+        Start { demand, prefetched }: Start,
     ) -> Batches<'r> {
+        let mut shares = prefetched.map(|share| share.branches).unwrap_or_default().into_iter();
         Box::pin(stream::iter(inputs).flat_map(move |(input, slots)| {
-            let start = Start { demand, prefetched: None };
+            let start = Start { demand, prefetched: shares.next().flatten() };
             self.open(input, outer, start).map_ok(|batch| batch.project(slots))
         }))
     }

@@ -54,6 +54,8 @@ pub(super) struct Share {
     pub tables: Option<Arc<SharedTables>>,
     /// What servers may fold in the spans.
     pub folding: Option<Arc<Folding>>,
+    /// If the stream begins with a union, the share of each input that has one.
+    pub branches: Vec<Option<Share>>,
 }
 
 /// What a task computes from its share, with the size of each result in bytes.
@@ -202,6 +204,7 @@ impl Run {
             self.host.split_points(&hull, PARTS_PER_WORKER * self.host.workers()).await?;
 
         let share = |spans| Share {
+            branches: Vec::new(),
             rows: rows.take(),
             spans,
             tables: Some(tables.clone()),

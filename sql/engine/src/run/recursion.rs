@@ -1,13 +1,15 @@
-//! Runs `WITH RECURSIVE`. Rows leave as they are found, so a `LIMIT` ends an endless query.
+//! Runs a recursion, round by round. Rows leave as they are found, so a `LIMIT` ends an endless query.
 
 use super::hash::ENTRY_BYTES;
 use super::members::KeySet;
 use super::{Batches, Outer, Run, Start};
 use crate::plan::node::Node;
-use crate::tree::Recursion;
+use crate::plants;
+use crate::tree::{Keep, Recursion};
 use async_stream::try_stream;
 use foldhash::fast::FixedState;
 use futures::TryStreamExt;
+use proto::plant::has_fault;
 use scalar::Datum;
 use scalar::order::write_key;
 use std::sync::Arc;
@@ -27,8 +29,9 @@ impl Run {
     ) -> Batches<'r> {
         let rounds = if self.plan.tables().is_empty() { ROUNDS_MAX } else { READING_ROUNDS_MAX };
         Box::pin(try_stream! {
-            let mut seen = KeySet::with_hasher(FixedState::with_seed(self.hash_seed()));
-            let (mut seen_bytes, mut previous_bytes, mut rows) = (0, 0, 0);
+            let keys = KeySet::with_hasher(FixedState::with_seed(self.hash_seed()));
+            let mut seen = Seen { keys, sightings: Vec::new(), bytes: 0 };
+            let (mut previous_bytes, mut rows) = (0, 0);
             let (mut memory, mut found) = (self.reservation(), Vec::new());
             for round in 0..=rounds + 1 {
                 let previous = Datum::Array(std::mem::take(&mut found).into());
@@ -37,13 +40,13 @@ impl Run {
                 let (mut batches, mut bytes) = (self.open(input, &outer, Start::default()), 0);
                 while let Some(batch) = batches.try_next().await? {
                     let mut batch = batch.project(&[input.slot(*row)?]);
-                    if recursion.is_distinct {
-                        let new = Vec::from_iter(batch.rows().map(|row| remember(&mut seen, &row[0])));
-                        batch.retain(|index| new[index].is_some());
-                        seen_bytes += new.into_iter().flatten().sum::<usize>();
+                    if recursion.keep != Keep::All {
+                        let kept = batch.rows().map(|row| seen.keeps(recursion.keep, &row[0], round));
+                        let kept = Vec::from_iter(kept);
+                        batch.retain(|index| kept[index]);
                     }
                     (bytes, rows) = (bytes + batch.size(), rows + batch.len());
-                    memory.set(seen_bytes + previous_bytes + bytes)?;
+                    memory.set(seen.bytes + previous_bytes + bytes)?;
                     if rows > ROWS_MAX {
                         Err(endless(ROWS_MAX, "rows"))?;
                     }
@@ -60,12 +63,35 @@ impl Run {
     }
 }
 
-/// Returns the memory that a row adds to the set, if it is new.
-fn remember(seen: &mut KeySet, row: &Datum) -> Option<usize> {
-    let mut key = Vec::new();
-    row.parts().unwrap_or_default().iter().for_each(|value| write_key(&mut key, value));
-    let bytes = key.len() + ENTRY_BYTES;
-    seen.insert(key.into()).then_some(bytes)
+/// The keys that the rows of all rounds so far have had.
+struct Seen {
+    keys: KeySet,
+    /// For each key, its first round and the number of its rows.
+    sightings: Vec<(usize, i64)>,
+    bytes: usize,
+}
+
+impl Seen {
+    /// Counts a row, and returns whether the rule keeps it.
+    fn keeps(&mut self, keep: Keep, row: &Datum, round: usize) -> bool {
+        let (quota, fields) = match (keep, row.parts().unwrap_or_default()) {
+            (Keep::Nearest { key }, [quota, rest @ ..]) => {
+                (quota.int().ok(), &rest[usize::from(has_fault(plants::WRONG_KEEP))..key])
+            }
+            (_, all) => (Some(1), all),
+        };
+        let mut key = Vec::new();
+        fields.iter().for_each(|value| write_key(&mut key, value));
+        let bytes = key.len() + ENTRY_BYTES + size_of::<(usize, i64)>();
+        let (index, is_new) = self.keys.insert_full(key.into());
+        if is_new {
+            self.bytes += bytes;
+            self.sightings.push((round, 0));
+        }
+        let (first_round, rows) = &mut self.sightings[index];
+        *rows += 1;
+        quota.map_or(round == *first_round, |quota| *rows <= quota)
+    }
 }
 
 fn endless(limit: usize, unit: &str) -> Error {

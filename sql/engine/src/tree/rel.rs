@@ -40,7 +40,7 @@ pub enum Rel {
     Order { input: Box<Rel>, keys: Vec<SortKey>, offset: Option<Expr>, limit: Option<Expr> },
     /// The rows of all inputs. Each input names its counterparts of the columns.
     Union { columns: Vec<Col>, inputs: Vec<(Rel, Vec<Col>)> },
-    /// The rows of `WITH RECURSIVE`.
+    /// The rows of `WITH RECURSIVE`, or the paths of a quantified graph pattern.
     Recursion(Box<Recursion<Rel>>),
 }
 
@@ -53,8 +53,23 @@ pub struct Recursion<Input> {
     pub previous: Col,
     /// The start and the step, each with its counterpart of `row`.
     pub inputs: [(Input, Col); 2],
-    /// Whether a row is dropped if an equal one was found before.
-    pub is_distinct: bool,
+    /// Which of the rows go to the result, and to the next round.
+    pub keep: Keep,
+}
+
+/// Which rows a [`Recursion`] keeps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Keep {
+    /// All.
+    All,
+    /// Those that equal no earlier row.
+    Distinct,
+    /// The first rows with each key. The first field of a row says how many. If it is NULL, they
+    /// are all those of the first round that has the key.
+    Nearest {
+        /// The number of fields after the first that form the key.
+        key: usize,
+    },
 }
 
 /// One use of a table.

@@ -2,7 +2,7 @@
 
 use super::{Rows, WithQuery, uses_in};
 use crate::bind::{Binder, Output, Relation, refuse_if};
-use engine::tree::{Col, Expr, Recursion, Rel};
+use engine::tree::{Col, Expr, Keep, Recursion, Rel};
 use scalar::Type;
 use sqlparser::ast::{self, SetExpr, SetOperator, SetQuantifier};
 use std::rc::Rc;
@@ -41,7 +41,8 @@ impl Binder<'_> {
         self.with_queries.pop();
         let step = self.like_start(step?, &outputs, name)?;
         let inputs = [start, self.rows_as_structs(step).0];
-        let rel = Rel::Recursion(Box::new(Recursion { row, previous, inputs, is_distinct }));
+        let keep = if is_distinct { Keep::Distinct } else { Keep::All };
+        let rel = Rel::Recursion(Box::new(Recursion { row, previous, inputs, keep }));
         Ok(self.fields(rel, &Expr::column(row, row_type), &outputs, is_value))
     }
 
