@@ -364,9 +364,12 @@ async fn print_result(
 ) -> Result<Option<Printed>, ShellError> {
     let began = Instant::now();
     let settings = &view.settings;
-    let is_query = ["SELECT", "WITH", "INSERT", "UPDATE", "DELETE", "TRUNCATE", "PARTITIONED", "("]
-        .iter()
-        .any(|word| sql.get(..word.len()).is_some_and(|start| start.eq_ignore_ascii_case(word)));
+    let is_query =
+        ["SELECT", "WITH", "GRAPH", "INSERT", "UPDATE", "DELETE", "TRUNCATE", "PARTITIONED", "("]
+            .iter()
+            .any(|word| {
+                sql.get(..word.len()).is_some_and(|start| start.eq_ignore_ascii_case(word))
+            });
     let progress = (is_query && io::stderr().is_terminal() && io::stdout().is_terminal())
         .then(|| QueryProgress::start(session.database().clone()));
     let parsed =

@@ -23,7 +23,7 @@ pub async fn confirm(sql: &str, database: &Database, is_typed: bool) -> Result<(
             kind == PartKind::Word && words.iter().any(|of| text.eq_ignore_ascii_case(of))
         })
     };
-    if !has_word(&["SELECT", "UPDATE", "DELETE"]) {
+    if !has_word(&["SELECT", "GRAPH", "UPDATE", "DELETE"]) {
         return Ok(());
     }
     // A statement that cannot be parsed reports its own error.

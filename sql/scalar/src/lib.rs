@@ -13,6 +13,7 @@
 //! - A [`Declaration`](declarations::Declaration) says which name and types lead to which body.
 //!   It also has the help of the function, and says whether Cloud Spanner has it.
 //! - [`postgres`] has the texts, casts and functions of PostgreSQL's dialect.
+//! - [`graph`] has the types of nodes, edges and paths.
 //! - [`order`] compares values, and writes the byte keys for sorting, grouping and hashing.
 //!
 //! ```
@@ -36,6 +37,7 @@ mod datum;
 pub mod declarations;
 mod function;
 pub mod functions;
+pub mod graph;
 pub mod order;
 pub mod postgres;
 mod types;

@@ -1,5 +1,6 @@
 //! The types of expressions.
 
+use crate::graph::GraphType;
 use std::fmt;
 use std::sync::Arc;
 use tables::Element;
@@ -26,6 +27,8 @@ pub enum Type {
     Postgres(Declared),
     Array(Arc<Type>),
     Struct(Arc<[Field]>),
+    /// A node, an edge or a path of a property graph.
+    Graph(Arc<GraphType>),
 }
 
 /// A field of a STRUCT.
@@ -61,7 +64,25 @@ impl Type {
 
     /// Whether GoogleSQL sorts and groups values of this type.
     pub fn has_order(&self) -> bool {
-        !matches!(self, Type::Json | Type::Array(_) | Type::Struct(_))
+        !matches!(self, Type::Json | Type::Array(_) | Type::Struct(_) | Type::Graph(_))
+    }
+
+    /// Whether GoogleSQL finds equal values of this type.
+    pub fn has_equality(&self) -> bool {
+        self.has_order() || self.graph().is_some()
+    }
+
+    /// The type of a node, an edge or a path, if this is one.
+    pub fn graph(&self) -> Option<&GraphType> {
+        if let Type::Graph(of) = self { Some(of) } else { None }
+    }
+
+    /// Whether the type, or that of a part at any depth, belongs to a property graph.
+    pub fn holds_graph(&self) -> bool {
+        match self.element().unwrap_or(self) {
+            Type::Struct(fields) => fields.iter().any(|field| field.of.holds_graph()),
+            other => other.graph().is_some(),
+        }
     }
 
     /// The type of a column, or of a declared parameter. `fields` are those of its STRUCTs.
@@ -118,7 +139,7 @@ impl Type {
     pub fn base(&self) -> Option<BaseType> {
         match self {
             Type::Postgres(declared) => Some(declared.base),
-            Type::Array(_) | Type::Struct(_) => None,
+            Type::Array(_) | Type::Struct(_) | Type::Graph(_) => None,
             other => Some(Declared::of_stored(other.stored()).base),
         }
     }
@@ -171,7 +192,7 @@ impl Type {
             Type::Array(element) => {
                 tables::Type::Array(element.stored().as_element().unwrap_or(Element::String(None)))
             }
-            Type::Struct(_) => tables::Type::Struct,
+            Type::Struct(_) | Type::Graph(_) => tables::Type::Struct,
         }
     }
 
@@ -227,6 +248,7 @@ impl fmt::Display for Type {
         match self {
             Type::Array(element) => write!(f, "ARRAY<{element}>"),
             Type::Postgres(declared) => declared.fmt(f),
+            Type::Graph(of) => of.fmt(f),
             other => f.write_str(&tables::kind_name(&other.stored())),
         }
     }

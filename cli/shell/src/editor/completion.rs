@@ -20,13 +20,15 @@ const QUOTES: [char; 2] = ['`', '"'];
 pub struct Names {
     /// The tables with their columns. Views have no columns here.
     pub tables: Vec<(String, Vec<String>)>,
+    /// The property graphs, and the labels and the properties of all of them.
+    pub graphs: [BTreeSet<String>; 3],
     /// The databases in the universe.
     pub databases: Vec<String>,
     pub dialect: Dialect,
 }
 
 impl Names {
-    /// Replaces the tables with those in `catalog`.
+    /// Replaces the tables and graphs with those in `catalog`.
     pub fn set_tables(&mut self, catalog: &Catalog) {
         let columns = |table: &sql::catalog::Table| {
             table.columns().iter().map(|column| column.name.clone()).collect()
@@ -34,6 +36,15 @@ impl Names {
         let tables = catalog.tables().map(|table| (table.name().to_owned(), columns(table)));
         let views = catalog.objects.iter().filter(|object| object.view().is_some());
         self.tables = tables.chain(views.map(|view| (view.name.clone(), Vec::new()))).collect();
+        let [mut graphs, mut labels, mut properties] = <[BTreeSet<String>; 3]>::default();
+        for (object, graph) in catalog.objects.iter().filter_map(|of| Some((of, of.graph()?))) {
+            graphs.insert(object.name.clone());
+            for label in graph.elements.iter().flat_map(|table| &table.labels) {
+                labels.insert(label.name.clone());
+                properties.extend(label.properties.iter().map(|property| property.name.clone()));
+            }
+        }
+        self.graphs = [graphs, labels, properties];
     }
 
     /// Whether a table or a column has this name.
@@ -130,10 +141,13 @@ fn in_statement(
     }
     if text.ends_with('.') {
         let columns = previous(2).and_then(|owner| columns_of(names, line, owner));
-        return Ok((
-            start,
-            names.matching(word, columns.into_iter().flatten().map(String::as_str)),
-        ));
+        let [graphs, _, properties] = &names.graphs;
+        let names_graph = |graph: &String| {
+            found.iter().any(|part| probe[part.range.clone()].eq_ignore_ascii_case(graph))
+        };
+        let has_properties = columns.is_none() && graphs.iter().any(names_graph);
+        let all = columns.into_iter().flatten().chain(properties.iter().filter(|_| has_properties));
+        return Ok((start, names.matching(word, all.map(String::as_str))));
     }
     let tokens = help::tokens(text, names.dialect);
     let expected = (tokens.len() <= TOKENS_MAX).then(|| grammar.after(&tokens));
@@ -159,6 +173,10 @@ fn words(names: &Names, symbols: &BTreeSet<Symbol>, word: &str, line: &str) -> V
     // The name of a table can precede that of its column.
     if has_table && !has_column || has_column && !word.is_empty() {
         found.extend(names.matching(word, tables(names)));
+    }
+    for (symbol, all) in [Symbol::Graph, Symbol::Label].iter().zip(&names.graphs) {
+        let expected = all.iter().filter(|_| symbols.contains(symbol));
+        found.extend(names.matching(word, expected.map(String::as_str)));
     }
     if word.is_empty() && !found.is_empty() {
         return found;
@@ -239,7 +257,18 @@ mod tests {
             ("Customers".to_owned(), columns(&["id", "name", "note"])),
             ("orders".to_owned(), columns(&["id", "total", "zip"])),
         ];
-        Names { tables, databases: vec!["main".into(), "shop".into()], dialect }
+        let graphs = ["sales", "Buyer", "spent"].map(|name| [name.to_owned()].into());
+        Names { tables, graphs, databases: vec!["main".into(), "shop".into()], dialect }
+    }
+
+    #[test]
+    fn a_graph_query_offers_its_names_and_statements() {
+        assert_eq!(completed("GRAPH |"), ["sales"]);
+        assert_eq!(completed("SELECT * FROM GRAPH_TABLE(sal|"), ["sales"]);
+        assert_eq!(completed("GRAPH sales MATCH ANY SHO|"), ["SHORTEST"]);
+        assert_eq!(completed("GRAPH sales MATCH (a)-[e]->{1,2}(b:|"), ["Buyer"]);
+        assert_eq!(completed("GRAPH sales MATCH (a {id: 1})<-(b) RETU|"), ["RETURN"]);
+        assert_eq!(completed("GRAPH sales MATCH (a) RETURN a.|"), ["spent"]);
     }
 
     /// Returns the completions for a line in which `|` marks the cursor.

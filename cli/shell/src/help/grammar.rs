@@ -3,8 +3,9 @@
 //! | notation | meaning |
 //! |---|---|
 //! | `WORD`, `(`, `'text'` | a keyword, a sign, any string |
+//! | `"["` | a sign that the notation itself uses |
 //! | `word:` at the start of a rule | defines `word`; other rules are statements |
-//! | `table`, `column`, `function`, `number`, `operator`, `value` | one of these; other undefined words are names |
+//! | `table`, `column`, `graph`, `label`, `function`, `number`, `operator`, `value` | one of these; other undefined words are names |
 //! | `[a \| b]`, `{ a \| b }` | at most one, exactly one |
 //! | `a …`, `a, …` | repeats the items before it |
 //! | `INSERT …` | a statement with this first word |
@@ -26,6 +27,8 @@ pub enum Symbol {
     Sign(&'static str),
     Table,
     Column,
+    Graph,
+    Label,
     Function,
     Name,
     File,
@@ -56,6 +59,7 @@ impl Symbol {
             (S::Keyword(word), Token::Word { text, .. }) => word.eq_ignore_ascii_case(text),
             (S::Sign(own), Token::Sign(sign)) => own == sign,
             (S::Operator, Token::Sign(sign)) => OPERATOR_SIGNS.contains(sign),
+            (S::Graph | S::Label, token) => S::Name.accepts(token),
             (S::Table | S::Column | S::Name, Token::Word { is_reserved, .. }) => !is_reserved,
             (S::Value, token) => !matches!(token, Token::Sign(_)),
             (S::Table | S::Column | S::Name | S::Function, Token::Name)
@@ -203,6 +207,8 @@ impl Grammar {
         let symbol = match word {
             "table" => Symbol::Table,
             "column" | "table.column" => Symbol::Column,
+            "graph" => Symbol::Graph,
+            "label" => Symbol::Label,
             "function" => Symbol::Function,
             "operator" => Symbol::Operator,
             "value" => Symbol::Value,
@@ -214,7 +220,7 @@ impl Grammar {
                 self.keywords.insert(word);
                 Symbol::Keyword(word)
             }
-            sign => Symbol::Sign(sign),
+            sign => Symbol::Sign(sign.trim_matches('"')),
         };
         let end = self.step(from, Edge::Accept(symbol));
         if symbol == Symbol::Operator {
@@ -283,7 +289,7 @@ fn words(mut rule: &'static str) -> Vec<&'static str> {
     let mut words = Vec::new();
     while let Some(first) = rule.chars().next() {
         let length = match first {
-            '\'' => rule[1..].find('\'').map_or(rule.len(), |end| end + 2),
+            '\'' | '"' => rule[1..].find(first).map_or(rule.len(), |end| end + 2),
             _ if is_letter(first) => rule.find(|sign| !is_letter(sign)).unwrap_or(rule.len()),
             _ if rule.starts_with("|>") => 2,
             _ => first.len_utf8(),

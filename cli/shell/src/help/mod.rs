@@ -69,7 +69,7 @@ pub fn tokens(text: &str, dialect: Dialect) -> Vec<Token<'_>> {
         };
         // The number of earlier tokens to merge with this one, and the merged token.
         let (joined, token) = match (&tokens[..], token) {
-            (_, Token::Sign("}")) => {
+            (_, Token::Sign("}")) if is_in_hint => {
                 is_in_hint = false;
                 continue;
             }

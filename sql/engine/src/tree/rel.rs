@@ -299,6 +299,35 @@ impl Rel {
         self.each(&mut |rel| rel.exprs().into_iter().for_each(&mut *visit));
     }
 
+    /// Like [`each_expr`](Self::each_expr), for a visitor that changes them.
+    pub fn each_expr_mut(&mut self, visit: &mut dyn FnMut(&mut Expr)) {
+        let (inputs, exprs): (Vec<&mut Rel>, Vec<&mut Expr>) = match self {
+            Rel::Scan(_) | Rel::Given { .. } | Rel::System { .. } | Rel::File { .. } => return,
+            Rel::Values { rows, .. } => (vec![], rows.iter_mut().flatten().collect()),
+            Rel::Unnest { array, .. } => (vec![], vec![array]),
+            Rel::Filter { input, conditions } => (vec![input], conditions.iter_mut().collect()),
+            Rel::Map { input, columns } => {
+                (vec![input], columns.iter_mut().map(|(_, expr)| expr).collect())
+            }
+            Rel::Join(join) => {
+                (vec![&mut join.left, &mut join.right], join.on.iter_mut().collect())
+            }
+            Rel::Aggregate { input, calls, .. } => {
+                (vec![input], calls.iter_mut().flat_map(|(_, call)| &mut call.arguments).collect())
+            }
+            Rel::Window { input, .. } => (vec![input], vec![]),
+            Rel::Order { input, offset, limit, .. } => {
+                (vec![input], offset.iter_mut().chain(limit).collect())
+            }
+            Rel::Union { inputs, .. } => {
+                (inputs.iter_mut().map(|(input, _)| input).collect(), vec![])
+            }
+            Rel::Recursion(of) => (of.inputs.iter_mut().map(|(input, _)| input).collect(), vec![]),
+        };
+        exprs.into_iter().for_each(&mut *visit);
+        inputs.into_iter().for_each(|input| input.each_expr_mut(visit));
+    }
+
     /// The columns that this node creates.
     fn own_columns(&self) -> Vec<Col> {
         match self {

@@ -2,10 +2,11 @@
 
 use super::parts::{by_fields, construct, field};
 use super::scope::{Level, Locals, Named};
-use super::{Binder, Form, Operand, Output, Relation, TYPE_PARTS_MAX, is_same, refusal};
+use super::{Binder, Form, Operand, Output, Relation, TYPE_PARTS_MAX, graph, is_same, refusal};
 use crate::googlesql::parse::hints;
 use crate::googlesql::parse::position;
 use engine::tree::{Col, Expr, ExprKind, JoinKind, Rel};
+use scalar::graph::Kind;
 use scalar::order::Comparison;
 use scalar::{Field, Type};
 use sqlparser::ast::{self, AccessExpr, Ident, SelectItem, SelectItemQualifiedWildcardKind};
@@ -52,7 +53,8 @@ impl Binder<'_> {
         let table = column.map_or("", |named| &named.table);
         let text =
             name.map_or_else(|| hints::unmarked(&expr.to_string()), |name| name.value.clone());
-        let has_tokens = column.is_some_and(|named| named.has_tokens);
+        let has_tokens = column.is_some_and(|named| named.has_tokens)
+            || value.expr.as_column().is_some_and(|column| self.tokens_of(column).is_some());
         Ok(Named { is_named: name.is_some(), proto, has_tokens, ..Named::new(table, &text, value) })
     }
 
@@ -239,8 +241,11 @@ pub(crate) fn unnested(expr: &ast::Expr) -> Option<&ast::Expr> {
     }
 }
 
-/// The fields of a STRUCT, as items.
+/// The fields of a STRUCT, or the properties of a node or an edge, as items.
 pub(crate) fn fields_of(value: &Operand) -> Result<Vec<Named>> {
+    if let Some(of) = value.expr.data_type.graph().filter(|of| of.kind != Kind::Path) {
+        return Ok(graph::properties(value, of));
+    }
     let Type::Struct(fields) = &value.expr.data_type else {
         return Err(Error::type_error(format!(
             "a value of type {} has no fields",

@@ -33,7 +33,7 @@ mod files;
 mod frame;
 pub(crate) mod from;
 mod functions;
-mod graph;
+pub(crate) mod graph;
 mod grouping_sets;
 mod indexes;
 pub(crate) mod items;
@@ -64,6 +64,7 @@ pub use change::{Given, Receiver, Target, changed_rows, inserted, over_rows, pro
 pub use dialect::deparsed;
 pub(crate) use encoded::plain;
 pub use files::Files;
+pub use graph::Element;
 pub use items::implicit_name;
 pub use operand::{Form, Operand};
 pub use parameters::{Declared, Parameters, Params, parameter_name, parameter_uses};
@@ -212,6 +213,7 @@ pub(crate) struct Binder<'b> {
     pub(crate) pinned: Vec<String>,
     /// The expressions of indexes over the scans so far, each with the column that has its values.
     indexed_values: Vec<(Expr, Expr)>,
+    graphs: graph::Graphs<'b>,
     /// See [`proto_names`].
     proto_names: std::cell::RefCell<Vec<String>>,
 }
@@ -351,6 +353,7 @@ impl<'b> Binder<'b> {
             encoded: BTreeMap::new(),
             pinned: Vec::new(),
             indexed_values: Vec::new(),
+            graphs: Default::default(),
             proto_names: Default::default(),
         };
         binder.lock = binder.least_lock();
@@ -364,6 +367,7 @@ impl<'b> Binder<'b> {
     }
 
     pub(crate) fn finish(self, Relation { mut rel, outputs, .. }: Relation) -> Bound {
+        self.drop_unread_properties(&mut rel);
         let mut precisions = BTreeMap::new();
         digits::collect(&rel, &mut precisions);
         precision::cut_parameters(&mut rel, &self.micros);

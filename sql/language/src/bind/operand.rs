@@ -1,7 +1,9 @@
 //! Operands: bound expressions that their context may still convert to another type (B4).
 
+use super::Element;
 use engine::tree::Expr;
 use scalar::{Datum, Type};
+use std::sync::Arc;
 
 /// A bound expression, before its context converts it.
 #[derive(Clone, Debug)]
@@ -25,6 +27,8 @@ pub enum Form {
     Parts(Vec<Operand>),
     /// A parameter that is a STRUCT or an array of them, with the form of each field.
     Fields(Vec<Form>),
+    /// A variable of a graph pattern, with the columns of its parts. It converts as its type does.
+    Element(Arc<Element>),
     /// An array that is empty or holds only NULL. It converts to any array type.
     EmptyArray,
     /// NULL, or an expression that never returns. It takes any type.
@@ -35,7 +39,7 @@ impl Form {
     /// The more flexible of two operands adapts to the other.
     pub(crate) fn flexibility(&self) -> u8 {
         match self {
-            Form::Fixed | Form::Fields(_) => 0,
+            Form::Fixed | Form::Fields(_) | Form::Element(_) => 0,
             Form::Parts(parts) => {
                 parts.iter().map(|part| part.form.flexibility().min(2)).min().unwrap_or(2)
             }

@@ -84,14 +84,7 @@ impl Binder<'_> {
             }
             P::Call { function, .. } => self.pipe_call(source, Call::of(operator), function),
             P::OrderBy { exprs } => self.sorted(source, exprs),
-            P::Limit { expr, offset } => {
-                let (rows, keys) = match source.rel {
-                    Rel::Order { input, keys, offset: None, limit: None } => (*input, keys),
-                    unsorted => (unsorted, Vec::new()),
-                };
-                let rel = self.first_rows(rows, keys, offset.as_ref(), Some(expr))?;
-                Ok(Source { rel, names: source.names })
-            }
+            P::Limit { expr, offset } => self.paged(source, offset.as_ref(), Some(expr)),
             P::As { alias } => {
                 source.rename_table(&alias.value);
                 for row in source.names.iter_mut().filter(|named| named.is_row && !named.is_named) {
@@ -177,7 +170,21 @@ impl Binder<'_> {
         Ok(self.with_tables(relation))
     }
 
-    fn sorted(&mut self, source: Source, order: &[ast::OrderByExpr]) -> Result<Source> {
+    /// Takes some of the rows. A sort before it becomes one node with it.
+    pub(super) fn paged(
+        &mut self,
+        source: Source,
+        offset: Option<&ast::Expr>,
+        limit: Option<&ast::Expr>,
+    ) -> Result<Source> {
+        let (rows, keys) = match source.rel {
+            Rel::Order { input, keys, offset: None, limit: None } => (*input, keys),
+            unsorted => (unsorted, Vec::new()),
+        };
+        Ok(Source { rel: self.first_rows(rows, keys, offset, limit)?, names: source.names })
+    }
+
+    pub(super) fn sorted(&mut self, source: Source, order: &[ast::OrderByExpr]) -> Result<Source> {
         let listed = source.names.iter().filter(|named| named.is_listed());
         let positions = Vec::from_iter(listed.cloned());
         let bind = |binder: &mut Self| binder.order_by(order, Some(&positions));
@@ -204,7 +211,7 @@ impl Binder<'_> {
     }
 
     /// A column that a query returns unchanged keeps the name of its table.
-    fn with_tables(&mut self, relation: Relation) -> Source {
+    pub(super) fn with_tables(&mut self, relation: Relation) -> Source {
         if relation.is_value {
             return self.source_of(relation, None);
         }
@@ -213,7 +220,7 @@ impl Binder<'_> {
     }
 
     /// `SELECT *`.
-    fn all_of(&mut self, Source { rel, names }: Source) -> Relation {
+    pub(super) fn all_of(&mut self, Source { rel, names }: Source) -> Relation {
         let mut computed = Vec::new();
         let listed: Vec<Named> = names.into_iter().filter(Named::is_listed).collect();
         let outputs = listed

@@ -227,6 +227,12 @@ impl Binder<'_> {
                 None => None,
             };
             let key = listed.map_or_else(|| self.expr(expr).map(|operand| operand.expr), Ok)?;
+            if key.data_type.holds_graph() {
+                return Err(Error::type_error(format!(
+                    "ORDER BY does not accept {}",
+                    key.data_type
+                )));
+            }
             self.check_sortable("ORDER BY", &key.data_type)?;
             let key = match collation {
                 Some(collation) => self.dialect.collated(self, key, collation)?,

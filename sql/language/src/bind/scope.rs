@@ -136,6 +136,8 @@ pub(crate) struct Level {
     /// Whether any table name may qualify a column. A stored expression may still use the name that
     /// its table had before a rename.
     pub takes_any_table: bool,
+    /// Whether an aggregate function folds the elements of an array, as in `LET` of a graph query.
+    pub folds_arrays: bool,
     /// Whether the level only defines a variable of an expression, and is not a `SELECT`.
     pub is_variable: bool,
 }

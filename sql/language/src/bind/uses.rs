@@ -35,6 +35,8 @@ pub fn declared(environment: Environment<'_>, object: &Object) -> Result<(Bound,
         None if object.graph().is_some() => binder.whole_graph(object)?,
         None => binder.example_call(object)?,
     };
+    let mut outputs = relation.outputs.iter();
+    outputs.try_for_each(|output| super::graph::check_returned(&output.name, &output.data_type))?;
     let Recorder { uses, places, .. } = *binder.recorder.take().unwrap_or_default();
     let bound = binder.finish(relation);
     let results = bound.columns.iter().map(|column| column.field.clone()).collect();
@@ -92,11 +94,16 @@ impl Binder<'_> {
         }
     }
 
-    pub(super) fn note_scan(&mut self, Scan { table, columns, forced, .. }: &Scan) {
+    pub(super) fn note_scan(&mut self, scan @ Scan { table, columns, .. }: &Scan) {
         self.note_id(table.id());
         let Some(recorder) = &mut self.recorder else { return };
         let origin = |position: usize| (table.id(), table.columns()[position].id);
         recorder.origins.extend(columns.iter().map(|read| (read.column, origin(read.position))));
+        self.note_index(scan);
+    }
+
+    pub(super) fn note_index(&mut self, Scan { table, forced, .. }: &Scan) {
+        let Some(recorder) = &mut self.recorder else { return };
         let index = forced.as_ref().and_then(|name| table.index(name));
         recorder.uses.indexes.extend(index.map(|index| index.definition().id));
     }

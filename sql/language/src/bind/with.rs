@@ -201,7 +201,12 @@ impl Binder<'_> {
         Ok(Some(relation))
     }
 
-    fn elements_of(&mut self, array: &Expr, outputs: &[Output], is_value: bool) -> Relation {
+    pub(super) fn elements_of(
+        &mut self,
+        array: &Expr,
+        outputs: &[Output],
+        is_value: bool,
+    ) -> Relation {
         let element = self.new_column("row");
         let offset = self.new_column("offset");
         let row =

@@ -3,7 +3,7 @@
 use super::Declaration;
 use crate::aggregates;
 use crate::functions::{
-    arrays, casts, json, legacy, numbers, operators, search, sequences, strings, time,
+    arrays, casts, graphs, json, legacy, numbers, operators, search, sequences, strings, time,
 };
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -13,6 +13,7 @@ pub static TABLE: &[&[Declaration]] = &[
     arrays::DECLARATIONS,
     arrays::vectors::DECLARATIONS,
     casts::DECLARATIONS,
+    graphs::DECLARATIONS,
     json::changes::DECLARATIONS,
     json::contents::DECLARATIONS,
     json::conversions::DECLARATIONS,

@@ -8,6 +8,7 @@ pub mod numbers;
 pub mod strings;
 
 pub mod arrays;
+pub mod graphs;
 pub mod json;
 pub mod protos;
 pub mod search;

@@ -23,6 +23,8 @@ mod exponential_growth;
 mod fake_groups;
 mod function_reference;
 mod function_signatures;
+mod graph_costs;
+mod graph_patterns;
 mod index_entries;
 mod indexes;
 mod jobs;

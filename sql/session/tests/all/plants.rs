@@ -1,9 +1,9 @@
 //! Shows that the checkers of this crate detect planted faults.
 
-use crate::access_paths;
 use crate::ddl_batches::first_difference;
 use crate::fake_groups::{database, result_text, run_script, session_for_fuzzers};
 use crate::random_queries::first_disagreement;
+use crate::{access_paths, graph_patterns};
 use fuzz::postgres::{Answer, Pair, Server};
 use proto::plant::{Fault, plant_in_thread};
 use sql::postgres::{Connection, Start};
@@ -35,6 +35,16 @@ async fn random_queries_catch_wrong_rules_of_the_planner() {
         println!("{fault:?}: seed {seed}");
         assert_eq!(first_wrong(seed..=seed).await, None, "without {fault:?}");
     }
+}
+
+#[tokio::test]
+async fn the_enumerator_of_paths_catches_a_wrong_rule_to_keep_them() {
+    plant_in_thread(Some(engine::plants::WRONG_KEEP));
+    let found = graph_patterns::first_difference(graph_patterns::SEEDS).await;
+    plant_in_thread(None);
+    let (seed, difference) = found.expect("a seed detects the fault");
+    println!("{difference}");
+    assert_eq!(graph_patterns::first_difference(seed..seed + 1).await, None, "without the fault");
 }
 
 /// A connection that plants a fault before each statement.

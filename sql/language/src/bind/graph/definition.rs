@@ -4,6 +4,7 @@ use crate::bind::scope::Named;
 use crate::bind::{Binder, Output, Relation, is_same};
 use engine::tree::{Expr, Rel, Scan};
 use scalar::Type;
+use scalar::graph::{Layout, Slot, TableLayout};
 use std::collections::BTreeMap;
 use tables::catalog::Object;
 use tables::internal::ElementTable;
@@ -43,6 +44,59 @@ impl Binder<'_> {
             let properties = properties?.into_iter().map(|value| value.expr).collect();
             Ok(Scanned { scan, names, properties })
         })
+    }
+
+    /// Numbers the properties and the parts of keys. Tables share the slots of the same types.
+    pub(super) fn layout_of(&mut self, graph: &Object, tables: &[ElementTable]) -> Result<Layout> {
+        let scans = tables.iter().map(|table| self.element_table(graph, table));
+        let scans = scans.collect::<Result<Vec<Scanned>>>()?;
+        let mut named = BTreeMap::new();
+        for (table, scanned) in tables.iter().zip(&scans) {
+            for (property, value) in table.properties().into_iter().zip(&scanned.properties) {
+                let has_tokens = value.as_column().is_some_and(|of| self.tokens_of(of).is_some());
+                let slot =
+                    Slot { name: property.name.clone(), of: value.data_type.clone(), has_tokens };
+                named.entry(property.name.to_lowercase()).or_insert(slot);
+            }
+        }
+        let (names, slots): (Vec<String>, _) = named.into_iter().unzip();
+        let mut layout = Layout { name: graph.name.clone(), tables: Vec::new(), slots };
+        let mut shared = BTreeMap::new();
+        for (table, scanned) in tables.iter().zip(&scans) {
+            let mut slots_of = |role: usize, key: Vec<Expr>| {
+                let slot = |(part, Expr { data_type: of, .. })| {
+                    *shared.entry((role, part, of.to_string())).or_insert_with(|| {
+                        layout.slots.push(Slot { name: String::new(), of, has_tokens: false });
+                        layout.slots.len() - 1
+                    })
+                };
+                Vec::from_iter(key.into_iter().enumerate().map(slot))
+            };
+            let key = slots_of(0, scanned.columns(&table.key)?);
+            let mut ends = Vec::new();
+            for (role, end) in (1..).zip(table.ends.iter().flatten()) {
+                let node = tables.iter().position(|node| node.alias == end.node);
+                let node = node.ok_or_else(|| Error::unknown_object("node table", &end.node))?;
+                ends.push((node, slots_of(role, scans[node].columns(&tables[node].key)?)));
+            }
+            let mut labels = Vec::from_iter(table.labels.iter().map(|label| label.name.clone()));
+            labels.sort_by_cached_key(|label| label.to_lowercase());
+            let stored = scanned.scan.table.definition();
+            let is_required =
+                |name: &String| stored.column_named(name).is_some_and(|of| of.not_null);
+            let properties = table.properties().into_iter();
+            layout.tables.push(TableLayout {
+                name: table.alias.clone(),
+                labels,
+                key,
+                has_null_keys: !table.key.iter().all(is_required),
+                ends: ends.try_into().ok(),
+                properties: properties
+                    .filter_map(|property| names.binary_search(&property.name.to_lowercase()).ok())
+                    .collect(),
+            });
+        }
+        Ok(layout)
     }
 
     /// Binds a graph by itself. The result has a column for each property, and for each column that

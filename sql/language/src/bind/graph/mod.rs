@@ -1,3 +1,147 @@
-//! Binds property graphs.
+//! Binds graph queries. They become scans, joins, unions and recursions over the graph's tables.
+//!
+//! | file | job |
+//! |---|---|
+//! | `definition` | the declaration of a graph, and the layout of its elements |
+//! | `statements` | `FILTER`, `LET`, `FOR`, `RETURN`, `NEXT` and set operations |
+//! | `matching`, `variables` | one `MATCH`: its variables, its paths and their selectors |
+//! | `route` | the tables that can match each pattern, and the place at which a path begins |
+//! | `walk`, `scans` | the joins along one path |
+//! | `repeat` | quantified patterns |
+//! | `element` | the columns of a node or an edge |
+//! | `calls` | functions, predicates, and aggregates over arrays |
+//! | `unread` | leaves unused properties out of the elements that arrays and paths hold |
 
+mod calls;
 mod definition;
+mod element;
+mod matching;
+mod repeat;
+mod route;
+mod scans;
+mod statements;
+mod unread;
+mod variables;
+mod walk;
+
+pub(crate) use calls::joined_paths;
+pub use element::Element;
+pub(crate) use element::{properties, property};
+
+use super::from::{Source, name_of};
+use super::{Binder, not_allowed, refusal};
+use crate::googlesql::parse::graph::{self, ast::Query};
+use crate::googlesql::parse::position;
+use scalar::Type;
+use scalar::graph::{GraphType, Kind, Layout, Tables};
+use sqlparser::ast::TableFactor;
+use std::sync::Arc;
+use tables::catalog::Object;
+use tables::internal::ElementTable;
+use tables::{Code, Error, Result};
+
+/// The most node and edge patterns in a statement.
+const PATTERNS_MAX: usize = 200;
+/// The most scans for them. A pattern has one for each table that can match it.
+const SCANS_MAX: usize = 10_000;
+
+/// What the binder knows about the graphs of a statement.
+#[derive(Default)]
+pub(super) struct Graphs<'b> {
+    known: Vec<Graph<'b>>,
+    /// That of the innermost graph query.
+    current: Option<Graph<'b>>,
+    patterns: usize,
+    scans: usize,
+}
+
+/// A graph of the catalog.
+#[derive(Clone)]
+struct Graph<'b> {
+    object: &'b Object,
+    declared: &'b [ElementTable],
+    layout: Arc<Layout>,
+}
+
+impl Graph<'_> {
+    fn type_of(&self, kind: Kind, tables: Tables) -> Type {
+        GraphType { kind, tables, layout: self.layout.clone() }.into()
+    }
+
+    fn path_type(&self) -> Type {
+        self.type_of(Kind::Path, (0..self.declared.len()).collect())
+    }
+}
+
+impl<'b> Binder<'b> {
+    /// Binds a table of `FROM`, if it is a graph query.
+    pub(crate) fn graph_table(&mut self, factor: &TableFactor) -> Result<Option<Source>> {
+        let Some((outline, arguments)) = graph::call_of(factor) else { return Ok(None) };
+        let TableFactor::Table {
+            alias,
+            sample,
+            version: None,
+            with_ordinality: false,
+            with_hints,
+            ..
+        } = factor
+        else {
+            return Err(refusal("this clause after GRAPH_TABLE"));
+        };
+        super::refuse_if(!with_hints.is_empty(), "WITH (…) after a table")?;
+        let query = graph::query(outline, arguments)?;
+        let graph = self.graph_of(&query)?;
+        let enclosing = self.graphs.current.replace(graph.clone());
+        let source = self.graph_query(&graph, &query);
+        self.graphs.current = enclosing;
+        let mut source = source?;
+        source.rename_table(name_of(alias).unwrap_or_default());
+        alias.iter().try_for_each(|alias| source.rename_columns(alias, self.dialect.rules()))?;
+        Ok(Some(Source { rel: self.sampled(source.rel, sample.as_ref())?, names: source.names }))
+    }
+
+    fn graph_of(&mut self, query: &Query) -> Result<Graph<'b>> {
+        let Some(first) = query.graph.first() else {
+            let error = || {
+                Error::syntax("the subquery names no graph")
+                    .with_hint("write { GRAPH name MATCH … }")
+            };
+            return self.graphs.current.clone().ok_or_else(error);
+        };
+        let name = Vec::from_iter(query.graph.iter().map(|part| &part.value[..])).join(".");
+        let object = self.environment.catalog.objects.find(&name);
+        let Some((object, declared)) = object.and_then(|object| Some((object, object.graph()?)))
+        else {
+            let error = Error::unknown_object("property graph", &name);
+            return Err(error.with_code(Code::UnknownTable).at(position(first.span)));
+        };
+        self.note_id(object.id);
+        if let Some(known) = self.graphs.known.iter().find(|known| known.object.id == object.id) {
+            return Ok(known.clone());
+        }
+        // These scans only tell the types.
+        let privileges = self.privileges.clone();
+        let layout = Arc::new(self.layout_of(object, &declared.elements)?);
+        self.privileges = privileges;
+        let graph = Graph { object, declared: &declared.elements, layout };
+        self.graphs.known.push(graph.clone());
+        Ok(graph)
+    }
+}
+
+/// Refuses a column that would take a node, an edge or a path out of its statement.
+pub(crate) fn check_returned(name: &str, data_type: &Type) -> Result<()> {
+    if !data_type.holds_graph() {
+        return Ok(());
+    }
+    Err(not_allowed(format!("`{name}` cannot be returned: it has a node, an edge or a path"))
+        .with_hint("return its properties, or TO_JSON of it"))
+}
+
+fn count(counter: &mut usize, limit: usize, what: &str) -> Result<()> {
+    *counter += 1;
+    if *counter <= limit {
+        return Ok(());
+    }
+    Err(Error::new(Code::Limit, format!("the statement has more than {limit} {what}")))
+}

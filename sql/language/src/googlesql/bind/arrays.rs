@@ -18,8 +18,11 @@ pub(super) fn special(
 ) -> Result<Option<Operand>> {
     let is_refused: fn(&Operand) -> bool = match name {
         "ARRAY_CONCAT" => |operand| matches!(operand.form, Form::Null),
-        // The other functions compare elements.
-        _ => |operand| !operand.expr.data_type.element().is_none_or(Type::has_order),
+        "ARRAY_MAX" | "ARRAY_MIN" => {
+            |operand| !operand.expr.data_type.element().is_none_or(Type::has_order)
+        }
+        // The other functions look for equal elements.
+        _ => |operand| !operand.expr.data_type.element().is_none_or(Type::has_equality),
     };
     let Some(arguments) = positional(call) else { return Ok(None) };
     let operands = operands(binder, &arguments)?;

@@ -111,6 +111,10 @@ fn common(mut shapes: Vec<Shape<'_>>) -> Result<Type, Mismatch> {
             let elements = shapes.iter().flat_map(|shape| shape.elements()).collect();
             common(elements).map(Type::array).map_err(|mismatch| mismatch.map(Type::array))
         }
+        Type::Graph(_) => shapes.iter().try_fold(first.clone(), |common, shape| {
+            let both = common.graph().zip(shape.of.graph());
+            both.and_then(|(one, other)| one.union(other)).ok_or([common, shape.of.clone()])
+        }),
         Type::Struct(fields) if shapes.iter().all(is_alike) => {
             let field = |(index, field): (usize, &Field)| {
                 let of = common(shapes.iter().filter_map(|shape| shape.field(index)).collect())?;
@@ -165,6 +169,7 @@ fn widening(from: &Type, to: &Type) -> Option<u32> {
         (Type::Int64, Type::Numeric) => Some(2),
         (Type::Float32, Type::Float64) | (Type::Date, Type::Timestamp) => Some(3),
         (Type::Numeric, Type::Float64) => Some(10),
+        (Type::Graph(own), Type::Graph(other)) => (own.union(other)? == *to).then_some(0),
         (Type::Array(from), Type::Array(to)) => widening(from, to),
         (Type::Struct(from), Type::Struct(to)) if from.len() == to.len() => {
             from.iter().zip(to.iter()).map(|(from, to)| widening(&from.of, &to.of)).sum()
@@ -216,6 +221,7 @@ pub(crate) fn convert(operand: Operand, to: &Type, zone: Option<&Zone>) -> Resul
     let function = if matches!(form, Form::Text) { &casts::READ } else { &casts::CAST };
     match form {
         Form::Null | Form::EmptyArray => return Ok(Expr { data_type: to.clone(), ..expr }),
+        _ if to.graph().is_some() => return Ok(Expr { data_type: to.clone(), ..expr }),
         Form::Number(text) => {
             if let Some(value) = number(&text, to) {
                 return Ok(Expr::literal(value, to.clone()));
@@ -227,7 +233,7 @@ pub(crate) fn convert(operand: Operand, to: &Type, zone: Option<&Zone>) -> Resul
                 return Ok(construct(parts.collect::<Result<_>>()?, to.clone()));
             }
         }
-        Form::Parts(_) | Form::Fields(_) | Form::Text | Form::Fixed => {}
+        Form::Parts(_) | Form::Fields(_) | Form::Element(_) | Form::Text | Form::Fixed => {}
     }
     match &expr.kind {
         ExprKind::Literal(value) => Ok(Expr::literal(casts::cast(value, to, zone)?, to.clone())),

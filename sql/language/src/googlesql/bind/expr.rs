@@ -28,6 +28,9 @@ impl Binder<'_> {
         {
             return Ok(bound);
         }
+        if let Some(bound) = self.graph_expr(expr)? {
+            return Ok(bound);
+        }
         if let Some(call) = legacy::without_names(expr).filter(|_| !self.is_strict()) {
             return self.expr(&call);
         }

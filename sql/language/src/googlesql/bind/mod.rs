@@ -23,6 +23,7 @@ pub(crate) use time::make_storable;
 use crate::bind::aggregate::Written;
 use crate::bind::dialect::{Dialect, RangeBound, Rules};
 use crate::bind::from::Source;
+use crate::bind::graph::check_returned;
 use crate::bind::items::{fields_of, implicit_name, unnested};
 use crate::bind::scope::Named;
 use crate::bind::{Binder, Bound, Form, Operand, Output, Receiver, Relation, not_allowed};
@@ -101,7 +102,7 @@ impl Dialect for GoogleSql {
     }
 
     fn check_order(&self, clause: &str, data_type: &Type) -> Result<()> {
-        if data_type.has_order() || *data_type == Type::Json {
+        if data_type.has_equality() || *data_type == Type::Json {
             return Ok(());
         }
         Err(Error::type_error(format!("{clause} does not accept {data_type}")))
@@ -186,6 +187,10 @@ impl Dialect for GoogleSql {
 
     /// Unlike a subquery, the outermost query cannot return a STRUCT column.
     fn result(&self, _: &mut Binder<'_>, relation: Relation) -> Result<Relation> {
+        relation
+            .outputs
+            .iter()
+            .try_for_each(|output| check_returned(&output.name, &output.data_type))?;
         if relation.outputs.iter().any(|output| output.has_tokens) {
             return Err(not_allowed("a TOKENLIST cannot be returned")
                 .with_hint("pass it to SEARCH or SCORE"));
@@ -200,7 +205,7 @@ impl Dialect for GoogleSql {
     }
 
     fn returned(&self, _: &mut Binder<'_>, value: Operand) -> Result<Operand> {
-        Ok(value)
+        check_returned(&value.type_name(), &value.expr.data_type).map(|()| value)
     }
 
     fn new_value(
@@ -216,6 +221,7 @@ impl Dialect for GoogleSql {
         let pinned = to.pinned.filter(is_new).map(str::to_owned);
         binder.pinned.extend(pinned);
         let value = syntax::for_column(binder, expr, &to.data_type, to.proto)?;
+        check_returned(&value.data_type.to_string(), &value.data_type)?;
         if binder.is_strict() {
             strict::types::check_assigned(&value, &to.data_type)?;
         }

@@ -95,6 +95,9 @@ pub(super) fn node(binder: &mut Binder<'_>, expr: &ast::Expr) -> Result<Operand>
 
 /// Binds a call, with the conversions to text that its function allows.
 fn apply(binder: &Binder<'_>, name: &str, operands: Vec<Operand>) -> Result<Operand> {
+    if operands.iter().any(|operand| operand.expr.data_type.holds_graph()) {
+        return Err(signature::misuse(name, &operands));
+    }
     if name == "CONCAT" {
         return concatenate(binder, operands);
     }

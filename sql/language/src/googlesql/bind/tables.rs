@@ -1,4 +1,4 @@
-//! GoogleSQL's functions in `FROM`: `UNNEST` and `generate_series`.
+//! GoogleSQL's functions in `FROM`: `UNNEST`, `generate_series` and `GRAPH_TABLE`.
 
 use crate::bind::from::{Source, element_type, marked_name, name_of};
 use crate::bind::scope::{Level, Named};
@@ -17,6 +17,9 @@ impl Binder<'_> {
         factor: &TableFactor,
         left: [&[Named]; 2],
     ) -> Result<Source> {
+        if let Some(source) = self.graph_table(factor)? {
+            return Ok(source);
+        }
         match factor {
             TableFactor::Table {
                 name,
@@ -95,6 +98,11 @@ fn refused_table(factor: &TableFactor) -> Error {
         TableFactor::Table { with_ordinality: true, .. } => {
             refusal("WITH ORDINALITY after a table function")
                 .with_hint("write UNNEST(GENERATE_ARRAY(1, 3)) WITH OFFSET")
+        }
+        TableFactor::Table { name, args: Some(_), .. }
+            if marked_name(name).eq_ignore_ascii_case("GRAPH_TABLE") =>
+        {
+            Error::syntax("GRAPH_TABLE needs the name of a graph, and then MATCH")
         }
         TableFactor::Table { name, args: Some(_), .. } | TableFactor::Function { name, .. } => {
             let error = refusal(&format!("the table function {name}"));

@@ -1,7 +1,7 @@
 //! The dialect that `sqlparser` uses to parse statements. It is the BigQuery dialect plus the `<<`
 //! and `>>` operators, lambdas, `SEQUENCE name` arguments and the expressions of [`forms`].
 
-use super::{forms, grouping, sequence};
+use super::{forms, graph, grouping, sequence};
 use crate::syntax::chains;
 use sqlparser::ast::Expr;
 use sqlparser::dialect::{BigQueryDialect, Dialect, Precedence};
@@ -94,7 +94,9 @@ impl Dialect for GoogleSql {
         } else if parser.parse_keywords(&[IS, NOT, DISTINCT, FROM]) {
             Expr::IsNotDistinctFrom
         } else {
-            return grouping::in_list(parser, left).or_else(|| forms::operator(parser, left));
+            return grouping::in_list(parser, left)
+                .or_else(|| forms::operator(parser, left))
+                .or_else(|| graph::predicates::operator(parser, left, precedence));
         };
         let right = parser.parse_subexpr(precedence);
         Some(right.map(|right| operator(Box::new(left.clone()), Box::new(right))))

@@ -55,6 +55,9 @@ const UNCHECKED: char = '?';
 /// The separator between a table name and the name of its forced index.
 const MARK: char = '\u{2}';
 
+/// What precedes the name of a forced index at the start of a node or an edge of a graph pattern.
+pub(super) const INDEX_OF_ELEMENT: Token = Token::Caret;
+
 /// The hints of a statement that its syntax tree has no place for.
 #[derive(Clone, Debug, Default)]
 pub struct StatementHints {
@@ -162,6 +165,12 @@ pub(super) fn take(
         let Some(mut index) = hints.index else { continue };
         if is_unchecked || hints.is_unchecked || of_statement.is_unchecked {
             index.push(UNCHECKED);
+        }
+        let before = kept.iter().rfind(|token| !is_blank(token));
+        if before.is_some_and(|before| matches!(before.token, Token::LParen | Token::LBracket)) {
+            let marked = [INDEX_OF_ELEMENT, Token::Word(quoted(index))];
+            kept.extend(marked.map(|mark| TokenWithSpan { token: mark, span: token.span }));
+            continue;
         }
         let Some(TokenWithSpan { token: Token::Word(word), span }) =
             place.and_then(|place| kept.get_mut(place))

@@ -7,7 +7,7 @@
 //! - [`schema`]: indexes and `ALTER TABLE`
 //! - `object`: views, sequences and named schemas
 //! - `function`, [`stream`]: SQL functions and change streams
-//! - `graph`: property graphs
+//! - `graph`: property graphs, and their queries
 //! - `options`: locality groups, and the options without an effect
 //! - `bundle`: protocol buffer types
 //! - [`database`]: statements about databases
@@ -158,7 +158,8 @@ pub fn parameter_names(sql: &str) -> impl Iterator<Item = String> {
 }
 
 fn tokens_of(sql: &str, is_unchecked: bool) -> Result<(Vec<TokenWithSpan>, hints::StatementHints)> {
-    let (mut tokens, hints) = hints::take(tokens::tokenize(sql)?, is_unchecked)?;
+    let (tokens, hints) = hints::take(tokens::tokenize(sql)?, is_unchecked)?;
+    let mut tokens = graph::cut(tokens)?;
     while tokens.last().is_some_and(|t| matches!(t.token, Token::SemiColon | Token::Whitespace(_)))
     {
         tokens.pop();

@@ -6,6 +6,7 @@
 //! | `FROM t, t.tags AS tag WITH OFFSET` | `FROM t, UNNEST(t.tags) AS tag WITH OFFSET` |
 //! | `TABLESAMPLE RESERVOIR (9 ROWS)` | `TABLESAMPLE (9 ROWS)` |
 //! | `ARRAY_AGG(x HAVING MAX y LIMIT 1)` | `ARRAY_AGG(x LIMIT 1 HAVING MAX y)` |
+//! | `ARRAY_AGG(f(x) IGNORE NULLS)` | `ARRAY_AGG((f(x)) IGNORE NULLS)` |
 //! | `a JOIN b JOIN c ON x ON y` | `a JOIN (b JOIN c ON x) ON y` |
 //! | `WITH(a AS 1, a)` | `WITH` as a name, and not as the start of a query |
 //! | `SELECT top FROM t sample` | `top` and `sample` as names, because GoogleSQL does not reserve them |
@@ -19,6 +20,7 @@ pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     remove_join_methods(&mut tokens);
     mark_names(&mut tokens);
     move_having(&mut tokens);
+    enclose_arguments(&mut tokens);
     nest_joins(&mut tokens);
     let mut tokens = super::pipes::respelled(tokens);
     let is_candidate = |token: &TokenWithSpan| {
@@ -102,6 +104,56 @@ fn move_having(tokens: &mut [TokenWithSpan]) {
     }
 }
 
+/// The functions that can have `IGNORE NULLS` or `RESPECT NULLS`, with one argument and with two.
+const TREAT_NULLS: [[&str; 3]; 2] = [
+    ["ARRAY_AGG", "FIRST_VALUE", "LAST_VALUE"],
+    ["NTH_VALUE", "PERCENTILE_CONT", "PERCENTILE_DISC"],
+];
+
+/// Encloses an argument that ends in a call, if `IGNORE NULLS` or `RESPECT NULLS` follows it.
+/// `sqlparser` would give the clause to that inner call.
+fn enclose_arguments(tokens: &mut Vec<TokenWithSpan>) {
+    use Keyword as K;
+    if !tokens.iter().any(|token| keyword_of(&token.token) == K::NULLS) {
+        return;
+    }
+    let places: Vec<usize> = (0..tokens.len()).filter(|place| !is_blank(&tokens[*place])).collect();
+    let token = |at: usize| places.get(at).map_or(&Token::EOF, |place| &tokens[*place].token);
+    let keyword = |at: usize| keyword_of(token(at));
+    let follows = |at: usize, names: &[&str]| names.iter().any(|name| is(token(at - 1), name));
+    // Each open bracket, and the start of the present argument if the call can have the clause.
+    let (mut open, mut added) = (Vec::<(usize, Option<usize>)>::new(), Vec::new());
+    for at in 1..places.len() {
+        match token(at) {
+            Token::LParen | Token::LBracket | Token::LBrace => {
+                let has_clause = follows(at, TREAT_NULLS.as_flattened());
+                let start = at + 1 + usize::from(keyword(at + 1) == K::DISTINCT);
+                open.push((at, has_clause.then_some(start)));
+            }
+            // In the only argument, a comma is part of a type such as `STRUCT<a INT64, b INT64>`.
+            Token::Comma
+                if let Some((bracket, Some(start))) = open.last_mut()
+                    && follows(*bracket, &TREAT_NULLS[1]) =>
+            {
+                *start = at + 1
+            }
+            Token::RParen | Token::RBracket | Token::RBrace => {
+                if let Some((bracket, _)) = open.pop()
+                    && let Some(&(_, Some(start))) = open.last()
+                    && bracket != start
+                    && matches!(keyword(at + 1), K::IGNORE | K::RESPECT)
+                    && keyword(at + 2) == K::NULLS
+                    && keyword(at + 3) != K::OVER
+                {
+                    added.extend([(places[start], Token::LParen), (places[at + 1], Token::RParen)]);
+                }
+            }
+            _ => {}
+        }
+    }
+    insert(tokens, added);
+}
+
 /// What [`nest_joins`] has found between a pair of parentheses.
 #[derive(Default)]
 struct Joins {
@@ -141,6 +193,11 @@ fn nest_joins(tokens: &mut Vec<TokenWithSpan>) {
             _ => {}
         }
     }
+    insert(tokens, added);
+}
+
+/// Inserts each token before the one that is at its place now.
+fn insert(tokens: &mut Vec<TokenWithSpan>, mut added: Vec<(usize, Token)>) {
     if added.is_empty() {
         return;
     }
@@ -317,7 +374,10 @@ impl Path {
         while is_name(start) && follows_period(start) {
             start -= 2;
         }
-        (start < end && is_name(start)).then_some(Path { start, end, has_alias })
+        // In a graph query, `FOR x IN a.b WITH OFFSET` has an expression.
+        let before = start.checked_sub(1).and_then(token);
+        let is_value = before.is_some_and(|sign| is(sign, "IN") || *sign == Token::StringConcat);
+        (start < end && is_name(start) && !is_value).then_some(Path { start, end, has_alias })
     }
 
     /// Rewrites the path as `UNNEST(path)`. The alias defaults to the path's last component.

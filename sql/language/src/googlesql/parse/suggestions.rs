@@ -8,7 +8,7 @@ pub const STATEMENTS: &str = "the shell's \\h lists the statements, and so does 
 
 /// The first words of all statements, for typos.
 const FIRST_WORDS: &str = "ABORT ALTER ANALYZE BEGIN CANCEL COMMIT CREATE DELETE DESCRIBE DROP \
-    EXPLAIN GRANT INSERT MOVE PARTITIONED RELEASE RESET REVOKE ROLLBACK RUN SAVEPOINT SELECT SET \
+    EXPLAIN GRANT GRAPH INSERT MOVE PARTITIONED RELEASE RESET REVOKE ROLLBACK RUN SAVEPOINT SELECT SET \
     SHOW START TRUNCATE UPDATE USE WITH";
 
 /// The hint for a query that names a file.
@@ -22,7 +22,6 @@ const SPELLINGS: &[(&str, &str, &str)] = &[
     ("", "AS OF", "write SET READ_ONLY_STALENESS = 'EXACT_STALENESS 1s' before the query"),
     ("", "INTERVAL '", "add a unit: INTERVAL '1 day' or INTERVAL 1 DAY"),
     ("", "GRAPH_TABLE", GRAPHS),
-    ("", "MATCH (", GRAPHS),
     ("", "( MODEL *", "models are not supported"),
     ("BEGIN", "ISOLATION LEVEL *", "the levels are SERIALIZABLE, which is the default, and REPEATABLE READ"),
     ("BEGIN", "RO *", "write SET READ_ONLY_STALENESS = 'EXACT_STALENESS 60s' before BEGIN RO"),
@@ -35,7 +34,7 @@ const SPELLINGS: &[(&str, &str, &str)] = &[
     ("CREATE TABLE", "WITH NO DATA", "write LIMIT 0"),
     ("DESCRIBE SELECT", "", "write SELECT … LIMIT 0 for the columns, or EXPLAIN SELECT … for the plan"),
     ("EXPLAIN (", "", "write EXPLAIN or EXPLAIN ANALYZE, without parentheses"),
-    ("GRAPH", "", GRAPHS),
+    ("MATCH", "", GRAPHS),
     ("MERGE", "", UPSERT),
     ("REPLACE", "", UPSERT),
     ("UPSERT", "", UPSERT),
@@ -46,7 +45,8 @@ const SPELLINGS: &[(&str, &str, &str)] = &[
     ("VACUUM", "", "old versions are removed in the background; meridian admin compact frees their space now"),
 ];
 
-const GRAPHS: &str = "property graphs are not supported";
+const GRAPHS: &str =
+    "write GRAPH name MATCH … RETURN …, or FROM GRAPH_TABLE(name MATCH … RETURN …)";
 const TEMPORARY: &str = "write CREATE TABLE, and DROP TABLE when you are done";
 const TIME_ZONE: &str = "write the zone in the query, as in DATE(time, 'Europe/Paris'); \
     before the first table, ALTER DATABASE SET OPTIONS (default_time_zone = 'Europe/Paris')";

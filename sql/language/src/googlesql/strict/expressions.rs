@@ -2,6 +2,7 @@
 
 use super::text::check_ident;
 use super::{functions, is_listed, refusal, refuse_if};
+use crate::googlesql::parse::graph::predicates::Predicate;
 use sqlparser::ast::{
     ArrayElemTypeDef, BinaryOperator, CastKind, DataType, Expr, TypedString, UnaryOperator, Value,
 };
@@ -114,6 +115,7 @@ fn check_binary(left: &Expr, op: &BinaryOperator, right: &Expr) -> Result<()> {
             return check_operands([left, right]);
         }
         B::BitwiseAnd | B::BitwiseOr | B::BitwiseXor => return check_operands([left, right]),
+        _ if Predicate::of(op).is_some() => return Ok(()),
         B::Custom(sign) if sign == "&&" => "write ARRAY_INCLUDES_ANY",
         B::Arrow | B::LongArrow | B::Custom(_) => "write doc.name, JSON_QUERY or JSON_VALUE",
         B::Modulo => "write MOD(x, y)",

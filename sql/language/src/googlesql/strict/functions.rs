@@ -75,7 +75,7 @@ pub(super) fn check(call: &Function) -> Result<()> {
     let written = name_of(&call.name).to_uppercase();
     let name = written.strip_prefix("SAFE.").unwrap_or(&written);
     let hint = "use GROUP BY and a join, or a correlated subquery";
-    refuse_if(call.over.is_some(), "window functions", hint)?;
+    refuse_if(call.over.is_some() && name != "IS_FIRST", "window functions", hint)?;
     let declaration = check_name(name)?;
     refuse_if(call.filter.is_some(), "FILTER", "write COUNTIF, or IF(condition, x, NULL)")?;
     let is_outside = call.null_treatment.is_some() || !call.within_group.is_empty();

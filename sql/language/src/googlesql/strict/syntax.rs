@@ -7,8 +7,8 @@ use crate::googlesql::parse::dml::is_default;
 use crate::googlesql::parse::expression::name_of;
 use crate::googlesql::parse::messages::constructor;
 use crate::googlesql::parse::nested::{Action, Nested};
-use crate::googlesql::parse::position;
-use crate::syntax::aggregates::is_aggregate;
+use crate::googlesql::parse::{graph, position};
+use crate::syntax::aggregates::has_aggregate;
 use crate::syntax::dml::Returning;
 use crate::syntax::dml::{InsertSource, Name};
 use crate::syntax::walk::{self, Node};
@@ -315,7 +315,7 @@ fn check_select(select: &Select) -> Result<()> {
         let needs_rows = select.selection.is_some()
             || !keys.is_empty()
             || select.distinct == Some(Distinct::Distinct)
-            || walk::visit(&select.projection, &mut Aggregates::default()).is_break();
+            || has_aggregate(&select.projection);
         let feature = "WHERE, GROUP BY, DISTINCT or an aggregate without FROM";
         refuse_if(needs_rows, feature, "add FROM UNNEST([1])")?;
     }
@@ -327,31 +327,6 @@ fn check_select(select: &Select) -> Result<()> {
     refuse_if(pads_left, "RIGHT or FULL JOIN after a comma", "write CROSS JOIN for the comma")?;
     select.projection.iter().try_for_each(check_item)?;
     select.from.iter().try_for_each(|item| check_joins(&item.joins))
-}
-
-/// Stops at an aggregate function outside of subqueries.
-#[derive(Default)]
-struct Aggregates {
-    depth: usize,
-}
-
-impl Visitor for Aggregates {
-    type Break = ();
-
-    fn pre_visit_query(&mut self, _: &Query) -> ControlFlow<()> {
-        self.depth += 1;
-        ControlFlow::Continue(())
-    }
-
-    fn post_visit_query(&mut self, _: &Query) -> ControlFlow<()> {
-        self.depth -= 1;
-        ControlFlow::Continue(())
-    }
-
-    fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
-        let is_found = self.depth == 0 && is_aggregate(expr);
-        if is_found { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-    }
 }
 
 fn check_item(item: &SelectItem) -> Result<()> {
@@ -386,6 +361,10 @@ fn check_factor(factor: &TableFactor) -> Result<()> {
             check_alias(alias.as_ref())
         }
         TableFactor::Table { name, alias, .. } if stream_of_function(&name_of(name)).is_some() => {
+            check_alias(alias.as_ref())
+        }
+        TableFactor::Table { alias, sample, .. } if graph::call_of(factor).is_some() => {
+            check_sample(sample.as_ref())?;
             check_alias(alias.as_ref())
         }
         TableFactor::Derived { lateral, alias, sample, .. } => {

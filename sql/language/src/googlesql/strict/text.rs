@@ -92,6 +92,8 @@ impl<'t> Text<'t> {
             || self.parts.get(count).is_some_and(|part| part.kind == PartKind::Number);
         let is_swapped =
             is_count && self.has_at(index, "OFFSET") && self.has_at(count + 1, "LIMIT");
+        // A graph query has this order.
+        let is_swapped = is_swapped && !self.has("GRAPH") && !self.has("GRAPH_TABLE");
         refuse_if(is_swapped, "OFFSET before LIMIT", "write LIMIT … OFFSET …")
     }
 

@@ -5,6 +5,7 @@ use super::syntax::{Examiner, flow};
 use super::{refusal, refuse_if};
 use crate::bind::ResultColumn;
 use crate::googlesql::parse::expression::{name_of, unit_of};
+use crate::googlesql::parse::graph;
 use crate::syntax::walk;
 use sqlparser::ast::{
     AccessExpr, Expr, Query, Select, SelectItem, TableFactor, TableWithJoins, Visitor,
@@ -43,8 +44,11 @@ impl Visitor for Selects<'_> {
         let is_star = |item: &SelectItem| {
             matches!(item, SelectItem::Wildcard(_) | SelectItem::QualifiedWildcard(..))
         };
+        // The parser writes a graph query in braces with a star.
+        let has_braces = matches!(&select.from[..], [only]
+            if graph::call_of(&only.relation).is_some_and(|(outline, _)| outline.starts_with('{')));
         flow(refuse_if(
-            select.projection.iter().any(is_star),
+            select.projection.iter().any(is_star) && !has_braces,
             "`*` in a view",
             "list the columns",
         ))?;

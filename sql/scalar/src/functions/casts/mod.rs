@@ -110,7 +110,7 @@ pub fn can_fail(from: &Type, to: &Type) -> bool {
         }
         (T::Int64 | T::Bool, _) | (T::String | T::Uuid, T::Bytes) => false,
         (T::Float32 | T::Float64 | T::Numeric, T::Float64 | T::String) => false,
-        (T::Date | T::Uuid, T::String) => false,
+        (T::Date | T::Uuid, T::String) | (T::Graph(_), T::Graph(_)) => false,
         _ => from != to,
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{indented, read, text_of};
 use crate::declarations::Declaration;
-use crate::functions::{out_of_range, unchecked};
+use crate::functions::{graphs, out_of_range, unchecked};
 use crate::{Call, Datum, Function, Type};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use std::collections::BTreeMap;
@@ -169,12 +169,13 @@ pub(super) fn document(json: &Json) -> Result<Datum> {
 
 /// Converts a value of the type `of` to JSON. If `wide_as_text` is set, an INT64 beyond 2⁵³ becomes
 /// a JSON string, and so does a NUMERIC that a JSON number cannot hold exactly.
-pub(super) fn json_of(value: &Datum, of: &Type, wide_as_text: bool) -> Result<Json> {
+pub(crate) fn json_of(value: &Datum, of: &Type, wide_as_text: bool) -> Result<Json> {
     let number = |text: String, is_exact: bool| {
         if is_exact || !wide_as_text { Json::Number(text) } else { Json::String(text) }
     };
     Ok(match value {
         Datum::Null => Json::Null,
+        _ if let Type::Graph(of) = of => graphs::json(value, of, wide_as_text)?,
         Datum::Bool(value) => Json::Bool(*value),
         Datum::Int64(int) => number(int.to_string(), int.unsigned_abs() <= 1 << 53),
         Datum::Numeric(units) => {

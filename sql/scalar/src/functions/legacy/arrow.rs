@@ -269,7 +269,7 @@ pub fn name(of: &Type) -> String {
         Type::Json => "LargeUtf8",
         Type::Uuid => "FixedSizeBinary(16)",
         Type::Array(element) => return format!("List({})", name(element)),
-        Type::Struct(_) => "Struct",
+        Type::Struct(_) | Type::Graph(_) => "Struct",
         Type::Postgres(declared) => declared.base.facts().name,
     };
     name.to_owned()

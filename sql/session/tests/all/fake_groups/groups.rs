@@ -61,6 +61,8 @@ struct State {
     snapshot_requests: Vec<&'static str>,
     /// For each commit, the number of keys that it wrote in each of its groups.
     writes: Vec<Vec<usize>>,
+    /// The reads of the data groups, while a test records them.
+    recorded: Option<Vec<(ReadSet, Found)>>,
     /// The locks of group 1.
     locks: Locks,
 }
@@ -172,6 +174,13 @@ impl Groups {
         std::mem::take(&mut self.state.lock().writes)
     }
 
+    /// Returns what the data groups are asked for during some work, and what they find.
+    pub async fn reads_of<T>(&self, work: impl Future<Output = T>) -> (T, Vec<(ReadSet, Found)>) {
+        self.state.lock().recorded = Some(Vec::new());
+        let result = work.await;
+        (result, self.state.lock().recorded.take().unwrap_or_default())
+    }
+
     /// Sets the locks that group 1 reports.
     pub fn set_locks(&self, locks: Locks) {
         self.state.lock().locks = locks;
@@ -222,7 +231,11 @@ impl Groups {
         let mut state = self.state.lock();
         state.reads += u64::from(matches!(what, ReadSet::Keys(_)));
         state.scans += u64::from(matches!(what, ReadSet::Range { .. }));
-        self.find(&state, group, at, what)
+        let found = self.find(&state, group, at, what);
+        if let Some(recorded) = state.recorded.as_mut().filter(|_| group != GroupId::ROOT) {
+            recorded.push((what.clone(), found.clone()));
+        }
+        found
     }
 
     fn find(&self, state: &State, group: GroupId, at: Timestamp, what: &ReadSet) -> Found {

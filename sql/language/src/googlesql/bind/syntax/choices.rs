@@ -64,7 +64,8 @@ pub(super) fn call(binder: &Binder<'_>, name: &str, mut operands: Vec<Operand>) 
         ("LEAST", 1..) => &LEAST,
         _ => return Err(misuse(name, &operands)),
     };
-    let has_order = |of: &Type| of.has_order() || *of == Type::Json;
+    let has_order =
+        |of: &Type| of.has_order() || *of == Type::Json || name == "NULLIF" && of.has_equality();
     if let Some(unordered) = operands.iter().find(|operand| !has_order(&operand.expr.data_type)) {
         return Err(Error::type_error(format!(
             "{name} does not accept {}",

@@ -47,6 +47,11 @@ pub(super) fn binary(
 ) -> Result<Expr> {
     let both = [binder.expr(left)?, binder.expr(right)?];
     let [left, right] = comparable(binder, both, column_among([left, right]))?;
+    if left.data_type.holds_graph()
+        && !matches!(comparison, Comparison::Equal | Comparison::NotEqual)
+    {
+        return Err(Error::type_error(format!("{} values have no order", left.data_type)));
+    }
     Ok(Expr::compare(comparison, left, right))
 }
 
@@ -240,7 +245,7 @@ pub(super) fn compared_type<'o>(
 fn without_order(of: &Type) -> Option<&Type> {
     match of {
         Type::Struct(fields) => fields.iter().find_map(|field| without_order(&field.of)),
-        _ => Some(of).filter(|of| !of.has_order() && **of != Type::Json),
+        _ => Some(of).filter(|of| !of.has_equality() && **of != Type::Json),
     }
 }
 

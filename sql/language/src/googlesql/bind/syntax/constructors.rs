@@ -1,7 +1,7 @@
 //! Arrays and STRUCTs: their constructors, and the access to their parts.
 
 use super::{bind_all, casts};
-use crate::bind::{Binder, Form, Operand, construct, field};
+use crate::bind::{Binder, Form, Operand, construct, field, graph};
 use crate::googlesql::bind::conversions::{combined_type, convert, convert_all, cost};
 use crate::googlesql::bind::{arrays, json};
 use engine::tree::Expr;
@@ -86,10 +86,11 @@ pub(crate) fn access(
     })
 }
 
-/// Returns the field of a STRUCT, or the member of a JSON document, that `name` selects.
+/// Returns the field of a STRUCT, the member of a JSON document, or the property of a node or an edge.
 pub(crate) fn member(of: Operand, name: &ast::Ident) -> Result<Operand> {
     let fields = match (&of.expr.data_type, &of.form) {
         (Type::Struct(fields), _) => fields,
+        (Type::Graph(own), _) => return graph::property(&of, own, name),
         (Type::Json, _) | (_, Form::Null) => return json::member(of, &name.value),
         (Type::Bytes, _) => {
             let message = "fields can only be read from a value with a protocol buffer type";

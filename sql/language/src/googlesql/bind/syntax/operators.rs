@@ -134,6 +134,9 @@ pub(super) fn arithmetic(
 
 /// Binds `||`. If one operand is a STRING, the other is cast to STRING.
 fn concatenated(binder: &Binder<'_>, both: [Operand; 2]) -> Result<Expr> {
+    if let Some(path) = crate::bind::graph::joined_paths(&both) {
+        return Ok(path);
+    }
     let has = |wanted: Type| both.iter().any(|of| of.expr.data_type == wanted);
     let has_text = |of: &Operand| of.expr.data_type.has_order();
     let text = |mut of: Operand| {

@@ -226,7 +226,7 @@ fn text(value: &str) -> Expr {
 }
 
 /// The arguments of a call, if all are expressions without names.
-pub(super) fn positional(call: &ast::Function) -> Option<Vec<&ast::Expr>> {
+pub(crate) fn positional(call: &ast::Function) -> Option<Vec<&ast::Expr>> {
     let FunctionArguments::List(list) = &call.args else { return None };
     let arguments = list.args.iter().map(|argument| match argument {
         FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => Some(expr),

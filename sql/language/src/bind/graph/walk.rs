@@ -1,0 +1,323 @@
+//! Joins the parts of a path pattern, from its anchor to both ends.
+//!
+//! A condition is bound as soon as its variables are, because none can enter a recursion later.
+
+use super::Graph;
+use super::element::{Element, State};
+use super::repeat::Surroundings;
+use super::route::{Anchor, Route};
+use super::variables::Variables;
+use crate::bind::scope::{Level, Named};
+use crate::bind::{Binder, Operand, is_same};
+use crate::googlesql::parse::graph::ast::{Chain, Filler, Link, Mode};
+use crate::syntax::walk;
+use engine::tree::{Expr, ExprKind, JoinKind, Rel};
+use scalar::Type;
+use scalar::functions::graphs::{IS_ACYCLIC, IS_SIMPLE, IS_TRAIL, WALK};
+use scalar::graph::Tables;
+use sqlparser::ast::{self, BinaryOperator, Ident};
+use std::collections::BTreeSet;
+use std::ops::{ControlFlow, Range};
+use tables::Result;
+
+/// Builds the rows of one scope: a `MATCH`, a path with a selector, or the body of a quantifier.
+pub(super) struct Walker<'w, 'b> {
+    pub binder: &'w mut Binder<'b>,
+    pub graph: &'w Graph<'b>,
+    pub variables: &'w Variables,
+    pub rel: Rel,
+    /// The names of the rows before the `MATCH`. They are the first of `names`.
+    pub given: usize,
+    pub names: Vec<Named>,
+    pub pending: Vec<Pending<'w>>,
+    /// The conditions that can fail. They should see only the rows that match.
+    pub late: Vec<Expr>,
+    /// Whether the scope runs for each row of another. It then looks all elements up, because a
+    /// hash join would read its table each time.
+    pub is_repeated: bool,
+}
+
+/// A condition, and the variables that it still lacks.
+pub(super) struct Pending<'w> {
+    pub condition: &'w ast::Expr,
+    pub waits: BTreeSet<String>,
+}
+
+/// What the caller needs to know about a chain, or allows in it.
+#[derive(Clone, Default)]
+pub(super) struct Demand {
+    pub needs_path: bool,
+    /// The modes of the patterns around the chain.
+    pub modes: Vec<Mode>,
+    /// The number of paths that a selector takes between two nodes. NULL stands for all shortest.
+    pub quota: Option<Expr>,
+}
+
+/// A chain that has been joined.
+pub(super) struct Walked {
+    pub nodes: Vec<Element>,
+    /// For each link, its edge or its path. A path is there only if something needs it.
+    links: Vec<Option<Expr>>,
+    /// The number of edges in each quantified pattern.
+    pub lengths: Vec<Expr>,
+    path_type: Type,
+}
+
+impl Walked {
+    /// The path over some links. A node that is not loaded is in the path beside it.
+    pub fn path(&self, links: Range<usize>) -> Expr {
+        Expr::call(&WALK, self.parts(links), self.path_type.clone())
+    }
+
+    /// The nodes, edges and paths along some links.
+    pub fn parts(&self, links: Range<usize>) -> Vec<Expr> {
+        let mut parts = Vec::from_iter(self.nodes[links.start].whole().cloned());
+        for at in links {
+            parts.extend(self.links[at].iter().chain(self.nodes[at + 1].whole()).cloned());
+        }
+        parts
+    }
+}
+
+impl Mode {
+    pub(super) fn check(self, path: Expr) -> Expr {
+        let function = match self {
+            Mode::Trail => &IS_TRAIL,
+            Mode::Acyclic => &IS_ACYCLIC,
+            Mode::Simple => &IS_SIMPLE,
+        };
+        Expr::call(function, vec![path], Type::Bool)
+    }
+}
+
+impl<'w, 'b> Walker<'w, 'b> {
+    /// A scope that runs for each row of this one, and sees these names.
+    pub fn inner(&mut self, rel: Rel, names: Vec<Named>) -> Walker<'_, 'b> {
+        let Walker { graph, variables, given, .. } = *self;
+        let (pending, late) = (Vec::new(), Vec::new());
+        Walker {
+            binder: self.binder,
+            graph,
+            variables,
+            rel,
+            given,
+            names,
+            pending,
+            late,
+            is_repeated: true,
+        }
+    }
+
+    pub fn bound(&self, variable: &Ident) -> Option<Element> {
+        Element::of(&self.names.iter().find(|named| named.has_name(&variable.value))?.value)
+    }
+
+    /// Splits conditions at `AND`, and finds the variables of this `MATCH` that each part lacks.
+    pub fn parts_of(
+        &self,
+        conditions: impl IntoIterator<Item = &'w ast::Expr>,
+    ) -> Vec<Pending<'w>> {
+        let pending = |condition: &'w ast::Expr| {
+            let mut waits = names_in(condition);
+            waits.retain(|name| {
+                self.variables.position(name).is_some()
+                    && !self.names.iter().any(|named| named.has_name(name))
+            });
+            Pending { condition, waits }
+        };
+        conditions.into_iter().flat_map(conjuncts).map(pending).collect()
+    }
+
+    /// Gives a variable its value.
+    pub fn declare(&mut self, name: &str, value: Operand) {
+        self.pending.iter_mut().for_each(|of| of.waits.retain(|other| !is_same(other, name)));
+        self.names.push(Named::new("", name, value));
+    }
+
+    /// Adds conditions. Those of an inner join leave the planner free to reorder it.
+    pub fn require(&mut self, conditions: Vec<Expr>) {
+        match &mut self.rel {
+            Rel::Join(join) if join.kind == JoinKind::Inner => join.on.extend(conditions),
+            _ => self.extend(|rel| rel.filter(conditions)),
+        }
+    }
+
+    pub fn extend(&mut self, add: impl FnOnce(Rel) -> Rel) {
+        self.rel = add(std::mem::replace(&mut self.rel, Rel::unit()));
+    }
+
+    /// Binds the conditions that lack no variable.
+    pub fn settle(&mut self) -> Result<()> {
+        let ready = Vec::from_iter(self.pending.extract_if(.., |of| of.waits.is_empty()));
+        for Pending { condition, .. } in ready {
+            let level = Level { folds_arrays: true, ..Level::of(self.names.clone()) };
+            let (bound, _) =
+                self.binder.within(level, |binder| binder.graph_condition(condition))?;
+            let fails_by_row = |part: &Expr| {
+                matches!(part.kind, ExprKind::Call(..) | ExprKind::Subquery(_))
+                    && part.can_fail()
+                    && part.uses(|_| true)
+            };
+            let (late, early): (Vec<Expr>, _) =
+                bound.into_iter().partition(|of| of.is_volatile() || of.any(&fails_by_row));
+            self.late.extend(late);
+            self.require(early);
+        }
+        Ok(())
+    }
+
+    /// Checks the late conditions before work that each row makes expensive.
+    pub fn hurry(&mut self) {
+        let due = Vec::from_iter(self.late.extract_if(.., |condition| !condition.is_volatile()));
+        self.extend(|rel| rel.filter(due));
+    }
+
+    /// Ends the scope. A condition that still lacks a variable fails with its name.
+    pub fn finish(mut self) -> Result<(Rel, Vec<Named>)> {
+        self.pending.iter_mut().for_each(|of| of.waits.clear());
+        self.settle()?;
+        Ok((self.rel.filter(self.late), self.names))
+    }
+
+    /// Joins a chain. `first` is the node at the anchor, if the caller has it.
+    pub fn chain(
+        &mut self,
+        chain: &'w Chain,
+        anchor: Anchor,
+        first: Option<Element>,
+        demand: &Demand,
+    ) -> Result<Walked> {
+        let route = self.route(chain)?;
+        let loads = !chain.modes.is_empty() || demand.needs_path;
+        let stop = |walker: &mut Self, at: usize, place| {
+            walker.stop(&chain.stops[at], &route.stops[at], place, loads)
+        };
+        let (mut nodes, mut links, mut lengths) =
+            (Vec::new(), vec![None; chain.links.len()], Vec::new());
+        let left = match anchor {
+            Anchor::Stop(at) => {
+                nodes.push(stop(self, at, first)?);
+                at
+            }
+            Anchor::Edge(at) => {
+                let (edge, [left, right]) = self.edge(chain, &route, at, None)?;
+                links[at] = edge.whole().cloned();
+                nodes.extend([stop(self, at, Some(left))?, stop(self, at + 1, Some(right))?]);
+                at
+            }
+        };
+        // Each link comes with the side of the node from which it is crossed.
+        let rightwards = (left + nodes.len() - 1..chain.links.len()).map(|at| (at, 0));
+        for (at, side) in rightwards.chain((0..left).rev().map(|at| (at, 1))) {
+            let from = if side == 0 { &nodes[nodes.len() - 1] } else { &nodes[0] };
+            let place = if let Link::Repeat(repeat) = &chain.links[at] {
+                let around = Surroundings::of(chain, at, demand);
+                let repeated = self.repeat(repeat, from, side, &around)?;
+                links[at] = repeated.path;
+                lengths.push(repeated.length);
+                repeated.end
+            } else {
+                let (edge, ends) = self.edge(chain, &route, at, Some((from, side)))?;
+                links[at] = edge.whole().cloned();
+                ends[1 - side].clone()
+            };
+            let node = stop(self, at + 1 - side, Some(place))?;
+            nodes.insert(if side == 0 { nodes.len() } else { 0 }, node);
+        }
+        let walked = Walked { nodes, links, lengths, path_type: self.graph.path_type() };
+        self.require(
+            chain
+                .modes
+                .iter()
+                .map(|(mode, links)| mode.check(walked.path(links.clone())))
+                .collect(),
+        );
+        Ok(walked)
+    }
+
+    /// Matches the node patterns of one stop. It reads the node unless enough of it is known.
+    pub fn stop(
+        &mut self,
+        fillers: &[Filler],
+        tables: &Tables,
+        place: Option<Element>,
+        loads: bool,
+    ) -> Result<Element> {
+        let names = || fillers.iter().flat_map(|filler| &filler.variable);
+        let is_enough = |place: &Element| match place.state {
+            State::Loaded(_) => true,
+            State::Reached { .. } => !loads && names().next().is_none(),
+            State::Referenced => false,
+        };
+        let mut node = match (place, names().find_map(|name| self.bound(name))) {
+            (Some(place), _) if is_enough(&place) => place,
+            (place, Some(bound)) => {
+                self.require(place.as_ref().unwrap_or(&bound).same_as(&bound));
+                bound
+            }
+            (place, None) => self.nodes(fillers, tables, place.as_ref())?,
+        };
+        if !node.tables.is_subset(tables) {
+            self.require(vec![node.is_among(tables)]);
+            node.tables = &node.tables & tables;
+        }
+        self.name(fillers, &node)?;
+        Ok(node)
+    }
+
+    /// Binds the variables of an element. One that has a value already must have the same.
+    fn name(&mut self, fillers: &[Filler], element: &Element) -> Result<()> {
+        for name in fillers.iter().flat_map(|filler| &filler.variable) {
+            match self.bound(name) {
+                Some(bound) => self.require(element.same_as(&bound)),
+                None => self.declare(&name.value, element.operand(self.variables.type_of(name)?)),
+            }
+        }
+        self.settle()
+    }
+
+    /// Matches the edge of a link. Returns it, and the nodes that it references on both sides.
+    fn edge(
+        &mut self,
+        chain: &Chain,
+        route: &Route,
+        at: usize,
+        from: Option<(&Element, usize)>,
+    ) -> Result<(Element, [Element; 2])> {
+        let Link::Edge(filler, direction) = &chain.links[at] else {
+            return Err(tables::Error::internal("a quantified pattern is no edge"));
+        };
+        let (edge, ends) = self.edges(filler, *direction, &route.ways[at], from)?;
+        self.name(std::slice::from_ref(filler), &edge)?;
+        Ok((edge, ends))
+    }
+}
+
+/// The operands of `AND` at all depths.
+pub(super) fn conjuncts(condition: &ast::Expr) -> Vec<&ast::Expr> {
+    let (mut open, mut all) = (vec![condition], Vec::new());
+    while let Some(next) = open.pop() {
+        match next {
+            ast::Expr::BinaryOp { left, op: BinaryOperator::And, right } => {
+                open.extend([&**right, left])
+            }
+            ast::Expr::Nested(inner) => open.push(inner),
+            _ => all.push(next),
+        }
+    }
+    all
+}
+
+/// The names that an expression can take from its scope, in lower case, and perhaps some more.
+pub(super) fn names_in(part: &dyn walk::Node) -> BTreeSet<String> {
+    let mut names = BTreeSet::new();
+    let _: ControlFlow<()> = walk::expressions(part, |expr| {
+        match expr {
+            ast::Expr::Identifier(name) => _ = names.insert(name.value.to_lowercase()),
+            ast::Expr::CompoundIdentifier(path) => _ = names.insert(path[0].value.to_lowercase()),
+            _ => {}
+        }
+        ControlFlow::Continue(())
+    });
+    names
+}

@@ -1,0 +1,126 @@
+//! The tree of a graph query.
+
+use sqlparser::ast::{Expr, Ident, OrderByExpr, SelectItem, SetOperator};
+use std::ops::Range;
+
+/// The first character in the name of an element that has a condition, but no variable.
+pub const ANONYMOUS: char = '\u{1}';
+
+pub struct Query {
+    /// The parts of the graph's name. A subquery can leave it out.
+    pub graph: Vec<Ident>,
+    /// Whether the query is in braces. Its patterns then see the variables around it.
+    pub is_subquery: bool,
+    /// What `NEXT` separates.
+    pub stages: Vec<Stage>,
+}
+
+pub struct Stage {
+    /// What the operator combines. Each has the rows of the stage before as its input.
+    pub branches: Vec<Vec<Statement>>,
+    /// The operator, and whether it has `ALL`.
+    pub operator: Option<(SetOperator, bool)>,
+}
+
+pub enum Statement {
+    Match {
+        is_optional: bool,
+        paths: Vec<Path>,
+        filter: Option<Expr>,
+    },
+    Filter(Expr),
+    Let(Vec<(Ident, Expr)>),
+    For {
+        name: Ident,
+        array: Expr,
+        offset: Option<Ident>,
+    },
+    Order(Vec<OrderByExpr>),
+    Page(Box<Page>),
+    /// `RETURN`, `WITH` or `COLUMNS`.
+    Return(Box<Projection>),
+}
+
+#[derive(Default)]
+pub struct Page {
+    pub offset: Option<Expr>,
+    pub limit: Option<Expr>,
+}
+
+#[derive(Default)]
+pub struct Projection {
+    pub is_distinct: bool,
+    pub items: Vec<SelectItem>,
+    /// The keys of `GROUP BY`. They are empty for `GROUP BY ALL`.
+    pub group_by: Option<Vec<Expr>>,
+    pub order: Vec<OrderByExpr>,
+    pub page: Page,
+}
+
+pub struct Path {
+    pub variable: Option<Ident>,
+    pub selector: Option<Selector>,
+    pub chain: Chain,
+}
+
+/// Which of the paths between two nodes count. `ANY` takes the shortest too.
+pub enum Selector {
+    /// This number of them.
+    Shortest(Box<Expr>),
+    AllShortest,
+}
+
+/// A path pattern without its parentheses. Stops and links alternate, and stops are at both ends.
+pub struct Chain {
+    /// The node patterns at each stop. There may be none, and all of them are one node.
+    pub stops: Vec<Vec<Filler>>,
+    pub links: Vec<Link>,
+    /// The conditions of its elements and its subpaths.
+    pub conditions: Vec<Expr>,
+    /// Each mode, with the links to which it applies.
+    pub modes: Vec<(Mode, Range<usize>)>,
+}
+
+pub enum Link {
+    Edge(Filler, Direction),
+    Repeat(Box<Repeat>),
+}
+
+/// A quantified pattern. Its body has no other.
+pub struct Repeat {
+    pub body: Chain,
+    pub lower: Expr,
+    pub upper: Option<Expr>,
+}
+
+/// What a pattern says about one node or edge.
+#[derive(Default)]
+pub struct Filler {
+    pub variable: Option<Ident>,
+    pub labels: Option<Labels>,
+    /// The index of `FORCE_INDEX`.
+    pub index: Option<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Direction {
+    Right,
+    Left,
+    Any,
+}
+
+#[derive(Clone, Copy)]
+pub enum Mode {
+    Trail,
+    Acyclic,
+    Simple,
+}
+
+pub enum Labels {
+    Name(Ident),
+    /// `%`.
+    Any,
+    Not(Box<Labels>),
+    And(Vec<Labels>),
+    Or(Vec<Labels>),
+}

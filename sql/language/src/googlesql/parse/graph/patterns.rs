@@ -1,0 +1,228 @@
+//! Path patterns, such as `ANY SHORTEST (a:Town)-[r WHERE r.km < 9]->{1,3}(b)`.
+
+use super::ast::{ANONYMOUS, Chain, Direction, Filler, Labels, Link, Mode, Path, Repeat, Selector};
+use super::reader::Reader;
+use crate::googlesql::parse::hints::INDEX_OF_ELEMENT;
+use crate::googlesql::parse::spelling::is;
+use crate::googlesql::parse::{expected, position, unsupported};
+use sqlparser::ast::{BinaryOperator, Expr, Ident, Value};
+use sqlparser::tokenizer::Token;
+use tables::{Error, Result};
+
+const MODES: [(&str, Option<Mode>); 4] = [
+    ("WALK", None),
+    ("TRAIL", Some(Mode::Trail)),
+    ("ACYCLIC", Some(Mode::Acyclic)),
+    ("SIMPLE", Some(Mode::Simple)),
+];
+
+impl Chain {
+    fn empty() -> Chain {
+        Chain {
+            stops: vec![Vec::new()],
+            links: Vec::new(),
+            conditions: Vec::new(),
+            modes: Vec::new(),
+        }
+    }
+
+    fn add_link(&mut self, link: Link) {
+        self.links.push(link);
+        self.stops.push(Vec::new());
+    }
+
+    /// Adds a chain whose first stop is the last one of this chain.
+    fn append(&mut self, Chain { stops, links, conditions, modes }: Chain) {
+        let (before, mut stops) = (self.links.len(), stops.into_iter());
+        self.stops[before].extend(stops.next().unwrap_or_default());
+        self.stops.extend(stops);
+        self.links.extend(links);
+        self.conditions.extend(conditions);
+        let modes = modes.into_iter();
+        self.modes.extend(modes.map(|(mode, of)| (mode, before + of.start..before + of.end)));
+    }
+}
+
+impl Reader<'_> {
+    /// Whether a pattern follows, where a statement could too.
+    pub(super) fn is_at_pattern(&self) -> bool {
+        self.is_at_part(0)
+            || *self.peek(1) == Token::Eq
+            || self.is_at(&["ALL", "ANY", "SHORTEST", "CHEAPEST"])
+            || MODES.iter().any(|(word, _)| self.is_at(&[word]))
+    }
+
+    /// Whether a node, an edge or a subpath begins after some tokens.
+    fn is_at_part(&self, skipped: usize) -> bool {
+        matches!(self.peek(skipped), Token::LParen | Token::Minus | Token::Lt)
+            || is_arrow(self.peek(skipped))
+    }
+
+    pub(super) fn path(&mut self) -> Result<Path> {
+        let variable = (*self.peek(1) == Token::Eq).then(|| self.name()).transpose()?;
+        self.eat_sign(&Token::Eq);
+        let selector = self.selector()?;
+        Ok(Path { variable, selector, chain: self.chain()? })
+    }
+
+    fn selector(&mut self) -> Result<Option<Selector>> {
+        let (is_all, is_any) = (self.eat("ALL"), self.eat("ANY"));
+        if self.is_at(&["CHEAPEST"]) {
+            return Err(unsupported(&self.parser, "CHEAPEST"));
+        }
+        let is_shortest = self.eat("SHORTEST");
+        let has_count = matches!(self.peek(0), Token::Number(..) | Token::Placeholder(_));
+        Ok(match (is_all, is_any, is_shortest) {
+            (true, true, _) => return Err(expected(&self.parser, "only one of ALL and ANY")),
+            (true, _, true) => Some(Selector::AllShortest),
+            (_, false, false) => None,
+            (_, true, _) if is_shortest || !has_count => Some(Selector::Shortest(number(1).into())),
+            _ if has_count => Some(Selector::Shortest(self.expr()?.into())),
+            _ => return Err(expected(&self.parser, "the number of paths")),
+        })
+    }
+
+    /// Reads a mode, if there is one, and the parts of a path.
+    fn chain(&mut self) -> Result<Chain> {
+        let mode = MODES.into_iter().find(|(word, _)| self.eat(word)).and_then(|(_, mode)| mode);
+        _ = self.eat("PATH") || self.eat("PATHS");
+        if !self.is_at_part(0) {
+            return Err(expected(&self.parser, "a pattern, such as (a)-[e]->(b)"));
+        }
+        let mut chain = Chain::empty();
+        while self.is_at_part(0) {
+            let at = position(self.parser.peek_token().span);
+            let part = self.part()?;
+            match self.quantifier()? {
+                None => chain.append(part),
+                Some(_) if part.links.is_empty() => {
+                    return Err(Error::syntax("a quantified pattern needs an edge").at(at));
+                }
+                Some(_) if part.links.iter().any(|link| matches!(link, Link::Repeat(_))) => {
+                    return Err(Error::syntax("a quantified pattern cannot contain another").at(at));
+                }
+                Some((lower, upper)) => {
+                    chain.add_link(Link::Repeat(Box::new(Repeat { body: part, lower, upper })));
+                }
+            }
+        }
+        chain.modes.extend(mode.map(|mode| (mode, 0..chain.links.len())));
+        Ok(chain)
+    }
+
+    /// Reads a node, an edge or a subpath.
+    fn part(&mut self) -> Result<Chain> {
+        let mut chain = Chain::empty();
+        if !self.eat_sign(&Token::LParen) {
+            let edge = self.edge(&mut chain.conditions)?;
+            chain.add_link(edge);
+            return Ok(chain);
+        }
+        let has_mode = MODES.iter().any(|(word, _)| self.is_at(&[word]))
+            && (self.is_at_part(1) || is(self.peek(1), "PATH") || is(self.peek(1), "PATHS"));
+        if has_mode || self.is_at_part(0) {
+            chain = self.nested(Self::chain)?;
+            chain.conditions.extend(self.eat("WHERE").then(|| self.expr()).transpose()?);
+        } else {
+            let node = self.filler(&mut chain.conditions)?;
+            chain.stops[0].push(node);
+        }
+        self.expect_sign(&Token::RParen)?;
+        Ok(chain)
+    }
+
+    fn edge(&mut self, conditions: &mut Vec<Expr>) -> Result<Link> {
+        let points_left = self.eat_sign(&Token::Lt);
+        let (mut filler, mut points_right) = (Filler::default(), self.line()?);
+        if !points_right && self.eat_sign(&Token::LBracket) {
+            filler = self.filler(conditions)?;
+            self.expect_sign(&Token::RBracket)?;
+            points_right = self.line()?;
+        }
+        let direction = match (points_left, points_right) {
+            (false, true) => Direction::Right,
+            (true, false) => Direction::Left,
+            _ => Direction::Any,
+        };
+        Ok(Link::Edge(filler, direction))
+    }
+
+    /// Reads `-` or `->`, and returns whether it is the second.
+    fn line(&mut self) -> Result<bool> {
+        if is_arrow(self.peek(0)) {
+            self.parser.advance_token();
+            return Ok(true);
+        }
+        self.expect_sign(&Token::Minus).map(|()| false)
+    }
+
+    fn quantifier(&mut self) -> Result<Option<(Expr, Option<Expr>)>> {
+        for (sign, lower) in [(Token::Mul, 0), (Token::Plus, 1)] {
+            if self.eat_sign(&sign) {
+                return Ok(Some((number(lower), None)));
+            }
+        }
+        if !self.eat_sign(&Token::LBrace) {
+            return Ok(None);
+        }
+        let lower = if *self.peek(0) == Token::Comma { number(0) } else { self.expr()? };
+        let upper = if self.eat_sign(&Token::Comma) {
+            (*self.peek(0) != Token::RBrace).then(|| self.expr()).transpose()?
+        } else {
+            Some(lower.clone())
+        };
+        self.expect_sign(&Token::RBrace)?;
+        Ok(Some((lower, upper)))
+    }
+
+    /// Reads what is inside a node or an edge. `{name: value}` becomes the condition `x.name = value`.
+    fn filler(&mut self, conditions: &mut Vec<Expr>) -> Result<Filler> {
+        let index = self.eat_sign(&INDEX_OF_ELEMENT).then(|| self.name()).transpose()?;
+        let is_named = matches!(self.peek(0), Token::Word(_)) && !self.is_at(&["IS", "WHERE"]);
+        let mut variable = is_named.then(|| self.name()).transpose()?;
+        let has_labels = self.eat_sign(&Token::Colon) || self.eat("IS");
+        let labels = has_labels.then(|| self.labels()).transpose()?;
+        if self.eat_sign(&Token::LBrace) {
+            self.anonymous += 1;
+            let own = Ident::with_quote('`', format!("{ANONYMOUS}{}", self.anonymous));
+            let owner = variable.get_or_insert(own).clone();
+            conditions.extend(self.separated(&Token::Comma, |reader| {
+                let left = Box::new(Expr::CompoundIdentifier(vec![owner.clone(), reader.name()?]));
+                reader.expect_sign(&Token::Colon)?;
+                Ok(Expr::BinaryOp { left, op: BinaryOperator::Eq, right: Box::new(reader.expr()?) })
+            })?);
+            self.expect_sign(&Token::RBrace)?;
+        }
+        conditions.extend(self.eat("WHERE").then(|| self.expr()).transpose()?);
+        if self.is_at(&["COST"]) {
+            return Err(unsupported(&self.parser, "COST, which belongs to CHEAPEST,"));
+        }
+        Ok(Filler { variable, labels, index: index.map(|name| name.value) })
+    }
+
+    pub(super) fn labels(&mut self) -> Result<Labels> {
+        let all =
+            |reader: &mut Self| reader.separated(&Token::Ampersand, Self::label).map(Labels::And);
+        self.separated(&Token::Pipe, all).map(Labels::Or)
+    }
+
+    fn label(&mut self) -> Result<Labels> {
+        if self.eat_sign(&Token::ExclamationMark) {
+            return Ok(Labels::Not(Box::new(self.nested(Self::label)?)));
+        }
+        if self.eat_sign(&Token::LParen) {
+            let labels = self.nested(Self::labels)?;
+            return self.expect_sign(&Token::RParen).map(|()| labels);
+        }
+        if self.eat_sign(&Token::Mod) { Ok(Labels::Any) } else { self.name().map(Labels::Name) }
+    }
+}
+
+/// Outside of a lambda, the arrow is marked as an operator of JSON.
+fn is_arrow(token: &Token) -> bool {
+    *token == Token::Arrow || matches!(token, Token::CustomBinaryOperator(sign) if sign == "->")
+}
+
+fn number(value: u8) -> Expr {
+    Expr::value(Value::Number(value.to_string(), false))
+}
