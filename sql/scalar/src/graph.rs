@@ -67,6 +67,8 @@ pub struct TableLayout {
     pub key: Vec<usize>,
     /// Whether a column of the key can be NULL.
     pub has_null_keys: bool,
+    /// Whether such a node can have edges, because they reference other columns than its key.
+    pub has_edges_at_null: bool,
     /// For the source and the destination of an edge: the node table, and the slots with its key.
     pub ends: Option<[(usize, Vec<usize>); 2]>,
     /// The properties, sorted.

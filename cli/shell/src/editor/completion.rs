@@ -264,6 +264,7 @@ mod tests {
     #[test]
     fn a_graph_query_offers_its_names_and_statements() {
         assert_eq!(completed("GRAPH |"), ["sales"]);
+        assert_eq!(completed("DROP PROPERTY GRAPH sa|"), ["sales"]);
         assert_eq!(completed("SELECT * FROM GRAPH_TABLE(sal|"), ["sales"]);
         assert_eq!(completed("GRAPH sales MATCH ANY SHO|"), ["SHORTEST"]);
         assert_eq!(completed("GRAPH sales MATCH (a)-[e]->{1,2}(b:|"), ["Buyer"]);

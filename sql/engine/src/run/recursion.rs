@@ -30,7 +30,7 @@ impl Run {
         let rounds = if self.plan.tables().is_empty() { ROUNDS_MAX } else { READING_ROUNDS_MAX };
         Box::pin(try_stream! {
             let keys = KeySet::with_hasher(FixedState::with_seed(self.hash_seed()));
-            let mut seen = Seen { keys, sightings: Vec::new(), bytes: 0 };
+            let mut seen = Seen { keys, sightings: Vec::new(), goals: None, bytes: 0 };
             let (mut previous_bytes, mut rows) = (0, 0);
             let (mut memory, mut found) = (self.reservation(), Vec::new());
             for round in 0..=rounds + 1 {
@@ -52,8 +52,11 @@ impl Run {
                     }
                     found.extend(batch.rows().flatten().cloned());
                     yield batch;
+                    if seen.is_done(false) {
+                        return;
+                    }
                 }
-                if found.is_empty() {
+                if found.is_empty() || seen.is_done(true) {
                     return;
                 }
                 previous_bytes = bytes;
@@ -68,6 +71,8 @@ struct Seen {
     keys: KeySet,
     /// For each key, its first round and the number of its rows.
     sightings: Vec<(usize, i64)>,
+    /// The keys that end the recursion and may still get rows, and how many rows each can get.
+    goals: Option<(Vec<Vec<u8>>, Option<i64>)>,
     bytes: usize,
 }
 
@@ -75,13 +80,19 @@ impl Seen {
     /// Counts a row, and returns whether the rule keeps it.
     fn keeps(&mut self, keep: Keep, row: &Datum, round: usize) -> bool {
         let (quota, fields) = match (keep, row.parts().unwrap_or_default()) {
-            (Keep::Nearest { key }, [quota, rest @ ..]) => {
+            (Keep::Nearest { key }, [quota, goals, rest @ ..]) => {
+                if let Datum::Array(goals) = goals {
+                    let keys = Vec::from_iter(
+                        goals.iter().map(|goal| key_of(goal.parts().unwrap_or_default())),
+                    );
+                    self.bytes += keys.iter().map(|key| key.len() + ENTRY_BYTES).sum::<usize>();
+                    self.goals = Some((keys, quota.int().ok()));
+                }
                 (quota.int().ok(), &rest[usize::from(has_fault(plants::WRONG_KEEP))..key])
             }
             (_, all) => (Some(1), all),
         };
-        let mut key = Vec::new();
-        fields.iter().for_each(|value| write_key(&mut key, value));
+        let key = key_of(fields);
         let bytes = key.len() + ENTRY_BYTES + size_of::<(usize, i64)>();
         let (index, is_new) = self.keys.insert_full(key.into());
         if is_new {
@@ -92,6 +103,23 @@ impl Seen {
         *rows += 1;
         quota.map_or(round == *first_round, |quota| *rows <= quota)
     }
+
+    /// Whether there are goals, and no later row with one of their keys would be kept.
+    fn is_done(&mut self, has_round_ended: bool) -> bool {
+        let Some((goals, quota)) = &mut self.goals else { return false };
+        let is_full = |goal: &mut Vec<u8>| {
+            let rows = self.keys.get_index_of(&goal[..]).map_or(0, |at| self.sightings[at].1);
+            quota.map_or(has_round_ended && rows > 0, |quota| rows >= quota)
+        };
+        while goals.pop_if(is_full).is_some() {}
+        goals.is_empty()
+    }
+}
+
+fn key_of(fields: &[Datum]) -> Vec<u8> {
+    let mut key = Vec::new();
+    fields.iter().for_each(|value| write_key(&mut key, value));
+    key
 }
 
 fn endless(limit: usize, unit: &str) -> Error {

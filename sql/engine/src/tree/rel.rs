@@ -66,8 +66,10 @@ pub enum Keep {
     Distinct,
     /// The first rows with each key. The first field of a row says how many. If it is NULL, they
     /// are all those of the first round that has the key.
+    ///
+    /// The second field is NULL, or an array of keys. The recursion ends when it has all their rows.
     Nearest {
-        /// The number of fields after the first that form the key.
+        /// The number of fields after those two that form the key.
         key: usize,
     },
 }

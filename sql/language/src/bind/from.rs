@@ -220,17 +220,8 @@ impl Binder<'_> {
         if !self.has_all_rights() {
             self.privileges.add_table(table, positions(&scan), true);
         }
-        // A vector index has no entries, so the scan reads the table.
-        let vector_id = |name: &str| {
-            let schema = table
-                .name()
-                .rsplit_once('.')
-                .map_or(String::new(), |(schema, _)| format!("{schema}."));
-            let object = catalog.objects.find(&(schema + name))?;
-            (object.vector_index()?.table == table.id()).then_some(object.id)
-        };
         let forced = index.map(hints::forced);
-        if let Some(id) = forced.as_ref().and_then(|(name, _)| vector_id(name)) {
+        if let Some(id) = forced.as_ref().and_then(|(name, _)| self.vector_index(table, name)) {
             self.note_id(id);
         } else if let Some((index, is_loose)) = forced {
             let managed = table.index(index).filter(|found| found.definition().is_managed);
@@ -244,6 +235,14 @@ impl Binder<'_> {
         self.note_scan(&scan);
         self.note_place(table.id(), path, given);
         Ok(Source { rel: Rel::Scan(scan), names })
+    }
+
+    /// The id of a table's vector index. It has no entries, so a scan that forces it reads the table.
+    pub(super) fn vector_index(&self, table: &tables::catalog::Table, name: &str) -> Option<u32> {
+        let schema =
+            table.name().rsplit_once('.').map_or(String::new(), |(schema, _)| format!("{schema}."));
+        let object = self.environment.catalog.objects.find(&(schema + name))?;
+        (object.vector_index()?.table == table.id()).then_some(object.id)
     }
 
     /// Registers a system table with the statement, and returns its position in that list.

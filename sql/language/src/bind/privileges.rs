@@ -37,6 +37,8 @@ impl Privileges {
         for view in self.views.iter().filter_map(|name| catalog.objects.find(name)) {
             if view.view().is_some() {
                 rights.check_view(view)?;
+            } else if view.graph().is_some() {
+                rights.check_schema(&view.name)?;
             } else {
                 rights.check_call(view)?;
             }

@@ -269,7 +269,12 @@ impl Binder<'_> {
         let mut sets = None;
         let keys: Vec<Expr> = match group_by {
             GroupBy::All => {
-                let is_key = |item: &Named| item.value.expr.uses(|column| locals.contains(column));
+                // A pattern can declare an element of an enclosing query again.
+                let own =
+                    level.columns.iter().flat_map(|named| super::graph::columns_of(&named.value));
+                let own = Vec::from_iter(own);
+                let is_own = |column: Col| locals.contains(column) || own.contains(&column);
+                let is_key = |item: &Named| item.value.expr.uses(is_own);
                 values(&plain.into_iter().filter(is_key).collect::<Vec<_>>())
             }
             GroupBy::First(count) => values(&items[..count]),

@@ -91,6 +91,23 @@ async fn any_path_reads_each_edge_at_most_twice_for_each_start() {
     }
 }
 
+/// The last town is further away than a search may go.
+#[tokio::test]
+async fn a_search_ends_at_its_goals() {
+    let (groups, _, mut session) = towns(150, "UNNEST([a + 1]) AS b").await;
+    for (statements, hops) in [
+        ("MATCH p = ANY SHORTEST (x {id: 1})->+(y {id: 4})", "3"),
+        ("MATCH p = ALL SHORTEST (x {id: 140})<-+(y) FILTER y.id IN (137, 138)", "2\n3"),
+        ("MATCH (y {id: 4}), (x {id: 1}) MATCH p = ANY (x)->{2,}(y)", "3"),
+        ("MATCH p = ANY (x {id: 1})->+(y {id: 999})", ""),
+    ] {
+        let query = format!("GRAPH map {statements} RETURN PATH_LENGTH(p) AS n ORDER BY n");
+        let (answer, reads) = groups.reads_of(result_text(&mut session, &query)).await;
+        assert_eq!(answer, hops, "{query}");
+        assert!(rows_in_ranges(&reads) <= 3, "{query}");
+    }
+}
+
 #[tokio::test]
 async fn a_round_reads_the_keys_of_each_table_together() {
     let (groups, _, mut session) = towns(100, "UNNEST([a + 1, a + 7]) AS b").await;

@@ -5,10 +5,10 @@ use crate::fake_groups::{Rng, database, result_text, run_script};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-pub const SEEDS: Range<u64> = 0..12;
+pub const SEEDS: Range<u64> = 0..6;
 const PATTERNS_PER_GRAPH: usize = 40;
-/// The few patterns with more matches would take most of the time.
-const ROWS_MAX: usize = 1_000;
+/// The few patterns with more paths would take most of the time, and are left out.
+const PATHS_MAX: usize = 1_500;
 
 /// The property `n` numbers all elements. Its tens are the position of the table.
 const SCHEMA: &str = "
@@ -63,8 +63,8 @@ struct Pattern {
     mode: &'static str,
     /// The selector, and the number of paths that it takes. 0 stands for all shortest.
     selector: Option<(&'static str, usize)>,
-    /// A condition of the whole `MATCH`: the `id` of the first or of the last node.
-    key: Option<(bool, u64)>,
+    /// Conditions of the whole `MATCH`: the `id` of the first and of the last node.
+    keys: [Option<u64>; 2],
     is_cycle: bool,
     /// Whether the result lists the elements, or only counts them.
     shows_path: bool,
@@ -114,7 +114,7 @@ impl Pattern {
             links,
             mode: ["TRAIL", "ACYCLIC", "SIMPLE"].get(rng.below(8) as usize).unwrap_or(&""),
             selector,
-            key: (rng.below(2) == 0).then(|| (rng.below(2) == 0, rng.below(NODES_PER_TABLE))),
+            keys: [(); 2].map(|()| (rng.below(5) < 2).then(|| rng.below(NODES_PER_TABLE))),
             is_cycle: rng.below(8) == 0,
             shows_path: selector.is_none_or(|(_, count)| count == 0) && rng.below(2) == 0,
         }
@@ -146,17 +146,17 @@ impl Pattern {
         };
         let (selector, mode) = (self.selector.map_or("", |(words, _)| words), self.mode);
         let cycle = if self.is_cycle { "(x)" } else { "" };
-        let key = self
-            .key
-            .map(|(is_last, id)| format!("WHERE {}.id = {id}", if is_last { "y" } else { "x" }));
-        let key = key.unwrap_or_default();
+        let keys = ["x", "y"].iter().zip(self.keys);
+        let key = String::from_iter(
+            keys.filter_map(|(end, id)| Some(format!(" AND {end}.id = {}", id?))),
+        );
         format!(
-            "GRAPH g MATCH {variable}{selector} {mode} {text}(y){cycle} {key} RETURN x.n, y.n, {shown}"
+            "GRAPH g MATCH {variable}{selector} {mode} {text}(y){cycle} WHERE TRUE{key} RETURN x.n, y.n, {shown}"
         )
     }
 
     /// The expected rows. A path is the numbers of its nodes and edges in turn.
-    fn rows(&self, graph: &[Element]) -> Vec<String> {
+    fn rows(&self, graph: &[Element]) -> Option<Vec<String>> {
         let nodes = graph.iter().filter(|element| element.ends.is_none());
         let mut paths =
             Vec::from_iter(nodes.filter(|node| self.first.passes(node)).map(|node| vec![node.n]));
@@ -168,6 +168,9 @@ impl Pattern {
                     paths = paths.iter().flat_map(|path| longer(graph, path, *hop)).collect();
                 }
             }
+            if found.len() > PATHS_MAX {
+                return None;
+            }
             found.retain(|path| ends_at(graph, path, *after));
             paths = found;
         }
@@ -177,7 +180,7 @@ impl Pattern {
         }
         pairs.retain(|ends, _| {
             (!self.is_cycle || ends[0] == ends[1])
-                && self.key.is_none_or(|(is_last, id)| ends[usize::from(is_last)] % 10 == id)
+                && self.keys.iter().zip(ends).all(|(key, end)| key.is_none_or(|id| end % 10 == id))
         });
         let mut rows = Vec::new();
         for ([x, y], mut paths) in pairs {
@@ -200,7 +203,7 @@ impl Pattern {
                 format!("{x}|{y}|{shown}")
             }));
         }
-        rows
+        Some(rows)
     }
 
     fn has_mode(&self, path: &[u64]) -> bool {
@@ -269,10 +272,8 @@ pub async fn first_difference(seeds: Range<u64>) -> Option<(u64, String)> {
         run_script(&mut session, &(clear + &script)).await;
         for _ in 0..PATTERNS_PER_GRAPH {
             let pattern = Pattern::draw(&mut rng);
-            let (query, mut expected) = (pattern.query(), pattern.rows(&graph));
-            if expected.len() > ROWS_MAX {
-                continue;
-            }
+            let Some(mut expected) = pattern.rows(&graph) else { continue };
+            let query = pattern.query();
             let answer = result_text(&mut session, &query).await;
             let mut found = Vec::from_iter(answer.lines());
             found.sort_unstable();

@@ -1,11 +1,11 @@
 //! The functions and predicates of nodes, edges and paths, and aggregate functions over arrays.
 
 use super::element::Element;
+use super::names::Names;
 use super::route::labelled;
-use super::walk::names_in;
 use crate::bind::aggregate::Written;
 use crate::bind::scope::{Level, Locals, Named};
-use crate::bind::{Binder, Operand, is_same, not_allowed};
+use crate::bind::{Binder, Operand, is_same};
 use crate::googlesql::bind::signature::misuse;
 use crate::googlesql::bind::time::positional;
 use crate::googlesql::parse::expression::name_of;
@@ -96,7 +96,7 @@ impl Binder<'_> {
         let unary = UNARY.iter().find(|(function, ..)| function.name == name);
         let is_known = unary.is_some()
             || matches!(name, "ALL_DIFFERENT" | "PATH" | "PROPERTY_EXISTS" | "SAME")
-            || name == "FLATTEN" && self.graphs.current.is_some();
+            || name == "FLATTEN" && self.is_in_graph();
         if !is_known {
             return Ok(None);
         }
@@ -177,18 +177,19 @@ impl Binder<'_> {
     fn folded(&mut self, call: &ast::Function) -> Result<Expr> {
         let written = Written::of(call)?;
         let mut arrays = Vec::new();
-        for name in names_in(call) {
+        for name in Names::of(call).used {
             let value = self.find(&[Ident::new(&name)]).ok().flatten().map(|(value, _)| value.expr);
             arrays.extend(
                 value.and_then(|array| Some((name, array.data_type.element()?.clone(), array))),
             );
         }
         let Ok([(name, data_type, array)]) = <[_; 1]>::try_from(arrays) else {
-            return Err(not_allowed(format!("{} must name exactly one array here", written.name))
-                .at(position(written.span))
-                .with_hint(
-                    "it folds a variable of a quantified pattern; RETURN and WITH fold rows",
-                ));
+            return Err(Error::type_error(format!(
+                "{} must name exactly one array here",
+                written.name
+            ))
+            .at(position(written.span))
+            .with_hint("it folds a variable of a quantified pattern; RETURN and WITH fold rows"));
         };
         let [element, offset] = [&name, "offset"].map(|name| self.new_column(name));
         self.pass_proto(&array, element);

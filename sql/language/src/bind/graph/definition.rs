@@ -84,12 +84,20 @@ impl Binder<'_> {
             let stored = scanned.scan.table.definition();
             let is_required =
                 |name: &String| stored.column_named(name).is_some_and(|of| of.not_null);
+            let has_null_keys = !table.key.iter().all(is_required);
+            let mut references = tables.iter().flat_map(|edge| edge.ends.iter().flatten());
+            let has_edges_at_null = has_null_keys
+                && references.any(|end| {
+                    end.node == table.alias
+                        && !table.key.iter().all(|of| end.referenced.contains(of))
+                });
             let properties = table.properties().into_iter();
             layout.tables.push(TableLayout {
                 name: table.alias.clone(),
                 labels,
                 key,
-                has_null_keys: !table.key.iter().all(is_required),
+                has_null_keys,
+                has_edges_at_null,
                 ends: ends.try_into().ok(),
                 properties: properties
                     .filter_map(|property| names.binary_search(&property.name.to_lowercase()).ok())
@@ -120,9 +128,11 @@ impl Binder<'_> {
                 check_property(&name, &first.data_type, &value.data_type)?;
             }
         }
-        let output = |(name, value): (String, Expr)| Output {
-            proto: self.proto_of(&value).map(str::to_owned),
-            ..Output::named(&name, self.new_column(&name), value.data_type)
+        let output = |(name, value): (String, Expr)| {
+            // Like a message, a list of tokens is bytes whose type has a name.
+            let tokens = value.as_column().and_then(|of| self.tokens_of(of)).map(|_| "TOKENLIST");
+            let proto = self.proto_of(&value).or(tokens).map(str::to_owned);
+            Output { proto, ..Output::named(&name, self.new_column(&name), value.data_type) }
         };
         let outputs = Vec::from_iter(values.into_values().map(output));
         let columns = outputs.iter().map(|output| output.column).collect();

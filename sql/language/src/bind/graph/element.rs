@@ -123,10 +123,8 @@ impl Element {
     pub(super) fn comparer(&self, table: usize) -> fn(Expr, Expr) -> Expr {
         let is_by_edge =
             matches!(self.state, State::Referenced | State::Reached { is_by_edge: true });
-        if is_by_edge || !self.layout.tables[table].has_null_keys {
-            return equal;
-        }
-        |left, right| Expr::call(&IS_NOT_DISTINCT, vec![left, right], Type::Bool)
+        let of = &self.layout.tables[table];
+        comparer(if is_by_edge { of.has_edges_at_null } else { of.has_null_keys })
     }
 
     /// Conditions that are all true if two elements are the same. The planner finds keys in them.
@@ -151,6 +149,12 @@ impl Element {
         all.push(equal(self.number.clone(), other.number.clone()));
         all
     }
+}
+
+/// All columns of a variable, if it is a node or an edge.
+pub(crate) fn columns_of(value: &Operand) -> Vec<Col> {
+    let Some(element) = Element::of(value) else { return Vec::new() };
+    element.columns().into_iter().map(|(column, _)| column).chain(value.expr.as_column()).collect()
 }
 
 /// Binds `element.name`.
@@ -193,6 +197,14 @@ fn taken_apart(whole: &Expr, of: &GraphType, slot: usize) -> Expr {
 
 pub(super) fn integer(value: i64) -> Expr {
     Expr::literal(value, Type::Int64)
+}
+
+/// `=`, or a comparison for which NULL is a value. Only the first finds nothing for NULL.
+pub(super) fn comparer(takes_null: bool) -> fn(Expr, Expr) -> Expr {
+    if takes_null {
+        return |left, right| Expr::call(&IS_NOT_DISTINCT, vec![left, right], Type::Bool);
+    }
+    equal
 }
 
 pub(super) fn equal(left: Expr, right: Expr) -> Expr {

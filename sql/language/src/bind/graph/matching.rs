@@ -4,11 +4,11 @@ use super::Graph;
 use super::element::{Element, integer};
 use super::route::{Anchor, equated};
 use super::variables::Variables;
-use super::walk::{Demand, Pending, Walked, Walker, conjuncts};
+use super::walk::{Demand, Pending, Place, Walked, Walker, conjuncts};
 use crate::bind::from::Source;
 use crate::bind::scope::Named;
 use crate::bind::{Binder, is_same};
-use crate::googlesql::parse::graph::ast::{ANONYMOUS, Chain, Path, Selector};
+use crate::googlesql::parse::graph::ast::{ANONYMOUS, Chain, Condition, Link, Path, Selector};
 use engine::tree::{Expr, ExprKind, JoinKind, Rel, SortKey, Window, WindowCall, WindowFunction};
 use scalar::functions::graphs::PATH_COUNT;
 use scalar::functions::operators::ADD;
@@ -24,14 +24,13 @@ impl<'b> Binder<'b> {
         Source { rel, names }: Source,
         variables: &Variables,
         paths: &[Path],
-        filters: &[&ast::Expr],
+        filters: &[(&ast::Expr, Place<'_>)],
         is_optional: bool,
     ) -> Result<Source> {
         let given = names.len();
         let (left, rel) = if is_optional { (Some(rel), Rel::unit()) } else { (None, rel) };
         let is_repeated =
             is_optional && names.iter().any(|of| variables.position(&of.name).is_some());
-        let (pending, late) = (Vec::new(), Vec::new());
         let mut walker = Walker {
             binder: self,
             graph,
@@ -39,8 +38,9 @@ impl<'b> Binder<'b> {
             rel,
             given,
             names,
-            pending,
-            late,
+            pending: Vec::new(),
+            late: Vec::new(),
+            last: Vec::new(),
             is_repeated,
         };
         walker.paths(paths, filters)?;
@@ -77,9 +77,9 @@ impl<'b> Binder<'b> {
 
 impl<'w> Walker<'w, '_> {
     /// Joins the paths, always the one with the best anchor next.
-    fn paths(&mut self, paths: &'w [Path], filters: &[&'w ast::Expr]) -> Result<()> {
+    fn paths(&mut self, paths: &'w [Path], filters: &[(&'w ast::Expr, Place<'w>)]) -> Result<()> {
         for path in paths {
-            let mut own = self.parts_of(&path.chain.conditions);
+            let mut own = self.parts_of(path.chain.conditions.iter().map(Condition::placed));
             own.retain(|part| {
                 path.selector.is_none() || self.concerns_only_ends(&path.chain, part)
             });
@@ -89,9 +89,9 @@ impl<'w> Walker<'w, '_> {
         self.pending.extend(filters);
         // These are the conditions inside each selector.
         let inside = |path: &'w Path| {
-            let mut own = self.parts_of(&path.chain.conditions);
+            let mut own = self.parts_of(path.chain.conditions.iter().map(Condition::placed));
             own.retain(|part| !self.concerns_only_ends(&path.chain, part));
-            (path, Vec::from_iter(own.into_iter().map(|part| part.condition)))
+            (path, Vec::from_iter(own.into_iter().map(|part| (part.condition, part.place))))
         };
         let mut rest = Vec::from_iter(paths.iter().map(inside));
         self.settle()?;
@@ -123,9 +123,8 @@ impl<'w> Walker<'w, '_> {
 
     /// Whether a condition gives the same paths before a selector and after it.
     fn concerns_only_ends(&self, chain: &Chain, part: &Pending<'_>) -> bool {
-        let names = super::walk::names_in(part.condition);
-        let mut own = names.iter().filter(|name| self.variables.position(name).is_some());
-        own.all(|name| is_at_end(chain, name))
+        let [needed, _] = self.variables_in(part.condition, part.place);
+        needed.iter().all(|name| is_at_end(chain, name))
     }
 
     /// For each node at one end, joins the shortest paths to each node at the other.
@@ -134,7 +133,7 @@ impl<'w> Walker<'w, '_> {
         chain: &'w Chain,
         selector: &Selector,
         end: usize,
-        conditions: Vec<&'w ast::Expr>,
+        conditions: Vec<(&'w ast::Expr, Place<'w>)>,
         demand: Demand,
     ) -> Result<Walked> {
         let tables = self.route(chain)?.stops.swap_remove(end);
@@ -148,17 +147,17 @@ impl<'w> Walker<'w, '_> {
             },
         };
         // A selector chooses without regard to the values that its inner variables have elsewhere.
-        let fillers = chain.fillers();
         let is_inner = |named: &Named| {
-            let mut own = fillers.iter().flat_map(|(filler, ..)| &filler.variable);
-            own.any(|name| named.has_name(&name.value)) && !is_at_end(chain, &named.name)
+            chain.variables().any(|name| named.has_name(&name.value))
+                && !is_at_end(chain, &named.name)
         };
         let given = self.names[..self.given].iter().filter(|named| !is_inner(named)).count();
         let visible = Vec::from_iter(self.names.iter().filter(|named| !is_inner(named)).cloned());
         let known = visible.len();
+        let goals = self.goals(chain, chain.links.len() - end)?;
         let mut inner = self.inner(Rel::unit(), visible);
         (inner.given, inner.pending) = (given, inner.parts_of(conditions));
-        let demand = Demand { quota: Some(quota.clone()), ..demand };
+        let demand = Demand { quota: Some(quota.clone()), goals, ..demand };
         let walked = inner.chain(chain, Anchor::Stop(end), Some(first), &demand)?;
         let (rows, mut names) = inner.finish()?;
         let last = &walked.nodes[chain.links.len() - end];
@@ -172,6 +171,29 @@ impl<'w> Walker<'w, '_> {
             }
         }
         Ok(walked)
+    }
+
+    /// Reads the nodes that can be at the far end of a search, if that takes only their keys. Later
+    /// conditions may reject some of them.
+    fn goals(&mut self, chain: &Chain, end: usize) -> Result<Option<(Rel, Element)>> {
+        let beside = if end == 0 { chain.links.first() } else { chain.links.last() };
+        if !matches!(beside, Some(Link::Repeat(_))) {
+            return Ok(None);
+        }
+        let (fillers, tables) = (&chain.stops[end], self.route(chain)?.stops.swap_remove(end));
+        let variables = || fillers.iter().flat_map(|filler| &filler.variable);
+        if let Some(bound) = variables().find_map(|name| self.bound(name)) {
+            return Ok(Some((Rel::unit(), bound)));
+        }
+        let is_key = |of: &&Pending<'w>| variables().any(|name| self.gives_key(of, name, &tables));
+        let keys = Vec::from_iter(self.pending.iter().filter(is_key).cloned());
+        if keys.is_empty() {
+            return Ok(None);
+        }
+        let mut inner = self.inner(Rel::unit(), self.names.clone());
+        inner.pending = keys;
+        let node = inner.stop(fillers, &tables, None, true)?;
+        Ok((inner.late.is_empty() && inner.last.is_empty()).then_some((inner.rel, node)))
     }
 
     /// Ranks the paths to each last node by their lengths, and keeps the first.

@@ -7,6 +7,7 @@
 //! | `matching`, `variables` | one `MATCH`: its variables, its paths and their selectors |
 //! | `route` | the tables that can match each pattern, and the place at which a path begins |
 //! | `walk`, `scans` | the joins along one path |
+//! | `names` | the variables on which a condition depends |
 //! | `repeat` | quantified patterns |
 //! | `element` | the columns of a node or an edge |
 //! | `calls` | functions, predicates, and aggregates over arrays |
@@ -16,6 +17,7 @@ mod calls;
 mod definition;
 mod element;
 mod matching;
+mod names;
 mod repeat;
 mod route;
 mod scans;
@@ -26,10 +28,10 @@ mod walk;
 
 pub(crate) use calls::joined_paths;
 pub use element::Element;
-pub(crate) use element::{properties, property};
+pub(crate) use element::{columns_of, properties, property};
 
 use super::from::{Source, name_of};
-use super::{Binder, not_allowed, refusal};
+use super::{Binder, refusal};
 use crate::googlesql::parse::graph::{self, ast::Query};
 use crate::googlesql::parse::position;
 use scalar::Type;
@@ -44,6 +46,8 @@ use tables::{Code, Error, Result};
 const PATTERNS_MAX: usize = 200;
 /// The most scans for them. A pattern has one for each table that can match it.
 const SCANS_MAX: usize = 10_000;
+/// The most columns that those scans give to unions. Each gives one for every property of its union.
+const COLUMNS_MAX: usize = 1_000_000;
 
 /// What the binder knows about the graphs of a statement.
 #[derive(Default)]
@@ -53,6 +57,7 @@ pub(super) struct Graphs<'b> {
     current: Option<Graph<'b>>,
     patterns: usize,
     scans: usize,
+    columns: usize,
 }
 
 /// A graph of the catalog.
@@ -74,6 +79,11 @@ impl Graph<'_> {
 }
 
 impl<'b> Binder<'b> {
+    /// Whether the current text is part of a graph query.
+    pub(crate) fn is_in_graph(&self) -> bool {
+        self.graphs.current.is_some()
+    }
+
     /// Binds a table of `FROM`, if it is a graph query.
     pub(crate) fn graph_table(&mut self, factor: &TableFactor) -> Result<Option<Source>> {
         let Some((outline, arguments)) = graph::call_of(factor) else { return Ok(None) };
@@ -116,6 +126,9 @@ impl<'b> Binder<'b> {
             return Err(error.with_code(Code::UnknownTable).at(position(first.span)));
         };
         self.note_id(object.id);
+        if !self.has_all_rights() {
+            self.privileges.add_view(&object.name);
+        }
         if let Some(known) = self.graphs.known.iter().find(|known| known.object.id == object.id) {
             return Ok(known.clone());
         }
@@ -134,12 +147,12 @@ pub(crate) fn check_returned(name: &str, data_type: &Type) -> Result<()> {
     if !data_type.holds_graph() {
         return Ok(());
     }
-    Err(not_allowed(format!("`{name}` cannot be returned: it has a node, an edge or a path"))
+    Err(Error::type_error(format!("`{name}` cannot be returned: it has a node, an edge or a path"))
         .with_hint("return its properties, or TO_JSON of it"))
 }
 
-fn count(counter: &mut usize, limit: usize, what: &str) -> Result<()> {
-    *counter += 1;
+fn count(counter: &mut usize, more: usize, limit: usize, what: &str) -> Result<()> {
+    *counter += more;
     if *counter <= limit {
         return Ok(());
     }

@@ -6,14 +6,15 @@
 //! Under a selector, a row is dropped if enough others have reached its node. Whatever could follow
 //! it can follow those too, and is no longer. Below the lower bound, only rows of the same depth can
 //! stand for each other. None can if a mode or a later condition looks at the path.
+//! The search ends early if it has goals, and enough rows have reached each of them.
 
 use super::element::{Element, State, integer};
 use super::route::Anchor;
 use super::walk::{Demand, Walker};
 use crate::bind::scope::Named;
-use crate::bind::{construct, field, is_same, not_allowed};
-use crate::googlesql::parse::graph::ast::{ANONYMOUS, Chain, Mode, Repeat};
-use engine::tree::{Col, Expr, ExprKind, Keep, Recursion, Rel};
+use crate::bind::{construct, field, is_same};
+use crate::googlesql::parse::graph::ast::{ANONYMOUS, Chain, Condition, Mode, Repeat};
+use engine::tree::{Col, Expr, ExprKind, Keep, Recursion, Rel, SubqueryKind};
 use scalar::functions::arrays::ARRAY_CONCAT;
 use scalar::functions::graphs::{DEEPER, LOWER_BOUND, WALK, lower_bound};
 use scalar::functions::operators::{LEAST, MULTIPLY};
@@ -22,17 +23,19 @@ use scalar::order::Comparison;
 use scalar::{Datum, Field, Type};
 use sqlparser::ast::Ident;
 use std::collections::BTreeSet;
-use tables::Result;
+use tables::{Error, Result};
 
 /// The demand on one link of a chain: that on the chain, and the chain's own modes.
 pub(super) struct Surroundings(Demand);
 
 impl Surroundings {
-    pub fn of(chain: &Chain, link: usize, demand: &Demand) -> Surroundings {
+    pub fn of(chain: &Chain, link: usize, side: usize, demand: &Demand) -> Surroundings {
         let modes = chain.modes.iter().filter(|(_, links)| links.contains(&link));
         let modes: Vec<Mode> = modes.map(|(mode, _)| *mode).collect();
         let needs_path = demand.needs_path || !modes.is_empty();
-        Surroundings(Demand { needs_path, modes, quota: demand.quota.clone() })
+        let is_last = link == if side == 0 { chain.links.len() - 1 } else { 0 };
+        let goals = demand.goals.clone().filter(|_| is_last);
+        Surroundings(Demand { needs_path, modes, quota: demand.quota.clone(), goals })
     }
 }
 
@@ -66,15 +69,19 @@ struct Plan<'p> {
 
 impl Plan<'_> {
     /// The fields begin as [`Keep::Nearest`] reads them.
-    fn pack(&self, Row { node, depth, path, groups }: Row) -> Expr {
+    fn pack(&self, Row { node, depth, path, groups }: Row, goals: Option<Expr>) -> Expr {
         let quota = self.quota.clone().unwrap_or_else(|| integer(0));
         let level = Expr::call(&LEAST, vec![depth.clone(), self.lower.clone()], Type::Int64);
-        let key = self.key.iter().map(|slot| node.slot(*slot));
-        let first = [quota, level, node.number.clone()].into_iter();
-        let fields = Vec::from_iter(first.chain(key).chain([depth]).chain(groups).chain(path));
-        let described = |value: &Expr| Field { name: String::new(), of: value.data_type.clone() };
-        let data_type = Type::Struct(fields.iter().map(described).collect());
-        construct(fields, data_type)
+        let key = self.key_of(level, &node);
+        let none = || Expr::literal(Datum::Null, tuple(key.clone()).data_type.array());
+        let first = [quota, goals.unwrap_or_else(none)].into_iter();
+        tuple(first.chain(key).chain([depth]).chain(groups).chain(path).collect())
+    }
+
+    /// What rows have in common if they can stand for each other.
+    fn key_of(&self, level: Expr, node: &Element) -> Vec<Expr> {
+        let slots = self.key.iter().map(|slot| node.slot(*slot));
+        [level, node.number.clone()].into_iter().chain(slots).collect()
     }
 
     fn keep(&self) -> Keep {
@@ -95,7 +102,7 @@ impl<'w> Walker<'w, '_> {
         let (lower, upper) = self.bounds(repeat)?;
         let plan = self.plan_of(repeat, from, side, lower, demand)?;
         if upper.is_none() && plan.quota.is_none() && demand.modes.is_empty() {
-            return Err(not_allowed(
+            return Err(Error::syntax(
                 "a quantifier without an upper bound could match endless paths",
             )
             .with_hint("add a bound, or begin the path with ANY SHORTEST, TRAIL or ACYCLIC"));
@@ -105,7 +112,9 @@ impl<'w> Walker<'w, '_> {
         };
         let groups = plan.variables.iter().map(empty).collect::<Result<_>>()?;
         let path = demand.needs_path.then(|| self.walk(from.whole().cloned()));
-        let first = plan.pack(Row { node: from.clone(), depth: integer(0), path, groups });
+        let goals = demand.goals.as_ref().filter(|_| plan.quota.is_some());
+        let goals = goals.map(|(rows, node)| self.keys_of(&plan, rows.clone(), node));
+        let first = plan.pack(Row { node: from.clone(), depth: integer(0), path, groups }, goals);
         let row_type = first.data_type.clone();
         let [start, row, previous, last, offset] = ["start", "path", "previous", "path", "offset"]
             .map(|name| self.binder.new_column(name));
@@ -133,6 +142,14 @@ impl<'w> Walker<'w, '_> {
         let edges = integer(repeat.body.links.len() as i64);
         let length = Expr::call(&MULTIPLY, vec![found.depth, edges], Type::Int64);
         Ok(Repeated { end: found.node, path: found.path, length })
+    }
+
+    /// The array of the keys that the rows have which end at one of some nodes.
+    fn keys_of(&mut self, plan: &Plan<'_>, rows: Rel, node: &Element) -> Expr {
+        let (column, key) =
+            (self.binder.new_column("goal"), tuple(plan.key_of(plan.lower.clone(), node)));
+        let data_type = key.data_type.clone().array();
+        Expr::subquery(SubqueryKind::Array(column), rows.map(vec![(column, key)]), data_type)
     }
 
     /// Literals are checked at once, and parameters when the recursion begins.
@@ -164,7 +181,7 @@ impl<'w> Walker<'w, '_> {
         let key =
             tables.iter().flat_map(|table| self.graph.layout.tables[*table].identity()).collect();
         let mut variables: Vec<&Ident> = Vec::new();
-        for name in body.fillers().into_iter().flat_map(|(filler, ..)| &filler.variable) {
+        for name in body.variables() {
             let is_known = variables.iter().any(|known| is_same(&known.value, &name.value));
             variables.extend((!is_known && !name.value.starts_with(ANONYMOUS)).then_some(name));
         }
@@ -181,7 +198,7 @@ impl<'w> Walker<'w, '_> {
         let names = ["table"].into_iter().chain(plan.key.iter().map(|_| "key")).chain(["depth"]);
         let names = names.chain(plan.variables.iter().map(|name| &name.value[..])).chain(["path"]);
         let (mut computed, mut values) = (Vec::new(), Vec::new());
-        for ((at, Field { of, .. }), name) in fields.iter().enumerate().skip(2).zip(names) {
+        for ((at, Field { of, .. }), name) in fields.iter().enumerate().skip(3).zip(names) {
             let column = self.binder.new_column(name);
             computed.push((column, field(row, at, of)));
             values.push(Expr::column(column, of.clone()));
@@ -213,7 +230,7 @@ impl<'w> Walker<'w, '_> {
         let rows = rows.map(vec![(deeper, Expr::call(&DEEPER, vec![before.depth], Type::Int64))]);
         let names = self.names[..self.given].to_vec();
         let mut inner = self.inner(rows, names);
-        inner.pending = inner.parts_of(&body.conditions);
+        inner.pending = inner.parts_of(body.conditions.iter().map(Condition::placed));
         let count = body.links.len();
         let mut walked =
             inner.chain(body, Anchor::Stop(side * count), Some(before.node), &Demand::default())?;
@@ -246,11 +263,18 @@ impl<'w> Walker<'w, '_> {
         };
         let groups = plan.variables.iter().zip(before.groups).map(longer).collect();
         let node = walked.nodes.swap_remove((1 - side) * count);
-        let row = plan.pack(Row { node, depth: Expr::column(deeper, Type::Int64), path, groups });
+        let row =
+            plan.pack(Row { node, depth: Expr::column(deeper, Type::Int64), path, groups }, None);
         Ok((rows.map(vec![(next, row)]), next))
     }
 
     fn walk(&self, parts: impl IntoIterator<Item = Expr>) -> Expr {
         Expr::call(&WALK, parts.into_iter().collect(), self.graph.path_type())
     }
+}
+
+fn tuple(fields: Vec<Expr>) -> Expr {
+    let described = |value: &Expr| Field { name: String::new(), of: value.data_type.clone() };
+    let data_type = Type::Struct(fields.iter().map(described).collect());
+    construct(fields, data_type)
 }

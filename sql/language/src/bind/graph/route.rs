@@ -1,11 +1,14 @@
 //! Plans the way along a path pattern: which tables can match its parts, and where it begins.
 
-use super::walk::Walker;
+use super::walk::{Pending, Walker};
 use crate::bind::is_same;
 use crate::googlesql::parse::graph::ast::{Chain, Direction, Filler, Labels, Link, Repeat};
 use crate::googlesql::parse::position;
+use crate::syntax::walk;
 use scalar::graph::{Kind, Layout, Tables};
 use sqlparser::ast::{BinaryOperator, Expr, Ident, Value};
+use std::ops::ControlFlow;
+use tables::internal::ElementTable;
 use tables::{Error, Result, nearest};
 
 /// The tables that can match the parts of a chain.
@@ -131,7 +134,11 @@ impl Walker<'_, '_> {
                 .iter()
                 .filter(|of| !of.waits.is_empty() && of.waits.iter().all(is_own));
             let hold = |condition: &Expr| match compared(condition, variable) {
-                Some((property, true)) if self.begins_key(property) => Hold::Keyed,
+                Some((property, true))
+                    if self.graph.declared.iter().any(|of| begins_key(of, property)) =>
+                {
+                    Hold::Keyed
+                }
                 Some((_, true)) => Hold::Equal,
                 _ if equated(condition).is_some() => Hold::Keyed,
                 _ => Hold::Filtered,
@@ -146,16 +153,26 @@ impl Walker<'_, '_> {
             .unwrap_or(Hold::Free)
     }
 
-    /// Whether a property is the first column of some table's key.
-    fn begins_key(&self, name: &Ident) -> bool {
-        self.graph.declared.iter().any(|table| {
-            let mut all = table.labels.iter().flat_map(|label| &label.properties);
-            let value = all.find(|property| is_same(&property.name, &name.value));
-            value
-                .zip(table.key.first())
-                .is_some_and(|(of, key)| is_same(of.value.trim_matches('`'), key))
-        })
+    /// Whether a condition lists values for the first column of the key, in each of these tables.
+    pub(super) fn gives_key(&self, of: &Pending<'_>, variable: &Ident, tables: &Tables) -> bool {
+        let Some((property, true)) = compared(of.condition, variable) else { return false };
+        let has_query = walk::expressions(of.condition, |part| match part {
+            Expr::Subquery(_) | Expr::Exists { .. } | Expr::InSubquery { .. } => {
+                ControlFlow::Break(())
+            }
+            _ => ControlFlow::Continue(()),
+        });
+        has_query.is_continue()
+            && of.waits.iter().all(|name| is_same(name, &variable.value))
+            && tables.iter().all(|table| begins_key(&self.graph.declared[*table], property))
     }
+}
+
+/// Whether a property is the first column of a table's key.
+fn begins_key(table: &ElementTable, name: &Ident) -> bool {
+    let mut all = table.labels.iter().flat_map(|label| &label.properties);
+    let value = all.find(|property| is_same(&property.name, &name.value));
+    value.zip(table.key.first()).is_some_and(|(of, key)| is_same(of.value.trim_matches('`'), key))
 }
 
 impl Repeat {

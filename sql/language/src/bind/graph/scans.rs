@@ -2,10 +2,10 @@
 //! union. So a path has a union for each pattern, and not one for each combination of tables.
 
 use super::definition::Scanned;
-use super::element::{Element, State, equal, integer};
+use super::element::{Element, State, comparer, equal, integer};
 use super::route::Way;
 use super::walk::Walker;
-use super::{SCANS_MAX, count};
+use super::{COLUMNS_MAX, SCANS_MAX, count};
 use crate::bind::from::positions;
 use crate::bind::is_same;
 use crate::googlesql::parse::graph::ast::{Direction, Filler};
@@ -62,7 +62,7 @@ impl<'w> Walker<'w, '_> {
             let values = [key, scanned.properties].concat();
             branches.push(self.branch(Rel::Scan(scanned.scan), table, values, on));
         }
-        let parts = self.join(branches, Kind::Node, &tables);
+        let parts = self.join(branches, Kind::Node, &tables)?;
         let node = self.element(&parts, None, tables);
         self.note_columns(&node);
         Ok(node)
@@ -85,15 +85,20 @@ impl<'w> Walker<'w, '_> {
         for way in &ways {
             let (rel, values, mut keys) = self.edge_rows(way.table, index)?;
             let mut on = Vec::new();
+            let takes_null = way.nodes.map(|node| self.graph.layout.tables[node].has_edges_at_null);
             // A loop counts once.
             if direction == Direction::Any && way.is_reversed && way.nodes[0] == way.nodes[1] {
-                let pairs = keys[0].iter().zip(&keys[1]).map(|(a, b)| equal(a.clone(), b.clone()));
+                let pairs = keys[0]
+                    .iter()
+                    .zip(&keys[1])
+                    .map(|(a, b)| comparer(takes_null[0])(a.clone(), b.clone()));
                 on.push(Expr::and(pairs).negated());
             }
             keys.rotate_left(usize::from(way.is_reversed));
             if let Some((node, side)) = from {
                 let pairs = keys[side].iter().cloned().zip(node.key_in(way.nodes[side]));
-                on.extend(pairs.map(|(own, other)| equal(own, other)));
+                on.extend(pairs.map(|(own, other)| comparer(takes_null[side])(own, other)));
+                on.extend(takes_null[side].then(|| node.is_of(way.nodes[side])));
             }
             let mut branch = self.branch(rel, way.table, values, on);
             for (side, (node, key)) in way.nodes.into_iter().zip(keys).enumerate() {
@@ -103,7 +108,7 @@ impl<'w> Walker<'w, '_> {
             }
             branches.push(branch);
         }
-        let parts = self.join(branches, Kind::Edge, &tables);
+        let parts = self.join(branches, Kind::Edge, &tables)?;
         let end = |side| {
             self.element(&parts, Some(side), ways.iter().map(|way| way.nodes[side]).collect())
         };
@@ -136,7 +141,12 @@ impl<'w> Walker<'w, '_> {
                 Some(own[end.referenced.iter().position(|other| is_same(other, name))?].clone())
             };
             *key = match wanted.iter().map(find).collect::<Option<Vec<Expr>>>() {
-                Some(key) if key.len() == own.len() => key,
+                Some(key) if key.len() == own.len() => {
+                    let present = key.iter().map(|part| part.clone().is_null().negated());
+                    let takes_null = graph.layout.tables[*node].has_edges_at_null;
+                    rel = rel.filter(present.filter(|_| takes_null).collect());
+                    key
+                }
                 _ => {
                     let nodes = self.scanned(*node, None)?;
                     let pairs = own.iter().cloned().zip(nodes.columns(&end.referenced)?);
@@ -166,18 +176,24 @@ impl<'w> Walker<'w, '_> {
     }
 
     fn has_index(&self, table: usize, name: &str) -> bool {
-        let table = self.binder.environment.catalog.find(&self.graph.declared[table].table);
-        let indexes = table.iter().flat_map(|table| table.indexes());
-        let mut names = indexes.filter_map(|index| index.name().rsplit('.').next());
-        is_same(name, tables::read::BASE_TABLE) || names.any(|own| is_same(own, name))
+        let catalog = self.binder.environment.catalog;
+        let Some(table) = catalog.find(&self.graph.declared[table].table) else { return false };
+        let mut names = table.indexes().iter().filter_map(|index| index.name().rsplit('.').next());
+        is_same(name, tables::read::BASE_TABLE)
+            || names.any(|own| is_same(own, name))
+            || self.binder.vector_index(table, name).is_some()
     }
 
     fn scanned(&mut self, table: usize, index: Option<&str>) -> Result<Scanned> {
-        count(&mut self.binder.graphs.scans, SCANS_MAX, "scans of element tables")?;
+        count(&mut self.binder.graphs.scans, 1, SCANS_MAX, "scans of element tables")?;
         let mut scanned =
             self.binder.element_table(self.graph.object, &self.graph.declared[table])?;
-        let index = index.map(forced).filter(|(name, _)| self.has_index(table, name));
+        let mut index = index.map(forced).filter(|(name, _)| self.has_index(table, name));
         let scan = &mut scanned.scan;
+        if let Some(id) = index.and_then(|(name, _)| self.binder.vector_index(&scan.table, name)) {
+            self.binder.note_id(id);
+            index = None;
+        }
         if !self.binder.has_all_rights() {
             self.binder.privileges.add_table(&scan.table, positions(scan), true);
             index.iter().for_each(|(name, _)| self.binder.privileges.add_index(&scan.table, name));
@@ -216,7 +232,7 @@ impl<'w> Walker<'w, '_> {
     }
 
     /// Joins the rows of all branches to the rows so far, and returns a column for each part.
-    fn join(&mut self, mut branches: Vec<Branch>, kind: Kind, tables: &Tables) -> Parts {
+    fn join(&mut self, mut branches: Vec<Branch>, kind: Kind, tables: &Tables) -> Result<Parts> {
         for Branch { rel, parts, .. } in &mut branches {
             let mut computed = Vec::new();
             for (part, value) in parts.iter_mut() {
@@ -226,7 +242,7 @@ impl<'w> Walker<'w, '_> {
         }
         let Branch { rel, on, parts } = match <[Branch; 1]>::try_from(branches) {
             Ok([only]) => only,
-            Err(all) => self.united(all, self.graph.type_of(kind, tables.clone())),
+            Err(all) => self.united(all, self.graph.type_of(kind, tables.clone()))?,
         };
         let is_repeated = self.is_repeated;
         self.extend(|left| match left {
@@ -236,15 +252,19 @@ impl<'w> Walker<'w, '_> {
             left if is_repeated => left.cross_join(rel.filter(on)),
             left => left.join(JoinKind::Inner, rel, on),
         });
-        parts
+        Ok(parts)
     }
 
     /// Each branch keeps its conditions, and is looked up by itself. A part that it lacks is NULL.
-    fn united(&mut self, branches: Vec<Branch>, whole_type: Type) -> Branch {
+    fn united(&mut self, branches: Vec<Branch>, whole_type: Type) -> Result<Branch> {
         let numbers = [None, Some(0), Some(1)].map(|side| (Part::Number(side), integer(0)));
         let mut parts = Parts::from(numbers);
         parts.extend(branches.iter().flat_map(|branch| branch.parts.clone()));
         parts.insert(Part::Whole, Expr::literal(Datum::Null, whole_type));
+        let (size, what) =
+            (branches.len() * parts.len(), "columns in patterns that fit several tables");
+        count(&mut self.binder.graphs.columns, size, COLUMNS_MAX, what)
+            .map_err(|error| error.with_hint("give the patterns labels"))?;
         let mut columns = Vec::new();
         for (part, value) in &mut parts {
             let column = self.binder.new_column(self.name_of(*part));
@@ -269,7 +289,7 @@ impl<'w> Walker<'w, '_> {
         } else {
             Rel::Union { columns, inputs }
         };
-        Branch { rel, on: Vec::new(), parts }
+        Ok(Branch { rel, on: Vec::new(), parts })
     }
 
     /// The element that some parts describe, or the node on one side of it.

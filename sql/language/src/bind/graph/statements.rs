@@ -3,6 +3,7 @@
 use super::Graph;
 use super::element::Element;
 use super::variables::check_new;
+use super::walk::Place;
 use crate::bind::from::{Source, element_type};
 use crate::bind::scope::{Level, Named};
 use crate::bind::select::{GroupBy, Shape};
@@ -26,7 +27,7 @@ impl<'b> Binder<'b> {
                 source = run(self, source, &branches[0])?;
                 continue;
             };
-            let input = self.shared_input(source);
+            let (once, input) = self.shared_input(source);
             let mut inputs = Vec::new();
             for branch in branches {
                 let own = input(self);
@@ -36,14 +37,21 @@ impl<'b> Binder<'b> {
             check_same_names(&inputs)?;
             let quantifier =
                 if is_all { SetQuantifier::AllByName } else { SetQuantifier::DistinctByName };
-            let combined = self.combined(inputs, operator, quantifier)?;
+            let mut combined = self.combined(inputs, operator, quantifier)?;
+            if let Some(once) = once {
+                combined.rel = once.cross_join(combined.rel);
+            }
             source = self.with_tables(combined);
         }
         Ok(source)
     }
 
-    /// Computes rows once for all branches of a set operation, as for a `WITH` query (O6).
-    fn shared_input(&mut self, source: Source) -> impl Fn(&mut Self) -> Source + use<'b> {
+    /// Computes rows once for all branches of a set operation. Returns the one row that has them as
+    /// an array, and what reads that.
+    fn shared_input(
+        &mut self,
+        source: Source,
+    ) -> (Option<Rel>, impl Fn(&mut Self) -> Source + use<'b>) {
         let rows = self.all_of(source);
         let outputs = rows.outputs.clone();
         let Relation { rel, outputs: row, .. } = self.as_struct(rows);
@@ -52,14 +60,18 @@ impl<'b> Binder<'b> {
             rel,
             row[0].data_type.clone().array(),
         );
-        move |binder| {
-            // Only the first stage has no columns.
+        let column = self.new_column("rows");
+        let (value, array) = (array.clone(), Expr::column(column, array.data_type));
+        // Only the first stage has no columns.
+        let once = (!outputs.is_empty()).then(|| Rel::unit().map(vec![(column, value)]));
+        let read = move |binder: &mut Self| {
             if outputs.is_empty() {
                 return Source { rel: Rel::unit(), names: Vec::new() };
             }
             let rows = binder.elements_of(&array, &outputs, false);
             binder.with_tables(rows)
-        }
+        };
+        (once, read)
     }
 
     fn statements(
@@ -75,12 +87,12 @@ impl<'b> Binder<'b> {
             source = match statement {
                 Statement::Match { is_optional, paths, filter } => {
                     // A filter that follows can have the key at which a path should begin.
-                    let mut filters = Vec::from_iter(filter);
+                    let mut filters = Vec::from_iter(filter.iter().map(|own| (own, Place::Where)));
                     let joins = |next: &&Statement| {
                         !is_optional && matches!(next, Statement::Filter(next) if !has_window(next))
                     };
                     while let Some(Statement::Filter(next)) = rest.next_if(joins) {
-                        filters.push(next);
+                        filters.push((next, Place::Filter));
                     }
                     let variables = self.variables(graph, paths, &mut source, query.is_subquery)?;
                     self.matched_paths(graph, source, &variables, paths, &filters, *is_optional)?

@@ -5,7 +5,7 @@ use super::{Graph, PATTERNS_MAX, count};
 use crate::bind::from::Source;
 use crate::bind::scope::Named;
 use crate::bind::{Binder, is_same};
-use crate::googlesql::parse::graph::ast::{Chain, Filler, Link, Path};
+use crate::googlesql::parse::graph::ast::Path;
 use crate::googlesql::parse::position;
 use scalar::Type;
 use scalar::graph::Kind;
@@ -48,27 +48,6 @@ impl Variables {
     }
 }
 
-impl Chain {
-    /// Its node and edge patterns from left to right, also those of quantified patterns. Each comes
-    /// with the position of the link that repeats it.
-    pub(super) fn fillers(&self) -> Vec<(&Filler, Kind, Option<usize>)> {
-        let mut all = Vec::new();
-        for (at, stop) in self.stops.iter().enumerate() {
-            all.extend(stop.iter().map(|node| (node, Kind::Node, None)));
-            match self.links.get(at) {
-                Some(Link::Edge(edge, _)) => all.push((edge, Kind::Edge, None)),
-                Some(Link::Repeat(repeat)) => {
-                    all.extend(
-                        repeat.body.fillers().into_iter().map(|(of, kind, _)| (of, kind, Some(at))),
-                    );
-                }
-                None => {}
-            }
-        }
-        all
-    }
-}
-
 impl Binder<'_> {
     /// A variable that the rows have already gets the properties of its new declarations too. With
     /// `sees_outside`, so does an element of an enclosing query.
@@ -83,7 +62,7 @@ impl Binder<'_> {
         for Path { variable, chain, .. } in paths {
             variable.iter().try_for_each(|name| all.add(name, graph.path_type(), 0))?;
             for (filler, kind, link) in chain.fillers() {
-                count(&mut self.graphs.patterns, PATTERNS_MAX, "node and edge patterns")?;
+                count(&mut self.graphs.patterns, 1, PATTERNS_MAX, "node and edge patterns")?;
                 let data_type =
                     graph.type_of(kind, labelled(&graph.layout, kind, filler.labels.as_ref())?);
                 let group = link.map_or(0, |link| groups + link);

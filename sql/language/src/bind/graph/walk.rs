@@ -4,20 +4,20 @@
 
 use super::Graph;
 use super::element::{Element, State};
+use super::names::Names;
 use super::repeat::Surroundings;
 use super::route::{Anchor, Route};
 use super::variables::Variables;
 use crate::bind::scope::{Level, Named};
 use crate::bind::{Binder, Operand, is_same};
-use crate::googlesql::parse::graph::ast::{Chain, Filler, Link, Mode};
-use crate::syntax::walk;
+use crate::googlesql::parse::graph::ast::{Chain, Condition, Filler, Link, Mode};
 use engine::tree::{Expr, ExprKind, JoinKind, Rel};
 use scalar::Type;
 use scalar::functions::graphs::{IS_ACYCLIC, IS_SIMPLE, IS_TRAIL, WALK};
 use scalar::graph::Tables;
 use sqlparser::ast::{self, BinaryOperator, Ident};
 use std::collections::BTreeSet;
-use std::ops::{ControlFlow, Range};
+use std::ops::Range;
 use tables::Result;
 
 /// Builds the rows of one scope: a `MATCH`, a path with a selector, or the body of a quantifier.
@@ -32,15 +32,35 @@ pub(super) struct Walker<'w, 'b> {
     pub pending: Vec<Pending<'w>>,
     /// The conditions that can fail. They should see only the rows that match.
     pub late: Vec<Expr>,
+    /// Those of them that must wait even for a search.
+    pub last: Vec<Expr>,
     /// Whether the scope runs for each row of another. It then looks all elements up, because a
     /// hash join would read its table each time.
     pub is_repeated: bool,
 }
 
 /// A condition, and the variables that it still lacks.
+#[derive(Clone)]
 pub(super) struct Pending<'w> {
     pub condition: &'w ast::Expr,
+    pub place: Place<'w>,
     pub waits: BTreeSet<String>,
+}
+
+/// Where a condition is written.
+#[derive(Clone, Copy)]
+pub(super) enum Place<'w> {
+    /// In an element or a subpath with these variables.
+    Pattern(&'w [Ident]),
+    Where,
+    /// In a `FILTER` after the `MATCH`.
+    Filter,
+}
+
+impl Condition {
+    pub(super) fn placed(&self) -> (&ast::Expr, Place<'_>) {
+        (&self.expr, Place::Pattern(&self.home))
+    }
 }
 
 /// What the caller needs to know about a chain, or allows in it.
@@ -51,6 +71,8 @@ pub(super) struct Demand {
     pub modes: Vec<Mode>,
     /// The number of paths that a selector takes between two nodes. NULL stands for all shortest.
     pub quota: Option<Expr>,
+    /// The only nodes at which such a path may end, if their keys are known.
+    pub goals: Option<(Rel, Element)>,
 }
 
 /// A chain that has been joined.
@@ -94,7 +116,6 @@ impl<'w, 'b> Walker<'w, 'b> {
     /// A scope that runs for each row of this one, and sees these names.
     pub fn inner(&mut self, rel: Rel, names: Vec<Named>) -> Walker<'_, 'b> {
         let Walker { graph, variables, given, .. } = *self;
-        let (pending, late) = (Vec::new(), Vec::new());
         Walker {
             binder: self.binder,
             graph,
@@ -102,8 +123,9 @@ impl<'w, 'b> Walker<'w, 'b> {
             rel,
             given,
             names,
-            pending,
-            late,
+            pending: Vec::new(),
+            late: Vec::new(),
+            last: Vec::new(),
             is_repeated: true,
         }
     }
@@ -115,17 +137,31 @@ impl<'w, 'b> Walker<'w, 'b> {
     /// Splits conditions at `AND`, and finds the variables of this `MATCH` that each part lacks.
     pub fn parts_of(
         &self,
-        conditions: impl IntoIterator<Item = &'w ast::Expr>,
+        conditions: impl IntoIterator<Item = (&'w ast::Expr, Place<'w>)>,
     ) -> Vec<Pending<'w>> {
-        let pending = |condition: &'w ast::Expr| {
-            let mut waits = names_in(condition);
-            waits.retain(|name| {
-                self.variables.position(name).is_some()
-                    && !self.names.iter().any(|named| named.has_name(name))
-            });
-            Pending { condition, waits }
+        let mut all = Vec::new();
+        for (whole, place) in conditions {
+            for condition in conjuncts(whole) {
+                let [mut waits, _] = self.variables_in(condition, place);
+                waits.retain(|name| !self.names.iter().any(|named| named.has_name(name)));
+                all.push(Pending { condition, place, waits });
+            }
+        }
+        all
+    }
+
+    /// The variables of this `MATCH` that a condition needs, and those that it must not see. If a
+    /// subquery in one pattern declares the variable of another, that is a new variable.
+    pub fn variables_in(&self, condition: &ast::Expr, place: Place<'_>) -> [BTreeSet<String>; 2] {
+        let Names { used, declared, .. } = Names::of(condition);
+        let is_hidden = |name: &String| {
+            matches!(place, Place::Pattern(home) if !home.iter().any(|own| is_same(&own.value, name)))
+                && declared.contains(name)
+                && !self.names[..self.given].iter().any(|named| named.has_name(name))
         };
-        conditions.into_iter().flat_map(conjuncts).map(pending).collect()
+        let all = used.union(&declared).filter(|name| self.variables.position(name).is_some());
+        let (hidden, needed) = all.cloned().partition(is_hidden);
+        [needed, hidden]
     }
 
     /// Gives a variable its value.
@@ -149,8 +185,11 @@ impl<'w, 'b> Walker<'w, 'b> {
     /// Binds the conditions that lack no variable.
     pub fn settle(&mut self) -> Result<()> {
         let ready = Vec::from_iter(self.pending.extract_if(.., |of| of.waits.is_empty()));
-        for Pending { condition, .. } in ready {
-            let level = Level { folds_arrays: true, ..Level::of(self.names.clone()) };
+        for Pending { condition, place, .. } in ready {
+            let ([_, hidden], mut names) =
+                (self.variables_in(condition, place), self.names.clone());
+            names.retain(|named| !hidden.iter().any(|name| named.has_name(name)));
+            let level = Level { folds_arrays: true, ..Level::of(names) };
             let (bound, _) =
                 self.binder.within(level, |binder| binder.graph_condition(condition))?;
             let fails_by_row = |part: &Expr| {
@@ -160,7 +199,10 @@ impl<'w, 'b> Walker<'w, 'b> {
             };
             let (late, early): (Vec<Expr>, _) =
                 bound.into_iter().partition(|of| of.is_volatile() || of.any(&fails_by_row));
-            self.late.extend(late);
+            for of in late {
+                let is_last = of.is_volatile() || matches!(place, Place::Filter);
+                if is_last { &mut self.last } else { &mut self.late }.push(of);
+            }
             self.require(early);
         }
         Ok(())
@@ -168,15 +210,16 @@ impl<'w, 'b> Walker<'w, 'b> {
 
     /// Checks the late conditions before work that each row makes expensive.
     pub fn hurry(&mut self) {
-        let due = Vec::from_iter(self.late.extract_if(.., |condition| !condition.is_volatile()));
+        let due = std::mem::take(&mut self.late);
         self.extend(|rel| rel.filter(due));
     }
 
     /// Ends the scope. A condition that still lacks a variable fails with its name.
     pub fn finish(mut self) -> Result<(Rel, Vec<Named>)> {
         self.pending.iter_mut().for_each(|of| of.waits.clear());
-        self.settle()?;
-        Ok((self.rel.filter(self.late), self.names))
+        let hint = "a quantified pattern, or a path with a selector, sees only its own variables";
+        self.settle().map_err(|error| error.with_hint(hint))?;
+        Ok((self.rel.filter([self.late, self.last].concat()), self.names))
     }
 
     /// Joins a chain. `first` is the node at the anchor, if the caller has it.
@@ -211,7 +254,7 @@ impl<'w, 'b> Walker<'w, 'b> {
         for (at, side) in rightwards.chain((0..left).rev().map(|at| (at, 1))) {
             let from = if side == 0 { &nodes[nodes.len() - 1] } else { &nodes[0] };
             let place = if let Link::Repeat(repeat) = &chain.links[at] {
-                let around = Surroundings::of(chain, at, demand);
+                let around = Surroundings::of(chain, at, side, demand);
                 let repeated = self.repeat(repeat, from, side, &around)?;
                 links[at] = repeated.path;
                 lengths.push(repeated.length);
@@ -306,18 +349,4 @@ pub(super) fn conjuncts(condition: &ast::Expr) -> Vec<&ast::Expr> {
         }
     }
     all
-}
-
-/// The names that an expression can take from its scope, in lower case, and perhaps some more.
-pub(super) fn names_in(part: &dyn walk::Node) -> BTreeSet<String> {
-    let mut names = BTreeSet::new();
-    let _: ControlFlow<()> = walk::expressions(part, |expr| {
-        match expr {
-            ast::Expr::Identifier(name) => _ = names.insert(name.value.to_lowercase()),
-            ast::Expr::CompoundIdentifier(path) => _ = names.insert(path[0].value.to_lowercase()),
-            _ => {}
-        }
-        ControlFlow::Continue(())
-    });
-    names
 }

@@ -45,7 +45,10 @@ pub(super) fn subscript(
         }
         _ => return Err(Error::unsupported(format!("`[{index}]` is not supported"))),
     };
-    let Some((form, position)) = position(index) else {
+    // Cloud Spanner takes a bare position in a graph query. It counts from 0.
+    let is_bare = binder.is_in_graph() && of.expr.data_type.element().is_some();
+    let bare = || declarations::find("OFFSET").filter(|_| is_bare).map(|form| (form, index));
+    let Some((form, position)) = position(index).or_else(bare) else {
         if of.expr.data_type.element().is_none() {
             return Err(misuse("SUBSCRIPT", &[of, binder.expr(index)?]));
         }

@@ -172,8 +172,16 @@ pub(super) fn take(
             kept.extend(marked.map(|mark| TokenWithSpan { token: mark, span: token.span }));
             continue;
         }
+        // A table can be called `match`, but no pattern follows it then.
+        let follows_match = before
+            .is_some_and(|before| super::spelling::is(&before.token, "MATCH"))
+            && rest
+                .as_slice()
+                .iter()
+                .find(|next| !is_blank(next))
+                .is_some_and(|next| next.token == Token::LParen);
         let Some(TokenWithSpan { token: Token::Word(word), span }) =
-            place.and_then(|place| kept.get_mut(place))
+            place.filter(|_| !follows_match).and_then(|place| kept.get_mut(place))
         else {
             let error = Error::syntax("FORCE_INDEX must follow the name of a table");
             return Err(error.at(position(token.span)));

@@ -34,6 +34,13 @@ pub fn restore(sql: &str, change: &mut Change) {
     let source = Source { sql, parts };
     match change {
         Change::CreateFunction { function, .. } => source.restore_function(function),
+        Change::CreateGraph { graph, .. } => {
+            let written = source.of_properties();
+            let labels = graph.elements.iter_mut().flat_map(|table| &mut table.labels);
+            for property in labels.flat_map(|label| &mut label.properties) {
+                property.value = written.get(&property.value).unwrap_or(&property.value).clone();
+            }
+        }
         Change::SetNumberedDefault { default, .. } => default.text = source.last_expression(0),
         _ => {
             let spellings = spellings(&source, change);
@@ -142,6 +149,26 @@ impl Source<'_> {
             }
         }
         end
+    }
+
+    /// The values that have `AS` in the lists of a graph's properties, by their printed trees.
+    fn of_properties(&self) -> Spellings {
+        let mut all = Spellings::new();
+        for list in (0..self.parts.len()).filter(|at| self.has(*at, &["PROPERTIES", "("])) {
+            let (mut start, end) = (list + 2, self.after_parentheses(list) - 1);
+            while start < end {
+                let after = self.parameter_end(start, end);
+                if self.has(after - 2, &["AS"]) {
+                    let written = self.text(start, after - 2);
+                    all.extend(
+                        stored(&format!("({written})"))
+                            .map(|own| (own, marked(written.to_owned()))),
+                    );
+                }
+                start = after + 1;
+            }
+        }
+        all
     }
 
     fn of_table(&self) -> Spellings {

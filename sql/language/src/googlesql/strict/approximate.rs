@@ -2,10 +2,11 @@
 
 use super::refusal;
 use super::syntax::flow;
+use crate::googlesql::parse::graph::{self, ast::Statement};
 use crate::syntax::{Ast, walk};
 use sqlparser::ast::{
-    Expr, FunctionArg, FunctionArgExpr, FunctionArguments, OrderBy, OrderByKind, Query, SelectItem,
-    Visitor,
+    Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, OrderBy, OrderByKind, Query,
+    SelectItem, TableFactor, Visitor,
 };
 use std::ops::ControlFlow;
 use tables::catalog::{Catalog, Object};
@@ -28,8 +29,8 @@ pub(crate) fn check(ast: &Ast, catalog: &Catalog) -> Result<()> {
 
 struct Calls<'c> {
     catalog: &'c Catalog,
-    /// For each enclosing query, its only sort key if it also has `LIMIT`.
-    sorting: Vec<Option<Expr>>,
+    /// For each enclosing query, the only keys of `ORDER BY` with `LIMIT`.
+    sorting: Vec<Vec<Expr>>,
 }
 
 fn sort_key(query: &Query) -> Option<&Expr> {
@@ -47,6 +48,40 @@ fn sort_key(query: &Query) -> Option<&Expr> {
     named.or(Some(&key.expr))
 }
 
+/// The same for the statements of a graph query. An earlier statement can give a key its name.
+fn graph_sort_keys(query: &graph::ast::Query) -> Vec<&Expr> {
+    let (mut named, mut keys, mut order) = (Vec::new(), Vec::new(), &[][..]);
+    for statement in query.statements() {
+        let page = match statement {
+            Statement::Let(all) => {
+                named.extend(all.iter().map(|(name, value)| (name, value)));
+                None
+            }
+            Statement::Order(own) => {
+                order = own;
+                None
+            }
+            Statement::Page(page) => Some(&**page),
+            Statement::Return(own) => {
+                named.extend(own.items.iter().filter_map(|item| match item {
+                    SelectItem::ExprWithAlias { expr, alias } => Some((alias, expr)),
+                    _ => None,
+                }));
+                order = &own.order;
+                Some(&own.page)
+            }
+            _ => None,
+        };
+        if let ([key], Some(_)) = (order, page.and_then(|page| page.limit.as_ref())) {
+            let is_key = |name: &Ident| matches!(&key.expr, Expr::Identifier(own) if own.value.eq_ignore_ascii_case(&name.value));
+            keys.push(
+                named.iter().rfind(|(name, _)| is_key(name)).map_or(&key.expr, |found| found.1),
+            );
+        }
+    }
+    keys
+}
+
 impl Calls<'_> {
     fn call(&self, expr: &Expr) -> Result<()> {
         let Expr::Function(call) = expr else { return Ok(()) };
@@ -59,7 +94,7 @@ impl Calls<'_> {
             return Ok(());
         };
         let exact = format!("call {} for the exact distance", &name["APPROX_".len()..]);
-        if self.sorting.last().and_then(Option::as_ref) != Some(expr) {
+        if !self.sorting.last().is_some_and(|keys| keys.contains(expr)) {
             return Err(refusal(
                 format!("{name} except as the one key of ORDER BY … LIMIT"),
                 exact,
@@ -103,12 +138,21 @@ impl Visitor for Calls<'_> {
     type Break = Error;
 
     fn pre_visit_query(&mut self, query: &Query) -> ControlFlow<Error> {
-        self.sorting.push(sort_key(query).cloned());
+        self.sorting.push(sort_key(query).into_iter().cloned().collect());
         ControlFlow::Continue(())
     }
 
     fn post_visit_query(&mut self, _: &Query) -> ControlFlow<Error> {
         self.sorting.pop();
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_table_factor(&mut self, factor: &TableFactor) -> ControlFlow<Error> {
+        let query =
+            graph::call_of(factor).and_then(|(outline, rest)| graph::query(outline, rest).ok());
+        if let Some((query, keys)) = query.zip(self.sorting.last_mut()) {
+            keys.extend(graph_sort_keys(&query).into_iter().cloned());
+        }
         ControlFlow::Continue(())
     }
 

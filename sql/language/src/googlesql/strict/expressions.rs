@@ -130,7 +130,7 @@ fn check_operands<'e>(operands: impl IntoIterator<Item = &'e Expr>) -> Result<()
     refuse_if(operands.into_iter().any(is_null), "the literal NULL as an operand", hint)
 }
 
-fn is_null(expr: &Expr) -> bool {
+pub(super) fn is_null(expr: &Expr) -> bool {
     match expr {
         Expr::Nested(inner) => is_null(inner),
         _ => matches!(expr, Expr::Value(literal) if literal.value == Value::Null),

@@ -63,6 +63,9 @@ impl Transition<'_> {
         {
             return Err(refusal(spelling, hint));
         }
+        if matches!(change, Change::DropIndex { .. }) {
+            self.keys_of_graphs()?;
+        }
         match change {
             Change::CreateTable(table) => self.create_table(table),
             Change::AlterTable { name, change, clauses } => {
@@ -186,20 +189,27 @@ impl Transition<'_> {
         self.text.check_name(name)?;
         let graph = self.after.objects.find(name).and_then(|object| object.graph());
         for element in graph.iter().flat_map(|graph| &graph.elements) {
-            let table = self.after.table(&element.table)?;
-            let key = element.key.iter().map(|name| table.column(name));
-            let key = key.collect::<Result<Vec<usize>>>()?;
-            let is_covered = |columns: &[usize]| columns.iter().all(|column| key.contains(column));
-            let mut unique = table.declared_indexes().filter(|index| index.definition().unique);
             refuse_if(
-                !is_covered(table.path().parts())
-                    && !unique.any(|index| is_covered(index.indexed())),
+                !has_unique_key(self.after, element)?,
                 &format!("a KEY of `{}` that is not unique", element.alias),
                 "use the primary key, or the columns of a unique index",
             )?;
             for property in element.properties() {
                 Examiner::default().part(&parse::stored(&property.value)?)?;
             }
+        }
+        Ok(())
+    }
+
+    /// Refuses the loss of the index that makes the key of an element table unique.
+    fn keys_of_graphs(&self) -> Result<()> {
+        let graphs = self.after.objects.iter().filter_map(|object| object.graph());
+        for element in graphs.flat_map(|graph| &graph.elements) {
+            refuse_if(
+                has_unique_key(self.before, element)? && !has_unique_key(self.after, element)?,
+                &format!("dropping the index that the KEY of `{}` needs", element.alias),
+                "drop or replace the property graph first",
+            )?;
         }
         Ok(())
     }
@@ -319,4 +329,13 @@ fn check_case(written: &str, declared: &str) -> Result<()> {
         return Err(refusal(feature, "spell the name with the same letter case everywhere"));
     }
     Ok(())
+}
+
+fn has_unique_key(catalog: &Catalog, element: &tables::internal::ElementTable) -> Result<bool> {
+    let table = catalog.table(&element.table)?;
+    let key = element.key.iter().map(|name| table.column(name));
+    let key = key.collect::<Result<Vec<usize>>>()?;
+    let is_covered = |columns: &[usize]| columns.iter().all(|column| key.contains(column));
+    let mut unique = table.declared_indexes().filter(|index| index.definition().unique);
+    Ok(is_covered(table.path().parts()) || unique.any(|index| is_covered(index.indexed())))
 }

@@ -14,9 +14,9 @@ use crate::syntax::dml::{InsertSource, Name};
 use crate::syntax::walk::{self, Node};
 use crate::syntax::{Ast, Clauses, Dml};
 use sqlparser::ast::{
-    AccessExpr, Distinct, Expr, Function, GroupByExpr, Join, JoinConstraint, JoinOperator,
-    LimitClause, OffsetRows, OrderBy, OrderByExpr, OrderByKind, PipeOperator, Query, Select,
-    SelectFlavor, SelectItem, SetExpr, SetQuantifier, Spanned, TableAlias, TableFactor,
+    AccessExpr, BinaryOperator, Distinct, Expr, Function, GroupByExpr, Join, JoinConstraint,
+    JoinOperator, LimitClause, OffsetRows, OrderBy, OrderByExpr, OrderByKind, PipeOperator, Query,
+    Select, SelectFlavor, SelectItem, SetExpr, SetQuantifier, Spanned, TableAlias, TableFactor,
     TableSampleKind, TableSampleMethod, Visitor,
 };
 use sqlparser::tokenizer::Token;
@@ -188,6 +188,17 @@ impl Visitor for Examiner<'_> {
     }
 
     fn pre_visit_table_factor(&mut self, factor: &TableFactor) -> ControlFlow<Error> {
+        // In a graph query, `x = NULL` is the long form of the pattern `{x: NULL}`.
+        if graph::call_of(factor).is_some() {
+            let _: ControlFlow<()> = walk::expressions(factor, |part| {
+                if let Expr::BinaryOp { op: BinaryOperator::Eq, right, .. } = part
+                    && expressions::is_null(right)
+                {
+                    self.exempt.insert(std::ptr::from_ref(part));
+                }
+                ControlFlow::Continue(())
+            });
+        }
         flow(check_factor(factor))
     }
 

@@ -198,6 +198,7 @@ impl Parser<'_> {
             ("drop", "materialized") if self.eat("view") => {
                 ("DROP MATERIALIZED VIEW", self.drop(ObjectClass::MaterializedView)?)
             }
+            (_, "property") if self.is("graph") => return Err(self.refusal(super::GRAPHS)),
             ("create", "type") => ("CREATE TYPE", self.create_type()?),
             ("alter", "type") => {
                 ("ALTER TYPE", self.alter_object(Some(ObjectClass::Type), Self::alter_type)?)

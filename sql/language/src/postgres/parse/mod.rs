@@ -51,6 +51,7 @@ use std::sync::Arc;
 
 /// The deepest tree. A pair of parentheses counts [`NESTING`] times, and an operator once.
 const DEPTH_MAX: usize = 1_000;
+const GRAPHS: &str = "a property graph in PostgreSQL's dialect";
 const NESTING: usize = 6;
 
 /// The words that are not names without quotes.
@@ -266,6 +267,7 @@ impl<'t> Parser<'t> {
         }
         match self.next_word() {
             "explain" => self.explain(),
+            "graph" => Err(self.refusal(GRAPHS)),
             "create" | "alter" | "drop" => self.ddl(),
             "comment" => self.comment(),
             "refresh" => self.refresh(),

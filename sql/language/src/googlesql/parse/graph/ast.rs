@@ -1,5 +1,6 @@
 //! The tree of a graph query.
 
+use scalar::graph::Kind;
 use sqlparser::ast::{Expr, Ident, OrderByExpr, SelectItem, SetOperator};
 use std::ops::Range;
 
@@ -13,6 +14,13 @@ pub struct Query {
     pub is_subquery: bool,
     /// What `NEXT` separates.
     pub stages: Vec<Stage>,
+}
+
+impl Query {
+    /// The statements of all its stages and branches.
+    pub fn statements(&self) -> impl Iterator<Item = &Statement> {
+        self.stages.iter().flat_map(|stage| &stage.branches).flatten()
+    }
 }
 
 pub struct Stage {
@@ -76,9 +84,42 @@ pub struct Chain {
     pub stops: Vec<Vec<Filler>>,
     pub links: Vec<Link>,
     /// The conditions of its elements and its subpaths.
-    pub conditions: Vec<Expr>,
+    pub conditions: Vec<Condition>,
     /// Each mode, with the links to which it applies.
     pub modes: Vec<(Mode, Range<usize>)>,
+}
+
+impl Chain {
+    /// Its node and edge patterns from left to right, also those of quantified patterns. Each comes
+    /// with the position of the link that repeats it.
+    pub fn fillers(&self) -> Vec<(&Filler, Kind, Option<usize>)> {
+        let mut all = Vec::new();
+        for (at, stop) in self.stops.iter().enumerate() {
+            all.extend(stop.iter().map(|node| (node, Kind::Node, None)));
+            match self.links.get(at) {
+                Some(Link::Edge(edge, _)) => all.push((edge, Kind::Edge, None)),
+                Some(Link::Repeat(repeat)) => {
+                    all.extend(
+                        repeat.body.fillers().into_iter().map(|(of, kind, _)| (of, kind, Some(at))),
+                    );
+                }
+                None => {}
+            }
+        }
+        all
+    }
+
+    /// The variables of those patterns.
+    pub fn variables(&self) -> impl Iterator<Item = &Ident> {
+        self.fillers().into_iter().flat_map(|(filler, ..)| &filler.variable)
+    }
+}
+
+/// A condition inside a path.
+pub struct Condition {
+    pub expr: Expr,
+    /// The variables of the element or the subpath that has it.
+    pub home: Vec<Ident>,
 }
 
 pub enum Link {

@@ -23,6 +23,7 @@ use super::expression::name_of;
 use super::spelling::{is, is_blank};
 use super::{expected, position};
 use reader::Reader;
+pub(crate) use reader::names;
 use sqlparser::ast::{Expr, FunctionArg, FunctionArgExpr, TableFactor, Value};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 use tables::{Code, Error, Result};

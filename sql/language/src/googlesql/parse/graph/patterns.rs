@@ -1,6 +1,8 @@
 //! Path patterns, such as `ANY SHORTEST (a:Town)-[r WHERE r.km < 9]->{1,3}(b)`.
 
-use super::ast::{ANONYMOUS, Chain, Direction, Filler, Labels, Link, Mode, Path, Repeat, Selector};
+use super::ast::{
+    ANONYMOUS, Chain, Condition, Direction, Filler, Labels, Link, Mode, Path, Repeat, Selector,
+};
 use super::reader::Reader;
 use crate::googlesql::parse::hints::INDEX_OF_ELEMENT;
 use crate::googlesql::parse::spelling::is;
@@ -77,7 +79,7 @@ impl Reader<'_> {
             (true, _, true) => Some(Selector::AllShortest),
             (_, false, false) => None,
             (_, true, _) if is_shortest || !has_count => Some(Selector::Shortest(number(1).into())),
-            _ if has_count => Some(Selector::Shortest(self.expr()?.into())),
+            _ if has_count => Some(Selector::Shortest(self.operand()?.into())),
             _ => return Err(expected(&self.parser, "the number of paths")),
         })
     }
@@ -122,7 +124,10 @@ impl Reader<'_> {
             && (self.is_at_part(1) || is(self.peek(1), "PATH") || is(self.peek(1), "PATHS"));
         if has_mode || self.is_at_part(0) {
             chain = self.nested(Self::chain)?;
-            chain.conditions.extend(self.eat("WHERE").then(|| self.expr()).transpose()?);
+            if self.eat("WHERE") {
+                let home = chain.variables().cloned().collect();
+                chain.conditions.push(Condition { expr: self.expr()?, home });
+            }
         } else {
             let node = self.filler(&mut chain.conditions)?;
             chain.stops[0].push(node);
@@ -131,7 +136,7 @@ impl Reader<'_> {
         Ok(chain)
     }
 
-    fn edge(&mut self, conditions: &mut Vec<Expr>) -> Result<Link> {
+    fn edge(&mut self, conditions: &mut Vec<Condition>) -> Result<Link> {
         let points_left = self.eat_sign(&Token::Lt);
         let (mut filler, mut points_right) = (Filler::default(), self.line()?);
         if !points_right && self.eat_sign(&Token::LBracket) {
@@ -176,12 +181,13 @@ impl Reader<'_> {
     }
 
     /// Reads what is inside a node or an edge. `{name: value}` becomes the condition `x.name = value`.
-    fn filler(&mut self, conditions: &mut Vec<Expr>) -> Result<Filler> {
+    fn filler(&mut self, all: &mut Vec<Condition>) -> Result<Filler> {
         let index = self.eat_sign(&INDEX_OF_ELEMENT).then(|| self.name()).transpose()?;
         let is_named = matches!(self.peek(0), Token::Word(_)) && !self.is_at(&["IS", "WHERE"]);
         let mut variable = is_named.then(|| self.name()).transpose()?;
         let has_labels = self.eat_sign(&Token::Colon) || self.eat("IS");
         let labels = has_labels.then(|| self.labels()).transpose()?;
+        let mut conditions = Vec::new();
         if self.eat_sign(&Token::LBrace) {
             self.anonymous += 1;
             let own = Ident::with_quote('`', format!("{ANONYMOUS}{}", self.anonymous));
@@ -197,6 +203,8 @@ impl Reader<'_> {
         if self.is_at(&["COST"]) {
             return Err(unsupported(&self.parser, "COST, which belongs to CHEAPEST,"));
         }
+        let home = Vec::from_iter(variable.clone());
+        all.extend(conditions.into_iter().map(|expr| Condition { expr, home: home.clone() }));
         Ok(Filler { variable, labels, index: index.map(|name| name.value) })
     }
 

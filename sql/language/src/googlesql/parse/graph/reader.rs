@@ -2,6 +2,7 @@
 //! the arguments of its call.
 
 use crate::googlesql::parse::ddl::eat_all;
+use crate::googlesql::parse::forms::Parsed;
 use crate::googlesql::parse::spelling::{is, is_blank};
 use crate::googlesql::parse::{expected, from_parser, lexer, parser_for, position};
 use sqlparser::ast::{Expr, FunctionArg, FunctionArgExpr, Ident};
@@ -106,12 +107,21 @@ impl<'a> Reader<'a> {
     }
 
     pub fn expr(&mut self) -> Result<Expr> {
+        self.parsed(Parser::parse_expr)
+    }
+
+    /// Reads an expression without operators, because an edge may follow it.
+    pub fn operand(&mut self) -> Result<Expr> {
+        self.parsed(Parser::parse_prefix)
+    }
+
+    fn parsed(&mut self, parse: fn(&mut Parser<'static>) -> Parsed) -> Result<Expr> {
         if self.given.is_some() {
             self.expect_sign(&Token::Placeholder(EXPRESSION.to_owned()))?;
             return self.argument();
         }
         let start = self.parser.index();
-        let expr = self.parser.parse_expr().map_err(from_parser)?;
+        let expr = parse(&mut self.parser).map_err(from_parser)?;
         self.taken.push((start..self.parser.index(), false));
         Ok(expr)
     }
@@ -175,6 +185,18 @@ impl<'a> Reader<'a> {
         self.depth -= 1;
         result
     }
+}
+
+/// The arguments of a call that are names, and not expressions.
+pub(crate) fn names<'a>(
+    outline: &'a str,
+    arguments: &'a [FunctionArg],
+) -> impl Iterator<Item = &'a Expr> {
+    let places = outline.split(' ').filter(|word| [NAME, EXPRESSION].contains(word));
+    places.zip(arguments).filter_map(|both| match both {
+        (NAME, FunctionArg::Unnamed(FunctionArgExpr::Expr(name))) => Some(name),
+        _ => None,
+    })
 }
 
 fn malformed() -> Error {
