@@ -65,7 +65,7 @@ pub struct TableLayout {
     pub labels: Vec<String>,
     /// The key.
     pub key: Vec<usize>,
-    /// Whether a column of the key can be NULL.
+    /// Whether a column of the key can be NULL or NaN, which `=` does not find.
     pub has_null_keys: bool,
     /// Whether such a node can have edges, because they reference other columns than its key.
     pub has_edges_at_null: bool,

@@ -81,7 +81,9 @@ impl Seen {
     fn keeps(&mut self, keep: Keep, row: &Datum, round: usize) -> bool {
         let (quota, fields) = match (keep, row.parts().unwrap_or_default()) {
             (Keep::Nearest { key }, [quota, goals, rest @ ..]) => {
-                if let Datum::Array(goals) = goals {
+                if let Datum::Array(goals) = goals
+                    && goals.len() <= Keep::GOALS_MAX
+                {
                     let keys = Vec::from_iter(
                         goals.iter().map(|goal| key_of(goal.parts().unwrap_or_default())),
                     );

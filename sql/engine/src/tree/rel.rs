@@ -74,6 +74,11 @@ pub enum Keep {
     },
 }
 
+impl Keep {
+    /// The most keys that can end a recursion. More are ignored, because each run pays for them.
+    pub const GOALS_MAX: usize = 100;
+}
+
 /// One use of a table.
 #[derive(Clone, Debug)]
 pub struct Scan {

@@ -54,6 +54,7 @@ impl Binder<'_> {
         let text =
             name.map_or_else(|| hints::unmarked(&expr.to_string()), |name| name.value.clone());
         let has_tokens = column.is_some_and(|named| named.has_tokens)
+            || self.is_property_with_tokens(&value.expr)
             || value.expr.as_column().is_some_and(|column| self.tokens_of(column).is_some());
         Ok(Named { is_named: name.is_some(), proto, has_tokens, ..Named::new(table, &text, value) })
     }

@@ -106,6 +106,14 @@ async fn a_search_ends_at_its_goals() {
         assert_eq!(answer, hops, "{query}");
         assert!(rows_in_ranges(&reads) <= 3, "{query}");
     }
+    let script = "CREATE TABLE stops (line INT64, id INT64) PRIMARY KEY (line, id);
+        INSERT stops (line, id) SELECT 1, id FROM towns;
+        ALTER TABLE roads ADD COLUMN line INT64 DEFAULT (1);
+        CREATE PROPERTY GRAPH lines NODE TABLES (stops) EDGE TABLES (
+          roads SOURCE KEY (line, a) REFERENCES stops DESTINATION KEY (line, b) REFERENCES stops)";
+    run_script(&mut session, script).await;
+    let query = "GRAPH lines MATCH ANY ({line: 1, id: 1})->+({line: 1, id: 3}) RETURN COUNT(*)";
+    assert_eq!(result_text(&mut session, query).await, "1");
 }
 
 #[tokio::test]

@@ -134,7 +134,8 @@ fn check_labels(elements: &[ElementTable]) -> Result<()> {
                 )));
             }
             for Property { name, value } in properties {
-                let value = if value.contains(['\'', '"']) { value.clone() } else { loose(value) };
+                let value =
+                    if value.contains(['\'', '"', '.']) { value.clone() } else { loose(value) };
                 if *values.entry(name.to_lowercase()).or_insert_with(|| value.clone()) != value {
                     return Err(invalid(format!("property `{name}` of `{alias}` has two values")));
                 }

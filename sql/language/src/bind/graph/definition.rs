@@ -82,8 +82,12 @@ impl Binder<'_> {
             let mut labels = Vec::from_iter(table.labels.iter().map(|label| label.name.clone()));
             labels.sort_by_cached_key(|label| label.to_lowercase());
             let stored = scanned.scan.table.definition();
-            let is_required =
-                |name: &String| stored.column_named(name).is_some_and(|of| of.not_null);
+            let is_required = |name: &String| {
+                stored.column_named(name).is_some_and(|of| {
+                    of.not_null
+                        && !matches!(of.data_type, tables::Type::Float64 | tables::Type::Float32)
+                })
+            };
             let has_null_keys = !table.key.iter().all(is_required);
             let mut references = tables.iter().flat_map(|edge| edge.ends.iter().flatten());
             let has_edges_at_null = has_null_keys

@@ -27,7 +27,7 @@ impl<'b> Binder<'b> {
         filters: &[(&ast::Expr, Place<'_>)],
         is_optional: bool,
     ) -> Result<Source> {
-        let given = names.len();
+        let (earlier, given) = (names.clone(), names.len());
         let (left, rel) = if is_optional { (Some(rel), Rel::unit()) } else { (None, rel) };
         let is_repeated =
             is_optional && names.iter().any(|of| variables.position(&of.name).is_some());
@@ -36,7 +36,7 @@ impl<'b> Binder<'b> {
             graph,
             variables,
             rel,
-            given,
+            given: &earlier,
             names,
             pending: Vec::new(),
             late: Vec::new(),
@@ -151,12 +151,11 @@ impl<'w> Walker<'w, '_> {
             chain.variables().any(|name| named.has_name(&name.value))
                 && !is_at_end(chain, &named.name)
         };
-        let given = self.names[..self.given].iter().filter(|named| !is_inner(named)).count();
         let visible = Vec::from_iter(self.names.iter().filter(|named| !is_inner(named)).cloned());
         let known = visible.len();
         let goals = self.goals(chain, chain.links.len() - end)?;
         let mut inner = self.inner(Rel::unit(), visible);
-        (inner.given, inner.pending) = (given, inner.parts_of(conditions));
+        inner.pending = inner.parts_of(conditions);
         let demand = Demand { quota: Some(quota.clone()), goals, ..demand };
         let walked = inner.chain(chain, Anchor::Stop(end), Some(first), &demand)?;
         let (rows, mut names) = inner.finish()?;
@@ -185,11 +184,9 @@ impl<'w> Walker<'w, '_> {
         if let Some(bound) = variables().find_map(|name| self.bound(name)) {
             return Ok(Some((Rel::unit(), bound)));
         }
-        let is_key = |of: &&Pending<'w>| variables().any(|name| self.gives_key(of, name, &tables));
-        let keys = Vec::from_iter(self.pending.iter().filter(is_key).cloned());
-        if keys.is_empty() {
+        let Some(keys) = variables().find_map(|name| self.whole_key(name, &tables)) else {
             return Ok(None);
-        }
+        };
         let mut inner = self.inner(Rel::unit(), self.names.clone());
         inner.pending = keys;
         let node = inner.stop(fillers, &tables, None, true)?;

@@ -34,9 +34,12 @@ use super::from::{Source, name_of};
 use super::{Binder, refusal};
 use crate::googlesql::parse::graph::{self, ast::Query};
 use crate::googlesql::parse::position;
-use scalar::Type;
+use engine::tree::{Col, Expr, ExprKind};
+use scalar::functions::graphs::SLOT;
 use scalar::graph::{GraphType, Kind, Layout, Tables};
+use scalar::{Datum, Type};
 use sqlparser::ast::TableFactor;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::catalog::Object;
 use tables::internal::ElementTable;
@@ -58,6 +61,8 @@ pub(super) struct Graphs<'b> {
     patterns: usize,
     scans: usize,
     columns: usize,
+    /// The columns of unions that have a `TOKENLIST`.
+    tokens: BTreeSet<Col>,
 }
 
 /// A graph of the catalog.
@@ -82,6 +87,18 @@ impl<'b> Binder<'b> {
     /// Whether the current text is part of a graph query.
     pub(crate) fn is_in_graph(&self) -> bool {
         self.graphs.current.is_some()
+    }
+
+    /// Whether a value is a `TOKENLIST` property that is no longer the column of one table.
+    pub(crate) fn is_property_with_tokens(&self, value: &Expr) -> bool {
+        match &value.kind {
+            ExprKind::Column(column) => self.graphs.tokens.contains(column),
+            ExprKind::Call(function, of) if **function == SLOT => {
+                matches!((of[0].data_type.graph(), &of[1].kind),
+                    (Some(own), ExprKind::Literal(Datum::Int64(slot))) if own.layout.slots[*slot as usize].has_tokens)
+            }
+            _ => false,
+        }
     }
 
     /// Binds a table of `FROM`, if it is a graph query.

@@ -5,7 +5,8 @@ use crate::googlesql::parse::expression::{name_of, unit_of};
 use crate::googlesql::parse::graph::{self, ast::Statement};
 use crate::syntax::walk::{self, Node};
 use sqlparser::ast::{
-    AccessExpr, Expr, Ident, SelectItem, SelectItemQualifiedWildcardKind, TableFactor, Visitor,
+    AccessExpr, Expr, Ident, Select, SelectItem, SelectItemQualifiedWildcardKind, TableFactor,
+    Visitor,
 };
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -28,6 +29,17 @@ impl Names {
         names
     }
 
+    /// Adds the `name` of each `name.*`.
+    fn add_stars(&mut self, items: &[SelectItem]) {
+        use SelectItemQualifiedWildcardKind as Owner;
+        let owners = items.iter().filter_map(|item| match item {
+            SelectItem::QualifiedWildcard(Owner::Expr(Expr::Identifier(name)), _) => Some(name),
+            SelectItem::QualifiedWildcard(Owner::ObjectName(path), _) => path.0.first()?.as_ident(),
+            _ => None,
+        });
+        self.used.extend(owners.map(|name| name.value.to_lowercase()));
+    }
+
     fn skip<'e>(&mut self, all: impl IntoIterator<Item = &'e Expr>) {
         for word in all {
             if let Expr::Identifier(word) = word {
@@ -40,8 +52,12 @@ impl Names {
 impl Visitor for Names {
     type Break = ();
 
+    fn pre_visit_select(&mut self, select: &Select) -> ControlFlow<()> {
+        self.add_stars(&select.projection);
+        ControlFlow::Continue(())
+    }
+
     fn pre_visit_table_factor(&mut self, factor: &TableFactor) -> ControlFlow<()> {
-        use SelectItemQualifiedWildcardKind::Expr as Owner;
         let Some((outline, arguments)) = graph::call_of(factor) else {
             return ControlFlow::Continue(());
         };
@@ -53,13 +69,7 @@ impl Visitor for Names {
                     let variables = paths.iter().flat_map(|path| path.chain.variables());
                     self.declared.extend(variables.map(|name| name.value.to_lowercase()));
                 }
-                Statement::Return(projection) => {
-                    for item in &projection.items {
-                        if let SelectItem::QualifiedWildcard(Owner(owner), _) = item {
-                            self.pre_visit_expr(owner)?;
-                        }
-                    }
-                }
+                Statement::Return(projection) => self.add_stars(&projection.items),
                 _ => {}
             }
         }

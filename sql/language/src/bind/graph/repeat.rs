@@ -21,7 +21,7 @@ use scalar::functions::operators::{LEAST, MULTIPLY};
 use scalar::graph::Tables;
 use scalar::order::Comparison;
 use scalar::{Datum, Field, Type};
-use sqlparser::ast::Ident;
+use sqlparser::ast::{self, Ident};
 use std::collections::BTreeSet;
 use tables::{Error, Result};
 
@@ -113,7 +113,8 @@ impl<'w> Walker<'w, '_> {
         let groups = plan.variables.iter().map(empty).collect::<Result<_>>()?;
         let path = demand.needs_path.then(|| self.walk(from.whole().cloned()));
         let goals = demand.goals.as_ref().filter(|_| plan.quota.is_some());
-        let goals = goals.map(|(rows, node)| self.keys_of(&plan, rows.clone(), node));
+        let goals =
+            goals.map(|(rows, node)| self.keys_of(&plan, rows.clone(), node)).transpose()?;
         let first = plan.pack(Row { node: from.clone(), depth: integer(0), path, groups }, goals);
         let row_type = first.data_type.clone();
         let [start, row, previous, last, offset] = ["start", "path", "previous", "path", "offset"]
@@ -145,11 +146,14 @@ impl<'w> Walker<'w, '_> {
     }
 
     /// The array of the keys that the rows have which end at one of some nodes.
-    fn keys_of(&mut self, plan: &Plan<'_>, rows: Rel, node: &Element) -> Expr {
+    fn keys_of(&mut self, plan: &Plan<'_>, rows: Rel, node: &Element) -> Result<Expr> {
         let (column, key) =
             (self.binder.new_column("goal"), tuple(plan.key_of(plan.lower.clone(), node)));
         let data_type = key.data_type.clone().array();
-        Expr::subquery(SubqueryKind::Array(column), rows.map(vec![(column, key)]), data_type)
+        let most = ast::Expr::value(ast::Value::Number((Keep::GOALS_MAX + 1).to_string(), false));
+        let rows =
+            self.binder.first_rows(rows.map(vec![(column, key)]), Vec::new(), None, Some(&most))?;
+        Ok(Expr::subquery(SubqueryKind::Array(column), rows, data_type))
     }
 
     /// Literals are checked at once, and parameters when the recursion begins.
@@ -228,7 +232,7 @@ impl<'w> Walker<'w, '_> {
     ) -> Result<(Rel, Col)> {
         let [deeper, next] = ["depth", "path"].map(|name| self.binder.new_column(name));
         let rows = rows.map(vec![(deeper, Expr::call(&DEEPER, vec![before.depth], Type::Int64))]);
-        let names = self.names[..self.given].to_vec();
+        let names = self.given.to_vec();
         let mut inner = self.inner(rows, names);
         inner.pending = inner.parts_of(body.conditions.iter().map(Condition::placed));
         let count = body.links.len();

@@ -45,7 +45,7 @@ pub(super) enum Hold {
     Bound,
 }
 
-impl Walker<'_, '_> {
+impl<'w> Walker<'w, '_> {
     /// Narrows the tables by labels and conditions, and then by the ends of the edges.
     pub(super) fn route(&self, chain: &Chain) -> Result<Route> {
         let stops = chain.stops.iter().map(|fillers| self.candidates(fillers, Kind::Node));
@@ -153,26 +153,43 @@ impl Walker<'_, '_> {
             .unwrap_or(Hold::Free)
     }
 
-    /// Whether a condition lists values for the first column of the key, in each of these tables.
-    pub(super) fn gives_key(&self, of: &Pending<'_>, variable: &Ident, tables: &Tables) -> bool {
-        let Some((property, true)) = compared(of.condition, variable) else { return false };
-        let has_query = walk::expressions(of.condition, |part| match part {
-            Expr::Subquery(_) | Expr::Exists { .. } | Expr::InSubquery { .. } => {
-                ControlFlow::Break(())
-            }
-            _ => ControlFlow::Continue(()),
-        });
-        has_query.is_continue()
-            && of.waits.iter().all(|name| is_same(name, &variable.value))
-            && tables.iter().all(|table| begins_key(&self.graph.declared[*table], property))
+    /// The conditions that list values for a variable, if they cover the key of each of these tables.
+    pub(super) fn whole_key(&self, variable: &Ident, tables: &Tables) -> Option<Vec<Pending<'w>>> {
+        let lists = |of: &Pending<'w>| {
+            let (property, is_equal) = compared(of.condition, variable)?;
+            let is_ready = of.waits.iter().all(|name| is_same(name, &variable.value));
+            (is_equal && is_ready && !has_query(of.condition)).then(|| (property, of.clone()))
+        };
+        let (properties, conditions): (Vec<_>, Vec<_>) =
+            self.pending.iter().filter_map(lists).unzip();
+        let is_covered = |table: &ElementTable| {
+            table
+                .key
+                .iter()
+                .all(|column| properties.iter().any(|name| is_column(table, name, column)))
+        };
+        let is_known = tables.iter().all(|table| is_covered(&self.graph.declared[*table]));
+        is_known.then_some(conditions)
     }
+}
+
+fn has_query(condition: &Expr) -> bool {
+    let found = walk::expressions(condition, |part| match part {
+        Expr::Subquery(_) | Expr::Exists { .. } | Expr::InSubquery { .. } => ControlFlow::Break(()),
+        _ => ControlFlow::Continue(()),
+    });
+    found.is_break()
 }
 
 /// Whether a property is the first column of a table's key.
 fn begins_key(table: &ElementTable, name: &Ident) -> bool {
+    table.key.first().is_some_and(|column| is_column(table, name, column))
+}
+
+fn is_column(table: &ElementTable, name: &Ident, column: &str) -> bool {
     let mut all = table.labels.iter().flat_map(|label| &label.properties);
-    let value = all.find(|property| is_same(&property.name, &name.value));
-    value.zip(table.key.first()).is_some_and(|(of, key)| is_same(of.value.trim_matches('`'), key))
+    let found = all.find(|property| is_same(&property.name, &name.value));
+    found.is_some_and(|property| is_same(property.value.trim_matches('`'), column))
 }
 
 impl Repeat {

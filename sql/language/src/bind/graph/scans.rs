@@ -142,7 +142,7 @@ impl<'w> Walker<'w, '_> {
             };
             *key = match wanted.iter().map(find).collect::<Option<Vec<Expr>>>() {
                 Some(key) if key.len() == own.len() => {
-                    let present = key.iter().map(|part| part.clone().is_null().negated());
+                    let present = key.iter().map(|part| equal(part.clone(), part.clone()));
                     let takes_null = graph.layout.tables[*node].has_edges_at_null;
                     rel = rel.filter(present.filter(|_| takes_null).collect());
                     key
@@ -269,6 +269,9 @@ impl<'w> Walker<'w, '_> {
         for (part, value) in &mut parts {
             let column = self.binder.new_column(self.name_of(*part));
             self.binder.pass_proto(value, column);
+            let has_tokens =
+                matches!(part, Part::Slot(_, slot) if self.graph.layout.slots[*slot].has_tokens);
+            self.binder.graphs.tokens.extend(has_tokens.then_some(column));
             value.kind = ExprKind::Column(column);
             columns.push(column);
         }

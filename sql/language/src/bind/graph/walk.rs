@@ -26,8 +26,8 @@ pub(super) struct Walker<'w, 'b> {
     pub graph: &'w Graph<'b>,
     pub variables: &'w Variables,
     pub rel: Rel,
-    /// The names of the rows before the `MATCH`. They are the first of `names`.
-    pub given: usize,
+    /// The names of the rows before the `MATCH`.
+    pub given: &'w [Named],
     pub names: Vec<Named>,
     pub pending: Vec<Pending<'w>>,
     /// The conditions that can fail. They should see only the rows that match.
@@ -157,7 +157,7 @@ impl<'w, 'b> Walker<'w, 'b> {
         let is_hidden = |name: &String| {
             matches!(place, Place::Pattern(home) if !home.iter().any(|own| is_same(&own.value, name)))
                 && declared.contains(name)
-                && !self.names[..self.given].iter().any(|named| named.has_name(name))
+                && !self.given.iter().any(|named| named.has_name(name))
         };
         let all = used.union(&declared).filter(|name| self.variables.position(name).is_some());
         let (hidden, needed) = all.cloned().partition(is_hidden);

@@ -120,9 +120,7 @@ fn search(binder: &mut Binder<'_>, given: &mut Arguments<'_>) -> Result<Expr> {
             &SEARCH_NGRAMS
         }
     };
-    // A property that several tables have is no column of one.
-    let is_merged =
-        binder.is_in_graph() && all[0].as_column().and_then(|of| binder.tokens_of(of)).is_none();
+    let is_merged = binder.is_property_with_tokens(&all[0]);
     if given.function != "SEARCH_NGRAMS" && !is_merged && !binder.has_search_index(&all[0]) {
         let feature = format!("{} without a search index", given.function);
         binder.refuse_if_strict(&feature, "run CREATE SEARCH INDEX for the TOKENLIST column")?;

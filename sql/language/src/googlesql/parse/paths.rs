@@ -7,6 +7,7 @@
 //! - In `SAFE.SPLIT(s)[OFFSET(0)]`, the parser mistakes `SAFE` for a column, although it is part of
 //!   the function name.
 
+use super::graph;
 use crate::syntax::walk::{self, Node};
 use sqlparser::ast::{
     AccessExpr, Expr, Function, Ident, ObjectName, ObjectNamePart, PipeOperator, Query, Select,
@@ -52,6 +53,24 @@ impl VisitorMut for Paths {
             visible.flat_map(|scope| &scope.tables).cloned().collect();
         select.from.iter_mut().for_each(|from| unnest_in(from, &mut known));
         self.scopes.push(Scope { tables: known, depth: 0 });
+        ControlFlow::Continue(())
+    }
+
+    /// The variables of a graph query can begin a path too.
+    fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<Infallible> {
+        if let Some((outline, arguments)) = graph::call_of(factor) {
+            let query = graph::query(outline, arguments);
+            let variables = query.iter().flat_map(|query| query.variables());
+            let tables = variables.map(|name| name.value.to_lowercase()).collect();
+            self.scopes.push(Scope { tables, depth: 0 });
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<Infallible> {
+        if graph::call_of(factor).is_some() {
+            self.scopes.pop();
+        }
         ControlFlow::Continue(())
     }
 

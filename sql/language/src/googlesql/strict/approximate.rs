@@ -70,7 +70,10 @@ fn graph_sort_keys(query: &graph::ast::Query) -> Vec<&Expr> {
                 order = &own.order;
                 Some(&own.page)
             }
-            _ => None,
+            _ => {
+                order = &[];
+                None
+            }
         };
         if let ([key], Some(_)) = (order, page.and_then(|page| page.limit.as_ref())) {
             let is_key = |name: &Ident| matches!(&key.expr, Expr::Identifier(own) if own.value.eq_ignore_ascii_case(&name.value));
@@ -103,11 +106,21 @@ impl Calls<'_> {
         if !list.args.iter().any(|argument| matches!(argument, FunctionArg::Named { .. })) {
             return Err(refusal(format!("{name} without options"), "give num_leaves_to_search"));
         }
-        if !list.args.iter().filter_map(column_name).any(|column| self.has_index(column, distance))
+        let names = list.args.iter().filter_map(column_name);
+        if !names.flat_map(|name| self.columns_called(name)).any(|of| self.has_index(of, distance))
         {
             return Err(refusal(format!("{name} without a vector index for {distance}"), exact));
         }
         Ok(())
+    }
+
+    /// A name, and the columns that are properties with that name in some graph.
+    fn columns_called<'n>(&'n self, name: &'n str) -> impl Iterator<Item = &'n str> {
+        let tables =
+            self.catalog.objects.iter().filter_map(Object::graph).flat_map(|of| &of.elements);
+        let all = tables.flat_map(|table| table.properties());
+        let own = all.filter(move |property| property.name.eq_ignore_ascii_case(name));
+        own.map(|property| property.value.trim_matches('`')).chain([name])
     }
 
     fn has_index(&self, column: &str, distance: &str) -> bool {

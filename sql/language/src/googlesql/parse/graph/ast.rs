@@ -21,6 +21,28 @@ impl Query {
     pub fn statements(&self) -> impl Iterator<Item = &Statement> {
         self.stages.iter().flat_map(|stage| &stage.branches).flatten()
     }
+
+    /// The names that its statements define.
+    pub fn variables(&self) -> Vec<&Ident> {
+        let mut all = Vec::new();
+        for statement in self.statements() {
+            match statement {
+                Statement::Match { paths, .. } => {
+                    all.extend(paths.iter().flat_map(|path| path.chain.variables()))
+                }
+                Statement::Let(definitions) => all.extend(definitions.iter().map(|(name, _)| name)),
+                Statement::For { name, .. } => all.push(name),
+                Statement::Return(own) => {
+                    all.extend(own.items.iter().filter_map(|item| match item {
+                        SelectItem::ExprWithAlias { alias, .. } => Some(alias),
+                        _ => None,
+                    }))
+                }
+                Statement::Filter(_) | Statement::Order(_) | Statement::Page(_) => {}
+            }
+        }
+        all
+    }
 }
 
 pub struct Stage {
