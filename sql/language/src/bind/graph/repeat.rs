@@ -25,17 +25,15 @@ use sqlparser::ast::{self, Ident};
 use std::collections::BTreeSet;
 use tables::{Error, Result};
 
-/// The demand on one link of a chain: that on the chain, and the chain's own modes.
-pub(super) struct Surroundings(Demand);
-
-impl Surroundings {
-    pub fn of(chain: &Chain, link: usize, side: usize, demand: &Demand) -> Surroundings {
+impl Demand {
+    /// The demand on one link of a chain. It adds the chain's modes. Only the last link has goals.
+    pub(super) fn for_link(&self, chain: &Chain, link: usize, side: usize) -> Demand {
         let modes = chain.modes.iter().filter(|(_, links)| links.contains(&link));
         let modes: Vec<Mode> = modes.map(|(mode, _)| *mode).collect();
-        let needs_path = demand.needs_path || !modes.is_empty();
+        let needs_path = self.needs_path || !modes.is_empty();
         let is_last = link == if side == 0 { chain.links.len() - 1 } else { 0 };
-        let goals = demand.goals.clone().filter(|_| is_last);
-        Surroundings(Demand { needs_path, modes, quota: demand.quota.clone(), goals })
+        let goals = self.goals.clone().filter(|_| is_last);
+        Demand { needs_path, modes, quota: self.quota.clone(), goals }
     }
 }
 
@@ -96,7 +94,7 @@ impl<'w> Walker<'w, '_> {
         repeat: &'w Repeat,
         from: &Element,
         side: usize,
-        Surroundings(demand): &Surroundings,
+        demand: &Demand,
     ) -> Result<Repeated> {
         self.hurry();
         let (lower, upper) = self.bounds(repeat)?;

@@ -5,7 +5,6 @@
 use super::Graph;
 use super::element::{Element, State};
 use super::names::Names;
-use super::repeat::Surroundings;
 use super::route::{Anchor, Route};
 use super::variables::Variables;
 use crate::bind::scope::{Level, Named};
@@ -254,7 +253,7 @@ impl<'w, 'b> Walker<'w, 'b> {
         for (at, side) in rightwards.chain((0..left).rev().map(|at| (at, 1))) {
             let from = if side == 0 { &nodes[nodes.len() - 1] } else { &nodes[0] };
             let place = if let Link::Repeat(repeat) = &chain.links[at] {
-                let around = Surroundings::of(chain, at, side, demand);
+                let around = demand.for_link(chain, at, side);
                 let repeated = self.repeat(repeat, from, side, &around)?;
                 links[at] = repeated.path;
                 lengths.push(repeated.length);
