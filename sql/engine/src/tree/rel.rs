@@ -64,10 +64,10 @@ pub enum Keep {
     All,
     /// Those that equal no earlier row.
     Distinct,
-    /// The first rows with each key. The first field of a row says how many. If it is NULL, they
-    /// are all those of the first round that has the key.
+    /// The first rows with each key. The first field of a row is the quota of rows for a key.
+    /// A NULL quota keeps all rows of the first round that has the key.
     ///
-    /// The second field is NULL, or an array of keys. The recursion ends when it has all their rows.
+    /// The second field is NULL, or an array of keys. The recursion ends when each has its quota.
     Nearest {
         /// The number of fields after those two that form the key.
         key: usize,

@@ -133,7 +133,7 @@ impl Binder<'_> {
             }
         }
         let output = |(name, value): (String, Expr)| {
-            // Like a message, a list of tokens is bytes whose type has a name.
+            // A `TOKENLIST` is stored as bytes. `proto` carries its type name to the system table.
             let tokens = value.as_column().and_then(|of| self.tokens_of(of)).map(|_| "TOKENLIST");
             let proto = self.proto_of(&value).or(tokens).map(str::to_owned);
             Output { proto, ..Output::named(&name, self.new_column(&name), value.data_type) }

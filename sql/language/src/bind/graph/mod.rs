@@ -89,7 +89,7 @@ impl<'b> Binder<'b> {
         self.graphs.current.is_some()
     }
 
-    /// Whether a value is a `TOKENLIST` property that is no longer the column of one table.
+    /// Whether a value is a `TOKENLIST` property from a union of tables, or from a whole element.
     pub(crate) fn is_property_with_tokens(&self, value: &Expr) -> bool {
         match &value.kind {
             ExprKind::Column(column) => self.graphs.tokens.contains(column),

@@ -14,7 +14,7 @@ use std::ops::ControlFlow;
 /// Names in lower case. They include those that a subquery or a lambda defines for itself.
 #[derive(Default)]
 pub(super) struct Names {
-    /// Those whose values it uses.
+    /// The names that the expression reads.
     pub used: BTreeSet<String>,
     /// The variables in the patterns of its subqueries.
     pub declared: BTreeSet<String>,

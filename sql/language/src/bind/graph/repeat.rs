@@ -3,9 +3,9 @@
 //! Each round adds one repetition, so shorter paths come first. A row has the key of its last node
 //! and its depth. It has arrays of elements only for variables, and its path only if that is used.
 //!
-//! Under a selector, a row is dropped if enough others have reached its node. Whatever could follow
-//! it can follow those too, and is no longer. Below the lower bound, only rows of the same depth can
-//! stand for each other. None can if a mode or a later condition looks at the path.
+//! Under a selector, a row is dropped if enough earlier rows have reached its node. Each extension of
+//! the row also extends those rows, with the same length or less. Below the lower bound, only rows
+//! of the same depth count. No row is dropped if a mode or a later condition examines the path.
 //! The search ends early if it has goals, and enough rows have reached each of them.
 
 use super::element::{Element, State, integer};
@@ -76,7 +76,7 @@ impl Plan<'_> {
         tuple(first.chain(key).chain([depth]).chain(groups).chain(path).collect())
     }
 
-    /// What rows have in common if they can stand for each other.
+    /// The key by which the recursion counts its rows.
     fn key_of(&self, level: Expr, node: &Element) -> Vec<Expr> {
         let slots = self.key.iter().map(|slot| node.slot(*slot));
         [level, node.number.clone()].into_iter().chain(slots).collect()
@@ -143,7 +143,7 @@ impl<'w> Walker<'w, '_> {
         Ok(Repeated { end: found.node, path: found.path, length })
     }
 
-    /// The array of the keys that the rows have which end at one of some nodes.
+    /// Builds the array of goals: for each node, the key of the rows that end there.
     fn keys_of(&mut self, plan: &Plan<'_>, rows: Rel, node: &Element) -> Result<Expr> {
         let (column, key) =
             (self.binder.new_column("goal"), tuple(plan.key_of(plan.lower.clone(), node)));

@@ -231,7 +231,7 @@ pub(super) fn equated(condition: &Expr) -> Option<[&Ident; 2]> {
     Some([left, right])
 }
 
-/// The tables of a kind whose labels fit an expression.
+/// The node tables or the edge tables that match a label expression.
 pub(super) fn labelled(layout: &Layout, kind: Kind, labels: Option<&Labels>) -> Result<Tables> {
     let all = || layout.tables_with(kind, |_| true);
     let part = |labels| labelled(layout, kind, Some(labels));

@@ -31,7 +31,7 @@ pub(super) struct Walker<'w, 'b> {
     pub pending: Vec<Pending<'w>>,
     /// The conditions that can fail. They should see only the rows that match.
     pub late: Vec<Expr>,
-    /// Those of them that must wait even for a search.
+    /// The conditions that [`hurry`](Self::hurry) must not move: volatile ones, and those of `FILTER`.
     pub last: Vec<Expr>,
     /// Whether the scope runs for each row of another. It then looks all elements up, because a
     /// hash join would read its table each time.
@@ -327,7 +327,7 @@ impl<'w, 'b> Walker<'w, 'b> {
         from: Option<(&Element, usize)>,
     ) -> Result<(Element, [Element; 2])> {
         let Link::Edge(filler, direction) = &chain.links[at] else {
-            return Err(tables::Error::internal("a quantified pattern is no edge"));
+            return Err(tables::Error::internal("expected an edge, found a quantified pattern"));
         };
         let (edge, ends) = self.edges(filler, *direction, &route.ways[at], from)?;
         self.name(std::slice::from_ref(filler), &edge)?;

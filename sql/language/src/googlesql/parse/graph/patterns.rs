@@ -33,7 +33,7 @@ impl Chain {
         self.stops.push(Vec::new());
     }
 
-    /// Adds a chain whose first stop is the last one of this chain.
+    /// Appends a chain. Its first stop merges with the last stop of this chain.
     fn append(&mut self, Chain { stops, links, conditions, modes }: Chain) {
         let (before, mut stops) = (self.links.len(), stops.into_iter());
         self.stops[before].extend(stops.next().unwrap_or_default());
@@ -180,7 +180,7 @@ impl Reader<'_> {
         Ok(Some((lower, upper)))
     }
 
-    /// Reads what is inside a node or an edge. `{name: value}` becomes the condition `x.name = value`.
+    /// Reads the contents of a node or an edge. `{name: value}` becomes the condition `x.name = value`.
     fn filler(&mut self, all: &mut Vec<Condition>) -> Result<Filler> {
         let index = self.eat_sign(&INDEX_OF_ELEMENT).then(|| self.name()).transpose()?;
         let is_named = matches!(self.peek(0), Token::Word(_)) && !self.is_at(&["IS", "WHERE"]);

@@ -12,7 +12,7 @@ use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 use std::ops::Range;
 use tables::{Code, Error, Result};
 
-/// What stands for a name, and for an expression, among the keywords and signs.
+/// The placeholders for a name and for an expression in a call's first argument.
 const NAME: &str = "_";
 const EXPRESSION: &str = "?";
 /// The deepest nesting of subpaths and of labels.
@@ -55,7 +55,7 @@ impl<'a> Reader<'a> {
         Ok(Reader { given: Some(arguments.iter()), ..Reader::of_text(outline)? })
     }
 
-    /// Reads a text that is no part of the statement, and so has no positions.
+    /// Reads a generated text. Its tokens have no positions in the statement.
     pub fn of_text(text: &str) -> Result<Reader<'a>> {
         let mut tokens = Vec::new();
         lexer::scan(text, |next, _| tokens.push(TokenWithSpan::wrap(next.token)))?;
