@@ -18,7 +18,7 @@ use thiserror::Error;
 pub use crate::released::Word;
 
 /// The newest level that this program reads.
-pub const NEWEST: u32 = 7;
+pub const NEWEST: u32 = 8;
 
 /// A message that other programs read.
 pub trait Encoded: Serialize {
