@@ -2,7 +2,7 @@
 //! scripts.
 //!
 //! The test treats the following as commands: every line in a `sh` block, lines starting with `$`
-//! in other blocks, and inline code that starts with `meridian` or `make`. As in `tidy.rs`, the
+//! in other blocks, and inline code that starts with `meridian` or `make`. As in `tests/tidy`, the
 //! scanning functions take text and return findings, so they can be tested with violations too.
 //!
 //! [`tables`] checks that lists are complete, and [`passages`] checks the Rust code blocks.

@@ -1,4 +1,4 @@
-//! Tests of the repository itself: its rules, its manual, its examples and its packages.
+//! Tests of the repository itself: its gate, its manual, its examples and its packages.
 
 #[path = "../support/mod.rs"]
 mod support;
@@ -9,4 +9,3 @@ mod frozen;
 mod gate;
 mod package;
 mod rocksdb;
-mod tidy;

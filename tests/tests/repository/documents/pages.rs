@@ -62,7 +62,7 @@ fn check_all(check: impl Fn(&str, &str) -> Vec<String>) -> Result<()> {
     Ok(())
 }
 
-/// Finds links to headings that do not exist. `tidy.rs` finds links to missing files.
+/// Finds links to headings that do not exist. A tidy rule finds links to missing files.
 fn missing_headings(path: &str, text: &str, read: impl Fn(&str) -> Option<String>) -> Vec<String> {
     let is_broken = |link: &&str| {
         let Some((file, heading)) = link.split_once('#') else { return false };

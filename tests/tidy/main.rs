@@ -37,6 +37,8 @@ mod parser;
 mod printing;
 mod released;
 mod rules;
+#[path = "../tests/support/skip.rs"]
+mod skip;
 mod targets;
 mod walks;
 mod wording;
@@ -342,7 +344,7 @@ fn report(findings: Vec<String>) -> Result<()> {
 }
 
 fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("tests/ is in the workspace").into()
+    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("it is in tests/").into()
 }
 
 fn read(path: &str) -> Result<String> {
@@ -359,7 +361,7 @@ fn members() -> Result<Vec<String>> {
 
 /// The members that have a folder `src`.
 fn crates() -> Result<Vec<String>> {
-    Ok(members()?.into_iter().filter(|name| name != "tests").collect())
+    Ok(members()?.into_iter().filter(|name| root().join(name).join("src").exists()).collect())
 }
 
 /// The sorted paths of the files in a folder, relative to the repository root.

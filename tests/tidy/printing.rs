@@ -3,7 +3,7 @@
 
 use anyhow::Result;
 
-use super::{code_of, is_test_module, members, names, read, report, sources, without_tests};
+use super::{code_of, crates, is_test_module, names, read, report, sources, without_tests};
 
 /// The lines that replace the standard macros in a whole crate.
 const REPLACES_MACROS: &[&str] =
@@ -15,7 +15,7 @@ const SIMULATORS: &[&str] = &["sim/world", "sim/sql"];
 #[test]
 fn commands_print_safely() -> Result<()> {
     let mut findings = Vec::new();
-    for folder in members()?.iter().filter(|name| *name == "cli" || name.contains('/')) {
+    for folder in crates()?.iter().filter(|name| *name == "cli" || name.contains('/')) {
         let mut text = String::new();
         for path in sources(&format!("{folder}/src"))?.iter().filter(|path| !is_test_module(path)) {
             text += without_tests(&read(path)?);

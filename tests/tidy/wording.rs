@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use crate::support::skip::skip;
+use crate::skip::skip;
 use anyhow::Result;
 
 use super::{crates, is_test_module, names, read, report, root, sources, without_tests};
