@@ -47,9 +47,8 @@ test-site: lab-site
 build: ## the program, as the demo and the tests use it
 	@$(PROGRAM_TOO) $(CARGO) build --bin meridian
 
-check: ## before a commit: format, lints of changed packages, and the tests nearest to them
-	@base=$$(git merge-base $(or $(BASE),HEAD) HEAD) && \
-		$(SHARED) env MAKEFLAGS= BASE=$$base scripts/steps.sh fmt-check check-changed
+check: ## before a commit: format, tidy rules, and lints of the libraries and the program
+	@$(SHARED) scripts/steps.sh fmt-check tidy clippy-product
 
 test: ## all tests but the slow ones, with the frozen API and the planted faults
 	@$(PROGRAM_TOO) $(SHARED) scripts/steps.sh test-build test-run test-docs test-api
@@ -62,9 +61,12 @@ full: ## `ci`, the slow tests, DataFusion, installs, the book, the site, the pac
 	@[ -n "$(RESUME)" ] || rm -f "$(TARGET)/full-steps"
 	@scripts/steps.sh --record "$(TARGET)/full-steps" ci test-slow book test-site searches suites go-clients java-clients postgres-clients postgres-queries alone datafusion installs package images
 
-# BASE is the commit to compare with.
-check-changed:
-	@scripts/check-changed.sh "$(or $(BASE),HEAD)"
+tidy:
+	@$(CARGO) test -p meridian-tidy --test tidy -- --quiet
+
+# `clippy` has the same packages and flags, and so reuses this work.
+clippy-product:
+	@$(CARGO) clippy $(EVERYTHING) --lib --bins -- -D warnings
 
 test-build:
 	@$(CARGO) build $(EVERYTHING) --lib --bins --examples --tests --keep-going

@@ -1,28 +1,21 @@
 #!/usr/bin/env bash
 # Runs tests side by side, and lists the slowest ones. The arguments select them, as for `cargo test`.
 # With a last argument `--slow`, it runs the tests that .config/nextest.toml leaves out otherwise.
-# With `--short`, it also leaves out the long searches below, as `make check` does.
 #
 # Without cargo-nextest, which comes from conda-forge, cargo runs one test binary after another, and
 # all kinds of tests.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-LONG_SEARCHES='package(meridian-session) & binary(all) & (
-    test(/^(plants|long_expressions)::/) | test(/^random_queries::(all_forms|functions_with)/)
-    | test(/^schema_leases::(no_row_is_written|the_checker)/) | test(ddl_batches::random_batches)
-)'
-
 if ! command -v cargo-nextest >/dev/null && folder=$(scripts/conda.sh cargo-nextest=0.9.132); then
     PATH=$PATH:$folder/bin
 fi
 status=0
 tier=()
-case ${*: -1} in
-    --slow) tier=(--ignore-default-filter --filterset 'not default()') ;;
-    --short) tier=(--filterset "not ($LONG_SEARCHES)") ;;
-esac
-[ ${#tier[@]} -eq 0 ] || set -- "${@:1:$#-1}"
+if [ "${*: -1}" = --slow ]; then
+    tier=(--ignore-default-filter --filterset 'not default()')
+    set -- "${@:1:$#-1}"
+fi
 
 if ! command -v cargo-nextest >/dev/null; then
     echo "test: cargo-nextest is missing, so the tests take longer, and have no times" >&2

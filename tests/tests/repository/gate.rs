@@ -120,59 +120,6 @@ fn every_step_runs_and_a_failed_one_fails_the_whole() {
 }
 
 #[test]
-fn a_change_selects_the_tests_of_its_innermost_package_and_those_of_the_table() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
-    let folder = folder.path();
-    let git = |words: &[&str]| run(Command::new("git").args(words).current_dir(folder)).ok();
-    write(folder, "a/Cargo.toml", "name = \"outer\"\n");
-    write(folder, "a/b/Cargo.toml", "name = \"inner\"\n[[test]]\nname = \"one\"\n");
-    for file in ["src/lib.rs", "tests/one.rs", "tests/all/main.rs", "tests/support/mod.rs"] {
-        write(&folder.join("a/b"), file, "");
-    }
-    write(
-        folder,
-        "scripts/tests-of.txt",
-        "# a/ no:test\na/b/src/ user:cases user:all\nc/ no:test\n",
-    );
-    git(&["init", "--quiet"]);
-    git(&["add", "."]);
-    let base = git(&["write-tree"]);
-    let script = repository().join("scripts/changed-tests.sh");
-    let selected = || run(Command::new(&script).arg(base.trim()).current_dir(folder)).ok();
-    write(folder, "README.md", "");
-    assert_eq!(selected(), "");
-    write(folder, "a/b/src/né.rs", "");
-    let expected =
-        "--package=inner --lib --test=all --test=one\n--package=user --test=all --test=cases\n";
-    assert_eq!(selected(), expected);
-}
-
-#[test]
-fn the_table_of_tests_names_existing_folders_and_tests() {
-    let manifests =
-        run(Command::new("git").args(["ls-files", "*/Cargo.toml"]).current_dir(repository())).ok();
-    let has_test = |package: &str, test: &str| {
-        manifests.lines().map(|manifest| repository().join(manifest)).any(|manifest| {
-            let (text, tests) = (
-                fs::read_to_string(&manifest).expect("a manifest"),
-                manifest.with_file_name("tests"),
-            );
-            text.starts_with(&format!("[package]\nname = \"{package}\"\n"))
-                && (tests.join(test).is_dir() || tests.join(format!("{test}.rs")).is_file())
-        })
-    };
-    let table = fs::read_to_string(repository().join("scripts/tests-of.txt")).expect("the table");
-    for line in table.lines().filter(|line| !line.starts_with('#')) {
-        let mut words = line.split_whitespace();
-        assert!(words.next().is_some_and(|folder| repository().join(folder).exists()), "{line}");
-        let exists = |word: &str| {
-            word.split_once(':').is_some_and(|(package, test)| has_test(package, test))
-        };
-        assert!(words.all(exists), "{line}");
-    }
-}
-
-#[test]
 fn each_linter_rejects_a_planted_fault() {
     const UNQUOTED: &str = "#!/bin/sh\nls $1\n";
     const WRONG_TYPE: &str = "count: int = \"one\"\n";
