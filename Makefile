@@ -7,8 +7,8 @@ MAKEFLAGS += --no-print-directory
 
 PROFILE = quick
 CARGO_FLAGS = --profile $(PROFILE) --locked
-# The package `sql` would bring DataFusion. `test-api` checks these two without it.
-EVERYTHING = --workspace --exclude sql --exclude meridian-released
+# The package `sql` would bring DataFusion. The frozen programs use it without that feature.
+EVERYTHING = --workspace --exclude sql
 CARGO = scripts/cargo.sh
 # Runs a command in the copy of the sources that all checkouts share. With PROGRAM_TOO, this checkout
 # then gets the program.
@@ -50,16 +50,16 @@ build: ## the program, as the demo and the tests use it
 check: ## before a commit: format, tidy rules, and lints of the libraries and the program
 	@$(SHARED) scripts/steps.sh fmt-check tidy clippy-product
 
-test: ## all tests but the slow ones, with the frozen API and the planted faults
-	@$(PROGRAM_TOO) $(SHARED) scripts/steps.sh test-build test-run test-docs test-api
+test: ## all tests but the slow ones, with the frozen programs and the planted faults
+	@$(PROGRAM_TOO) $(SHARED) scripts/steps.sh test-build test-run test-docs
 
 ci: ## what a change must pass: `test` and the linters
 	@$(SHARED) scripts/steps.sh setup fmt-check clippy lint-scripts features test
 
 # With RESUME=1, the steps that have passed since the last start are left out.
-full: ## `ci`, the slow tests, DataFusion, installs, the book, the site, the package, images, outside suites and searches
+full: ## `ci`, additions to the API, the slow tests, DataFusion, installs, the book, the site, the package, images, outside suites and searches
 	@[ -n "$(RESUME)" ] || rm -f "$(TARGET)/full-steps"
-	@scripts/steps.sh --record "$(TARGET)/full-steps" ci test-slow book test-site searches suites go-clients java-clients postgres-clients postgres-queries alone datafusion installs package images
+	@scripts/steps.sh --record "$(TARGET)/full-steps" ci test-api test-slow book test-site searches suites go-clients java-clients postgres-clients postgres-queries alone datafusion installs package images
 
 tidy:
 	@$(CARGO) test -p meridian-tidy --test tidy -- --quiet
@@ -80,7 +80,7 @@ test-slow: test-build ## browsers, outside clients, S3, all experiments and long
 test-docs:
 	@$(CARGO) test $(EVERYTHING) --doc --no-fail-fast
 
-test-api:
+test-api: ## refuse additions outside the supported API, and warnings in its documentation
 	@$(SHARED) scripts/frozen-api.sh --check
 
 freeze: ## add the API of this commit to the frozen programs, for a release
@@ -153,8 +153,9 @@ fmt: ## format the sources
 fmt-check:
 	@cargo fmt --all --check
 
+# With `--all-targets`, cargo would check each library once more, as a benchmark.
 clippy: ## lints, warnings are errors
-	@$(CARGO) clippy $(EVERYTHING) --all-targets -- -D warnings
+	@$(CARGO) clippy $(EVERYTHING) --lib --bins --examples --tests --bench '*' -- -D warnings
 
 lint-scripts: ## shellcheck, ruff, mypy and deno on the scripts
 	@scripts/lint-scripts.sh

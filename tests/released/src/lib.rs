@@ -21,3 +21,20 @@ mod release_19162ed1;
 mod release_4346acb1;
 #[allow(clippy::type_complexity)]
 mod restored;
+
+// With the feature `plants` of the tests, `proto::plant::planted` is not `const`. Such a build
+// leaves out that one function, and `make test-api` checks it.
+#[cfg(not(feature = "beside-plants"))]
+extern crate real_proto as proto;
+#[cfg(feature = "beside-plants")]
+extern crate self as proto;
+#[cfg(feature = "beside-plants")]
+use real_proto::*;
+#[cfg(feature = "beside-plants")]
+mod plant {
+    pub use real_proto::plant::*;
+
+    pub const fn planted(_: Plant) -> bool {
+        false
+    }
+}
