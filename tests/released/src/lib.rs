@@ -19,6 +19,10 @@ mod release_19162ed1;
 #[allow(warnings, unused, clippy::all, rust_2018_idioms)]
 #[path = "frozen/4346acb1/mod.rs"]
 mod release_4346acb1;
+#[rustfmt::skip]
+#[allow(warnings, unused, clippy::all, rust_2018_idioms)]
+#[path = "frozen/a856b935/mod.rs"]
+mod release_a856b935;
 #[allow(clippy::type_complexity)]
 mod restored;
 
