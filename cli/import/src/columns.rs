@@ -312,6 +312,12 @@ fn words(name: &str) -> Vec<String> {
     words.filter(|word| !word.is_empty()).map(str::to_owned).collect()
 }
 
+/// The names that a new table can give the column with this name in a file.
+pub fn column_names(name: &str) -> Vec<String> {
+    let names = native_identifier(name).into_iter().chain([identifier(name)]);
+    names.filter(|name| !name.is_empty()).collect()
+}
+
 /// Makes a column name from a name in a file. It is empty if the name has no Latin letter or digit.
 pub fn identifier(name: &str) -> String {
     let mut words = words(name);

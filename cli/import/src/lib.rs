@@ -36,6 +36,8 @@ mod tests;
 mod values;
 mod write;
 
+pub use columns::column_names;
+
 use batches::{Batch, FileRow};
 use clap::Args;
 use columns::{Columns, Matched, identifier, native_identifier};

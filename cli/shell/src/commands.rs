@@ -1,5 +1,6 @@
 //! Shell commands, which begin with a backslash.
 
+use super::quotes::{Judge, Policy};
 use super::screen::Screen;
 use super::source::run_file;
 use super::{
@@ -86,7 +87,9 @@ impl Shell {
                 }
                 "\\schema" => self.schema(unquoted(argument)).await?,
                 "\\summarize" => {
-                    let rows = summary::of(&mut self.session, argument).await?;
+                    let judge =
+                        Judge::new(if self.is_typed() { Policy::Warn } else { Policy::Refuse });
+                    let rows = summary::of(&mut self.session, argument, judge).await?;
                     self.show_typed(summary::headings(), rows)?;
                 }
                 "\\unset" => self.variables.unset(argument),

@@ -44,6 +44,7 @@ use meridian_command::interrupt::ctrl_c;
 use meridian_command::output::progress::{ProgressDisplay, of_move};
 use meridian_command::output::{Heading, Printer, RowFormat, Style, Vertical, escape};
 use progress::QueryProgress;
+use quotes::{Judge, Policy};
 use screen::Screen;
 pub use script::Piece;
 use settings::Settings;
@@ -219,12 +220,48 @@ impl Shell {
 
     /// Like [`statement`](Self::statement), but uses `settings` instead of the shell's own.
     async fn statement_with(&mut self, sql: &str, settings: Settings) -> Result<(), ShellError> {
-        quotes::confirm(sql, &self.database, self.is_prompt && self.depth == 0).await?;
+        let judge = self.judge(sql);
+        let result = self.run_judged(sql, settings.clone(), judge.clone()).await;
+        if result.is_ok() || !judge.take_question() {
+            return result;
+        }
+        if !prompt::asks("Run the statement with the string?") {
+            return Err(ShellError::command("the statement has not run"));
+        }
+        self.run_judged(sql, settings, judge).await
+    }
+
+    /// Whether the current statement was typed at the prompt, and not read from a script.
+    fn is_typed(&self) -> bool {
+        self.is_prompt && self.depth == 0
+    }
+
+    /// Returns the judge of a statement's strings in double quotes.
+    fn judge(&self, sql: &str) -> Arc<Judge> {
+        let is_typed = self.is_typed();
+        // A statement that cannot be parsed reports its own error.
+        let policy = match sql.contains('"').then(|| self.database.parse(sql)) {
+            Some(Ok(parsed)) if is_typed && !parsed.only_reads() => Policy::Ask,
+            // A dump has the expressions of a schema as they were written, and must load.
+            Some(Ok(parsed)) if !is_typed && (parsed.only_reads() || parsed.changes_rows()) => {
+                Policy::Refuse
+            }
+            _ => Policy::Warn,
+        };
+        Arc::new(Judge::new(policy))
+    }
+
+    async fn run_judged(
+        &mut self,
+        sql: &str,
+        settings: Settings,
+        judge: Arc<Judge>,
+    ) -> Result<(), ShellError> {
         let successor = self.session.successor();
         let session = std::mem::replace(&mut self.session, successor);
         let was_in_transaction = session.in_transaction();
         let jobs = JobView::new();
-        let view = View { settings, jobs: jobs.clone(), is_paging: self.is_paging.clone() };
+        let view = View { settings, judge, jobs: jobs.clone(), is_paging: self.is_paging.clone() };
         let work = tokio::spawn(execute(session, sql.to_owned(), view));
         let Some(ended) = self.end_of(work, &jobs).await else {
             let may_commit = self.database.parse(sql).is_ok_and(|parsed| {
@@ -316,6 +353,7 @@ async fn stopped(work: JoinHandle<impl Sized>) {
 /// The state that a statement's task needs in order to show its result.
 struct View {
     settings: Settings,
+    judge: Arc<Judge>,
     jobs: Arc<JobView>,
     is_paging: Arc<AtomicBool>,
 }
@@ -375,7 +413,9 @@ async fn print_result(
     let parsed =
         session.database().parse(sql).map_err(|error| ShellError::statement(&error, sql))?;
     let files = Arc::new(files::StatementFiles::new());
-    let parsed = parsed.with_files(files.clone());
+    let parsed = parsed.with_files(files.clone()).with_judge(view.judge.clone());
+    let judged = session.database().judge_definition(&parsed).await;
+    judged.map_err(|error| ShellError::statement(&error, sql))?;
     if let Some(key) = session.database().forgotten_key(&parsed).await {
         return Err(ShellError::command(format!(
             "the insert leaves out the key `{key}`, which has no default\nHint: give it a value, or declare it as SERIAL to number the rows"

@@ -1,59 +1,88 @@
-//! Warns of `"name"`, which is a column in PostgreSQL but a string in GoogleSQL.
+//! Judges `"name"`, which is a column in other databases, but a string in GoogleSQL.
 //!
-//! `DELETE FROM t WHERE "name" <> 'Ada'` compares two different strings, and so deletes every row.
+//! The binder reports such a string if a column of that name is in scope. A script stops there,
+//! unless a string is usual in that place. The prompt warns, and asks before a change.
 
-use super::ShellError;
-use super::prompt::asks;
-use sql::Database;
-use sql::{PartKind, parts};
+use sql::catalog::quoted_name;
+use sql::internal::{Place, QuoteJudge};
+use sql::{Code, Error, Literal, Value};
+use std::collections::BTreeSet;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Asks before a change that has a column's name in double quotes. For a query, prints a note.
-/// A script cannot ask, so it refuses a change that compares such a name with a constant.
-///
-/// # Errors
-/// The user does not want the change to run.
-pub async fn confirm(sql: &str, database: &Database, is_typed: bool) -> Result<(), ShellError> {
-    if !sql.contains('"') || database.dialect() == sql::catalog::Dialect::Postgres {
-        return Ok(());
-    }
-    let parts = parts(sql);
-    let texts = || parts.iter().map(|part| (part.kind, &sql[part.range.clone()]));
-    let has_word = |words: &[&str]| {
-        texts().any(|(kind, text)| {
-            kind == PartKind::Word && words.iter().any(|of| text.eq_ignore_ascii_case(of))
-        })
-    };
-    if !has_word(&["SELECT", "GRAPH", "UPDATE", "DELETE"]) {
-        return Ok(());
-    }
-    // A statement that cannot be parsed reports its own error.
-    let Ok(parsed) = database.parse(sql) else { return Ok(()) };
-    let compared = parsed.compared_strings();
-    let quoted = texts().filter_map(|(_, text)| text.strip_prefix('"')?.strip_suffix('"'));
-    let quoted = Vec::from_iter(quoted.filter(|name| is_typed || compared.contains(*name)));
-    if quoted.is_empty() {
-        return Ok(());
-    }
-    let catalog = database.catalog().await;
-    let is_named = |table: &str| {
-        let own = table.rsplit('.').next().unwrap_or(table);
-        texts().any(|(_, text)| text.trim_matches(['`', '"']).eq_ignore_ascii_case(own))
-    };
-    let tables: Vec<_> = catalog.tables().filter(|table| is_named(table.name())).collect();
-    let is_column = |name: &&str| {
-        tables.iter().flat_map(|table| table.columns()).any(|of| of.name.eq_ignore_ascii_case(name))
-    };
-    let Some(name) = quoted.into_iter().find(is_column) else { return Ok(()) };
+/// What a column's name in double quotes leads to.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Policy {
+    Warn,
+    /// The statement stops after the warning, so that the prompt can ask.
+    Ask,
+    /// The statement is refused, unless a string is usual in that place.
+    Refuse,
+}
 
-    let note = format!("\"{name}\" is a string here. For the column, write {name} or `{name}`.");
-    if !is_typed {
-        return Err(ShellError::command(format!(
-            "{note}\nHint: the statement has not run; for the string, write '{name}'"
-        )));
+/// The judge of one statement.
+pub struct Judge(Mutex<State>);
+
+struct State {
+    policy: Policy,
+    /// The strings that have had their warning.
+    warned: BTreeSet<String>,
+    /// Why the statement must not run.
+    objection: Option<Error>,
+}
+
+impl Judge {
+    pub fn new(policy: Policy) -> Judge {
+        Judge(Mutex::new(State { policy, warned: BTreeSet::new(), objection: None }))
     }
-    eprintln!("{note}");
-    if parsed.changes_rows() && !asks("Run the statement with the string?") {
-        return Err(ShellError::command("the statement has not run"));
+
+    /// Whether the statement has stopped for a question. Its next run then does not stop.
+    pub fn take_question(&self) -> bool {
+        let mut state = self.state();
+        let is_asked = state.policy == Policy::Ask && state.objection.take().is_some();
+        if is_asked {
+            state.policy = Policy::Warn;
+        }
+        is_asked
     }
-    Ok(())
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl QuoteJudge for Judge {
+    fn other_names(&self, string: &str, place: Place) -> Vec<String> {
+        if place == Place::Compared || is_like_a_heading(string) {
+            meridian_import::column_names(string)
+        } else {
+            Vec::new()
+        }
+    }
+
+    fn note(&self, string: &str, column: &str, place: Place) {
+        let mut state = self.state();
+        let (column, literal) = (quoted_name(column), Value::String(string.to_owned()));
+        let message = format!("\"{string}\" is a string here, not a column");
+        let hint =
+            format!("write {column} for the column, or {} for the string", Literal(&literal));
+        let is_refused = state.policy == Policy::Refuse && place != Place::Usual;
+        if !is_refused && state.warned.insert(string.to_owned()) {
+            eprintln!("meridian: warning: {message}; {hint}");
+        }
+        if is_refused || state.policy == Policy::Ask {
+            state.objection.get_or_insert(Error::new(Code::NotAllowed, message).with_hint(hint));
+        }
+    }
+
+    fn verdict(&self) -> Result<(), Error> {
+        self.state().objection.clone().map_or(Ok(()), Err)
+    }
+}
+
+/// Whether a string looks like `Price (€)`, unlike a pattern, a path of JSON or a prefix: `name: `.
+fn is_like_a_heading(string: &str) -> bool {
+    let unit = ["% ", "$ ", "€ ", "£ "].iter().find_map(|unit| string.strip_prefix(unit));
+    let string = unit.or(string.strip_suffix(" %")).unwrap_or(string);
+    string.starts_with(|first: char| first.is_alphanumeric() || first == '#')
+        && string.ends_with(|last: char| last.is_alphanumeric() || ")]?#.$€£".contains(last))
 }

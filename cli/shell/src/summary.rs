@@ -2,6 +2,7 @@
 
 use super::ShellError;
 use super::files::StatementFiles;
+use super::quotes::Judge;
 use meridian_command::interrupt::ctrl_c;
 use meridian_command::output::Heading;
 use sql::{Error, Row, Session, Type, Value};
@@ -30,7 +31,7 @@ pub fn headings() -> Vec<Heading> {
 ///
 /// # Errors
 /// The rows cannot be read.
-pub async fn of(session: &mut Session, source: &str) -> Result<Vec<Row>, ShellError> {
+pub async fn of(session: &mut Session, source: &str, judge: Judge) -> Result<Vec<Row>, ShellError> {
     if source.is_empty() {
         return Err(ShellError::command("write \\summarize TABLE or \\summarize QUERY"));
     }
@@ -40,13 +41,14 @@ pub async fn of(session: &mut Session, source: &str) -> Result<Vec<Row>, ShellEr
         _ => format!("SELECT * FROM {source}"),
     };
     tokio::select! {
-        rows = scan(session, &query) => rows.map_err(|error| ShellError::statement(&error, &query)),
+        rows = scan(session, &query, judge) => rows.map_err(|error| ShellError::statement(&error, &query)),
         () = ctrl_c() => Err(ShellError::Interrupted),
     }
 }
 
-async fn scan(session: &mut Session, query: &str) -> Result<Vec<Row>, Error> {
+async fn scan(session: &mut Session, query: &str, judge: Judge) -> Result<Vec<Row>, Error> {
     let parsed = session.database().parse(query)?.with_files(Arc::new(StatementFiles::new()));
+    let parsed = parsed.with_judge(Arc::new(judge));
     let mut result = session.run_parsed(&parsed, &sql::internal::NO_PARAMS).await?;
     let mut summaries = vec![Summary::default(); result.columns.len()];
     while let Some(batch) = result.next_batch().await? {

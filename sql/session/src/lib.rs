@@ -81,7 +81,7 @@ pub mod internal {
     pub use crate::query::stored::refuse_pending;
     pub use crate::system::statements::{Recent, Totals};
     pub use engine::FileTable;
-    pub use language::bind::Files;
+    pub use language::bind::{Files, Place, QuoteJudge};
     pub use language::googlesql::parse::user::holds_secret;
     pub use language::googlesql::strict;
     pub use scalar::declarations::all as declarations;

@@ -315,6 +315,7 @@ impl Binder<'_> {
     ) -> Result<Vec<Output>> {
         let mut outputs = Vec::with_capacity(values.len());
         for (expr, to) in values {
+            self.expect_string(expr);
             let value = self.dialect.new_value(self, expr, to)?;
             let column = self.value_column(to);
             outputs.push(Output::unnamed(column, value.data_type.clone()));

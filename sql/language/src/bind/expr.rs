@@ -13,6 +13,7 @@ impl Binder<'_> {
     /// Binds an expression.
     pub(crate) fn expr(&mut self, expr: &ast::Expr) -> Result<Operand> {
         check_depth(self.depth)?;
+        self.note_quotes(expr);
         self.depth += 1;
         let bound = self.dialect.expr(self, expr);
         self.depth -= 1;

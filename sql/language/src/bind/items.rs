@@ -38,6 +38,9 @@ impl Binder<'_> {
     }
 
     pub(crate) fn item(&mut self, expr: &ast::Expr, name: Option<&Ident>) -> Result<Named> {
+        if name.is_some() {
+            self.expect_string(expr);
+        }
         let value = self.expr(expr)?;
         if value.expr.data_type.has_more_parts_than(TYPE_PARTS_MAX) {
             let message = format!("a STRUCT has more than {TYPE_PARTS_MAX} fields at all depths");

@@ -7,6 +7,7 @@
 //! | `select`, `items` | the clauses of one `SELECT`, in their order (B3) |
 //! | `aggregate`, `window`, `frame` | aggregate and window functions |
 //! | `files` | `FROM 'sales.csv'` |
+//! | `quotes` | strings in double quotes that look like columns |
 //! | `graph` | property graphs |
 //! | `grouping_sets` | `ROLLUP`, `CUBE` and `GROUPING SETS` |
 //! | `query`, `with`, `sets`, `pipes` | what surrounds a `SELECT` |
@@ -47,6 +48,7 @@ mod pipes;
 mod precision;
 mod privileges;
 mod query;
+mod quotes;
 mod repeats;
 mod row_locks;
 mod sample;
@@ -70,6 +72,7 @@ pub use operand::{Form, Operand};
 pub use parameters::{Declared, Parameters, Params, parameter_name, parameter_uses};
 pub(crate) use parts::{construct, field};
 pub use privileges::Privileges;
+pub use quotes::{Place, QuoteJudge, Quotes};
 pub use sequences::refuse_sequences;
 pub use uses::declared;
 
@@ -111,6 +114,8 @@ pub struct Environment<'e> {
     pub steps: &'e [crate::postgres::parse::StepMark],
     /// Set if the statement may read files.
     pub files: Option<&'e dyn Files>,
+    /// Set if strings that look like columns are reported.
+    pub quotes: Option<&'e Quotes>,
     /// Set if the statement is in PostgreSQL's dialect.
     pub postgres: Option<&'e crate::postgres::Options>,
 }
@@ -214,6 +219,7 @@ pub(crate) struct Binder<'b> {
     /// The expressions of indexes over the scans so far, each with the column that has its values.
     indexed_values: Vec<(Expr, Expr)>,
     graphs: graph::Graphs<'b>,
+    places: quotes::Places,
     /// See [`proto_names`].
     proto_names: std::cell::RefCell<Vec<String>>,
 }
@@ -354,6 +360,7 @@ impl<'b> Binder<'b> {
             pinned: Vec::new(),
             indexed_values: Vec::new(),
             graphs: Default::default(),
+            places: BTreeMap::new(),
             proto_names: Default::default(),
         };
         binder.lock = binder.least_lock();

@@ -112,6 +112,7 @@ impl Binder<'_> {
 
     /// Binds a value that must have the type of the elements. The default of an element is NULL.
     fn typed_value(&mut self, value: &ast::Expr, element_type: &Type) -> Result<Expr> {
+        self.expect_string(value);
         let operand = if is_default(value) { Operand::null() } else { self.expr(value)? };
         self.fitted(operand, element_type).map_err(|error| error.at(position(value.span())))
     }

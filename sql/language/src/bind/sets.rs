@@ -33,6 +33,7 @@ impl Binder<'_> {
             body = left;
         }
         self.count_layer()?;
+        self.inherit_aliases(body, &bodies);
         let mut inputs = Vec::with_capacity(bodies.len() + 1);
         for body in std::iter::once(body).chain(bodies.into_iter().rev()) {
             inputs.push(self.ordered(body, &[])?.0);
@@ -195,6 +196,7 @@ impl Binder<'_> {
         if width == 0 || written.iter().any(|row| row.len() != width) {
             return Err(Error::syntax("the rows of VALUES need the same number of values"));
         }
+        written.iter().flat_map(|row| row.iter()).for_each(|value| self.expect_string(value));
         let mut rows = vec![Vec::with_capacity(width); written.len()];
         let mut outputs = Vec::with_capacity(width);
         for index in 0..width {

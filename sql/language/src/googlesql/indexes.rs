@@ -84,6 +84,7 @@ pub(crate) fn column_for(catalog: &Catalog, table: &Table, text: &str) -> Result
         system: no_system_tables,
         steps: &[],
         files: None,
+        quotes: None,
         postgres: None,
     };
     let field =

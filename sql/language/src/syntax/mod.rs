@@ -5,7 +5,6 @@ pub mod aggregates;
 mod ast;
 pub(crate) mod chains;
 pub mod conflict;
-pub mod constants;
 pub mod dml;
 pub mod operator;
 pub mod pending;

@@ -70,6 +70,7 @@ impl Statement {
             system: bind::no_system_tables,
             steps: &[],
             files: None,
+            quotes: None,
         };
         let bound = match &ast {
             Ast::Query(query) => bind::query(environment, query)?,

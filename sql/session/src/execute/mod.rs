@@ -19,6 +19,7 @@ mod partitioned;
 mod partitions;
 pub(crate) mod placement;
 pub(crate) mod prepared;
+mod quotes;
 mod ranges;
 mod repair;
 pub(crate) mod returning;

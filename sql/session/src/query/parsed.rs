@@ -18,6 +18,7 @@ use crate::parser::{
 use crate::system;
 use engine::Settings;
 use language::bind::{self, Bound, Declared, Environment, Files, Parameters, parameter_name};
+use language::bind::{QuoteJudge, Quotes};
 use language::googlesql::parse::written;
 use language::postgres::parse::Ddl;
 use proto::KeyRange;
@@ -63,6 +64,8 @@ pub struct Parsed {
     pub(crate) within: Option<KeyRange>,
     /// Set if the statement may read files.
     files: Option<Arc<dyn Files>>,
+    /// Set if strings that look like columns are reported.
+    pub(crate) quotes: Option<Arc<Quotes>>,
     pub(crate) programs: Arc<Cache>,
 }
 
@@ -93,13 +96,6 @@ impl Parsed {
             && insert.kind == InsertKind::Insert
             && self.conflict().is_none()
             && !self.has_steps()
-    }
-
-    /// The strings that a change compares with nothing but constants.
-    pub fn compared_strings(&self) -> std::collections::BTreeSet<String> {
-        stack::for_text(self.text.len(), || {
-            language::syntax::constants::compared_strings(self.statement())
-        })
     }
 
     /// Parses one statement.
@@ -169,6 +165,7 @@ impl Parsed {
             is_always_strict: false,
             within: None,
             files: None,
+            quotes: None,
             programs: Arc::default(),
         }
     }
@@ -180,6 +177,7 @@ impl Parsed {
             text: self.text.clone(),
             within: self.within.clone(),
             files: self.files.clone(),
+            quotes: self.quotes.clone(),
             declared: self.declared.clone(),
             postgres: self.postgres.clone(),
             examples: self.examples.clone(),
@@ -198,6 +196,7 @@ impl Parsed {
             examples: self.examples.clone(),
             settings: self.settings,
             files: self.files.clone(),
+            quotes: self.quotes.clone(),
             is_always_strict: self.is_always_strict,
             has_low_priority: self.has_low_priority,
             shows_schema: self.shows_schema,
@@ -219,6 +218,16 @@ impl Parsed {
             files: Some(files).filter(|_| !is_kept),
             programs: self.programs.clone(),
             ..self.uncached()
+        }
+    }
+
+    /// Returns the same statement for one run, in which `judge` learns of each string in double
+    /// quotes that looks like a column.
+    pub fn with_judge(self, judge: Arc<dyn QuoteJudge>) -> Parsed {
+        let is_examined = self.postgres.is_none() && self.text.contains('"');
+        match is_examined.then(|| Quotes::of(&self.text, judge)).flatten() {
+            Some(quotes) => Parsed { quotes: Some(Arc::new(quotes)), ..self.uncached() },
+            None => self,
         }
     }
 
@@ -587,7 +596,7 @@ impl Parsed {
             (self.is_always_strict && is_native).then(|| catalog.clone().with_strict(true));
         let catalog = forced.as_ref().unwrap_or(catalog);
         let compile = AssertUnwindSafe(|| {
-            let (bound, used) = bind(Environment {
+            let bound = bind(Environment {
                 catalog,
                 zone: zone.as_ref(),
                 parameters,
@@ -595,8 +604,12 @@ impl Parsed {
                 system: system::columns,
                 steps: self.postgres.as_ref().map_or(&[], |postgres| &postgres.facts.step_marks),
                 files: self.files.as_deref(),
+                quotes: self.quotes.as_deref(),
                 postgres: scope.map(|scope| &scope.options),
-            })?;
+            });
+            // Such a string also explains an error of types.
+            self.quotes.iter().try_for_each(|quotes| quotes.judge.verdict())?;
+            let (bound, used) = bound?;
             match &self.postgres {
                 _ if !catalog.is_strict() || !is_native => {}
                 None => language::googlesql::strict::check(&self.text, catalog)?,

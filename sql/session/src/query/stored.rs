@@ -279,6 +279,7 @@ pub(crate) fn without_tables<T>(
         system: bind::no_system_tables,
         steps: &[],
         files: None,
+        quotes: None,
     })
 }
 

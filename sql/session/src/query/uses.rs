@@ -42,6 +42,7 @@ fn planned(catalog: &Catalog, object: &Object) -> Result<(Uses, Places)> {
             system: system::columns,
             steps: &[],
             files: None,
+            quotes: None,
         };
         let (bound, uses, places) = bind::declared(environment, object)?;
         if bound.is_for_update {

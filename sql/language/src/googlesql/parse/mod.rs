@@ -86,7 +86,8 @@ use dialect::GoogleSql;
 use sqlparser::ast::{Expr, Query};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
-use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Word};
+use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan, Word};
+use std::collections::BTreeSet;
 
 /// The schemas of the system tables.
 pub const INFORMATION_SCHEMA: &str = "INFORMATION_SCHEMA";
@@ -338,6 +339,19 @@ fn expected(parser: &Parser<'_>, description: &str) -> Error {
 pub fn position(span: Span) -> Option<Position> {
     let line = u32::try_from(span.start.line).ok().filter(|line| *line > 0)?;
     Some(Position { line, column: u32::try_from(span.start.column).ok()? })
+}
+
+/// The starts of the strings that are written as `"text"`, in a statement that has been parsed.
+pub(crate) fn double_quoted(sql: &str) -> BTreeSet<Location> {
+    let mut starts = BTreeSet::new();
+    let scanned = lexer::scan(sql, |token, range| {
+        let text = &sql[range];
+        if text.starts_with('"') && !text.starts_with(r#"""""#) {
+            starts.insert(token.span.start);
+        }
+    });
+    debug_assert!(scanned.is_ok(), "the statement has been parsed");
+    starts
 }
 
 /// Converts a `sqlparser` error, moving the position out of its message and into the `position`

@@ -295,6 +295,7 @@ impl Transition<'_> {
             system: self.system,
             steps: &[],
             files: None,
+            quotes: None,
         }) {
             Err(error) if error.code() == Code::NotInCloudSpanner => Err(error),
             bound => Ok(bound.ok()),

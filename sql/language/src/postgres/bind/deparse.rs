@@ -85,6 +85,7 @@ pub(crate) fn over_columns(columns: &[Column], written: &str) -> tables::Result<
         system: crate::bind::no_system_tables,
         steps: &[],
         files: None,
+        quotes: None,
     });
     let (level, expr) = (level_of(&mut binder, columns), expression(written)?);
     Ok(binder

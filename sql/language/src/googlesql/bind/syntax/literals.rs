@@ -164,6 +164,7 @@ mod tests {
             system: bind::no_system_tables,
             steps: &[],
             files: None,
+            quotes: None,
         };
         let rows = [vec![generated(literal).expect(literal)]];
         let bound = bind::values(environment, &rows, &[bind::Receiver::of(wanted)]).expect(literal);
