@@ -449,6 +449,8 @@ impl Server {
                 self.release(now, free, &mut out, &mut touched);
             }
         }
+        // A step can request a part and then give up its snapshot. That part has no view any more.
+        out.chunks.retain(|(group, wanted)| !out.forget.contains(&(*group, wanted.id)));
         let written = out.apply.iter().chain(&persisted);
         let ahead = if stages { PORTIONS_AHEAD * self.sizes.portion_bytes as u64 } else { 0 };
         let bytes = ahead + written.map(WriteOp::payload_bytes).sum::<u64>();

@@ -91,6 +91,21 @@ pub struct Chunk {
     pub(crate) content: ChunkContent,
 }
 
+/// Why a part was not read.
+#[derive(Debug)]
+pub(crate) enum Unread {
+    /// The disk has failed.
+    Disk(StorageError),
+    /// The disk is sound, so the server continues. The leader requests the part again.
+    Refused(StorageError),
+}
+
+impl From<StorageError> for Unread {
+    fn from(error: StorageError) -> Unread {
+        Unread::Disk(error)
+    }
+}
+
 impl Pins {
     /// Sets the round trip from which later snapshots take the size of their parts.
     #[doc(hidden)]
@@ -110,7 +125,8 @@ impl Pins {
         group: GroupId,
         wanted: ChunkWanted,
     ) -> Result<Chunk, StorageError> {
-        self.chunk_job(engine, group, wanted)?.read()
+        let read = self.chunk_job(engine, group, wanted).and_then(ChunkJob::read);
+        read.map_err(|(Unread::Disk(error) | Unread::Refused(error))| error)
     }
 
     /// Pins the engine if this is the first part. Another thread may then read the part (Z1).
@@ -119,7 +135,7 @@ impl Pins {
         engine: &dyn Engine,
         group: GroupId,
         wanted: ChunkWanted,
-    ) -> Result<ChunkJob, StorageError> {
+    ) -> Result<ChunkJob, Unread> {
         let view = match self.views.entry((group, wanted.id)) {
             std::collections::btree_map::Entry::Occupied(view) => view.into_mut(),
             std::collections::btree_map::Entry::Vacant(position) => {
@@ -154,7 +170,7 @@ pub(crate) struct ChunkJob {
 }
 
 impl ChunkJob {
-    pub fn read(self) -> Result<Chunk, StorageError> {
+    pub fn read(self) -> Result<Chunk, Unread> {
         let ChunkJob { view, group, wanted: ChunkWanted { id, index, empty } } = self;
         let mut view = view.lock();
         let content = if empty {
@@ -167,8 +183,9 @@ impl ChunkJob {
 }
 
 impl View {
-    fn pin(engine: &dyn Engine, group: GroupId, part_bytes: usize) -> Result<View, StorageError> {
-        let pinned = engine.pin()?;
+    fn pin(engine: &dyn Engine, group: GroupId, part_bytes: usize) -> Result<View, Unread> {
+        // Pinning reads no file. It fails if the system refuses a thread.
+        let pinned = engine.pin().map_err(Unread::Refused)?;
         let view = pinned.as_ref();
         let position = meta::applied(view, group)?.position;
         let (configured_at, configuration) = meta::configuration(view, group)?;
@@ -194,13 +211,13 @@ impl View {
         Ok(tables)
     }
 
-    fn part(&mut self, group: GroupId, index: u64) -> Result<ChunkContent, StorageError> {
+    fn part(&mut self, group: GroupId, index: u64) -> Result<ChunkContent, Unread> {
         // The leader requests the parts in order, and requests a part again if it was lost.
         let index = usize::try_from(index).unwrap_or(usize::MAX);
         let Some(place) = self.places.get(index).cloned() else {
             let message =
                 format!("part {index} of a snapshot of {group} was requested out of order");
-            return Err(StorageError::Io(message));
+            return Err(Unread::Refused(StorageError::Io(message)));
         };
         if self.tables.is_empty() {
             self.tables = self.read_tables(group)?;
@@ -291,6 +308,16 @@ mod tests {
     use super::*;
     use crate::storage::{Durability, Memory};
     use proto::{Ballot, NodeId};
+
+    #[test]
+    fn a_part_out_of_order_is_no_failure_of_the_disk() {
+        let (engine, group) = (Memory::new(), GroupId(1));
+        meta::found(&engine, [group], &[NodeId(1)]).unwrap();
+        let id = SnapshotId { ballot: Ballot::default(), number: 1 };
+        let wanted = ChunkWanted { id, index: 1, empty: false };
+        let read = Pins::default().chunk_job(&engine, group, wanted).and_then(ChunkJob::read);
+        assert!(matches!(read, Err(Unread::Refused(_))), "{read:?}");
+    }
 
     #[test]
     fn parts_grow_with_the_round_trip_but_not_within_a_snapshot() {

@@ -47,7 +47,7 @@ pub(super) fn start(
                                 .inbox(chunk.group)
                                 .send(ShardEvent::Core(Input::ChunkRead(chunk)))
                         }
-                        Err(error) => shared.read_failed(&*engine, "reading a snapshot", &error),
+                        Err(unread) => shared.part_failed(&*engine, unread),
                     }
                     continue;
                 }

@@ -459,7 +459,7 @@ impl Shard {
             self.pins.set_round_trip(self.server.round_trip());
             match self.pins.chunk_job(&*self.engine, group, wanted) {
                 Ok(job) => _ = self.workers.reads.send(reader::Job::Chunk(Box::new(job))),
-                Err(error) => self.shared.read_failed(&*self.engine, "reading a snapshot", &error),
+                Err(unread) => self.shared.part_failed(&*self.engine, unread),
             }
         }
         let mut reply = out.reply;

@@ -9,6 +9,7 @@ use super::node::Shared;
 use super::shard::{Shard, ShardEvent, Workers};
 use super::station::Station;
 use super::{fatal, housekeeper, log_writer, reader, spawn, version_writer};
+use crate::snapshot::Unread;
 use crate::storage::{Engine, StorageError};
 use crate::{Server, Settings};
 use crossbeam::channel::{self, Sender};
@@ -111,6 +112,14 @@ impl Shared {
             fatal(doing, error);
         }
         self.report_damage(engine);
+    }
+
+    /// Handles a part of a snapshot that was not read.
+    pub fn part_failed(&self, engine: &dyn Engine, unread: Unread) {
+        match unread {
+            Unread::Disk(error) => self.read_failed(engine, "reading a snapshot", &error),
+            Unread::Refused(error) => tracing::warn!(%error, "cannot send a part of a snapshot"),
+        }
     }
 
     /// Tells the shards which tablets are damaged.

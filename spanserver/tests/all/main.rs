@@ -8,4 +8,5 @@ mod long_writes;
 mod ranges;
 mod retire;
 mod runtime;
+mod snapshots;
 mod stamps;

@@ -24,6 +24,8 @@ pub struct Cluster {
     settings: Settings,
     pub engines: BTreeMap<NodeId, Memory>,
     pub servers: BTreeMap<NodeId, Server>,
+    /// The views from which each server sends snapshots.
+    pub pins: BTreeMap<NodeId, Pins>,
     /// Messages in transit; each takes a millisecond.
     queue: VecDeque<(NodeId, NodeId, Message)>,
     wakes: BTreeMap<NodeId, Timestamp>,
@@ -67,6 +69,7 @@ impl Cluster {
             settings,
             engines: BTreeMap::new(),
             servers: BTreeMap::new(),
+            pins: BTreeMap::new(),
             queue: VecDeque::new(),
             wakes: BTreeMap::new(),
             answers: BTreeMap::new(),
@@ -102,6 +105,7 @@ impl Cluster {
             Server::recover(node, groups, &self.settings, engine).expect("it recovers");
         server.set_places(self.places());
         self.servers.insert(node, server);
+        self.pins.remove(&node);
         self.wakes.insert(node, Timestamp::MIN);
     }
 
@@ -135,16 +139,19 @@ impl Cluster {
         let now = self.now();
         let Some(server) = self.servers.get_mut(&node) else { return };
         self.steps += 1;
-        let Output { apply, persist, send, reply, read, chunks, wake_after, .. } =
+        let Output { apply, persist, send, reply, read, forget, chunks, wake_after } =
             server.step(now, events);
         let engine = &self.engines[&node];
         engine.write(&apply, Durability::Buffered).expect("memory writes");
         self.wakes.insert(node, wake_after);
         self.answers.extend(reply.into_iter().map(|answer| answer.leave(now)));
         self.queue.extend(send.into_iter().map(|(to, message)| (node, to, message)));
+        for (group, id) in forget {
+            self.pins.entry(node).or_default().forget(group, id);
+        }
         for (group, wanted) in chunks {
-            let engine = &self.engines[&node];
-            let event = Pins::default().read(engine, group, wanted).expect("memory reads");
+            let pins = self.pins.entry(node).or_default();
+            let event = pins.read(&self.engines[&node], group, wanted).expect("memory reads");
             self.step(node, vec![event]);
         }
         if self.stuck == Some(node) {
