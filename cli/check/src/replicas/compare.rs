@@ -12,6 +12,7 @@
 //! one of the replicas may already have removed are not compared.
 
 use proto::keys::key_after;
+use proto::staging::{Action, Logged, Step};
 use proto::{GroupId, Key, KeyRange, NodeId, Slot, Value};
 use spanserver::meta::{self, Applied, Recovered};
 use spanserver::storage::{Engine, Pinned, StorageError, VersionPage};
@@ -49,6 +50,8 @@ struct Replica<'a> {
     applied: Applied,
     recovered: Recovered,
     unwritten_from: Option<Timestamp>,
+    /// The ranges that the entries which it lacks may have cleared (Z12).
+    cleared: Vec<KeyRange>,
     versions: Versions<'a>,
     count: u64,
     digest: DefaultHasher,
@@ -103,6 +106,7 @@ pub fn compare(
             applied,
             recovered,
             unwritten_from: meta::unwritten_from(*engine, group).map_err(on)?,
+            cleared: Vec::new(),
             versions: Versions::of(view.as_ref(), group).map_err(on)?,
             count: 0,
             digest: DefaultHasher::new(),
@@ -116,6 +120,8 @@ pub fn compare(
         let slot = replicas[i].applied.position.slot;
         let equal = replicas[..i].iter().position(|other| other.applied.position.slot == slot);
         replicas[i].with = equal.map_or(Partner::Ahead(replicas[i].safe_time()), Partner::Equal);
+        let cleared = cleared_between(&replicas[i], &replicas[0]);
+        replicas[i].cleared = cleared.unwrap_or_else(|| vec![KeyRange::all()]);
     }
     let mut group = Group { group, horizon, replicas, difference: None };
     group.compare_records();
@@ -211,9 +217,13 @@ impl Group<'_> {
     fn may_differ(&self, behind: usize, key: &Key, own: &[Version], ahead: &[Version]) -> bool {
         let states = [behind, 0].map(|i| &self.replicas[i].recovered.replicated);
         let alone = KeyRange { start: key.clone(), end: key_after(key) };
+        let (replica, horizon) = (&self.replicas[behind], states[1].horizon);
+        // A later deletion may have been collected together with its row.
+        let may_be_gone = replica.safe_time() < horizon.max(self.horizon)
+            || replica.cleared.iter().any(|range| range.contains(key));
         proto::staging::all_keys().contains(key)
             || states.iter().flat_map(|state| &state.holdings).any(|held| !held.covers(&alone))
-            || ahead.is_empty() && own.iter().all(|(at, _)| *at <= states[1].horizon)
+            || may_be_gone && ahead.is_empty() && own.iter().all(|(at, _)| *at <= horizon)
     }
 
     fn differ(&mut self, i: usize, other: usize, description: &str) {
@@ -267,6 +277,26 @@ impl Replica<'_> {
             .min();
         before.map_or(self.applied.at, |before| before.min(self.applied.at))
     }
+}
+
+/// The ranges that are cleared by the entries which only `ahead` has applied. Returns `None` if its
+/// log lacks one of them.
+fn cleared_between(behind: &Replica<'_>, ahead: &Replica<'_>) -> Option<Vec<KeyRange>> {
+    let stored = ahead.recovered.stored.as_ref()?;
+    let end = |replica: &Replica<'_>| {
+        let count = replica.applied.position.slot.0.checked_sub(stored.base.position.slot.0)?;
+        usize::try_from(count).ok()
+    };
+    let mut cleared = Vec::new();
+    for entry in stored.entries.get(end(behind)?..end(ahead)?)? {
+        if let paxos::Payload::Command(bytes) = &entry.payload
+            && let Ok(Logged::Step(Step { action, .. })) = Logged::decode(bytes)
+            && let Action::Unstage(_, portion) = action
+        {
+            cleared.extend(portion.cleared);
+        }
+    }
+    Some(cleared)
 }
 
 /// Returns the first slot at which two replicas' logs differ. Only slots that both replicas have

@@ -2,7 +2,8 @@
 
 use super::*;
 use bytes::Bytes;
-use proto::{Ballot, Key, Slot, codec};
+use proto::staging::{Action, Logged, Portion, Step};
+use proto::{Ballot, Key, KeyRange, Slot, TxnId, codec};
 use spanserver::meta::{self, Applied};
 use spanserver::storage::{Durability, Memory, Rocks, WriteOp};
 use truetime::Timestamp;
@@ -98,6 +99,25 @@ fn another_value_below_the_smaller_slot_is_named() {
     let disks = disks(3);
     disks[2].write(&[version("b", 20, "other")], Durability::Synced).unwrap();
     differs(&disks, &["g3", "n3 at slot #3", "n1 at slot #4", "key 'b'"]);
+}
+
+#[test]
+fn an_old_row_of_a_lagging_replica_is_named_unless_a_later_entry_clears_it() {
+    let disks = disks(3);
+    disks[2].write(&[version("c", 0, "old")], Durability::Synced).unwrap();
+    differs(&disks, &["n3 at slot #3", "key 'c'"]);
+
+    let portion = Portion { cleared: vec![KeyRange::prefix(b"c")], ..Portion::default() };
+    let clear = Logged::Step(Step { txn: TxnId::default(), action: Action::Unstage(0, portion) });
+    let entry = paxos::Entry {
+        ballot: Ballot { round: 1, node: NodeId(1) },
+        payload: paxos::Payload::Command(clear.encode().into()),
+    };
+    for disk in &disks[..2] {
+        let put = WriteOp::PutLog { group: G, slot: Slot(4), bytes: codec::encode(&entry) };
+        disk.write(&[put], Durability::Synced).unwrap();
+    }
+    assert_eq!(checked(&disks).1, None);
 }
 
 #[test]
