@@ -147,6 +147,7 @@ impl Gateway {
             admin::create_instance_if_missing(self, &name.instance).await?;
             match self.registry.open(&name).await {
                 Ok(_) => Ok(()),
+                Err(status) if status.code() != tonic::Code::NotFound => Err(status),
                 Err(_) => admin::create_database(
                     self,
                     &name,

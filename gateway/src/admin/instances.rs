@@ -63,8 +63,9 @@ pub(crate) async fn create_instance_if_missing(
     gateway: &Gateway,
     name: &InstanceName,
 ) -> Result<(), Status> {
-    if gateway.registry.check_instance(name).await.is_ok() {
-        return Ok(());
+    match gateway.registry.check_instance(name).await {
+        Err(status) if status.code() == tonic::Code::NotFound => {}
+        found => return found,
     }
     let instance = default_instance(name);
     gateway.registry.put(MutationKind::InsertOrUpdate, &instance.name, None, &instance).await

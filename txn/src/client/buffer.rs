@@ -181,12 +181,12 @@ impl State {
     }
 
     /// Whether the first `count` writes include a key that gets the commit timestamp, and may fall
-    /// in `range`.
-    pub(super) fn has_unknown_in(&self, range: &KeyRange, count: usize) -> bool {
+    /// in `range`. Fails if a temporary file cannot be read.
+    pub(super) fn has_unknown_in(&self, range: &KeyRange, count: usize) -> Result<bool, Error> {
         let unknown = |(key, write)| self.as_of(write, count)?.unknown(key);
-        self.spilled.has_unknown_in(range, count)
+        Ok(self.spilled.has_unknown_in(range, count)?
             || self.unknown.iter().any(|keys| keys.overlaps(range))
-                && self.writes.iter().filter_map(unknown).any(|keys| keys.overlaps(range))
+                && self.writes.iter().filter_map(unknown).any(|keys| keys.overlaps(range)))
     }
 }
 

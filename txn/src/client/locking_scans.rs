@@ -113,10 +113,12 @@ impl ReadWrite {
     /// Fails if a buffered key gets the commit timestamp, and may then fall in one of the ranges.
     fn check_known(&self, ranges: &[KeyRange]) -> Result<(), Error> {
         let state = self.shared.state.lock();
-        if ranges.iter().any(|range| state.has_unknown_in(range, self.visible)) {
-            let what = "the transaction has written rows whose keys get its commit timestamp; such \
-                        rows cannot be read before the commit";
-            return Err(Error::FailedPrecondition(what.into()));
+        for range in ranges {
+            if state.has_unknown_in(range, self.visible)? {
+                let what = "the transaction has written rows whose keys get its commit timestamp; \
+                            such rows cannot be read before the commit";
+                return Err(Error::FailedPrecondition(what.into()));
+            }
         }
         Ok(())
     }

@@ -47,6 +47,34 @@ pub struct Assignment {
     pub placement: String,
 }
 
+#[doc(hidden)]
+impl ReadWrite {
+    /// Like [`Client::assign_placements`], as a part of this transaction.
+    ///
+    /// # Errors
+    /// `FailedPrecondition` if the options do not exist.
+    pub async fn assign_placements(
+        &self,
+        ranges: &[KeyRange],
+        placement: Option<&str>,
+    ) -> Result<(), Error> {
+        let key = |range: &KeyRange| row(root_rows::ASSIGNED, &range.start);
+        let Some(name) = placement else {
+            ranges.iter().for_each(|range| self.delete(key(range)));
+            return Ok(());
+        };
+        if self.get(&row(root_rows::OPTIONS, name.as_bytes())).await?.is_none() {
+            let message = format!("placement `{name}` does not exist");
+            return Err(Error::FailedPrecondition(message));
+        }
+        for range in ranges {
+            let assigned = Assignment { range: range.clone(), placement: name.to_owned() };
+            self.put(key(range), codec::encode(&assigned).into());
+        }
+        Ok(())
+    }
+}
+
 /// All placement options and assignments, at one timestamp.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Placements {
@@ -185,22 +213,7 @@ impl Client {
         ranges: &[KeyRange],
         placement: Option<&str>,
     ) -> Result<Receipt, Error> {
-        let key = |range: &KeyRange| row(root_rows::ASSIGNED, &range.start);
-        let write = |txn: ReadWrite| async move {
-            let Some(name) = placement else {
-                ranges.iter().for_each(|range| txn.delete(key(range)));
-                return Ok(());
-            };
-            if txn.get(&row(root_rows::OPTIONS, name.as_bytes())).await?.is_none() {
-                let message = format!("placement `{name}` does not exist");
-                return Err(Error::FailedPrecondition(message));
-            }
-            for range in ranges {
-                let assigned = Assignment { range: range.clone(), placement: name.to_owned() };
-                txn.put(key(range), codec::encode(&assigned).into());
-            }
-            Ok(())
-        };
+        let write = |txn: ReadWrite| async move { txn.assign_placements(ranges, placement).await };
         self.run(write).await.map(|((), receipt)| receipt)
     }
 

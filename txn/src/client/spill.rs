@@ -41,23 +41,24 @@ pub(super) struct Unknown {
 }
 
 impl Spilled {
-    /// Like [`State::has_unknown_in`]. A file that cannot be read counts as such a key.
-    pub fn has_unknown_in(&self, range: &KeyRange, count: usize) -> bool {
+    /// Like [`State::has_unknown_in`].
+    pub fn has_unknown_in(&self, range: &KeyRange, count: usize) -> Result<bool, Error> {
         let near = self.unknown.iter().filter(|of| of.first < count && of.keys.overlaps(range));
-        let Some(known) = near.map(|of| of.known_bytes).min() else { return false };
+        let Some(known) = near.map(|of| of.known_bytes).min() else { return Ok(false) };
         let start = range.start.slice(..known.min(range.start.len()));
         let end = if range.end.len() > known {
             KeyRange::prefix(&range.end[..known]).end
         } else {
             range.end.clone()
         };
-        self.runs.merged(&KeyRange { start, end }, false, count, std::iter::empty()).any(|next| {
-            let Ok((key, writes)) = next else { return true };
-            writes
-                .last()
-                .and_then(|write| write.unknown(&key))
-                .is_some_and(|keys| keys.overlaps(range))
-        })
+        for next in self.runs.merged(&KeyRange { start, end }, false, count, std::iter::empty()) {
+            let (key, writes) = next?;
+            let keys = writes.last().and_then(|write| write.unknown(&key));
+            if keys.is_some_and(|keys| keys.overlaps(range)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     pub fn new(sizes: Sizes) -> Spilled {

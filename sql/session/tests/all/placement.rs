@@ -110,6 +110,26 @@ async fn indexes_have_the_placement_of_their_table() {
     );
 }
 
+#[tokio::test]
+async fn an_index_gets_its_placement_in_the_commit_that_creates_it() {
+    let (database, mut s) = airlines().await;
+    with_zones(&database, &["a", "b"]).await;
+    let placed = "CREATE PLACEMENT far OPTIONS (read_write = 'b');
+        ALTER TABLE days SET OPTIONS (placement = 'far');
+        BEGIN; CREATE INDEX Undone ON days (day); ROLLBACK;
+        BEGIN; CREATE INDEX Kept ON days (day)";
+    run_script(&mut s, placed).await;
+    let receipt = s.execute("COMMIT").await.expect("it commits").receipt.expect("a commit");
+    assert_answers!(s,
+        "SHOW PLACEMENTS" => "far|1 read-write in b|TABLE Days\nfar|1 read-write in b|INDEX Kept",
+    );
+    let rows = proto::KeyRange::prefix(&proto::root_rows::key(proto::root_rows::ASSIGNED, b""));
+    let snapshot =
+        database.client().snapshot(txn::client::TimestampBound::Strong).expect("a clock");
+    let rows = snapshot.scan_all(&rows).await.expect("readable");
+    assert_eq!(rows.iter().map(|row| row.written).max(), Some(receipt.timestamp));
+}
+
 /// The name of the placement that applies to a table's rows.
 async fn placement_of(main: &Database, database: &str, table: &str) -> Option<String> {
     let catalog = main.databases().open(database).await.expect("it exists").catalog().await;

@@ -36,7 +36,7 @@ mod wait;
 
 pub(crate) use check::check_value;
 pub use list::list;
-pub(crate) use place::place_new_indexes;
+pub(crate) use place::{inherited_placements, place_new_indexes};
 pub(crate) use validate::{check_parents, check_rows};
 pub use wait::Watcher;
 pub(crate) use wait::{Current, is_temporary, persist};

@@ -1,18 +1,33 @@
 //! Gives a new index the placement of its table, and new keys that of the old ones.
 
 use super::{Job, Kind};
+use crate::catalog::Catalog;
 use crate::error::Result;
 use crate::lease::Schema;
-use proto::{Key, KeyRange};
+use proto::{GroupId, Key, KeyRange};
+use txn::client::Assignment;
 
-/// Assigns the placement of its root table to each index that these jobs fill. An interleaved index
-/// has no range of its own.
+/// Assigns the placement of its root table to each index that these jobs fill.
 pub(crate) async fn place_new_indexes(schema: &Schema, jobs: &[Job]) -> Result<()> {
-    let filled: Vec<&Job> = jobs.iter().filter(|job| job.kind == Kind::Fill).collect();
-    if filled.is_empty() {
-        return Ok(());
-    }
     let catalog = schema.last();
+    for Assignment { range, placement } in inherited_placements(schema, &catalog, jobs).await? {
+        schema.client().assign_placement(&range, Some(&placement)).await?;
+    }
+    Ok(())
+}
+
+/// The placements that the indexes of these jobs get from their root tables. An interleaved index
+/// has no range of its own.
+pub(crate) async fn inherited_placements(
+    schema: &Schema,
+    catalog: &Catalog,
+    jobs: &[Job],
+) -> Result<Vec<Assignment>> {
+    let filled: Vec<&Job> = jobs.iter().filter(|job| job.kind == Kind::Fill).collect();
+    let mut inherited = Vec::new();
+    if filled.is_empty() {
+        return Ok(inherited);
+    }
     let placements = schema.client().placements().await?;
     for job in filled {
         let mut root = &job.table;
@@ -26,11 +41,10 @@ pub(crate) async fn place_new_indexes(schema: &Schema, jobs: &[Job]) -> Result<(
             Some(index.id) == job.element && index.is_written() && index.interleaved_in.is_none()
         });
         if let (Some(assigned), Some(index)) = (assigned, index) {
-            let range = index.path().range();
-            schema.client().assign_placement(&range, Some(&assigned.placement)).await?;
+            inherited.push(Assignment { range: index.path().range(), ..assigned.clone() });
         }
     }
-    Ok(())
+    Ok(inherited)
 }
 
 /// Gives the successor of a key id the same placements and groups (Z14).
@@ -52,10 +66,14 @@ pub(super) async fn follow_keys(schema: &Schema, old: u32, new: u32) -> Result<(
     client.look_up_layout().await?;
     let pieces = client.placement().pieces_of(&old);
     let is_hashed = pieces.windows(2).any(|two| two[0].1.start == two[1].1.start);
-    for (group, piece) in pieces.iter().filter(|_| !is_hashed) {
-        // New transactions may keep the range busy. The placement driver then moves it if it must.
-        if client.move_range(&successor(piece), *group, &|_| {}).await.is_err() {
-            break;
+    // The root group takes no keys.
+    for (group, piece) in pieces.iter().filter(|piece| !is_hashed && piece.0 != GroupId::ROOT) {
+        match client.move_range(&successor(piece), *group, &|_| {}).await {
+            // Transactions or other movers keep the range busy. The placement driver then moves it
+            // if it must.
+            Err(proto::Error::Aborted { .. } | proto::Error::FailedPrecondition(_)) => break,
+            Err(error) => return Err(error.into()),
+            Ok(_) => {}
         }
     }
     Ok(())

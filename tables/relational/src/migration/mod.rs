@@ -40,7 +40,7 @@ pub struct Migration {
     changed: BTreeSet<u32>,
     /// The ids of the tables that no other transaction can write.
     frozen: BTreeSet<u32>,
-    /// The indexes that were filled. They get the placement of their tables after the commit.
+    /// The indexes that were filled. The commit gives them the placement of their tables.
     filled: Vec<Job>,
 }
 
@@ -345,13 +345,16 @@ impl Migration {
             self.pin.bind_as(txn, author).await?;
             return Ok(txn.commit().await?);
         }
+        let placed = Box::pin(jobs::inherited_placements(schema, self.pin.catalog(), &self.filled));
+        for assigned in placed.await? {
+            let ranges = std::slice::from_ref(&assigned.range);
+            Box::pin(txn.assign_placements(ranges, Some(&assigned.placement))).await?;
+        }
         self.pin.end_work(txn, author).await?;
         let mut whole = Draft::new(self.base.timeline.last(), self.base.stored.head.next_id);
         whole.follow(self.pin.catalog(), &self.changed);
         let receipt =
             schema.commit_with(txn, self.base.clone(), changes, whole.counts_at_once()).await?;
-        // The commit stands. After an error, an index has the placement of its database.
-        let _ = jobs::place_new_indexes(schema, &self.filled).await;
         jobs::start(schema);
         Ok(receipt)
     }

@@ -164,3 +164,37 @@ fn ranges_are_unreadable_while_a_key_in_them_is_unknown() {
     });
     assert_eq!(found, [Some(filled(at)), None]);
 }
+
+/// A disk whose files cannot be read.
+struct Unreadable;
+
+impl crate::sorter::Disk for Unreadable {
+    fn create(&self) -> crate::sorter::Result<Box<dyn crate::sorter::Scratch>> {
+        Ok(Box::new(Unreadable))
+    }
+}
+
+impl crate::sorter::Scratch for Unreadable {
+    fn append(&mut self, _: &[u8]) -> crate::sorter::Result<()> {
+        Ok(())
+    }
+
+    fn read(&self, _: u64, _: &mut [u8]) -> crate::sorter::Result<()> {
+        Err(crate::sorter::DiskError { message: "a bad sector".into(), hint: "replace the disk" })
+    }
+}
+
+#[test]
+fn a_scan_reports_a_file_that_cannot_be_read() {
+    let world = World::new(0, 1, 1);
+    let client = world.client(1);
+    world.clone().run(async move {
+        let txn = client.begin().expect("a clock");
+        txn.allow_large(Some(std::sync::Arc::new(Unreadable)), 0);
+        txn.put_stamped(event(Timestamp::MAX), value(), vec![2, IN_KEY + 2]);
+        txn.spill().await.expect("the file takes it");
+        let scanned = txn.scan_all(&KeyRange::all(), LockMode::Shared).await;
+        let error = scanned.map(drop).expect_err("the file cannot be read");
+        assert!(error.to_string().contains("a bad sector"), "{error}");
+    });
+}
