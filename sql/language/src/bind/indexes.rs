@@ -53,10 +53,14 @@ impl Binder<'_> {
             else {
                 continue;
             };
-            let (level, types) = (Level::of(names.to_vec()), self.operand_types.clone());
+            // The text must mean what it means to a writer, which knows no name of the table.
+            let bare = names.iter().map(|of| Named { table: String::new(), ..of.clone() });
+            let level = Level { takes_any_table: true, ..Level::of(bare.collect()) };
+            let (types, depth) =
+                (self.operand_types.clone(), std::mem::take(&mut self.subquery_depth));
             let bound =
                 self.apart(0, 0, |binder| binder.within(level, |binder| binder.expr(&text)));
-            self.operand_types = types;
+            (self.operand_types, self.subquery_depth) = (types, depth);
             let stored = &named.value.expr;
             let is_usable = |value: &Expr| {
                 value.data_type == stored.data_type

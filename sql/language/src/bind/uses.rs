@@ -115,6 +115,17 @@ impl Binder<'_> {
         }
     }
 
+    /// Notes where a `regclass` literal names a table. Views do not count, because they could then
+    /// depend on themselves.
+    pub(crate) fn note_class(&mut self, at: Location, name: &str) {
+        let table = self.environment.catalog.find(name);
+        let id = table.filter(|of| of.definition().materialized.is_none()).map(|of| of.id());
+        if let Some((id, recorder)) = id.zip(self.recording()) {
+            recorder.uses.ids.insert(id);
+            recorder.places.classes.insert(at, id);
+        }
+    }
+
     /// Notes columns that the text uses without a name. Only PostgreSQL's dialect keeps them (G38).
     pub(super) fn note_implied(&mut self, columns: &[Named]) {
         if self.case() == Postgres

@@ -1,11 +1,13 @@
 //! Indexes on expressions. A hidden generated column has the values of each expression (G34), so
 //! `CREATE INDEX` can become several changes. The columns go with their index.
 
-use super::parse::{self, expression::declared};
-use crate::bind::{self, Environment, Parameters, no_system_tables};
-use crate::syntax::{Ast, with_nanos};
+use super::parse;
+use super::parse::expression::{declared, without_table};
+use crate::bind::{self, Environment, Given, Parameters, no_system_tables};
+use crate::syntax::with_nanos;
 use scalar::Zone;
-use tables::catalog::{Catalog, Table, quoted_name};
+use sqlparser::ast::SelectItem;
+use tables::catalog::{Catalog, Table};
 use tables::change::{Change, Clauses, ColumnDefinition, CreateIndex, TableChange};
 use tables::formula::Formulas;
 use tables::internal::{Plan, meant};
@@ -58,6 +60,7 @@ fn created(mut index: CreateIndex, catalog: &Catalog) -> Result<Vec<Change>> {
         let own = String::from_iter(index.name.replace('.', "_").chars().take(NAME_CHARS_MAX));
         for (position, (part, (name, _))) in parts.iter().zip(&mut index.columns).enumerate() {
             let Some(text) = &part.expression else { continue };
+            let text = &without_table(text, table)?;
             *name = format!("_ExpressionIndex_{own}_{position}");
             while table.column(name).is_ok() {
                 name.push('_');
@@ -73,8 +76,10 @@ fn created(mut index: CreateIndex, catalog: &Catalog) -> Result<Vec<Change>> {
 
 /// The column for a stored expression, without a name.
 pub(crate) fn column_for(catalog: &Catalog, table: &Table, text: &str) -> Result<ColumnDefinition> {
-    let sql = format!("SELECT {} FROM {}", meant(text), quoted_name(table.name()));
-    let Ast::Query(query) = parse::parse(&sql)? else { return Err(Error::internal("no query")) };
+    // As for writers, any name may precede a column. A dump can have a former name of the table.
+    let columns = Vec::from_iter(table.columns().iter().filter(|of| !of.is_internal()).cloned());
+    let given = [Given { name: None, columns: &columns, table: None, needs_name: false }];
+    let items = [SelectItem::UnnamedExpr(parse::stored(text)?)];
     let (catalog, zone) = (&catalog.clone().with_strict(false), Zone::of(catalog)?);
     let environment = Environment {
         catalog,
@@ -87,8 +92,9 @@ pub(crate) fn column_for(catalog: &Catalog, table: &Table, text: &str) -> Result
         quotes: None,
         postgres: None,
     };
-    let field =
-        bind::query(environment, &query).map_err(Error::without_position)?.columns.remove(0).field;
+    let (mut bound, _) =
+        bind::over_rows(environment, &given, &items, &[]).map_err(Error::without_position)?;
+    let field = bound.columns.remove(0).field;
     let is_refused = field.data_type == tables::Type::Interval || field.data_type.has_tokens();
     if is_refused || !field.data_type.has_order() {
         let message =

@@ -20,7 +20,7 @@ use crate::syntax::dml::Name;
 use crate::syntax::with_nanos;
 use tables::catalog::clauses::in_schema_of;
 use tables::catalog::{Catalog, Dialect, ElementKind, Object, Table};
-use tables::change::edit::ObjectEdit;
+use tables::change::edit::{ObjectEdit, TableEdit};
 use tables::change::{
     AlterIndex, Change, ColumnDefinition, CreateObject, CreateTable, GrantOrRevoke, Granted,
     NewObject, TableChange,
@@ -176,7 +176,15 @@ impl Planner<'_> {
         let change = with_nanos(change);
 
         // Several paths of a `CASCADE` can reach one object.
-        let may_repeat = matches!(&change, Change::AlterTable { change, .. } if !matches!(change, TableChange::DropConstraint { .. }));
+        let may_repeat = match &change {
+            Change::AlterTable { change, .. } => !matches!(
+                change,
+                TableChange::DropConstraint { .. }
+                    | TableChange::DropColumn { .. }
+                    | TableChange::Edit(TableEdit::SetKey(None))
+            ),
+            _ => false,
+        };
         if may_repeat || !self.plan.changes.contains(&change) {
             self.plan.changes.push(change);
         }
@@ -494,7 +502,7 @@ impl Planner<'_> {
         let reads_it = |object: &&Object| {
             object.view().zip(id).is_some_and(|(view, id)| {
                 view.uses.contains(&id)
-                    || class == ObjectClass::Type
+                    || matches!(class, ObjectClass::Type | ObjectClass::Table)
                         && object.resolved.iter().any(|ids| ids.contains(&id))
             }) && goes(&object.name)
         };

@@ -26,6 +26,8 @@ use tables::{Error, Result};
 pub struct Places {
     /// The id of each table or view, and its alias.
     pub(crate) tables: BTreeMap<Location, (u32, Option<TableAlias>)>,
+    /// The id of the table that each `regclass` literal names.
+    pub(crate) classes: BTreeMap<Location, u32>,
     /// The list that each star stands for.
     pub(crate) stars: BTreeMap<Location, String>,
     /// Whether the text reads a whole row, whose fields a list of columns would rename.
@@ -72,6 +74,14 @@ impl<'t> Editor<'t> {
         let text =
             if self.is(first, "table") { format!("SELECT {list} FROM") } else { list.to_owned() };
         self.edits.insert(first, (last, text));
+        Some(())
+    }
+
+    /// Lets a `regclass` literal mean the table `name`.
+    fn class(&mut self, at: Location, name: &str) -> Option<()> {
+        let (at, _) = self.name_at(at).filter(|(at, _)| self.tokens[*at].kind == Kind::String)?;
+        let name = Postgres.quoted(&super::texts::with_schema(name));
+        self.edits.insert(at, (at, Postgres.string(&name)));
         Some(())
     }
 
@@ -144,6 +154,12 @@ impl Places {
                     .filter(|_| depth > Depth::Tables && !self.has_rows)
                     .map(|(old, new)| column_list(old, new, alias.as_ref(), depth));
                 editor.table(*at, &view.name, name, alias.as_ref(), &list.unwrap_or_default())?;
+            }
+            for (at, id) in &self.classes {
+                let name = new.by_id(*id)?.name();
+                if name != old.by_id(*id)?.name() {
+                    editor.class(*at, name)?;
+                }
             }
             for (at, list) in self.stars.iter().filter(|_| depth > Depth::Tables) {
                 editor.star(*at, list)?;

@@ -150,6 +150,11 @@ impl Catalog {
         Catalog { dialect, ..Catalog::default() }
     }
 
+    /// A catalog without tables and objects, with the prefix, dialect and switches of this one.
+    pub(crate) fn emptied(&self) -> Catalog {
+        Catalog { prefix: self.prefix, switches: self.switches, ..Catalog::empty(self.dialect) }
+    }
+
     /// Whether the catalog has changes that are not committed yet.
     pub fn is_draft(&self) -> bool {
         self.draft.is_some()

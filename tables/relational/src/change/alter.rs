@@ -212,8 +212,15 @@ impl Draft<'_> {
             (from.id == table.id && key.columns.contains(&id))
                 || (key.table == table.id && key.referenced.contains(&id))
         });
+        let described = |column: &Column| {
+            if !column.serves_index {
+                return format!("generated column `{}`", column.name);
+            }
+            let index = table.indexes.iter().find(|index| index.has_column(column.id));
+            index.map_or("a new index".to_owned(), |index| format!("index `{}`", index.name))
+        };
         generated
-            .map(|column| format!("generated column `{}`", column.name))
+            .map(described)
             .or_else(|| check.map(|check| format!("constraint `{}`", check.name)))
             .or_else(|| key.map(|(_, key)| format!("foreign key `{}`", key.name)))
             .or_else(|| {

@@ -166,8 +166,7 @@ impl Draft<'_> {
             table.indexes.extend(needed.map(|(_, index)| index.clone()));
             outcome(table)
         });
-        let mut catalog = Catalog::empty(self.catalog.dialect);
-        catalog.prefix = self.catalog.prefix;
+        let mut catalog = self.catalog.emptied();
         catalog.time_zone = self.time_zone().map(Arc::from);
         catalog.objects = self.all_objects().cloned().collect();
         catalog.with_tables(tables)

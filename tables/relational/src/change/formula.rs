@@ -36,6 +36,7 @@ impl Draft<'_> {
         self.pin_fields(id, before, formulas);
         self.resolve_formulas(id, before, formulas)?;
         self.by_id(id).map_or(Ok(()), super::edit::check_enums_differ)?;
+        self.by_id(id).map_or(Ok(()), |table| check_indexed_stamps(before, table))?;
         // No writer computes the predicate of an ordinary index, but a dump must load it.
         if let Some(table) =
             self.by_id(id).filter(|table| before.is_some_and(|old| old.columns != table.columns))
@@ -158,6 +159,29 @@ impl Draft<'_> {
         tables.into_iter().for_each(|table| self.set(table));
         true
     }
+}
+
+/// Refuses a new expression of an index over a column that accepts the commit timestamp, and the
+/// reverse. A writer computes the expression before that timestamp is known.
+fn check_indexed_stamps(before: Option<&Definition>, table: &Definition) -> Result<()> {
+    let is_dropped =
+        |id: u32| table.indexes.iter().any(|index| !index.is_written() && index.has_column(id));
+    for hidden in table.columns.iter().filter(|of| of.serves_index && !is_dropped(of.id)) {
+        let old = before.filter(|old| old.column(hidden.id).is_some());
+        let is_new = |column: &&Column| {
+            column.commit_timestamp
+                && old.and_then(|old| old.column(column.id)).is_none_or(|was| !was.commit_timestamp)
+        };
+        let used = hidden.generated.iter().flat_map(|formula| &formula.uses);
+        if let Some(column) = used.filter_map(|id| table.column(*id)).find(is_new) {
+            let name = &column.name;
+            let message = format!(
+                "a commit timestamp in the expression of an index is not supported: column `{name}`"
+            );
+            return Err(Error::unsupported(message).with_hint("index the column itself"));
+        }
+    }
+    Ok(())
 }
 
 /// Counts the parts of a table that use a column.

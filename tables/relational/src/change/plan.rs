@@ -65,3 +65,14 @@ impl Plan {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_plan_keeps_the_options_of_its_database() {
+        let plan = Plan::new(Arc::new(Catalog::default().with_strict(true)));
+        assert!(plan.catalog().expect("it is valid").is_strict());
+    }
+}

@@ -288,8 +288,9 @@ fn duplicate(entry: &Entry, key: &[u8], mut rows: [&Key; 2]) -> Error {
     let [first, second] =
         rows.map(|row| table.key_text(&table.layout().decode(row).unwrap_or_default()));
     let values = index.path().layout().decode(key).unwrap_or_default();
-    let columns = index.indexed().iter().map(|column| &table.columns()[*column].name[..]);
-    let columns = columns.collect::<Vec<&str>>().join(", ");
+    let columns = index.indexed().iter().map(|position| &table.columns()[*position]);
+    let columns = columns.map(|of| table.expression_of(of.id).unwrap_or_else(|| of.name.clone()));
+    let columns = columns.collect::<Vec<String>>().join(", ");
     Error::new(Code::UniqueViolation,
         format!(
             "table `{}` has two rows with ({columns}) = {}, but index `{}` is UNIQUE; their keys are {first} and {second}",

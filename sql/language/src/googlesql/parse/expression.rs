@@ -19,6 +19,7 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::ops::ControlFlow;
 use tables::Result;
+use tables::catalog::Table;
 use tables::change::Expression;
 use tables::internal::marked;
 use tables::{Code, Error};
@@ -141,6 +142,68 @@ fn check(expr: &Expr) -> Result<()> {
             Err(Error::new(Code::NotAllowed, message))
         }
         ControlFlow::Continue(()) => Ok(()),
+    }
+}
+
+/// Removes the name of a table before its columns in a stored text, because that name can change.
+pub(crate) fn without_table(stored: &str, table: &Table) -> Result<String> {
+    let mut expr = super::stored(stored)?;
+    let mut visitor = Qualifiers { table, variables: Visible::default(), has_removed: false };
+    let _ = walk::visit_mut(&mut expr, &mut visitor);
+    Ok(if visitor.has_removed { text(expr) } else { stored.to_owned() })
+}
+
+struct Qualifiers<'t> {
+    table: &'t Table,
+    variables: Visible,
+    has_removed: bool,
+}
+
+impl Qualifiers<'_> {
+    /// Whether these names are the table and one of its columns, and `column` alone means the same.
+    fn is_redundant(&self, path: &[Ident], column: &Ident) -> bool {
+        let mut pairs = path.iter().rev().zip(self.table.name().rsplit('.'));
+        let is_free =
+            |name: &Ident| !self.variables.has(name) && self.table.column(&name.value).is_err();
+        path.iter().all(is_free)
+            && pairs.all(|(written, own)| written.value.eq_ignore_ascii_case(own))
+            && !self.variables.has(column)
+            && self.table.column(&column.value).is_ok()
+    }
+}
+
+impl VisitorMut for Qualifiers<'_> {
+    type Break = ();
+
+    fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<()> {
+        self.variables.enter(expr);
+        match expr {
+            Expr::CompoundIdentifier(parts) => {
+                let count = (1..parts.len().min(3))
+                    .find(|count| self.is_redundant(&parts[..*count], &parts[*count]));
+                if let Some(count) = count {
+                    parts.drain(..count);
+                    self.has_removed = true;
+                }
+            }
+            Expr::CompoundFieldAccess { root, access_chain } => {
+                if let (Expr::Identifier(first), [AccessExpr::Dot(Expr::Identifier(column)), ..]) =
+                    (&**root, &access_chain[..])
+                    && self.is_redundant(std::slice::from_ref(first), column)
+                {
+                    **root = Expr::Identifier(column.clone());
+                    access_chain.remove(0);
+                    self.has_removed = true;
+                }
+            }
+            _ => {}
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<()> {
+        self.variables.leave(expr);
+        ControlFlow::Continue(())
     }
 }
 

@@ -37,6 +37,16 @@ impl Binder<'_> {
     pub(super) fn explicit_cast(&mut self, value: &ast::Expr, to: TypeName) -> Result<Expr> {
         let to = self.known_type(to)?;
         let data_type = to.data_type();
+        if data_type.base() == Some(BaseType::RegClass)
+            && let ast::Expr::Value(literal) = value
+            && let ast::Value::SingleQuotedString(text) = &literal.value
+        {
+            let written = session::name_parts(text).join(".");
+            let catalog = self.environment.catalog;
+            if let Some(name) = crate::postgres::find(catalog, &written, self.search_path()) {
+                self.note_class(literal.span.start, &name);
+            }
+        }
         let value = match (value, data_type.element()) {
             (ast::Expr::Array(array), Some(element)) => {
                 let elements = array

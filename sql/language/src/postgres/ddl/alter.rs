@@ -2,8 +2,8 @@
 
 use super::objects::new_name_in;
 use super::{Planner, altered, check_exact, differs_in_case, has_column};
-use crate::postgres::parse::{Alteration, Ddl};
-use crate::postgres::texts;
+use crate::postgres::parse::{Alteration, Ddl, TypeName};
+use crate::postgres::{enum_type, texts};
 use tables::catalog::clauses::in_schema_of;
 use tables::catalog::{Column, Index, Numbering, Table};
 use tables::change::Expression;
@@ -128,6 +128,14 @@ impl Planner<'_> {
         }
         match clause {
             Alteration::Change(TableChange::Edit(edit)) => self.plan_edit(table, edit)?,
+            // Before the name of a type, `synonym` is the name of a new column.
+            Alteration::Change(TableChange::AddSynonym(name))
+                if let Ok(declared) = enum_type(self.catalog, &name, self.path) =>
+            {
+                let column =
+                    TypeName { declared, is_array: false, own: Some(name) }.column("synonym")?;
+                self.change(table, TableChange::AddColumn { column, if_not_exists: false })?
+            }
             Alteration::Change(change) => self.change(table, change)?,
             Alteration::UnlessColumn(name, _) if has_column(table, &name) => {
                 self.skip(table, &name, "already exists")

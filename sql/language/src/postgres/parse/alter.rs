@@ -62,6 +62,7 @@ impl Parser<'_> {
             && matches!(self.ahead(2).kind, Kind::Word | Kind::Quoted)
             && (self.ahead(3).kind == Kind::End || self.word_at(3) == ";")
             && !super::is_among("cascade restrict serial bigserial smallserial", self.word_at(2))
+            && !super::is_among("serial2 serial4 serial8", self.word_at(2))
             && super::type_name(self.word_at(2)).ok().is_none_or(|name| name.own.is_some());
         Ok(Some(match () {
             _ if names_synonym && self.eat("add synonym") => {
@@ -87,9 +88,11 @@ impl Parser<'_> {
         if let Some(clause) = self.spanner_alteration()? {
             return Ok(vec![clause]);
         }
+        // A column can have the name `ttl`, also with the type `interval`.
+        let has_span = self.word_at(2) == "interval" && self.ahead(3).kind == Kind::String;
         let change = if let Some(edit) = self.table_edit()? {
             TableChange::Edit(edit)
-        } else if self.eat("add ttl") || self.eat("alter ttl") {
+        } else if has_span && (self.eat("add ttl") || self.eat("alter ttl")) {
             TableChange::SetDeletion(Some(self.time_to_live()?))
         } else if self.eat("drop ttl") {
             TableChange::SetDeletion(None)
