@@ -229,6 +229,16 @@ fn a_database_of_googlesql_is_only_read() {
 }
 
 #[test]
+fn the_error_of_a_deferred_key_names_its_value() {
+    let (_emulator, mut wire) = with_table();
+    wire.rows("CREATE TABLE u (p int REFERENCES t DEFERRABLE INITIALLY DEFERRED)");
+    wire.rows("BEGIN; INSERT INTO u VALUES (9)");
+    assert_eq!(wire.run("COMMIT"), "ERROR 23503; ready I");
+    let detail = "DKey (p)=(9) is not present in table \"t\".".to_owned();
+    assert!(wire.error.contains(&detail), "{:?}", wire.error);
+}
+
+#[test]
 fn errors_name_the_side_of_a_foreign_key_and_a_name_can_be_a_parameter() {
     let (_emulator, mut wire) = with_table();
     wire.rows(

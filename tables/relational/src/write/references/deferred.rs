@@ -4,7 +4,7 @@
 //! check asks whether a row still refers to such values while no row has them. It depends only on
 //! the rows, so a rollback to a savepoint need not remove a note.
 
-use super::{Released, referenced_key, referring, target};
+use super::{Released, referenced_key, referring, target, unknown};
 use crate::catalog::clauses::{Action, Deferral};
 use crate::catalog::{Catalog, ForeignKey, Table};
 use crate::error::{Error, ErrorKind, Result, Subject};
@@ -139,16 +139,41 @@ impl Note {
             is_deleted: false,
             after_write: 0,
         };
-        referring(txn, &gone, &mut None).await.map(drop).map_err(|error| match error.kind() {
+        let values = from.key_text(&gone.values);
+        let checked = if self.is_new && from.definition().unproven.contains(&keys[constraint].id) {
+            Box::pin(check_written(txn, gone)).await
+        } else {
+            referring(txn, &gone, &mut None).await.map(drop)
+        };
+        checked.map_err(|error| match error.kind() {
             ErrorKind::ForeignKey if self.is_new => {
                 let message = format!(
-                    "a row of table `{}` refers to a row that does not exist (foreign key `{}`)",
+                    "a row of table `{}` refers to {values}, which does not exist (foreign key `{}`)",
                     from.name(),
-                    gone.foreign_key().name
+                    keys[constraint].name
                 );
-                catalog.conceal(error.with_message(message).with_subject(Subject::Referenced))
+                let error = error.with_message(message).with_subject(Subject::Referenced);
+                catalog.conceal(error.with_key(values))
             }
             _ => catalog.conceal(error),
         })
+    }
+}
+
+/// Fails if a row that the transaction has written refers to a missing key. Other rows may do so
+/// while the foreign key is `NOT VALID`.
+async fn check_written(txn: &ReadWrite, gone: Released) -> Result<()> {
+    // For a cascade, `referring` returns the rows, and does not fail at the first.
+    let gone = Released { action: Action::Cascade, is_deleted: true, ..gone };
+    let (from, mut resume) = (&gone.from, None);
+    loop {
+        for row in referring(txn, &gone, &mut resume).await? {
+            if txn.written(&from.encode_key(&row)?).is_some() {
+                return Err(unknown(from, gone.constraint, &from.key_values(&row), &gone.values));
+            }
+        }
+        if resume.is_none() {
+            return Ok(());
+        }
     }
 }
