@@ -2,13 +2,13 @@
 //! becomes a relation, so the engine runs them as it runs queries.
 
 use super::from::Source;
-use super::from::positions;
+use super::from::{positions, schema_of_table};
 use super::join::refuse_same_alias;
 use super::precision::has_micros;
 use super::scope::{Level, Locals, Named};
 use super::with::uses_in;
 use super::{Binder, Bound, Environment, Output, Relation};
-use crate::googlesql::parse::dml::is_default;
+use crate::googlesql::parse::dml::{is_default, short_names};
 use crate::syntax::Clauses;
 use engine::tree::{Col, Expr, Rel, ScanColumn};
 use proto::KeyRange;
@@ -221,6 +221,11 @@ pub fn over_rows(
     let level = Level {
         takes_any_table: given.len() == 1
             && (environment.postgres.is_none() || given[0].name.is_none()),
+        table_names: given
+            .iter()
+            .filter_map(|given| given.table)
+            .flat_map(|table| short_names(table).map(str::to_owned))
+            .collect(),
         ..Level::of(names)
     };
     let mut computed = Vec::new();
@@ -289,6 +294,7 @@ impl Binder<'_> {
             self.micros.extend(has_micros(declared).then_some(column));
             if !declared.filling || given.table.is_none() && !given.needs_name {
                 names.push(Named {
+                    schema: given.table.and_then(|table| schema_of_table(table)),
                     is_hidden: declared.hidden,
                     synonym: declared.synonym.clone(),
                     needs_table: given.needs_name,

@@ -26,6 +26,16 @@ use tables::{Code, Error};
 /// The deepest nesting of views.
 const VIEW_DEPTH_MAX: usize = 20;
 
+/// The schema in a name of the catalog. The default schema is empty.
+fn schema_of(name: &str) -> String {
+    name.split_once('.').map_or("", |(schema, _)| schema).to_owned()
+}
+
+/// Returns `None` for a table with a synonym, which can be in another schema.
+pub(super) fn schema_of_table(table: &Table) -> Option<String> {
+    table.definition().synonyms.is_empty().then(|| schema_of(table.name()))
+}
+
 /// Rows, and the names of their columns.
 pub(crate) struct Source {
     pub rel: Rel,
@@ -202,7 +212,9 @@ impl Binder<'_> {
             refuse_if(index.is_some(), "FORCE_INDEX for a view")?;
             self.note_place(object.id, path, given);
             let relation = self.expanding(object, |binder| binder.view(name, view))?;
-            return Ok(self.source_of(relation, Some(alias)));
+            let mut source = self.source_of(relation, Some(alias));
+            source.names.iter_mut().for_each(|named| named.schema = Some(schema_of(name)));
+            return Ok(source);
         }
         if let Some((schema, name)) = name.split_once('.').filter(|(prefix, _)| {
             is_system_schema(prefix)
@@ -289,6 +301,7 @@ impl Binder<'_> {
                 self.note_proto(column, declared.proto.as_deref());
             }
             names.push(Named {
+                schema: schema_of_table(table),
                 is_hidden: declared.hidden,
                 // Cloud Spanner shows the hidden key by its name, and PostgreSQL has none (G13).
                 is_named: !declared.is_internal() || self.is_strict() && !declared.serves_index,

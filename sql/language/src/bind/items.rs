@@ -3,6 +3,7 @@
 use super::parts::{by_fields, construct, field};
 use super::scope::{Level, Locals, Named};
 use super::{Binder, Form, Operand, Output, Relation, TYPE_PARTS_MAX, graph, is_same, refusal};
+use crate::googlesql::bind::time::lasting_zone;
 use crate::googlesql::parse::hints;
 use crate::googlesql::parse::position;
 use engine::tree::{Col, Expr, ExprKind, JoinKind, Rel};
@@ -72,16 +73,18 @@ impl Binder<'_> {
             SelectItemQualifiedWildcardKind::ObjectName(name) => name,
         };
         let path: Vec<Ident> = name.0.iter().filter_map(|part| part.as_ident().cloned()).collect();
-        let Level { columns, takes_any_table, .. } = self.level();
-        if *takes_any_table {
-            return Ok(columns.clone());
+        if let [name] = &path[..]
+            && self.level().takes_table(&name.value)
+        {
+            return Ok(self.level().columns.clone());
         }
         let case = self.case();
         let table = &path[usize::from(path.len() == 2 && self.is_schema_of(&path))..];
         let columns = |level: &Level| {
             Some(level.table(&table[0].value, case)).filter(|columns| !columns.is_empty())
         };
-        let found = self.levels.iter().rev().filter(|_| table.len() == 1).find_map(columns);
+        let may_have = |level: &&Level| table.len() == 1 && !level.lacks_table(&path, self);
+        let found = self.levels.iter().rev().filter(may_have).find_map(columns);
         found.map_or_else(|| fields_of(&self.path(&path)?), Ok)
     }
 
@@ -148,6 +151,7 @@ impl Binder<'_> {
             _ => !value.expr.uses(|_| true) && !value.expr.is_volatile(),
         };
         let constant = is_flexible.then(|| value.clone());
+        let zone = lasting_zone(&value.expr);
         let data_type = value.expr.data_type.clone();
         let column =
             value.expr.as_column().filter(|column| locals.contains(*column)).unwrap_or_else(|| {
@@ -169,6 +173,7 @@ impl Binder<'_> {
             proto,
             has_tokens,
             flexible,
+            zone,
         }
     }
 

@@ -257,6 +257,8 @@ pub(crate) struct Output {
     pub(crate) has_tokens: bool,
     /// The value, if it is a literal or a parameter that can still change its type.
     pub(crate) flexible: Option<Operand>,
+    /// The zone of `AT TIME ZONE`, which the enclosing query still uses.
+    pub(crate) zone: Option<Expr>,
 }
 
 impl Output {
@@ -276,6 +278,7 @@ impl Output {
             proto: None,
             has_tokens: false,
             flexible: None,
+            zone: None,
         }
     }
 
@@ -302,12 +305,15 @@ impl Output {
 
     fn into_named(self, table: &str) -> Named {
         let output = self.fixed();
+        let mut value = output.operand();
+        let zone = output.zone.clone().filter(|_| output.data_type == Type::Timestamp);
+        value.expr = crate::googlesql::legacy::zoned(value.expr, zone);
         Named {
             is_named: output.is_named,
             synonym: output.synonym.clone(),
             proto: output.proto.clone(),
             has_tokens: output.has_tokens,
-            ..Named::new(table, &output.name, output.operand())
+            ..Named::new(table, &output.name, value)
         }
     }
 }

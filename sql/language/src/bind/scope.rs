@@ -22,6 +22,8 @@ use tables::{Code, Error, nearest};
 pub(crate) struct Named {
     /// The alias of its table. It is empty if there is none.
     pub table: String,
+    /// The schema of its table or view, if that is known. The default schema is empty.
+    pub schema: Option<String>,
     /// The name in its declared spelling.
     pub name: String,
     /// A second name of a table's column.
@@ -52,6 +54,7 @@ impl Named {
     pub fn new(table: &str, name: &str, value: impl Into<Operand>) -> Named {
         Named {
             table: table.to_owned(),
+            schema: None,
             name: name.to_owned(),
             synonym: None,
             value: value.into(),
@@ -136,6 +139,8 @@ pub(crate) struct Level {
     /// Whether any table name may qualify a column. A stored expression may still use the name that
     /// its table had before a rename.
     pub takes_any_table: bool,
+    /// If there are any, `takes_any_table` holds only for these names.
+    pub table_names: Vec<String>,
     /// Whether an aggregate function folds the elements of an array, as in `LET` of a graph query.
     pub folds_arrays: bool,
     /// Whether the level only defines a variable of an expression, and is not a `SELECT`.
@@ -153,6 +158,12 @@ enum Meaning {
 impl Level {
     pub fn of(columns: Vec<Named>) -> Level {
         Level { columns, ..Level::default() }
+    }
+
+    /// Whether a name may qualify a column although it is not the alias of the column's table.
+    pub fn takes_table(&self, name: &str) -> bool {
+        let is_own = || self.table_names.iter().any(|own| own.eq_ignore_ascii_case(name));
+        self.takes_any_table && (self.table_names.is_empty() || is_own())
     }
 
     pub fn is_aggregated(&self, expr: &Expr) -> bool {
@@ -185,8 +196,30 @@ impl Level {
         self.columns.iter().filter(|named| case.same_name(&named.table, name)).cloned().collect()
     }
 
+    /// Whether a path that begins with a schema and a table cannot mean a table of this level.
+    pub fn lacks_table(&self, path: &[Ident], binder: &Binder<'_>) -> bool {
+        let [schema, table, ..] = path else { return false };
+        let (case, is_public) = (binder.case(), schema.value.eq_ignore_ascii_case("public"));
+        let has_it = |level: &Level| {
+            // The changed table and a table of its `FROM` can have one name.
+            let columns = level.columns.iter();
+            let named = columns.filter(|named| case.same_name(&named.table, &table.value));
+            let answers = named.map(|named| {
+                let own = named.schema.as_deref()?;
+                Some(case.same_name(own, &schema.value) || own.is_empty() && is_public)
+            });
+            answers.max_by_key(|has| (*has == Some(true), has.is_none())).flatten()
+        };
+        match has_it(self) {
+            Some(true) => false,
+            // A stored view may name the wrong schema.
+            Some(false) if binder.view.is_none() => true,
+            _ => binder.levels.iter().any(|level| has_it(level) == Some(true)),
+        }
+    }
+
     fn find(&self, path: &[Ident], binder: &Binder<'_>) -> Result<Option<Meaning>> {
-        let takes_any_table = self.takes_any_table && binder.subquery_depth == 0;
+        let takes_any_table = self.takes_table(&path[0].value) && binder.subquery_depth == 0;
         let (first, case) = (&path[0].value, binder.case());
         if let Some(found) = self.copies.iter().rfind(|named| named.has_name(first)) {
             return Ok(Some(Meaning::Value(found.clone().into(), 1)));
@@ -213,7 +246,9 @@ impl Level {
             [_] if of_table().next().is_some() => Ok(Some(Meaning::Row(self.table(first, case)))),
             _ if of_table().next().is_some() => Err(self.unknown(path, binder)),
             [_, rest @ ..]
-                if !rest.is_empty() && (takes_any_table || binder.is_schema_of(path)) =>
+                if !rest.is_empty()
+                    && (takes_any_table
+                        || binder.is_schema_of(path) && !self.lacks_table(path, binder)) =>
             {
                 Ok(match self.find(rest, binder)? {
                     Some(Meaning::Value(found, count)) => Some(Meaning::Value(found, count + 1)),
@@ -226,7 +261,7 @@ impl Level {
 
     pub fn unknown(&self, path: &[Ident], binder: &Binder<'_>) -> Error {
         if let [table, _, ..] = path
-            && !self.takes_any_table
+            && !self.takes_table(&table.value)
             && !self.columns.iter().any(|named| binder.case().same_name(&named.table, &table.value))
         {
             let message = format!("the statement has no table `{}`", table.value);

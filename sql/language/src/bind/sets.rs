@@ -167,6 +167,7 @@ impl Binder<'_> {
                     .filter(|_| all().all(|counterpart| counterpart.proto == leading.proto)),
                 has_tokens: all().all(|counterpart| counterpart.has_tokens),
                 flexible: is_null.then(Operand::null),
+                zone: leading.zone.clone().filter(|_| all().all(|of| of.zone == leading.zone)),
                 ..leading.clone()
             });
         }

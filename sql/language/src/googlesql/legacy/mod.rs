@@ -12,7 +12,8 @@ mod names;
 mod time;
 
 pub(crate) use names::without_names;
-pub(super) use time::{dated, part_named, zoned};
+pub(crate) use time::zoned;
+pub(super) use time::{dated, part_named};
 
 use crate::bind::construct;
 use crate::bind::{Binder, Form, Operand};

@@ -164,7 +164,7 @@ pub(super) fn in_utc(time: Expr) -> Expr {
 }
 
 /// Gives a result the zone of its argument.
-pub(in crate::googlesql) fn zoned(time: Expr, zone: Option<Expr>) -> Expr {
+pub(crate) fn zoned(time: Expr, zone: Option<Expr>) -> Expr {
     match zone {
         Some(zone) => Expr::call(&AT_TIME_ZONE, vec![time, zone], Type::Timestamp),
         None => time,

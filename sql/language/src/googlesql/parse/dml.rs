@@ -175,6 +175,13 @@ pub(super) fn update(parser: &mut Parser<'_>) -> Result<Ast> {
     Ok(Ast::Dml(Dml::Update(update), Box::new(clauses)))
 }
 
+/// The name and the synonyms of a table, without their schema.
+pub(crate) fn short_names(table: &tables::catalog::Table) -> impl Iterator<Item = &str> {
+    let definition = table.definition();
+    let names = std::iter::once(&definition.name).chain(&definition.synonyms);
+    names.filter_map(|name| name.rsplit('.').next())
+}
+
 /// Parses `SET column = value, …`.
 pub(super) fn assignments(
     parser: &mut Parser<'_>,
@@ -199,7 +206,7 @@ pub(super) fn assignments(
                 }
             }
         } else if parser.consume_token(&Token::LParen) {
-            nested::add(parser, &mut set)?;
+            nested::add(parser, &mut set, clauses)?;
         } else {
             let mut name = column(parser)?;
             let mut prefix = Vec::new();

@@ -6,9 +6,10 @@
 //! | `NEW p.T {a: 1 b {c: 2}}` | that of `NEW p.T(1 AS a, STRUCT(2 AS c) AS b)` |
 //! | `SET m.a = 1, m.b = 2` | one value for `m`, with a prefix that no statement can write |
 
-use super::dml::is_default;
+use super::dml::{is_default, short_names};
 use super::forms::{Parsed, call, prefixed};
-use super::position;
+use super::nested::Nested;
+use super::{paths, position};
 use crate::syntax::Clauses;
 use crate::syntax::dml::Name;
 use sqlparser::ast::{
@@ -17,6 +18,7 @@ use sqlparser::ast::{
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::Token;
+use std::collections::BTreeSet;
 use tables::catalog::Table;
 
 const NEW: &str = "NEW";
@@ -102,32 +104,43 @@ pub(crate) fn constructor(expr: &Expr) -> Option<(&ObjectName, Vec<&Expr>)> {
 /// `None` if no name has a prefix. The statement calls its table `alias`.
 ///
 /// # Errors
-/// A name of three parts has no column with a message.
+/// A prefix is neither the table nor a column with a message.
 pub fn grouped(
     set: &[(Name, Expr)],
     clauses: Option<&Clauses>,
     table: &Table,
     alias: &str,
 ) -> tables::Result<Option<Vec<(Name, Expr)>>> {
-    let Some(Clauses { prefixes, .. }) = clauses.filter(|clauses| !clauses.prefixes.is_empty())
+    let Some(Clauses { prefixes, from, .. }) =
+        clauses.filter(|clauses| !clauses.prefixes.is_empty())
     else {
         return Ok(None);
     };
     let is_message = |name: &Ident| {
         table.definition().column_named(&name.value).is_some_and(|column| column.is_message())
     };
+    let mut others = BTreeSet::new();
+    from.iter().for_each(|item| paths::unnest_in(&mut item.clone(), &mut others));
+    // The table also keeps its own names, unless a column or another table has them.
+    let is_table = |Ident { value: name, .. }: &Ident| {
+        name.eq_ignore_ascii_case(alias)
+            || short_names(table).any(|own| own.eq_ignore_ascii_case(name))
+                && table.definition().column_named(name).is_none()
+                && !others.contains(&name.to_lowercase())
+    };
     let mut grouped = Vec::new();
     for (index, (name, value)) in set.iter().enumerate() {
-        let prefix = prefixes.iter().find(|(own, _)| *own == index);
-        // If the first name is not a message column, it means the table.
-        let path = match prefix.map_or(&[][..], |(_, prefix)| prefix) {
-            path @ [first, ..] if is_message(first) && !first.value.eq_ignore_ascii_case(alias) => {
-                path
-            }
-            path => path.get(1..).unwrap_or_default(),
-        };
-        match path {
+        // Each nested statement on an array can have a prefix.
+        let own = prefixes.iter().filter(|(own, _)| *own == index);
+        let path = own
+            .map(|(_, prefix)| &prefix[usize::from(is_table(&prefix[0]))..])
+            .find(|path| !path.is_empty());
+        match path.unwrap_or_default() {
             [] => grouped.push((name.clone(), value.clone())),
+            [column, ..] if is_message(column) && Nested::of(value).is_some() => {
+                let message = "a nested statement cannot change a field of a message";
+                return Err(tables::Error::unsupported(message).at(position(column.span)));
+            }
             [column, inner @ ..] if is_message(column) => {
                 let names = inner.iter().map(|name| &name.value[..]).chain([&name.text[..]]);
                 let name = Ident::new(Vec::from_iter(names).join("."));
@@ -141,7 +154,10 @@ pub fn grouped(
                 );
             }
             [other, ..] => {
-                let message = format!("`{other}` is not a column with a protocol buffer message");
+                let message = format!(
+                    "`{}` is neither the changed table nor a column with a protocol buffer message",
+                    other.value
+                );
                 return Err(tables::Error::type_error(message).at(position(other.span)));
             }
         }

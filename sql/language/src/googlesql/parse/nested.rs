@@ -5,6 +5,7 @@
 
 use super::dml;
 use super::{assertion, expected, from_parser, position, query};
+use crate::syntax::Clauses;
 use crate::syntax::dml::Name;
 use sqlparser::ast::{Expr, Ident, Query};
 use sqlparser::keywords::Keyword;
@@ -85,7 +86,11 @@ fn unpack(packed: &Expr) -> Option<(&str, &[Expr])> {
 }
 
 /// Parses a statement after its opening parenthesis, and adds it to the assignments in `set`.
-pub(super) fn add(parser: &mut Parser<'_>, set: &mut Vec<(Name, Expr)>) -> Result<()> {
+pub(super) fn add(
+    parser: &mut Parser<'_>,
+    set: &mut Vec<(Name, Expr)>,
+    clauses: &mut Clauses,
+) -> Result<()> {
     let (verb, path, mut parts) = statement(parser)?;
     parts.push(Expr::Tuple(assertion::clause(parser)?.into_iter().collect()));
     if !parser.consume_token(&Token::RParen) {
@@ -93,6 +98,12 @@ pub(super) fn add(parser: &mut Parser<'_>, set: &mut Vec<(Name, Expr)>) -> Resul
     }
     let last = &path[path.len() - 1];
     let column = Name { text: last.value.clone(), position: position(last.span) };
+    if let [prefix, _] = &path[..] {
+        let index = set.iter().position(|(name, value)| {
+            name.text.eq_ignore_ascii_case(&column.text) && Nested::of(value).is_some()
+        });
+        clauses.prefixes.push((index.unwrap_or(set.len()), vec![prefix.clone()]));
+    }
     let mut same = set.iter_mut().filter(|(name, _)| name.text.eq_ignore_ascii_case(&column.text));
     let Some(earlier) = same.find_map(|(_, value)| packed_statements(value)) else {
         let array = match path.len() {

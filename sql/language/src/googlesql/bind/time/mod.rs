@@ -196,6 +196,14 @@ pub(crate) fn explicit_zone(of: &Expr) -> Option<Expr> {
     }
 }
 
+/// The [`explicit_zone`] that a value keeps outside its query. UTC is left out, because functions add
+/// it by themselves.
+pub(crate) fn lasting_zone(of: &Expr) -> Option<Expr> {
+    explicit_zone(of).filter(|zone| {
+        matches!(zone.kind, ExprKind::Literal(_) | ExprKind::Parameter(_)) && *zone != text("UTC")
+    })
+}
+
 /// Checks an argument that the function casts to DATE, TIMESTAMP or INT64.
 fn castable(operand: Operand, to: &Type) -> Result<Expr> {
     let from = &operand.expr.data_type;

@@ -31,7 +31,18 @@ pub(in crate::googlesql::parse) fn create(
     expect(parser, "NODE TABLES")?;
     let mut elements = list(parser, |parser| element(parser, false))?;
     if eat_all(parser, "EDGE TABLES") {
-        elements.extend(list(parser, |parser| element(parser, true))?);
+        let mut edges = list(parser, |parser| element(parser, true))?;
+        // The full name of a table stands for the node table that has its short name.
+        for end in edges.iter_mut().flat_map(|edge| edge.ends.iter_mut().flatten()) {
+            let alias = last_part(&end.node);
+            if elements.iter().any(|node| {
+                node.table.eq_ignore_ascii_case(&end.node)
+                    && node.alias.eq_ignore_ascii_case(&alias)
+            }) {
+                end.node = alias;
+            }
+        }
+        elements.extend(edges);
     }
     refuse_options(parser)?;
     Ok(Change::CreateGraph { name, or_replace, if_not_exists, graph: Graph { elements } }.into())
@@ -72,7 +83,7 @@ fn end(parser: &mut Parser<'_>, words: &str) -> Result<End> {
     expect(parser, words)?;
     let own = columns(parser)?;
     expect(parser, "REFERENCES")?;
-    let node = last_part(&Name::parse(parser)?.text);
+    let node = Name::parse(parser)?.text;
     let has_columns = parser.peek_token_ref().token == Token::LParen;
     let referenced = if has_columns { columns(parser)? } else { Vec::new() };
     Ok(End { columns: own, node, referenced })
