@@ -143,6 +143,18 @@ def repeatable_read_aborts_a_mutation_of_a_newer_row() -> None:
     assert numbers(database) == [5]
 
 
+def repeatable_read_verifies_what_a_change_reads() -> None:
+    database = filled(2)
+    database.change(f"ALTER DATABASE `{database.name.split('/')[-1]}` "
+                    "SET OPTIONS (snapshot_isolation = true)")
+    stale = Transaction(database, isolation_level="REPEATABLE_READ")
+    stale.run("SELECT n FROM t")
+    database.write(write("update", 2, 5))
+    change = "UPDATE t SET n = 1 WHERE id = 1 AND (SELECT SUM(n) FROM t) = 0"
+    assert code(stale.run, change) == code(stale.commit) == "ABORTED"
+    assert numbers(database) == [0, 5]
+
+
 def a_commit_fails_if_the_rollback_succeeds() -> None:
     database = filled()
     older, younger = Transaction(database), Transaction(database)
@@ -257,6 +269,7 @@ def main() -> None:
         a_rollback_fails_after_a_commit,
         an_idle_transaction_loses_only_locks_that_another_needs,
         repeatable_read_aborts_a_mutation_of_a_newer_row,
+        repeatable_read_verifies_what_a_change_reads,
         a_commit_fails_if_the_rollback_succeeds,
         transactions_without_an_end_have_no_rollback,
         a_resumed_stream_has_the_rows_of_its_start,

@@ -201,7 +201,12 @@ pub(crate) fn read(message: &prost_types::Value, of: &sql::Type) -> Result<Value
 
 fn read_text(text: &str, of: &sql::Type) -> Option<Value> {
     match of {
-        sql::Type::Bytes(_) => BASE64_STANDARD.decode(text).ok().map(Value::Bytes),
+        sql::Type::Bytes(_) => {
+            // Some encoders break their lines.
+            let joined =
+                |_| BASE64_STANDARD.decode(String::from_iter(text.split_ascii_whitespace()));
+            BASE64_STANDARD.decode(text).or_else(joined).ok().map(Value::Bytes)
+        }
         sql::Type::Float64 | sql::Type::Float32 => {
             let value = match text {
                 "NaN" => f64::NAN,
@@ -351,6 +356,8 @@ mod tests {
         assert!(read(&text("1"), &sql::Type::Bool).is_err());
         assert!(read(&text("1.5"), &sql::Type::Float64).is_err());
         assert!(read(&text("*"), &sql::Type::Bytes(None)).is_err());
+        let lines = read(&text("a2l0\r\nZQ==\n"), &sql::Type::Bytes(None));
+        assert_eq!(lines.expect("valid"), Value::Bytes(b"kite".to_vec()));
         let nanos = read(&text("2020-01-02T03:04:05.123456789Z"), &sql::Type::Timestamp);
         assert_eq!(write(&nanos.expect("valid")), text("2020-01-02T03:04:05.123456789Z"));
     }

@@ -431,7 +431,15 @@ impl Batch<'_> {
 /// The count for one row. Cloud Spanner writes computed values in a second mutation, with the key.
 fn cells(table: &Table, places: &[usize], is_new: bool) -> usize {
     let Cells { given, computed } = Cells::of(table, places, is_new);
-    given + if computed > 0 { computed + table.key().len() } else { 0 }
+    let columns = table.columns();
+    let generates = is_new
+        && columns.iter().any(|of| of.generated.is_some() && of.is_stored && !of.serves_index);
+    // Beside a generated column, that mutation repeats the given columns that have a default.
+    let is_repeated = |at: &&usize| {
+        generates && columns[**at].default.is_some() && table.key_places()[**at].is_none()
+    };
+    let repeated = places.iter().filter(is_repeated).count();
+    given + if computed > 0 { computed + repeated + table.key().len() } else { 0 }
 }
 
 /// Returns the positions of a write's columns.

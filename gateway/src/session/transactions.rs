@@ -460,9 +460,10 @@ async fn begin_attempt(
     reading: Reading,
 ) -> Result<Transaction, Status> {
     let begun = database.begin_transaction(age).await;
-    let transaction = begun.map_err(|error| failure::status(&error, Request::Sql))?;
+    let mut transaction = begun.map_err(|error| failure::status(&error, Request::Sql))?;
     if reading.is_repeatable_read {
         transaction.ask_for_repeatable_read();
+        transaction.verify_reads_of_changes();
     }
     if reading.is_optimistic {
         transaction.inner().be_optimistic();

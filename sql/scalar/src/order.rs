@@ -8,7 +8,8 @@
 
 use crate::Datum;
 use std::cmp::Ordering;
-use tables::postgres::Jsonb;
+use tables::json::{Json, Numbers};
+use tables::postgres::{Decimal, Jsonb};
 
 /// A comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -143,10 +144,26 @@ pub fn write_key(key: &mut Vec<u8>, value: &Datum) {
     }
 }
 
+/// Converts a document that `jsonb` refuses, because a string or a name has the character zero.
+fn as_jsonb(document: Json) -> Option<Jsonb> {
+    Some(match document {
+        Json::Null => Jsonb::Null,
+        Json::Bool(truth) => Jsonb::Bool(truth),
+        Json::Number(text) => Jsonb::Number(Decimal::parse(&text).ok()?),
+        Json::String(text) => Jsonb::String(text),
+        Json::Array(all) => Jsonb::Array(all.into_iter().map(as_jsonb).collect::<Option<_>>()?),
+        Json::Object(all) => {
+            let members = all.into_iter().map(|(name, value)| Some((name, as_jsonb(value)?)));
+            Jsonb::object(members.collect::<Option<_>>()?)
+        }
+    })
+}
+
 /// Returns the sort key of a JSON document, in which `1` and `1.0` are equal. If the text does not
-/// parse as `jsonb`, the key is its bytes.
+/// parse, the key is its bytes.
 fn document_key(text: &str) -> Vec<u8> {
-    let Ok(document) = Jsonb::parse(text) else { return text.into() };
+    let with_zero = || as_jsonb(Json::parse(text, Numbers::AsWritten).ok()?);
+    let Some(document) = Jsonb::parse(text).ok().or_else(with_zero) else { return text.into() };
     let mut key = Vec::new();
     write_document(&mut key, &document);
     key

@@ -86,12 +86,14 @@ fn mutations_are_counted_as_in_cloud_spanner() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let emulator = Emulator::start(&folder.path().join("data"), &["--strict"]);
     let table = "CREATE TABLE k (id INT64, a INT64, b INT64, c INT64) PRIMARY KEY (id)";
-    for sql in [table, "CREATE INDEX by_a ON k (a) STORING (b)"] {
+    let computed = "CREATE TABLE g (id INT64, a INT64 DEFAULT (1), b INT64 AS (id + 1) STORED) PRIMARY KEY (id)";
+    for sql in [table, computed, "CREATE INDEX by_a ON k (a) STORING (b)"] {
         assert_eq!(emulator.change(sql), "ok");
     }
     let write = |kind: &str, column: &str, value: &str| json!({kind: {"table": "k", "columns": ["id", column], "values": [["1", value]]}});
     for (mutations, count) in [
         (json!([write("insert", "a", "1")]), "4"),
+        (json!([{"insert": {"table": "g", "columns": ["id", "a"], "values": [["1", "2"]]}}]), "5"),
         (json!([write("update", "c", "1")]), "2"),
         (json!([write("update", "a", "1")]), "2"),
         (json!([write("update", "a", "2")]), "5"),

@@ -66,7 +66,8 @@ const VIEWS: &[(&str, &str)] = &[
         CASE WHEN attgenerated = '' THEN 'NEVER' ELSE 'ALWAYS' END::varchar AS is_generated,
         CASE WHEN attgenerated <> '' THEN adbin END::varchar AS generation_expression,
         CASE relkind WHEN 'r' THEN 'YES' ELSE 'NO' END::varchar AS is_updatable,
-        CASE WHEN spanner_is_stamp THEN 'spanner.commit_timestamp' ELSE format_type(atttypid, atttypmod) END::varchar AS spanner_type,
+        CASE WHEN spanner_is_stamp THEN 'spanner.commit_timestamp' WHEN atttypid = 25 THEN 'character varying'
+            WHEN atttypid = 1009 THEN 'character varying[]' ELSE format_type(atttypid, atttypmod) END::varchar AS spanner_type,
         CASE WHEN attgenerated <> '' THEN 'YES' END::varchar AS is_stored, 'COMMITTED'::varchar AS spanner_state
         FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_class c ON c.oid = attrelid JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
         JOIN pg_catalog.pg_type t ON t.oid = atttypid LEFT JOIN pg_catalog.pg_attrdef d ON adrelid = attrelid AND adnum = attnum

@@ -305,6 +305,7 @@ impl Database {
             catalog,
             schema: None,
             reader: Reader::Snapshot(self.client.snapshot(TimestampBound::Strong)?),
+            verifies_reads: false,
             params: &NO_PARAMS,
             connection: None,
             steps: &[],
@@ -410,6 +411,7 @@ impl Database {
             written,
             ledger: Arc::default(),
             aborted: Arc::default(),
+            verifies_changes: false,
             request_tag: None,
         }
     }

@@ -56,6 +56,8 @@ pub(crate) struct Change<'c> {
     deferred: Option<&'c Arc<Deferred>>,
     /// The transaction without the statement's own writes.
     before: ReadWrite,
+    /// See [`StatementContext::verifies_reads`].
+    verifies_reads: bool,
     /// See [`StatementContext::steps`].
     steps: &'c [(&'c str, Vec<Row>)],
     /// The search of a profiled statement, once it has begun.
@@ -103,6 +105,7 @@ impl<'c> Change<'c> {
             parsed,
             params,
             before,
+            verifies_reads: transaction.verifies_changes,
             steps: &[],
             profile: OnceLock::new(),
             held,
@@ -208,6 +211,7 @@ impl<'c> Change<'c> {
             catalog: self.catalog,
             schema: Some(self.schema),
             reader: Reader::ReadWrite(self.before.clone(), LockMode::Shared),
+            verifies_reads: self.verifies_reads,
             params: self.params,
             connection: self.parsed.connection(),
             steps: self.steps,

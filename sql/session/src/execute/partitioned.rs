@@ -229,6 +229,7 @@ impl Partitioned<'_> {
             catalog: &catalog,
             schema: None,
             reader: Reader::Snapshot(snapshot.snapshot.clone()),
+            verifies_reads: false,
             params: self.params,
             connection: None,
             steps: &[],

@@ -62,6 +62,8 @@ pub struct Transaction {
     pub(super) draft: Option<Arc<Draft>>,
     /// The foreign keys that it has broken for now. GoogleSQL defers none.
     pub(super) deferred: Option<Arc<Deferred>>,
+    /// See [`verify_reads_of_changes`](Self::verify_reads_of_changes).
+    pub(super) verifies_changes: bool,
     /// The tag for statements that run through this handle.
     pub(super) request_tag: RequestTag,
 }
@@ -319,6 +321,13 @@ impl Transaction {
         }
     }
 
+    /// Makes changes lock all that they read, and abort if it is newer than the snapshot, as in
+    /// Cloud Spanner. Call it after [`ask_for_repeatable_read`](Self::ask_for_repeatable_read).
+    #[doc(hidden)]
+    pub fn verify_reads_of_changes(&mut self) {
+        self.verifies_changes = self.pins.begun.catalog().has(Switch::SnapshotIsolation);
+    }
+
     /// See [`SchemaPin::newer`].
     pub(super) async fn newer(&self, catalog: &Catalog, error: Error) -> Result<Arc<Catalog>> {
         if !self.txn.is_read_committed() || error.is_aborted() {
@@ -419,6 +428,7 @@ impl Transaction {
             catalog,
             schema: Some(self.pin().schema()),
             reader: self.reader(LockMode::Shared),
+            verifies_reads: false,
             params,
             connection: parsed.connection(),
             steps: &[],
@@ -674,6 +684,7 @@ impl ReadOnlyTransaction {
             catalog,
             schema: None,
             reader: self.reader(),
+            verifies_reads: false,
             params,
             connection: parsed.connection(),
             steps: &[],

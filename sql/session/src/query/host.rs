@@ -36,6 +36,8 @@ const SHORT_READ_BYTES: usize = 256 << 10;
 
 pub(super) struct Transactional {
     reader: Reader,
+    /// See [`StatementContext::verifies_reads`].
+    verifies_reads: bool,
     catalog: Arc<Catalog>,
     /// See [`StatementContext::schema`].
     schema: Option<Arc<Schema>>,
@@ -54,7 +56,14 @@ impl Transactional {
     /// `gathers_reads` says whether other reads of the run may join a read's request.
     pub(super) fn new(context: StatementContext<'_>, gathers_reads: bool) -> Transactional {
         let StatementContext {
-            engine, catalog, schema, reader, connection, has_low_priority, ..
+            engine,
+            catalog,
+            schema,
+            reader,
+            verifies_reads,
+            connection,
+            has_low_priority,
+            ..
         } = context;
         let reader = match reader {
             Reader::ReadWrite(txn, mode) if !gathers_reads => Reader::ReadWrite(txn.alone(), mode),
@@ -69,6 +78,7 @@ impl Transactional {
         Transactional {
             ticket: engine.admission.ticket(matches!(reader, Reader::ReadWrite(..)), priority),
             reader,
+            verifies_reads,
             catalog: catalog.clone(),
             schema: schema.cloned(),
             activity: engine.activity.clone(),
@@ -80,7 +90,11 @@ impl Transactional {
         }
     }
 
-    fn reader(&self, need: Need) -> Cow<'_, Reader> {
+    fn reader(&self, mut need: Need) -> Cow<'_, Reader> {
+        if self.verifies_reads && !need.is_asked_for() {
+            // A reader's claim becomes that of `FOR SHARE`, and a writer's that of `FOR UPDATE`.
+            need.is_change = !need.is_change;
+        }
         match &self.reader {
             Reader::ReadWrite(txn, _) => {
                 self.rest(); // the read may wait for a lock

@@ -58,6 +58,8 @@ pub(crate) struct StatementContext<'o> {
     /// The source of sequence numbers. Only a read-write transaction has one.
     pub(crate) schema: Option<&'o Arc<Schema>>,
     pub(crate) reader: Reader,
+    /// Whether every read is locked, and compared with the snapshot, as for `FOR UPDATE`.
+    pub(crate) verifies_reads: bool,
     pub(crate) params: &'o Params,
     pub(crate) connection: Option<&'o Arc<State>>,
     /// The rows that the statement's steps have left, by their names (G7).

@@ -5,7 +5,7 @@ use super::{Declaration, in_schema, named};
 use crate::query::uses::resolve;
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
-use tables::catalog::{Catalog, INFO_READER, Object};
+use tables::catalog::{Catalog, Dialect, INFO_READER, Object};
 use tables::internal::{ElementTable, End, Graph, Property, meant};
 use tables::{Field, Row, Type, Value, kind_name};
 
@@ -74,8 +74,16 @@ fn metadata(name: &str, graph: &Graph, types: &[Field]) -> Json {
     })
 }
 
+/// The value of a property. Programs take it for the name of a column, so that has backticks only
+/// if it needs them.
+fn shown(value: &str) -> String {
+    let text = meant(value);
+    let name = text.strip_prefix('`').and_then(|rest| rest.strip_suffix('`'));
+    name.filter(|name| Dialect::GoogleSql.name(name) == *name).unwrap_or(&text[..]).to_owned()
+}
+
 fn element_table(table: &ElementTable) -> Json {
-    let definition = |Property { name, value }: &Property| json!({ "propertyDeclarationName": name, "valueExpressionSql": meant(value) });
+    let definition = |Property { name, value }: &Property| json!({ "propertyDeclarationName": name, "valueExpressionSql": shown(value) });
     let [schema, name] = in_schema(&table.table);
     let mut described = json!({
         "name": table.alias,

@@ -23,7 +23,7 @@ pub(crate) fn check(node: &ast::Expr, operands: &[Type], result: &Type) -> Resul
     };
     use ast::Expr as E;
     let has = |of: Type| operands.contains(&of);
-    if has(Type::Bytes) && has(Type::String) {
+    if has(Type::Bytes) && has(Type::String) && !has(Type::Json) {
         refuse_if(takes_text_for_bytes(node), "a STRING in place of BYTES", "write b'…'")?;
     }
     match node {
@@ -44,6 +44,12 @@ pub(crate) fn check(node: &ast::Expr, operands: &[Type], result: &Type) -> Resul
         E::BinaryOp { op: Lt | LtEq | Gt | GtEq, .. } | E::Between { .. } => {
             let hint = "compare the fields: a > x OR (a = x AND b > y)";
             refuse_if(operands.iter().any(is_struct), "an order of STRUCTs", hint)?;
+            if has(Type::Json) {
+                let hint = "write CAST(x AS JSON)";
+                refuse_if(has(Type::Bytes), "an order of JSON and BYTES", hint)?;
+                let is_mixed = matches!(operands, [first, _, _] if *first != Type::Json);
+                refuse_if(is_mixed, "another type between bounds of JSON", hint)?;
+            }
             check_compared(operands)
         }
         E::BinaryOp { op: Eq | NotEq, .. } | E::InList { .. } => check_compared(operands),
@@ -108,6 +114,10 @@ fn check_condition(is_bool: bool) -> Result<()> {
 }
 
 fn check_compared(operands: &[Type]) -> Result<()> {
+    // The other operands are cast to JSON.
+    if operands.contains(&Type::Json) {
+        return Ok(());
+    }
     let hint = "compare the elements, with UNNEST … WITH OFFSET";
     refuse_if(operands.iter().any(is_array), "a comparison of arrays", hint)?;
     let is_mixed = operands.contains(&Type::Date) && operands.contains(&Type::Timestamp);

@@ -15,6 +15,8 @@ struct Word {
 /// Returns a JSON document with at most `count` snippets of at most `width` characters. A snippet
 /// has its first hit and the words after it, and then as many earlier words as fit.
 pub(super) fn snippets(text: &str, wanted: &BTreeSet<&str>, width: usize, count: usize) -> String {
+    let (text, origins) = with_single_spaces(text);
+    let text = &text[..];
     let words = words_of(text, wanted);
     let length = text.chars().count();
     let has_hit = words.iter().any(|word| word.is_wanted);
@@ -39,13 +41,28 @@ pub(super) fn snippets(text: &str, wanted: &BTreeSet<&str>, width: usize, count:
         } else {
             ((words[first].bytes.start, words[first].chars.start), first)
         };
-        found.push(snippet(&text[start.0..end.0], start.1, &words[first..after]));
+        found.push(snippet(&text[start.0..end.0], start.1, &words[first..after], &origins));
         used = after;
     }
     if words.is_empty() {
-        found.push(snippet(&text.chars().take(width).collect::<String>(), 0, &[]));
+        found.push(snippet(&text.chars().take(width).collect::<String>(), 0, &[], &origins));
     }
     format!("{{\"snippets\":[{}]}}", found.join(","))
+}
+
+/// Replaces each run of white space by one space. Also returns the position in `text` of each
+/// character of the result, and of its end.
+fn with_single_spaces(text: &str) -> (String, Vec<usize>) {
+    let (mut result, mut origins) = (String::new(), Vec::new());
+    for (at, char) in text.chars().enumerate() {
+        let char = if char.is_ascii_whitespace() { ' ' } else { char };
+        if char != ' ' || !result.ends_with(' ') {
+            result.push(char);
+            origins.push(at);
+        }
+    }
+    origins.push(text.chars().count());
+    (result, origins)
 }
 
 fn words_of(text: &str, wanted: &BTreeSet<&str>) -> Vec<Word> {
@@ -60,7 +77,7 @@ fn words_of(text: &str, wanted: &BTreeSet<&str>) -> Vec<Word> {
 }
 
 /// `text` begins after `skipped` characters of the whole. Positions count from 1.
-fn snippet(text: &str, skipped: usize, words: &[Word]) -> String {
+fn snippet(text: &str, skipped: usize, words: &[Word], origins: &[usize]) -> String {
     let highlight = |word: &Word| {
         let [start, end] = [word.chars.start, word.chars.end].map(|at| at - skipped + 1);
         // Cloud Spanner writes `begin` and `end` as strings. The other two are those of its emulator.
@@ -74,7 +91,7 @@ fn snippet(text: &str, skipped: usize, words: &[Word]) -> String {
         "{{\"highlights\":[{}],\"snippet\":{},\"source_begin\":{},\"source_end\":{}}}",
         highlights.join(","),
         Json::String(text.to_owned()),
-        skipped + 1,
-        skipped + text.chars().count() + 1
+        origins[skipped] + 1,
+        origins[skipped + text.chars().count()] + 1
     )
 }
