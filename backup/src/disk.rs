@@ -50,7 +50,12 @@ impl Store for Disk {
     }
 
     fn delete_folder(&self, folder: &Path) -> io::Result<()> {
-        fs::remove_dir(folder)
+        match fs::remove_dir(folder) {
+            // The files of other programs stay, and so does their folder.
+            Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => Ok(()),
+            Err(error) if crate::folder::is_absent(&error) => Ok(()),
+            removed => removed,
+        }
     }
 
     fn claim(&self, folder: &Path) -> Result<Box<dyn Send + Sync>> {

@@ -62,7 +62,9 @@ impl<'a> Folder<'a> {
             let plain = name.strip_suffix(&format!(".{NEW}")).unwrap_or(&name);
             let ours =
                 plain.starts_with(PART) || [MANIFEST, JOURNAL, "lost+found"].contains(&plain);
-            if !ours {
+            // Tools mark folders with such files, for example `.keep` and `.DS_Store`.
+            let is_marker = name.starts_with('.') || name.ends_with("_$folder$");
+            if !ours && !is_marker {
                 return taken(format!("other files: {name}"));
             }
         }
@@ -204,9 +206,12 @@ fn note_name(about: &About, number: usize) -> String {
 pub(crate) fn manifest(store: &dyn Store, folder: &Path) -> Result<(Manifest, Extras)> {
     let file = folder.join(MANIFEST);
     let text = match store.get(&file) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+        Err(error) if is_absent(&error) => {
             let unfinished = store.get(&folder.join(JOURNAL)).is_ok();
             return Err(BackupError::None { folder: folder.to_owned(), unfinished });
+        }
+        Err(error) if fails_alone(store, folder, &error) => {
+            return on(&file, "read", Err(io::Error::new(io::ErrorKind::InvalidData, error)));
         }
         text => on(&file, "read", text)?,
     };
@@ -217,9 +222,31 @@ pub(crate) fn manifest(store: &dyn Store, folder: &Path) -> Result<(Manifest, Ex
     checked.map_err(|what| BackupError::Damaged { file, what })
 }
 
+/// Whether an error means that a path does not exist. A file may be in the place of its folder.
+pub(crate) fn is_absent(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory)
+}
+
+/// Whether the manifest stays unreadable, although a part beside it can be read. Neither the store
+/// nor the key is then at fault.
+fn fails_alone(store: &dyn Store, folder: &Path, error: &io::Error) -> bool {
+    // `Other` is a time-out or a failure of a service. `InvalidData` is known to be damage.
+    if matches!(error.kind(), io::ErrorKind::Other | io::ErrorKind::InvalidData) {
+        return false;
+    }
+    let files = store.list(folder).unwrap_or_default();
+    let part =
+        files.iter().find(|(name, size)| name.to_string_lossy().starts_with(PART) && **size > 0);
+    part.is_some_and(|(name, _)| store.get(&folder.join(name)).is_ok())
+        && store.get(&folder.join(MANIFEST)).is_err()
+}
+
 /// Removes the files of a backup, its manifest first, and then its folder.
 pub(crate) fn remove(store: &dyn Store, folder: &Path) -> Result<()> {
-    let files = on(folder, "read", store.list(folder))?;
+    let files = match store.list(folder) {
+        Err(error) if is_absent(&error) => return Ok(()),
+        files => on(folder, "read", files)?,
+    };
     let names = files.keys().map(|name| name.to_string_lossy());
     // The names are sorted, so the manifest comes first.
     for name in

@@ -11,7 +11,7 @@
 
 use crate::chain::{Chain, outside};
 use crate::error::{BackupError, Result, on};
-use crate::folder::{manifest, remove};
+use crate::folder::{is_absent, manifest, remove};
 use crate::manifest::About;
 use crate::store::Store;
 use crate::time::{from_text, text};
@@ -45,7 +45,7 @@ fn times_after(start: &str, store: &dyn Store, folder: &Path) -> Result<Vec<Time
         from_text(&format!("{hour}:{minute}:{rest}")).filter(|at| name(*at) == found)
     };
     let names = match store.list(folder) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+        Err(error) if is_absent(&error) => return Ok(Vec::new()),
         names => on(folder, "read", names)?,
     };
     Ok(names.keys().filter_map(|found| time(found.to_str()?.strip_prefix(start)?)).collect())
@@ -228,18 +228,20 @@ pub(crate) fn expire(
     universe: &str,
     keep_from: Timestamp,
 ) -> Result<()> {
-    let mut is_covered = false;
+    let (mut is_covered, mut result) = (false, Ok(()));
     for chain in times_in(store, target)?.into_iter().rev().filter(|chain| *chain <= keep_from) {
         let full = folder_of(target, Taken { chain, at: chain });
-        match manifest(store, &full) {
+        let removed = match manifest(store, &full) {
             Ok((found, _)) if found.about.universe != universe => continue,
             Ok(_) if !std::mem::replace(&mut is_covered, true) => continue,
-            Err(error) if !is_broken(&error) => return Err(error),
+            Err(error) if !is_broken(&error) => Err(error),
             Err(_) if !is_covered => continue,
-            _ => remove_chain(store, target, chain)?,
-        }
+            _ => remove_chain(store, target, chain),
+        };
+        // One chain that cannot be removed must not keep the older ones.
+        result = result.and(removed);
     }
-    Ok(())
+    result
 }
 
 /// Removes a chain from its end, so that an interruption leaves a shorter one.

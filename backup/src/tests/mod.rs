@@ -190,6 +190,7 @@ fn impossible_backups_are_refused() {
     fails("x", &wanted(Some(&path("nowhere"))), "holds no backup");
     std::fs::create_dir(path("letters")).expect("the folder exists");
     std::fs::write(path("letters").join("to_mother.txt"), "").expect("cannot write");
+    std::fs::write(path("letters").join(".keep"), "").expect("cannot write");
     fails("letters", &wanted(None), "other files: to_mother.txt");
 }
 

@@ -229,6 +229,37 @@ fn a_missing_or_damaged_file_begins_a_new_chain() {
 }
 
 #[test]
+fn an_unreadable_manifest_or_a_file_in_place_of_a_folder_begins_a_new_chain() {
+    for replaces_chain in [false, true] {
+        let mut universe = Scheduled::new(3, 24 * HOUR, 1_000 * HOUR);
+        let chain = universe.take_whole();
+        let full = folder_of(universe.target.path(), Taken { chain, at: chain });
+        if replaces_chain {
+            fs::remove_dir_all(full.parent().unwrap()).unwrap();
+            fs::write(full.parent().unwrap(), "").unwrap();
+        } else {
+            fs::remove_file(full.join("backup.json")).unwrap();
+            fs::create_dir(full.join("backup.json")).unwrap();
+        }
+        assert!(universe.take(1, u64::MAX, u64::MAX).unwrap(), "the gap is not reported");
+        assert_eq!(universe.restores(universe.row().last.unwrap().at), Ok(()));
+    }
+}
+
+#[test]
+fn a_foreign_file_does_not_stop_the_expiry() {
+    let mut universe = Scheduled::new(3, HOUR, 1_000 * HOUR);
+    let chain = universe.take_whole();
+    let target = universe.target.path().to_owned();
+    let foreign = folder_of(&target, Taken { chain, at: chain }).join(".DS_Store");
+    fs::write(&foreign, "x").unwrap();
+    universe.world.pass(2 * HOUR);
+    let second = universe.take_whole();
+    crate::series::expire(&Disk, &target, "u1", second).unwrap();
+    assert!(foreign.exists() && universe.restores(chain).is_err());
+}
+
+#[test]
 fn the_folder_of_a_single_backup_is_no_target() {
     let mut universe = Scheduled::new(3, HOUR, HOUR);
     universe.take_whole();

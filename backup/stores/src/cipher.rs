@@ -84,7 +84,12 @@ pub(crate) fn open(
         (None, false) => return Ok(bytes),
         (None, true) => return Err(invalid("it is encrypted; give its key with --key-file")),
         (Some(_), false) => {
-            return Err(invalid("a key was given, but it is not encrypted, or is damaged"));
+            // A backup is opened by its manifest or its journal, and both are JSON objects.
+            let is_plain = bytes.starts_with(b"{");
+            let kind =
+                if is_plain { io::ErrorKind::InvalidInput } else { io::ErrorKind::InvalidData };
+            let why = "a key was given, but it is not encrypted, or is damaged";
+            return Err(io::Error::new(kind, why));
         }
         (Some(cipher), true) => cipher,
     };
@@ -133,6 +138,9 @@ mod tests {
             assert!(refusal(same.as_ref(), file, &changed).contains("damaged"), "byte {at}");
             assert!(refusal(same.as_ref(), file, &sealed[..at]).contains("damaged"), "cut at {at}");
         }
+        let kind = |bytes: &[u8]| open(same.as_ref(), file, bytes.to_vec()).unwrap_err().kind();
+        assert_eq!(kind(b""), io::ErrorKind::InvalidData);
+        assert_eq!(kind(b"{\"format\": 3"), io::ErrorKind::InvalidInput);
         assert!(cipher("short").is_err());
     }
 }

@@ -68,6 +68,7 @@ fn convert(error: Error) -> io::Error {
     let kind = match error {
         Error::NotFound { .. } => io::ErrorKind::NotFound,
         Error::AlreadyExists { .. } => io::ErrorKind::AlreadyExists,
+        Error::PermissionDenied { .. } => io::ErrorKind::PermissionDenied,
         _ => io::ErrorKind::Other,
     };
     let outer: &dyn std::error::Error = &error;
@@ -75,6 +76,13 @@ fn convert(error: Error) -> io::Error {
     let (text, cause) = (error.to_string(), cause.to_string());
     let text = if text.ends_with(&cause) { text } else { format!("{text}: {cause}") };
     io::Error::new(kind, Vec::from_iter(text.split_whitespace()).join(" "))
+}
+
+/// The names in a folder, with their sizes. It omits the marker of the folder itself: an object
+/// whose key ends with a slash, which the library removes.
+fn entries(folder: &Name, listed: impl Iterator<Item = (Name, u64)>) -> BTreeMap<OsString, u64> {
+    let inside = listed.filter(|(name, _)| name != folder);
+    inside.filter_map(|(name, size)| Some((name.filename()?.into(), size))).collect()
 }
 
 /// Sends `DeleteObject`. The library sends only `DeleteObjects`, which some services lack.
@@ -158,11 +166,13 @@ impl Store for S3 {
     }
 
     fn list(&self, folder: &Path) -> io::Result<BTreeMap<OsString, u64>> {
-        let found = self
-            .request(folder, |s3, name| async move { s3.list_with_delimiter(Some(&name)).await })?;
-        let files = found.objects.iter().map(|object| (&object.location, object.size));
-        let all = files.chain(found.common_prefixes.iter().map(|folder| (folder, 0)));
-        Ok(all.filter_map(|(name, size)| Some((name.filename()?.into(), size))).collect())
+        self.request(folder, |s3, name| async move {
+            let found = s3.list_with_delimiter(Some(&name)).await?;
+            let folders = found.common_prefixes.into_iter().map(|folder| (folder, 0));
+            let files = found.objects.into_iter().map(|object| (object.location, object.size));
+            // A file comes last, so that it keeps its size beside a folder of the same name.
+            Ok(entries(&name, folders.chain(files)))
+        })
     }
 
     fn delete(&self, file: &Path) -> io::Result<()> {
@@ -179,5 +189,18 @@ impl Store for S3 {
 
     fn has_claims(&self, _: &Path) -> bool {
         false
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_marker_of_a_folder_is_not_in_it() {
+        let name = |key: &str| Name::parse(key).unwrap();
+        let listed = [(name("a/monday/"), 0), (name("a/monday/monday"), 7), (name("a/monday/"), 0)];
+        let expected = BTreeMap::from([(OsString::from("monday"), 7)]);
+        assert_eq!(entries(&name("a/monday"), listed.into_iter()), expected);
     }
 }
