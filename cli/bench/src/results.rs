@@ -4,8 +4,10 @@ use super::processor::ProcessorTime;
 use super::{millis, percentile};
 use clap::Args;
 use meridian_command::exit::Exit;
+use meridian_command::private_files::Replacement;
 use serde::{Deserialize, Serialize};
 use std::fs;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -155,7 +157,8 @@ fn write(path: &Path, lines: &[Measurement]) -> Result<(), Exit> {
         text.push_str(&serde_json::to_string(line).map_err(Exit::failed)?);
         text.push('\n');
     }
-    fs::write(path, text)
+    Replacement::of(path)
+        .and_then(|mut file| file.draft.write_all(text.as_bytes()).and_then(|()| file.complete()))
         .map_err(|error| Exit::failed(format!("--results {}: {error}", path.display())))
 }
 

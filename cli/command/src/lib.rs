@@ -11,6 +11,7 @@
 //! | asks for a password | [`password`] |
 //! | reads text in any encoding | [`input`] |
 //! | prints tables, CSV, JSON and progress | [`output`] |
+//! | takes the name of a table from a flag | [`names`] |
 //! | writes files that other users cannot read | [`private_files`], [`temporary`] |
 //! | ends early | [`interrupt`], [`exit`] |
 //!
@@ -42,6 +43,7 @@ pub mod data;
 pub mod exit;
 pub mod input;
 pub mod interrupt;
+pub mod names;
 pub mod output;
 pub mod password;
 pub mod private_files;

@@ -147,8 +147,10 @@ impl Options {
     }
 
     /// The name of the table.
-    fn table(&self, keeps_script: bool) -> String {
-        self.loading.table.clone().unwrap_or_else(|| {
+    fn table(&self, dialect: sql::catalog::Dialect, keeps_script: bool) -> String {
+        let given = self.loading.table.as_deref();
+        let given = given.map(|name| meridian_command::names::in_catalog(dialect, name).to_owned());
+        given.unwrap_or_else(|| {
             let file = self.file.to_string_lossy();
             let file = Path::new(file.strip_suffix(".gz").unwrap_or(&file));
             let stem = file.file_stem().unwrap_or_default().to_string_lossy();
@@ -257,7 +259,7 @@ pub async fn write_converted(
 /// Opens the file for an existing table.
 async fn open(database: &Arc<Database>, options: &Options) -> Result<Feed, Exit> {
     let catalog = database.catalog().await;
-    let table = catalog.table(&options.table(false)).map_err(|error| {
+    let table = catalog.table(&options.table(catalog.dialect, false)).map_err(|error| {
         let hint = error.hint().map_or(String::new(), |hint| format!("{hint}; "));
         Exit::failed(format!(
             "{}\nHint: {hint}--create makes a table from the file",
@@ -278,7 +280,7 @@ async fn open(database: &Arc<Database>, options: &Options) -> Result<Feed, Exit>
 /// Creates a table for the file, and returns its rows.
 async fn create(database: &Arc<Database>, options: &Options, print: Print) -> Result<Feed, Exit> {
     let keeps_script = options.mirrors_file && !database.is_strict_googlesql();
-    let table = options.table(keeps_script);
+    let table = options.table(database.dialect(), keeps_script);
     let catalog = database.catalog().await;
     if catalog.find(&table).is_some() {
         return Err(Exit::failed(format!(
@@ -288,7 +290,7 @@ async fn create(database: &Arc<Database>, options: &Options, print: Print) -> Re
     }
     let loading = &options.loading;
     let request = create::Request {
-        synonym: Some(options.table(false))
+        synonym: Some(options.table(database.dialect(), false))
             .filter(|plain| *plain != table && catalog.find(plain).is_none()),
         table,
         format: loading.format.clone(),

@@ -8,9 +8,10 @@ use clap::Args;
 use indicatif::HumanCount;
 use meridian_command::exit::Exit;
 use meridian_command::interrupt;
+use meridian_command::names::in_catalog;
 use meridian_command::output::progress::ProgressDisplay;
 use meridian_command::output::{Heading, Printer, RowFormat, Style};
-use meridian_command::private_files;
+use meridian_command::private_files::{self, Replacement};
 use meridian_command::target::{DatabaseChoice, Opened, Target};
 use snapshot::KeptSnapshot;
 use sql::catalog::{Dialect, Table};
@@ -18,7 +19,6 @@ use sql::internal::{Broken, Dump};
 use sql::timestamp_text;
 use sql::{Database, Error};
 use std::collections::BTreeSet;
-use std::fs::File;
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -97,12 +97,16 @@ async fn write(
         (true, false) => (Vec::new(), dump.of_tables(&tables)),
         (false, _) => Default::default(),
     };
+    let mut schema = None;
     let mut out: BufWriter<Box<dyn Write + Send>> = BufWriter::new(match &arguments.csv {
         None => Box::new(io::stdout()),
         Some(folder) => {
             private_files::create_folder(folder).map_err(|error| unwritable(folder, &error))?;
             if has_schema {
-                Box::new(create(&folder.join("schema.sql"))?)
+                let file = create(&folder.join("schema.sql"))?;
+                let draft = file.draft.clone();
+                schema = Some(file);
+                Box::new(draft)
             } else {
                 Box::new(io::sink())
             }
@@ -124,13 +128,15 @@ async fn write(
         let text = format!("{problem}\n{statement};");
         text.split(['\n', '\r']).try_for_each(|line| writeln!(out, "-- {line}"))?;
     }
-    Ok(out.flush()?)
+    out.flush()?;
+    Ok(schema.map_or(Ok(()), Replacement::complete)?)
 }
 
 /// Returns the tables to write, with parents before their interleaved children. If `names` is
 /// empty, returns all tables.
 fn chosen(dump: &Dump, names: &[String]) -> Result<Vec<Arc<Table>>, Exit> {
-    let ids = names.iter().map(|name| dump.catalog.table(name).map(|table| table.id()));
+    let names = names.iter().map(|name| in_catalog(dump.catalog.dialect, name));
+    let ids = names.map(|name| dump.catalog.table(name).map(|table| table.id()));
     let ids = ids.collect::<Result<BTreeSet<u32>, Error>>().map_err(failed)?;
     let all = dump.tables().into_iter();
     Ok(all.filter(|table| ids.is_empty() || ids.contains(&table.id())).collect())
@@ -149,8 +155,8 @@ async fn write_rows(
     let progress = is_watched.then(|| ProgressDisplay::new(None));
     let mut count = 0;
     for table in tables {
-        let file = csv.map(|folder| create(&folder.join(file_name(table.name()))));
-        let mut file = file.transpose()?.map(BufWriter::new);
+        let new = csv.map(|folder| create(&folder.join(file_name(table.name())))).transpose()?;
+        let mut file = new.as_ref().map(|new| BufWriter::new(new.draft.clone()));
         let (format, out): (_, &mut (dyn Write + Send)) = match &mut file {
             Some(file) => (RowFormat::Csv, file),
             None => (RowFormat::Insert, out),
@@ -191,6 +197,7 @@ async fn write_rows(
             snapshot.renew().await?;
         }
         printer.end()?;
+        new.map_or(Ok(()), Replacement::complete)?;
     }
     Ok(count)
 }
@@ -215,8 +222,8 @@ fn headings(table: &Table) -> Vec<Heading> {
         .collect()
 }
 
-fn create(path: &Path) -> Result<File, Exit> {
-    private_files::create_file(path).map_err(|error| unwritable(path, &error))
+fn create(path: &Path) -> Result<Replacement, Exit> {
+    Replacement::of(path).map_err(|error| unwritable(path, &error))
 }
 
 fn unwritable(path: &Path, error: &io::Error) -> Exit {

@@ -22,6 +22,7 @@ use sql::{Prefix, SavedDatabase};
 use std::sync::OnceLock;
 use std::time::Instant;
 use truetime::Timestamp;
+use txn::client::{Client, ReadWrite};
 
 const AFTER_HELP: &str = "\
 Without --database, the universe must be empty. Its numbers of groups, nodes and replicas need not
@@ -129,6 +130,9 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         Ok(())
     };
     let result = result.await;
+    if result.is_ok() {
+        warn_if_ahead(opened.database().client(), backup.about().timestamp);
+    }
     opened.close();
     result?;
     if !backup.extras().is_salvaged || arguments.table.is_some() {
@@ -225,17 +229,37 @@ async fn write(opened: &Opened, backup: &Chain, keeps_policies: bool) -> Result<
     let rows = HumanCount(restored.rows);
     let seconds = began.elapsed().as_secs_f64();
     println!("restored {rows} rows and index entries, as of {at}, in {seconds:.1} s");
-    if let Ok(ahead_s @ 1..) = client.now().map(|now| about.timestamp.since(now.latest()).as_secs())
-    {
-        eprintln!(
-            "warning: the backup is {ahead_s} s ahead of this universe's clock; until then, new commit timestamps lie below restored ones"
-        );
-    }
-    for (prefix, catalog) in backup.catalogs(&catalog).0.into_iter().filter(|_| !keeps_policies) {
+    for (prefix, catalog) in backup.catalogs(&catalog).0 {
         let saved = SavedDatabase { prefix: Prefix::of(&prefix), catalog, at: about.timestamp };
-        if let Some(name) = saved.name().map_err(failed)? {
+        let Some(name) = saved.name().map_err(failed)? else { continue };
+        place_leaders(&client, &saved).await.map_err(failed)?;
+        if !keeps_policies {
             note_policies(&saved, &name);
         }
     }
     Ok(())
+}
+
+/// Applies the `default_leader` of a restored database. Placement reads it from the root group,
+/// which is not in a backup.
+async fn place_leaders(client: &Client, saved: &SavedDatabase) -> Result<(), sql::Error> {
+    // A salvaged catalog can be invalid.
+    let options = saved.tables().map(|catalog| catalog.objects.database_options());
+    let options = options.unwrap_or_default();
+    let found = options.iter().find(|(name, _)| name == sql::internal::DEFAULT_LEADER);
+    let Some((_, zone)) = found else { return Ok(()) };
+    let place = |txn: ReadWrite| async move {
+        txn.set_leader_zone(saved.prefix.as_bytes(), Some(zone.as_str()));
+        Ok::<(), sql::Error>(())
+    };
+    client.run(place).await.map(drop)
+}
+
+/// Warns if the restored rows can have commit timestamps that this universe has not reached.
+fn warn_if_ahead(client: &Client, at: Timestamp) {
+    if let Ok(ahead_s @ 1..) = client.now().map(|now| at.since(now.latest()).as_secs()) {
+        eprintln!(
+            "warning: the backup is {ahead_s} s ahead of this universe's clock; until then, new commit timestamps lie below restored ones"
+        );
+    }
 }

@@ -86,7 +86,7 @@ pub mod internal {
     pub use language::googlesql::strict;
     pub use scalar::declarations::all as declarations;
     pub use tables::change::Change;
-    pub use tables::internal::{Broken, Dump};
+    pub use tables::internal::{Broken, DEFAULT_LEADER, Dump};
     pub use tables::postgres::default_name;
     pub use tables::write::{EncodedRow, NewRows, RowEncoder};
 }

@@ -65,6 +65,16 @@ fn a_loaded_dump_gives_the_same_dump() {
 }
 
 #[test]
+fn a_dump_keeps_the_locale_c() {
+    let create = "CREATE DATABASE shop DIALECT POSTGRESQL;\n\\c shop\n";
+    let script = "ALTER DATABASE SET lc_ctype = 'C';
+        CREATE TABLE t (s text CHECK (s = upper(s))); INSERT INTO t VALUES ('é');";
+    let universe = Universe::with(1, &format!("{create}{script}"));
+    let dumped = dump(&universe, &["--database=shop"]);
+    Universe::new(1).sql(&format!("{create}{dumped}")).ok();
+}
+
+#[test]
 fn dumps_copies_and_backups_keep_the_option_strict() {
     let option = "ALTER DATABASE SET OPTIONS (strict = true);\n";
     let table = "CREATE TABLE a (id INT64, CHECK (id % 2 = 0)) PRIMARY KEY (id);";

@@ -52,3 +52,25 @@ fn only_an_unused_database_of_the_port_gives_way() {
     restore(&origin, &used, &["--database=postgres"]).fails(&["postgres", "exists"]);
     restore(&origin, &used, &[]).fails(&["empty"]);
 }
+
+#[test]
+fn a_table_is_restored_into_a_strict_database_of_postgres() {
+    let universe = backed_up(
+        "CREATE DATABASE shop DIALECT POSTGRESQL;\n\\c shop\n\
+         CREATE TABLE t (id bigint PRIMARY KEY); INSERT INTO t VALUES (7);\n\
+         ALTER DATABASE SET OPTIONS (strict = true);",
+    );
+    restore(&universe, &universe, &["--database=shop", "--table=public.t", "--as=u"]).ok();
+    let flags = ["--database=shop", "--table=public.u", "--data-only"];
+    assert!(run(universe.command("dump").args(flags)).ok().contains("(7)"));
+}
+
+#[tokio::test]
+async fn a_whole_restore_applies_the_default_leader() {
+    let origin = backed_up("ALTER DATABASE SET OPTIONS (default_leader = 'east')");
+    let copy = Universe::new(1);
+    restore(&origin, &copy, &[]).ok();
+    let opened = client::Universe::open(copy.data()).await.expect("it opens");
+    let zones = opened.client().leader_zones().await.expect("readable");
+    assert_eq!(Vec::from_iter(zones.into_iter().map(|(_, zone)| zone)), ["east"]);
+}

@@ -80,3 +80,19 @@ fn an_import_creates_a_table_in_this_dialect() {
     let query = "INSERT INTO prices (\"order\") VALUES (1); SELECT sum(\"order\"), max(day) + 1 AS next FROM prices";
     assert_eq!(sql(&data, query).ok(), "sum,next\n15,2026-03-02\n");
 }
+
+#[test]
+fn pg_dump_is_warned_of_what_it_omits() {
+    use crate::wire::{Wire, greeting};
+    let emulator = Emulator::start();
+    let warning = || {
+        let mut wire = Wire::silent(emulator.port);
+        let start = "user\0postgres\0database\0postgres\0application_name\0pg_dump\0";
+        let lines = wire.ask(&[greeting(3 << 16, start)]);
+        lines.iter().any(|line| line.starts_with("WARNING")).then(|| wire.error.concat())
+    };
+    emulator.wire().rows("CREATE TABLE p (id bigint PRIMARY KEY)");
+    assert_eq!(warning(), None);
+    emulator.wire().rows("CREATE TABLE c (id bigint PRIMARY KEY) INTERLEAVE IN PARENT p");
+    assert!(warning().is_some_and(|text| text.contains("interleaving")));
+}

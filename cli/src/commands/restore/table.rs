@@ -7,6 +7,7 @@ use super::database::{Chosen, failed};
 use backup::text;
 use indicatif::HumanCount;
 use meridian_command::exit::Exit;
+use meridian_command::names::in_catalog;
 use meridian_command::target::Opened;
 use sql::catalog::{Catalog, Dialect, Statements, Table};
 use sql::{Database, Error, Mutation, MutationKind};
@@ -30,7 +31,7 @@ pub async fn write(
         text(chosen.saved.at)
     );
     let (name, new_name) =
-        (in_catalog(&catalog, name), new_name.map(|name| in_catalog(&catalog, name)));
+        (in_catalog(catalog.dialect, name), new_name.map(|name| in_catalog(catalog.dialect, name)));
     let table = catalog.table(name).map_err(|error| failed(error.with_hint(hint)))?;
     let (dialect, new_name) = (catalog.dialect, new_name.unwrap_or(table.name()));
     if live.dialect() != dialect {
@@ -72,13 +73,6 @@ pub async fn write(
     Ok(())
 }
 
-/// The catalog leaves out PostgreSQL's default schema.
-fn in_catalog<'n>(catalog: &Catalog, name: &'n str) -> &'n str {
-    name.strip_prefix("public.")
-        .filter(|_| catalog.dialect == sql::catalog::Dialect::Postgres)
-        .unwrap_or(name)
-}
-
 /// Cuts a name, so that the name of its draft fits in PostgreSQL's 63 bytes.
 fn shortened(name: &str) -> &str {
     &name[..name.floor_char_boundary(name.find('.').map_or(0, |dot| dot + 1) + 27)]
@@ -98,6 +92,9 @@ async fn copy(
     draft: &str,
     name: &str,
 ) -> Result<u64, Error> {
+    // The live database must accept the statement.
+    let is_strict = live.catalog().await.is_strict();
+    let catalog = &catalog.clone().with_strict(is_strict);
     let (creation, stored) = Statements::new(catalog).bare_copy(
         table,
         draft,

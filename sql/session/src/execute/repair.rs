@@ -77,13 +77,33 @@ fn broken_references(table: &Table, columns: &[u32], parent: &Table, referenced:
         let column = table.columns().iter().find(|column| column.id == *id);
         column.map(|column| dialect.name(&column.name)).unwrap_or_default()
     };
-    let given = columns.iter().map(|id| format!("c.{} IS NOT NULL AND ", name(table, id)));
-    let equal = |(own, other)| format!("p.{} = c.{}", name(parent, other), name(table, own));
+    let [c, p] = ["c", "p"].map(|letter| free_alias(letter, [table, parent]));
+    let given = columns.iter().map(|id| format!("{c}.{} IS NOT NULL AND ", name(table, id)));
+    let equal = |(own, other)| format!("{p}.{} = {c}.{}", name(parent, other), name(table, own));
+    let equal = Vec::from_iter(columns.iter().zip(referenced).map(equal)).join(" AND ");
     format!(
-        "FROM {} c WHERE {}NOT EXISTS (SELECT 1 FROM {} p WHERE {})",
+        "FROM {} {c} WHERE {}NOT EXISTS (SELECT 1 FROM {} {p} WHERE {})",
         dialect.quoted(table.name()),
         String::from_iter(given),
         dialect.quoted(parent.name()),
-        Vec::from_iter(columns.iter().zip(referenced).map(equal)).join(" AND "),
+        // A parent can have a key without columns.
+        if equal.is_empty() { "true" } else { &equal[..] },
     )
+}
+
+/// An alias that is not the name of one of the tables, of its schema, or of one of its columns.
+fn free_alias(letter: &str, tables: [&Table; 2]) -> String {
+    let mut taken: Vec<&str> = Vec::new();
+    for table in tables {
+        taken.extend(table.name().split('.'));
+        for column in table.columns() {
+            taken.push(&column.name);
+            taken.extend(column.synonym.as_deref());
+        }
+    }
+    let mut alias = letter.to_owned();
+    while taken.iter().any(|name| name.eq_ignore_ascii_case(&alias)) {
+        alias.push('_');
+    }
+    alias
 }

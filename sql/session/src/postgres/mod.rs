@@ -15,6 +15,7 @@
 mod blocks;
 mod copy;
 mod messages;
+mod omissions;
 mod report;
 mod run;
 mod settings;
@@ -70,6 +71,8 @@ pub struct Connection {
     portals: BTreeMap<String, Box<Portal>>,
     /// Whether the client has been told that the connection waits for it.
     is_ready: bool,
+    /// Whether no request has been answered yet.
+    is_new: bool,
     /// Whether an error has made the connection skip requests until `Sync`.
     skips: bool,
     /// Whether the batch has committed a change of the schema, because of a statement such as `CREATE USER`.
@@ -98,6 +101,7 @@ impl Connection {
             statements: BTreeMap::new(),
             portals: BTreeMap::new(),
             is_ready: false,
+            is_new: true,
             skips: false,
             has_defined: false,
             last_draft: None,
@@ -142,6 +146,15 @@ impl Connection {
             }
             if std::mem::take(&mut self.is_ready) {
                 self.state.interrupt.clear();
+            }
+            let begins_dump = std::mem::take(&mut self.is_new)
+                && self.state.values().get("application_name") == Some("pg_dump");
+            if begins_dump {
+                let database = self.session.database().clone();
+                let catalog = database.catalog().await;
+                if let Some(text) = omissions::warning(&catalog) {
+                    client.send(Reply::Notice(&Report::new("WARNING", &Error::unsupported(text))));
+                }
             }
             let mut done = self.answer(request, client).await;
             if ends_batch && done.is_ok() {

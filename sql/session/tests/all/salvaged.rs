@@ -54,3 +54,15 @@ async fn ids_and_numbers_are_not_used_twice() {
     let counts = "SELECT COUNT(*), COUNT(n), (SELECT COUNT(*) FROM fresh) FROM o";
     assert_eq!(result_text(session, counts).await, "3|0|0");
 }
+
+#[tokio::test]
+async fn references_are_checked_between_tables_with_any_names() {
+    let database = Database::open(groups().1).await.unwrap();
+    let schema = "
+        CREATE TABLE colour (id INT64, c INT64, c_ INT64, p INT64) PRIMARY KEY (id);
+        CREATE TABLE ink (id INT64, colour INT64 REFERENCES colour) PRIMARY KEY (id);
+        CREATE TABLE single (v INT64) PRIMARY KEY ();
+        CREATE TABLE below (id INT64) PRIMARY KEY (id), INTERLEAVE IN PARENT single";
+    run_script(&mut database.session(), schema).await;
+    assert_eq!(database.repair().await.unwrap(), [""; 0]);
+}

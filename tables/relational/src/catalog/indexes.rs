@@ -7,7 +7,8 @@ use super::{Index, Table, TableIndex, quoted_name};
 /// Formats `name = value, …`. Only numbers and truth values have no quotes.
 pub fn options_text(options: &Options) -> String {
     let option = |(name, value): &(String, String)| {
-        let is_bare = value.parse::<i64>().is_ok() || value.parse::<bool>().is_ok();
+        let is_number = value.parse::<i64>().is_ok() && !value.starts_with(['-', '+']);
+        let is_bare = is_number || value.parse::<bool>().is_ok();
         format!(
             "{name} = {}",
             if is_bare { value.clone() } else { Dialect::GoogleSql.string(value) }

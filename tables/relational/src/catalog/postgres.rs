@@ -328,15 +328,10 @@ impl Statements<'_> {
         all
     }
 
-    /// The statement that gives a new database the locale `C`, if stored values may depend on it.
+    /// The statement that gives a new database the locale `C`, if this one has it.
     pub(super) fn locale(&self) -> Option<String> {
         let catalog = self.catalog;
-        let computes = |column: &Column| {
-            column.generated.is_some() && matches!(column.data_type, Type::String(_))
-        };
-        let is_needed = catalog.dialect == Dialect::Postgres
-            && !catalog.has_all_letters()
-            && catalog.tables().flat_map(|table| table.columns()).any(computes);
+        let is_needed = catalog.dialect == Dialect::Postgres && !catalog.has_all_letters();
         is_needed.then(|| format!("ALTER DATABASE SET {} = 'C'", ALL_LETTERS.0))
     }
 

@@ -332,7 +332,10 @@ impl<'c> Statements<'c> {
         let is_copied =
             |at: &usize| new.column(table.columns()[*at].id).is_some_and(|column| !column.hidden);
         let positions = (0..table.columns().len()).filter(is_copied).collect();
-        Ok((self.table(&Table::new(self.catalog.prefix, new, &[])?), positions))
+        // Strict mode refuses a name for the primary key, and Google's spelling has none.
+        let is_google = is_postgres(table) && self.catalog.is_strict();
+        let statements = Statements { is_google, ..Statements::new(self.catalog) };
+        Ok((statements.table(&Table::new(self.catalog.prefix, new, &[])?), positions))
     }
 
     /// Returns the statement that adds a table's row deletion policy, if it has one.
