@@ -161,6 +161,12 @@ impl Schema {
                 if limit.is_some_and(|(first, _)| i128::from(values.end) > i128::from(first)) {
                     return Err(exhausted());
                 }
+                // A schema change cannot compare a new minimum with the counter.
+                if ascends && i128::from(values.start) < i128::from(counting.min) {
+                    let message = "the next number of the sequence is below its MINVALUE";
+                    let error = crate::error::SqlState::InvalidParameterValue.error(message);
+                    return Err(error.with_hint("restart the sequence"));
+                }
                 let values = values.step_by(step as usize);
                 if values
                     .clone()

@@ -30,8 +30,22 @@ fn a_transaction_has_one_time_and_a_session_one_role() {
     wire.ask(&[message("d", b"2\n"), message("c", &[])]);
     assert_eq!(wire.rows("SELECT at = now() FROM t; COMMIT"), ["t", "t"]);
     assert_eq!(wire.run("SET LOCAL ROLE clerk"), "ERROR 0A000; ready I");
+    assert_eq!(wire.run("SET ROLE clerk; SELECT 1 / 0"), "SET; ERROR 22012; ready I");
+    assert_eq!(wire.rows("SELECT current_user, count(*) FROM t"), ["postgres|2"]);
     wire.rows("SET ROLE clerk");
+    assert_eq!(wire.run("RESET ROLE; SELECT 1 / 0"), "RESET; ERROR 22012; ready I");
+    assert_eq!(wire.run("SELECT * FROM t"), "ERROR 42501; ready I");
     assert_eq!(wire.rows("SELECT current_user, session_user"), ["clerk|postgres"]);
+}
+
+#[test]
+fn a_failed_transaction_describes_no_rows() {
+    use crate::wire::{parse, sync};
+    let emulator = Emulator::start();
+    let mut wire = emulator.wire();
+    wire.ask(&[parse("s", "SELECT 1"), sync()]);
+    wire.run("BEGIN; SELECT 1 / 0");
+    assert_eq!(wire.ask(&[message("D", b"Ss\0"), sync()]), ["ERROR 25P02", "ready E"]);
 }
 
 #[test]

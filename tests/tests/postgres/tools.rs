@@ -82,6 +82,35 @@ fn an_import_creates_a_table_in_this_dialect() {
 }
 
 #[test]
+fn a_dump_loads_a_serial_with_nulls_and_an_exhausted_sequence() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let [old, new] = ["old", "new"].map(|name| folder.path().join(name));
+    create(&old);
+    create(&new);
+    let script = "CREATE TABLE t (id serial, v int); ALTER TABLE t ALTER id DROP NOT NULL;
+        INSERT INTO t VALUES (NULL, 71); CREATE SEQUENCE s MAXVALUE 2;
+        SELECT nextval('s') FROM generate_series(1, 2)";
+    sql(&old, script).ok();
+    for _ in 0..2 {
+        let _ = sql(&old, "SELECT nextval('s')");
+    }
+    sql(&new, &run(&mut command("dump", &old)).ok()).ok();
+    assert!(sql(&new, "SELECT v FROM t WHERE id IS NULL").ok().contains("71"));
+}
+
+#[test]
+fn a_default_names_the_schema_of_its_sequence() {
+    let emulator = Emulator::start();
+    let mut wire = emulator.wire();
+    wire.rows("CREATE SCHEMA app; SET search_path = app; CREATE SEQUENCE s");
+    wire.rows("CREATE TABLE t (code text DEFAULT 'x' || nextval('s'))");
+    drop(wire);
+    assert_eq!(emulator.process.interrupt().1, Some(0));
+    let dump = run(&mut command("dump", &emulator.folder.path().join("data"))).ok();
+    assert!(dump.contains("nextval('app.s')"), "{dump}");
+}
+
+#[test]
 fn pg_dump_is_warned_of_what_it_omits() {
     use crate::wire::{Wire, greeting};
     let emulator = Emulator::start();

@@ -9,7 +9,7 @@ use scalar::functions::operators::{
     ADD, ARRAY, DIV, DIVIDE, FIELD, GREATEST, IS_NOT_DISTINCT, LEAST, MOD, MULTIPLY, NEGATE,
     NULLIF, STARTS_WITH, STRUCT, SUBTRACT,
 };
-use scalar::functions::sequences::NEXT_VALUE;
+use scalar::functions::sequences::{NEXT_VALUE, NEXTVAL};
 use scalar::functions::strings::{GENERATE_UUID, LENGTH, LOWER, NEW_UUID, SUBSTR, UPPER};
 use scalar::functions::time::calendar::{TIMESTAMP_ADD, TIMESTAMP_SUB};
 use scalar::functions::time::conversions::{CURRENT_DATE, CURRENT_TIMESTAMP};
@@ -29,7 +29,7 @@ static CHEAP: [&[&Function]; 5] = [
     ],
     &[&IS_NOT_DISTINCT, &NULLIF, &GREATEST, &LEAST, &STARTS_WITH, &LENGTH, &LOWER, &UPPER, &SUBSTR],
     &[&CURRENT_TIMESTAMP, &CURRENT_DATE, &TIMESTAMP_ADD, &TIMESTAMP_SUB],
-    &[&NEW_UUID, &GENERATE_UUID, &NEXT_VALUE],
+    &[&NEW_UUID, &GENERATE_UUID, &NEXT_VALUE, &NEXTVAL],
 ];
 
 pub(super) fn is_cheap(function: &Function) -> bool {

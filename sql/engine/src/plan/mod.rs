@@ -80,6 +80,8 @@ pub struct Plan {
     pub(crate) settings: Settings,
     /// Whether an expression calls a volatile function.
     pub(crate) is_volatile: bool,
+    /// The ids of the nodes that compute a column with an effect.
+    pub(crate) effects: BTreeSet<usize>,
     tables: Vec<Arc<Table>>,
     needs_statistics: bool,
     /// Whether the estimates come from samples.
@@ -129,6 +131,7 @@ impl Plan {
             zone: tree.zone.clone(),
             cells: planner.cells,
             is_volatile: planner.is_volatile,
+            effects: planner.effects,
             settings,
         })
     }
@@ -201,6 +204,8 @@ struct Planner {
     previous_round: Option<Col>,
     is_volatile: bool,
     has_costly_call: bool,
+    /// See [`Plan::effects`].
+    effects: BTreeSet<usize>,
 }
 
 impl Planner {
@@ -224,6 +229,7 @@ impl Planner {
             previous_round: None,
             is_volatile: false,
             has_costly_call: false,
+            effects: BTreeSet::new(),
         }
     }
 
@@ -436,6 +442,7 @@ impl Planner {
         let columns =
             input.columns.iter().chain(added.iter().map(|(column, _)| column)).copied().collect();
         let sorted = input.sorted.clone();
+        let has_effect = added.iter().any(|(_, expr)| expr.has_effect());
         let mut estimate = input.estimate;
         if self.is_informed() {
             for (column, value) in added {
@@ -444,6 +451,7 @@ impl Planner {
             }
         }
         let mapped = self.node(Operator::Map { input, values }, columns, sorted, estimate);
+        self.effects.extend(has_effect.then_some(mapped.id));
         self.filter(mapped, &above)
     }
 

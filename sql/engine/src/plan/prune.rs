@@ -14,18 +14,12 @@ pub fn needed(tree: &Tree) -> BTreeSet<Col> {
 /// Visits every use of a column before the node that produces it.
 fn of_rel(rel: &Rel, needed: &mut BTreeSet<Col>) {
     match rel {
-        Rel::Map { columns, .. } => {
-            for (column, expr) in columns {
-                if needed.contains(column) || expr.any(&has_effect) {
-                    needed.insert(*column);
-                    of_expr(expr, needed);
-                }
-            }
-        }
+        Rel::Map { columns, .. } => of_columns(columns, Expr::has_effect, needed),
         Rel::Aggregate { keys, calls, .. } => {
             needed.extend(keys);
             for (column, call) in calls {
-                if needed.contains(column) {
+                if needed.contains(column) || call.arguments.iter().any(Expr::has_effect) {
+                    needed.insert(*column);
                     needed.extend(call.clause_columns());
                     call.arguments.iter().for_each(|argument| of_expr(argument, needed));
                 }
@@ -56,13 +50,26 @@ fn of_rel(rel: &Rel, needed: &mut BTreeSet<Col>) {
     rel.inputs().into_iter().rev().for_each(|input| of_rel(input, needed));
 }
 
-/// Whether the expression is a call that sets a sequence, or takes or releases an advisory lock.
-fn has_effect(expr: &Expr) -> bool {
-    let ExprKind::Call(function, _) = &expr.kind else { return false };
-    matches!(
-        function.request,
-        Some(Request::SetValue | Request::AdvisoryLock { .. } | Request::AdvisoryUnlock)
-    )
+/// `stays` says whether a column is computed even if nothing uses it.
+fn of_columns(columns: &[(Col, Expr)], stays: fn(&Expr) -> bool, needed: &mut BTreeSet<Col>) {
+    for (column, expr) in columns {
+        if needed.contains(column) || stays(expr) {
+            needed.insert(*column);
+            of_expr(expr, needed);
+        }
+    }
+}
+
+/// An unused item of a subquery draws no number: `EXISTS` ignores its select list, and
+/// `SET (a, b) = (SELECT …)` has a copy of the query for each column.
+fn of_subquery(rel: &Rel, needed: &mut BTreeSet<Col>) {
+    let Rel::Map { input, columns } = rel else { return of_rel(rel, needed) };
+    of_columns(columns, |expr| expr.has_effect() && !expr.any(&draws_number), needed);
+    of_rel(input, needed);
+}
+
+fn draws_number(expr: &Expr) -> bool {
+    matches!(&expr.kind, ExprKind::Call(function, _) if function.request == Some(Request::NextValue))
 }
 
 fn of_expr(expr: &Expr, needed: &mut BTreeSet<Col>) {
@@ -76,7 +83,7 @@ fn of_expr(expr: &Expr, needed: &mut BTreeSet<Col>) {
                 SubqueryKind::Exists => true,
             };
             if is_new {
-                of_rel(&subquery.rel, needed);
+                of_subquery(&subquery.rel, needed);
             }
         }
         _ => expr.operands().iter().for_each(|operand| of_expr(operand, needed)),

@@ -260,7 +260,12 @@ impl Run {
                 self.open(input, outer, start).and_then(filter).boxed()
             }
             Operator::Map { input, values } => {
-                self.map(values, self.open(input, outer, start), outer)
+                let demand = start.demand.filter(|_| self.plan.effects.contains(&node.id));
+                let rows = self.open(input, outer, start);
+                match demand {
+                    Some(demand) => self.map(values, Self::rationed(rows, demand), outer),
+                    None => self.map(values, rows, outer),
+                }
             }
             Operator::LookupJoin { kind, left, right } => {
                 self.lookup_join(*kind, left, right, outer, start)
@@ -389,6 +394,24 @@ impl Run {
         let results = self.evaluate(std::slice::from_ref(condition), &batch, outer).await?;
         batch.retain(|index| results.row(index)[0].is_true());
         Ok(batch)
+    }
+
+    /// Passes on the rows beyond `demand` one by one, so that no effect runs for an unwanted row.
+    fn rationed(mut batches: Batches<'_>, mut demand: usize) -> Batches<'_> {
+        Box::pin(try_stream! {
+            while let Some(batch) = batches.try_next().await? {
+                let mut done = 0;
+                while done < batch.len() {
+                    let count = demand.clamp(1, batch.len() - done);
+                    let mut part = Batch::new(batch.row(0).len());
+                    for index in done..done + count {
+                        part.push(batch.row(index).iter().cloned());
+                    }
+                    (done, demand) = (done + count, demand.saturating_sub(count));
+                    yield part;
+                }
+            }
+        })
     }
 
     /// The added values count until the consumer asks for the next batch.

@@ -2,9 +2,9 @@
 
 use super::{Col, Rel};
 use scalar::functions::casts::{CAST, standard::SHORT_CAST};
-use scalar::functions::{casts, operators};
+use scalar::functions::{casts, operators, sequences};
 use scalar::order::Comparison;
-use scalar::{Datum, Function, Type, Volatility};
+use scalar::{Datum, Function, Request, Type, Volatility};
 use std::sync::Arc;
 
 /// An expression whose names are resolved, and whose conversions are explicit (B4).
@@ -64,6 +64,7 @@ pub struct Subquery {
     /// Whether each row draws its own random values, even without outer columns.
     draws_for_each_row: bool,
     can_fail: bool,
+    has_effect: bool,
     volatility: Volatility,
 }
 
@@ -159,16 +160,18 @@ impl Expr {
     fn query(kind: SubqueryKind, mut rel: Rel, data_type: Type, draws_for_each_row: bool) -> Expr {
         rel.defer_failures();
         let mut can_fail = matches!(kind, SubqueryKind::Scalar(_)) && !rel.has_one_row_at_most();
-        let mut volatility = Volatility::Immutable;
+        let (mut has_effect, mut volatility) = (false, Volatility::Immutable);
         rel.each_expr(&mut |expr| {
             can_fail |= expr.can_fail();
+            has_effect |= expr.has_effect();
             volatility = volatility.max(expr.volatility());
         });
         let outer = rel.outer_columns();
         if let SubqueryKind::Scalar(column) | SubqueryKind::Array(column) = kind {
             debug_assert!(rel.columns().contains(&column), "a subquery returns its own column");
         }
-        let subquery = Subquery { kind, rel, outer, draws_for_each_row, can_fail, volatility };
+        let subquery =
+            Subquery { kind, rel, outer, draws_for_each_row, can_fail, has_effect, volatility };
         Expr { kind: ExprKind::Subquery(Arc::new(subquery)), data_type }
     }
 
@@ -297,6 +300,23 @@ impl Expr {
             _ => Volatility::Immutable,
         };
         self.operands().iter().map(Expr::volatility).fold(volatility, Volatility::max)
+    }
+
+    /// Whether the expression calls one of PostgreSQL's functions that do more than return a value.
+    pub fn has_effect(&self) -> bool {
+        use Request::{AdvisoryLock, AdvisoryUnlock, SetValue};
+        self.any(&|expr| match &expr.kind {
+            ExprKind::Call(function, _) => {
+                **function == sequences::NEXTVAL
+                    || matches!(
+                        function.request,
+                        Some(SetValue | AdvisoryLock { .. } | AdvisoryUnlock)
+                    )
+                    || matches!(function.name, "set_config" | "pg_sleep")
+            }
+            ExprKind::Subquery(subquery) => subquery.has_effect,
+            _ => false,
+        })
     }
 
     /// Whether two evaluations for one row can differ.

@@ -29,6 +29,15 @@ fn take_volatile(mut rel: &mut Rel, mut needed: Vec<Col>) -> Vec<(Col, Expr)> {
     taken
 }
 
+/// Keeps [`take_volatile`] from the effects of an inner query, which precede an outer sort.
+pub(super) fn before_sort(rel: Rel, order: &[ast::OrderByExpr]) -> Rel {
+    let mut has_effect = false;
+    if !order.is_empty() && matches!(rel, Rel::Map { .. }) {
+        rel.each_expr(&mut |expr| has_effect |= expr.has_effect());
+    }
+    if has_effect { Rel::Filter { input: Box::new(rel), conditions: Vec::new() } } else { rel }
+}
+
 impl Binder<'_> {
     pub(super) fn query(&mut self, query: &ast::Query) -> Result<Relation> {
         let (relation, _) = self.query_with(query, &[])?;
@@ -138,6 +147,12 @@ impl Binder<'_> {
         if self.environment.postgres.is_some() && !keys.is_empty() {
             late = take_volatile(&mut rel, keys.iter().map(|key| key.column).collect());
         }
+        if offset.is_some() && late.iter().any(|(_, value)| value.has_effect()) {
+            // The rows that `OFFSET` skips have their effects too.
+            let sorted = Rel::Order { input: Box::new(rel), keys, offset: None, limit: None };
+            let input = Box::new(sorted.map(late));
+            return Ok(Rel::Order { input, keys: Vec::new(), offset, limit });
+        }
         Ok(Rel::Order { input: Box::new(rel), keys, offset, limit }.map(late))
     }
 
@@ -205,7 +220,7 @@ impl Binder<'_> {
         let (keys, _) = self.within(level, |binder| binder.order_by(order, Some(&positions)))?;
         let mut computed = Vec::new();
         let keys = self.sort_keys(keys, &self.locals(&relation.rel), &mut computed);
-        relation.rel = relation.rel.map(computed);
+        relation.rel = before_sort(relation.rel, order).map(computed);
         Ok((relation, keys))
     }
 

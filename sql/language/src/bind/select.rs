@@ -10,7 +10,7 @@
 use super::from::Source;
 use super::grouping_sets::Sets;
 use super::items::without_repeats;
-use super::query::{Key, positions};
+use super::query::{Key, before_sort, positions};
 use super::scope::{Level, Locals, Named};
 use super::window::Windows;
 use super::{Binder, Output, Relation, is_same, refusal, refuse_if};
@@ -176,7 +176,7 @@ impl Binder<'_> {
                 shape.filter.map(|filter| binder.condition(filter, "WHERE")).transpose()?;
             Ok((filter, binder.clauses(shape, order)?))
         })?;
-        let mut rel = source.rel.filter(conditions(filter));
+        let mut rel = before_sort(source.rel, order).filter(conditions(filter));
         let mut windows = level.windows.take().unwrap_or_default();
         let has_groups = !matches!(shape.group_by, GroupBy::Keys([]))
             || !level.groupings.is_empty()
@@ -186,12 +186,23 @@ impl Binder<'_> {
         } else if clauses.having.is_some() {
             return Err(Error::syntax("HAVING needs GROUP BY or an aggregate function"));
         }
-        let Clauses { drawn, having, qualify, outputs, computed, distinct_on, mut order, .. } =
-            clauses;
+        let Clauses {
+            drawn, having, qualify, outputs, mut computed, distinct_on, mut order, ..
+        } = clauses;
         rel = rel.map(drawn).filter(conditions(having)).map(std::mem::take(&mut windows.computed));
         rel = windows.over(rel).filter(conditions(qualify));
         order.iter_mut().for_each(|(key, _)| replace(key, &computed));
-        rel = self.zipped(rel, level.arrays.unwrap_or_default()).map(computed);
+        let mut arrays = level.arrays.unwrap_or_default();
+        let [late_arrays, late] = if self.environment.postgres.is_some()
+            && !distinct_on.is_empty()
+            && !order.is_empty()
+        {
+            let keys = order.iter().map(|(key, _)| key).chain(&distinct_on);
+            take_late(keys, &mut arrays, &mut computed)
+        } else {
+            [Vec::new(), Vec::new()]
+        };
+        rel = self.zipped(rel, arrays).map(computed);
         if shape.is_distinct() {
             rel = self.distinct(rel, &outputs)?;
             let keys = order.iter().map(|(key, _)| key);
@@ -201,6 +212,7 @@ impl Binder<'_> {
         let mut computed = Vec::new();
         let keys = self.sort_keys(order, locals, &mut computed);
         let rel = self.first_of_each(rel.map(computed), distinct_on, &keys, locals);
+        let rel = self.zipped(rel, late_arrays).map(late);
         Ok((self.in_mode(Relation { rel, outputs, is_value: false }, shape.mode)?, keys))
     }
 
@@ -550,6 +562,29 @@ impl Binder<'_> {
 
 fn conditions(condition: Option<Expr>) -> Vec<Expr> {
     condition.map(Expr::conjuncts).unwrap_or_default()
+}
+
+/// Removes the sets and the items that PostgreSQL computes after a sorted `DISTINCT ON`: all sets
+/// if no key needs one, and the other items that are volatile or use these sets.
+fn take_late<'e>(
+    keys: impl Iterator<Item = &'e Expr>,
+    arrays: &mut Vec<(Col, Expr)>,
+    computed: &mut Vec<(Col, Expr)>,
+) -> [Vec<(Col, Expr)>; 2] {
+    let mut needed = BTreeSet::new();
+    keys.for_each(|key| key.each_column(&mut |column| _ = needed.insert(column)));
+    for (column, value) in computed.iter() {
+        if needed.contains(column) {
+            value.each_column(&mut |used| _ = needed.insert(used));
+        }
+    }
+    let has_key = arrays.iter().any(|(element, _)| needed.contains(element));
+    let sets = if has_key { Vec::new() } else { std::mem::take(arrays) };
+    let is_element = |column: Col| sets.iter().any(|(element, _)| *element == column);
+    let items = Vec::from_iter(computed.extract_if(.., |(column, value)| {
+        !needed.contains(&*column) && (value.is_volatile() || value.uses(is_element))
+    }));
+    [sets, items]
 }
 
 /// Replaces each part that is computed already by its column. Parts match by their bound form.

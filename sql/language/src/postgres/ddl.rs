@@ -337,6 +337,9 @@ impl Planner<'_> {
     fn resolve_column(&mut self, column: &mut ColumnDefinition) -> Result<()> {
         column.sequence =
             column.sequence.take().map(|name| self.named_sequence(&name)).transpose()?;
+        if let (Some(default), Some(sequence)) = (&mut column.default, &column.sequence) {
+            objects::qualify_sequence(default, sequence);
+        }
         self.choose_sequence_kind(column);
         if let Some(own) = column.proto.take() {
             column.declared = Some(enum_type(self.catalog, &own, self.path)?);

@@ -22,5 +22,8 @@ pub(crate) static DECLARATIONS: &[Declaration] = {
 /// Takes the next number.
 pub static NEXT_VALUE: Function = Function::asked("GET_NEXT_SEQUENCE_VALUE", Request::NextValue);
 
+/// The same in PostgreSQL's dialect, where a call counts even if nothing uses its result.
+pub static NEXTVAL: Function = Function::asked("nextval", Request::NextValue);
+
 /// Reads the counter.
 pub static COUNTER: Function = Function::asked("GET_INTERNAL_SEQUENCE_STATE", Request::Counter);

@@ -255,6 +255,11 @@ impl Session {
         }
     }
 
+    /// Undoes `SET ROLE`. `database` is what [`database`](Self::database) returned before it.
+    pub(crate) fn restore_role(&mut self, database: Arc<Database>) {
+        self.database = database;
+    }
+
     /// Notices an abort, and refuses a statement that the user or the role may not run.
     pub(crate) async fn check_access(&mut self, parsed: &Parsed) -> Result<()> {
         self.notice_abort();

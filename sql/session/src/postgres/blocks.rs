@@ -181,6 +181,7 @@ impl Connection {
         }
         if committed.is_ok() {
             self.block = Block::default();
+            self.former_role = None;
             self.state.end_transaction(true);
             self.state.advisory.unlock_from(0).await;
             self.portals.values_mut().for_each(|portal| portal.level = None);
@@ -193,6 +194,9 @@ impl Connection {
     pub(super) async fn roll_back(&mut self) {
         self.free_locks().await;
         self.block = Block::default();
+        if let Some(database) = self.former_role.take() {
+            self.session.restore_role(database);
+        }
         self.state.end_transaction(false);
         self.portals.retain(|_, portal| portal.level.is_none());
     }
@@ -319,6 +323,7 @@ impl Connection {
             }
             _ => {
                 self.leave_transaction().await?;
+                self.former_role.get_or_insert_with(|| self.session.database().clone());
                 self.session.session_command(command).await?;
                 if let SessionCommand::SetRole(role) = command {
                     self.state.set_role(role.as_ref().map(|role| &role.text[..]))?;

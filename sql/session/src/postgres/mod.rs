@@ -79,6 +79,8 @@ pub struct Connection {
     has_defined: bool,
     /// The schema of the last commit with DDL in the batch. Its error may name a new table.
     last_draft: Option<Arc<tables::catalog::Catalog>>,
+    /// The database with the rights before a change of the role that is not committed yet.
+    former_role: Option<Arc<Database>>,
     /// The text that positions of errors refer to, and the characters before it.
     source: (Arc<str>, usize),
 }
@@ -105,6 +107,7 @@ impl Connection {
             skips: false,
             has_defined: false,
             last_draft: None,
+            former_role: None,
             source: ("".into(), 0),
         })
     }

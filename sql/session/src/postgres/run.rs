@@ -449,6 +449,7 @@ impl Connection {
             }
             Command::DiscardAll => {
                 self.leave_transaction().await?;
+                self.former_role.get_or_insert_with(|| self.session.database().clone());
                 self.session.session_command(&crate::parser::SessionCommand::ResetAll).await?;
                 self.state.set_role(None)?;
                 self.state.reset_all()?;

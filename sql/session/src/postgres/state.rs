@@ -217,10 +217,10 @@ impl State {
         Ok(())
     }
 
-    /// Notes the role of the session. No rollback changes it.
+    /// Notes the role of the session.
     pub(super) fn set_role(&self, role: Option<&str>) -> Result<()> {
-        let Changing { settings, committed, .. } = &mut *self.changing.lock();
-        for values in [&mut settings.current, &mut settings.lasting, committed] {
+        let Changing { settings, .. } = &mut *self.changing.lock();
+        for values in [&mut settings.current, &mut settings.lasting] {
             *values = values.with("role", role.unwrap_or(NO_ROLE))?;
         }
         Ok(())

@@ -510,6 +510,13 @@ impl Connection {
         target: Target<'_>,
         client: &mut dyn Client,
     ) -> Result<()> {
+        let described = match target {
+            Target::Statement(name) => self.statements.get(name),
+            Target::Portal(name) => self.portals.get(name).map(|portal| &portal.statement),
+        };
+        if let Some(statement) = described.filter(|statement| statement.columns.is_some()) {
+            self.check_usable(&statement.parsed)?;
+        }
         if let Target::Statement(name) = target {
             client.send(Reply::Parameters(&Vec::from_iter(
                 self.statement(name)?.parameters.iter().map(oid_of),

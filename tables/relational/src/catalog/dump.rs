@@ -129,7 +129,9 @@ impl Dump {
         after.extend(tables.iter().flat_map(|table| statements.references(table)));
         after.extend(tables.iter().filter_map(|table| statements.add_deletion(table)));
         after.extend(tables.iter().flat_map(|table| Statements::last_of(table)));
-        [tables.iter().map(|table| statements.table_to_load(table)).collect(), after]
+        let mut before = Vec::from_iter(tables.iter().map(|table| statements.table_to_load(table)));
+        before.extend(tables.iter().flat_map(|table| statements.nullable(table)));
+        [before, after]
     }
 
     /// Like [`of_tables`](Self::of_tables), for the whole database.

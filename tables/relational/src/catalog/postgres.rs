@@ -215,6 +215,12 @@ impl Statements<'_> {
         let name = (sequence.identity_of.is_some() && !object.is_unnamed())
             .then(|| format!(" SEQUENCE NAME {}", own_name(&object.name)));
         let own = Counting::of(object, None);
+        // Failed draws and spare numbers move a counter more than one step beyond the end.
+        let bounded = self.catalog.named_sequence(object).filter(|_| object.ascends);
+        let start = bounded.map_or(start, |of| {
+            let end = (of.counting.greatest() as u64).saturating_add(own.increment);
+            start.min(end).max(of.counting.min.max(1) as u64)
+        });
         let options = [
             (own.base != crate::value::BaseType::Int8)
                 .then(|| format!(" AS {}", own.base.facts().sql_name)),
@@ -231,6 +237,21 @@ impl Statements<'_> {
         } else {
             format!("BIT_REVERSED_POSITIVE START COUNTER WITH {start}{options}")
         }
+    }
+
+    /// The statements that take back the `NOT NULL` that `serial` and identity columns imply.
+    pub(super) fn nullable(&self, table: &Table) -> Vec<String> {
+        let needs_one = |column: &&Column| {
+            self.catalog.dialect == Dialect::Postgres
+                && column.numbering.is_some()
+                && !column.not_null
+                && !column.is_internal()
+        };
+        let statement = |column: &Column| {
+            let (table, name) = (quote_path(table.name()), quote_ident(&column.name));
+            format!("ALTER TABLE {table} ALTER COLUMN {name} DROP NOT NULL")
+        };
+        table.columns().iter().filter(needs_one).map(statement).collect()
     }
 
     /// The statements that give `serial` columns their counters, which their type cannot say.

@@ -107,6 +107,7 @@ impl<'c> Statements<'c> {
             all.extend(indexes.into_iter().map(|index| self.index(&table, index)));
         }
         all.extend(later);
+        all.extend(catalog.tables().flat_map(|table| self.nullable(table)));
         all.extend(catalog.tables().flat_map(|table| Self::last_of(table)));
         all.extend(self.readers().into_iter().filter_map(|object| self.object(object)));
         all.extend(self.last_of_objects(catalog.objects.iter()));

@@ -303,13 +303,12 @@ impl<'t> Writer<'t> {
             let schema = self.schema.ok_or_else(|| Error::internal("no schema is given"))?;
             let numbers = Box::pin(schema.numbers(self.catalog, *sequence, rows.len())).await?;
             if let Some(last) = numbers.last()
-                && self
-                    .catalog
-                    .objects
-                    .by_id(*sequence)
-                    .is_some_and(|of| of.ascends && self.catalog.named_sequence(of).is_some())
+                && let Some(object) = self.catalog.objects.by_id(*sequence)
+                && self.catalog.named_sequence(object).is_some()
             {
-                self.txn.stop_assuming(); // a second attempt would skip a number
+                if object.ascends {
+                    self.txn.stop_assuming(); // a second attempt would skip a number
+                }
                 schema.formulas().note_number(self.moment, *sequence, *last);
             }
             for (row, value) in rows.iter_mut().zip(rules.numbered(*index, numbers)?) {

@@ -9,7 +9,7 @@ use crate::postgres::parse::{expression, sequence_of};
 use crate::postgres::resolve::{Binding, Failure, choose};
 use crate::postgres::{self, CATALOG};
 use engine::tree::{Expr, ExprKind};
-use scalar::functions::sequences::{COUNTER, NEXT_VALUE};
+use scalar::functions::sequences::{COUNTER, NEXTVAL};
 use scalar::postgres::order::EXTREMES;
 use scalar::postgres::signature::names;
 use scalar::postgres::signature::{Implementation, Signature, Slot, signatures};
@@ -454,11 +454,7 @@ impl Binder<'_> {
             }
             ("nextval", [_], _) => {
                 crate::bind::refuse_if(self.view.is_some(), "nextval in a view")?;
-                Ok(Expr::call(
-                    &NEXT_VALUE,
-                    vec![self.sequence_id(operands.remove(0))?],
-                    Type::Int64,
-                ))
+                Ok(Expr::call(&NEXTVAL, vec![self.sequence_id(operands.remove(0))?], Type::Int64))
             }
             ("setval" | "currval" | "pg_sequence_last_value", [first, ..], _) => {
                 crate::bind::refuse_if(

@@ -179,9 +179,10 @@ impl Planner<'_> {
                 let (table, parent) = (table.name().to_owned(), self.existing(&parent)?);
                 self.push(Change::SetInterleave { table, parent, on_delete })
             }
-            Alteration::SetNumberedDefault(column, default, sequence) => {
+            Alteration::SetNumberedDefault(column, mut default, sequence) => {
                 self.free_default(table, &column)?;
                 let sequence = self.named_sequence(&sequence)?;
+                super::objects::qualify_sequence(&mut default, &sequence);
                 self.push(Change::SetNumberedDefault {
                     table: table.name().to_owned(),
                     column,

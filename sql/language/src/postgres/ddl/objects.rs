@@ -23,6 +23,16 @@ fn short(name: &str) -> &str {
     name.rsplit('.').next().unwrap_or(name)
 }
 
+/// Writes the schema of its sequence into a default, because a dump loads without a search path.
+pub(super) fn qualify_sequence(default: &mut Expression, sequence: &str) {
+    let literal = Dialect::Postgres.string(&tables::postgres::quote_path(sequence));
+    if sequence.contains('.')
+        && let Some(text) = with_sequence(&default.text, &literal)
+    {
+        default.text = text;
+    }
+}
+
 /// The full name of an element after `SET SCHEMA`.
 pub(super) fn new_name_in(catalog: &Catalog, schema: &str, name: &str) -> Result<String> {
     new_name(catalog, &format!("{schema}.{}", short(name)), &[])

@@ -52,6 +52,9 @@ impl Parser<'_> {
                 }
             }
         }
+        if super::is_among("execute declare create refresh merge", self.word_at(0)) {
+            return Err(self.refusal(&format!("EXPLAIN {}", self.word_at(0).to_uppercase())));
+        }
         let explained = match self.query_or_change()? {
             Ast::Query(query) => Ast::Explain { analyze, query },
             change => Ast::ExplainChange { analyze, change: change.into() },

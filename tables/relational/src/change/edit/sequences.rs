@@ -17,14 +17,14 @@ fn identity_column(table: &Definition, name: &str) -> Result<usize> {
         .ok_or_else(|| Error::schema(format!("column \"{name}\" is not an identity column")))
 }
 
-fn check(counting: &Counting, next: Option<u64>) -> Result<()> {
+fn check(counting: &Counting, next: Option<u64>, is_new: bool) -> Result<()> {
     let range = counting.min..=counting.greatest();
     let fits = |value: u64| i64::try_from(value).is_ok_and(|value| range.contains(&value));
     let has_type =
         [range.start(), range.end()].iter().all(|end| counting.base.check_int(**end).is_ok());
-    // A dump restarts an exhausted sequence one step beyond its end.
-    let restarts =
-        next.is_none_or(|next| fits(next) || fits(next.saturating_sub(counting.increment)));
+    // A dump creates an exhausted sequence with a counter one step beyond its end.
+    let restarts = next
+        .is_none_or(|next| fits(next) || is_new && fits(next.saturating_sub(counting.increment)));
     if has_type && range.start() < range.end() && fits(counting.start) && restarts {
         return Ok(());
     }
@@ -135,7 +135,7 @@ impl Draft<'_> {
         let (mut counting, mut restart) =
             (Counting::of(&object, owner.map(|(_, column)| column)), None);
         if options.is_empty() {
-            return check(&counting, None);
+            return check(&counting, None, false);
         }
         for option in options {
             match option {
@@ -169,7 +169,7 @@ impl Draft<'_> {
             }
         }
         let restart = restart.map(|at| at.unwrap_or(counting.start));
-        check(&counting, restart)?;
+        check(&counting, restart, self.catalog.objects.by_id(object.id).is_none())?;
         counting.restarts += u64::from(restart.is_some());
         // The sequence of a column follows its type, which the column checks itself.
         object.counting = Some(if owner.is_some() {
