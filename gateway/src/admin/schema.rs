@@ -37,7 +37,11 @@ pub(super) fn statements(
         catalog.dialect == Dialect::Postgres && catalog.objects.iter().any(|of| of.ascends);
     let late = options.extract_if(.., |(name, _)| has_serial && name == DEFAULT_SEQUENCE_KIND);
     let late = Vec::from_iter(late.map(set));
-    own.chain(options).map(set).chain(Statements::as_google_prints(catalog)).chain(late).collect()
+    let is_portable = catalog.dialect == Dialect::Postgres && catalog.is_strict();
+    let schema = Statements::as_google_prints(catalog)
+        .into_iter()
+        .map(|text| if is_portable { sql::internal::portable(&text) } else { text });
+    own.chain(options).map(set).chain(schema).chain(late).collect()
 }
 
 #[cfg(test)]

@@ -84,6 +84,7 @@ pub mod internal {
     pub use language::bind::{Files, Place, QuoteJudge};
     pub use language::googlesql::parse::user::holds_secret;
     pub use language::googlesql::strict;
+    pub use language::postgres::texts::portable;
     pub use scalar::declarations::all as declarations;
     pub use tables::change::Change;
     pub use tables::internal::{Broken, DEFAULT_LEADER, Dump};

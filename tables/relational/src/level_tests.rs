@@ -20,6 +20,7 @@ const LEVEL_5: &str = include_str!("level_tests.txt");
 /// The same for level 6.
 const LEVEL_6: &str = include_str!("../../../tests/levels/6/schemas.txt");
 const LEVEL_7: &str = include_str!("../../../tests/levels/7/schemas.txt");
+const LEVEL_8: &str = include_str!("../../../tests/levels/8/schemas.txt");
 /// Heads with options. `store` and `former` test them.
 const HEADS: [&str; 2] = [
     include_str!("../../../tests/levels/5/rows.txt"),
@@ -100,8 +101,15 @@ fn stored_rows_keep_their_bytes() {
 }
 
 #[test]
-fn rows_of_levels_5_to_7_keep_their_bytes() {
-    for row in LEVEL_5.lines().chain(LEVEL_6.lines()).chain(LEVEL_7.lines()) {
+fn each_table_of_level_8_needs_it() {
+    for record in LEVEL_8.lines().filter_map(|row| Record::decode(row.as_bytes()).ok()) {
+        assert!(record.after.is_none_or(|table| table.level() == 8));
+    }
+}
+
+#[test]
+fn rows_from_level_5_on_keep_their_bytes() {
+    for row in [LEVEL_5, LEVEL_6, LEVEL_7, LEVEL_8].into_iter().flat_map(str::lines) {
         let members: Unknown = serde_json::from_str(row).expect("an object");
         let rewritten = if members.contains_key("statements") {
             let (key, value) = (proto::Key::new(), row.as_bytes().to_vec().into());
@@ -173,8 +181,8 @@ fn without_fixture(sources: &[&str], rows: &str) -> Vec<String> {
 /// A renamed field would pass the test above, because unknown fields are written back.
 #[test]
 fn every_stored_field_and_variant_has_a_fixture() {
-    let rows = [CATALOGS, BATCHES, LEVEL_5, LEVEL_6, LEVEL_7, HEADS[0], HEADS[1], POSTGRES, PAUSED]
-        .concat();
+    let levels = [LEVEL_5, LEVEL_6, LEVEL_7, LEVEL_8].concat();
+    let rows = [CATALOGS, BATCHES, &levels, HEADS[0], HEADS[1], POSTGRES, PAUSED].concat();
     assert_eq!(without_fixture(&TYPES, &rows), [""; 0]);
     let renamed = TYPES[1].replace("pub hidden:", "pub invisible:");
     assert_eq!(without_fixture(&[&renamed], &rows), ["invisible"]);

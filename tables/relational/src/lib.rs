@@ -84,6 +84,7 @@ pub mod internal {
     pub use crate::catalog::graph::{ElementTable, End, Graph, Label, Property};
     pub use crate::catalog::indexes::options_text;
     pub use crate::catalog::meaning::{PLAIN_TYPES, is_unit_of_time, marked, meant};
+    pub use crate::catalog::meaning::{has_mark_8, with_mark_8, without_mark_8, zone_of_mark_8};
     pub use crate::catalog::options::{DEFAULT_LEADER, DEFAULT_SEQUENCE_KIND};
     pub use crate::catalog::role::{ALL_READER, ROLE_SEPARATOR};
     pub use crate::catalog::rules::NEXT_NUMBER;

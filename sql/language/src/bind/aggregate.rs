@@ -145,6 +145,7 @@ impl Binder<'_> {
         };
         let column = calls.iter().find(is_same).map(|(column, _)| *column).unwrap_or_else(|| {
             let column = self.new_column(&written.name.to_lowercase());
+            call.arguments.iter().for_each(|value| self.pass_collation(value, column));
             if ["ANY_VALUE", "ARRAY_AGG", "MAX", "MIN"]
                 .iter()
                 .any(|name| written.name.eq_ignore_ascii_case(name))

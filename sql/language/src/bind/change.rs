@@ -289,6 +289,7 @@ impl Binder<'_> {
         let mut names = Vec::new();
         for (column, declared) in columns.into_iter().zip(given.columns) {
             self.note_proto(column, declared.proto.as_deref());
+            self.note_collation(column, declared.has_collation_c);
             self.pinned.extend(declared.fields.clone());
             let value = Expr::column(column, Type::of_column(declared));
             self.micros.extend(has_micros(declared).then_some(column));

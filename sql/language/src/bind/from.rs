@@ -295,6 +295,7 @@ impl Binder<'_> {
         {
             let column = self.new_column(&declared.name);
             columns.push(ScanColumn { column, position, is_carried: false });
+            self.note_collation(column, declared.has_collation_c);
             if declared.is_tokenlist() {
                 self.encoded.insert(column, Encoded::Tokens(table.clone(), position));
             } else {

@@ -58,8 +58,10 @@ impl Binder<'_> {
             let level = Level { takes_any_table: true, ..Level::of(bare.collect()) };
             let (types, depth) =
                 (self.operand_types.clone(), std::mem::take(&mut self.subquery_depth));
+            let outer = std::mem::replace(&mut self.is_in_fixed_text, true);
             let bound =
                 self.apart(0, 0, |binder| binder.within(level, |binder| binder.expr(&text)));
+            self.is_in_fixed_text = outer;
             (self.operand_types, self.subquery_depth) = (types, depth);
             let stored = &named.value.expr;
             let is_usable = |value: &Expr| {

@@ -157,6 +157,7 @@ impl Binder<'_> {
             value.expr.as_column().filter(|column| locals.contains(*column)).unwrap_or_else(|| {
                 let column = self.new_column(&name);
                 self.note_proto(column, proto.as_deref());
+                self.pass_collation(&value.expr, column);
                 computed.push((column, value.expr));
                 column
             });

@@ -16,6 +16,7 @@
 //! | `functions`, `encoded` | declared functions; protocol buffer fields and lists of tokens |
 //! | `change` | the rows of a change, and expressions over given rows (B10) |
 //! | `indexes` | expressions that an index has |
+//! | `collations` | texts that come from a column with the collation C |
 //! | `precision` | parameters that meet a column with microseconds |
 //! | `nested` | statements that change an array |
 //! | `uses` | what a view or a function of the schema depends on |
@@ -26,6 +27,7 @@
 
 pub(crate) mod aggregate;
 mod change;
+mod collations;
 pub(crate) mod dialect;
 mod digits;
 mod encoded;
@@ -205,8 +207,14 @@ pub(crate) struct Binder<'b> {
     is_copy: bool,
     /// Whether the current text is the value of a graph's property.
     is_in_property: bool,
+    /// Whether the current text is that of an index or of a built-in function, which no mode changes.
+    pub(crate) is_in_fixed_text: bool,
+    /// Set while a text that a schema is about to store is examined.
+    pub(crate) findings: Option<crate::postgres::bind::Findings>,
     /// The given columns and new values that stand for a column with microseconds.
     micros: BTreeSet<Col>,
+    /// The columns with the collation C.
+    collated: BTreeSet<Col>,
     subquery_depth: usize,
     /// The number of expressions around the current one, also across views.
     depth: usize,
@@ -358,7 +366,10 @@ impl<'b> Binder<'b> {
             layers: 0,
             is_copy: false,
             is_in_property: false,
+            is_in_fixed_text: false,
+            findings: None,
             micros: BTreeSet::new(),
+            collated: BTreeSet::new(),
             subquery_depth: 0,
             depth: 0,
             operand_types: Vec::new(),

@@ -422,6 +422,7 @@ impl Binder<'_> {
         let known = known.map(|(column, _)| *column);
         expr.as_column().filter(|column| locals.contains(*column)).or(known).unwrap_or_else(|| {
             let column = self.new_column(name);
+            self.pass_collation(&expr, column);
             computed.push((column, expr));
             column
         })

@@ -158,8 +158,10 @@ impl Binder<'_> {
             let all = || inputs.iter().map(|input| &input[index]);
             let operands: Vec<Operand> = all().map(Output::operand).collect();
             let is_null = operands.iter().all(|operand| matches!(operand.form, Form::Null));
+            let column = self.new_column(&leading.name);
+            self.note_collation(column, all().any(|of| self.collated.contains(&of.column)));
             outputs.push(Output {
-                column: self.new_column(&leading.name),
+                column,
                 data_type: self.dialect.column_type(&operands, index, "a set operation")?,
                 proto: leading
                     .proto

@@ -13,6 +13,14 @@ impl Binder<'_> {
         self.environment.catalog.is_strict() && self.view.is_none() && !self.is_in_property
     }
 
+    /// Whether `concat`, `array_cat` and `||` of arrays give NULL for a NULL argument, as in Cloud
+    /// Spanner. A stored text names that rule itself.
+    pub(crate) fn has_null_rule(&self) -> bool {
+        self.is_strict()
+            && !self.is_in_fixed_text
+            && self.environment.catalog.dialect == tables::catalog::Dialect::Postgres
+    }
+
     /// Binds an expression, and checks the types of its operands.
     pub(crate) fn strict_expr(&mut self, expr: &ast::Expr) -> Result<Operand> {
         let outer = std::mem::take(&mut self.operand_types);

@@ -149,6 +149,7 @@ impl Binder<'_> {
         let known = calls.iter().find(|(_, existing)| *existing == call).map(|(column, _)| *column);
         Ok(known.unwrap_or_else(|| {
             let column = self.new_column(&call.function.name().to_lowercase());
+            self.note_collation(column, call.arguments.iter().any(|of| self.collated.contains(of)));
             calls.push((column, call));
             column
         }))

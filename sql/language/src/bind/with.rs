@@ -217,8 +217,11 @@ impl Binder<'_> {
 
     /// Gives each field of `row` a new column, with the name and the type of its output.
     fn fields(&mut self, rel: Rel, row: &Expr, outputs: &[Output], is_value: bool) -> Relation {
-        let renumbered =
-            |output: &Output| Output { column: self.new_column(&output.name), ..output.clone() };
+        let renumbered = |output: &Output| {
+            let column = self.new_column(&output.name);
+            self.pass_collation(&output.expr(), column);
+            Output { column, ..output.clone() }
+        };
         let outputs: Vec<Output> = outputs.iter().map(renumbered).map(Output::fixed).collect();
         let field = |(index, output): (usize, &Output)| {
             (output.column, super::field(row, index, &output.data_type))

@@ -6,6 +6,7 @@
 mod alter;
 mod cascades;
 mod indexes;
+mod meanings;
 mod objects;
 mod spanner;
 
@@ -18,6 +19,7 @@ use super::{enum_type, sequence};
 use crate::postgres::parse::{Ddl, ObjectClass};
 use crate::syntax::dml::Name;
 use crate::syntax::with_nanos;
+use scalar::Zone;
 use tables::catalog::clauses::in_schema_of;
 use tables::catalog::{Catalog, Dialect, ElementKind, Object, Table};
 use tables::change::edit::{ObjectEdit, TableEdit};
@@ -37,13 +39,16 @@ pub struct Plan {
     pub changes: Vec<Change>,
     /// What the statement skips because of `IF EXISTS` or `IF NOT EXISTS`.
     pub notices: Vec<String>,
-    /// Why PostgreSQL would refuse a foreign key that Cloud Spanner and earlier dumps may have.
+    /// Why PostgreSQL would refuse a foreign key or an expression that Cloud Spanner and earlier
+    /// dumps may have.
     pub objection: Option<Error>,
 }
 
 struct Planner<'p> {
     catalog: &'p Catalog,
     path: &'p [String],
+    /// The time zone of the statement's literals, or `None` for UTC.
+    zone: Option<Zone>,
     plan: Plan,
     formulas: &'p dyn Formulas,
 }
@@ -58,7 +63,22 @@ pub fn plan(
     path: &[String],
     formulas: &dyn Formulas,
 ) -> Result<Plan> {
-    let mut planner = Planner { catalog, path, formulas, plan: Plan::default() };
+    plan_in(None, ddl, catalog, path, formulas)
+}
+
+/// Like [`plan`], for a connection with a time zone. `None` is the zone of the database.
+///
+/// # Errors
+/// As for [`plan`].
+pub fn plan_in(
+    zone: Option<&Zone>,
+    ddl: &Ddl,
+    catalog: &Catalog,
+    path: &[String],
+    formulas: &dyn Formulas,
+) -> Result<Plan> {
+    let zone = zone.map_or_else(|| Zone::of(catalog), |zone| Ok(Some(zone.clone())))?;
+    let mut planner = Planner { catalog, path, zone, formulas, plan: Plan::default() };
     planner.statement(ddl.clone()).map(|()| planner.plan)
 }
 
@@ -331,7 +351,8 @@ impl Planner<'_> {
             Some(enum_type(self.catalog, written, self.path).ok()?.as_enum()?.name.clone())
                 .filter(|name| name.contains('.'))
         });
-        qualified(self.catalog, self.path, view, &text)
+        let (text, tables) = qualified(self.catalog, self.path, view, &text)?;
+        Ok((self.settled_view(view, &text)?, tables))
     }
 
     fn resolve_column(&mut self, column: &mut ColumnDefinition) -> Result<()> {
@@ -363,6 +384,11 @@ impl Planner<'_> {
             });
         }
         table.columns.iter_mut().try_for_each(|column| self.resolve_column(column))?;
+        let columns = Vec::from_iter(table.columns.iter().map(meanings::outline));
+        table.columns.iter_mut().try_for_each(|column| self.settle_column(&columns, column))?;
+        for check in &mut table.checks {
+            self.settle_rule(&columns, None, &mut check.condition.text)?;
+        }
         if let Some((parent, _)) = &mut table.interleave {
             *parent = self.existing(parent)?;
         }

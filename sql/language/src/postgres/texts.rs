@@ -1,6 +1,6 @@
 //! Reads and edits the stored texts of expressions and views (G32, G34).
 
-use super::bind::over_columns;
+use super::bind::{over_columns, over_columns_in};
 use super::parse::{self, lexer};
 use super::{PUBLIC, enum_type, path_of_view, restate};
 use crate::syntax::walk;
@@ -70,6 +70,57 @@ pub fn with_types(text: &str, name: impl Fn(&str) -> Option<String>) -> String {
     )
 }
 
+/// Whether a token is this word, operator or sign.
+fn is(tokens: &[lexer::Token], at: Option<usize>, text: &str) -> bool {
+    let token = at.and_then(|at| tokens.get(at));
+    token.is_some_and(|token| token.kind != lexer::Kind::String && token.text == text)
+}
+
+/// Whether a token is the name in a call of a function that skips NULL only in PostgreSQL.
+fn skips_null(tokens: &[lexer::Token], at: usize) -> bool {
+    ["concat", "array_cat"].iter().any(|name| is(tokens, Some(at), name))
+        && is(tokens, Some(at + 1), "(")
+}
+
+/// Gives `concat` and `array_cat` the schema `spanner`, in which they have Cloud Spanner's rule for
+/// NULL. With `joins_arrays`, `||` gets it too.
+pub(super) fn with_null_rule(text: &str, joins_arrays: bool) -> Result<String> {
+    let tokens = lexer::tokens(text)?;
+    let edit = |at: usize| {
+        let (token, is_call) = (&tokens[at], skips_null(&tokens, at));
+        (is_call || joins_arrays && is(&tokens, Some(at), "||")).then_some(())?;
+        let follows = |sign| is(&tokens, at.checked_sub(1), sign);
+        if follows(".") {
+            return Some((tokens[at.checked_sub(2)?].bytes.clone(), "spanner".to_owned()));
+        }
+        let new = if is_call || follows("(") {
+            format!("spanner.{}", token.text)
+        } else {
+            let gap = if text[..token.bytes.start].ends_with(' ') { "" } else { " " };
+            format!("{gap}OPERATOR(spanner.||)")
+        };
+        Some((token.bytes.clone(), new))
+    };
+    Ok(edited(text, (0..tokens.len()).filter_map(edit)))
+}
+
+/// Removes the names of that rule from a text for Cloud Spanner, which has no other rule.
+pub fn portable(text: &str) -> String {
+    let tokens = lexer::tokens(text).unwrap_or_default();
+    let begins = |at: usize, words: &[&str]| {
+        words.iter().zip(at..).all(|(word, at)| is(&tokens, Some(at), word))
+    };
+    let edit = |at: usize| {
+        let start = tokens[at].bytes.start;
+        if begins(at, &["operator", "(", "spanner", ".", "||", ")"]) {
+            return Some((start..tokens[at + 5].bytes.end, "||".to_owned()));
+        }
+        (begins(at, &["spanner", "."]) && skips_null(&tokens, at + 2))
+            .then(|| (start..tokens[at + 2].bytes.start, String::new()))
+    };
+    edited(text, (0..tokens.len()).filter_map(edit))
+}
+
 /// Whether an expression is the call of a function, which needs no parentheses in an index.
 pub fn is_call(text: &str) -> bool {
     matches!(parse::expression(text), Ok(Expr::Function(_))) && text.ends_with(')')
@@ -99,6 +150,7 @@ pub fn infers(
     index: &Index,
     expressions: &[String],
     predicate: Option<&String>,
+    zone: Option<&scalar::Zone>,
 ) -> Result<bool> {
     let (shape, bind) =
         (table.definition().shape(index), |text: &String| over_columns(table.columns(), text));
@@ -108,9 +160,10 @@ pub fn infers(
         .filter_map(|part| part.expression.as_ref())
         .map(bind)
         .collect::<Result<Vec<_>>>()?;
-    let given = expressions.iter().map(bind).collect::<Result<Vec<_>>>()?;
-    let conjuncts = |text: Option<&String>| {
-        text.map_or(Ok(Vec::new()), |text| bind(text).map(Bound::conjuncts))
+    let bind_in = |zone, text: &String| over_columns_in(zone, table.columns(), text);
+    let given = expressions.iter().map(|text| bind_in(zone, text)).collect::<Result<Vec<_>>>()?;
+    let conjuncts = |zone, text: Option<&String>| {
+        text.map_or(Ok(Vec::new()), |text| bind_in(zone, text).map(Bound::conjuncts))
     };
     let has_all = |all: &[Bound], some: &[Bound]| {
         some.iter().all(|one| all.iter().any(|other| other.is_like(one)))
@@ -119,5 +172,6 @@ pub fn infers(
     let is_partial = index.filter.iter().any(|id| index.key.iter().all(|part| part.column != *id));
     Ok(has_all(&own, &given)
         && has_all(&given, &own)
-        && (!is_partial || has_all(&conjuncts(predicate)?, &conjuncts(shape.predicate.as_ref())?)))
+        && (!is_partial
+            || has_all(&conjuncts(zone, predicate)?, &conjuncts(None, shape.predicate.as_ref())?)))
 }

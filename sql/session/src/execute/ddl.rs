@@ -162,7 +162,9 @@ pub(super) fn changes(
     let needs_plan = statements.iter().any(is_expanded);
     for Ddl(parsed) in statements {
         match parsed.postgres_ddl() {
-            Some(ddl) => changes.extend(add_to(&mut plan, ddl, parsed.search_path(), formulas)?),
+            Some(ddl) => changes.extend(crate::query::stack::parsing(|| {
+                add_to(&mut plan, ddl, parsed.search_path(), formulas)
+            })?),
             None if needs_plan => {
                 parsed.statement().schema_change().ok_or_else(other)?;
                 changes.extend(parsed.add_to(&mut plan, formulas)?)

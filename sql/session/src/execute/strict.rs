@@ -77,7 +77,8 @@ impl Databases {
         for parsed in statements.iter().map(Ddl::parsed) {
             if let Some(ddl) = parsed.postgres_ddl() {
                 check_postgres(parsed, &plan.catalog()?)?;
-                match add_to(&mut plan, ddl, parsed.search_path(), &*self.engine) {
+                let path = parsed.search_path();
+                match stack::parsing(|| add_to(&mut plan, ddl, path, &*self.engine)) {
                     Ok(_) => continue,
                     Err(_) => break,
                 }

@@ -201,6 +201,11 @@ impl State {
         self.changing.lock().settings.current.clone()
     }
 
+    /// The connection's time zone.
+    pub(crate) fn zone(&self) -> Option<scalar::Zone> {
+        self.values().scope.zone.clone()
+    }
+
     pub(super) fn settings(&self) -> Settings {
         self.changing.lock().settings.clone()
     }

@@ -162,6 +162,11 @@ impl Parsed {
         self.postgres.as_ref()?.connection.as_ref()
     }
 
+    /// The time zone of the statement's connection.
+    pub(crate) fn zone(&self) -> Option<&Zone> {
+        self.postgres.as_ref()?.scope.zone.as_ref()
+    }
+
     /// The schemas in which the statement looks for names.
     pub(crate) fn search_path(&self) -> &[String] {
         self.postgres.as_ref().map_or(&[], |postgres| &postgres.scope.options.search_path)

@@ -12,8 +12,10 @@ use crate::query::{NO_PARAMS, Params, stack};
 use engine::{Inputs, Settings};
 use language::bind::{self, Bound, Environment, Given, Parameters};
 use language::syntax::walk;
+use parking_lot::Mutex;
 use scalar::{Datum, Zone};
 use sqlparser::ast::{Expr, SelectItem, SetExpr};
+use std::collections::btree_map::{BTreeMap, Entry};
 use std::ops::ControlFlow;
 use std::sync::{Arc, OnceLock};
 use tables::Result;
@@ -21,7 +23,7 @@ use tables::catalog::Object;
 use tables::catalog::{Catalog, Column, Dialect};
 use tables::formula::{Compiled, Formulas, Moment, Text};
 use tables::internal::Uses;
-use tables::internal::{NEXT_NUMBER, meant};
+use tables::internal::{NEXT_NUMBER, has_mark_8, meant, zone_of_mark_8};
 use tables::{Code, Error, ErrorKind, Row, Type, Value};
 use txn::client::Client;
 
@@ -117,9 +119,61 @@ struct Stored {
     zone: Option<Zone>,
     /// The type of the column that receives each value, or `None` for a `CHECK` condition.
     targets: Vec<Option<Type>>,
+    /// Set if an expression uses the time zone of the connection.
+    other_zones: Option<OtherZones>,
+}
+
+/// The most time zones for which a table keeps compiled expressions.
+const ZONES_MAX: usize = 32;
+
+/// Compiles the same expressions for the time zones of connections.
+struct OtherZones {
+    columns: Vec<Column>,
+    /// The parts of each [`Text`].
+    texts: Vec<(String, Option<Type>, Option<Column>)>,
+    compiled: Mutex<BTreeMap<String, Arc<Stored>>>,
+}
+
+impl OtherZones {
+    fn get(&self, ambient: &Arc<Ambient>, mut zone: Zone) -> Result<Arc<Stored>> {
+        let name = zone.name().to_owned();
+        if let Some(known) = self.compiled.lock().get(&name) {
+            return Ok(known.clone());
+        }
+        zone.has_iso_intervals = false;
+        let texts = Vec::from_iter(self.texts.iter().map(|(text, column, target)| Text {
+            text,
+            column: *column,
+            target: target.as_ref(),
+        }));
+        let new =
+            stack::parsing(|| Stored::new(ambient.clone(), Some(zone), &self.columns, &texts));
+        let (new, mut compiled) = (Arc::new(new?), self.compiled.lock());
+        if compiled.len() >= ZONES_MAX {
+            compiled.clear();
+        }
+        compiled.insert(name, new.clone());
+        Ok(new)
+    }
 }
 
 impl Stored {
+    fn values(&self, rows: &[Row], writing: Option<&Writing>) -> Result<Vec<Row>> {
+        let mut inputs =
+            Inputs { given: given(&self.program, rows)?, ..self.ambient.inputs(&NO_PARAMS) };
+        if let Some(Writing { now, connection }) = writing {
+            (inputs.now, inputs.connection) = (*now, connection.clone().map(|state| state as _));
+        }
+        let mut found = self.program.plan.evaluate(inputs)?;
+        let Some(zone) = &self.zone else { return Ok(found) };
+        for (value, target) in found.iter_mut().flat_map(|row| row.iter_mut().zip(&self.targets)) {
+            if let Some(target) = target {
+                *value = zone.fit(std::mem::replace(value, Value::Null), target)?;
+            }
+        }
+        Ok(found)
+    }
+
     fn new(
         ambient: Arc<Ambient>,
         zone: Option<Zone>,
@@ -162,7 +216,13 @@ impl Stored {
         bound.tree.rel.each_expr(&mut |expr| is_volatile |= expr.is_volatile());
         let types = bound.columns.iter().map(|column| Some(column.field.data_type)).collect();
         let program = Program::new(bound, used, Settings::default())?;
-        Ok(Stored { program, ambient, types, is_volatile, zone, targets })
+        let owned = |text: &Text<'_>| (text.text.to_owned(), text.column, text.target.cloned());
+        let other_zones = texts.iter().any(|text| has_mark_8(text.text)).then(|| OtherZones {
+            columns: columns.to_vec(),
+            texts: texts.iter().map(owned).collect(),
+            compiled: Mutex::default(),
+        });
+        Ok(Stored { program, ambient, types, is_volatile, zone, targets, other_zones })
     }
 }
 
@@ -188,17 +248,25 @@ impl Compiled for Stored {
     }
 
     fn evaluate_in(&self, rows: &[Row], moment: Moment<'_>) -> Result<Vec<Row>> {
-        let mut inputs =
-            Inputs { given: given(&self.program, rows)?, ..self.ambient.inputs(&NO_PARAMS) };
-        if let Some(Writing { now, connection }) = moment.and_then(|moment| moment.downcast_ref()) {
-            (inputs.now, inputs.connection) = (*now, connection.clone().map(|state| state as _));
-        }
-        let mut found = self.program.plan.evaluate(inputs)?;
-        let Some(zone) = &self.zone else { return Ok(found) };
-        for (value, target) in found.iter_mut().flat_map(|row| row.iter_mut().zip(&self.targets)) {
-            if let Some(target) = target {
-                *value = zone.fit(std::mem::replace(value, Value::Null), target)?;
-            }
+        let writing: Option<&Writing> = moment.and_then(|moment| moment.downcast_ref());
+        let mut found = self.values(rows, writing)?;
+        let Some(others) = &self.other_zones else { return Ok(found) };
+        let own = self.zone.as_ref().map_or("UTC", Zone::name);
+        let mut by_zone = BTreeMap::new();
+        for (at, (text, ..)) in others.texts.iter().enumerate() {
+            let zone = match writing {
+                _ if !has_mark_8(text) => None,
+                Some(writing) => writing.connection.as_ref().and_then(|state| state.zone()),
+                None => zone_of_mark_8(text).and_then(Zone::of_setting),
+            };
+            let Some(zone) = zone.filter(|zone| zone.name() != own) else { continue };
+            let local = match by_zone.entry(zone.name().to_owned()) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(new) => {
+                    new.insert(others.get(&self.ambient, zone)?.values(rows, writing)?)
+                }
+            };
+            found.iter_mut().zip(local).for_each(|(row, local)| row[at] = local[at].clone());
         }
         Ok(found)
     }

@@ -117,7 +117,10 @@ fn views(catalog: &Catalog) -> Vec<Row> {
         let mut row = named(&object.name);
         let query = match catalog.dialect {
             Dialect::GoogleSql => object.written(&view.query),
-            Dialect::Postgres => object.spellings.get(&view.query).unwrap_or(&view.query).clone(),
+            Dialect::Postgres => {
+                let written = object.spellings.get(&view.query).unwrap_or(&view.query);
+                tables::internal::without_mark_8(written).to_owned()
+            }
         };
         row.extend([Value::from(query), security.into()]);
         Some(row)

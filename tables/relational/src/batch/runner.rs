@@ -155,7 +155,9 @@ impl Runner {
     /// A statement is invalid, or the catalog cannot be read or written.
     pub async fn step(&mut self) -> Result<Made> {
         // Older programs cannot read the record of such a batch.
-        if self.record.statements.iter().any(Change::needs_level_7) {
+        if self.record.statements.iter().any(Change::needs_level_8) {
+            self.schema.raise(crate::catalog::record::LEVEL_8).await?;
+        } else if self.record.statements.iter().any(Change::needs_level_7) {
             self.schema.raise(crate::catalog::record::LEVEL_7).await?;
         } else if self.record.statements.iter().any(Change::needs_level_6) {
             self.schema.raise(LEVEL_6).await?;

@@ -5,9 +5,9 @@
 
 use super::clauses::{Commented, Conduct, Materialized, Shape};
 use super::codec::{is_default, sorted};
-use super::meaning::is_marked;
+use super::meaning::{has_mark_8, is_marked};
 use super::options::Options;
-use super::record::{LEVEL_3, LEVEL_4, LEVEL_5, LEVEL_6, LEVEL_7};
+use super::record::{LEVEL_3, LEVEL_4, LEVEL_5, LEVEL_6, LEVEL_7, LEVEL_8};
 use super::spelling::Spellings;
 use super::stream::Watch;
 use crate::catalog::SameName;
@@ -102,6 +102,9 @@ pub struct Column {
     /// Whether the column has the values of an index's expression or predicate (G34, level 7).
     #[serde(rename = "of_index", default, skip_serializing_if = "is_default")]
     pub serves_index: bool,
+    /// Whether the declaration has `COLLATE "C"`, so that only ASCII letters have a case (level 8).
+    #[serde(rename = "collate_c", default, skip_serializing_if = "is_default")]
+    pub has_collation_c: bool,
     /// `OPTIONS` that have no effect.
     #[serde(default, skip_serializing_if = "is_default")]
     pub options: Options,
@@ -199,6 +202,7 @@ impl Column {
             numbering: None,
             has_all_letters: false,
             serves_index: false,
+            has_collation_c: false,
             options: Options::new(),
             unknown: Unknown::new(),
         }
@@ -686,7 +690,9 @@ impl Definition {
     /// any JSON record.
     pub fn level(&self) -> u32 {
         let is_in_own_table = |index: &Index| index.interleaved_in == Some(self.id);
-        if !self.key_ids.is_empty()
+        if self.needs_level_8() {
+            LEVEL_8
+        } else if !self.key_ids.is_empty()
             || !self.old_keys.is_empty()
             || self.has_clauses_of_level_7()
             || self.all_formulas().any(|formula| is_marked(&formula.text))
@@ -705,6 +711,12 @@ impl Definition {
         } else {
             LEVEL_3
         }
+    }
+
+    /// Whether a program below level 8 would compute other values for the table.
+    fn needs_level_8(&self) -> bool {
+        self.all_formulas().any(|formula| has_mark_8(&formula.text))
+            || self.columns.iter().any(|column| column.has_collation_c && column.has_all_letters)
     }
 
     /// Whether a program below level 6 would write, change or dump the table wrongly.

@@ -10,12 +10,43 @@
 //!
 //! A new text with one of them begins with a mark. The binder and the printer get each stored text
 //! through [`meant`], so neither knows of levels.
+//!
+//! PostgreSQL's dialect has its own mark, [`with_mark_8`].
 
 use crate::Type;
 use std::borrow::Cow;
 use std::ops::Range;
 
 const MARK: &str = "/* level 7 */ ";
+const MARK_8: &str = "/* level 8 ";
+
+/// Marks a text in PostgreSQL's dialect that needs level 8. A default or a check with this mark uses
+/// the time zone of the connection that writes a row. Without it, they use that of the database.
+///
+/// Rows that exist already get `zone`, which is that of the declaration, or else the database's.
+pub fn with_mark_8(text: &str, zone: Option<&str>) -> String {
+    let zone = zone.filter(|name| !name.contains('*')).map(|name| format!("in {name} "));
+    format!("{MARK_8}{}*/ {}", zone.unwrap_or_default(), without_mark_8(text))
+}
+
+/// Whether a stored text comes from [`with_mark_8`].
+pub fn has_mark_8(stored: &str) -> bool {
+    split_mark_8(stored).is_some()
+}
+
+/// The zone that [`with_mark_8`] was given.
+pub fn zone_of_mark_8(stored: &str) -> Option<&str> {
+    Some(split_mark_8(stored)?.0.strip_prefix("in ")?.trim_end())
+}
+
+/// A stored text in PostgreSQL's dialect, as dumps and system tables show it.
+pub fn without_mark_8(stored: &str) -> &str {
+    split_mark_8(stored).map_or(stored, |(_, text)| text)
+}
+
+fn split_mark_8(stored: &str) -> Option<(&str, &str)> {
+    stored.strip_prefix(MARK_8)?.split_once("*/ ")
+}
 
 /// The names of types for which `::` reads only GoogleSQL's notation.
 pub const PLAIN_TYPES: [(&str, Type); 2] = [("PLAIN_DATE", Type::Date), ("PLAIN_BOOL", Type::Bool)];

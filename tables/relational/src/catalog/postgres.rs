@@ -2,6 +2,7 @@
 
 use super::clauses::{ALL_LETTERS, Commented, Counting, default_name};
 use super::indexes::clause;
+use super::meaning::without_mark_8;
 use super::stream::Stream;
 use super::{
     Column, Dialect, ForeignKey, Grant, Index, Numbering, Object, ObjectKind, OnDelete, Options,
@@ -128,7 +129,8 @@ impl Statements<'_> {
         items.extend(
             definition.checks.iter().filter(|check| !definition.unproven.contains(&check.id)).map(
                 |check| {
-                    format!("CONSTRAINT {} CHECK ({})", own_name(&check.name), check.formula.text)
+                    let text = without_mark_8(&check.formula.text);
+                    format!("CONSTRAINT {} CHECK ({text})", own_name(&check.name))
                 },
             ),
         );
@@ -181,19 +183,22 @@ impl Statements<'_> {
                 " DEFAULT nextval({})",
                 Dialect::Postgres.string(&quote_path(&object.name))
             )),
-            _ => column.default.as_ref().map(|default| format!(" DEFAULT ({})", default.text)),
+            _ => {
+                column.default.as_ref().map(|of| format!(" DEFAULT ({})", without_mark_8(&of.text)))
+            }
         };
         let generated = column.generated.as_ref().map(|value| {
             let kind = if column.is_stored { "STORED" } else { "VIRTUAL" };
             let hidden = if column.hidden { " HIDDEN" } else { "" };
-            format!(" GENERATED ALWAYS AS ({}) {kind}{hidden}", value.text)
+            format!(" GENERATED ALWAYS AS ({}) {kind}{hidden}", without_mark_8(&value.text))
         });
         let on_update = column.on_update.iter().map(|value| format!(" ON UPDATE ({})", value.text));
         let length = column.vector_length.map(|length| format!(" VECTOR LENGTH {length}"));
         let more = String::from_iter(on_update.chain(length));
         let not_null = if column.not_null { " NOT NULL" } else { "" };
+        let collation = if column.has_collation_c { " COLLATE \"C\"" } else { "" };
         format!(
-            "{} {data_type}{}{more}{not_null}{}",
+            "{} {data_type}{collation}{}{more}{not_null}{}",
             quote_ident(&column.name),
             clause.or(generated).unwrap_or_default(),
             tuning(&column.options)
@@ -289,7 +294,7 @@ impl Statements<'_> {
             format!(
                 "ALTER TABLE {name} ADD CONSTRAINT {} CHECK ({}) NOT VALID",
                 own_name(&check.name),
-                check.formula.text
+                without_mark_8(&check.formula.text)
             )
         });
         let part = |id: u32| {
@@ -487,7 +492,7 @@ impl Statements<'_> {
                 Some(format!(
                     "ALTER TABLE {} SET MATERIALIZED AS {}{data}",
                     quote_path(table.name()),
-                    view.query
+                    without_mark_8(&view.query)
                 ))
             }
             ObjectKind::Enum(labels) => {
@@ -501,7 +506,7 @@ impl Statements<'_> {
                     (true, true) => " SQL SECURITY DEFINER",
                     (true, false) => "",
                 };
-                Some(format!("CREATE VIEW {name}{security} AS {}", view.query))
+                Some(format!("CREATE VIEW {name}{security} AS {}", without_mark_8(&view.query)))
             }
             ObjectKind::ChangeStream(stream) => Some(self.postgres_stream(&name, stream)),
             ObjectKind::Sequence(sequence) if sequence.identity_of.is_none() => {

@@ -36,6 +36,8 @@ pub(crate) const LEVEL_5: u32 = 5;
 pub(crate) const LEVEL_6: u32 = 6;
 /// The encoding level at which stored texts can have a [mark](super::meaning), and tables key ids.
 pub(crate) const LEVEL_7: u32 = 7;
+/// The encoding level at which texts in PostgreSQL's dialect can have a mark, and columns a collation.
+pub(crate) const LEVEL_8: u32 = 8;
 
 /// The levels that a program must support.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

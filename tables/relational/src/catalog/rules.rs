@@ -4,7 +4,8 @@
 //!   DEFAULT or ON UPDATE ─▶ generated columns, each after those it depends on ─▶ CHECK
 //! ```
 
-use super::definition::{Column, Definition, Formula};
+use super::definition::{Column, Definition, Formula, Phase};
+use super::meaning::has_mark_8;
 use super::table::place_of;
 use crate::catalog::formula::{Compiled, Formulas, Moment, Text};
 use crate::error::{Error, ErrorKind, Result};
@@ -191,10 +192,15 @@ impl Rules {
     }
 
     /// Turns numbers of a column's sequence into values of the column.
-    pub(crate) fn numbered(&self, column: usize, numbers: Vec<i64>) -> Result<Vec<Value>> {
+    pub(crate) fn numbered(
+        &self,
+        column: usize,
+        numbers: Vec<i64>,
+        moment: Moment<'_>,
+    ) -> Result<Vec<Value>> {
         let mut rows: Vec<Row> = numbers.into_iter().map(|number| vec![number.into()]).collect();
         if let Some(group) = self.over_numbers.iter().find(|group| group.places == [column]) {
-            rows = group.evaluate(&rows, None)?;
+            rows = group.evaluate(&rows, moment)?;
         }
         Ok(rows.into_iter().flatten().collect())
     }
@@ -262,19 +268,32 @@ impl Rules {
     /// # Errors
     /// `CheckFailed` if a condition is false. NULL counts as true.
     pub fn check(&self, table: &super::Table, rows: &[Row]) -> Result<()> {
-        self.check_except(table, rows, &[])
+        self.check_except(table, rows, &[], None)
     }
 
-    /// Like [`check`](Self::check), for stored rows. They may break a constraint that is `NOT VALID`.
+    /// Like [`check`](Self::check), for stored rows. They may break a constraint that is `NOT VALID`,
+    /// or one that has judged them in the time zone of their writer.
     pub(crate) fn check_stored(&self, table: &super::Table, rows: &[Row]) -> Result<()> {
-        self.check_except(table, rows, &table.definition().unproven)
+        let Definition { checks, unproven, .. } = table.definition();
+        let judged = checks
+            .iter()
+            .filter(|check| check.phase == Phase::Public && has_mark_8(&check.formula.text));
+        let ids = Vec::from_iter(judged.map(|check| check.id).chain(unproven.iter().copied()));
+        self.check_except(table, rows, &ids, None)
     }
 
-    fn check_except(&self, table: &super::Table, rows: &[Row], ids: &[u32]) -> Result<()> {
+    /// Like [`check`](Self::check), for a statement, and without the constraints with these ids.
+    pub(crate) fn check_except(
+        &self,
+        table: &super::Table,
+        rows: &[Row],
+        ids: &[u32],
+        moment: Moment<'_>,
+    ) -> Result<()> {
         if self.checks.places.is_empty() {
             return Ok(());
         }
-        for (row, values) in rows.iter().zip(self.checks.evaluate(rows, None)?) {
+        for (row, values) in rows.iter().zip(self.checks.evaluate(rows, moment)?) {
             let failed =
                 values.iter().zip(&table.definition().checks).position(|(value, check)| {
                     *value == Value::Bool(false) && !ids.contains(&check.id)

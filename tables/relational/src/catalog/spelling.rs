@@ -68,7 +68,7 @@ impl Definition {
         let written = self.spellings.get(&formula.text).unwrap_or(&formula.text);
         match self.dialect() {
             Dialect::GoogleSql => meant_by(written, &formula.text),
-            Dialect::Postgres => written.into(),
+            Dialect::Postgres => super::meaning::without_mark_8(written).into(),
         }
     }
 

@@ -63,6 +63,7 @@ impl Draft<'_> {
             commit_timestamp: declared.commit_timestamp,
             hidden: declared.hidden,
             serves_index: declared.serves_index,
+            has_collation_c: declared.has_collation_c,
             vector_length: declared.vector_length,
             precision: declared.precision,
             synonym: declared.synonym.clone(),

@@ -454,6 +454,9 @@ pub struct ColumnDefinition {
     /// See [`Column::serves_index`](crate::catalog::Column::serves_index).
     #[serde(default, skip_serializing_if = "is_default")]
     pub serves_index: bool,
+    /// `COLLATE "C"`.
+    #[serde(rename = "collate_c", default, skip_serializing_if = "is_default")]
+    pub has_collation_c: bool,
 }
 
 impl ColumnDefinition {
@@ -480,6 +483,7 @@ impl ColumnDefinition {
             numbering: None,
             counting: Vec::new(),
             serves_index: false,
+            has_collation_c: false,
         }
     }
 

@@ -311,7 +311,7 @@ impl<'t> Writer<'t> {
                 }
                 schema.formulas().note_number(self.moment, *sequence, *last);
             }
-            for (row, value) in rows.iter_mut().zip(rules.numbered(*index, numbers)?) {
+            for (row, value) in rows.iter_mut().zip(rules.numbered(*index, numbers, self.moment)?) {
                 row[*index] = value;
             }
         }

@@ -110,6 +110,8 @@ pub(super) fn function_name(name: &ast::ObjectName) -> Result<&str> {
         {
             Ok(full)
         }
+        ["spanner", "concat"] => Ok("spanner.concat"),
+        ["spanner", "array_cat"] => Ok("spanner.array_cat"),
         ["pg", "ilike"] => Ok("pg.ilike"),
         ["pg", "not_ilike"] => Ok("pg.not_ilike"),
         ["spanner", "debug_tokenlist" | "ml_predict_row"] | ["hll_count", _] => {
@@ -146,8 +148,32 @@ impl Binder<'_> {
                 operands.into_iter().map(|operand| Ok(self.convert(operand, &Type::Int64)?.into()));
             operands = wide.collect::<Result<_>>()?;
         }
+        let is_of_spanner = symbol == "spanner.||";
+        let symbol = if is_of_spanner { "||" } else { symbol };
         let resolved = self.resolved(symbol, operands, None)?;
+        let is_array = |argument: &Expr| argument.data_type.element().is_some();
+        if symbol == "||" && resolved.arguments.iter().all(is_array) {
+            if let (Some(findings), None) = (&mut self.findings, &self.view) {
+                findings.joins_arrays = true;
+            }
+            if is_of_spanner || self.has_null_rule() {
+                return self.unless_null(resolved);
+            }
+        }
         self.applied(resolved)
+    }
+
+    /// Cloud Spanner gives NULL where PostgreSQL skips a NULL argument.
+    fn unless_null(&mut self, mut call: Resolved) -> Result<Expr> {
+        let mut variables = Vec::new();
+        for argument in &mut call.arguments {
+            *argument = self.variable(argument.clone(), &mut variables);
+        }
+        let has_null = Expr::or(call.arguments.iter().cloned().map(Expr::is_null));
+        let value = self.applied(call)?;
+        let data_type = value.data_type.clone();
+        let arms = vec![has_null, Expr::literal(Datum::Null, data_type.clone()), value];
+        Ok(with_variables(variables, Expr { kind: ExprKind::Case(arms), data_type }))
     }
 
     /// Outside the port all integers arrive as `bigint`, but many functions take only `integer`.
@@ -186,7 +212,8 @@ impl Binder<'_> {
             return Err(crate::bind::refusal("an array with several dimensions"));
         }
         let has_cases = matches!(name, "lower" | "upper" | "initcap" | "~~*")
-            && self.environment.catalog.has_all_letters();
+            && self.environment.catalog.has_all_letters()
+            && !operands.iter().any(|operand| self.is_collated(&operand.expr));
         let name = name.trim_end_matches(ASCII);
         let all = if has_cases { signatures(&format!("{name}.utf8")) } else { signatures(name) };
         let candidates =
@@ -252,9 +279,10 @@ impl Binder<'_> {
         };
         let level = Level::of(arguments.into_iter().enumerate().map(named).collect());
         let expr = expression(text)?;
-        let (value, _) = self
-            .apart(0, 0, |binder| binder.within(level, |binder| binder.expr(&expr)))
-            .map_err(Error::without_position)?;
+        let outer = std::mem::replace(&mut self.is_in_fixed_text, true);
+        let bound = self.apart(0, 0, |binder| binder.within(level, |binder| binder.expr(&expr)));
+        self.is_in_fixed_text = outer;
+        let (value, _) = bound.map_err(Error::without_position)?;
         Ok(with_variables(variables, value.expr).into())
     }
 
@@ -265,6 +293,7 @@ impl Binder<'_> {
             return value;
         }
         let (column, data_type) = (self.new_column("value"), value.data_type.clone());
+        self.pass_collation(&value, column);
         variables.push((column, value));
         Expr::column(column, data_type)
     }
@@ -472,20 +501,11 @@ impl Binder<'_> {
                 Ok(with_variables(variables, self.expanded_text(text, arguments)?.expr))
             }
             (_, [_], _) if COUNTERS.contains(&name) => self.counter(name, operands.remove(0)),
-            // Cloud Spanner gives NULL where PostgreSQL skips a NULL argument.
-            ("concat" | "array_cat", [_, ..], _)
-                if self.is_strict()
-                    && self.environment.catalog.dialect == tables::catalog::Dialect::Postgres =>
+            ("concat" | "array_cat" | "spanner.concat" | "spanner.array_cat", [_, ..], _)
+                if name.starts_with("spanner.") || self.has_null_rule() =>
             {
-                let (mut call, mut variables) = (self.resolved(name, operands, None)?, Vec::new());
-                for argument in &mut call.arguments {
-                    *argument = self.variable(argument.clone(), &mut variables);
-                }
-                let has_null = Expr::or(call.arguments.iter().cloned().map(Expr::is_null));
-                let value = self.applied(call)?;
-                let data_type = value.data_type.clone();
-                let arms = vec![has_null, Expr::literal(Datum::Null, data_type.clone()), value];
-                Ok(with_variables(variables, Expr { kind: ExprKind::Case(arms), data_type }))
+                let call = self.resolved(name.trim_start_matches("spanner."), operands, None)?;
+                self.unless_null(call)
             }
             ("nullif", [_, _], _) => {
                 let other = operands.remove(1);

@@ -132,6 +132,9 @@ impl Binder<'_> {
 
     fn literal_as(&mut self, content: &str, to: &Type) -> Result<Expr> {
         let is_number = content.parse::<u32>().is_ok();
+        if let (Some(findings), Some(BaseType::Timestamptz)) = (&mut self.findings, to.base()) {
+            findings.times.push(content.to_owned());
+        }
         match to.base() {
             Some(BaseType::RegType) if !is_number => {
                 Ok(Expr::literal(self.type_oid(content)?, to.clone()))
@@ -193,6 +196,10 @@ impl Binder<'_> {
             _ if keeps_values(&value.data_type, to) => {
                 Expr::call(&RELABEL, vec![value], to.clone())
             }
+            // A converted literal would hide that it depends on the time zone.
+            _ if self.findings.is_some() && has_times(&value.data_type) => {
+                Expr::call(&CAST, vec![value], to.clone())
+            }
             ExprKind::Literal(literal)
                 if !(is_text(&value.data_type) && has_times(to))
                     && let Ok(converted) =
@@ -205,6 +212,6 @@ impl Binder<'_> {
     }
 }
 
-fn has_times(data_type: &Type) -> bool {
+pub(super) fn has_times(data_type: &Type) -> bool {
     data_type.element().unwrap_or(data_type).base().is_some_and(|base| base.facts().category == 'D')
 }

@@ -56,7 +56,7 @@ pub fn deparsed(
     })
 }
 
-fn level_of(binder: &mut Binder<'_>, columns: &[Column]) -> Level {
+pub(super) fn level_of(binder: &mut Binder<'_>, columns: &[Column]) -> Level {
     let named = |column: &Column| {
         Named::new(
             "",
@@ -69,6 +69,15 @@ fn level_of(binder: &mut Binder<'_>, columns: &[Column]) -> Level {
 
 /// Binds a stored expression of a table. Equal results mean equal expressions.
 pub(crate) fn over_columns(columns: &[Column], written: &str) -> tables::Result<Expr> {
+    over_columns_in(None, columns, written)
+}
+
+/// Like [`over_columns`], with the time zone of the literals.
+pub(crate) fn over_columns_in(
+    zone: Option<&scalar::Zone>,
+    columns: &[Column],
+    written: &str,
+) -> tables::Result<Expr> {
     let catalog =
         &tables::catalog::Catalog::around(tables::catalog::Dialect::Postgres, columns.iter());
     let (options, parameters) = (
@@ -79,7 +88,7 @@ pub(crate) fn over_columns(columns: &[Column], written: &str) -> tables::Result<
     let mut binder = Binder::new(Environment {
         catalog,
         postgres: Some(options),
-        zone: None,
+        zone,
         parameters,
         hints,
         system: crate::bind::no_system_tables,

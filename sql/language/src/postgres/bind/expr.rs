@@ -34,8 +34,10 @@ impl Binder<'_> {
                 Ok(crate::bind::scope::row_of(columns).into())
             }
             E::Tuple(fields) => self.row_constructor(fields),
-            E::Collate { expr, collation } => {
-                check_collation(collation).and_then(|()| self.expr(expr))
+            E::Collate { expr: inner, collation } => {
+                let value = check_collation(collation).and_then(|()| self.expr(inner))?;
+                let resets = !has_collation_c(expr) && self.is_collated(&value.expr);
+                Ok(if resets { self.without_collation(value.expr).into() } else { value })
             }
             E::CompoundFieldAccess { root, access_chain } => self.expr(root).and_then(|root| {
                 access_chain

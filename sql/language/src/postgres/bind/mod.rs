@@ -7,11 +7,13 @@ mod casts;
 mod comparisons;
 mod deparse;
 mod expr;
+mod findings;
 mod groups;
 mod tables;
 
 pub use deparse::deparsed;
-pub(crate) use deparse::over_columns;
+pub(crate) use deparse::{over_columns, over_columns_in};
+pub(crate) use findings::Findings;
 
 use super::parse::TypeName;
 use crate::bind::aggregate::Written;

@@ -70,6 +70,7 @@ fn is_recoding(old: &Column, new: &ColumnDefinition) -> bool {
     is_plain(old.declared)
         && is_plain(new.declared)
         && old.declared != new.declared
+        && old.has_collation_c == new.has_collation_c
         && is_array(old.data_type) == is_array(new.data_type)
 }
 
@@ -146,7 +147,10 @@ impl Planner<'_> {
             Alteration::AddConstraint(TableChange::AddForeignKey(key), clauses) => {
                 self.add_foreign_key(table, key, clauses)?
             }
-            Alteration::AddConstraint(change, clauses) => {
+            Alteration::AddConstraint(mut change, clauses) => {
+                if let TableChange::AddCheck(check) = &mut change {
+                    self.settle_rule(table.columns(), None, &mut check.condition.text)?;
+                }
                 self.push(Change::AlterTable { name: table.name().to_owned(), change, clauses })
             }
             Alteration::AddPrimaryKey(key) => {
@@ -183,6 +187,8 @@ impl Planner<'_> {
                 self.free_default(table, &column)?;
                 let sequence = self.named_sequence(&sequence)?;
                 super::objects::qualify_sequence(&mut default, &sequence);
+                let target = exact(table, &column)?;
+                self.settle_rule(table.columns(), Some(target), &mut default.text)?;
                 self.push(Change::SetNumberedDefault {
                     table: table.name().to_owned(),
                     column,
@@ -212,7 +218,10 @@ impl Planner<'_> {
             {
                 return Err(differs_in_case());
             }
-            TableChange::AddColumn { column, .. } => self.resolve_column(column)?,
+            TableChange::AddColumn { column, .. } => {
+                self.resolve_column(column)?;
+                self.settle_column(table.columns(), column)?;
+            }
             TableChange::RenameColumn { name, to } => {
                 exact(table, name)?;
                 let texts = restated(table, |text| texts::with_column(text, name, to))?;
@@ -222,7 +231,13 @@ impl Planner<'_> {
                     texts,
                 });
             }
-            TableChange::SetDefault { name, .. } => self.free_default(table, name)?,
+            TableChange::SetDefault { name, default } => {
+                self.free_default(table, name)?;
+                if let Some(default) = default {
+                    let target = exact(table, name)?;
+                    self.settle_rule(table.columns(), Some(target), &mut default.text)?;
+                }
+            }
             TableChange::SetSequence { name, sequence } => {
                 self.free_default(table, name)?;
                 *sequence = self.named_sequence(sequence)?;
@@ -319,6 +334,7 @@ impl Planner<'_> {
         }
         super::indexes::check_types_kept(table, old.id, &column)?;
         if using.is_none()
+            && old.has_collation_c == column.has_collation_c
             && old.data_type.same_kind(&column.data_type)
             && column
                 .declared
@@ -342,6 +358,7 @@ impl Planner<'_> {
             altered(table.name(), TableChange::SetDefault { name: old.name.clone(), default })
         };
         self.plan.changes.extend(default.is_some().then(|| set(None)));
+        let default = default.or(self.default_for_type(table, old, &column)?);
         self.edit(
             table,
             TableEdit::Retype {
@@ -353,7 +370,7 @@ impl Planner<'_> {
         Ok(())
     }
 
-    fn is_strict(&self) -> bool {
+    pub(super) fn is_strict(&self) -> bool {
         self.catalog.is_strict() || self.formulas.is_always_strict()
     }
 

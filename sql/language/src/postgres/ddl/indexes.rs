@@ -77,6 +77,7 @@ impl Planner<'_> {
             }
             _ => {}
         }
+        self.settle_index(table, &mut index)?;
         let shape = index.clauses.shape.clone().unwrap_or_default();
         let guarded = |value: &str| {
             shape.predicate.as_ref().map_or(value.to_owned(), |predicate| {
@@ -106,6 +107,7 @@ impl Planner<'_> {
             table.definition().next_column as usize + self.plan.changes.len()
         );
         let plain = type_of(table.columns(), &text)?.column(&name)?;
+        let text = super::meanings::with_level(text);
         let column = ColumnDefinition {
             generated: Some(Expression { text, columns: Vec::new() }),
             is_stored: true,

@@ -221,8 +221,8 @@ impl Parser<'_> {
         let name = self.word()?;
         let change = match () {
             _ if self.eat("type") || self.eat("set data type") => {
-                let column = self.type_name()?.column(&name)?;
-                self.collation()?;
+                let mut column = self.type_name()?.column(&name)?;
+                column.has_collation_c = self.collation()?;
                 if self.widened.is_some() && !self.is("using") {
                     return Ok(Alteration::Recode(column));
                 }

@@ -329,12 +329,13 @@ impl Parser<'_> {
         })
     }
 
-    pub(super) fn collation(&mut self) -> Result<()> {
+    /// Returns whether a clause names the collation C.
+    pub(super) fn collation(&mut self) -> Result<bool> {
         match self.clause("collate", Self::path)?.and_then(|mut path| path.pop()) {
             Some(name) if !matches!(&name.value[..], "C" | "POSIX" | "default") => {
                 Err(self.refusal("a collation other than C"))
             }
-            _ => Ok(()),
+            name => Ok(name.is_some_and(|name| name.value != "default")),
         }
     }
 

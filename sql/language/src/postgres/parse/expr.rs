@@ -152,7 +152,8 @@ impl Parser<'_> {
             }
             _ if self.eat("operator (") => {
                 self.eat("pg_catalog .");
-                let symbol = self.take().text;
+                let schema = if self.eat("spanner .") { "spanner." } else { "" };
+                let symbol = format!("{schema}{}", self.take().text);
                 self.expect(")").and_then(|()| self.right_side(left, &symbol, power))
             }
             _ => {

@@ -219,7 +219,7 @@ impl Parser<'_> {
         let mut column = self.column_type(&name)?;
         let mut is_nullable = false;
         loop {
-            self.collation()?;
+            column.has_collation_c |= self.collation()?;
             if let Some(constraint) = self.constraint(Some(&name))? {
                 constraints.push(constraint);
             } else if self.eat("not null") {

@@ -58,7 +58,9 @@ impl Resolution {
         let keys = match &clause.index {
             Some(name) if table.definition().key_name.as_ref() == Some(&name.text) => vec![None],
             Some(name) => vec![Some(unique_index(table, name)?)],
-            None => unique_keys(table, clause)?,
+            // A literal time in an index has the offset of its declaration, or none.
+            None => unique_keys(table, clause, None)
+                .or_else(|_| unique_keys(table, clause, change.parsed.zone()))?,
         };
         if clause.set.is_empty() {
             return Ok(Resolution::Skip(keys));
@@ -212,7 +214,11 @@ impl Resolution {
 
 /// Returns the unique keys that consist of the clause's columns and expressions, in any order. If it
 /// has none, returns all unique keys.
-fn unique_keys(table: &Table, clause: &OnConflict) -> Result<Vec<Option<usize>>> {
+fn unique_keys(
+    table: &Table,
+    clause: &OnConflict,
+    zone: Option<&scalar::Zone>,
+) -> Result<Vec<Option<usize>>> {
     let OnConflict { target, expressions, predicate, .. } = clause;
     let takes_all = target.is_empty() && expressions.is_empty();
     let named = target.iter().map(|name| position_of(table, name));
@@ -235,7 +241,7 @@ fn unique_keys(table: &Table, clause: &OnConflict) -> Result<Vec<Option<usize>>>
             && (takes_all
                 || match table.definition().dialect() {
                     Dialect::GoogleSql => index.indexed().iter().all(|at| named.contains(at)),
-                    _ => infers(table, index.definition(), expressions, predicate.as_ref())?,
+                    _ => infers(table, index.definition(), expressions, predicate.as_ref(), zone)?,
                 })
         {
             keys.push(Some(place));

@@ -48,12 +48,10 @@ impl Session {
             if self.database.is_strict() {
                 strict::check_postgres(parsed, &batch.plan.catalog()?)?;
             }
-            let changes = ddl::add_to(
-                &mut batch.plan,
-                ddl,
-                parsed.search_path(),
-                self.database.schema.formulas(),
-            )?;
+            let formulas = self.database.schema.formulas();
+            let changes = crate::query::stack::parsing(|| {
+                ddl::add_to(&mut batch.plan, ddl, parsed.search_path(), formulas)
+            })?;
             batch.statements.extend(changes);
             batch.texts.push(parsed.text.clone());
             return Ok(ResultSet::done(Command::Batched));

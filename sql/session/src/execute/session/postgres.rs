@@ -107,8 +107,9 @@ impl Session {
             let statement = CreateTableAs { table, query: query.clone() };
             return self.create_table_as(&statement, columns, *has_data, parsed, params).await;
         }
-        let ddl::Plan { changes, notices, objection } =
-            ddl::plan(ddl, &catalog, path, self.database.schema.formulas())?;
+        let ddl::Plan { changes, notices, objection } = crate::query::stack::parsing(|| {
+            ddl::plan_in(parsed.zone(), ddl, &catalog, path, self.database.schema.formulas())
+        })?;
         // No stored row can refuse a removal or a grant.
         let has_steps = changes.len() > 1 && !matches!(ddl, Ddl::Drop { .. } | Ddl::Grant(_));
         if has_steps || changes.iter().any(Change::needs_transaction) {

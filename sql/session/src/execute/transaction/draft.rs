@@ -212,18 +212,18 @@ impl Definer<'_> {
 
     async fn planned(&mut self, ddl: &Ddl) -> Result<ResultSet> {
         let Definer { transaction, parsed, notices, .. } = self;
-        let zone = parsed
-            .postgres
-            .as_ref()
-            .and_then(|postgres| Some(postgres.scope.zone.as_ref()?.name()));
+        let zone = parsed.zone().map(scalar::Zone::name);
         let mut command = Command::Alter;
         for step in ddl.steps() {
-            let plan = ddl::plan(
-                &step,
-                transaction.catalog(),
-                parsed.search_path(),
-                transaction.pin().schema().formulas(),
-            )?;
+            let plan = crate::query::stack::parsing(|| {
+                ddl::plan_in(
+                    parsed.zone(),
+                    &step,
+                    transaction.catalog(),
+                    parsed.search_path(),
+                    transaction.pin().schema().formulas(),
+                )
+            })?;
             plan.objection.filter(|_| parsed.connection().is_some()).map_or(Ok(()), Err)?;
             notices.extend(plan.notices);
             for change in &plan.changes {

@@ -77,7 +77,8 @@ impl Source<'_> {
         let qualifies = self.catalog.dialect == Dialect::Postgres && self.path.is_empty();
         let qualified =
             qualifies.then(|| stack::parsing(|| texts::qualified_query(self.catalog, view)));
-        qualified.flatten().or_else(|| Some(view.view()?.query.clone()))
+        let query = qualified.flatten().or_else(|| Some(view.view()?.query.clone()))?;
+        Some(tables::internal::without_mark_8(&query).to_owned())
     }
 
     /// The columns with a row in `pg_attrdef`: its OID, the table and the position.
@@ -111,6 +112,7 @@ impl Source<'_> {
         if self.catalog.dialect == Dialect::GoogleSql {
             return [text.to_owned(), text.to_owned()];
         }
+        let text = tables::internal::without_mark_8(text);
         let zone = Zone::of(self.catalog).ok().flatten();
         stack::parsing(|| {
             let around = Catalog::around(Dialect::Postgres, table.columns().iter());
@@ -297,7 +299,12 @@ fn attribute(relation: i64, number: i64, column: &Column, has_default: bool) -> 
     let (type_oid, modifier, collation) = (
         i64::from(oid_of(&data_type)),
         i64::from(declared.typmod()),
-        server::collation(declared.base),
+        // The type `name` has the collation C.
+        server::collation(if column.has_collation_c {
+            tables::postgres::BaseType::Name
+        } else {
+            declared.base
+        }),
     );
     row![
         relation,

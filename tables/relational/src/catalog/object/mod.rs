@@ -8,9 +8,9 @@ use super::bundle::Bundle;
 use super::clauses::Counting;
 use super::definition::Unknown;
 use super::graph::Graph;
-use super::meaning::is_marked;
+use super::meaning::{has_mark_8, is_marked};
 use super::options::Options;
-use super::record::{LEVEL_3, LEVEL_4, LEVEL_5, LEVEL_6, LEVEL_7, Needs, unreadable};
+use super::record::{LEVEL_3, LEVEL_4, LEVEL_5, LEVEL_6, LEVEL_7, LEVEL_8, Needs, unreadable};
 use super::role::Role;
 use super::spelling::Spellings;
 use super::stream::Stream;
@@ -243,6 +243,7 @@ impl Object {
     pub fn new(id: u32, name: &str, kind: ObjectKind) -> Object {
         use ObjectKind as K;
         let level = match &kind {
+            K::View(view) if has_mark_8(&view.query) => LEVEL_8,
             K::View(view) if is_marked(&view.query) => LEVEL_7,
             K::Function(function) if function.texts().any(is_marked) => LEVEL_7,
             K::Enum(_) | K::Graph(_) => LEVEL_7,

@@ -112,6 +112,17 @@ pub enum SequenceOption {
 }
 
 impl Change {
+    /// Whether programs below level 8 would overlook a part of the change.
+    pub(crate) fn needs_level_8(&self) -> bool {
+        match self {
+            Change::AlterTable { change: TableChange::AddColumn { column, .. }, .. } => {
+                column.has_collation_c
+            }
+            Change::CreateTable(table) => table.columns.iter().any(|of| of.has_collation_c),
+            _ => false,
+        }
+    }
+
     /// Whether programs below level 7 cannot read the change, or would overlook a part of it.
     pub fn needs_level_7(&self) -> bool {
         let is_new = |column: &ColumnDefinition| {

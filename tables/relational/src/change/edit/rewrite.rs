@@ -88,6 +88,7 @@ impl Draft<'_> {
         let column = &mut table.columns[position];
         (column.data_type, column.declared, column.commit_timestamp) =
             (new.data_type, new.declared, false);
+        column.has_collation_c = new.has_collation_c;
         column.set_nanos(true);
         if column.sequence.is_some() && column.default.is_none() && column.data_type != Type::Int64
         {
@@ -98,7 +99,13 @@ impl Draft<'_> {
         {
             check_ordered("an index", name, column)?;
         }
-        self.check_again(table, |_| true)?;
+        // Such a check has judged each row in the time zone of its writer.
+        let judged = table.checks.iter().filter(|check| {
+            crate::catalog::meaning::has_mark_8(&check.formula.text)
+                && !check.formula.uses.contains(&id)
+        });
+        let judged = Vec::from_iter(judged.map(|check| check.id));
+        self.check_again(table, |check| !judged.contains(&check))?;
         self.check_keys_of(table, id)?;
         self.rewrite(table, Some((id, using.to_owned())))
     }

@@ -23,8 +23,9 @@ impl Writer<'_> {
     /// Checks rows that are about to be written.
     pub(super) fn check_rows(&mut self, table: &Arc<Table>, rows: &[Row]) -> Result<()> {
         let Some(rules) = self.rules(table)? else { return Ok(()) };
-        let checked =
-            rules.check(table, rows).map_err(|error| self.catalog.conceal_in(table, error));
+        let checked = rules
+            .check_except(table, rows, &[], self.moment)
+            .map_err(|error| self.catalog.conceal_in(table, error));
         match (checked, &mut self.suspects) {
             (Err(error), Some(suspects)) if error.kind() == ErrorKind::CheckFailed => {
                 let keys = rows.iter().map(|row| table.encode_key(row));
