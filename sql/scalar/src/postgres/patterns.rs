@@ -130,9 +130,25 @@ fn single(values: &[Datum]) -> Result<Pattern> {
     regex(&values[1], flags(values, 2)?)
 }
 
+/// Splits the options at the start of a pattern, such as `(?i)`, from the rest.
+fn leading_options(pattern: &str) -> (&str, &str) {
+    if let Some(rest) = pattern.strip_prefix("***=") {
+        return ("q", rest);
+    }
+    let pattern = pattern.strip_prefix("***:").unwrap_or(pattern);
+    let found = pattern.strip_prefix("(?").and_then(|rest| rest.split_once(')'));
+    let is_known = |option: char| "bceimnpqstwx".contains(option);
+    found
+        .filter(|(options, _)| !options.is_empty() && options.chars().all(is_known))
+        .unwrap_or(("", pattern))
+}
+
 fn regex(pattern: &Datum, flags: &str) -> Result<Pattern> {
     let (mut ignores_case, mut lines, mut is_expanded, mut is_literal) = (false, "s", false, false);
-    for flag in flags.chars() {
+    let pattern = pattern.text()?;
+    let (options, pattern) =
+        if flags.contains('q') { ("", pattern) } else { leading_options(pattern) };
+    for flag in flags.chars().chain(options.chars()) {
         match flag {
             'i' | 'c' => ignores_case = flag == 'i',
             'x' | 't' => is_expanded = flag == 'x',
@@ -142,6 +158,11 @@ fn regex(pattern: &Datum, flags: &str) -> Result<Pattern> {
             'w' => lines = "sm",
             'q' => is_literal = true,
             'g' => {}
+            'b' | 'e' => {
+                return Err(Error::unsupported(format!(
+                    "the option \"{flag}\" of a regular expression is not supported"
+                )));
+            }
             _ => {
                 return Err(invalid_parameter(format!(
                     "invalid regular expression option: \"{flag}\""
@@ -149,18 +170,21 @@ fn regex(pattern: &Datum, flags: &str) -> Result<Pattern> {
             }
         }
     }
-    let body =
-        if is_literal { regex::escape(pattern.text()?) } else { translate(pattern.text()?)? };
-    let [case, blanks] = [(ignores_case, "i"), (is_expanded, "x")]
-        .map(|(is_on, flag)| if is_on { flag } else { "" });
-    compiled(format!("(?{lines}{case}{blanks}){body}").as_bytes(), Syntax::Unicode)
+    let body = if is_literal {
+        regex::escape(pattern)
+    } else {
+        translate(pattern, is_expanded, !lines.contains('s'))?
+    };
+    let case = if ignores_case { "i" } else { "" };
+    compiled(format!("(?{lines}{case}){body}").as_bytes(), Syntax::Unicode)
         .map(|regex| Pattern::new(regex, &body))
         .map_err(|why| {
             SqlState::InvalidRegularExpression.error(format!("invalid regular expression: {why}"))
         })
 }
 
-fn translate(pattern: &str) -> Result<String> {
+/// With `stays_in_line`, a negated bracket expression does not match a line break.
+fn translate(pattern: &str, is_expanded: bool, stays_in_line: bool) -> Result<String> {
     let pattern = pattern.replace("[[:<:]]", "\\m").replace("[[:>:]]", "\\M");
     let (mut result, mut rest) = (String::new(), pattern.chars().peekable());
     // The lengths of the result at the start of each open group, and of the last closed one.
@@ -168,6 +192,13 @@ fn translate(pattern: &str) -> Result<String> {
     while let Some(char) = rest.next() {
         match char {
             '\\' => result.push_str(&escaped(rest.next())?),
+            '#' if is_expanded => while rest.next_if(|next| *next != '\n').is_some() {},
+            _ if is_expanded && char.is_whitespace() => {}
+            '[' if stays_in_line && rest.peek() == Some(&'^') => {
+                result.push('[');
+                class(&mut rest, &mut result)?;
+                result.push_str("&&[^\\n]]");
+            }
             '[' => class(&mut rest, &mut result)?,
             '{' if rest.clone().take(5).eq("1,1}?".chars()) => {
                 // In PostgreSQL, this makes a whole group prefer its shortest match.
@@ -231,6 +262,13 @@ fn class(rest: &mut Peekable<Chars<'_>>, result: &mut String) -> Result<()> {
                         .chain(rest.by_ref().take_while(|char| *char != ']'))
                         .chain([']']),
                 );
+            }
+            '[' if matches!(rest.peek(), Some('.' | '=')) => {
+                let [mark, only, end, close] = [(); 4].map(|()| rest.next());
+                let only = only.filter(|_| end == mark && close == Some(']')).ok_or_else(|| {
+                    Error::unsupported("a named collating element is not supported")
+                })?;
+                result.push_str(&format!("\\x{{{:x}}}", u32::from(only)));
             }
             '[' | '&' | '~' | ' ' | '#' => result.push_str(&escaped(Some(char))?),
             '\\' => result.push_str(&escaped(rest.next())?),
