@@ -328,6 +328,3 @@ pub mod split {
         Part, PartKind, Scanner, Semicolon, StatementText, parts, quoted, split,
     };
 }
-
-#[cfg(test)]
-mod tests;

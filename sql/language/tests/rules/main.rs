@@ -1,4 +1,4 @@
-//! Tests the rules of the planner, over tables in memory. `docs/internals/testing.md`
+//! Tests syntax, and the rules of the planner over tables in memory. `docs/internals/testing.md`
 //! explains the checks.
 
 mod answers;
@@ -11,6 +11,7 @@ mod host;
 #[cfg(feature = "plants")]
 mod plants;
 mod queries;
+mod syntax;
 mod values;
 mod windows;
 

@@ -45,6 +45,8 @@ mod prepared_statements;
 mod profiles;
 mod proto_bundles;
 mod random_queries;
+mod released_syntax;
+mod released_types;
 mod restored;
 mod roles;
 mod round_trips;

@@ -15,7 +15,7 @@ use tables::Result;
 const WITH_CONSTANT: &str = "JSON_QUERY JSON_QUERY_ARRAY JSON_VALUE JSON_VALUE_ARRAY STRING_AGG";
 
 /// Functions that Cloud Spanner lacks, with what it has instead.
-const REPLACEMENTS: &[(&str, &str)] = &[
+pub const REPLACEMENTS: &[(&str, &str)] = &[
     ("APPROX_DISTINCT", "COUNT(DISTINCT x)"),
     ("ARRAY_APPEND ARRAY_CAT ARRAY_PREPEND", "ARRAY_CONCAT(a, [x])"),
     ("ARRAY_CONTAINS ARRAY_HAS", "x IN UNNEST(a)"),
@@ -58,7 +58,7 @@ const REPLACEMENTS: &[(&str, &str)] = &[
 ];
 
 /// Returns the declaration of a function, if Cloud Spanner has it too.
-fn check_name(name: &str) -> Result<&'static Declaration> {
+pub fn check_name(name: &str) -> Result<&'static Declaration> {
     if let Some(declaration) = declarations::find(name)
         && declaration.availability == Availability::Spanner
     {
@@ -129,22 +129,4 @@ fn check_aggregate(name: &str, list: &FunctionArgumentList) -> Result<()> {
         Clause::Limit(_) => Ok(()),
         _ => Err(refusal(format!("`{clause}` in an aggregate"), "leave it out")),
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn no_legacy_alias_is_accepted() {
-        assert!(check_name("AVG").is_ok());
-        let aliases = declarations::all().flat_map(|declaration| declaration.legacy_aliases);
-        assert_eq!(aliases.copied().find(|alias| check_name(alias).is_ok()), None);
-    }
-
-    #[test]
-    fn no_accepted_function_has_a_replacement() {
-        let names = REPLACEMENTS.iter().flat_map(|(names, _)| names.split(' '));
-        assert_eq!(names.filter(|name| check_name(name).is_ok()).collect::<Vec<_>>(), [""; 0]);
-    }
 }

@@ -30,6 +30,7 @@ mod text;
 pub(crate) mod types;
 mod views;
 
+pub use functions::{REPLACEMENTS, check_name};
 pub use limits::{check_mutations, check_value};
 pub use schema::check_change;
 pub use text::check_request;

@@ -1,8 +1,8 @@
 //! Golden tests of parsed statements and of errors.
 
-use crate::parse::*;
-use tables::Type;
-use tables::catalog::OnDelete;
+use released::parse::*;
+use released_tables::Type;
+use released_tables::catalog::OnDelete;
 
 /// Returns a short form of the statement, or its error as users would see it.
 fn short(sql: &str) -> String {
@@ -265,7 +265,7 @@ fn places() {
 
 #[test]
 fn retention_reads_back() {
-    use crate::parse::placement::{retention, retention_text};
+    use released::parse::placement::{retention, retention_text};
     for text in ["7d", "36h", "90m", "1s", "3601s"] {
         assert_eq!(retention(text).map(retention_text), Ok(text.to_owned()));
     }
@@ -278,7 +278,7 @@ fn retention_reads_back() {
 
 #[test]
 fn staleness_reads_back() {
-    use crate::parse::session::{staleness, staleness_text};
+    use released::parse::session::{staleness, staleness_text};
     for text in [
         "STRONG",
         "EXACT_STALENESS 10s",
@@ -297,7 +297,7 @@ mod arbitrary {
     proptest! {
         #[test]
         fn text_never_panics(sql in "(SELECT|INSERT|CREATE TABLE|SET|SHOW|BEGIN|UPDATE|EXPLAIN|MOVE TABLE|ALTER TABLE|CREATE PLACEMENT)? ?[a-z0-9@`'\"(),;=*. \\\\]{0,40}|.{0,40}") {
-            let _ = super::parse(&sql);
+            let _ = released::parse::parse(&sql);
         }
     }
 }

@@ -1,0 +1,7 @@
+//! Tests of the text of statements, which need no tables.
+
+mod literals;
+mod scripts;
+mod secrets;
+mod strict;
+mod walks;
