@@ -28,7 +28,7 @@ pub(crate) type Bound = (Arc<Parsed>, live::Params);
 type KeyRange = (ops::Bound<live::Row>, ops::Bound<live::Row>);
 
 /// Takes the rows of a call, or refuses them.
-type Accept<'a> = &'a (dyn Fn(&[Record]) -> Result<(), Error> + Sync);
+type Accept<'a> = Box<dyn Fn(&[Record]) -> Result<(), Error> + Send + Sync + 'a>;
 
 /// The calls that convert rows. They are compiled for each type, so they are short.
 impl<'a> Target<'a> {
@@ -79,12 +79,14 @@ impl<'a> Target<'a> {
         rows_max: usize,
         convert: fn(&[Record]) -> Result<T, Error>,
     ) -> Pending<'a, T> {
+        // This future holds no session, so it is quick to prove `Send` for each type.
+        let converted = Arc::new(Mutex::new(None));
+        let place = converted.clone();
+        let accept = move |rows: &[Record]| convert(rows).map(|value| *place.lock() = Some(value));
+        let offered = self.offer(sql, rows_max, Box::new(accept));
         Box::pin(async move {
-            let converted = Mutex::new(None);
-            let accept =
-                |rows: &[Record]| convert(rows).map(|value| *converted.lock() = Some(value));
-            self.offer(sql, rows_max, &accept).await?;
-            Ok(converted.into_inner().expect("the rows were accepted"))
+            offered.await?;
+            Ok(converted.lock().take().expect("the rows were accepted"))
         })
     }
 }
@@ -131,7 +133,7 @@ impl<'a> Target<'a> {
     /// Gives a statement's rows to `accept`. A change whose rows are refused has no effect.
     fn offer(self, sql: Sql<'a>, rows_max: usize, accept: Accept<'a>) -> Pending<'a, ()> {
         Box::pin(async move {
-            let statement = &self.bind(&sql)?;
+            let (statement, accept) = (&self.bind(&sql)?, &accept);
             if !statement.0.is_dml() || matches!(self, Target::ReadOnly(_)) {
                 return accept(&collect(self.query(statement).await?, rows_max).await?);
             }
@@ -197,15 +199,23 @@ impl<'a> Target<'a> {
     /// Runs `work` in the open read-write transaction, or in one of its own.
     fn change<T, W, F>(self, work: W) -> Pending<'a, T>
     where
-        T: Send + 'a,
+        T: Send + 'static,
         W: Fn(live::Transaction) -> F + Send + Sync + 'a,
         F: Future<Output = Result<T, Error>> + Send + 'a,
     {
+        self.change_boxed(Box::new(move |txn| Box::pin(work(txn))))
+    }
+
+    /// Under a bound that names a lifetime, the compiler keeps none of its proofs of `Send`.
+    fn change_boxed<T: Send + 'static>(
+        self,
+        work: Box<dyn Fn(live::Transaction) -> Pending<'a, T> + Send + Sync + 'a>,
+    ) -> Pending<'a, T> {
         match self {
             Target::Database(database) => {
                 Box::pin(async move { database.run(work).await.map(|(value, _)| value) })
             }
-            Target::ReadWrite(txn) => Box::pin(work(txn.clone())),
+            Target::ReadWrite(txn) => work(txn.clone()),
             Target::Session(session) => session.change(work),
             Target::ReadOnly(_) => unreachable!("a read-only transaction has no calls that write"),
         }

@@ -442,27 +442,31 @@ impl Transaction {
             return result;
         }
         let Some(change) = parsed.explained_change() else {
-            return self.change(Statement { parsed, catalog, params }, |change| change).await;
+            return self.change(Statement { parsed, catalog, params }, None).await;
         };
         let change = change.measured();
         let result =
-            Box::pin(self.change(Statement { parsed: &change, catalog, params }, |change| change))
-                .await?;
+            Box::pin(self.change(Statement { parsed: &change, catalog, params }, None)).await?;
         let first = format!("{}, rows={}", heading(&change, catalog), result.affected.unwrap_or(0));
         let below = result.profile().map(|profile| profile.lines()).unwrap_or_default();
         Ok(explain::result_of([vec![first], below].concat()))
     }
 
+    /// `earlier` has the arguments of [`Change::after`], if the change is a later part of a statement.
     async fn change<'s>(
         &'s self,
         statement: Statement<'s>,
-        adjust: impl FnOnce(Change<'s>) -> Change<'s>,
+        earlier: Option<(&ReadWrite, &'s [StepRows<'s>])>,
     ) -> Result<ResultSet> {
         let undo = Undo::new(&self.txn);
         let active =
             begin(&self.engine, statement.catalog, statement.parsed, true, &self.request_tag);
         let change = Change::new(self, statement);
-        let result = unless(&mut active.cancelled(), Box::pin(adjust(change).run())).await;
+        let change = match earlier {
+            Some((before, steps)) => change.after(before, steps),
+            None => change,
+        };
+        let result = unless(&mut active.cancelled(), Box::pin(change.run())).await;
         // These checks compare rows of the snapshot with the newest rows (X29).
         let is_mixed = |error: &Error| {
             matches!(error.kind(), ErrorKind::AlreadyExists | ErrorKind::ForeignKey)
@@ -481,6 +485,9 @@ impl Transaction {
         Ok(result)
     }
 }
+
+/// The name of a statement's step, and the rows that it has left.
+type StepRows<'s> = (&'s str, Vec<Row>);
 
 /// See [`Transaction::reported`]. Stores the reason for an abort in `aborted`.
 async fn reported(txn: ReadWrite, aborted: Aborted, error: Error) -> Error {

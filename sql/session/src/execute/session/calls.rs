@@ -1,7 +1,7 @@
 //! What the typed calls of programs need: reads and writes that are more than one statement, or
 //! none. They follow the session's transaction and settings, as statements do.
 
-use super::timeout::{Timer, within};
+use super::timeout::{Timer, Work, within};
 use super::{KeepAlive, Session, State, failed, state_error};
 use crate::execute::transaction::Transaction;
 use crate::parser::{Ast, SessionCommand};
@@ -17,7 +17,7 @@ impl Session {
     /// calls `work` again after an abort. If `work` fails, it must leave no writes.
     pub fn change<'a, T, W, F>(&'a mut self, work: W) -> BoxFuture<'a, Result<T>>
     where
-        T: Send + 'a,
+        T: Send + 'static,
         W: Fn(Transaction) -> F + Send + Sync + 'a,
         F: Future<Output = Result<T>> + Send + 'a,
     {
@@ -31,21 +31,29 @@ impl Session {
         work: W,
     ) -> BoxFuture<'a, Result<T>>
     where
-        T: Send + 'a,
+        T: Send + 'static,
         W: Fn(Transaction) -> F + Send + Sync + 'a,
         F: Future<Output = Result<T>> + Send + 'a,
     {
+        self.change_boxed(timer, Box::new(move |transaction| Box::pin(work(transaction))))
+    }
+
+    fn change_boxed<'a, T: Send + 'static>(
+        &'a mut self,
+        timer: Timer,
+        work: Box<Work<'a, T>>,
+    ) -> BoxFuture<'a, Result<T>> {
         Box::pin(async move {
             within(&timer, Box::pin(self.enter_call())).await?;
             let transaction = match &self.state {
-                State::Idle => return Ok(self.commit_within(&timer, work).await?.0),
+                State::Idle => return Ok(self.commit_within(&timer, &*work).await?.0),
                 State::ReadWrite(transaction, _) => Transaction::clone(transaction),
                 State::Failed(reason) => return Err(failed(reason)),
                 State::ReadOnly(_) | State::Begun(_) => {
                     return Err(state_error("cannot change data in a read-only transaction"));
                 }
             };
-            let result = within(&timer, Box::pin(work(transaction))).await;
+            let result = within(&timer, work(transaction)).await;
             self.fail_on_abort(result).await
         })
     }

@@ -103,13 +103,13 @@ impl Session {
                 && !connection.is_read_committed()
                 && connection.lock_timeout().is_none()
         });
-        let work = move |txn: Transaction| async move {
+        let work = move |txn: Transaction| {
             if assumes {
                 txn.txn.assume_new_keys();
             }
-            txn.run_to_end(parsed, params).await
+            async move { txn.run_to_end(parsed, params).await }.boxed()
         };
-        let (result, receipt) = self.commit_within(timer, work).await?;
+        let (result, receipt) = self.commit_within(timer, &work).await?;
         Ok(result.committed(receipt))
     }
 
@@ -119,18 +119,13 @@ impl Session {
     }
 
     /// Runs a change in its own transaction.
-    pub(super) fn commit_within<'a, T, W, F>(
+    pub(super) fn commit_within<'a, 'w, T: Send + 'static>(
         &'a mut self,
         timer: &'a Timer,
-        work: W,
-    ) -> BoxFuture<'a, Result<(T, Receipt)>>
-    where
-        T: Send + 'a,
-        W: Fn(Transaction) -> F + Send + Sync + 'a,
-        F: Future<Output = Result<T>> + Send + 'a,
-    {
+        work: &'a Work<'w, T>,
+    ) -> BoxFuture<'a, Result<(T, Receipt)>> {
         Box::pin(async move {
-            let (work, connection) = (&work, self.connection.as_deref());
+            let connection = self.connection.as_deref();
             let committing = &Mutex::new(None);
             let counts =
                 &connection.map(|connection| connection.advisory.counts()).unwrap_or_default();
@@ -144,7 +139,7 @@ impl Session {
                             attempt.isolate_statements();
                         }
                     }
-                    let result = within(timer, work(txn).boxed()).await;
+                    let result = within(timer, work(txn)).await;
                     *committing.lock() = result.is_ok().then_some(attempt);
                     result
                 })
@@ -163,6 +158,10 @@ impl Session {
         })
     }
 }
+
+/// One attempt at a change. A generic closure would need a bound that names a lifetime, and under
+/// such a bound the compiler keeps none of its proofs of `Send`.
+pub(super) type Work<'w, T> = dyn Fn(Transaction) -> BoxFuture<'w, Result<T>> + Send + Sync + 'w;
 
 /// Cancels a commit, and awaits its own report of the outcome.
 pub(super) async fn cancelling<T>(

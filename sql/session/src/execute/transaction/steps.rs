@@ -43,7 +43,7 @@ impl Transaction {
         let StatementContext { catalog, params, steps, .. } = context;
         if parsed.is_dml() {
             let statement = Statement { parsed, catalog, params };
-            return Box::pin(self.change(statement, |change| change.after(before, steps))).await;
+            return Box::pin(self.change(statement, Some((before, steps)))).await;
         }
         let result = Box::pin(run_query(context, parsed, &self.request_tag)).await?;
         Box::pin(result.gathered(self.engine.memory.share())).await
