@@ -150,6 +150,8 @@ pub struct ResultColumn {
     pub origin: Option<(Arc<Table>, usize)>,
     /// The digits that a column or a cast declares in GoogleSQL.
     pub precision: Option<tables::Precision>,
+    /// Whether it is a text with the collation C.
+    pub has_collation_c: bool,
 }
 
 /// Binds a query.
@@ -414,6 +416,7 @@ impl<'b> Binder<'b> {
             is_named: output.is_named,
             origin: origins.get(&output.column).cloned(),
             precision: precisions.get(&output.column).copied(),
+            has_collation_c: self.collated.contains(&output.column),
         };
         let columns = outputs.iter().map(described).collect();
         let outputs = outputs.into_iter().map(|output| (output.column, output.data_type)).collect();

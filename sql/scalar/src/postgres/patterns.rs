@@ -206,7 +206,13 @@ fn translate(pattern: &str, is_expanded: bool, stays_in_line: bool) -> Result<St
                 result.insert_str(closed, "(?U:");
                 result.push(')');
             }
-            '{' if !rest.peek().is_some_and(char::is_ascii_digit) => result.push_str("\\{"),
+            '{' if !rest
+                .clone()
+                .find(|next| !is_expanded || !next.is_whitespace())
+                .is_some_and(|next| next.is_ascii_digit()) =>
+            {
+                result.push_str("\\{")
+            }
             '(' if matches!(&Vec::from_iter(rest.clone().take(2))[..], ['?', '=' | '!' | '<']) => {
                 return Err(Error::unsupported(
                     "look-around in a regular expression is not supported",

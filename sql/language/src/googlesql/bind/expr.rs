@@ -101,7 +101,7 @@ impl Binder<'_> {
     fn value_of(&mut self, query: &ast::Query, kind: fn(Col) -> SubqueryKind) -> Result<Operand> {
         let Relation { rel, mut outputs, .. } = self.one_column(query, false)?;
         let mut form = outputs[0].operand().form;
-        let Output { column, mut data_type, .. } = outputs.remove(0);
+        let Output { column, mut data_type, zone, .. } = outputs.remove(0);
         if let SubqueryKind::Array(_) = kind(column) {
             if data_type.element().is_some() {
                 return Err(not_allowed("arrays of arrays are not supported"));
@@ -111,7 +111,11 @@ impl Binder<'_> {
         if !matches!(form, Form::Null) || data_type.element().is_some() {
             form = Form::Fixed;
         }
-        Ok(Operand { expr: Expr::subquery(kind(column), rel, data_type), form })
+        let zone = zone.filter(|_| data_type == Type::Timestamp);
+        Ok(Operand {
+            expr: legacy::zoned(Expr::subquery(kind(column), rel, data_type), zone),
+            form,
+        })
     }
 
     fn is_in(&mut self, value: &ast::Expr, query: &ast::Query) -> Result<Expr> {

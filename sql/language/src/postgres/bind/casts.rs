@@ -132,7 +132,8 @@ impl Binder<'_> {
 
     fn literal_as(&mut self, content: &str, to: &Type) -> Result<Expr> {
         let is_number = content.parse::<u32>().is_ok();
-        if let (Some(findings), Some(BaseType::Timestamptz)) = (&mut self.findings, to.base()) {
+        let base = to.element().unwrap_or(to).base();
+        if let (Some(findings), Some(BaseType::Timestamptz)) = (&mut self.findings, base) {
             findings.times.push(content.to_owned());
         }
         match to.base() {

@@ -34,15 +34,16 @@ pub(super) fn with_level(text: String) -> String {
     if names_null_rule(&text) { with_mark_8(&text, None) } else { text }
 }
 
-/// The text of a time with its offset in `zone`, if it has no zone of its own.
+/// The text of a time, or of an array of times, with the offset in `zone`, if it has none.
 fn with_offset(content: &str, zone: Option<&Zone>) -> Option<String> {
     const WEEK_US: i64 = 7 * 24 * 3_600 * 1_000_000;
-    let time = |zone, now| read(content, &Type::Timestamp, &Context::new(zone, now, 0)).ok();
+    let of = if content.starts_with('{') { Type::Timestamp.array() } else { Type::Timestamp };
+    let time = |zone, now| read(content, &of, &Context::new(zone, now, 0)).ok();
     let other = Zone::of_setting("Asia/Tokyo");
     let is_local = time(None, 0)? != time(other.as_ref(), 0)?;
     // A word such as `today` is read again at each run.
     let is_fixed = time(None, 0) == time(None, WEEK_US);
-    show(&time(zone, 0).filter(|_| is_local && is_fixed)?, &Type::Timestamp, zone).ok()
+    show(&time(zone, 0).filter(|_| is_local && is_fixed)?, &of, zone).ok()
 }
 
 impl Planner<'_> {

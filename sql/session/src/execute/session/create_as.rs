@@ -209,7 +209,9 @@ fn declared_columns(bound: &[ResultColumn], names: &[String]) -> Result<Vec<Colu
             (names.get(index).unwrap_or(&bound.field.name), scalar::Type::of_field(&bound.field));
         let declared = declared_of(bound)
             .ok_or_else(|| Error::unsupported(format!("column \"{name}\" cannot store a row")))?;
-        TypeName { own: None, declared, is_array: data_type.element().is_some() }.column(name)
+        let is_array = data_type.element().is_some();
+        let column = TypeName { own: None, declared, is_array }.column(name)?;
+        Ok(ColumnDefinition { has_collation_c: bound.has_collation_c, ..column })
     };
     bound.iter().enumerate().map(column).collect()
 }
