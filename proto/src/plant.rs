@@ -139,7 +139,7 @@ mod chosen {
         OF_PROCESS.store(fault.map_or(NONE, Fault::id), Ordering::Relaxed);
     }
 
-    /// Plants a fault of queries, batches or backups in this thread, so that other tests can run beside it.
+    /// Plants a fault in this thread, so that other tests can run beside it.
     pub fn plant_in_thread(fault: Option<Fault>) {
         assert!(fault.is_none_or(may_be_in_thread), "{fault:?} needs the whole process");
         OF_THREAD.set(fault.map_or(NONE, Fault::id));
@@ -147,7 +147,8 @@ mod chosen {
 
     #[inline]
     const fn may_be_in_thread(fault: Fault) -> bool {
-        matches!(fault.suite, Suite::Queries | Suite::Batches | Suite::Recovery)
+        use Suite::{Batches, Migrations, Queries, Recovery, Schema, Terms};
+        matches!(fault.suite, Queries | Batches | Recovery | Terms | Schema | Migrations)
     }
 
     /// Whether this fault is planted.

@@ -12,6 +12,7 @@ pub const KEPT: u64 = 120;
 
 /// One value for each minute that has any data, oldest first.
 #[derive(Debug)]
+#[cfg_attr(feature = "plants", derive(Clone))]
 pub struct Minutes<T>(VecDeque<(Timestamp, T)>);
 
 impl<T> Default for Minutes<T> {

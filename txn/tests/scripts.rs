@@ -22,7 +22,9 @@ scripts! { locks:
     key_and_key
     key_and_range
     late_reader
+    no_wait
     one_wake_up
+    passing
     phantom
     range_and_range
     upgrade
@@ -37,9 +39,12 @@ scripts! { groups:
     fence
     keys_move
     new_leader
+    patient_deadlock
+    portions
     prepare_refused
     read_only_participant
     retry_with_its_age
+    returned_commit
     safe_time
     silent_client
     stamps

@@ -21,6 +21,8 @@
 mod bounds;
 mod client;
 mod list;
+#[cfg(all(test, feature = "plants"))]
+mod model;
 mod server;
 mod steering;
 mod trial;

@@ -42,7 +42,7 @@ pub struct Report {
 }
 
 /// What a server knows about another one, or about itself.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Peer {
     pub report: Report,
     /// The local times of the question and of the answer.
@@ -67,6 +67,7 @@ pub struct Overview {
 
 /// A server's part in cluster time. Every server runs a clock, but only those of keepers count.
 #[derive(Debug)]
+#[cfg_attr(test, derive(Clone))]
 pub struct ServerTime {
     pub(super) node: u32,
     pub(super) run: u32,

@@ -90,14 +90,14 @@ impl ServerTime {
         };
         let clocks = Vec::from_iter(self.keepers().members.keys().filter_map(clock));
         let blur = clocks.iter().map(|[low, high]| (high - low).max(0) / 2).max()?;
-        let tolerance = blur + if self.trial.is_wild { WILDLY_FAR_NS } else { FAR_NS };
+        let tolerance = blur + if self.trial.runs_wild() { WILDLY_FAR_NS } else { FAR_NS };
         let mut times = Vec::from_iter(clocks.iter().map(|[low, high]| low.midpoint(*high)));
         times.sort_unstable();
         let [lower, upper, latest] =
             [(times.len() - 1) / 2, times.len() / 2, times.len() - 1].map(|place| times[place]);
         let has_majority = times.iter().filter(|time| (**time - upper).abs() <= tolerance).count()
             >= self.majority();
-        let is_needed = times.len() == self.majority() && !self.trial.is_wild;
+        let is_needed = times.len() == self.majority() && !self.trial.runs_wild();
         Some(Standing {
             grace: if is_needed { GRACE_NS } else { 0 },
             median: lower.midpoint(upper),
@@ -109,7 +109,7 @@ impl ServerTime {
 
     /// The rate that would reach the median in a second. The wall clocks pull a fifth as hard.
     fn slew(&self, own: i128, median: i128, local_ns: u64) -> i128 {
-        if self.trial.is_wild {
+        if self.trial.runs_wild() {
             return if self.run & 1 == 0 { SLEW_MAX } else { -SLEW_MAX };
         }
         let pull = (self.wall_ns(local_ns) - own).clamp(-SLEW_MAX / 5, SLEW_MAX / 5);
@@ -126,8 +126,11 @@ impl ServerTime {
             self.wanted.ceiling_ns = now.latest().micros().saturating_mul(1_000);
             self.has_new_ceiling = true;
         }
-        let lag =
-            if self.trial.is_wild && self.run & 2 == 0 { WILDLY_FAR_NS - 10 * FAR_NS } else { 0 };
+        let lag = if self.trial.runs_wild() && self.run & 2 == 0 {
+            WILDLY_FAR_NS - 10 * FAR_NS
+        } else {
+            0
+        };
         let time = not_below(self.wanted.ceiling_ns, all.aim - lag)?;
         (time <= all.aim || !all.has_majority && self.keepers().members.contains_key(&self.node))
             .then_some(time)

@@ -1,4 +1,6 @@
 //! What a simulation changes in a machine, to test the rules and their checker.
+//!
+//! Without the feature `plants`, a trial has no effect.
 
 /// A rule that is left out. Each one breaks T7.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,6 +34,10 @@ pub struct Trial {
 
 impl Trial {
     pub(super) fn has(self, flaw: Flaw) -> bool {
-        self.flaw == Some(flaw)
+        cfg!(feature = "plants") && self.flaw == Some(flaw)
+    }
+
+    pub(super) fn runs_wild(self) -> bool {
+        cfg!(feature = "plants") && self.is_wild
     }
 }

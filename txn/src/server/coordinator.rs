@@ -41,7 +41,7 @@ pub(super) const TOO_LATE: &str = "the schema may have changed since the transac
 const YIELD_FRACTION: u64 = 10;
 
 /// An unfinished transaction that this leader coordinates.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Deciding {
     /// The time at which the first message about the transaction arrived.
     since: Timestamp,
@@ -61,7 +61,7 @@ pub(super) struct Deciding {
     told: bool,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Requested {
     /// The ids of the client's request and its retries.
     ids: Vec<RequestId>,

@@ -40,7 +40,7 @@ use truetime::{Interval, Timestamp};
 
 /// The commit of a transaction that wrote nothing. The reply is delayed until everything that the
 /// transaction has read is visible.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct ReadingCommit {
     txn: TxnId,
     /// The commit request, its retries, and any requests for the outcome.

@@ -2,7 +2,7 @@
 
 use super::coordinator::{Deciding, Ready};
 use super::early_release::ReadingCommit;
-use super::locks::{Changes, LockTable, Mode, Ticket};
+use super::locks::{Changes, Escalation, LockTable, Mode, Request, Ticket};
 use super::participant::Validated;
 use super::reads::{LockedRead, Reads};
 use super::staged::AllStaged;
@@ -44,7 +44,7 @@ pub(super) struct Leader<'m> {
 }
 
 /// A transaction that has locks here and is not prepared, or that ended recently.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Active {
     pub last_seen: Timestamp,
     /// Whether the transaction lost its locks, or ended without a record in the log. It is
@@ -74,7 +74,7 @@ impl Active {
 }
 
 /// What to do once a transaction has acquired its locks.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) enum Then {
     Read(LockedRead),
     Prepare(participant::Preparing),
@@ -103,6 +103,7 @@ impl Then {
 
 /// The state that only a leader has.
 #[derive(Debug)]
+#[cfg_attr(feature = "plants", derive(Clone))]
 pub(super) struct Leading {
     pub ballot: Ballot,
     /// Every timestamp that this leader assigns is below its lease end (L4).
@@ -225,53 +226,36 @@ impl Leader<'_> {
         now: Interval,
         txn: TxnId,
         age: Age,
-        mut spans: Vec<(Span, Claim)>,
+        spans: Vec<(Span, Claim)>,
         then: Then,
         out: &mut Effects,
     ) -> Result<(), Error> {
-        let manner = then.manner();
-        let busy = || Error::FailedPrecondition("another transaction holds the lock".into());
-        if manner == Manner::NoWait && !self.leading.locks.is_free(txn, &spans) {
-            return Err(busy());
-        }
+        let (manner, holdings) = (then.manner(), self.holdings);
+        let parts_of = |span: &Span| holdings.parts_of(span);
+        let escalation = Escalation { locks_max: self.config.locks_max, parts_of: &parts_of };
         // The request of a commit is the last one, and a message limits its size.
-        if !matches!(then, Then::Prepare(_) | Then::Decide) {
-            self.leading.active.entry(txn).and_modify(|active| active.keys += spans.len());
-            let ranges = self.leading.locks.escalate(txn, &mut spans, self.config.locks_max);
-            for (range, claim) in ranges {
-                for part in self.holdings.parts_of(&range) {
-                    if has_fault(plants::ESCALATION_SKIPS_CONFLICTS) {
-                        self.leading.locks.hold(txn, part.clone(), claim, now.latest());
-                    }
-                    spans.insert(0, (part, claim));
-                }
-            }
-        }
+        let escalation = then.before_commit().map(|_| escalation);
+        let keys = escalation.as_ref().map_or(0, |_| spans.len());
         self.leading.ticket += 1;
-        let ticket = self.leading.ticket;
-        self.leading.waiting.insert((txn, ticket), then);
+        let (ticket, locks) = (self.leading.ticket, &mut self.leading.locks);
         let mut changes = Changes::default();
-        self.leading.locks.claim_as(ticket, (txn, age, manner), spans, now.latest(), &mut changes);
-        // If too many requests are waiting, reject this one, but only if it would also wait. A
-        // request that got its locks must continue, so that its transaction ends and unblocks
-        // others.
+        let request = Request { ticket, txn, age, manner, spans, escalation };
         let max = self.config.waiting_max;
-        let refused = (manner == Manner::NoWait || self.leading.locks.waiting() > max)
-            && self.leading.locks.waits(ticket);
-        if refused {
-            self.leading.waiting.remove(&(txn, ticket));
-            self.leading.locks.withdraw(ticket, now.latest(), &mut changes);
-        }
+        let refusal = if !locks.acquire(request, now.latest(), &mut changes) {
+            Some(Error::FailedPrecondition("another transaction holds the lock".into()))
+        } else if locks.waiting() > max && locks.waits(ticket) {
+            // A request that got its locks must continue, so that its transaction ends and
+            // unblocks others.
+            locks.withdraw(ticket, now.latest(), &mut changes);
+            let why = format!("{max} requests wait for locks in {}; try again later", self.group);
+            Some(Error::ResourceExhausted(why))
+        } else {
+            self.leading.active.entry(txn).and_modify(|active| active.keys += keys);
+            self.leading.waiting.insert((txn, ticket), then);
+            None
+        };
         self.after_locks(now, changes, out);
-        if refused && manner == Manner::NoWait {
-            return Err(busy());
-        }
-        if refused {
-            let message =
-                format!("{max} requests wait for locks in {}; try again later", self.group);
-            return Err(Error::ResourceExhausted(message));
-        }
-        Ok(())
+        refusal.map_or(Ok(()), Err)
     }
 
     /// Releases a transaction's locks and wakes the requests waiting for them.

@@ -27,6 +27,8 @@ mod housekeeping;
 mod idle;
 mod leader;
 pub mod locks;
+#[cfg(feature = "plants")]
+mod model;
 mod participant;
 mod pending;
 mod reads;
@@ -90,6 +92,7 @@ pub struct Effects {
 /// The state that is identical on all replicas that have applied the same entries.
 /// [`Manager::apply`] changes it, and [`Manager::replaced`] overwrites it from a snapshot.
 #[derive(Debug, Default)]
+#[cfg_attr(feature = "plants", derive(Clone))]
 pub struct Replicated {
     /// Transactions that are prepared here and undecided.
     pub prepared: BTreeMap<TxnId, PrepareRecord>,
@@ -117,6 +120,7 @@ impl Replicated {
 
 /// The transaction manager of one group; see the [module documentation](self).
 #[derive(Debug)]
+#[cfg_attr(feature = "plants", derive(Clone))]
 pub struct Manager {
     group: GroupId,
     config: Config,

@@ -16,7 +16,7 @@ use proto::{Command, Error, GroupId, Key, TxnId};
 use truetime::{Interval, Timestamp};
 
 /// A prepare request that is not logged yet.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Preparing {
     pub id: RequestId,
     pub age: Age,

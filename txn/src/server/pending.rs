@@ -6,7 +6,7 @@ use proto::{Key, KeyRange, Span};
 use truetime::Timestamp;
 
 /// The writes of one transaction. A read finds its keys by bisection (Z4).
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Pending {
     /// The lowest timestamp that the writes can get.
     pub from: Timestamp,

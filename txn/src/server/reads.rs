@@ -71,7 +71,7 @@ pub struct Unapplied {
     pub at: Timestamp,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct LockedRead {
     pub id: RequestId,
     pub age: Age,
@@ -85,7 +85,7 @@ pub(super) struct LockedRead {
 }
 
 /// A read that waits for its timestamp to become safe.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct PendingRead {
     id: RequestId,
     pub at: Timestamp,
@@ -96,7 +96,7 @@ pub(super) struct PendingRead {
 /// The reads waiting for their timestamp to become safe, and the state that determines when they
 /// are served. The reads keep waiting if this replica gains or loses leadership, because leaders
 /// and followers wait for the same condition.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Reads {
     pub pending: Vec<PendingRead>,
     pub words: Words,

@@ -69,7 +69,7 @@ pub struct MinNext {
 }
 
 /// The promises that this replica has received from leaders.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Words {
     /// The highest timestamp among the promises for slots that this replica has applied. Only
     /// transactions that are already prepared can still write at or below it.

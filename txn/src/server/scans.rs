@@ -33,7 +33,7 @@ pub struct Scan {
 }
 
 /// What a request reads.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) enum Wanted {
     /// A request without terms.
     Plain(ReadSet),

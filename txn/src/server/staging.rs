@@ -26,7 +26,7 @@ use truetime::{Interval, Timestamp};
 const MISSING_MAX: usize = 8 * PORTIONS;
 
 /// A request that waits for its locks, or for the check of its new keys.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Storing {
     pub id: RequestId,
     pub deadline: Timestamp,
@@ -39,7 +39,7 @@ pub(super) struct Storing {
 }
 
 /// The steps that a leader has begun.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Staging {
     /// The entries that the caller has not taken yet.
     steps: Vec<Step>,

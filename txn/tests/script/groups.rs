@@ -1,18 +1,27 @@
 //! Runs golden scripts against groups. Each group has a leader, a follower and a log. Messages
 //! between groups arrive when the script says so.
 
-use super::notation::{self, Group, Mode, Txn, Wanted};
+mod command;
+#[cfg(feature = "plants")]
+mod model;
+
+use super::notation::{self, Group, Manner, Mode, Txn, Wanted};
 use super::story::{self, Story, Tablet};
+use command::Command;
 use proto::command::{CopyPart, Handover, Progress};
 use proto::keys::{Span, Write};
+use proto::operation::{Commit, Intent, Operation, Prepare, Read, Selection, Stage, Writes};
 use proto::peer::PeerMessage;
-use proto::request::{Body, Outcome, ReadAt, ReadSet, ReplyBody};
+use proto::request::{Outcome, ReadAt, ReadSet, ReplyBody};
+use proto::staging::{self, Action, Logged, Step};
 use proto::stamp::Stamps;
-use proto::{Ballot, Command as Logged, Error as Refusal, GroupId, Key, KeyRange, NodeId, TxnId};
+use proto::{Ballot, Command as Entry, Error as Refusal, GroupId, Key, KeyRange, NodeId, TxnId};
 use std::collections::{BTreeMap, VecDeque};
 use std::error::Error;
 use std::fmt::Write as _;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use truetime::{Interval, Timestamp};
+use txn::server::staged::Changed;
 use txn::server::{Config, Effects, Manager, Origin, ReadJob, Replicated, RequestId, StateChange};
 
 /// The maximum clock error, in microseconds.
@@ -22,107 +31,14 @@ const LEASE_US: u64 = 1_000_000;
 /// How long clients wait for a reply.
 const DEADLINE_MS: u64 = 5_000;
 
-#[derive(goldenscript::Command)]
-pub enum Command {
-    /// Creates groups g1 to g*n*, each led under b1.n1. The time is 100 ms, ± 4 ms.
-    Groups {
-        n: u32,
-        /// The maximum number of locks that one transaction may take by reading.
-        #[arg(key)]
-        locks_max: Option<usize>,
-        /// The maximum number of requests waiting for locks.
-        #[arg(key)]
-        waiting_max: Option<usize>,
-        /// Whether g1 initially holds all keys and ranges can move to other groups.
-        #[arg(key)]
-        moves: Option<bool>,
-    },
-    /// `copy a..c from=g1 to=g2`: copies all versions, as the first step of a move.
-    Copy {
-        range: Wanted,
-        #[arg(key)]
-        from: Group,
-        #[arg(key)]
-        to: Group,
-    },
-    /// `read t1 g1 shared=a`: reads these keys and ranges under locks.
-    Read(Txn, Group, Vec<(Mode, Wanted)>),
-    /// `snapshot g1 a at=104`: reads at a timestamp in milliseconds, without locks. `by=t9` reads
-    /// for a read-only transaction; its default timestamp is `now().latest` at its first read.
-    Snapshot {
-        group: Group,
-        spans: Vec<Wanted>,
-        #[arg(key)]
-        at: Option<u64>,
-        #[arg(key)]
-        by: Option<Txn>,
-    },
-    /// `prepare t1 g2 b c=2 coordinator=g1`: prepares writes to these keys. The default value is
-    /// the transaction's name. The value `stamp` is replaced by the commit timestamp.
-    Prepare {
-        txn: Txn,
-        group: Group,
-        #[arg(pos, many, optional)]
-        writes: Vec<String>,
-        #[arg(key)]
-        coordinator: Group,
-        /// The range that the group gives to the group named by `to`.
-        #[arg(key)]
-        gives: Option<Wanted>,
-        #[arg(key)]
-        to: Option<Group>,
-        /// The range that the group takes. It must have been copied to the group before.
-        #[arg(key)]
-        takes: Option<Wanted>,
-        #[arg(key, many, optional)]
-        values: Vec<(String, String)>,
-    },
-    /// `commit t1 g1 a=1 with=g2/g3`: asks the coordinator g1 to commit, with a write in g1 and the
-    /// participants g2 and g3.
-    Commit {
-        txn: Txn,
-        group: Group,
-        #[arg(pos, many, optional)]
-        writes: Vec<String>,
-        #[arg(key)]
-        with: Option<String>,
-        /// The upper bound of the commit timestamp, in milliseconds.
-        #[arg(key)]
-        before: Option<u64>,
-        #[arg(key, many, optional)]
-        values: Vec<(String, String)>,
-    },
-    Rollback(Txn, Group),
-    KeepAlive(Txn, Group),
-    Resolve(Txn, Group),
-    /// Completes the reads in progress.
-    Finish,
-    /// Chooses the proposed commands, and applies them as far as commit wait allows.
-    Log(Vec<Group>),
-    /// Discards the proposed commands that are not chosen yet.
-    Unlog(Group),
-    /// Delivers all pending messages. Any messages sent in response become pending.
-    Deliver,
-    /// Discards all pending messages.
-    Drop,
-    /// Advances the clock by this many milliseconds, and ticks the managers.
-    Pass(u64),
-    /// Simulates a leader crash. The follower then becomes the leader under the next ballot.
-    Lead(Group),
-    /// Transfers leadership if all the leader's promises have expired.
-    Hand(Group),
-    /// Prints the locks of a group, with times in microseconds.
-    Locks(Group),
-    /// Prints what the transactions have read and written, and whether a serial order explains it.
-    Verdict,
-}
-
 /// A manager and its stored versions.
+#[cfg_attr(feature = "plants", derive(Clone))]
 struct Replica {
     manager: Manager,
     tablet: Tablet,
 }
 
+#[cfg_attr(feature = "plants", derive(Clone))]
 struct Led {
     leader: Replica,
     follower: Replica,
@@ -132,22 +48,26 @@ struct Led {
     chosen: usize,
 }
 
+#[derive(Clone)]
 struct Asked {
     name: String,
     /// The transaction that sent the request, or `None` if the request is not recorded in the
     /// [`Story`].
     by: Option<TxnId>,
     what: Option<ReadSet>,
+    answer: Option<Result<ReplyBody, Refusal>>,
 }
 
 #[derive(Default)]
+#[cfg_attr(feature = "plants", derive(Clone))]
 pub struct Runner {
     us: u64,
     groups: BTreeMap<GroupId, Led>,
     /// For each transaction and group, the ballot under which the transaction has read.
     held: BTreeMap<(TxnId, GroupId), Ballot>,
-    /// All requests so far. The index of a request is its id.
-    asked: Vec<Asked>,
+    /// All requests so far. An id does not depend on the order of different requests.
+    asked: BTreeMap<RequestId, Asked>,
+    last_asked: Option<RequestId>,
     reads: Vec<(GroupId, ReadJob)>,
     sent: Vec<PeerMessage>,
     story: Story,
@@ -181,11 +101,23 @@ impl goldenscript::Runner for Runner {
                     let proposed = VecDeque::new();
                     let led = Led { leader, follower, ballot, proposed, chosen: 0 };
                     self.groups.insert(group, led);
-                    self.lead(group)?;
+                    self.lead(group, false)?;
                 }
                 self.output.clear();
             }
-            Command::Read(txn, group, requested) => self.read(*txn, *group, requested)?,
+            Command::Read { txn, group, manner, requested } => {
+                self.read(*txn, *group, requested, manner.unwrap_or_default())?;
+            }
+            Command::Stage { txn, group, writes, portion, manner } => {
+                let (age, manner) = (txn.age(), manner.unwrap_or_default().0);
+                let (ballot, holds_locks) = self.ballot(txn.0, group.0)?;
+                self.held.entry((txn.0, group.0)).or_insert(ballot);
+                let name = portion.map_or("locks".into(), |number| format!("portion {number}"));
+                let intent = portion.map_or(Intent::Lock, Intent::Store);
+                let (txn, writes) = (txn.0, write(*txn, writes, &[], None));
+                let stage = Stage { txn, age, holds_locks, writes, intent, manner };
+                self.ask(group.0, &name, Some(txn), Some(ballot), Operation::Stage(stage))?;
+            }
             Command::Snapshot { group, spans, at, by } => {
                 self.snapshot(*group, spans, at.map(|ms| ms * 1_000), *by)?;
             }
@@ -196,10 +128,20 @@ impl goldenscript::Runner for Runner {
                 let whole = self.now().earliest();
                 let after = Progress { id: before.id + 1, whole, window: whole, ..before.clone() };
                 let part = CopyPart { range, before, versions, after, upto: None };
-                self.ask(to.0, "copy", None, None, Body::Copy(part))?;
+                self.ask(to.0, "copy", None, None, Operation::Copy(part))?;
             }
-            Command::Prepare { txn, group, writes, coordinator, gives, to, takes, values } => {
-                let writes = write(*txn, writes, values);
+            Command::Prepare {
+                txn,
+                group,
+                writes,
+                coordinator,
+                gives,
+                to,
+                takes,
+                portions,
+                values,
+            } => {
+                let writes = write(*txn, writes, values, *portions);
                 let handover = match (gives, to, takes) {
                     (Some(range), Some(to), None) => {
                         Some(Handover::Give { range: whole(range)?, to: to.0 })
@@ -215,33 +157,51 @@ impl goldenscript::Runner for Runner {
                 let age = txn.age();
                 let coordinator = coordinator.0;
                 let (ballot, holds_locks) = self.ballot(txn.0, group.0)?;
-                let body =
-                    Body::Prepare { txn: txn.0, age, holds_locks, coordinator, writes, handover };
-                self.ask(group.0, "prepare", Some(txn.0), Some(ballot), stamped(body))?;
+                let prepare =
+                    Prepare { txn: txn.0, age, holds_locks, coordinator, writes, handover };
+                self.ask(
+                    group.0,
+                    "prepare",
+                    Some(txn.0),
+                    Some(ballot),
+                    Operation::Prepare(prepare),
+                )?;
             }
-            Command::Commit { txn, group, writes, with, before, values } => {
+            Command::Commit { txn, group, writes, with, before, portions, yields, values } => {
                 let with = with.iter().flat_map(|with| with.split('/')).map(str::parse::<Group>);
-                let participants = with.map(|g| Ok(g?.0)).collect::<Result<_, String>>()?;
-                let age = txn.age();
-                let writes = write(*txn, writes, values);
+                let writes = write(*txn, writes, values, *portions);
                 let (ballot, holds_locks) = self.ballot(txn.0, group.0)?;
-                let before = before.map(|ms| Timestamp::from_micros(ms * 1_000));
-                let txn = txn.0;
-                let body = Body::Commit { txn, age, holds_locks, writes, participants, before };
-                self.ask(group.0, "commit", Some(txn), Some(ballot), stamped(body))?;
+                let commit = Commit {
+                    txn: txn.0,
+                    age: txn.age(),
+                    holds_locks,
+                    participants: with.map(|g| Ok(g?.0)).collect::<Result<_, String>>()?,
+                    before: before.map(|ms| Timestamp::from_micros(ms * 1_000)),
+                    is_stamped: !writes.stamps.is_empty(),
+                    yields: yields.unwrap_or_default(),
+                    writes,
+                };
+                self.ask(group.0, "commit", Some(txn.0), Some(ballot), Operation::Commit(commit))?;
             }
-            Command::Rollback(txn, group) => {
-                let body = Body::Rollback { txn: txn.0 };
-                self.ask(group.0, "rollback", Some(txn.0), None, body)?;
+            Command::Rollback(Txn(txn), group) => {
+                self.ask(group.0, "rollback", Some(*txn), None, Operation::Rollback { txn: *txn })?;
             }
-            Command::KeepAlive(txn, group) => {
-                let (ballot, _) = self.ballot(txn.0, group.0)?;
-                let body = Body::KeepAlive { txn: txn.0 };
-                self.ask(group.0, "keep-alive", Some(txn.0), Some(ballot), body)?;
+            Command::KeepAlive(Txn(txn), group) => {
+                let (ballot, _) = self.ballot(*txn, group.0)?;
+                let operation = Operation::KeepAlive { txn: *txn, is_idle: false };
+                self.ask(group.0, "keep-alive", Some(*txn), Some(ballot), operation)?;
             }
-            Command::Resolve(txn, group) => {
-                let body = Body::Resolve { txn: txn.0 };
-                self.ask(group.0, "resolve", Some(txn.0), None, body)?;
+            Command::Resolve(Txn(txn), group) => {
+                let operation = Operation::Resolve { txn: *txn, cancels: false };
+                self.ask(group.0, "resolve", Some(*txn), None, operation)?;
+            }
+            Command::Cancel(Txn(txn), group) => {
+                let operation = Operation::Resolve { txn: *txn, cancels: true };
+                self.ask(group.0, "cancel", Some(*txn), None, operation)?;
+            }
+            Command::Stall(Txn(txn), group, is_stalled) => {
+                let operation = Operation::Stall { txn: *txn, is_stalled: *is_stalled };
+                self.ask(group.0, "mark", Some(*txn), None, operation)?;
             }
             Command::Finish => {
                 for (group, job) in std::mem::take(&mut self.reads) {
@@ -256,18 +216,20 @@ impl goldenscript::Runner for Runner {
                     self.log(group.0)?;
                 }
             }
+            Command::Choose(group) => _ = self.choose(group.0)?,
+            Command::Apply(group) => _ = self.apply(group.0)?,
             Command::Unlog(group) => {
                 let led = self.led(group.0)?;
                 led.proposed.truncate(led.chosen);
             }
-            Command::Deliver => {
-                for message in std::mem::take(&mut self.sent) {
+            Command::Deliver(index) => {
+                for message in self.take_sent(*index) {
                     writeln!(self.output, "{}", notation::message(&message))?;
                     self.act(message.to, |manager, now, out| manager.peer(now, message, out))?;
                 }
             }
-            Command::Drop => {
-                for message in self.sent.drain(..) {
+            Command::Drop(index) => {
+                for message in self.take_sent(*index) {
                     writeln!(self.output, "{}, lost", notation::message(&message))?;
                 }
             }
@@ -280,7 +242,9 @@ impl goldenscript::Runner for Runner {
                     self.act(group, |manager, now, out| manager.tick(now, out))?;
                 }
             }
-            Command::Lead(group) => self.lead(group.0)?,
+            Command::Lead { group, recovers } => {
+                self.lead(group.0, recovers.unwrap_or_default())?
+            }
             Command::Hand(group) => self.hand(group.0)?,
             Command::Locks(group) => {
                 let report = self.led(group.0)?.leader.manager.lock_report(100);
@@ -306,6 +270,10 @@ impl Runner {
         self.groups.get_mut(&group).ok_or_else(|| format!("unknown group {group}"))
     }
 
+    fn take_sent(&mut self, index: Option<usize>) -> Vec<PeerMessage> {
+        self.sent.drain(index.map_or(0..self.sent.len(), |index| index..index + 1)).collect()
+    }
+
     /// The ballot for a transaction's request to a group, and whether the transaction has locks in
     /// that group.
     fn ballot(&mut self, txn: TxnId, group: GroupId) -> Result<(Ballot, bool), String> {
@@ -320,15 +288,16 @@ impl Runner {
         txn: Txn,
         group: Group,
         wanted: &[(Mode, Wanted)],
+        Manner(manner): Manner,
     ) -> Result<(), Box<dyn Error>> {
         let (ballot, holds_locks) = self.ballot(txn.0, group.0)?;
-        let mode = wanted[0].0.0;
+        let claim = wanted[0].0.0.into();
         let spans: Vec<Span> = wanted.iter().map(|(_, span)| span.0.clone()).collect();
-        let what = read_set(&spans);
-        let body = Body::Read { txn: txn.0, age: txn.age(), holds_locks, mode, what };
+        let what = read_set(&spans).into();
+        let read = Read { txn: txn.0, age: txn.age(), holds_locks, claim, what, manner };
         self.held.entry((txn.0, group.0)).or_insert(ballot);
         let name = format!("read of {} by", notation::spans(&spans));
-        self.ask(group.0, &name, Some(txn.0), Some(ballot), body)
+        self.ask(group.0, &name, Some(txn.0), Some(ballot), Operation::Read(read))
     }
 
     fn snapshot(
@@ -345,14 +314,15 @@ impl Runner {
             Some(txn) => self.story.snapshot(txn.0, at, now),
             None => at.ok_or("a snapshot needs a timestamp or a transaction")?,
         };
-        let body = Body::Snapshot { at: ReadAt::Exactly(chosen), what: read_set(&spans) };
+        let read =
+            Operation::Snapshot { at: ReadAt::Exactly(chosen), what: read_set(&spans).into() };
         let names = notation::spans(&spans);
         let ms = chosen.micros() / 1_000;
         let name = match by {
             Some(_) => format!("snapshot of {names} at {ms} by"),
             None => format!("snapshot of {names} at {ms}"),
         };
-        self.ask(group.0, &name, by.map(|txn| txn.0), None, body)
+        self.ask(group.0, &name, by.map(|txn| txn.0), None, read)
     }
 
     fn ask(
@@ -361,11 +331,10 @@ impl Runner {
         name: &str,
         by: Option<TxnId>,
         ballot: Option<Ballot>,
-        body: Body,
+        operation: Operation,
     ) -> Result<(), Box<dyn Error>> {
-        let id = RequestId(self.asked.len() as u64);
-        let what = match &body {
-            Body::Read { what, .. } | Body::Snapshot { what, .. } => Some(what.clone()),
+        let what = match operation.selection() {
+            Some(Selection::Plain(what)) => Some(what.clone()),
             _ => None,
         };
         let name = match by {
@@ -373,13 +342,16 @@ impl Runner {
             Some(txn) => format!("{name} of {txn}"),
             None => name.to_owned(),
         };
-        self.asked.push(Asked { name, by, what });
+        let first = BuildHasherDefault::<DefaultHasher>::new().hash_one((group, &name)) / 2;
+        let id = (first..).map(RequestId).find(|id| !self.asked.contains_key(id)).ok_or("no id")?;
+        self.asked.insert(id, Asked { name, by, what, answer: None });
+        self.last_asked = Some(id);
         if let Some(txn) = by {
             self.story.asks(txn);
         }
         let deadline = Timestamp::from_micros(self.us + DEADLINE_MS * 1_000);
         self.act(group, |manager, now, out| {
-            manager.request(now, id, (ballot, deadline), body, out);
+            manager.call(now, id, (ballot, deadline), operation, out);
         })
     }
 
@@ -390,15 +362,23 @@ impl Runner {
             writeln!(self.output, "{group} waits until {} has passed", notation::time(until))?;
             return Ok(());
         }
-        self.lead(group)
+        self.lead(group, false)
     }
 
-    fn lead(&mut self, group: GroupId) -> Result<(), Box<dyn Error>> {
+    fn lead(&mut self, group: GroupId, recovers: bool) -> Result<(), Box<dyn Error>> {
         let bound = self.led(group)?.leader.manager.bound_until();
         self.act(group, |manager, _, out| manager.follow(out))?;
+        let led = self.led(group)?;
+        led.chosen = if recovers { led.proposed.len() } else { led.chosen };
+        led.proposed.truncate(led.chosen);
+        // P3: the new leader applies these entries first, and waits for their timestamps.
+        while let Some(entry) = self.led(group)?.proposed.front() {
+            let passed = wait_for(entry).map_or(0, |at| at.micros() + EPSILON_US + 1);
+            self.us = self.us.max(passed);
+            self.apply(group)?;
+        }
         let now = self.now();
         let led = self.led(group)?;
-        led.proposed.truncate(led.chosen);
         std::mem::swap(&mut led.leader, &mut led.follower);
         led.ballot.round += 1;
         // A real lease begins after the previous one ends (L3). This test only needs the new lease
@@ -413,72 +393,81 @@ impl Runner {
 
     /// Applies a group's log as far as commit wait allows (X8).
     fn log(&mut self, group: GroupId) -> Result<(), Box<dyn Error>> {
-        let now = self.now();
-        self.choose(group)?;
-        while let Some(command) = self.led(group)?.proposed.front().cloned() {
-            if let Some(at) = Manager::wait_for(&command).filter(|at| !now.after(*at)) {
-                let until = notation::time(at);
-                writeln!(self.output, "{group} waits until {until} has passed")?;
-                break;
-            }
-            let follower = {
-                let led = self.led(group)?;
-                led.proposed.pop_front();
-                led.chosen -= 1;
-                led.follower.manager.apply(now, command.clone(), &mut Effects::default())
-            };
-            writeln!(self.output, "{group} applies {}", notation::command(&command))?;
-            let mut changes = Vec::new();
-            let logged = command.clone();
-            self.act(group, |manager, now, out| changes = manager.apply(now, command, out))?;
-            assert_eq!(changes, follower, "the replicas differ");
-            self.write(group, &logged, &changes)?;
-            self.choose(group)?;
-        }
+        while self.choose(group)? || self.apply(group)? {}
         Ok(())
     }
 
-    /// Chooses the proposed commands and tells the leader.
-    fn choose(&mut self, group: GroupId) -> Result<(), Box<dyn Error>> {
-        loop {
-            let led = self.led(group)?;
-            let Some(command) = led.proposed.get(led.chosen).cloned() else { return Ok(()) };
-            led.chosen += 1;
+    /// Chooses the next proposed entry and tells the leader. Returns whether there was one.
+    fn choose(&mut self, group: GroupId) -> Result<bool, Box<dyn Error>> {
+        let led = self.led(group)?;
+        let Some(entry) = led.proposed.get(led.chosen).cloned() else { return Ok(false) };
+        led.chosen += 1;
+        if let Logged::Command(command) = entry {
             self.act(group, |manager, now, out| manager.chosen(now, &command, out))?;
         }
+        Ok(true)
     }
 
-    /// Stores the versions written by a command on both replicas, and records them in the story.
-    fn write(
-        &mut self,
-        group: GroupId,
-        command: &Logged,
-        changes: &[StateChange],
-    ) -> Result<(), String> {
-        let mut writes = Vec::new();
+    /// Applies the next chosen entry at both replicas. Returns whether it could.
+    fn apply(&mut self, group: GroupId) -> Result<bool, Box<dyn Error>> {
+        let now = self.now();
         let led = self.led(group)?;
-        for change in changes {
-            if let StateChange::Version { write, at } = change {
-                led.leader.tablet.write(write.clone(), *at);
-                led.follower.tablet.write(write.clone(), *at);
-                writes.push(write.clone());
+        let Some(entry) = led.proposed.front().filter(|_| led.chosen > 0).cloned() else {
+            return Ok(false);
+        };
+        if let Some(at) = wait_for(&entry).filter(|at| !now.after(*at)) {
+            writeln!(self.output, "{group} waits until {} has passed", notation::time(at))?;
+            return Ok(false);
+        }
+        led.proposed.pop_front();
+        led.chosen -= 1;
+        let follower =
+            led.follower.manager.apply_logged(now, entry.clone(), &mut Effects::default());
+        writeln!(self.output, "{group} applies {}", notation::entry(&entry))?;
+        let mut changed = Changed::default();
+        self.act(group, |manager, now, out| {
+            changed = manager.apply_logged(now, entry.clone(), out)
+        })?;
+        assert_eq!(changed.changes, follower.changes, "the replicas differ");
+        self.write(group, &entry, &changed)?;
+        Ok(true)
+    }
+
+    /// Stores the versions written by an entry on both replicas, and records them in the story.
+    fn write(&mut self, group: GroupId, entry: &Logged, changed: &Changed) -> Result<(), String> {
+        let mut versions = Vec::new();
+        let Led { leader, follower, .. } = self.led(group)?;
+        for change in &changed.changes {
+            let tablets = [&mut leader.tablet, &mut follower.tablet];
+            match change {
+                StateChange::Version { write, at } => {
+                    tablets.into_iter().for_each(|tablet| tablet.write(write.clone(), *at));
+                    versions.push((write.clone(), *at));
+                }
+                // The verdict still reads a moved range in its first group.
+                StateChange::Dropped(range) if changed.staged.is_some() => {
+                    tablets.into_iter().for_each(|tablet| tablet.drop_range(range));
+                }
+                _ => {}
             }
         }
-        match command {
-            Logged::Commit(record) => {
-                let outcome = Outcome::Committed(record.timestamp);
-                self.story.ends(record.txn, group, outcome, writes);
+        let (txn, outcome) = match (entry, versions.first()) {
+            (Logged::Command(Entry::Commit(record)), _) => {
+                (record.txn, Outcome::Committed(record.timestamp))
             }
-            Logged::Decide { txn, outcome } => self.story.ends(*txn, group, *outcome, writes),
-            Logged::Abort { txn, .. } => self.story.ends(*txn, group, Outcome::Aborted, writes),
-            Logged::Noop
-            | Logged::Copy(_)
-            | Logged::Retain(_)
-            | Logged::Collect { .. }
-            | Logged::Prepare(_)
-            | Logged::PrepareStamped(..)
-            | Logged::Forget { .. } => {}
-        }
+            (Logged::Command(Entry::Decide { txn, outcome }), _) => (*txn, *outcome),
+            (Logged::Command(Entry::Abort { txn, .. }), _) => (*txn, Outcome::Aborted),
+            (Logged::Step(Step { txn, action: Action::Unstage(..) }), Some((_, at))) => {
+                (*txn, Outcome::Committed(*at))
+            }
+            _ => return Ok(()),
+        };
+        self.story.ends(
+            txn,
+            group,
+            outcome,
+            versions.into_iter().map(|(write, _)| write).collect(),
+        );
         Ok(())
     }
 
@@ -489,7 +478,8 @@ impl Runner {
         id: RequestId,
         answer: &Result<ReplyBody, Refusal>,
     ) -> Result<String, Box<dyn Error>> {
-        let asked = self.asked.get(id.0 as usize).ok_or("an answer without a request")?;
+        let asked = self.asked.get_mut(&id).ok_or("an answer without a request")?;
+        asked.answer = Some(answer.clone());
         let told = match (answer, &asked.what) {
             (Ok(ReplyBody::Read { found, .. } | ReplyBody::Snapshot { found, .. }), Some(what)) => {
                 let spans = spans_of(what);
@@ -514,7 +504,6 @@ impl Runner {
             }
             _ => notation::answer(answer),
         };
-        let asked = &self.asked[id.0 as usize];
         Ok(format!("{group} answers {}: {told}", asked.name))
     }
 
@@ -528,21 +517,29 @@ impl Runner {
         let mut out = Effects::default();
         let led = self.led(group)?;
         step(&mut led.leader.manager, now, &mut out);
-        led.proposed.extend(out.propose.iter().cloned());
-        for command in &out.propose {
-            writeln!(self.output, "{group} proposes {}", notation::command(command))?;
+        let steps = led.leader.manager.take_steps().into_iter().map(Logged::Step);
+        for entry in steps.chain(out.propose.into_iter().map(Logged::Command)) {
+            writeln!(self.output, "{group} proposes {}", notation::entry(&entry))?;
+            self.led(group)?.proposed.push_back(entry);
         }
         for (id, answer) in out.reply {
             let told = self.answer(group, id, &answer)?;
             writeln!(self.output, "{told}")?;
         }
         for job in out.read {
-            let reason = spans_of(&job.what);
+            let spans = spans_of(&job.what);
+            let is_portion =
+                |span: &Span| matches!(span, Span::Key(key) if staging::all_keys().contains(key));
+            let what = if spans.iter().any(is_portion) {
+                "a portion".into()
+            } else {
+                notation::spans(&spans)
+            };
             let whose = match job.tag.txn {
                 Some(txn) => format!("for {txn}"),
                 None => format!("at {}", notation::time(job.tag.at)),
             };
-            writeln!(self.output, "{group} reads {} {whose}", notation::spans(&reason))?;
+            writeln!(self.output, "{group} reads {what} {whose}")?;
             self.reads.push((group, job));
         }
         for message in &out.send {
@@ -553,6 +550,10 @@ impl Runner {
     }
 }
 
+fn wait_for(entry: &Logged) -> Option<Timestamp> {
+    if let Logged::Command(command) = entry { Manager::wait_for(command) } else { None }
+}
+
 fn whole(wanted: &Wanted) -> Result<KeyRange, String> {
     match &wanted.0 {
         Span::Range(range) => Ok(range.clone()),
@@ -560,7 +561,8 @@ fn whole(wanted: &Wanted) -> Result<KeyRange, String> {
     }
 }
 
-fn write(txn: Txn, keys: &[String], values: &[(String, String)]) -> Vec<Write> {
+/// Each write with the script value `stamp` gets the commit timestamp.
+fn write(txn: Txn, keys: &[String], values: &[(String, String)], portions: Option<u32>) -> Writes {
     let bytes = |text: &str| Key::copy_from_slice(text.as_bytes());
     let named = txn.0.to_string();
     let unnamed = keys.iter().map(|key| (key, &named));
@@ -570,19 +572,13 @@ fn write(txn: Txn, keys: &[String], values: &[(String, String)]) -> Vec<Write> {
         "stamp" => Some(Key::from_static(notation::STAMP)),
         value => Some(bytes(value)),
     };
-    pairs.map(|(key, v)| Write { key: bytes(key), value: value(v) }).collect()
-}
-
-/// Adds stamps to a commit or prepare request: one for each write that has the script value
-/// `stamp`.
-fn stamped(body: Body) -> Body {
-    let (Body::Commit { writes, .. } | Body::Prepare { writes, .. }) = &body else { return body };
+    let rows = Vec::from_iter(pairs.map(|(key, v)| Write { key: bytes(key), value: value(v) }));
     let stamped = |(write, value): (u32, &Write)| {
         let is_stamp = value.value.as_ref().is_some_and(|value| value[..] == notation::STAMP[..]);
         is_stamp.then(|| Stamps { write, places: vec![1] })
     };
-    let stamps: Vec<Stamps> = (0..).zip(writes).filter_map(stamped).collect();
-    if stamps.is_empty() { body } else { body.with_stamps(stamps) }
+    let stamps = (0..).zip(&rows).filter_map(stamped).collect();
+    Writes { rows, stamps, portions: portions.unwrap_or_default(), ..Writes::default() }
 }
 
 fn spans_of(read_set: &ReadSet) -> Vec<Span> {

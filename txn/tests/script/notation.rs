@@ -2,8 +2,10 @@
 
 use proto::command::{CommitRecord, PrepareRecord};
 use proto::keys::Span;
+use proto::operation;
 use proto::peer::{PeerBody, PeerMessage};
 use proto::request::{Age, LockMode, Outcome, ReplyBody};
+use proto::staging::{Action, Logged, Step};
 use proto::{Command, Error, GroupId, Key, KeyRange, TxnId, Value};
 use std::str::FromStr;
 use truetime::Timestamp;
@@ -56,6 +58,19 @@ impl FromStr for Mode {
             "exclusive" => Ok(Mode(LockMode::Exclusive)),
             _ => Err(format!("invalid lock mode `{word}`")),
         }
+    }
+}
+
+/// The manner of a request, written `Wounding`, `Patient` or `NoWait`.
+#[derive(Clone, Copy, Default)]
+pub struct Manner(pub operation::Manner);
+
+impl FromStr for Manner {
+    type Err = String;
+    fn from_str(word: &str) -> Result<Manner, String> {
+        use operation::Manner::{NoWait, Patient, Wounding};
+        let named = [Wounding, Patient, NoWait].into_iter().find(|of| format!("{of:?}") == word);
+        named.map(Manner).ok_or_else(|| format!("invalid manner `{word}`"))
     }
 }
 
@@ -132,6 +147,20 @@ pub fn command(command: &Command) -> String {
         Command::Collect { at } => format!("collect at {}", time(*at)),
         Command::Copy(part) => format!("copy {} versions", part.versions.len()),
         Command::Forget { txns } => format!("forget {} outcomes", txns.len()),
+    }
+}
+
+pub fn entry(entry: &Logged) -> String {
+    match entry {
+        Logged::Command(logged) => command(logged),
+        Logged::Step(Step { txn, action }) => match action {
+            Action::Stage { number, .. } => format!("stage portion {number} of {txn}"),
+            Action::Unstage(number, portion) => {
+                let written = keys(portion.rows.iter().map(|w| &w.key));
+                format!("unstage portion {number} of {txn}, writes {written}")
+            }
+            Action::Discard => format!("discard the portions of {txn}"),
+        },
     }
 }
 

@@ -12,12 +12,16 @@ use truetime::Timestamp;
 use txn::server::ReadJob;
 
 /// The versions that one replica stores.
-#[derive(Clone, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Tablet(BTreeMap<Key, BTreeMap<Timestamp, Write>>);
 
 impl Tablet {
     pub fn write(&mut self, write: Write, at: Timestamp) {
         self.0.entry(write.key.clone()).or_default().insert(at, write);
+    }
+
+    pub fn drop_range(&mut self, range: &KeyRange) {
+        self.0.retain(|key, _| !range.contains(key));
     }
 
     /// Runs a read at its timestamp. A locking read gets the newest versions.
@@ -107,6 +111,7 @@ pub fn tell(spans: &[Span], rows: &[Row]) -> String {
 }
 
 /// A read with its result.
+#[derive(Clone)]
 struct Seen {
     group: GroupId,
     spans: Vec<Span>,
@@ -128,7 +133,7 @@ enum Ending {
 
 /// The activity of one transaction attempt. Times are logical, taken from a counter that increases
 /// with each request and reply in the script.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Activity {
     began: usize,
     /// The time at which the client got the answer to its commit, or to its last read.
@@ -151,7 +156,7 @@ impl Activity {
 }
 
 /// The recorded transactions; see the [module documentation](self).
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Story {
     moment: usize,
     activity: BTreeMap<TxnId, Activity>,

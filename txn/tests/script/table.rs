@@ -1,17 +1,29 @@
 //! Runs golden scripts against a lock table.
 
-use super::notation::{Mode, Txn, Wanted};
-use proto::TxnId;
+use super::notation::{Manner, Mode, Txn, Wanted};
+use proto::{Span, TxnId};
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::fmt::Write as _;
 use truetime::Timestamp;
-use txn::server::locks::{Changes, LockTable, Ticket};
+use txn::server::locks::{Changes, Escalation, LockTable, Request, Ticket};
 
 #[derive(goldenscript::Command)]
 pub enum Command {
     /// `lock t3 shared=a exclusive=b..d`: requests these spans, in this order.
-    Lock(Txn, Vec<(Mode, Wanted)>),
+    Lock {
+        txn: Txn,
+        #[arg(key)]
+        manner: Option<Manner>,
+        #[arg(key, many)]
+        requested: Vec<(Mode, Wanted)>,
+    },
+    /// Lets so many locks in one table grow into a range. A table is the first four bytes of a key.
+    Escalate(usize),
+    /// `stall t2 true`: sets or removes the mark of a long wait.
+    Stall(Txn, bool),
+    /// Lets any request take a transaction's locks.
+    Idle(Txn),
     /// Releases all of a transaction's locks.
     Release(Txn),
     /// Makes a transaction immune, as when it is prepared or being decided.
@@ -52,13 +64,33 @@ impl goldenscript::Runner for Runner {
         self.tries = self.table.tries();
         let now = Timestamp::from_micros(self.ms * 1_000);
         match command {
-            Command::Lock(txn, requested) => {
+            Command::Lock { txn, manner, requested } => {
                 self.ticket += 1;
-                self.waiting.insert(self.ticket, txn.0);
-                let spans =
-                    requested.iter().map(|(mode, span)| (span.0.clone(), mode.0.into())).collect();
-                self.table.request(self.ticket, txn.0, txn.age(), spans, now, &mut changes);
+                let claim = |(mode, span): &(Mode, Wanted)| (span.0.clone(), mode.0.into());
+                let parts_of = &|span: &Span| vec![span.clone()];
+                let request = Request {
+                    ticket: self.ticket,
+                    txn: txn.0,
+                    age: txn.age(),
+                    manner: manner.unwrap_or_default().0,
+                    spans: requested.iter().map(claim).collect(),
+                    escalation: Some(Escalation { locks_max: 100_000, parts_of }),
+                };
+                if self.table.acquire(request, now, &mut changes) {
+                    self.waiting.insert(self.ticket, txn.0);
+                } else {
+                    writeln!(output, "{} is refused", txn.0)?;
+                }
                 self.changes(changes, Some(self.ticket), &mut output)?;
+            }
+            Command::Escalate(spans) => self.table.sizes.escalation_spans = *spans,
+            Command::Stall(txn, is_stalled) => {
+                self.table.set_stalled(txn.0, *is_stalled, now, &mut changes);
+                self.changes(changes, None, &mut output)?;
+            }
+            Command::Idle(txn) => {
+                self.table.set_idle(txn.0, true, now, &mut changes);
+                self.changes(changes, None, &mut output)?;
             }
             Command::Release(txn) => {
                 self.table.release(txn.0, now, &mut changes);

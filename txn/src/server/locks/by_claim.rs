@@ -7,7 +7,7 @@ use proto::claim::Claim;
 use std::collections::BTreeMap;
 
 /// Groups of members with equal claims. No group is empty.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct ByClaim<K, V>(Vec<(Claim, BTreeMap<K, V>)>);
 
 impl<K, V> Default for ByClaim<K, V> {

@@ -10,11 +10,14 @@
 //! and the spans then need no entries. Earlier locks stay, because their number is bounded.
 
 use super::LockTable;
+use crate::plants;
 use proto::claim::Claim;
 use proto::keys::{Span, key_after};
 use proto::layout::ROOT_PREFIX;
+use proto::plant::has_fault;
 use proto::{Key, KeyRange, TxnId};
 use std::collections::BTreeMap;
+use truetime::Timestamp;
 
 /// All further locks escalate once the spans have this size. A prepare record lists them (Z3).
 const SPANS_BYTES_MAX: usize = 4 << 20;
@@ -23,8 +26,16 @@ const COUNTED_FROM: usize = 16;
 /// How many of a transaction's last locks a new range is compared with.
 const NEIGHBOURS_MAX: usize = 32;
 
+/// The limits of the ranges that may join a request.
+pub struct Escalation<'a> {
+    /// Beyond so many locks of a transaction, those of every table escalate.
+    pub locks_max: usize,
+    /// The parts of a range that the group holds.
+    pub parts_of: &'a dyn Fn(&Span) -> Vec<Span>,
+}
+
 /// The locks of a transaction, for each claim and table.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Reaches {
     all: BTreeMap<(Claim, Key), Reach>,
     /// How many of the owner's spans are in `all`.
@@ -32,7 +43,7 @@ pub(super) struct Reaches {
     has_escalated: bool,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Reach {
     spans: usize,
     hull: Option<KeyRange>,
@@ -89,9 +100,26 @@ pub(super) fn bytes_of(span: &Span) -> usize {
 }
 
 impl LockTable {
+    /// Puts ranges before the spans of a request, if its transaction has many locks.
+    pub(super) fn escalate(
+        &mut self,
+        txn: TxnId,
+        spans: &mut Vec<(Span, Claim)>,
+        escalation: &Escalation<'_>,
+        now: Timestamp,
+    ) {
+        for (range, claim) in self.ranges_for(txn, spans, escalation.locks_max) {
+            for part in (escalation.parts_of)(&range) {
+                if has_fault(plants::ESCALATION_SKIPS_CONFLICTS) {
+                    self.hold(txn, part.clone(), claim, now);
+                }
+                spans.insert(0, (part, claim));
+            }
+        }
+    }
+
     /// Returns the ranges to request before `spans`, and may remove spans that are held already.
-    /// Beyond `total_max` locks, those of every table escalate.
-    pub(in crate::server) fn escalate(
+    fn ranges_for(
         &mut self,
         txn: TxnId,
         spans: &mut Vec<(Span, Claim)>,

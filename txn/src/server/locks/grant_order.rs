@@ -17,6 +17,14 @@ pub(super) struct Turn<'a> {
     pub changes: &'a mut Changes,
     /// Spans released during this call. Requests waiting for an overlapping span are retried.
     pub freed: Vec<Span>,
+    /// Further requests to retry.
+    pub due: BTreeSet<Rank>,
+}
+
+impl Turn<'_> {
+    pub fn new(now: Timestamp, changes: &mut Changes) -> Turn<'_> {
+        Turn { now, changes, freed: Vec::new(), due: BTreeSet::new() }
+    }
 }
 
 /// The result of trying to lock a span.
@@ -43,6 +51,7 @@ impl LockTable {
                         self.queues.get_or_default(&span).insert(claim, rank, ());
                         (waiting.queued, waiting.since) = (true, turn.now);
                     }
+                    turn.due.extend(self.passing(rank, &span));
                     waiting.rest.push((span, claim));
                     if let Some(owner) = self.owners.get_mut(&txn) {
                         owner.tickets.insert(ticket);
@@ -245,15 +254,14 @@ impl LockTable {
     /// its queue, the next one with its claim is tried. When it stays blocked, so do its juniors
     /// with that claim. Only other requests from the same transaction are still tried.
     pub(super) fn wake(&mut self, mut turn: Turn<'_>) {
-        let mut due: BTreeSet<Rank> = BTreeSet::new();
         loop {
             for span in std::mem::take(&mut turn.freed) {
                 let groups = self.queues.overlapping(&span).flat_map(|(_, queue)| queue.groups());
-                due.extend(groups.filter_map(|(_, group)| group.keys().next()));
+                turn.due.extend(groups.filter_map(|(_, group)| group.keys().next()));
             }
             // Try seniors first. Otherwise a junior could get a lock only to be wounded
             // immediately.
-            let Some(rank) = due.pop_first() else { return };
+            let Some(rank) = turn.due.pop_first() else { return };
             let Some(waiting) = self.waiting.remove(&rank.ticket) else { continue };
             let Some((span, claim)) = waiting.rest.last().cloned() else { continue };
             self.advance(waiting, &mut turn);
@@ -262,10 +270,7 @@ impl LockTable {
             let stays = group.contains_key(&rank);
             let after = (Bound::Excluded(rank), Bound::Unbounded);
             let next = group.range(after).map(|(next, ())| *next).next();
-            due.extend(next.filter(|next| !stays || next.who == rank.who));
-            if stays {
-                due.extend(self.passing(rank, &span));
-            }
+            turn.due.extend(next.filter(|next| !stays || next.who == rank.who));
         }
     }
 }

@@ -86,6 +86,8 @@
 mod by_claim;
 pub(crate) mod escalation;
 mod grant_order;
+#[cfg(all(test, feature = "plants"))]
+mod model;
 mod patience;
 mod report;
 mod spans;
@@ -93,9 +95,9 @@ mod spans;
 mod tests;
 mod waits;
 
-#[doc(hidden)]
-pub use report::Held;
 pub use report::{HolderReport, LockReport, SpanReport, WaiterReport};
+#[doc(hidden)]
+pub use {escalation::Escalation, report::Held};
 
 use crate::sizes::Sizes;
 use by_claim::ByClaim;
@@ -164,6 +166,18 @@ impl Mode {
     }
 }
 
+/// A request for locks.
+#[doc(hidden)]
+pub struct Request<'a> {
+    pub ticket: Ticket,
+    pub txn: TxnId,
+    pub age: Age,
+    pub manner: Manner,
+    pub spans: Vec<(Span, Claim)>,
+    /// `None` if the locks must not grow into ranges.
+    pub escalation: Option<Escalation<'a>>,
+}
+
 /// The side effects of a [`LockTable`] call: wounded transactions and granted requests.
 ///
 /// No transaction is both wounded and granted a lock.
@@ -201,7 +215,7 @@ struct Rank {
     ticket: Ticket,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Owner {
     who: Seniority,
     /// Whether the transaction is prepared, validated (X6) or being decided. If so, it is never
@@ -239,7 +253,7 @@ impl Owner {
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Waiting {
     rank: Rank,
     /// The spans still to be locked, in reverse order. The request waits for the last one.
@@ -262,6 +276,7 @@ struct Waiting {
 /// - No waiting ticket is grantable, unless it belongs to an immune transaction, which no longer
 ///   needs those locks.
 #[derive(Debug, Default)]
+#[cfg_attr(feature = "plants", derive(Clone))]
 pub struct LockTable {
     /// The holders, each with the time at which it got its claim.
     held: SpanMap<ByClaim<TxnId, Timestamp>>,
@@ -274,7 +289,8 @@ pub struct LockTable {
     /// How long requests have waited.
     waits: Waits,
     tries: u64,
-    pub(super) sizes: Sizes,
+    #[doc(hidden)]
+    pub sizes: Sizes,
     /// The locks of large transactions that have ended. They block nothing, and go in portions (Z4).
     ended: BTreeMap<TxnId, Vec<Span>>,
     /// The spans that were locked or freed since the manager last took this count (Z16).
@@ -317,24 +333,33 @@ impl LockTable {
         now: Timestamp,
         changes: &mut Changes,
     ) {
-        self.claim(ticket, txn, age, claims(spans), now, changes);
+        self.claim_as(ticket, (txn, age, Manner::Wounding), claims(spans), now, changes);
     }
 
-    /// Like [`request`](Self::request), for any claims. Ends the transaction's idleness.
-    pub(super) fn claim(
-        &mut self,
-        ticket: Ticket,
-        txn: TxnId,
-        age: Age,
-        spans: Vec<(Span, Claim)>,
-        now: Timestamp,
-        changes: &mut Changes,
-    ) {
-        self.claim_as(ticket, (txn, age, Manner::Wounding), spans, now, changes);
+    #[cfg(feature = "plants")]
+    pub(super) fn forget_statistics(&mut self) {
+        (self.waits, self.tries, self.work) = Default::default();
     }
 
-    /// Like [`claim`](Self::claim). One patient request makes its transaction patient.
-    pub(super) fn claim_as(
+    /// Like [`request`](Self::request), for any claims and manner. Returns `false` if the request
+    /// may not wait, and its locks are not free (G25).
+    #[doc(hidden)]
+    pub fn acquire(&mut self, request: Request<'_>, now: Timestamp, changes: &mut Changes) -> bool {
+        let Request { ticket, txn, age, manner, mut spans, escalation } = request;
+        escalation.iter().for_each(|escalation| self.escalate(txn, &mut spans, escalation, now));
+        if manner == Manner::NoWait && !self.is_free(txn, &spans) {
+            return false;
+        }
+        self.claim_as(ticket, (txn, age, manner), spans, now, changes);
+        let is_refused = manner == Manner::NoWait && self.waits(ticket);
+        if is_refused {
+            self.withdraw(ticket, now, changes);
+        }
+        !is_refused
+    }
+
+    /// Ends the transaction's idleness. One patient request makes it patient.
+    fn claim_as(
         &mut self,
         ticket: Ticket,
         (txn, age, manner): (TxnId, Age, Manner),
@@ -345,7 +370,7 @@ impl LockTable {
         let last = self.waiting.last_key_value();
         assert!(last.is_none_or(|(last, _)| *last < ticket), "tickets grow: {ticket}");
         self.sweep(spans.len());
-        let mut turn = Turn { now, changes, freed: Vec::new() };
+        let mut turn = Turn::new(now, changes);
         if !self.owners.contains_key(&txn) && !self.admit(txn, age, &mut turn) {
             return;
         }
@@ -440,13 +465,8 @@ impl LockTable {
 
     /// Sets whether any conflicting request wounds the transaction, also one that already waits
     /// (X25). A transaction that waits for locks itself is not idle.
-    pub(super) fn set_idle(
-        &mut self,
-        txn: TxnId,
-        is_idle: bool,
-        now: Timestamp,
-        changes: &mut Changes,
-    ) {
+    #[doc(hidden)]
+    pub fn set_idle(&mut self, txn: TxnId, is_idle: bool, now: Timestamp, changes: &mut Changes) {
         let Some(owner) = self.owners.get_mut(&txn) else { return };
         let was_idle = std::mem::replace(&mut owner.is_idle, is_idle && owner.tickets.is_empty());
         if owner.is_idle && !was_idle {
@@ -459,7 +479,7 @@ impl LockTable {
         let held = &self.owners[&txn].held;
         let is_large = held.len() > self.sizes.portion_keys;
         let freed = if is_large { vec![Span::Range(KeyRange::all())] } else { held.clone() };
-        self.wake(Turn { now, changes, freed });
+        self.wake(Turn { freed, ..Turn::new(now, changes) });
     }
 
     /// Releases a transaction's locks, cancels its waiting requests, and wakes the requests that
@@ -474,7 +494,7 @@ impl LockTable {
     /// assert_eq!(changes, Changes::default());
     /// ```
     pub fn release(&mut self, txn: TxnId, now: Timestamp, changes: &mut Changes) {
-        let mut turn = Turn { now, changes, freed: Vec::new() };
+        let mut turn = Turn::new(now, changes);
         self.remove(txn, &mut turn);
         self.wake(turn);
     }
@@ -505,7 +525,7 @@ impl LockTable {
     ) {
         let is_free = |owner: &&mut Owner| !owner.immune && owner.tickets.is_empty();
         let Some(owner) = self.owners.get_mut(&txn).filter(is_free) else { return };
-        let mut turn = Turn { now, changes, freed: Vec::new() };
+        let mut turn = Turn::new(now, changes);
         (owner.bytes, owner.reaches) = Default::default();
         for span in std::mem::take(&mut owner.held) {
             let left = of(&span);
@@ -551,7 +571,7 @@ impl LockTable {
         let Some(txn) = self.waiting.get(&ticket).map(|waiting| waiting.rank.who.txn()) else {
             return;
         };
-        let mut turn = Turn { now, changes, freed: Vec::new() };
+        let mut turn = Turn::new(now, changes);
         self.stop_waiting(ticket, &mut turn);
         self.forget_if_empty(txn, &mut turn);
         self.wake(turn);

@@ -49,13 +49,14 @@ impl LockTable {
     }
 
     /// Whether no other transaction that is in use holds one of these locks (G25).
-    pub(in crate::server) fn is_free(&self, txn: TxnId, spans: &[(Span, Claim)]) -> bool {
+    pub(super) fn is_free(&self, txn: TxnId, spans: &[(Span, Claim)]) -> bool {
         let mut blockers = spans.iter().flat_map(|wanted| self.blockers(wanted));
         blockers.all(|other| other == txn || self.owners.get(&other).is_none_or(|of| of.is_idle))
     }
 
     /// Sets or removes the mark. A senior that already waits wounds the transaction at once.
-    pub(in crate::server) fn set_stalled(
+    #[doc(hidden)]
+    pub fn set_stalled(
         &mut self,
         txn: TxnId,
         is_stalled: bool,

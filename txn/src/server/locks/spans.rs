@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 
 /// A map from spans to values. Invariants: no range is empty, and each span occurs at most once.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct SpanMap<V> {
     points: BTreeMap<Key, V>,
     root: Link<V>,
@@ -32,7 +32,7 @@ type Link<V> = Option<Box<Node<V>>>;
 
 /// A treap node. Invariants: ranges in `left` are smaller and ranges in `right` are larger, no
 /// child has a higher priority, and `farthest` is the largest end key in this subtree.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Node<V> {
     range: KeyRange,
     value: V,

@@ -277,7 +277,8 @@ impl Both {
         let mut expected = Changes::default();
         self.ticket += 1;
         let rank = Rank { who, ticket: self.ticket };
-        self.table.claim(self.ticket, who.txn(), who.age, spans.clone(), NOW, &mut found);
+        let asker = (who.txn(), who.age, Manner::Wounding);
+        self.table.claim_as(self.ticket, asker, spans.clone(), NOW, &mut found);
         self.naive.request(rank, spans, &mut expected);
         (found, expected)
     }
@@ -485,7 +486,8 @@ fn a_report_has_bounded_room() {
     for n in 1..=400 {
         let Seniority { age, attempt: Reverse(txn) } = attempt(n, 2);
         let mode = if n <= 200 { Claim::SHARED } else { Claim::EXCLUSIVE };
-        table.claim(n, txn, age, vec![(key.clone(), mode)], NOW, &mut Changes::default());
+        let (asker, spans) = ((txn, age, Manner::Wounding), vec![(key.clone(), mode)]);
+        table.claim_as(n, asker, spans, NOW, &mut Changes::default());
     }
     let report = table.report(1);
     let waiters = &report.spans[0].waiters;
@@ -518,10 +520,11 @@ fn the_locks_of_a_large_transaction_stay_few() {
     let key = |table: &str, n: u64| Span::Key(Key::from(format!("{table}{n:04}")));
     for n in 0..500 {
         let spans = [key("left", 2 * n), key("rear", 2_000 - 2 * n)];
-        let mut spans = spans.map(|span| (span, Claim::SHARED)).to_vec();
-        let mut all = table.escalate(who.txn(), &mut spans, 100);
-        all.extend(spans);
-        table.claim(n, who.txn(), who.age, all, Timestamp::MIN, &mut Changes::default());
+        let spans = spans.map(|span| (span, Claim::SHARED)).to_vec();
+        let escalation = Some(Escalation { locks_max: 100, parts_of: &|span| vec![span.clone()] });
+        let (txn, age, manner) = (who.txn(), who.age, Manner::Wounding);
+        let request = Request { ticket: n, txn, age, manner, spans, escalation };
+        table.acquire(request, Timestamp::MIN, &mut Changes::default());
     }
     assert_eq!(table.owners[&who.txn()].held.len(), 20);
     let holds = |span| table.holds(who.txn(), &span, &Claim::SHARED);

@@ -14,6 +14,7 @@ const SPANS_MAX: usize = 20;
 
 /// The lock waits in the last two hours.
 #[derive(Debug, Default)]
+#[cfg_attr(feature = "plants", derive(Clone))]
 pub(super) struct Waits {
     minutes: Minutes<BTreeMap<Span, u64>>,
     /// The waits that the manager has not counted yet.

@@ -1,0 +1,282 @@
+//! Tries every schedule of three wild keepers, and checks T7.
+//!
+//! The same world runs the scripts in `tests/scripts/time/`, and a failure is printed as one.
+
+#[path = "../../../tests/tests/support/search.rs"]
+mod search;
+
+use super::{DRIFT_PPM, Flaw, Keepers, MS, SILENCE_NS, ServerTime, Stored, Trial};
+use search::{Broken, Failure, Searched, World};
+use std::error::Error;
+use std::fmt::{self, Write as _};
+use std::hash::{Hash, Hasher};
+
+/// Two steps outlast a silence, even on a slow oscillator.
+const STEP_NS: u64 = SILENCE_NS / 2 + MS;
+const WALL_NS: u64 = 10_000_000 * MS;
+/// The rounds of probes in a step. A cold start needs all of them.
+const ROUNDS: usize = 4;
+/// The errors of the oscillators, in units of [`DRIFT_PPM`].
+const RATES: [i64; 3] = [1, -1, 0];
+
+#[derive(Clone, Debug, PartialEq, goldenscript::Command)]
+enum Command {
+    /// 2.05 s pass, and the keepers probe each other. `cut` reaches nobody.
+    Step {
+        #[arg(key)]
+        cut: Option<u32>,
+    },
+    /// The last two bits of `run` choose how the keeper steers and resumes.
+    Restart {
+        node: u32,
+        #[arg(key)]
+        run: u32,
+    },
+    /// All wall clocks step by so many seconds.
+    Wall(i64),
+}
+
+impl fmt::Display for Command {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Command::Step { cut: None } => f.write_str("step"),
+            Command::Step { cut: Some(node) } => write!(f, "step cut={node}"),
+            Command::Restart { node, run } => write!(f, "restart {node} run={run}"),
+            Command::Wall(seconds) => write!(f, "wall '{seconds}'"),
+        }
+    }
+}
+
+/// How often each command may still happen.
+#[derive(Clone, Copy, Default, Hash)]
+struct Bounds {
+    steps: u8,
+    restarts: u8,
+    walls: u8,
+}
+
+#[derive(Clone)]
+struct Cluster {
+    keepers: Vec<ServerTime>,
+    disks: Vec<Stored>,
+    now_ns: u64,
+    wall_ns: u64,
+    left: Bounds,
+    /// The highest `earliest` of all readings so far, and how a later one has broken T7.
+    passed_us: u64,
+    wrong: Option<Broken>,
+}
+
+impl Hash for Cluster {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (self.left, self.wall_ns, self.passed_us, &self.wrong).hash(hasher);
+        format!("{:?}", self.keepers).hash(hasher);
+    }
+}
+
+impl Cluster {
+    /// Three keepers that have just started.
+    fn new(flaw: Option<Flaw>, left: Bounds) -> Cluster {
+        let members = (1..=3).map(|node| (node, String::new())).collect();
+        let keepers = Keepers { number: 1, members, ..Keepers::default() };
+        let disk = Stored { ceiling_ns: 0, keepers };
+        let trial = Trial { flaw, is_wild: true };
+        let start = |node| ServerTime::new(node, node + 1, disk.clone(), trial, 0);
+        let (keepers, disks) = ((1..=3).map(start).collect(), vec![disk; 3]);
+        let mut cluster = Cluster {
+            keepers,
+            disks,
+            now_ns: 0,
+            wall_ns: WALL_NS,
+            left,
+            passed_us: 0,
+            wrong: None,
+        };
+        cluster.probe(None);
+        cluster
+    }
+
+    fn local_ns(&self, index: usize) -> u64 {
+        self.now_ns.saturating_add_signed(RATES[index] * (self.now_ns / MS * DRIFT_PPM) as i64)
+    }
+
+    fn perform(&mut self, command: &Command) {
+        match *command {
+            Command::Step { cut } => {
+                (self.now_ns, self.wall_ns) = (self.now_ns + STEP_NS, self.wall_ns + STEP_NS);
+                self.probe(cut);
+            }
+            Command::Restart { node, run } => {
+                let index = node as usize - 1;
+                let (disk, trial) = (self.disks[index].clone(), self.keepers[index].trial);
+                self.keepers[index] = ServerTime::new(node, run, disk, trial, self.local_ns(index));
+            }
+            Command::Wall(seconds) => {
+                self.wall_ns = self.wall_ns.saturating_add_signed(seconds * 1_000 * MS as i64);
+            }
+        }
+    }
+
+    /// Probes and syncs take no time. All keepers are read before each round, and after the last.
+    fn probe(&mut self, cut: Option<u32>) {
+        let local_ns = [0, 1, 2].map(|index| self.local_ns(index));
+        for (keeper, now) in self.keepers.iter_mut().zip(local_ns) {
+            keeper.tick(self.wall_ns, now);
+        }
+        for _ in 0..ROUNDS {
+            self.read();
+            for (from, node) in (0..3).zip(1..) {
+                let report = self.keepers[from].report(local_ns[from]);
+                for (keeper, now) in self.keepers.iter_mut().zip(local_ns) {
+                    if keeper.node == node
+                        || cut.is_none_or(|cut| cut != node && cut != keeper.node)
+                    {
+                        keeper.answered(node, now, report.clone(), now);
+                    }
+                }
+            }
+            for ((keeper, disk), now) in self.keepers.iter_mut().zip(&mut self.disks).zip(local_ns)
+            {
+                if let Some(stored) = keeper.begin_write() {
+                    disk.clone_from(&stored);
+                    keeper.written(stored, now);
+                }
+            }
+        }
+        self.read();
+    }
+
+    fn readings(&self) -> [Option<crate::Interval>; 3] {
+        [0, 1, 2].map(|index| {
+            let now = self.local_ns(index);
+            self.keepers[index].bounds(now).read(now).ok().map(|reading| reading.interval)
+        })
+    }
+
+    /// The readings may have any order.
+    fn read(&mut self) {
+        let readings = self.readings();
+        let earliest = readings.iter().flatten().map(|now| now.earliest().micros());
+        self.passed_us = earliest.fold(self.passed_us, u64::max);
+        for (node, now) in (1..).zip(readings) {
+            let late_us = now.map_or(0, |now| self.passed_us.saturating_sub(now.latest().micros()));
+            if late_us > 0 {
+                self.wrong =
+                    Some(("T7", format!("n{node} reads {late_us} µs before an earlier reading")));
+            }
+        }
+    }
+}
+
+impl goldenscript::Runner for Cluster {
+    type Command = Command;
+
+    /// After a step, prints each keeper's interval in seconds since the start.
+    fn run(
+        &mut self,
+        command: &Command,
+        _: &goldenscript::Context,
+    ) -> Result<String, Box<dyn Error>> {
+        self.perform(command);
+        self.check().map_err(|(_, case)| case)?;
+        let mut output = String::new();
+        let seconds = |at: crate::Timestamp| at.micros() as f64 / 1e6 - WALL_NS as f64 / 1e9;
+        for (node, now) in (1..).zip(self.readings()) {
+            match now {
+                _ if !matches!(command, Command::Step { .. }) => {}
+                Some(now) => {
+                    let [earliest, latest] = [now.earliest(), now.latest()].map(seconds);
+                    write!(output, "n{node} {earliest:.3} to {latest:.3}; ")?;
+                }
+                None => write!(output, "n{node} has no bound; ")?,
+            }
+        }
+        Ok(output.trim_end_matches("; ").into())
+    }
+}
+
+impl World for Cluster {
+    type Step = Command;
+
+    fn opening(&self) -> String {
+        String::new()
+    }
+
+    fn steps(&self) -> Vec<Command> {
+        let Bounds { steps, restarts, walls } = self.left;
+        if steps == 0 {
+            return Vec::new();
+        }
+        let mut all = Vec::from([None, Some(1), Some(2), Some(3)].map(|cut| Command::Step { cut }));
+        // The new run steers the other way.
+        let restart =
+            |keeper: &ServerTime| Command::Restart { node: keeper.node, run: keeper.run + 5 };
+        all.extend(self.keepers.iter().filter(|_| restarts > 0).map(restart));
+        all.extend([-3_600, 3_600].into_iter().filter(|_| walls > 0).map(Command::Wall));
+        all
+    }
+
+    fn take(&mut self, command: &Command) {
+        *match command {
+            Command::Step { .. } => &mut self.left.steps,
+            Command::Restart { .. } => &mut self.left.restarts,
+            Command::Wall(_) => &mut self.left.walls,
+        } -= 1;
+        self.perform(command);
+    }
+
+    fn check(&self) -> Result<(), Broken> {
+        self.wrong.clone().map_or(Ok(()), Err)
+    }
+
+    fn phases(&self) -> Vec<String> {
+        let phase = |(index, keeper): (usize, &ServerTime)| match keeper.course {
+            Some(_) if keeper.silent_until_ns == 0 => "running",
+            Some(_) => "resumed",
+            None if self.local_ns(index) < keeper.silent_until_ns => "silent",
+            None => "rested",
+        };
+        self.keepers.iter().enumerate().map(phase).map(String::from).collect()
+    }
+}
+
+fn search(flaw: Option<Flaw>, bounds: Bounds) -> Result<Searched, Failure> {
+    search::search(vec![Cluster::new(flaw, bounds)], || {})
+}
+
+fn verify(bounds: Bounds) {
+    let searched = search(None, bounds).unwrap();
+    println!("cluster time, {} steps: {} states", bounds.steps, searched.states);
+    assert_eq!(Vec::from_iter(searched.phases), ["rested", "resumed", "running", "silent"]);
+}
+
+const SMALL: Bounds = Bounds { steps: 3, restarts: 2, walls: 1 };
+
+#[test]
+fn every_schedule_keeps_the_order_of_readings() {
+    verify(SMALL);
+}
+
+#[test]
+fn every_schedule_keeps_the_order_of_readings_within_wide_bounds() {
+    verify(Bounds { steps: 5, ..SMALL });
+}
+
+#[test]
+fn the_planted_faults_are_caught_and_their_scripts_run() {
+    for flaw in [Flaw::Minority, Flaw::NoCeiling] {
+        let Failure { rule: broken, reason, script } = search(Some(flaw), SMALL).unwrap_err();
+        println!("# {flaw:?}: {reason}\n{script}");
+        let run = |flaw| {
+            goldenscript::generate(&mut Cluster::new(flaw, SMALL), &format!("{script}---\n"))
+        };
+        assert!(broken == "T7" && run(Some(flaw)).is_err(), "{flaw:?}: {reason}");
+        run(None).unwrap();
+    }
+}
+
+#[test]
+fn a_majority_restarts_with_wall_clocks_that_went_back() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/scripts/time/ceiling.script");
+    goldenscript::run(&mut Cluster::new(None, Bounds::default()), path).unwrap();
+}
