@@ -2,8 +2,6 @@
 
 proto::faults! {
     Kernel {
-        /// Writes are visible and acknowledged before `after(s)`.
-        COMMIT_WAIT_OFF "commit-wait-off" "X8",
         /// A disk sync is reported as complete before it has finished.
         LOG_UNSYNCED "log-unsynced" "P1",
         /// A leader gives up its lease before all the timestamps it assigned have passed.

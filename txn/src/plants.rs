@@ -2,6 +2,8 @@
 
 proto::faults! {
     Kernel {
+        /// Writes are visible and acknowledged before `after(s)`.
+        COMMIT_WAIT_OFF "commit-wait-off" "X8",
         /// The lease is not checked again before an answer is sent.
         LEASE_AT_START_ONLY "lease-at-start-only" "L6",
         /// The commit timestamp is chosen from `earliest`.

@@ -88,7 +88,7 @@ const fn alone(detector: Detector) -> Detector {
 pub const DETECTORS: &[Detector] = &[
     alone(detector(txn::plants::APPEND_UNLOCKED, Scenario::Events, "events")),
     detector(txn::plants::ABSENT_UNREAD, Scenario::Schema, "index_equals_table"),
-    detector(spanserver::plants::COMMIT_WAIT_OFF, Scenario::Bank, "visibility"),
+    detector(txn::plants::COMMIT_WAIT_OFF, Scenario::Bank, "visibility"),
     detector(spanserver::plants::LOG_UNSYNCED, Scenario::Bank, "durability"),
     detector(paxos::plants::OWN_BALLOT_OFF, Scenario::Paxos, "durability"),
     detector(paxos::plants::VOTE_UNSYNCED, Scenario::Paxos, "durability"),

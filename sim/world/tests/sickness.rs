@@ -72,7 +72,7 @@ fn cluster_time_keeps_its_order_unless_a_fault_is_planted() {
     }
     // The older checkers judge by the highest `earliest`.
     for (fault, scenario, checker) in [
-        (spanserver::plants::COMMIT_WAIT_OFF, Scenario::Bank, "visibility"),
+        (txn::plants::COMMIT_WAIT_OFF, Scenario::Bank, "visibility"),
         (txn::plants::LEASE_AT_START_ONLY, Scenario::Paxos, "lease_disjoint"),
     ] {
         plant_fault(Some(fault));

@@ -49,14 +49,14 @@ impl Leader<'_> {
         None
     }
 
-    fn absent_keys(&self, txn: TxnId, then: &Then) -> Vec<Key> {
+    fn absent_keys(&mut self, txn: TxnId, then: &Then) -> Vec<Key> {
         match then {
             Then::Read(_) => Vec::new(),
             Then::Store(storing) => storing.absent.clone(),
             Then::Prepare(preparing) => preparing.absent.clone(),
             Then::Decide => {
-                let deciding = self.leading.deciding.get(&txn);
-                deciding.map(|deciding| deciding.absent().to_vec()).unwrap_or_default()
+                let commit = self.leading.roles.deciding(txn).and_then(|of| of.commit.as_ref());
+                commit.map(|commit| commit.absent.clone()).unwrap_or_default()
             }
         }
     }
@@ -81,7 +81,7 @@ impl Leader<'_> {
         }
         let Some(then) = self.leading.waiting.remove(&(txn, ticket)) else { return }; // it was aborted
         if let Then::Store(storing) = &then
-            && self.leading.active.get(&txn).is_none_or(|active| active.wounded)
+            && self.leading.roles.active(txn).is_none()
         {
             // The commit has overtaken this copy of a request, and may have written the keys.
             return out.reply.push((storing.id, Err(Error::aborted("the commit has begun"))));
@@ -98,11 +98,11 @@ impl Leader<'_> {
         }
         match then {
             Then::Prepare(preparing) if is_taken => {
-                self.refuse_prepare(txn, &preparing, Error::aborted(TAKEN), out);
+                self.refuse_prepare(&preparing, Error::aborted(TAKEN), out);
                 self.give_up(now, txn, TAKEN, out);
             }
             Then::Prepare(preparing) => {
-                if !self.locked_prepare(now, txn, preparing, out) {
+                if !self.locked_prepare(now, preparing, out) {
                     self.give_up(now, txn, "the transaction could not prepare", out);
                 }
             }
@@ -136,7 +136,7 @@ impl Leader<'_> {
         match self.leading.waiting.remove(&(txn, ticket)) {
             Some(Then::Read(read)) => out.reply.push((read.id, Err(error))),
             Some(Then::Prepare(preparing)) => {
-                self.refuse_prepare(txn, &preparing, Error::aborted(&reason), out);
+                self.refuse_prepare(&preparing, Error::aborted(&reason), out);
                 self.give_up(now, txn, &reason, out);
             }
             Some(Then::Store(storing)) => out.reply.push((storing.id, Err(error))),

@@ -198,9 +198,6 @@ impl Manager {
         outcome: Outcome,
         out: &mut Effects,
     ) -> Vec<StateChange> {
-        if let Some(leading) = &mut self.leading {
-            leading.settling.remove(&txn);
-        }
         let Some(prepared) = self.replicated.prepared.remove(&txn) else {
             return Vec::new(); // two leaders have proposed this decision
         };
@@ -226,6 +223,7 @@ impl Manager {
         }
         self.as_leader(|leader| {
             out.send.push(leader.to(prepared.coordinator, txn, PeerBody::Acknowledged));
+            leader.leading.roles.set(txn, None);
             leader.unlock(now, txn, out);
         });
         changes

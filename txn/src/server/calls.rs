@@ -2,12 +2,13 @@
 
 use super::locks::Changes;
 use super::reads::LockedRead;
+use super::roles::Role;
 use super::scans::Wanted;
 use super::tally::Cause;
-use super::{Effects, Leader, Manager, RequestId, coordinator, participant, tickets_of};
+use super::{Effects, Leader, Manager, RequestId, tickets_of};
 use crate::plants;
 use proto::claim::Claim;
-use proto::operation::{Commit, Operation, Prepare, Question, Read, Writes};
+use proto::operation::{Operation, Question, Read};
 use proto::plant::has_fault;
 use proto::request::ReplyBody;
 use proto::{Ballot, Error, KeyRange, TxnId};
@@ -20,10 +21,10 @@ const SPARED_US: u64 = 600_000_000;
 
 /// What the leader knows about a call, besides its operation.
 #[derive(Clone, Copy)]
-struct Arrival {
-    now: Interval,
-    id: RequestId,
-    deadline: Timestamp,
+pub(super) struct Arrival {
+    pub now: Interval,
+    pub id: RequestId,
+    pub deadline: Timestamp,
     /// The ballot that the client named (X12).
     named: Option<Ballot>,
     /// The leader's ballot.
@@ -31,17 +32,20 @@ struct Arrival {
 }
 
 impl Arrival {
-    fn is_current(&self) -> bool {
+    pub fn is_current(&self) -> bool {
         self.named == Some(self.ballot)
     }
 
-    fn stale(&self) -> Error {
-        Error::StaleBallot { ballot: self.ballot }
+    /// A request must name the ballot, so that a delayed copy of it cannot run under a later leader
+    /// (X12). One that claims to hold locks is exempt: under another ballot, it aborts.
+    pub fn check_ballot(&self, is_exempt: bool) -> Result<(), Error> {
+        let is_safe = is_exempt || self.is_current();
+        is_safe.then_some(()).ok_or(Error::StaleBallot { ballot: self.ballot })
     }
 }
 
 /// The reply to an operation, or `None` if it follows later.
-type Early = Result<Option<ReplyBody>, Error>;
+pub(super) type Early = Result<Option<ReplyBody>, Error>;
 
 impl Manager {
     /// Handles a client's operation. `named` is the ballot that the client named (X12).
@@ -83,14 +87,11 @@ impl Leader<'_> {
         let Arrival { now, id, .. } = arrival;
         match operation {
             Operation::Read(read) => self.begin_read(arrival, read, out)?,
-            Operation::Prepare(prepare) => self.begin_prepare(arrival, prepare, out)?,
-            Operation::Commit(commit) => self.begin_commit(arrival, commit, out)?,
+            Operation::Prepare(prepare) => self.on_prepare(arrival, prepare, out)?,
+            Operation::Commit(commit) => self.on_commit(arrival, commit, out)?,
             Operation::Stage(stage) => {
-                if stage.holds_locks {
-                    self.check_locks_kept(arrival, stage.txn)?;
-                } else if !arrival.is_current() {
-                    return Err(arrival.stale());
-                }
+                arrival.check_ballot(stage.holds_locks)?;
+                self.check_locks_kept(arrival, stage.txn)?;
                 self.on_stage(now, (id, arrival.deadline), stage, out)?;
             }
             Operation::Left(client) => {
@@ -117,12 +118,14 @@ impl Leader<'_> {
                 let mut changes = Changes::default();
                 self.leading.locks.set_stalled(txn, is_stalled, now.latest(), &mut changes);
                 self.after_locks(now, changes, out);
-                if self.leading.active.get(&txn).is_some_and(|active| active.wounded) {
+                if self.leading.roles.get(txn).is_some_and(Role::is_lost) {
                     return Err(Error::aborted("wounded by an older transaction"));
                 }
                 return Ok(Some(ReplyBody::Done));
             }
-            Operation::Resolve { txn, cancels } => self.on_resolve(now, id, txn, cancels, out),
+            Operation::Resolve { txn, cancels } => {
+                return self.on_resolve(arrival, txn, cancels, out);
+            }
             Operation::Copy(part) => self.on_copy(now, id, part, out),
             Operation::Copied(range) => {
                 let (fragment, progress) = self.holdings.begun(&range);
@@ -144,7 +147,7 @@ impl Leader<'_> {
         Ok(None)
     }
 
-    fn affirms(&self, now: Interval, question: Question) -> bool {
+    fn affirms(&mut self, now: Interval, question: Question) -> bool {
         match question {
             Question::Waits(txn) => self.waits_for_locks(txn),
             Question::Unstages => {
@@ -154,7 +157,7 @@ impl Leader<'_> {
                         && self.leading.staging.is_congested
             }
             Question::HasLargeWork => self.leading.locks.owners().any(|txn| {
-                self.leading.active.get(&txn).is_some_and(|active| {
+                self.leading.roles.active(txn).is_some_and(|active| {
                     let is_large =
                         self.sizes.is_large(active.keys, 0) || self.staged.contains_key(&txn);
                     is_large && !now.after(active.since.plus_micros(SPARED_US))
@@ -185,9 +188,7 @@ impl Leader<'_> {
         if holds_locks {
             self.check_locks_kept(arrival, txn)?;
         }
-        if named.is_some() && !arrival.is_current() && !has_fault(plants::READ_LOCKS_SURVIVE) {
-            return Err(arrival.stale());
-        }
+        arrival.check_ballot(named.is_none() || has_fault(plants::READ_LOCKS_SURVIVE))?;
         self.usage.note_read(&what);
         let what = what.into();
         let read = LockedRead { id, age, holds_locks, what, claim, manner, deadline, stale: None };
@@ -195,61 +196,17 @@ impl Leader<'_> {
         Ok(())
     }
 
-    fn begin_prepare(
+    /// Checks that an attempt still has the locks and the portions that its commit relies on.
+    pub(super) fn admit(
         &mut self,
         arrival: Arrival,
-        prepare: Prepare,
-        out: &mut Effects,
+        txn: TxnId,
+        holds_locks: bool,
+        portions: u32,
     ) -> Result<(), Error> {
-        let Arrival { now, id, .. } = arrival;
-        let Prepare { txn, age, holds_locks, coordinator, writes, handover } = prepare;
-        let absent = writes.check()?;
-        if !holds_locks && !arrival.is_current() {
-            return Err(arrival.stale());
-        }
-        let Writes { rows: writes, stamps, changes, portions, .. } = writes;
-        self.usage.note_writes(now, &writes);
-        let preparing = participant::Preparing {
-            id,
-            age,
-            coordinator,
-            writes,
-            stamps,
-            absent,
-            changes,
-            handover,
-            portions,
-        };
-        self.on_prepare(now, txn, holds_locks, arrival.is_current(), preparing, out);
-        Ok(())
-    }
-
-    fn begin_commit(
-        &mut self,
-        arrival: Arrival,
-        commit: Commit,
-        out: &mut Effects,
-    ) -> Result<(), Error> {
-        let Arrival { now, id, .. } = arrival;
-        let Commit { txn, age, holds_locks, writes, participants, before, yields, is_stamped: _ } =
-            commit;
-        let absent = writes.check()?;
-        let Writes { rows: writes, stamps, changes, portions, .. } = writes;
-        self.usage.note_writes(now, &writes);
-        let commit = coordinator::Commit {
-            id,
-            age,
-            writes,
-            stamps,
-            absent,
-            changes,
-            participants,
-            before,
-            portions,
-            yields,
-        };
-        self.on_commit(now, txn, holds_locks, arrival.is_current(), commit, out);
-        Ok(())
+        self.check_locks_kept(arrival, txn)?;
+        self.touch(arrival.now, txn, holds_locks)?;
+        self.check_portions(txn, portions)
     }
 
     fn list_locks(&self, range: &KeyRange, lists_claims: bool) -> ReplyBody {

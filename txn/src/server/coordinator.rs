@@ -1,38 +1,23 @@
 //! The two-phase commit coordinator. A single-group commit has no participants (X5–X9).
 
+use super::calls::{Arrival, Early};
 use super::early_release::Asked;
+use super::leader::ENDED;
 use super::locks::{Changes, Mode};
+use super::participant::two_roles;
+use super::roles::{Active, Role};
 use super::tally::Cause;
-use super::{Effects, Leader, RequestId, Then, claimed, tickets_of, written};
+use super::{Effects, Leader, RequestId, Then, tickets_of};
 use crate::plants;
 use bytes::Bytes;
-use proto::claim::Change;
 use proto::command::CommitRecord;
-use proto::keys::Write;
+use proto::operation::Commit;
 use proto::peer::PeerBody;
 use proto::plant::has_fault;
-use proto::request::{Age, Certificate, Outcome, Provenance, Receipt, ReplyBody, Timing};
-use proto::stamp::{self, Stamps};
-use proto::{Command, Error, GroupId, Key, TxnId};
+use proto::request::{Certificate, Outcome, Provenance, Receipt, ReplyBody, Timing};
+use proto::{Command, Error, GroupId, Key, TxnId, stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use truetime::{Interval, Timestamp};
-
-/// A commit request.
-#[derive(Debug)]
-pub(super) struct Commit {
-    pub id: RequestId,
-    pub age: Age,
-    pub writes: Vec<Write>,
-    pub stamps: Vec<Stamps>,
-    /// The keys that must have no rows.
-    pub absent: Vec<Key>,
-    pub changes: Vec<Change>,
-    pub participants: Vec<GroupId>,
-    /// An exclusive upper bound on the commit timestamp.
-    pub before: Option<Timestamp>,
-    pub portions: u32,
-    pub yields: bool,
-}
 
 /// Abort reason when the commit timestamp would not be below `before` (S1).
 pub(super) const TOO_LATE: &str = "the schema may have changed since the transaction began";
@@ -40,48 +25,39 @@ pub(super) const TOO_LATE: &str = "the schema may have changed since the transac
 /// A yielding commit waits for this fraction of the transaction time-out.
 const YIELD_FRACTION: u64 = 10;
 
-/// An unfinished transaction that this leader coordinates.
-#[derive(Clone, Debug)]
+/// What a coordinator knows about an attempt.
+#[derive(Clone, Debug, Default)]
 pub(super) struct Deciding {
     /// The time at which the first message about the transaction arrived.
     since: Timestamp,
-    /// The participants that are ready to commit, with the commit timestamps that they allow. A
-    /// participant may report this before the commit request arrives.
-    prepared: BTreeMap<GroupId, Ready>,
+    /// `None` if the attempt has asked for no locks here.
+    pub active: Option<Active>,
+    /// The participants that are ready to commit, with the commit timestamps that they allow.
+    votes: BTreeMap<GroupId, Ready>,
     /// Requests that asked for the outcome.
     resolvers: Vec<RequestId>,
     /// The commit request, once it has arrived.
-    commit: Option<Requested>,
-    /// Set to the error for the client when the transaction must abort. The abort is proposed as
-    /// soon as the lease has room for its timestamp.
-    doomed: Option<Error>,
-    /// Whether the decision has been proposed.
-    proposed: bool,
-    /// Whether the participants have been told the outcome.
-    told: bool,
+    pub commit: Option<Requested>,
 }
 
 #[derive(Clone, Debug)]
-struct Requested {
+pub(super) struct Requested {
     /// The ids of the client's request and its retries.
     ids: Vec<RequestId>,
     arrived: Interval,
-    writes: Vec<Write>,
-    stamps: Vec<Stamps>,
-    absent: Vec<Key>,
-    participants: BTreeSet<GroupId>,
-    before: Option<Timestamp>,
-    locked: bool,
-    yields: bool,
-    step_times: StepTimes,
+    request: Commit,
+    /// The keys that must have no rows.
+    pub absent: Vec<Key>,
+    pub step_times: StepTimes,
 }
 
 /// When each commit step happened, as `now().latest`. Used for the certificate.
 #[derive(Clone, Copy, Debug, Default)]
-struct StepTimes {
-    locked: Timestamp,
+pub(super) struct StepTimes {
+    /// `None` until the commit has its locks.
+    locked: Option<Timestamp>,
     decided: Timestamp,
-    chosen: Timestamp,
+    pub chosen: Timestamp,
 }
 
 impl StepTimes {
@@ -91,9 +67,10 @@ impl StepTimes {
         // bound at that instant.
         let width = us(waited.earliest(), waited.latest());
         let passed = s.next().plus_micros(width).max(self.decided);
+        let locked = self.locked.unwrap_or(self.decided);
         Timing {
-            locks_us: us(arrived.latest(), self.locked),
-            prepare_us: us(self.locked, self.decided),
+            locks_us: us(arrived.latest(), locked),
+            prepare_us: us(locked, self.decided),
             replicate_us: us(self.decided, self.chosen),
             wait_us: us(self.decided, passed),
             overlap_us: us(self.decided, passed.min(self.chosen)),
@@ -113,191 +90,213 @@ pub(super) struct Ready {
 }
 
 impl Deciding {
-    fn new(now: Interval) -> Deciding {
-        Deciding {
-            since: now.latest(),
-            prepared: BTreeMap::new(),
-            resolvers: Vec::new(),
-            commit: None,
-            doomed: None,
-            proposed: false,
-            told: false,
-        }
-    }
-
-    /// Whether the outcome is fixed, even if it is not logged yet.
-    pub fn is_closed(&self) -> bool {
-        self.proposed || self.doomed.is_some()
-    }
-
-    /// The keys that must have no rows.
-    pub fn absent(&self) -> &[Key] {
-        self.commit.as_ref().map_or(&[][..], |commit| &commit.absent)
-    }
-
-    /// Records when the commit record was chosen.
-    pub fn chosen(&mut self, now: Interval) {
-        if let Some(commit) = &mut self.commit {
-            commit.step_times.chosen = now.latest();
-        }
-    }
-
-    /// Whether to tell the participants the outcome. True on the first call only.
-    pub fn tell(&mut self) -> bool {
-        !std::mem::replace(&mut self.told, true)
-    }
-
-    /// The participants' prepare timestamps.
-    fn timestamps(&self) -> Vec<(GroupId, Timestamp)> {
-        let commit = self.commit.iter().flat_map(|commit| &commit.participants);
-        commit.filter_map(|group| Some((*group, self.prepared.get(group)?.at))).collect()
-    }
-
-    /// The read-only participants, which have logged nothing.
-    pub fn only_read(&self) -> impl Iterator<Item = GroupId> {
-        let groups = self.prepared.iter().filter(|(_, ready)| ready.until.is_some());
-        groups.map(|(group, _)| *group)
-    }
-
     /// All requests waiting for the outcome.
     pub fn requests(&self) -> Vec<RequestId> {
         let ids = self.commit.iter().flat_map(|commit| commit.ids.iter());
         ids.chain(&self.resolvers).copied().collect()
     }
 
-    fn ready(&self) -> bool {
-        let complete = |commit: &Requested| {
-            commit.locked && commit.participants.iter().all(|g| self.prepared.contains_key(g))
-        };
-        !self.is_closed() && self.commit.as_ref().is_some_and(complete)
+    /// The participants that the commit request names.
+    pub fn named(&self) -> &[GroupId] {
+        self.commit.as_ref().map_or(&[], |commit| &commit.request.participants)
+    }
+
+    /// Their votes so far.
+    fn votes(&self) -> impl Iterator<Item = (GroupId, Ready)> {
+        self.named().iter().filter_map(|group| Some((*group, *self.votes.get(group)?)))
+    }
+
+    /// The request, once it has its locks and all votes.
+    fn ready(&self) -> Option<&Requested> {
+        let commit = self.commit.as_ref().filter(|commit| commit.step_times.locked.is_some());
+        commit.filter(|_| self.votes().count() == self.named().len())
+    }
+
+    /// Whether no other group and no request for the outcome depends on the attempt.
+    fn is_alone(&self) -> bool {
+        self.named().is_empty() && self.votes.is_empty() && self.resolvers.is_empty()
+    }
+
+    /// Moves the writes into a commit record, and fills in their stamps (C3).
+    fn record(&mut self, now: Interval, timestamp: Timestamp) -> CommitRecord {
+        let logged = self.votes().filter(|(_, ready)| ready.until.is_none());
+        let participants = logged.map(|(group, ready)| (group, ready.at)).collect();
+        let Requested { request, step_times, .. } = self.commit.as_mut().expect("it is ready");
+        step_times.decided = now.latest();
+        let mut writes = std::mem::take(&mut request.writes.rows);
+        stamp::fill(&mut writes, &request.writes.stamps, timestamp);
+        CommitRecord { txn: request.txn, timestamp, writes, participants }
+    }
+}
+
+impl Requested {
+    /// `now().latest` when the request arrived.
+    fn arrival(&self) -> Timestamp {
+        let is_planted = has_fault(plants::S_FROM_EARLIEST);
+        if is_planted { self.arrived.earliest() } else { self.arrived.latest() }
     }
 }
 
 impl Leader<'_> {
     pub(super) fn on_commit(
         &mut self,
-        now: Interval,
-        txn: TxnId,
-        holds_locks: bool,
-        current: bool,
-        commit: Commit,
+        arrival: Arrival,
+        mut request: Commit,
         out: &mut Effects,
-    ) {
-        let Commit {
-            id,
-            age,
-            writes,
-            stamps,
-            absent,
-            changes,
-            participants,
-            before,
-            portions,
-            yields,
-        } = commit;
-        // X9: a repeated commit gets the recorded outcome.
-        if let Some(outcome) = self.outcome(txn) {
-            out.reply.push((id, self.recorded(outcome)));
-            return;
+    ) -> Result<(), Error> {
+        let (Arrival { now, id, .. }, absent) = (arrival, request.writes.check()?);
+        request.participants.sort_unstable();
+        request.participants.dedup();
+        let Commit { txn, holds_locks, before, ref writes, ref participants, .. } = request;
+        self.usage.note_writes(now, &writes.rows);
+        if self.repeats_commit(arrival, &request, out)? {
+            return Ok(());
         }
-        if participants.contains(&self.group) {
-            let message = format!("{} cannot be coordinator and participant of {txn}", self.group);
-            out.reply.push((id, Err(Error::InvalidArgument(message))));
-            return;
+        let mut admitted = self.admit(arrival, txn, holds_locks, writes.portions);
+        let only_read = writes.rows.is_empty() && writes.portions == 0 && participants.is_empty();
+        if admitted.is_ok() && holds_locks && only_read {
+            return self.commit_of_reads(now, id, txn, before, out);
         }
-        if self.refuse_as_participant(id, txn, out)
-            || self.repeats_commit_of_reads(id, txn, Asked::Commit, out)
-        {
-            return;
+        if before.is_some_and(|before| now.latest().next() >= before) {
+            // Waiting for locks would be in vain (S1).
+            if arrival.is_current() {
+                self.count_abort(txn, Cause::SchemaChange);
+            }
+            admitted = admitted.and(Err(Error::aborted(TOO_LATE)));
         }
-        if let Some(requested) = self.leading.deciding.get_mut(&txn).and_then(|d| d.commit.as_mut())
-        {
-            requested.ids.push(id);
-            return;
-        }
-        if !current && !holds_locks {
-            out.reply.push((id, Err(Error::StaleBallot { ballot: self.leading.ballot })));
-            return;
-        }
-        if yields && self.has_yielded(txn) {
-            return out.reply.push((id, Ok(ReplyBody::Done)));
-        }
-        let lost = holds_locks && !current && !has_fault(plants::READ_LOCKS_SURVIVE);
-        let alive = if lost {
-            Err(Error::aborted("the group changed its leader; read locks are gone"))
-        } else {
-            self.touch(now, txn, holds_locks).and_then(|()| self.check_portions(txn, portions))
+        let has_ended = matches!(self.leading.roles.get(txn), Some(Role::Ended { .. }));
+        let step_times = StepTimes::default();
+        let commit = Requested { ids: vec![id], arrived: now, request, absent, step_times };
+        let Err(error) = admitted else {
+            // After a refusal, nothing is decided. So the client may send the same commit again.
+            return self.lock_to_commit(now, commit, out).inspect_err(|_| self.forget_commit(txn));
         };
-        if alive.is_ok()
-            && holds_locks
-            && writes.is_empty()
-            && portions == 0
-            && participants.is_empty()
-        {
-            if let Err(error) = self.commit_of_reads(now, id, txn, before, out) {
-                out.reply.push((id, Err(error)));
+        self.coordinate(now, txn).commit = Some(commit);
+        self.doom(now, txn, error, has_ended, out);
+        Ok(())
+    }
+
+    /// Answers a request and returns `true` if an earlier copy of it has had its effect (X9).
+    fn repeats_commit(
+        &mut self,
+        arrival: Arrival,
+        request: &Commit,
+        out: &mut Effects,
+    ) -> Result<bool, Error> {
+        let (id, txn) = (arrival.id, request.txn);
+        if let Some(outcome) = self.outcome(txn) {
+            let Outcome::Committed(at) = outcome else {
+                return Err(Error::aborted("the transaction is already aborted"));
+            };
+            out.reply.push((id, Ok(Asked::Commit.answer(at, self.group))));
+            return Ok(true);
+        }
+        if request.participants.contains(&self.group) {
+            return Err(two_roles(self.group, txn));
+        }
+        self.check_no_participant(txn)?;
+        if let Some(commit) = self.leading.roles.deciding(txn).and_then(|of| of.commit.as_mut()) {
+            commit.ids.push(id);
+            return Ok(true);
+        }
+        if self.repeats_commit_of_reads(id, txn, Asked::Commit, out) {
+            return Ok(true);
+        }
+        arrival.check_ballot(request.holds_locks)?;
+        let is_returned =
+            request.yields && self.leading.roles.active(txn).is_some_and(|of| of.has_yielded);
+        out.reply.extend(is_returned.then_some((id, Ok(ReplyBody::Done))));
+        Ok(is_returned)
+    }
+
+    /// Makes this group the coordinator of an attempt. One that has ended here is doomed.
+    fn coordinate(&mut self, now: Interval, txn: TxnId) -> &mut Deciding {
+        let roles = &mut self.leading.roles;
+        let new =
+            |active| Box::new(Deciding { since: now.latest(), active, ..Deciding::default() });
+        match roles.get(txn) {
+            None => roles.set(txn, Role::Collecting(new(None))),
+            Some(&Role::Active(active)) => roles.set(txn, Role::Collecting(new(Some(active)))),
+            Some(Role::Ended { .. }) => {
+                roles.set(txn, Role::Doomed(new(None), Error::aborted(ENDED)))
             }
+            Some(_) => None,
+        };
+        roles.deciding(txn).expect("the caller has refused a participant")
+    }
+
+    /// Takes back a commit request that has had no effect.
+    fn forget_commit(&mut self, txn: TxnId) {
+        let Some(Role::Collecting(deciding)) = self.leading.roles.get_mut(txn) else { return };
+        deciding.commit = None;
+        if deciding.is_alone() {
+            let active = deciding.active.map(Role::Active);
+            self.leading.roles.set(txn, active);
+        }
+    }
+
+    /// The coordinator acquires its write locks too, but skips the prepare phase.
+    fn lock_to_commit(
+        &mut self,
+        now: Interval,
+        commit: Requested,
+        out: &mut Effects,
+    ) -> Result<(), Error> {
+        let Commit { txn, age, ref writes, .. } = commit.request;
+        let claims = self.claims(txn, writes, Mode::Append);
+        self.coordinate(now, txn).commit = Some(commit);
+        self.lock(now, txn, age, claims, Then::Decide, out)
+    }
+
+    /// After hearing from all participants, it picks the commit timestamp `s` and logs a commit
+    /// record. `s` is at least each prepare timestamp, above `now().latest` at the arrival of the
+    /// request, and above all that this leader has assigned (X7).
+    fn decide(&mut self, now: Interval, txn: TxnId, out: &mut Effects) {
+        let Some(Role::Collecting(deciding)) = self.leading.roles.get(txn) else { return };
+        let Some(commit) = deciding.ready() else { return };
+        let prepared = deciding.votes().map(|(_, ready)| ready.at).max().unwrap_or_default();
+        let s = prepared.max(commit.arrival().next()).max(self.leading.s_max.next());
+        if !self.may_commit_at(now, txn, s, out) || self.assign(now, s).is_none() {
             return;
         }
-        let late = before.is_some_and(|before| now.latest().next() >= before);
-        if lost || late {
-            self.count_abort(txn, if lost { Cause::LeaderChange } else { Cause::SchemaChange });
-        }
-        let deciding = self.leading.deciding.entry(txn).or_insert_with(|| Deciding::new(now));
-        // Lock keys that contain the commit timestamp in `Append` mode, which other commits can
-        // share. Their keys cannot collide, because this group gives each transaction a different
-        // timestamp.
-        let spans = written(&writes, &stamps, self.leading.s_max.next(), Mode::Append);
-        let spans = claimed(&self.leading.locks, txn, spans, &changes);
-        deciding.commit = Some(Requested {
-            ids: vec![id],
-            arrived: now,
-            writes,
-            stamps,
-            absent,
-            participants: participants.into_iter().collect(),
-            before,
-            locked: false,
-            yields,
-            step_times: StepTimes::default(),
-        });
-        let locked = alive.and_then(|()| {
-            if late {
-                // The commit timestamp can no longer be below `before` (S1). Abort without waiting
-                // for locks.
-                Err(Error::aborted(TOO_LATE))
-            } else {
-                self.lock(now, txn, age, spans, Then::Decide, out)
-            }
-        });
-        match locked {
-            Ok(()) => {}
-            Err(Error::Aborted { reason }) => self.abort_deciding(now, txn, &reason, out),
-            // The request was refused before anything was decided. Forget it, so that the client
-            // may send the same commit again.
-            Err(error) => {
-                if let Some(deciding) = self.leading.deciding.get_mut(&txn) {
-                    deciding.commit = None;
-                    if deciding.prepared.is_empty() && deciding.resolvers.is_empty() {
-                        self.leading.deciding.remove(&txn);
-                    }
-                }
-                out.reply.push((id, Err(error)));
-            }
+        assert!(self.is_sound(txn, s), "X7: {txn} cannot commit at {s}");
+        self.leading.locks.make_immune(txn);
+        let record = self.leading.roles.pass_on(txn, Role::Proposed).record(now, s);
+        out.propose.push(Command::Commit(record));
+    }
+
+    /// The conditions of X7, X3 and Z9, once `s` is assigned. Only an assertion asks.
+    fn is_sound(&self, txn: TxnId, s: Timestamp) -> bool {
+        let Some(Role::Collecting(deciding)) = self.leading.roles.get(txn) else { return false };
+        let Some(Requested { arrived, request, .. }) = deciding.ready() else { return false };
+        (s > arrived.latest() || has_fault(plants::S_FROM_EARLIEST))
+            && deciding.votes().all(|(_, of)| of.at <= s && of.until.is_none_or(|last| s <= last))
+            && s < request.before.unwrap_or(Timestamp::MAX).min(self.leading.lease_end)
+            && s == self.leading.s_max
+            && self.is_complete(txn, &request.writes)
+    }
+
+    /// After commit wait, it sends `s` to the client and to the participants.
+    pub(super) fn committed(&mut self, now: Interval, record: &CommitRecord, out: &mut Effects) {
+        debug_assert!(now.after(record.timestamp) || has_fault(plants::COMMIT_WAIT_OFF), "X8");
+        self.tell_participants(record, out);
+        let mut role = self.leading.roles.set(record.txn, None);
+        if let Some(deciding) = role.as_mut().and_then(Role::deciding) {
+            self.tell_client(now, record, deciding, out);
         }
     }
 
     pub(super) fn locked_decide(&mut self, now: Interval, txn: TxnId, out: &mut Effects) {
-        let asked = self.leading.deciding.get(&txn).and_then(|deciding| deciding.commit.as_ref());
-        if let Some(Err(moved)) = asked.map(|commit| self.holds_all(&commit.writes, &commit.stamps))
-        {
+        let Some(Role::Collecting(deciding)) = self.leading.roles.get(txn) else { return };
+        let Some(Requested { request: Commit { writes, .. }, .. }) = &deciding.commit else {
+            return;
+        };
+        if let Err(moved) = self.holds_all(&writes.rows, &writes.stamps) {
             self.count_abort(txn, Cause::Moved);
-            return self.doom(now, txn, moved, out);
+            return self.doom(now, txn, moved, false, out);
         }
-        if let Some(commit) = self.leading.deciding.get_mut(&txn).and_then(|d| d.commit.as_mut()) {
-            commit.locked = true;
-            commit.step_times.locked = now.latest();
-        }
+        let commit = self.leading.roles.deciding(txn).and_then(|of| of.commit.as_mut());
+        commit.into_iter().for_each(|commit| commit.step_times.locked = Some(now.latest()));
         self.decide(now, txn, out);
     }
 
@@ -310,14 +309,13 @@ impl Leader<'_> {
         out: &mut Effects,
     ) {
         if let Some(outcome) = self.outcome(txn) {
-            out.send.push(self.to(from, txn, PeerBody::Decided(outcome)));
-            return;
+            return out.send.push(self.to(from, txn, PeerBody::Decided(outcome)));
         }
         if self.promised(txn) {
             return; // this group is a participant: a faulty client named two coordinators
         }
-        let deciding = self.leading.deciding.entry(txn).or_insert_with(|| Deciding::new(now));
-        let known = deciding.prepared.entry(from).or_insert(ready);
+        let votes = &mut self.coordinate(now, txn).votes;
+        let known = votes.entry(from).or_insert(ready);
         known.until = known.until.max(ready.until); // messages may arrive out of order
         self.decide(now, txn, out);
     }
@@ -329,55 +327,47 @@ impl Leader<'_> {
         txn: TxnId,
         out: &mut Effects,
     ) {
-        if self.outcome(txn).is_some() || self.promised(txn) {
-            return;
+        if self.outcome(txn).is_none() && !self.promised(txn) {
+            let why = Error::aborted(format!("{from} refused to prepare"));
+            self.coordinate(now, txn);
+            self.doom(now, txn, why, false, out);
         }
-        self.leading.deciding.entry(txn).or_insert_with(|| Deciding::new(now));
-        self.abort_deciding(now, txn, &format!("{from} refused to prepare"), out);
     }
 
     pub(super) fn on_resolve(
         &mut self,
-        now: Interval,
-        id: RequestId,
+        Arrival { now, id, .. }: Arrival,
         txn: TxnId,
         cancels: bool,
         out: &mut Effects,
-    ) {
-        if let Some(outcome) = self.outcome(txn) {
-            out.reply.push((id, Ok(ReplyBody::Outcome(outcome))));
-            return;
+    ) -> Early {
+        let is_proposed = self.leading.roles.get(txn).is_some_and(Role::is_immune);
+        let is_assumed = cancels && is_proposed && has_fault(plants::CANCEL_ASSUMED);
+        if let Some(outcome) = self.outcome(txn).or(is_assumed.then_some(Outcome::Aborted)) {
+            return Ok(Some(ReplyBody::Outcome(outcome)));
         }
-        if self.refuse_as_participant(id, txn, out)
-            || self.repeats_commit_of_reads(id, txn, Asked::Outcome, out)
-        {
-            return;
+        self.check_no_participant(txn)?;
+        if self.repeats_commit_of_reads(id, txn, Asked::Outcome, out) {
+            return Ok(None);
         }
-        let deciding = self.leading.deciding.entry(txn).or_insert_with(|| Deciding::new(now));
-        if cancels && deciding.proposed && has_fault(plants::CANCEL_ASSUMED) {
-            return out.reply.push((id, Ok(ReplyBody::Outcome(Outcome::Aborted))));
-        }
+        let deciding = self.coordinate(now, txn);
         deciding.resolvers.push(id);
+        // X9: without a commit request, the abort is logged before the answer. X24: a cancellation
+        // has no effect on a commit that is proposed.
         if deciding.commit.is_none() {
-            // X9: no commit request has arrived. Log the abort before answering.
-            self.count_abort(txn, Cause::Cancelled);
-            self.abort_deciding(now, txn, "its outcome was requested before its commit", out);
+            let why = "its outcome was requested before its commit";
+            self.abort(now, txn, Cause::Cancelled, why, out);
         } else if cancels {
-            // X24: this has no effect if the commit is already proposed.
-            self.count_abort(txn, Cause::Cancelled);
-            self.abort_deciding(now, txn, "the commit was cancelled", out);
+            self.abort(now, txn, Cause::Cancelled, "the commit was cancelled", out);
         }
+        Ok(None)
     }
 
-    /// Refuses the request and returns `true` if this group is a participant of the transaction:
-    /// prepared, about to prepare, or validated. Only the coordinator knows the outcome.
-    fn refuse_as_participant(&self, id: RequestId, txn: TxnId, out: &mut Effects) -> bool {
-        if !self.promised(txn) {
-            return false;
-        }
-        let message = format!("{} is a participant of {txn}; its coordinator decides", self.group);
-        out.reply.push((id, Err(Error::FailedPrecondition(message))));
-        true
+    /// Only the coordinator knows the outcome.
+    fn check_no_participant(&self, txn: TxnId) -> Result<(), Error> {
+        let why = || format!("{} is a participant of {txn}; its coordinator decides", self.group);
+        let takes_part = self.promised(txn) || self.waits_to_prepare(txn);
+        if takes_part { Err(Error::FailedPrecondition(why())) } else { Ok(()) }
     }
 
     pub(super) fn on_acknowledged(&mut self, from: GroupId, txn: TxnId) {
@@ -389,123 +379,77 @@ impl Leader<'_> {
         }
     }
 
-    /// Chooses the commit timestamp and proposes the commit record, if the transaction has its
-    /// locks here and all participants are ready (X7).
-    fn decide(&mut self, now: Interval, txn: TxnId, out: &mut Effects) {
-        let Some(deciding) = self.leading.deciding.get(&txn).filter(|d| d.ready()) else { return };
-        let Some(commit) = &deciding.commit else { return };
-        let ready = || commit.participants.iter().filter_map(|g| deciding.prepared.get(g));
-        let prepared = ready().map(|ready| ready.at).max().unwrap_or_default();
-        let until = ready().filter_map(|ready| ready.until).min();
-        // X7: the timestamp is above now().latest as of the request's arrival, and not below any
-        // prepare timestamp. `assign` keeps it above `s_max` and inside the lease.
-        let arrived = if has_fault(plants::S_FROM_EARLIEST) {
-            commit.arrived.earliest()
-        } else {
-            commit.arrived.latest()
-        };
-        let at_least = prepared.max(arrived.next());
-        // S1: abort if the commit timestamp cannot be below `before`. Waiting would not help,
-        // because `s_max` only grows.
-        if commit.before.is_some_and(|before| self.leading.s_max.next().max(at_least) >= before) {
-            let is_delayed = commit.step_times.locked > commit.arrived.latest();
-            if is_delayed && self.return_commit(now, txn, out) {
-                return;
+    /// Whether `s` is within the bounds of the schema (S1) and of the read-only participants (X6).
+    /// If it never will be, the commit ends. Later timestamps are only higher.
+    fn may_commit_at(
+        &mut self,
+        now: Interval,
+        txn: TxnId,
+        s: Timestamp,
+        out: &mut Effects,
+    ) -> bool {
+        let Some(deciding) = self.leading.roles.deciding(txn) else { return false };
+        let Some(commit) = &deciding.commit else { return false };
+        let until = deciding.votes().filter_map(|(_, ready)| ready.until).min();
+        if commit.request.before.is_some_and(|before| s >= before) {
+            let is_delayed = commit.step_times.locked > Some(commit.arrived.latest());
+            if !(is_delayed && self.return_commit(now, txn, out)) {
+                self.abort(now, txn, Cause::SchemaChange, TOO_LATE, out);
             }
-            self.count_abort(txn, Cause::SchemaChange);
-            return self.abort_deciding(now, txn, TOO_LATE, out);
+            return false;
         }
-        if let Some(until) = until.filter(|until| self.leading.s_max.next().max(at_least) > *until)
-        {
-            if now.before(until.plus_micros(self.round_trip_us)) {
-                return; // a longer promise may be on its way
-            }
+        let Some(until) = until.filter(|until| s > *until) else { return true };
+        // Until then, a longer promise may be on its way.
+        if !now.before(until.plus_micros(self.round_trip_us)) {
             let why = "the read locks in another group expire before the commit timestamp";
-            self.count_abort(txn, Cause::Participant);
-            return self.abort_deciding(now, txn, why, out);
+            self.abort(now, txn, Cause::Participant, why, out);
         }
-        let Some(timestamp) = self.assign(now, at_least) else { return };
-        assert!(self.leading.locks.knows(txn), "X3: {txn} decides without its locks");
-        let Some(deciding) = self.leading.deciding.get_mut(&txn) else { return };
-        let Some(commit) = &mut deciding.commit else { return };
-        deciding.proposed = true;
-        commit.step_times.decided = now.latest();
-        self.leading.locks.make_immune(txn);
-        self.leading.active.remove(&txn);
-        let mut writes = std::mem::take(&mut commit.writes);
-        stamp::fill(&mut writes, &commit.stamps, timestamp); // C3
-        let logged = commit.participants.iter().map(|g| (*g, deciding.prepared[g]));
-        let logged = logged.filter(|(_, ready)| ready.until.is_none());
-        let participants = logged.map(|(group, ready)| (group, ready.at)).collect();
-        out.propose.push(Command::Commit(CommitRecord { txn, timestamp, writes, participants }));
+        false
     }
 
     /// Decides transactions that waited for the lease to be renewed.
     pub(super) fn decide_ready(&mut self, now: Interval, out: &mut Effects) {
-        let ready: Vec<TxnId> =
-            self.leading.deciding.iter().filter(|(_, d)| d.ready()).map(|(txn, _)| *txn).collect();
-        for txn in ready {
+        for txn in self.leading.roles.select(|role| matches!(role, Role::Collecting(_))) {
             self.decide(now, txn, out);
         }
     }
 
     /// Returns a yielding commit of one group without an effect. Its attempt keeps its locks (Z19).
     fn return_commit(&mut self, now: Interval, txn: TxnId, out: &mut Effects) -> bool {
-        let Some(deciding) = self.leading.deciding.get(&txn) else { return false };
-        let is_alone =
-            deciding.resolvers.is_empty() && deciding.prepared.is_empty() && !deciding.is_closed();
-        let yields =
-            deciding.commit.as_ref().is_some_and(|of| of.yields && of.participants.is_empty());
-        let Some(active) = self.leading.active.get_mut(&txn).filter(|_| yields && is_alone) else {
-            return false;
-        };
+        let Some(Role::Collecting(of)) = self.leading.roles.get_mut(txn) else { return false };
+        let yields = of.is_alone() && of.commit.as_ref().is_some_and(|of| of.request.yields);
+        let Some(active) = of.active.as_mut().filter(|_| yields) else { return false };
         (active.has_yielded, active.last_seen) = (true, now.latest());
-        out.reply.extend(deciding.requests().into_iter().map(|id| (id, Ok(ReplyBody::Done))));
-        self.leading.deciding.remove(&txn);
+        out.reply.extend(of.requests().into_iter().map(|id| (id, Ok(ReplyBody::Done))));
+        self.forget_commit(txn);
         true
     }
 
     /// Ends the yielding commits that have waited long. Their clients then wait before the commit,
     /// where no time-out applies and no prepared write blocks a reader (Z19).
     pub(super) fn end_long_waits(&mut self, now: Interval, out: &mut Effects) {
-        let patience_us =
+        let longest_us =
             self.config.txn_timeout_ms * 1_000 / YIELD_FRACTION + 4 * self.round_trip_us;
-        let is_long = |commit: &Requested| {
-            commit.yields
-                && (commit.before.is_some_and(|before| now.after(before))
-                    || now.after(commit.arrived.latest().plus_micros(patience_us)))
-        };
-        let long =
-            self.leading.deciding.iter().filter(|(_, of)| of.commit.as_ref().is_some_and(is_long));
-        for txn in Vec::from_iter(long.map(|(txn, _)| *txn)) {
-            let Some(deciding) = self.leading.deciding.get(&txn).filter(|of| !of.is_closed())
-            else {
+        for txn in self.leading.roles.select(|role| matches!(role, Role::Collecting(_))) {
+            let Some(Role::Collecting(deciding)) = self.leading.roles.get(txn) else { continue };
+            let Some(Requested { arrived, request, .. }) = &deciding.commit else { continue };
+            let is_late = request.before.is_some_and(|before| now.after(before));
+            if !request.yields || !is_late && !now.after(arrived.latest().plus_micros(longest_us)) {
                 continue;
-            };
-            let is_late = deciding
-                .commit
-                .as_ref()
-                .and_then(|of| of.before)
-                .is_some_and(|before| now.after(before));
+            }
             let waits = self.waits_for_locks(txn);
             if waits && self.return_commit(now, txn, out) {
-                let own = self
-                    .leading
-                    .waiting
-                    .extract_if(tickets_of(txn), |_, then| matches!(then, Then::Decide));
                 let mut changes = Changes::default();
-                own.for_each(|((_, ticket), _)| {
-                    self.leading.locks.withdraw(ticket, now.latest(), &mut changes)
-                });
+                let is_commit = |_: &_, then: &mut Then| matches!(then, Then::Decide);
+                for ((_, ticket), _) in self.leading.waiting.extract_if(tickets_of(txn), is_commit)
+                {
+                    self.leading.locks.withdraw(ticket, now.latest(), &mut changes);
+                }
                 self.after_locks(now, changes, out);
             } else if waits || is_late {
-                self.count_abort(txn, if waits { Cause::Conflict } else { Cause::Participant });
-                self.abort_deciding(
-                    now,
-                    txn,
-                    "its commit has waited too long for a lock or a group",
-                    out,
-                );
+                let cause = if waits { Cause::Conflict } else { Cause::Participant };
+                let why = "its commit has waited too long for a lock or a group";
+                self.abort(now, txn, cause, why, out);
             }
         }
     }
@@ -514,106 +458,82 @@ impl Leader<'_> {
         // The client may have to ask several replicas before it finds this leader.
         let grace_us = self.config.commit_grace_ms * 1_000 + 4 * self.round_trip_us;
         let grace = now.earliest().minus_micros(grace_us);
-        let late = |d: &Deciding| d.since < silent || (d.commit.is_none() && d.since < grace);
-        let expired: Vec<TxnId> = self
-            .leading
-            .deciding
-            .iter()
-            .filter(|(_, d)| !d.proposed && (d.doomed.is_some() || late(d)))
-            .map(|(txn, _)| *txn)
-            .collect();
-        for txn in expired {
-            self.count_abort(txn, Cause::Participant);
-            self.abort_deciding(now, txn, "a participant or the commit request is late", out);
+        let is_over = |role: &Role| match role {
+            Role::Collecting(of) => of.since < silent || of.commit.is_none() && of.since < grace,
+            role => matches!(role, Role::Doomed(..)),
+        };
+        for txn in self.leading.roles.select(is_over) {
+            let why = "a participant or the commit request is late";
+            self.abort(now, txn, Cause::Participant, why, out);
         }
     }
 
-    /// Aborts a transaction unless its decision is already proposed. The abort is usually logged
-    /// before the client gets a reply (X9). The client gets an immediate reply only if the
-    /// transaction has lost its locks, has no participants, and has no pending request for its
-    /// outcome.
-    pub(super) fn abort_deciding(
+    /// Aborts an attempt that this group coordinates, unless its decision is proposed.
+    pub(super) fn abort(
         &mut self,
         now: Interval,
         txn: TxnId,
-        reason: &str,
+        cause: Cause,
+        why: &str,
         out: &mut Effects,
     ) {
-        self.doom(now, txn, Error::aborted(reason), out);
+        self.count_abort(txn, cause);
+        self.doom(now, txn, Error::aborted(why), false, out);
     }
 
-    /// Like [`abort_deciding`](Self::abort_deciding), but takes the error to send to the client.
-    /// This is either `Aborted` or `Moved`, which also implies an abort.
-    fn doom(&mut self, now: Interval, txn: TxnId, why: Error, out: &mut Effects) {
-        let Some(deciding) = self.leading.deciding.get_mut(&txn).filter(|d| !d.proposed) else {
-            return;
-        };
-        // Mark the transaction now, because its locks may be gone. It must not commit, even if the
-        // abort cannot be proposed yet.
-        deciding.doomed.get_or_insert_with(|| why.clone());
-        let named = deciding.commit.iter().flat_map(|commit| commit.participants.iter());
-        let participants: BTreeSet<GroupId> =
-            named.chain(deciding.prepared.keys()).copied().collect();
-        let alone = participants.is_empty() && deciding.resolvers.is_empty();
-        // A transaction that lost its locks under this ballot needs no abort entry, because a later
+    /// Like [`abort`](Self::abort), with the error for the client: `Aborted` or `Moved`. The abort is
+    /// usually logged before the client gets it (X9).
+    pub(super) fn doom(
+        &mut self,
+        now: Interval,
+        txn: TxnId,
+        why: Error,
+        has_lost_locks: bool,
+        out: &mut Effects,
+    ) {
+        let roles = &mut self.leading.roles;
+        if let Some(Role::Collecting(_)) = roles.get(txn) {
+            roles.pass_on(txn, |deciding| Role::Doomed(deciding, why));
+        }
+        let Some(Role::Doomed(deciding, why)) = roles.get(txn) else { return };
+        let why = why.clone();
+        // An attempt that lost its locks under this ballot needs no abort entry, because a later
         // leader rejects any commit that names this ballot. In all other cases the client may
         // resend its commit to a later leader, which must find the abort in the log.
-        let requested = deciding.commit.is_some();
-        if alone && requested && self.leading.active.get(&txn).is_some_and(|a| a.wounded) {
-            let requests = deciding.requests();
-            self.leading.deciding.remove(&txn);
-            for id in requests {
-                out.reply.push((id, Err(why.clone())));
-            }
+        if has_lost_locks && deciding.is_alone() && deciding.commit.is_some() {
+            out.reply.extend(deciding.requests().into_iter().map(|id| (id, Err(why.clone()))));
+            roles.set(txn, Role::Ended { at: now.latest(), read_at: None });
             return;
         }
+        let groups = BTreeSet::from_iter(deciding.named().iter().chain(deciding.votes.keys()));
+        let participants = groups.into_iter().copied().collect();
         let Some(at) = self.assign(now, Timestamp::MIN) else { return }; // the next tick retries
-        if let Some(deciding) = self.leading.deciding.get_mut(&txn) {
-            deciding.proposed = true;
-        }
-        let participants = participants.into_iter().collect();
+        self.leading.roles.pass_on(txn, |deciding| Role::Aborting(deciding, why));
         out.propose.push(Command::Abort { txn, at, participants });
-        self.release_undecided(now, txn, out);
-    }
-
-    /// Releases a transaction's locks once its abort has been proposed.
-    fn release_undecided(&mut self, now: Interval, txn: TxnId, out: &mut Effects) {
-        let waiting = self.leading.waiting.range(tickets_of(txn));
-        let deciding = waiting.filter(|(_, then)| matches!(then, Then::Decide));
-        for key in deciding.map(|(key, _)| *key).collect::<Vec<_>>() {
-            self.leading.waiting.remove(&key);
-        }
         self.give_up(now, txn, "the transaction was aborted", out);
     }
 
-    /// Answers the client, once the commit record is applied. Also tells the participants, unless
-    /// they were told when the record was chosen.
-    pub(super) fn committed(&mut self, now: Interval, record: &CommitRecord, out: &mut Effects) {
-        self.tell_participants(record, out);
-        let Some(deciding) = self.leading.deciding.remove(&record.txn) else { return };
-        let certificate = deciding.commit.as_ref().map(|commit| {
-            Box::new(Certificate {
-                txn: record.txn,
-                timestamp: record.timestamp,
-                prepared: deciding.timestamps(),
-                arrived: commit.arrived,
-                waited: now,
-                provenance: Provenance::default(),
-                group: self.group,
-                ballot: self.leading.ballot,
-                timing: commit.step_times.timing(commit.arrived, record.timestamp, now),
-                seal: Bytes::new(),
-            })
-        });
-        let receipt = Receipt { timestamp: record.timestamp, group: self.group, certificate };
-        let ids = deciding.commit.as_ref().map_or(&[][..], |commit| &commit.ids);
-        for (id, receipt) in ids.iter().zip(std::iter::repeat_n(receipt, ids.len())) {
-            out.reply.push((*id, Ok(ReplyBody::Committed(receipt))));
-        }
-        for id in deciding.resolvers {
-            let outcome = Outcome::Committed(record.timestamp);
-            out.reply.push((id, Ok(ReplyBody::Outcome(outcome))));
-        }
+    fn tell_client(&self, now: Interval, record: &CommitRecord, of: &Deciding, out: &mut Effects) {
+        let (&CommitRecord { txn, timestamp, .. }, group) = (record, self.group);
+        let Some(Requested { ids, arrived, step_times, .. }) = &of.commit else { return };
+        let certificate = Certificate {
+            txn,
+            timestamp,
+            prepared: of.votes().map(|(group, ready)| (group, ready.at)).collect(),
+            arrived: *arrived,
+            waited: now,
+            provenance: Provenance::default(),
+            group,
+            ballot: self.leading.ballot,
+            timing: step_times.timing(*arrived, timestamp, now),
+            seal: Bytes::new(),
+        };
+        let receipt = Receipt { timestamp, group, certificate: Some(Box::new(certificate)) };
+        let receipts = std::iter::repeat_n(Ok(ReplyBody::Committed(receipt)), ids.len());
+        out.reply.extend(ids.iter().copied().zip(receipts));
+        out.reply.extend(
+            of.resolvers.iter().map(|id| (*id, Ok(Asked::Outcome.answer(timestamp, group)))),
+        );
     }
 
     /// Tells the client, once the abort is applied.
@@ -621,24 +541,10 @@ impl Leader<'_> {
         if !participants.is_empty() {
             self.leading.unacknowledged.insert(txn, participants.iter().copied().collect());
         }
-        let Some(deciding) = self.leading.deciding.remove(&txn) else { return };
-        let why = deciding.doomed;
-        let why = why.unwrap_or_else(|| Error::aborted("the coordinator aborted the transaction"));
-        for id in deciding.commit.iter().flat_map(|commit| commit.ids.iter()) {
-            out.reply.push((*id, Err(why.clone())));
-        }
-        for id in deciding.resolvers {
-            out.reply.push((id, Ok(ReplyBody::Outcome(Outcome::Aborted))));
-        }
-    }
-
-    /// The reply to a commit request when the transaction already has a recorded outcome.
-    fn recorded(&self, outcome: Outcome) -> Result<ReplyBody, Error> {
-        match outcome {
-            Outcome::Committed(timestamp) => {
-                Ok(ReplyBody::Committed(Receipt::plain(timestamp, self.group)))
-            }
-            Outcome::Aborted => Err(Error::aborted("the transaction is already aborted")),
-        }
+        let Some(Role::Aborting(of, why)) = self.leading.roles.set(txn, None) else { return };
+        let ids = of.commit.into_iter().flat_map(|commit| commit.ids);
+        out.reply.extend(ids.map(|id| (id, Err(why.clone()))));
+        let answer = Ok(ReplyBody::Outcome(Outcome::Aborted));
+        out.reply.extend(of.resolvers.into_iter().map(|id| (id, answer.clone())));
     }
 }

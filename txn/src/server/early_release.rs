@@ -24,14 +24,15 @@
 //! `docs/internals/decisions/0009-locks-end-when-the-commit-is-chosen.md`.
 
 use super::coordinator::TOO_LATE;
-use super::participant::writes_at;
+use super::participant::{lease_ends, writes_at};
 use super::reads::Unapplied;
+use super::roles::Role;
 use super::tally::Cause;
 use super::{Effects, Leader, Leading, Manager, RequestId};
 use crate::plants;
 use proto::command::CommitRecord;
 use proto::keys::{Span, Write};
-use proto::peer::{PeerBody, PeerMessage};
+use proto::peer::PeerBody;
 use proto::plant::has_fault;
 use proto::request::{Outcome, Receipt, ReplyBody};
 use proto::{Command, Error, GroupId, Key, TxnId};
@@ -65,7 +66,7 @@ pub(super) enum Asked {
 }
 
 impl Asked {
-    fn answer(self, at: Timestamp, group: GroupId) -> ReplyBody {
+    pub fn answer(self, at: Timestamp, group: GroupId) -> ReplyBody {
         match self {
             Asked::Commit => ReplyBody::Committed(Receipt::plain(at, group)),
             Asked::Outcome => ReplyBody::Outcome(Outcome::Committed(at)),
@@ -101,13 +102,13 @@ impl Leader<'_> {
     fn chosen(&mut self, now: Interval, command: &Command, out: &mut Effects) {
         match command {
             Command::Commit(record) => {
-                if let Some(deciding) = self.leading.deciding.get_mut(&record.txn) {
-                    deciding.chosen(now);
-                }
+                let Some(Role::Proposed(_)) = self.leading.roles.get(record.txn) else { return };
                 if self.config.early_release {
                     self.tell_participants(record, out);
-                    self.release_early(now, record.txn, &record.writes, record.timestamp, out);
                 }
+                let commit = &mut self.leading.roles.pass_on(record.txn, Role::Chosen).commit;
+                commit.iter_mut().for_each(|commit| commit.step_times.chosen = now.latest());
+                self.release_early(now, record.txn, &record.writes, record.timestamp, out);
             }
             Command::Decide { txn, outcome: Outcome::Committed(at) }
                 if self.config.early_release =>
@@ -134,7 +135,7 @@ impl Leader<'_> {
         at: Timestamp,
         out: &mut Effects,
     ) {
-        if now.after(at) || self.staged.contains_key(&txn) {
+        if !self.config.early_release || now.after(at) || self.staged.contains_key(&txn) {
             return;
         }
         for write in writes {
@@ -166,26 +167,16 @@ impl Leader<'_> {
     /// participant applies the decision once the timestamp has passed on its own clock (X8). This
     /// function sends the message once, and housekeeping resends it until it is acknowledged.
     pub(super) fn tell_participants(&mut self, record: &CommitRecord, out: &mut Effects) {
-        let deciding = self.leading.deciding.get_mut(&record.txn);
-        if record.participants.is_empty()
-            && deciding.as_ref().is_none_or(|deciding| deciding.only_read().next().is_none())
-        {
-            return;
-        }
+        let deciding = match self.leading.roles.get(record.txn) {
+            Some(Role::Chosen(_)) if self.config.early_release => return, // they were told then
+            Some(Role::Proposed(deciding) | Role::Chosen(deciding)) => deciding,
+            _ => return,
+        };
         let logged: BTreeSet<GroupId> = record.participants.iter().map(|(g, _)| *g).collect();
-        let mut told = logged.clone();
-        if let Some(deciding) = deciding {
-            if !deciding.tell() {
-                return;
-            }
-            // Also tell the read-only participants, but do not repeat the message. If the message
-            // is lost, such a participant releases its read locks when its validation expires.
-            told.extend(deciding.only_read());
-        }
-        for to in told {
-            let body = PeerBody::Decided(Outcome::Committed(record.timestamp));
-            out.send.push(PeerMessage { from: self.group, to, txn: record.txn, body });
-        }
+        // A read-only participant is told only once. If the message is lost, it releases its read
+        // locks when its validation expires.
+        let body = PeerBody::Decided(Outcome::Committed(record.timestamp));
+        out.send.extend(deciding.named().iter().map(|to| self.to(*to, record.txn, body)));
         if !logged.is_empty() {
             self.leading.unacknowledged.insert(record.txn, logged);
         }
@@ -219,7 +210,7 @@ impl Leader<'_> {
             return Err(Error::aborted(TOO_LATE));
         }
         if timestamp >= self.leading.lease_end {
-            return Err(Error::ResourceExhausted("the lease is being renewed".into()));
+            return Err(lease_ends());
         }
         self.leading.s_max = self.leading.s_max.max(timestamp);
         self.leading.reading.push(ReadingCommit {
@@ -249,7 +240,7 @@ impl Leader<'_> {
             waiting.asked.push((id, asked));
             return true;
         }
-        let Some(at) = self.leading.active.get(&txn).and_then(|ended| ended.read_at) else {
+        let Some(&Role::Ended { read_at: Some(at), .. }) = self.leading.roles.get(txn) else {
             return false;
         };
         out.reply.push((id, Ok(asked.answer(at, group))));

@@ -16,12 +16,12 @@
 //! 1. Held ranges are non-empty, and are neither overlapping nor adjacent.
 //! 2. No key that the group holds is also in a range that is being copied to the group.
 
-use super::participant::Preparing;
 use super::scans::Wanted;
 use super::{Effects, Leader, Manager, RequestId, StateChange};
 use crate::plants;
 use proto::command::{CopyPart, Handover, PrepareRecord, Progress};
 use proto::keys::{Span, Write};
+use proto::operation::Prepare;
 use proto::plant::has_fault;
 use proto::request::{ReadSet, ReplyBody};
 use proto::stamp::{self, Stamps};
@@ -348,9 +348,9 @@ impl Leader<'_> {
     /// # Errors
     /// Returns `Moved`, or `Aborted` if the group is receiving a range and the copy's progress is
     /// not what the request expects.
-    pub(super) fn may_prepare(&self, preparing: &Preparing) -> Result<(), Error> {
-        self.holds_all(&preparing.writes, &preparing.stamps)?;
-        match &preparing.handover {
+    pub(super) fn may_prepare(&self, request: &Prepare) -> Result<(), Error> {
+        self.holds_all(&request.writes.rows, &request.writes.stamps)?;
+        match &request.handover {
             None => Ok(()),
             Some(Handover::Give { range, .. }) => {
                 self.holdings.judge(std::iter::empty(), Some(range))

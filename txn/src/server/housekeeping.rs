@@ -2,6 +2,7 @@
 //! unanswered messages (X10), and forgetting old outcomes (X9).
 
 use super::locks::{Changes, Ticket};
+use super::roles::Role;
 use super::tally::Cause;
 use super::{Effects, Leader, Manager, OutcomeRecord, Then};
 use proto::peer::PeerBody;
@@ -40,16 +41,11 @@ impl Manager {
             && self.reads.pending.is_empty()
             && leading.reading.is_empty()
             && leading.in_flight.is_empty()
-            && leading.preparing.is_empty()
-            && leading.validated.is_empty()
-            && leading.settling.is_empty()
-            && leading.deciding.is_empty() && self.staged.is_empty() && leading.staging.proposed.is_empty() && leading.locks.is_swept()
-            && leading.unacknowledged.is_empty()
-            && self.replicated.prepared.is_empty()
-            // Check this last, because a busy group has thousands of entries for wounded
-            // transactions. Searching backwards finds a live transaction sooner, since each
-            // client's newest attempt sorts after its wounded ones.
-            && leading.active.values().rev().all(|active| active.wounded);
+            && leading.roles.open().is_empty()
+            && self.staged.is_empty()
+            && leading.staging.proposed.is_empty()
+            && leading.locks.is_swept()
+            && leading.unacknowledged.is_empty();
         if !quiet {
             return None;
         }
@@ -66,24 +62,11 @@ impl Leader<'_> {
         // Remember a wounded transaction until none of its requests can still be in transit, so
         // that late requests are refused.
         let forgotten = silent.minus_micros(self.config.txn_timeout_ms * 2_000);
-        self.leading.active.retain(|_, active| !active.wounded || active.last_seen >= forgotten);
-        let expired: Vec<TxnId> = self
-            .leading
-            .active
-            .iter()
-            .filter(|(txn, active)| {
-                !active.wounded
-                    && active.last_seen < silent
-                    && !self.leading.deciding.contains_key(txn)
-            })
-            .map(|(txn, _)| *txn)
-            .collect();
-        for txn in expired {
-            // Check again. An earlier iteration may have released locks, and this transaction may
-            // have begun to prepare or commit as a result.
-            let held =
-                self.leading.active.contains_key(&txn) && !self.leading.deciding.contains_key(&txn);
-            if held && !self.promised(txn) {
+        self.leading.roles.forget_ended(forgotten);
+        let is_silent = |role: &Role| matches!(role, Role::Active(of) if of.last_seen < silent);
+        for txn in self.leading.roles.select(is_silent) {
+            // An earlier iteration may have freed the locks with which this one now prepares.
+            if self.leading.roles.get(txn).is_some_and(is_silent) {
                 self.count_abort(txn, Cause::Timeout);
                 self.give_up(now, txn, "the client was silent for too long", out);
             }
@@ -118,17 +101,8 @@ impl Leader<'_> {
         }
         self.leading.resend_at = now.latest().plus_micros(self.config.resend_ms * 1_000);
         for (txn, record) in &self.replicated.prepared {
-            if !self.leading.settling.contains(txn) {
-                out.send.push(self.to(
-                    record.coordinator,
-                    *txn,
-                    PeerBody::Prepared(record.timestamp),
-                ));
-                // Send `Wound` after `Prepared`. A coordinator ignores `Wound` for a transaction
-                // that it does not know yet.
-                if self.leading.locks.hinders_senior(*txn) {
-                    out.send.push(self.to(record.coordinator, *txn, PeerBody::Wound));
-                }
+            if let Some(Role::Prepared) = self.leading.roles.get(*txn) {
+                self.vote(record.coordinator, *txn, PeerBody::Prepared(record.timestamp), out);
             }
         }
         for (txn, participants) in &self.leading.unacknowledged {

@@ -4,6 +4,7 @@
 //! mark that is late or wrong can cause an abort, but never an anomaly.
 
 use super::locks::Changes;
+use super::roles::Role;
 use super::{Effects, Leader, Manager, tickets_of};
 use proto::TxnId;
 use truetime::Interval;
@@ -19,10 +20,8 @@ impl Manager {
 
 impl Leader<'_> {
     pub(super) fn client_left(&mut self, now: Interval, client: u64, out: &mut Effects) {
-        let own =
-            self.leading.active.range(TxnId { client, seq: 0 }..=TxnId { client, seq: u64::MAX });
-        let open = own.filter(|(_, active)| !active.wounded).map(|(txn, _)| *txn);
-        for txn in open.collect::<Vec<_>>() {
+        let own = TxnId { client, seq: 0 }..=TxnId { client, seq: u64::MAX };
+        for txn in Vec::from_iter(self.leading.roles.open().range(own).map(|(txn, _)| *txn)) {
             let mut waiting = self.leading.waiting.range(tickets_of(txn));
             if waiting.any(|(_, then)| then.before_commit().is_some()) {
                 self.on_rollback(now, txn, out);
@@ -34,7 +33,7 @@ impl Leader<'_> {
 
     /// Sets or removes the mark, unless the transaction's commit has arrived.
     pub(super) fn set_idle(&mut self, now: Interval, txn: TxnId, is_idle: bool, out: &mut Effects) {
-        let is_idle = is_idle && !self.leading.deciding.contains_key(&txn);
+        let is_idle = is_idle && matches!(self.leading.roles.get(txn), Some(Role::Active(_)));
         let mut changes = Changes::default();
         self.leading.locks.set_idle(txn, is_idle, now.latest(), &mut changes);
         self.after_locks(now, changes, out);

@@ -1,10 +1,10 @@
 //! The state that only a leader has, and the steps that take and release locks (X1 to X4).
 
-use super::coordinator::{Deciding, Ready};
+use super::coordinator::Ready;
 use super::early_release::ReadingCommit;
 use super::locks::{Changes, Escalation, LockTable, Mode, Request, Ticket};
-use super::participant::Validated;
 use super::reads::{LockedRead, Reads};
+use super::roles::{Active, Role, Roles};
 use super::staged::AllStaged;
 use super::staging::{Staging, Storing};
 use super::tally::{Cause, Tally};
@@ -16,7 +16,7 @@ use crate::sizes::Sizes;
 use proto::claim::{Change, Claim, Columns};
 use proto::command::Progress;
 use proto::keys::{Span, Write};
-use proto::operation::Manner;
+use proto::operation::{Manner, Writes};
 use proto::peer::{PeerBody, PeerMessage};
 use proto::plant::has_fault;
 use proto::request::{Age, Outcome};
@@ -43,35 +43,8 @@ pub(super) struct Leader<'m> {
     pub work: &'m mut usize,
 }
 
-/// A transaction that has locks here and is not prepared, or that ended recently.
-#[derive(Clone, Debug)]
-pub(super) struct Active {
-    pub last_seen: Timestamp,
-    /// Whether the transaction lost its locks, or ended without a record in the log. It is
-    /// remembered so that its later requests are refused (X3).
-    pub wounded: bool,
-    /// The commit timestamp, if the transaction has committed without writing anything. A repeated
-    /// commit gets the same answer (X9).
-    pub read_at: Option<Timestamp>,
-    /// Whether its commit was returned. A copy of that request is then returned too (Z19).
-    pub has_yielded: bool,
-    /// When it arrived, and how many keys it has locked or read since (Z11).
-    pub since: Timestamp,
-    pub keys: usize,
-}
-
-impl Active {
-    pub fn new(now: Interval, wounded: bool) -> Active {
-        Active {
-            last_seen: now.latest(),
-            wounded,
-            read_at: None,
-            has_yielded: false,
-            since: now.latest(),
-            keys: 0,
-        }
-    }
-}
+/// Why an attempt in the role `Ended` is refused.
+pub(super) const ENDED: &str = "wounded by an older transaction, timed out or already ended";
 
 /// What to do once a transaction has acquired its locks.
 #[derive(Clone, Debug)]
@@ -91,6 +64,14 @@ impl Then {
         }
     }
 
+    /// The request that waits. Those of a commit wait in its [`Role`].
+    pub fn request(&self) -> Option<RequestId> {
+        match self {
+            Then::Prepare(preparing) => Some(preparing.id),
+            _ => self.before_commit().map(|(id, _)| id),
+        }
+    }
+
     /// The request and its deadline, unless it is a part of the commit.
     pub fn before_commit(&self) -> Option<(RequestId, Timestamp)> {
         match self {
@@ -102,7 +83,7 @@ impl Then {
 }
 
 /// The state that only a leader has.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 #[cfg_attr(feature = "plants", derive(Clone))]
 pub(super) struct Leading {
     pub ballot: Ballot,
@@ -116,14 +97,9 @@ pub(super) struct Leading {
     /// The next step of each lock request. It runs after the locks are granted, and after the keys
     /// that must have no rows were read. A read also waits here for its probe (X21).
     pub waiting: BTreeMap<(TxnId, Ticket), Then>,
-    pub active: BTreeMap<TxnId, Active>,
+    pub roles: Roles,
     /// The timestamps that this leader assigned to entries that are not applied yet, in log order.
     pub in_flight: VecDeque<Timestamp>,
-    /// Prepares that are proposed but not applied yet, with the requests waiting for them.
-    pub preparing: BTreeMap<TxnId, Vec<RequestId>>,
-    /// Validated transactions, which have read but not written in this group. Their read locks are
-    /// immune.
-    pub validated: BTreeMap<TxnId, Validated>,
     /// The proposed but unapplied `Copy` commands in log order, each as its range and the request
     /// waiting for it. A command that drops an abandoned copy has no request.
     pub copying: VecDeque<(KeyRange, Option<RequestId>)>,
@@ -132,11 +108,6 @@ pub(super) struct Leading {
     pub copies: BTreeMap<Key, (Progress, Timestamp)>,
     /// Requests waiting for proposed `Retain` commands, in log order.
     pub retaining: VecDeque<RequestId>,
-    /// Transactions prepared here that have a proposed but unapplied decision.
-    pub settling: BTreeSet<TxnId>,
-    /// Transactions that this group coordinates. An entry is added when a commit request, a
-    /// participant's reply or a request for the outcome arrives.
-    pub deciding: BTreeMap<TxnId, Deciding>,
     /// Decided transactions, each with the participants that have not acknowledged yet.
     pub unacknowledged: BTreeMap<TxnId, BTreeSet<GroupId>>,
     /// The slot and the timestamp of each entry to which this leader assigned a timestamp.
@@ -181,8 +152,7 @@ impl Leader<'_> {
             PeerBody::Refused => self.on_refused(now, from, txn, out),
             PeerBody::Decided(outcome) => self.on_decided(now, from, txn, outcome, out),
             PeerBody::Wound => {
-                self.count_abort(txn, Cause::Conflict);
-                self.abort_deciding(now, txn, "wounded by an older transaction", out);
+                self.abort(now, txn, Cause::Conflict, "wounded by an older transaction", out);
             }
             PeerBody::Acknowledged => self.on_acknowledged(from, txn),
         }
@@ -195,29 +165,25 @@ impl Leader<'_> {
     /// Records that a transaction is alive. If `held` is true, the client claims to have locks
     /// here, and the call fails if this leader does not know the transaction.
     pub(super) fn touch(&mut self, now: Interval, txn: TxnId, held: bool) -> Result<(), Error> {
-        let deciding = self.leading.deciding.get(&txn).is_some_and(Deciding::is_closed);
-        let preparing = self.leading.preparing.contains_key(&txn);
-        let preparing = preparing || self.leading.validated.contains_key(&txn);
-        let prepared = self.replicated.prepared.contains_key(&txn) || self.is_unstaging(txn);
-        if preparing || prepared || deciding || self.replicated.outcomes.contains_key(&txn) {
-            return Err(Error::aborted("the transaction has ended or is being decided"));
+        let is_decided = self.is_unstaging(txn) || self.replicated.outcomes.contains_key(&txn);
+        let roles = &mut self.leading.roles;
+        if let Some(active) = roles.active(txn).filter(|_| !is_decided) {
+            active.last_seen = now.latest();
+            return Ok(());
         }
-        match self.leading.active.get_mut(&txn) {
-            Some(active) if active.wounded => {
-                Err(Error::aborted("wounded by an older transaction, timed out or already ended"))
-            }
-            Some(active) => {
-                active.last_seen = now.latest();
-                Ok(())
-            }
-            None if held && !has_fault(plants::READ_LOCKS_SURVIVE) => {
-                Err(Error::aborted("the locks of the transaction are gone"))
-            }
-            None => {
-                self.leading.active.insert(txn, Active::new(now, false));
-                Ok(())
-            }
+        match roles.get(txn) {
+            Some(Role::Ended { .. }) if !is_decided => return Err(Error::aborted(ENDED)),
+            None | Some(Role::Collecting(_)) if !is_decided => {}
+            _ => return Err(Error::aborted("the transaction has ended or is being decided")),
         }
+        if held && !has_fault(plants::READ_LOCKS_SURVIVE) {
+            return Err(Error::aborted("the locks of the transaction are gone"));
+        }
+        match roles.deciding(txn) {
+            Some(deciding) => deciding.active = Some(Active::new(now)),
+            None => drop(roles.set(txn, Role::Active(Active::new(now)))),
+        }
+        Ok(())
     }
 
     /// Requests locks, and continues with `then` once the transaction has acquired them.
@@ -250,7 +216,7 @@ impl Leader<'_> {
             let why = format!("{max} requests wait for locks in {}; try again later", self.group);
             Some(Error::ResourceExhausted(why))
         } else {
-            self.leading.active.entry(txn).and_modify(|active| active.keys += keys);
+            self.leading.roles.active(txn).into_iter().for_each(|active| active.keys += keys);
             self.leading.waiting.insert((txn, ticket), then);
             None
         };
@@ -260,7 +226,6 @@ impl Leader<'_> {
 
     /// Releases a transaction's locks and wakes the requests waiting for them.
     pub(super) fn unlock(&mut self, now: Interval, txn: TxnId, out: &mut Effects) {
-        self.leading.active.remove(&txn);
         if self.is_unstaging(txn) {
             return; // Z10: the last portion unlocks
         }
@@ -278,8 +243,8 @@ impl Leader<'_> {
         read_at: Option<Timestamp>,
         out: &mut Effects,
     ) {
+        self.leading.roles.set(txn, Role::Ended { at: now.latest(), read_at });
         self.unlock(now, txn, out);
-        self.leading.active.insert(txn, Active { read_at, ..Active::new(now, true) });
     }
 
     pub(super) fn after_locks(&mut self, now: Interval, changes: Changes, out: &mut Effects) {
@@ -299,9 +264,11 @@ impl Leader<'_> {
                 match surplus {
                     Surplus::All(txn) => self.leading.locks.release(txn, now, next),
                     Surplus::Moved(txn) => {
-                        self.leading.locks.narrow(txn, |span| holdings.parts_of(span), now, next);
-                        if !self.leading.locks.knows(txn) && !self.has_yielded(txn) {
-                            self.leading.active.remove(&txn);
+                        let Leading { locks, roles, .. } = &mut *self.leading;
+                        let Some(Role::Active(active)) = roles.get(txn) else { continue };
+                        locks.narrow(txn, |span| holdings.parts_of(span), now, next);
+                        if !locks.knows(txn) && !active.has_yielded {
+                            roles.set(txn, None);
                         }
                     }
                 }
@@ -313,11 +280,11 @@ impl Leader<'_> {
     /// caller must release so that waiting requests can proceed immediately.
     fn follow_locks(&mut self, now: Interval, changes: Changes, out: &mut Effects) -> Vec<Surplus> {
         for txn in changes.hindering {
-            let prepared = self.replicated.prepared.get(&txn).map(|record| record.coordinator);
-            let validated = || Some(self.leading.validated.get(&txn)?.coordinator);
-            if let Some(coordinator) = prepared.or_else(validated) {
-                out.send.push(self.to(coordinator, txn, PeerBody::Wound));
-            }
+            let coordinator = match self.leading.roles.get(txn) {
+                Some(Role::Validated(validated)) => Some(validated.coordinator),
+                _ => self.replicated.prepared.get(&txn).map(|record| record.coordinator),
+            };
+            out.send.extend(coordinator.map(|group| self.to(group, txn, PeerBody::Wound)));
         }
         for txn in changes.wounded {
             self.count_abort(txn, Cause::Conflict);
@@ -334,7 +301,7 @@ impl Leader<'_> {
                     }
                 }
                 Then::Prepare(preparing) => {
-                    if !self.locked_prepare(now, txn, preparing, out) {
+                    if !self.locked_prepare(now, preparing, out) {
                         self.wounded(now, txn, "the transaction could not prepare", out);
                         surplus.push(Surplus::All(txn));
                     }
@@ -353,11 +320,6 @@ impl Leader<'_> {
 
     /// Releases all locks of a transaction that is not immune, and refuses its later requests.
     pub(super) fn give_up(&mut self, now: Interval, txn: TxnId, reason: &str, out: &mut Effects) {
-        assert!(
-            !self.promised(txn),
-            "X2: {txn} is prepared at {} and gave up its locks",
-            self.group
-        );
         let mut changes = Changes::default();
         self.leading.locks.release(txn, now.latest(), &mut changes);
         self.wounded(now, txn, reason, out);
@@ -366,41 +328,39 @@ impl Leader<'_> {
 
     /// Marks a transaction as having lost its locks, and fails its waiting requests.
     pub(super) fn wounded(&mut self, now: Interval, txn: TxnId, reason: &str, out: &mut Effects) {
-        self.leading.active.insert(txn, Active::new(now, true));
-        let mine: Vec<(TxnId, Ticket)> =
-            self.leading.waiting.range(tickets_of(txn)).map(|(key, _)| *key).collect();
-        for key in mine {
-            match self.leading.waiting.remove(&key) {
-                Some(Then::Read(read)) => out.reply.push((read.id, Err(Error::aborted(reason)))),
-                Some(Then::Prepare(preparing)) => {
-                    out.reply.push((preparing.id, Err(Error::aborted(reason))));
-                    out.send.push(self.to(preparing.coordinator, txn, PeerBody::Refused));
-                }
-                Some(Then::Store(storing)) => {
-                    out.reply.push((storing.id, Err(Error::aborted(reason))))
-                }
-                Some(Then::Decide) | None => {}
+        let role = self.leading.roles.get(txn);
+        assert!(
+            has_fault(plants::PREPARED_WOUNDED) || !role.is_some_and(Role::is_immune),
+            "X2: {txn} is {role:?} and has lost its locks"
+        );
+        if matches!(role, None | Some(Role::Active(_) | Role::Ended { .. })) {
+            self.leading.roles.set(txn, Role::Ended { at: now.latest(), read_at: None });
+        }
+        for (_, then) in
+            Vec::from_iter(self.leading.waiting.extract_if(tickets_of(txn), |_, _| true))
+        {
+            out.reply.extend(then.request().map(|id| (id, Err(Error::aborted(reason)))));
+            if let Then::Prepare(preparing) = then {
+                out.send.push(self.to(preparing.request.coordinator, txn, PeerBody::Refused));
             }
         }
-        self.abort_deciding(now, txn, reason, out);
+        self.doom(now, txn, Error::aborted(reason), true, out);
     }
 
     pub(super) fn on_rollback(&mut self, now: Interval, txn: TxnId, out: &mut Effects) {
-        let under_way = self.leading.deciding.contains_key(&txn) || self.promised(txn);
-        if !under_way && self.outcome(txn).is_none() {
-            // Remember the transaction as wounded, even if it is unknown, so that a read still in
-            // transit takes no locks.
+        let role = self.leading.roles.get(txn);
+        if matches!(role, None | Some(Role::Active(_) | Role::Ended { .. }))
+            && self.outcome(txn).is_none()
+        {
+            // An unknown attempt ends too, so that a read still in transit takes no locks.
             self.give_up(now, txn, "rolled back", out);
         }
     }
 
-    /// Whether the transaction is prepared in this group, is about to be, or was validated as a
-    /// read-only participant. If so, it keeps its locks until its coordinator decides (X2) or its
+    /// Whether the group keeps an attempt's locks until its coordinator decides (X2), or until its
     /// validation expires (X6).
     pub(super) fn promised(&self, txn: TxnId) -> bool {
-        self.replicated.prepared.contains_key(&txn)
-            || self.leading.preparing.contains_key(&txn)
-            || self.leading.validated.contains_key(&txn)
+        self.leading.roles.get(txn).is_some_and(Role::is_promised)
     }
 
     /// Assigns a timestamp that is at or above `at_least`, above every earlier one, and inside the
@@ -420,8 +380,27 @@ impl Leader<'_> {
         self.staged.get(&txn).is_some_and(|staged| staged.committed.is_some())
     }
 
-    pub(super) fn has_yielded(&self, txn: TxnId) -> bool {
-        self.leading.active.get(&txn).is_some_and(|active| active.has_yielded)
+    /// The claims that writes need. One that `changes` lists claims only its path. It claims only its
+    /// changed columns if the transaction has kept the whole row from changing (X19).
+    pub(super) fn claims(&self, txn: TxnId, writes: &Writes, unknown: Mode) -> Vec<(Span, Claim)> {
+        let spans = written(&writes.rows, &writes.stamps, self.leading.s_max.next(), unknown);
+        let mut claims = Vec::from_iter(spans.map(|(span, mode)| (span, mode.claim())));
+        for Change { path, columns, writes } in &writes.changes {
+            let whole_row = Claim::reader(*path, Columns::ALL);
+            for write in writes {
+                let (span, claim) = &mut claims[*write as usize];
+                let is_partial = *columns != Columns::ALL
+                    && matches!(span, Span::Key(_))
+                    && self.leading.locks.holds(txn, span, &whole_row);
+                *claim = if is_partial { Claim::writer(*path, *columns) } else { claim.on(*path) };
+            }
+        }
+        claims
+    }
+
+    /// Whether an attempt has its locks and exactly its portions (X3, Z9).
+    pub(super) fn is_complete(&self, txn: TxnId, writes: &Writes) -> bool {
+        self.leading.locks.knows(txn) && self.check_portions(txn, writes.portions).is_ok()
     }
 
     /// The recorded outcome of a transaction.
@@ -438,38 +417,16 @@ pub(super) fn tickets_of(txn: TxnId) -> RangeInclusive<(TxnId, Ticket)> {
 /// Returns the locks that writes need, normally an exclusive lock per key. A key that contains the
 /// commit timestamp is not final yet, so it is locked in mode `unknown`. That lock covers every key
 /// that could result from a commit timestamp at or after `from`.
-pub(super) fn written(
-    writes: &[Write],
-    stamps: &[Stamps],
+pub(super) fn written<'w>(
+    writes: &'w [Write],
+    stamps: &'w [Stamps],
     from: Timestamp,
     unknown: Mode,
-) -> Vec<(Span, Mode)> {
-    let lock = |span| match span {
+) -> impl Iterator<Item = (Span, Mode)> + 'w {
+    let lock = move |span| match span {
         Span::Key(_) => (span, Mode::Exclusive),
         Span::Range(_) if has_fault(plants::APPEND_UNLOCKED) => (span, Mode::Shared),
         Span::Range(_) => (span, unknown),
     };
-    stamp::spans(writes, stamps, from).map(lock).collect()
-}
-
-/// Turns the locks from [`written`] into claims. A write that `changes` lists claims only its path.
-/// It claims only its changed columns if the transaction has kept the whole row from changing (X19).
-pub(super) fn claimed(
-    locks: &LockTable,
-    txn: TxnId,
-    written: Vec<(Span, Mode)>,
-    changes: &[Change],
-) -> Vec<(Span, Claim)> {
-    let mut claims: Vec<_> = written.into_iter().map(|(span, mode)| (span, mode.claim())).collect();
-    for Change { path, columns, writes } in changes {
-        let whole_row = Claim::reader(*path, Columns::ALL);
-        for write in writes {
-            let (span, claim) = &mut claims[*write as usize];
-            let is_partial = *columns != Columns::ALL
-                && matches!(span, Span::Key(_))
-                && locks.holds(txn, span, &whole_row);
-            *claim = if is_partial { Claim::writer(*path, *columns) } else { claim.on(*path) };
-        }
-    }
-    claims
+    stamp::spans(writes, stamps, from).map(lock)
 }

@@ -33,6 +33,7 @@ mod participant;
 mod pending;
 mod reads;
 mod retention;
+mod roles;
 mod safe_time;
 mod scans;
 #[doc(hidden)]
@@ -56,7 +57,7 @@ pub use usage::Usage;
 use crate::plants;
 use crate::sizes::Sizes;
 use early_release::ReadingCommit;
-use leader::{Active, Leader, Leading, Then, claimed, tickets_of, written};
+use leader::{Leader, Leading, Then, tickets_of, written};
 use locks::{Held, LockReport, LockTable, Mode};
 use pending::Pending;
 use proto::claim::Claim;
@@ -68,7 +69,8 @@ use proto::request::{Age, ReplyBody};
 use proto::stamp::Stamps;
 use proto::{Ballot, Command, Error, GroupId, TxnId};
 use reads::Reads;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use roles::{Role, Roles};
+use std::collections::BTreeMap;
 use tally::Tally;
 use truetime::{Interval, Timestamp};
 
@@ -144,21 +146,17 @@ pub struct Manager {
 impl Manager {
     /// Creates a group's manager from its replicated state.
     pub fn new(group: GroupId, config: Config, replicated: Replicated) -> Manager {
-        let reads = Reads::default();
-        let usage = Usage::default();
-        let at_first = config.origin.holdings(group);
-        let tally = Tally::default();
         Manager {
             group,
+            at_first: config.origin.holdings(group),
             config,
             pending: replicated.pending(),
             replicated,
             staged: BTreeMap::new(),
             leading: None,
-            reads,
-            usage,
-            tally,
-            at_first,
+            reads: Reads::default(),
+            usage: Usage::default(),
+            tally: Tally::default(),
             round_trip_us: 0,
             sizes: Sizes::REAL,
             work: 0,
@@ -189,8 +187,10 @@ impl Manager {
     /// timestamp has passed (L5).
     pub fn bound_until(&self) -> Option<Timestamp> {
         let leading = self.leading.as_ref()?;
-        let validated = leading.validated.values().map(|validated| validated.until);
-        Some(validated.fold(leading.s_max, Timestamp::max))
+        Some(leading.roles.open().values().fold(leading.s_max, |until, role| match role {
+            Role::Validated(validated) => until.max(validated.until),
+            _ => until,
+        }))
     }
 
     /// The group's replicated state.
@@ -236,7 +236,7 @@ impl Manager {
     /// Their records name no columns, so they get whole keys and ranges (X20).
     pub fn lead(&mut self, ballot: Ballot, lease_start: Timestamp, lease_end: Timestamp) {
         self.tally.elections += 1;
-        let mut locks = LockTable::default();
+        let (mut locks, mut roles) = (LockTable::default(), Roles::default());
         locks.sizes = self.sizes;
         for (txn, record) in &self.replicated.prepared {
             let stamps = self.replicated.stamps.get(txn).map_or(&[][..], Vec::as_slice);
@@ -247,13 +247,12 @@ impl Manager {
             let moves = moves.map(|h| (Span::Range(h.range().clone()), Mode::Exclusive));
             let spans = moves.chain(reads).chain(writes);
             locks.restore(*txn, record.age, spans, lease_start);
+            roles.set(*txn, Role::Prepared);
         }
-
-        let mut active = BTreeMap::new();
         for (txn, staged) in &self.staged {
             if self.promised_from(*txn).is_none() {
                 // X3: its locks are gone, so further portions must not join these.
-                active.insert(*txn, Active::new(Interval::new(lease_start, lease_start), true));
+                roles.set(*txn, Role::Ended { at: lease_start, read_at: None });
                 continue;
             }
             if !locks.knows(*txn) {
@@ -272,28 +271,10 @@ impl Manager {
             // applied, or lies in a lease that ended before this lease began.
             s_max: lease_start.max(self.replicated.applied_at),
             locks,
-            ticket: 0,
-            waiting: BTreeMap::new(),
-            active,
-            staging: staging::Staging::default(),
-            in_flight: VecDeque::new(),
-            preparing: BTreeMap::new(),
-            validated: BTreeMap::new(),
-            copying: VecDeque::new(),
-            copies: BTreeMap::new(),
-            retaining: VecDeque::new(),
-            settling: BTreeSet::new(),
-            deciding: BTreeMap::new(),
-            unacknowledged: BTreeMap::new(),
+            roles,
             inherited_upto: self.replicated.applied_at,
-            confirming: BTreeSet::new(),
-            forget_from: TxnId::default(),
-            proposed: VecDeque::new(),
-            unapplied: BTreeMap::new(),
-            reading: Vec::new(),
-            resend_at: Timestamp::MIN,
-            forget_at: Timestamp::MIN,
             collect_at: self.next_collection(lease_start),
+            ..Leading::default()
         });
     }
 
@@ -308,20 +289,11 @@ impl Manager {
     /// next leader, which knows the outcome or can resolve it.
     pub fn follow(&mut self, out: &mut Effects) {
         let Some(leading) = self.leading.take() else { return };
-        let mut requests: Vec<RequestId> = Vec::new();
-        for then in leading.waiting.into_values() {
-            match then {
-                Then::Read(read) => requests.push(read.id),
-                Then::Prepare(preparing) => requests.push(preparing.id),
-                Then::Store(storing) => requests.push(storing.id),
-                Then::Decide => {}
-            }
-        }
-        requests.extend(leading.preparing.into_values().flatten());
+        let mut requests = Vec::from_iter(leading.waiting.values().filter_map(Then::request));
         requests.extend(leading.copying.into_iter().filter_map(|(_, id)| id));
         requests.extend(leading.retaining);
         requests.extend(leading.staging.proposed.into_values().flatten());
-        requests.extend(leading.deciding.into_values().flat_map(|d| d.requests()));
+        requests.extend(leading.roles.into_requests());
         requests.extend(leading.reading.into_iter().flat_map(ReadingCommit::into_ids));
         for id in requests {
             out.reply.push((id, Err(Error::NotLeader { hint: None })));

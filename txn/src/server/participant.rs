@@ -1,16 +1,19 @@
 //! The two-phase commit participant (X6, X10).
 
+use super::calls::Arrival;
 use super::locks::Mode;
 use super::pending::meets;
+use super::roles::Role;
 use super::tally::Cause;
-use super::{Effects, Leader, RequestId, Then, claimed, tickets_of, written};
+use super::{Effects, Leader, RequestId, Then, tickets_of};
 use crate::plants;
-use proto::claim::{Change, Claim};
-use proto::command::{Handover, PrepareRecord};
+use proto::claim::Claim;
+use proto::command::PrepareRecord;
 use proto::keys::{Span, Write};
+use proto::operation::{Prepare, Writes};
 use proto::peer::PeerBody;
 use proto::plant::has_fault;
-use proto::request::{Age, Outcome, ReplyBody};
+use proto::request::{Outcome, ReplyBody};
 use proto::stamp::{self, Stamps};
 use proto::{Command, Error, GroupId, Key, TxnId};
 use truetime::{Interval, Timestamp};
@@ -19,15 +22,9 @@ use truetime::{Interval, Timestamp};
 #[derive(Clone, Debug)]
 pub(super) struct Preparing {
     pub id: RequestId,
-    pub age: Age,
-    pub coordinator: GroupId,
-    pub writes: Vec<Write>,
-    pub stamps: Vec<Stamps>,
+    pub request: Prepare,
     /// The keys that must have no rows.
     pub absent: Vec<Key>,
-    pub changes: Vec<Change>,
-    pub handover: Option<Handover>,
-    pub portions: u32,
 }
 
 /// A validated transaction, which has read but not written in this group.
@@ -74,80 +71,128 @@ pub(super) fn writes_at(
 impl Leader<'_> {
     pub(super) fn on_prepare(
         &mut self,
-        now: Interval,
+        arrival: Arrival,
+        request: Prepare,
+        out: &mut Effects,
+    ) -> Result<(), Error> {
+        let (Arrival { now, id, .. }, absent) = (arrival, request.writes.check()?);
+        let Prepare { txn, holds_locks, coordinator, ref writes, ref handover, .. } = request;
+        arrival.check_ballot(holds_locks)?;
+        self.usage.note_writes(now, &writes.rows);
+        self.may_participate(txn, coordinator)?;
+        if handover.as_ref().is_some_and(|handover| handover.range().is_empty()) {
+            return Err(Error::InvalidArgument(format!("{txn} would move an empty range")));
+        }
+        if self.repeats_prepare(id, txn, coordinator, out) {
+            return Ok(());
+        }
+        let only_read = writes.rows.is_empty() && writes.portions == 0 && handover.is_none();
+        let admitted = self.admit(arrival, txn, holds_locks, writes.portions);
+        let preparing = Preparing { id, request, absent };
+        let begun = match admitted {
+            Ok(()) if only_read => self.validate(now, preparing, out),
+            Ok(()) => self.lock_to_prepare(now, preparing, out),
+            refused => refused,
+        };
+        if begun.as_ref().is_err_and(Error::is_aborted) {
+            out.send.push(self.to(coordinator, txn, PeerBody::Refused));
+        }
+        begun
+    }
+
+    /// Answers a request and returns `true` if an earlier copy of it has had its effect.
+    fn repeats_prepare(
+        &mut self,
+        id: RequestId,
         txn: TxnId,
-        holds_locks: bool,
-        current: bool,
+        to: GroupId,
+        out: &mut Effects,
+    ) -> bool {
+        let (outcome, waits) = (self.outcome(txn), self.waits_to_prepare(txn));
+        let vote = match self.leading.roles.get_mut(txn) {
+            Some(Role::Preparing(requests)) => {
+                requests.push(id);
+                return true;
+            }
+            Some(Role::Validated(validated)) => Some(validated.body()),
+            Some(Role::Prepared | Role::Settling) => None,
+            _ if outcome == Some(Outcome::Aborted) => Some(PeerBody::Refused),
+            _ if outcome.is_some() || waits => None,
+            _ => return false,
+        };
+        out.send.extend(vote.map(|vote| self.to(to, txn, vote)));
+        out.reply.push((id, Ok(ReplyBody::Done)));
+        true
+    }
+
+    pub(super) fn waits_to_prepare(&self, txn: TxnId) -> bool {
+        self.leading
+            .waiting
+            .range(tickets_of(txn))
+            .any(|(_, then)| matches!(then, Then::Prepare(_)))
+    }
+
+    /// A participant acquires its write locks.
+    fn lock_to_prepare(
+        &mut self,
+        now: Interval,
         preparing: Preparing,
         out: &mut Effects,
-    ) {
-        let id = preparing.id;
-        if let Err(error) = self.may_participate(txn, preparing.coordinator) {
-            out.reply.push((id, Err(error)));
-            return;
-        }
-        if preparing.handover.as_ref().is_some_and(|handover| handover.range().is_empty()) {
-            let message = format!("{txn} would move an empty range");
-            out.reply.push((id, Err(Error::InvalidArgument(message))));
-            return;
-        }
-        let from = self.leading.s_max.next();
-        // Handle a repeated request. The transaction may already be prepared, be preparing, or have
-        // ended.
-        let recorded = self.replicated.outcomes.get(&txn).map(|record| record.outcome);
-        if recorded.is_some() || self.replicated.prepared.contains_key(&txn) {
-            if recorded == Some(Outcome::Aborted) {
-                out.send.push(self.to(preparing.coordinator, txn, PeerBody::Refused));
-            }
-            out.reply.push((id, Ok(ReplyBody::Done)));
-            return;
-        }
-        if let Some(requests) = self.leading.preparing.get_mut(&txn) {
-            requests.push(id);
-            return;
-        }
-        let mut waiting = self.leading.waiting.range(tickets_of(txn));
-        if waiting.any(|(_, then)| matches!(then, Then::Prepare(_))) {
-            out.reply.push((id, Ok(ReplyBody::Done))); // the coordinator will get the result
-            return;
-        }
-        if let Some(validated) = self.leading.validated.get(&txn) {
-            let body = validated.body();
-            out.send.push(self.to(preparing.coordinator, txn, body));
-            out.reply.push((id, Ok(ReplyBody::Done)));
-            return;
-        }
-        let lost = holds_locks && !current && !has_fault(plants::READ_LOCKS_SURVIVE);
-        let alive = if lost {
-            self.count_abort(txn, Cause::LeaderChange);
-            Err(Error::aborted("the group changed its leader; read locks are gone"))
-        } else {
-            self.touch(now, txn, holds_locks)
-                .and_then(|()| self.check_portions(txn, preparing.portions))
+    ) -> Result<(), Error> {
+        let (request, claims) = (&preparing.request, self.claims_to_prepare(&preparing.request));
+        self.lock(now, request.txn, request.age, claims, Then::Prepare(preparing), out)
+    }
+
+    /// It picks a prepare timestamp above all that it has assigned, and logs a prepare record.
+    fn prepare(&mut self, now: Interval, preparing: Preparing, out: &mut Effects) {
+        let Preparing { id, request, .. } = preparing;
+        let Some(timestamp) = self.assign(now, now.latest().next()) else {
+            return out.reply.push((id, Err(lease_ends())));
         };
-        let coordinator = preparing.coordinator;
-        let age = preparing.age;
-        // A new key may contain the commit timestamp. Two transactions with different coordinators
-        // may get the same timestamp, and so the same key. So lock the range of possible keys
-        // exclusively.
-        let spans = written(&preparing.writes, &preparing.stamps, from, Mode::Exclusive);
-        let mut spans = claimed(&self.leading.locks, txn, spans, &preparing.changes);
-        let moves = preparing.handover.iter().filter(|_| !has_fault(plants::SPLIT_DROPS_LOCKS));
-        spans.extend(moves.map(|h| (Span::Range(h.range().clone()), Claim::EXCLUSIVE)));
-        let only_read =
-            preparing.writes.is_empty() && preparing.portions == 0 && preparing.handover.is_none();
-        let locked = alive.and_then(|()| {
-            if only_read {
-                self.validate(now, txn, &preparing, out)
-            } else {
-                self.lock(now, txn, age, spans, Then::Prepare(preparing), out)
-            }
-        });
-        if let Err(error) = locked {
-            if error.is_aborted() {
-                out.send.push(self.to(coordinator, txn, PeerBody::Refused));
-            }
-            out.reply.push((id, Err(error)));
+        assert!(self.is_complete(request.txn, &request.writes), "Z9: {} prepares", request.txn);
+        self.make_immune(request.txn);
+        self.leading.roles.set(request.txn, Role::Preparing(vec![id]));
+        let record = self.prepare_record(request, timestamp, out);
+        out.propose.push(record);
+    }
+
+    /// Once Paxos has the record, it notifies the coordinator of its prepare timestamp.
+    pub(super) fn prepared(&mut self, record: &PrepareRecord, out: &mut Effects) {
+        self.vote(record.coordinator, record.txn, PeerBody::Prepared(record.timestamp), out);
+        let requests = self.leading.roles.set(record.txn, Role::Prepared).map(Role::into_requests);
+        out.reply.extend(requests.into_iter().flatten().map(|id| (id, Ok(ReplyBody::Done))));
+    }
+
+    /// Each participant logs the outcome, and gives its later entries higher timestamps.
+    fn log_outcome(&mut self, txn: TxnId, outcome: Outcome, out: &mut Effects) {
+        if let Outcome::Committed(s) = outcome {
+            self.leading.s_max = self.leading.s_max.max(s);
+        }
+        self.leading.roles.set(txn, Role::Settling);
+        out.propose.push(Command::Decide { txn, outcome });
+    }
+
+    /// Two transactions with different coordinators may get the same timestamp. So a participant
+    /// locks the range of keys that may contain it exclusively.
+    fn claims_to_prepare(&self, request: &Prepare) -> Vec<(Span, Claim)> {
+        let mut claims = self.claims(request.txn, &request.writes, Mode::Exclusive);
+        let moves = request.handover.iter().filter(|_| !has_fault(plants::SPLIT_DROPS_LOCKS));
+        claims.extend(moves.map(|of| (Span::Range(of.range().clone()), Claim::EXCLUSIVE)));
+        claims
+    }
+
+    fn make_immune(&mut self, txn: TxnId) {
+        if !has_fault(plants::PREPARED_WOUNDED) {
+            self.leading.locks.make_immune(txn);
+        }
+    }
+
+    /// Tells the coordinator that this group is ready, and whether that blocks an older transaction.
+    /// `Wound` comes second, because a coordinator ignores it for an attempt that it does not know.
+    pub(super) fn vote(&self, coordinator: GroupId, txn: TxnId, vote: PeerBody, out: &mut Effects) {
+        out.send.push(self.to(coordinator, txn, vote));
+        if self.leading.locks.hinders_senior(txn) {
+            out.send.push(self.to(coordinator, txn, PeerBody::Wound));
         }
     }
 
@@ -159,12 +204,12 @@ impl Leader<'_> {
     fn validate(
         &mut self,
         now: Interval,
-        txn: TxnId,
-        preparing: &Preparing,
+        preparing: Preparing,
         out: &mut Effects,
     ) -> Result<(), Error> {
+        let Prepare { txn, coordinator, .. } = preparing.request;
         let validated = Validated {
-            coordinator: preparing.coordinator,
+            coordinator,
             // The transaction may have read a write at s_max that is not visible yet (X8), so it
             // must commit above s_max.
             at: self.leading.s_max.next(),
@@ -172,17 +217,11 @@ impl Leader<'_> {
             since: now.latest(),
         };
         if validated.until < validated.at {
-            return Err(Error::ResourceExhausted("the lease is being renewed".into()));
+            return Err(lease_ends());
         }
         self.leading.locks.make_immune(txn);
-        self.leading.active.remove(&txn);
-        let body = validated.body();
-        self.leading.validated.insert(txn, validated);
-        let blocks_senior = self.leading.locks.hinders_senior(txn);
-        out.send.push(self.to(preparing.coordinator, txn, body));
-        if blocks_senior {
-            out.send.push(self.to(preparing.coordinator, txn, PeerBody::Wound));
-        }
+        self.leading.roles.set(txn, Role::Validated(validated));
+        self.vote(coordinator, txn, validated.body(), out);
         out.reply.push((preparing.id, Ok(ReplyBody::Done)));
         Ok(())
     }
@@ -195,20 +234,14 @@ impl Leader<'_> {
             return; // promises must expire during a leadership transfer (L5)
         }
         let longest_us = self.config.txn_timeout_ms * 1_000;
-        let mut messages = Vec::new();
-        for (txn, validated) in &mut self.leading.validated {
-            let until = self.config.read_hold(now).min(self.leading.lease_end.prev());
-            let until = until.min(validated.since.plus_micros(longest_us));
-            if until > validated.until && !validated.is_over(now, self.round_trip_us) {
-                validated.until = until;
-                let blocks_senior = self.leading.locks.hinders_senior(*txn);
-                messages.push((validated.coordinator, *txn, validated.body(), blocks_senior));
-            }
-        }
-        for (coordinator, txn, body, blocks_senior) in messages {
-            out.send.push(self.to(coordinator, txn, body));
-            if blocks_senior {
-                out.send.push(self.to(coordinator, txn, PeerBody::Wound));
+        let furthest = self.config.read_hold(now).min(self.leading.lease_end.prev());
+        for txn in self.leading.roles.select(|role| matches!(role, Role::Validated(_))) {
+            let Some(Role::Validated(held)) = self.leading.roles.get_mut(txn) else { continue };
+            let until = furthest.min(held.since.plus_micros(longest_us));
+            if until > held.until && !held.is_over(now, self.round_trip_us) {
+                held.until = until;
+                let (coordinator, vote) = (held.coordinator, held.body());
+                self.vote(coordinator, txn, vote, out);
             }
         }
     }
@@ -216,23 +249,22 @@ impl Leader<'_> {
     /// Releases the read locks of validated transactions after `Validated::until` has passed. The
     /// coordinator aborts such a transaction rather than commit it at a later timestamp.
     pub(super) fn expire_validated(&mut self, now: Interval, out: &mut Effects) {
-        let over =
-            self.leading.validated.iter().filter(|(_, held)| held.is_over(now, self.round_trip_us));
-        for txn in over.map(|(txn, _)| *txn).collect::<Vec<_>>() {
+        let us = self.round_trip_us;
+        let is_over = |role: &Role| matches!(role, Role::Validated(held) if held.is_over(now, us));
+        for txn in self.leading.roles.select(is_over) {
             self.settle_validated(now, txn, None, out);
         }
     }
 
-    /// Releases the read locks when the decision is known or the promise has expired. Returns
-    /// whether there were any read locks.
+    /// Releases the read locks when the decision is known or the promise has expired.
     fn settle_validated(
         &mut self,
         now: Interval,
         txn: TxnId,
         committed: Option<Timestamp>,
         out: &mut Effects,
-    ) -> bool {
-        let Some(validated) = self.leading.validated.remove(&txn) else { return false };
+    ) {
+        let Some(&Role::Validated(validated)) = self.leading.roles.get(txn) else { return };
         if let Some(at) = committed {
             assert!(at <= validated.until, "X6: {txn} committed at {at}, beyond its read locks");
             // Later writes in this group must get timestamps above this transaction's commit
@@ -242,51 +274,44 @@ impl Leader<'_> {
             self.leading.s_max = self.leading.s_max.max(validated.until);
         }
         self.end_without_record(now, txn, None, out);
-        true
     }
 
     /// Checks that this group is not also the coordinator of the transaction.
-    fn may_participate(&self, txn: TxnId, coordinator: GroupId) -> Result<(), Error> {
-        let decides = self.leading.deciding.contains_key(&txn);
-        if coordinator == self.group || decides {
-            let message = format!("{} cannot be coordinator and participant of {txn}", self.group);
-            return Err(Error::InvalidArgument(message));
+    fn may_participate(&mut self, txn: TxnId, coordinator: GroupId) -> Result<(), Error> {
+        if coordinator == self.group || self.leading.roles.deciding(txn).is_some() {
+            return Err(two_roles(self.group, txn));
         }
         Ok(())
     }
 
-    /// Chooses the prepare timestamp and proposes the prepare record. Returns `false` if the
-    /// transaction cannot prepare and must release its locks. If the only problem is that the lease
-    /// ends too soon, refuses the request and returns `true`; the client may then send the request
-    /// again.
+    /// Continues a prepare that has its locks. Returns `false` if the attempt must release them.
     pub(super) fn locked_prepare(
         &mut self,
         now: Interval,
-        txn: TxnId,
         preparing: Preparing,
         out: &mut Effects,
     ) -> bool {
-        // Check again: while this request waited for locks, a faulty client may have sent this
-        // group a commit request for the same transaction.
-        let allowed = self.may_participate(txn, preparing.coordinator);
-        if let Err(error) = allowed.and_then(|()| self.may_prepare(&preparing)) {
-            if matches!(error, Error::Moved { .. }) {
-                self.count_abort(txn, Cause::Moved);
-            }
-            self.refuse_prepare(txn, &preparing, error, out);
-            return false;
-        }
-        let Preparing { id, age, coordinator, writes, stamps, handover, .. } = preparing;
-        let Some(timestamp) = self.assign(now, now.latest().next()) else {
-            let error = Error::ResourceExhausted("the lease is being renewed".into());
-            out.reply.push((id, Err(error)));
+        let txn = preparing.request.txn;
+        // While this request waited, a faulty client may have named this group as the coordinator.
+        let allowed = match self.leading.roles.get(txn) {
+            Some(Role::Active(_)) => self.may_prepare(&preparing.request),
+            _ => Err(two_roles(self.group, txn)),
+        };
+        let Err(error) = allowed else {
+            self.prepare(now, preparing, out);
             return true;
         };
-        if !has_fault(plants::PREPARED_WOUNDED) {
-            self.leading.locks.make_immune(txn);
+        if matches!(error, Error::Moved { .. }) {
+            self.count_abort(txn, Cause::Moved);
         }
-        self.leading.preparing.insert(txn, vec![id]);
-        self.leading.active.remove(&txn);
+        self.refuse_prepare(&preparing, error, out);
+        false
+    }
+
+    /// The record lists the reads too, because a new leader must lock them again (X10).
+    fn prepare_record(&self, request: Prepare, timestamp: Timestamp, out: &mut Effects) -> Command {
+        let Prepare { txn, age, coordinator, writes, handover, .. } = request;
+        let Writes { rows: writes, stamps, .. } = writes;
         let written = writes.iter().map(|write| &write.key).collect();
         let mut reads = self.leading.locks.spans_besides(txn, &written);
         if has_fault(plants::MASKED_READ_UNRESTORED) {
@@ -303,41 +328,18 @@ impl Leader<'_> {
         if has_fault(plants::PREPARE_UNLOGGED) {
             out.send.push(self.to(coordinator, txn, PeerBody::Prepared(timestamp)));
         }
-        out.propose.push(if stamps.is_empty() {
+        if stamps.is_empty() {
             Command::Prepare(record)
         } else {
             Command::PrepareStamped(record, stamps)
-        });
-        true
+        }
     }
 
     /// Tells the coordinator and the client that the transaction cannot prepare here.
-    pub(super) fn refuse_prepare(
-        &self,
-        txn: TxnId,
-        preparing: &Preparing,
-        why: Error,
-        out: &mut Effects,
-    ) {
-        out.send.push(self.to(preparing.coordinator, txn, PeerBody::Refused));
+    pub(super) fn refuse_prepare(&self, preparing: &Preparing, why: Error, out: &mut Effects) {
+        let Prepare { txn, coordinator, .. } = preparing.request;
+        out.send.push(self.to(coordinator, txn, PeerBody::Refused));
         out.reply.push((preparing.id, Err(why)));
-    }
-
-    /// Tells the coordinator and the client, once the prepare record is applied.
-    pub(super) fn prepared(&mut self, record: &PrepareRecord, out: &mut Effects) {
-        let requests = self.leading.preparing.remove(&record.txn).unwrap_or_default();
-        let blocks_senior = self.leading.locks.hinders_senior(record.txn);
-        out.send.push(self.to(
-            record.coordinator,
-            record.txn,
-            PeerBody::Prepared(record.timestamp),
-        ));
-        if blocks_senior {
-            out.send.push(self.to(record.coordinator, record.txn, PeerBody::Wound));
-        }
-        for id in requests {
-            out.reply.push((id, Ok(ReplyBody::Done)));
-        }
     }
 
     /// Handles the coordinator's decision.
@@ -349,39 +351,34 @@ impl Leader<'_> {
         outcome: Outcome,
         out: &mut Effects,
     ) {
-        let recorded = self.outcome(txn);
         let committed = match outcome {
             Outcome::Committed(at) => Some(at),
             Outcome::Aborted => None,
         };
-        if self.settle_validated(now, txn, committed, out) {
-            out.send.push(self.to(from, txn, PeerBody::Acknowledged));
-            return;
+        match self.leading.roles.get(txn) {
+            // The coordinator sends the decision again. By then, the entry is applied or the lease
+            // is long enough (L4).
+            Some(Role::Preparing(_) | Role::Settling) => return,
+            Some(Role::Prepared) if committed >= Some(self.leading.lease_end) => return,
+            Some(Role::Prepared) => return self.log_outcome(txn, outcome, out),
+            Some(Role::Validated(_)) => self.settle_validated(now, txn, committed, out),
+            // The transaction has aborted, or it was validated here under an earlier leader. A
+            // delayed duplicate request has taken locks again.
+            Some(Role::Active(_)) => self.give_up(now, txn, "the transaction has ended", out),
+            _ => {
+                let recorded = self.outcome(txn);
+                assert!(recorded.is_none_or(|of| of == outcome), "X9: {txn} was decided twice");
+            }
         }
-        if self.replicated.prepared.contains_key(&txn) {
-            if committed.is_some_and(|at| at >= self.leading.lease_end) {
-                return; // L4: the lease is too short; the decision is sent again
-            }
-            if !self.leading.settling.insert(txn) {
-                return; // the decision is already proposed
-            }
-            // Raise `s_max`, so that later entries get timestamps above the commit timestamp. Once
-            // the decision is applied, replicas serve reads up to that timestamp.
-            self.leading.s_max = self.leading.s_max.max(committed.unwrap_or_default());
-            out.propose.push(Command::Decide { txn, outcome });
-        } else if self.leading.preparing.contains_key(&txn) {
-            // The prepare record is not applied yet, so ignore the decision. The coordinator will
-            // send it again.
-        } else {
-            if let Some(recorded) = recorded {
-                assert_eq!(recorded, outcome, "X9: {txn} was decided twice");
-            } else if self.leading.active.contains_key(&txn) {
-                // The transaction has ended. Either it aborted, or it committed as a read-only
-                // participant here under an earlier leader. A delayed duplicate request has taken
-                // locks again, so release them.
-                self.give_up(now, txn, "the transaction has ended", out);
-            }
-            out.send.push(self.to(from, txn, PeerBody::Acknowledged));
-        }
+        out.send.push(self.to(from, txn, PeerBody::Acknowledged));
     }
+}
+
+/// The refusal of a timestamp beyond the lease. The client sends the request again (L4).
+pub(super) fn lease_ends() -> Error {
+    Error::ResourceExhausted("the lease is being renewed".into())
+}
+
+pub(super) fn two_roles(group: GroupId, txn: TxnId) -> Error {
+    Error::InvalidArgument(format!("{group} cannot be coordinator and participant of {txn}"))
 }

@@ -327,8 +327,7 @@ impl Manager {
             }
             Some(txn) => {
                 if let Found::Page(page) = &found
-                    && let Some(active) =
-                        self.leading.as_mut().and_then(|of| of.active.get_mut(&txn))
+                    && let Some(active) = self.leading.as_mut().and_then(|of| of.roles.active(txn))
                 {
                     active.keys += page.rows.len();
                 }
@@ -361,13 +360,13 @@ impl Manager {
         }
     }
 
-    fn still_locked(&self, now: Interval, txn: TxnId, ballot: Ballot) -> Result<(), Error> {
-        let Some(leading) = &self.leading else { return Err(Error::NotLeader { hint: None }) };
+    fn still_locked(&mut self, now: Interval, txn: TxnId, ballot: Ballot) -> Result<(), Error> {
+        let Some(leading) = &mut self.leading else { return Err(Error::NotLeader { hint: None }) };
         if !now.before(leading.lease_end) && !has_fault(plants::LEASE_AT_START_ONLY) {
             Err(Error::NotLeader { hint: None })
         } else if ballot != leading.ballot {
             Err(Error::aborted("the group changed its leader while reading"))
-        } else if leading.active.get(&txn).is_none_or(|active| active.wounded) {
+        } else if leading.roles.active(txn).is_none() {
             Err(Error::aborted("wounded or ended while reading"))
         } else {
             Ok(())
@@ -431,7 +430,7 @@ impl Leader<'_> {
                 && old.claim == read.claim
             {
                 old.deadline = read.deadline;
-                if let Some(active) = self.leading.active.get_mut(&txn) {
+                if let Some(active) = self.leading.roles.active(txn) {
                     active.last_seen = now.latest(); // X4: the client is alive
                 }
                 if old.id == read.id {

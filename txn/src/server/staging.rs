@@ -5,16 +5,13 @@
 //! disk. The locks stay until the last portion is written.
 
 use super::locks::{Mode, Ticket};
-use super::staged::cover;
-use super::{
-    Effects, Leader, Manager, Purpose, ReadJob, ReadTag, RequestId, Then, claimed, tickets_of,
-    written,
-};
+use super::roles::Role;
+use super::staged::{Staged, cover};
+use super::{Effects, Leader, Manager, Purpose, ReadJob, ReadTag, RequestId, Then, tickets_of};
 use crate::plants;
 use crate::sizes::PORTIONS;
 use proto::claim::Claim;
-use proto::operation::Manner;
-use proto::operation::{Intent, Stage, Writes};
+use proto::operation::{Intent, Manner, Stage, Writes};
 use proto::plant::has_fault;
 use proto::request::{Found, ReadSet, ReplyBody};
 use proto::staging::{self, Action, Portion, Step};
@@ -92,7 +89,10 @@ impl Leader<'_> {
     ) -> Result<(), Error> {
         let Stage { txn, age, holds_locks, writes, intent, manner } = stage;
         let absent = writes.check()?;
-        let Writes { rows, stamps, changes, .. } = writes;
+        // A request that only locks leaves the stronger claim on stamped keys to a prepare.
+        let unknown = if intent == Intent::Lock { Mode::Append } else { Mode::Exclusive };
+        let mut claims = self.claims(txn, &writes, unknown);
+        let Writes { rows, stamps, .. } = writes;
         let (number, cleared) = match intent {
             Intent::Lock => (None, Vec::new()),
             Intent::Store(number) => (Some(number), Vec::new()),
@@ -101,27 +101,16 @@ impl Leader<'_> {
                 (Some(0), ranges)
             }
         };
-        let storing = Storing {
-            id,
-            deadline,
-            manner,
-            absent,
-            number,
-            portion: Portion { rows, stamps, cleared },
-        };
+        claims.extend(cleared.iter().map(|range| (Span::Range(range.clone()), Claim::EXCLUSIVE)));
+        let portion = Portion { rows, stamps, cleared };
+        let storing = Storing { id, deadline, manner, absent, number, portion };
         self.may_store(txn, &storing)?;
         self.touch(now, txn, holds_locks)?;
         if number.is_some() && self.leading.staging.is_congested {
             return Err(Error::ResourceExhausted(format!("the disk of {} is busy", self.group)));
         }
         let Some(storing) = self.unless_repeated(txn, storing, out) else { return Ok(()) };
-        let Portion { rows, stamps, cleared } = &storing.portion;
-        // A request that only locks leaves the stronger claim on stamped keys to a prepare.
-        let unknown = if number.is_some() { Mode::Exclusive } else { Mode::Append };
-        let spans = written(rows, stamps, self.leading.s_max.next(), unknown);
-        let mut spans = claimed(&self.leading.locks, txn, spans, &changes);
-        spans.extend(cleared.iter().map(|range| (Span::Range(range.clone()), Claim::EXCLUSIVE)));
-        self.lock(now, txn, age, spans, Then::Store(storing), out)
+        self.lock(now, txn, age, claims, Then::Store(storing), out)
     }
 
     /// Fails until the logged horizon has reached `at`. No pin can then ask for older rows (R5).
@@ -181,7 +170,8 @@ impl Leader<'_> {
         storing: Storing,
         out: &mut Effects,
     ) -> bool {
-        let is_closed = self.promised(txn) || self.leading.deciding.contains_key(&txn);
+        let is_active = matches!(self.leading.roles.get(txn), Some(Role::Active(_)));
+        let is_closed = !is_active || self.waits_to_prepare(txn);
         if let Err(error) = self.may_store(txn, &storing) {
             out.reply.push((storing.id, Err(error)));
             return is_closed;
@@ -237,12 +227,11 @@ impl Leader<'_> {
     /// Drops the portions of attempts that can no longer commit, and continues the others.
     pub(super) fn tend_portions(&mut self, out: &mut Effects) {
         for (&txn, staged) in self.staged {
-            let may_commit = self.leading.active.get(&txn).is_some_and(|active| !active.wounded)
-                || self.promised(txn)
-                || self.leading.deciding.contains_key(&txn);
+            let may_commit = self.leading.roles.open().contains_key(&txn);
             if staged.committed.is_some() {
                 self.unstage(txn, out);
             } else if !may_commit && self.leading.staging.discarding.insert(txn) {
+                assert!(!self.replicated.prepared.contains_key(&txn), "Z9: {txn} is prepared");
                 self.leading.staging.steps.push(Step { txn, action: Action::Discard });
             }
         }
@@ -283,6 +272,8 @@ impl Leader<'_> {
             && let Ok(portion) = codec::decode::<Portion>(bytes)
             && let Some((proposed, _)) = staging.unstaging.get_mut(&txn)
         {
+            let is_committed = |of: &Staged| of.committed.is_some();
+            assert!(self.staged.get(&txn).is_some_and(is_committed), "Z10: {txn} is undecided");
             *self.work += portion.rows.len();
             staging.steps.push(Step { txn, action: Action::Unstage(*proposed, portion) });
             *proposed += 1;

@@ -1,5 +1,6 @@
 //! Counts aborts and lock waits, for metrics. Nothing here affects a decision.
 
+use super::roles::Role;
 use super::{Leader, Manager};
 use crate::histogram::Histogram;
 use proto::TxnId;
@@ -72,9 +73,10 @@ impl Manager {
 impl Leader<'_> {
     /// Counts an attempt that this group is about to abort, unless its fate is already settled.
     pub(super) fn count_abort(&mut self, txn: TxnId, cause: Cause) {
-        let is_settled = self.leading.active.get(&txn).is_some_and(|active| active.wounded)
-            || self.leading.deciding.get(&txn).is_some_and(|deciding| deciding.is_closed())
-            || self.replicated.outcomes.contains_key(&txn);
+        let is_settled = match self.leading.roles.get(txn) {
+            Some(Role::Proposed(_) | Role::Chosen(_)) => true,
+            role => role.is_some_and(Role::is_lost) || self.replicated.outcomes.contains_key(&txn),
+        };
         self.tally.aborts[cause as usize] += u64::from(!is_settled);
     }
 }

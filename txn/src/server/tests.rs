@@ -431,10 +431,9 @@ fn a_read_that_its_rollback_has_overtaken_takes_no_locks() {
     assert_eq!(bench.manager.lock_holders(), 0);
 }
 
-/// If a faulty client sends a commit while its prepare request waits for a lock, the group refuses
-/// the prepare request.
+/// A faulty client sends a commit while its prepare request waits for a lock.
 #[test]
-fn a_prepare_request_is_refused_if_a_commit_came_while_it_waited() {
+fn a_group_that_waits_to_prepare_refuses_to_coordinate() {
     let mut bench = Bench::new(ms(60_000));
     assert_eq!(bench.read_log(10, 2).read.len(), 1);
     let waiting = bench.append(20, 3, Some(OTHER));
@@ -444,12 +443,10 @@ fn a_prepare_request_is_refused_if_a_commit_came_while_it_waited() {
     let writes = Vec::new();
     let participants = vec![OTHER];
     let commit = Body::Commit { txn, age, holds_locks: false, writes, participants, before: None };
-    assert!(bench.ask(30, Some(bench.ballot), commit).reply.is_empty());
+    let out = bench.ask(30, Some(bench.ballot), commit);
+    assert!(matches!(out.reply[..], [(_, Err(Error::FailedPrecondition(_)))]), "{out:?}");
     let out = bench.ask(40, None, Body::Rollback { txn: WRITER });
-    let prepares = |command: &Command| matches!(command, Command::PrepareStamped(..));
-    assert!(!out.propose.iter().any(prepares), "{:?}", out.propose);
-    let refused = |(_, reply): &(_, _)| matches!(reply, Err(Error::InvalidArgument(_)));
-    assert!(out.reply.iter().any(refused), "{:?}", out.reply);
+    assert!(matches!(out.propose[..], [Command::PrepareStamped(..)]), "{out:?}");
 }
 
 /// Returns the timestamp of the proposed commit, if there is one. Asserts that the event's key

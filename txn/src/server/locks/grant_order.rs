@@ -175,6 +175,7 @@ impl LockTable {
     }
 
     pub(super) fn wound(&mut self, txn: TxnId, turn: &mut Turn<'_>) {
+        assert!(self.owners.get(&txn).is_none_or(|owner| !owner.immune), "X2: {txn} is immune");
         self.remove(txn, turn);
         turn.changes.wounded.push(txn);
     }

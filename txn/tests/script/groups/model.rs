@@ -51,6 +51,17 @@ const WOUNDING: Cast = &[
         writes: &[(1, "a"), (2, "b")],
     },
 ];
+/// The coordinator has wounded a transaction when its participant votes.
+const DOOMING: Cast = &[
+    Client { rounds: &[&["commit t1 g1 a"]], writes: &[(1, "a")] },
+    Client {
+        rounds: &[
+            &["read t2 g1 shared=a"],
+            &["prepare t2 g2 b coordinator=g1", "commit t2 g1 with=g2"],
+        ],
+        writes: &[(2, "b")],
+    },
+];
 /// A participant only reads, and another transaction changes that row.
 const VALIDATING: Cast = &[
     Client {
@@ -349,6 +360,7 @@ impl World for Groups {
     fn phases(&self) -> Vec<String> {
         let mut phases = Vec::new();
         for manager in self.runner.groups.values().map(|led| &led.leader.manager) {
+            phases.extend(manager.roles());
             let of = |is_committed| if is_committed { "Unstaging" } else { "Staged" };
             phases.extend(
                 manager.staged().values().map(|staged| of(staged.committed.is_some()).into()),
@@ -374,7 +386,9 @@ fn verify(searches: &[(&str, Cast, u8, u8)]) -> Vec<String> {
     Vec::from_iter(phases)
 }
 
-const PHASES: [&str; 2] = ["Staged", "Unstaging"];
+/// The roles, and the two states of portions.
+const PHASES: &str = "Aborting Active Chosen Collecting Doomed Ended Prepared Preparing Proposed \
+                      Settling Staged Unstaging Validated";
 
 #[test]
 fn every_schedule_has_one_outcome() {
@@ -382,8 +396,9 @@ fn every_schedule_has_one_outcome() {
         ("portions", &[IN_PARTICIPANT][..], 1, 1),
         ("wounding", WOUNDING, 1, 0),
         ("validating", VALIDATING, 1, 0),
+        ("dooming", DOOMING, 1, 0),
     ];
-    assert_eq!(verify(&searches), PHASES);
+    assert_eq!(verify(&searches).join(" "), PHASES);
 }
 
 #[test]
