@@ -14,7 +14,7 @@ use crate::error::Error;
 use crate::ids::{Ballot, GroupId, NodeId, TxnId};
 use crate::keys::{Key, KeyRange, Write};
 use crate::ranges::RangeRead;
-use crate::request::{Age, Members, ReadAt, ReadSet};
+use crate::request::{Age, Members, ReadAt, ReadSet, Receipt, ReplyBody};
 use crate::staging;
 use crate::stamp::{self, Stamps};
 use serde::{Deserialize, Serialize};
@@ -65,6 +65,16 @@ pub enum Operation {
     },
     /// Ask a participant to prepare (X6). Disk first: the prepare record.
     Prepare(Prepare),
+    /// Ask a participant to vote against the commit, unless it has voted. The coordinator then aborts
+    /// at once. The client sends this if the group has refused its prepare for good.
+    Veto {
+        /// The attempt.
+        txn: TxnId,
+        /// The age of the transaction.
+        age: Age,
+        /// The group that decides.
+        coordinator: GroupId,
+    },
     /// Ask the coordinator, or the only group, to commit (X5, X6). Disk first: the commit record,
     /// whose timestamp must also have passed. An attempt that has only read one group logs nothing.
     Commit(Commit),
@@ -206,8 +216,39 @@ pub struct Commit {
     /// if the universe's level does not allow them.
     pub is_stamped: bool,
     /// Whether the only group returns the commit without an effect, instead of aborting it after a
-    /// long wait for locks (Z19). The reply is then `Done`. A term.
+    /// long wait for locks (Z19). A term.
     pub yields: bool,
+}
+
+/// The coordinator's answer to a [`Commit`] that has not failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CommitReply {
+    /// The commit timestamp has passed, unless the transaction wrote nothing (X8).
+    Committed(Receipt),
+    /// The commit [yields](Commit::yields), and has had no effect. The attempt keeps its locks.
+    Returned,
+}
+
+impl CommitReply {
+    /// Returns the body that carries this answer.
+    pub fn into_body(self) -> ReplyBody {
+        match self {
+            CommitReply::Committed(receipt) => ReplyBody::Committed(receipt),
+            CommitReply::Returned => ReplyBody::Done,
+        }
+    }
+
+    /// Reads the answer to a commit.
+    ///
+    /// # Errors
+    /// The body, if it is no answer to such a commit.
+    pub fn of(body: ReplyBody, yields: bool) -> Result<CommitReply, Box<ReplyBody>> {
+        match body {
+            ReplyBody::Committed(receipt) => Ok(CommitReply::Committed(receipt)),
+            ReplyBody::Done if yields => Ok(CommitReply::Returned),
+            other => Err(Box::new(other)),
+        }
+    }
 }
 
 /// The writes of a transaction to one group. The other fields refer to `rows` by index.
@@ -294,6 +335,7 @@ impl Operation {
             | Operation::Commit(Commit { txn, .. })
             | Operation::Stage(Stage { txn, .. })
             | Operation::Ask(Question::Waits(txn))
+            | Operation::Veto { txn, .. }
             | Operation::Rollback { txn }
             | Operation::Stall { txn, .. }
             | Operation::KeepAlive { txn, .. }
@@ -356,7 +398,8 @@ impl Operation {
             Operation::KeepAlive { is_idle, .. } => or_term(1, *is_idle),
             Operation::Resolve { cancels, .. } => or_term(1, *cancels),
             Operation::Locks { lists_claims, .. } => or_term(4, *lists_claims),
-            Operation::Rollback { .. }
+            Operation::Veto { .. }
+            | Operation::Rollback { .. }
             | Operation::Copy(_)
             | Operation::Copied(_)
             | Operation::Retain(_)
@@ -420,6 +463,7 @@ impl Operation {
             Operation::Resolve { cancels, .. } => *cancels = false,
             Operation::Locks { lists_claims, .. } => *lists_claims = false,
             Operation::SafeTime { .. }
+            | Operation::Veto { .. }
             | Operation::Rollback { .. }
             | Operation::Copy(_)
             | Operation::Copied(_)

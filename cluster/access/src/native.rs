@@ -82,6 +82,7 @@ pub fn check_call(account: &Account, call: &Call) -> Result<(), Error> {
             check_writes(account, &writes.rows, &writes.stamps, handover)
         }
         Operation::Rollback { .. }
+        | Operation::Veto { .. }
         | Operation::KeepAlive { .. }
         | Operation::Stall { .. }
         | Operation::Resolve { .. }
@@ -128,6 +129,7 @@ pub fn describe(operation: &Operation) -> &'static str {
         Operation::Locks { .. } => "list locks",
         Operation::Commit(_) | Operation::Prepare(_) | Operation::Stage(_) => "write",
         Operation::Rollback { .. }
+        | Operation::Veto { .. }
         | Operation::KeepAlive { .. }
         | Operation::Stall { .. }
         | Operation::Left(_)
@@ -155,6 +157,7 @@ pub fn administration(operation: &Operation, is_node: bool) -> Option<&'static s
         | Operation::SafeTime { .. }
         | Operation::Locks { .. }
         | Operation::Rollback { .. }
+        | Operation::Veto { .. }
         | Operation::KeepAlive { .. }
         | Operation::Stall { .. }
         | Operation::Resolve { .. }

@@ -1,7 +1,8 @@
 //! The encoding of calls: each becomes the oldest [`Request`] that fits, and terms for the rest.
 //!
-//! Two operations have no request of their own in the closed levels. They travel as requests that
-//! an older server answers without any effect.
+//! Three operations have no request of their own in the closed levels. Two travel as requests that
+//! an older server answers without any effect. A veto travels as an empty prepare that claims locks
+//! under a ballot that no leader has, so an older server refuses it and tells the coordinator.
 
 use super::request::{Body, Request};
 use crate::claim::{Change, Claim};
@@ -11,7 +12,7 @@ use crate::control::{ControlReply, ControlRequest};
 use crate::error::Error;
 use crate::extended::Extended;
 use crate::filter::Filter;
-use crate::ids::{GroupId, NodeId};
+use crate::ids::{Ballot, GroupId, NodeId, TxnId};
 use crate::keys::KeyRange;
 use crate::level::Encoded;
 use crate::operation::Manner;
@@ -21,7 +22,7 @@ use crate::operation::{
 };
 use crate::ranges::{RANGES_MAX, RangeRead};
 use crate::reduction::{self, Reduction};
-use crate::request::ReadSet;
+use crate::request::{Age, ReadSet};
 use crate::staging;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -136,6 +137,12 @@ impl Call {
             let why = "a term occurs twice, or does not fit the request";
             return Ok(Err(Error::InvalidArgument(why.into())));
         }
+        if let Operation::Prepare(Prepare { txn, age, coordinator, .. }) = call.operation
+            && call.ballot == Some(Ballot::default())
+            && call.operation == Operation::Prepare(empty_prepare(txn, age, coordinator))
+        {
+            (call.ballot, call.operation) = (None, Operation::Veto { txn, age, coordinator });
+        }
         Ok(match call.operation.selection() {
             Some(Selection::Ranges(read)) if has_terms => read.check().map(|()| call),
             _ => Ok(call),
@@ -145,6 +152,8 @@ impl Call {
     /// Returns the message that carries this call.
     pub fn into_message(self) -> Message {
         let Call { group, generation, ballot, deadline, onward, operation } = self;
+        let is_veto = matches!(operation, Operation::Veto { .. });
+        let ballot = if is_veto { Some(Ballot::default()) } else { ballot };
         let mut terms = Vec::from_iter(onward.map(Term::Onward));
         let body = body_of(operation, &mut terms);
         Message::new(Request { group, generation, ballot, deadline, body }, terms)
@@ -254,6 +263,9 @@ fn body_of(operation: Operation, terms: &mut Vec<Term>) -> Body {
                 |writes| Body::Prepare { txn, age, holds_locks, coordinator, writes, handover };
             with_writes(body, writes, false, terms)
         }
+        Operation::Veto { txn, age, coordinator } => {
+            body_of(Operation::Prepare(empty_prepare(txn, age, coordinator)), terms)
+        }
         Operation::Commit(commit) => {
             let Commit { txn, age, holds_locks, writes, participants, before, is_stamped, yields } =
                 commit;
@@ -303,6 +315,10 @@ fn body_of(operation: Operation, terms: &mut Vec<Term>) -> Body {
             Body::Locks(range)
         }
     }
+}
+
+fn empty_prepare(txn: TxnId, age: Age, coordinator: GroupId) -> Prepare {
+    Prepare { txn, age, holds_locks: true, coordinator, writes: Writes::default(), handover: None }
 }
 
 fn with_writes(

@@ -181,7 +181,8 @@ pub(crate) fn operation(operation: &Operation) -> String {
         Operation::Stage(stage) => {
             format!("Stage {} {:?}, {} rows", stage.txn, stage.intent, stage.writes.rows.len())
         }
-        Operation::Ask(_)
+        Operation::Veto { .. }
+        | Operation::Ask(_)
         | Operation::Left(_)
         | Operation::Stall { .. }
         | Operation::Rollback { .. }

@@ -22,11 +22,11 @@ use crate::plants;
 use futures::future::BoxFuture;
 use futures::future::{self, Either, join_all};
 use proto::absent;
-use proto::operation::{Commit, Operation, Prepare, Writes, unsupported};
+use proto::operation::{Commit, CommitReply, Operation, Prepare, unsupported};
 use proto::plant::has_fault;
 use proto::request::{Age, Outcome, Receipt, ReplyBody};
 use proto::stamp::{self};
-use proto::{Ballot, Error, GroupId, TxnId};
+use proto::{Error, GroupId, TxnId};
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -216,8 +216,8 @@ impl ReadWrite {
                     when_settled.into_iter().for_each(|on_settled| on_settled());
                 }
                 match answer? {
-                    Some(receipt) => return Ok(receipt),
-                    None => waits = true,
+                    CommitReply::Committed(receipt) => return Ok(receipt),
+                    CommitReply::Returned => waits = true,
                 }
             }
         })
@@ -253,8 +253,7 @@ impl ReadWrite {
         Ok(self.must_approach(&mut state))
     }
 
-    /// Returns `None` if the group has returned the commit without an effect (Z19).
-    async fn send_commit(&self, yields: bool) -> Result<Option<Receipt>, Error> {
+    async fn send_commit(&self, yields: bool) -> Result<CommitReply, Error> {
         let (inner, limits) = (&self.shared.inner, self.shared.limits);
         let now = inner.clock.now()?;
         let Some(request) = self.attempt(now, yields)? else {
@@ -264,7 +263,10 @@ impl ReadWrite {
                 ));
             }
             let read_at = self.snapshot_timestamp().filter(|_| self.reads_optimistically());
-            return Ok(Some(Receipt::plain(read_at.unwrap_or(now.latest()), GroupId::ROOT)));
+            return Ok(CommitReply::Committed(Receipt::plain(
+                read_at.unwrap_or(now.latest()),
+                GroupId::ROOT,
+            )));
         };
         if has_fault(plants::RETRY_NEW_ID) {
             return Box::pin(retry_under_new_ids(inner, request, limits)).await;
@@ -273,7 +275,7 @@ impl ReadWrite {
         let mut undecided = Undecided { inner, request: &request, known: false };
         let answer = request.decide(inner, limits).await;
         undecided.known = !matches!(answer, Err(Error::OutcomeUnknown { .. }));
-        if let Ok(None) = answer {
+        if let Ok(CommitReply::Returned) = answer {
             let mut state = self.shared.state.lock();
             (state.ended, state.coordinator) = (false, None);
             state.asked.insert(group);
@@ -420,11 +422,11 @@ fn coordinator_of(parts: &BTreeMap<GroupId, Part>) -> Option<GroupId> {
 
 impl Attempt {
     /// Sends the commit, and asks for its outcome if the answer leaves that open.
-    async fn decide(&self, inner: &Inner, limits: Limits) -> Result<Option<Receipt>, Error> {
+    async fn decide(&self, inner: &Inner, limits: Limits) -> Result<CommitReply, Error> {
         let resolve =
             |error| Box::pin(resolve(inner, limits, self.txn, self.coordinator, false, error));
         match self.send(inner, limits).await {
-            Ok(receipt) => Ok(receipt),
+            Ok(reply) => Ok(reply),
             // `Aborted` is final. If the transaction had committed, even a resent request would
             // have returned the receipt.
             Err(error @ Error::Aborted { .. }) => Err(self.refusal.get().cloned().unwrap_or(error)),
@@ -437,15 +439,15 @@ impl Attempt {
             Err(error @ (Error::InvalidArgument(_) | Error::FailedPrecondition(_))) => {
                 match resolve(error.clone()).await {
                     Err(Error::Aborted { .. }) => Err(error),
-                    settled => settled.map(Some),
+                    settled => settled.map(CommitReply::Committed),
                 }
             }
-            Err(error) => resolve(error).await.map(Some),
+            Err(error) => resolve(error).await.map(CommitReply::Committed),
         }
     }
 
     /// Sends all requests and waits for the coordinator.
-    async fn send(&self, inner: &Inner, limits: Limits) -> Result<Option<Receipt>, Error> {
+    async fn send(&self, inner: &Inner, limits: Limits) -> Result<CommitReply, Error> {
         if self.participants.is_empty() {
             return self.commit(inner, limits).await;
         }
@@ -473,37 +475,29 @@ impl Attempt {
     async fn prepare(&self, inner: &Inner, limits: Limits, group: GroupId) {
         let part = &self.parts[&group];
         let limits = limits.to_send(part.bytes());
-        let mut prepare = Prepare {
-            txn: self.txn,
-            age: self.age,
-            holds_locks: part.locked.is_some(),
-            coordinator: self.coordinator.group,
-            writes: part.to_writes(),
-            handover: part.handover.clone(),
-        };
-        let mut locked = part.locked;
+        let (txn, age, coordinator) = (self.txn, self.age, self.coordinator.group);
+        let (holds_locks, writes) = (part.locked.is_some(), part.to_writes());
+        let (has_absent, handover) = (!writes.absent.is_empty(), part.handover.clone());
+        let prepare = Prepare { txn, age, holds_locks, coordinator, writes, handover };
+        let mut operation = Operation::Prepare(prepare);
         // Resend a refused request. A participant reports its refusal to the coordinator only once
         // per request, and if that message is lost, the coordinator keeps its locks until the
         // transaction times out. The loop ends when the coordinator replies, because this future is
         // then dropped.
         loop {
-            let operation = Operation::Prepare(prepare.clone());
-            let answer = inner.router.call_within(group, operation, locked, limits).await;
+            let answer =
+                inner.router.call_within(group, operation.clone(), part.locked, limits).await;
             let has_answered = matches!(answer, Ok(Some(_)) | Err(Error::Aborted { .. }));
             part.has_answered.fetch_or(has_answered, Ordering::Relaxed);
             match answer {
-                Err(error @ Error::FailedPrecondition(_)) if !prepare.writes.rows.is_empty() => {
+                Err(error @ Error::FailedPrecondition(_))
+                    if operation.writes().is_some_and(|writes| !writes.rows.is_empty()) =>
+                {
                     // The disks are nearly full (Y19), or the leader is too old for the condition.
-                    if prepare.writes.absent.is_empty()
-                        || inner.router.level_of_leader(group) >= absent::LEVEL
-                    {
+                    if !has_absent || inner.router.level_of_leader(group) >= absent::LEVEL {
                         let _ = self.refusal.set(error);
                     }
-                    // Send a plain prepare that claims to hold locks under a ballot that no leader
-                    // has. The group refuses it and tells the coordinator, which aborts immediately.
-                    locked = Some(Ballot::default());
-                    let writes = Writes::default();
-                    prepare = Prepare { holds_locks: true, writes, handover: None, ..prepare };
+                    operation = Operation::Veto { txn, age, coordinator };
                     continue;
                 }
                 Err(Error::Moved { fragment: None }) => self.lost.store(true, Ordering::Relaxed),
@@ -514,7 +508,7 @@ impl Attempt {
         }
     }
 
-    async fn commit(&self, inner: &Inner, limits: Limits) -> Result<Option<Receipt>, Error> {
+    async fn commit(&self, inner: &Inner, limits: Limits) -> Result<CommitReply, Error> {
         let Coordinator { group, known_until, .. } = self.coordinator;
         let part = &self.parts[&group];
         // Allow time to send every group's writes, because the coordinator replies only after all
@@ -532,11 +526,8 @@ impl Attempt {
         });
         let limits = limits.until(known_until);
         let reply = inner.router.call_within(group, commit, part.locked, limits).await?;
-        match reply.ok_or_else(unsupported)?.body {
-            ReplyBody::Committed(receipt) => Ok(Some(receipt)),
-            ReplyBody::Done if self.yields => Ok(None),
-            other => Err(unexpected(&other)),
-        }
+        CommitReply::of(reply.ok_or_else(unsupported)?.body, self.yields)
+            .map_err(|of| unexpected(&of))
     }
 }
 
@@ -579,7 +570,7 @@ async fn retry_under_new_ids(
     inner: &Arc<Inner>,
     mut request: Attempt,
     limits: Limits,
-) -> Result<Option<Receipt>, Error> {
+) -> Result<CommitReply, Error> {
     let attempt = limits.at_most(Duration::from_millis(inner.config.attempt_ms));
     let mut answer = request.send(inner, attempt).await;
     for _ in 0..RESOLVE_ATTEMPTS {
@@ -591,8 +582,7 @@ async fn retry_under_new_ids(
         answer = request.send(inner, attempt).await;
     }
     match answer {
-        Ok(receipt) => Ok(receipt),
-        Err(error @ Error::Aborted { .. }) => Err(error),
+        Ok(_) | Err(Error::Aborted { .. }) => answer,
         Err(error) => Err(Error::OutcomeUnknown { reason: error.to_string() }),
     }
 }

@@ -88,6 +88,7 @@ impl Leader<'_> {
         match operation {
             Operation::Read(read) => self.begin_read(arrival, read, out)?,
             Operation::Prepare(prepare) => self.on_prepare(arrival, prepare, out)?,
+            Operation::Veto { txn, coordinator, .. } => self.on_veto(id, txn, coordinator, out)?,
             Operation::Commit(commit) => self.on_commit(arrival, commit, out)?,
             Operation::Stage(stage) => {
                 arrival.check_ballot(stage.holds_locks)?;

@@ -11,7 +11,7 @@ use super::{Effects, Leader, RequestId, Then, tickets_of};
 use crate::plants;
 use bytes::Bytes;
 use proto::command::CommitRecord;
-use proto::operation::Commit;
+use proto::operation::{Commit, CommitReply};
 use proto::peer::PeerBody;
 use proto::plant::has_fault;
 use proto::request::{Certificate, Outcome, Provenance, Receipt, ReplyBody, Timing};
@@ -205,7 +205,7 @@ impl Leader<'_> {
         arrival.check_ballot(request.holds_locks)?;
         let is_returned =
             request.yields && self.leading.roles.active(txn).is_some_and(|of| of.has_yielded);
-        out.reply.extend(is_returned.then_some((id, Ok(ReplyBody::Done))));
+        out.reply.extend(is_returned.then_some((id, Ok(CommitReply::Returned.into_body()))));
         Ok(is_returned)
     }
 
@@ -420,7 +420,9 @@ impl Leader<'_> {
         let yields = of.is_alone() && of.commit.as_ref().is_some_and(|of| of.request.yields);
         let Some(active) = of.active.as_mut().filter(|_| yields) else { return false };
         (active.has_yielded, active.last_seen) = (true, now.latest());
-        out.reply.extend(of.requests().into_iter().map(|id| (id, Ok(ReplyBody::Done))));
+        out.reply.extend(
+            of.requests().into_iter().map(|id| (id, Ok(CommitReply::Returned.into_body()))),
+        );
         self.forget_commit(txn);
         true
     }
@@ -529,7 +531,8 @@ impl Leader<'_> {
             seal: Bytes::new(),
         };
         let receipt = Receipt { timestamp, group, certificate: Some(Box::new(certificate)) };
-        let receipts = std::iter::repeat_n(Ok(ReplyBody::Committed(receipt)), ids.len());
+        let receipts =
+            std::iter::repeat_n(Ok(CommitReply::Committed(receipt).into_body()), ids.len());
         out.reply.extend(ids.iter().copied().zip(receipts));
         out.reply.extend(
             of.resolvers.iter().map(|id| (*id, Ok(Asked::Outcome.answer(timestamp, group)))),

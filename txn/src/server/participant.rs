@@ -100,6 +100,22 @@ impl Leader<'_> {
         begun
     }
 
+    pub(super) fn on_veto(
+        &mut self,
+        id: RequestId,
+        txn: TxnId,
+        to: GroupId,
+        out: &mut Effects,
+    ) -> Result<(), Error> {
+        self.may_participate(txn, to)?;
+        if self.repeats_prepare(id, txn, to, out) {
+            return Ok(());
+        }
+        self.count_abort(txn, Cause::Cancelled);
+        out.send.push(self.to(to, txn, PeerBody::Refused));
+        Err(Error::aborted("the client has withdrawn its prepare"))
+    }
+
     /// Answers a request and returns `true` if an earlier copy of it has had its effect.
     fn repeats_prepare(
         &mut self,

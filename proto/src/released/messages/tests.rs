@@ -1,11 +1,10 @@
 use super::*;
-use crate::TxnId;
 use crate::claim::Columns;
 use crate::extended::VERSION;
 use crate::filter::Test;
 use crate::keys::{Key, Write};
 use crate::level::{TooNew, encode_for};
-use crate::request::{Age, LockMode, ReadAt};
+use crate::request::{LockMode, ReadAt};
 use crate::stamp::Stamps;
 use proptest::prelude::*;
 use truetime::Timestamp;
@@ -90,6 +89,19 @@ fn operations_without_a_request_of_their_own_decode_as_themselves() {
     assert_eq!(NodeOperation::decode(&bytes), Ok(NodeOperation::Readiness));
     let readiness = Readiness { shortcomings: vec!["one".into(), "two".into()] };
     assert_eq!(Readiness::from_message(Ok(readiness.clone().into_message())), Ok(readiness));
+}
+
+#[test]
+fn a_veto_has_the_bytes_of_a_prepare_under_no_ballot() {
+    let (txn, age, coordinator) = (TxnId::default(), Age::default(), GroupId(2));
+    let (writes, handover) = (Vec::new(), None);
+    let body = Body::Prepare { txn, age, holds_locks: true, coordinator, writes, handover };
+    let bytes =
+        codec::encode(&Request { ballot: Some(Ballot::default()), ..request(body.clone()) });
+    let veto = Call::decode(&bytes).unwrap().unwrap();
+    assert_eq!(veto.operation, Operation::Veto { txn, age, coordinator });
+    assert_eq!(veto.into_message().encode(), bytes);
+    assert!(matches!(decoded(body, Vec::new()).unwrap().operation, Operation::Prepare(_)));
 }
 
 #[test]
