@@ -52,3 +52,6 @@ pub mod server;
 pub mod sizes;
 #[doc(hidden)]
 pub mod sorter;
+
+/// Abort reason when the commit timestamp would not be below `before` (S1).
+const TOO_LATE: &str = "the schema may have changed since the transaction began";

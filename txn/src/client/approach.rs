@@ -11,6 +11,7 @@
 use super::buffer::{Buffered, size};
 use super::commit::COMMIT_BYTES_MAX;
 use super::part::Part;
+use super::phase::{Phase, cancelled};
 use super::read_write::{ReadWrite, State};
 use super::runs::Entry;
 use crate::plants;
@@ -18,7 +19,7 @@ use crate::sizes::PORTIONS;
 use futures::future::{AbortHandle, Abortable, BoxFuture, try_join_all};
 use futures::stream::{FuturesOrdered, TryStreamExt};
 use proto::claim::Claim;
-use proto::operation::{Intent, Operation, Stage, unsupported};
+use proto::operation::{CommitReply, Intent, Operation, Stage, unsupported};
 use proto::plant::has_fault;
 use proto::retired;
 use proto::{Error, GroupId, Key, KeyRange, stamp};
@@ -46,49 +47,34 @@ pub trait Fence: Send + Sync {
     fn end_commit(&self);
 }
 
-/// How far an attempt has come on the way to its commit.
+/// The limits on the commit timestamp, and the layers that set them.
 #[derive(Default)]
-pub(super) struct Approach {
-    binder: Option<Arc<dyn Binder>>,
-    pub fence: Option<Arc<dyn Fence>>,
+pub(super) struct Bounds {
+    /// The commit timestamp must be below this one.
+    pub before: Option<Timestamp>,
+    pub binder: Option<Arc<dyn Binder>>,
+    fence: Option<Arc<dyn Fence>>,
+    /// The phase after `Executing`, once the caller relies on it.
+    first_phase: Option<Phase>,
+    /// Called when the outcome of the commit is known.
+    pub when_settled: Option<Box<dyn FnOnce() + Send>>,
+}
+
+/// Whether a commit takes its locks before it sends its request.
+#[derive(Default)]
+pub(super) struct LocksFirst {
     /// Whether the work is repeated after an abort.
     pub is_repeatable: bool,
     /// Whether the commit of this attempt or an earlier one has waited in vain.
     pub has_waited: bool,
-    /// Whether the commit must begin with [`ReadWrite::approach`], once that is decided.
-    is_needed: Option<bool>,
-    pub has_begun: bool,
-    is_cancelled: bool,
-    /// Set once the attempt has begun to wait.
+    /// Ends the wait.
     pub stop: Option<AbortHandle>,
-    /// The number of staged portions in each group.
-    pub portions: BTreeMap<GroupId, u32>,
 }
 
-impl Approach {
-    pub fn again(&self) -> Approach {
-        Approach {
-            is_repeatable: self.is_repeatable,
-            has_waited: self.has_waited,
-            ..Approach::default()
-        }
+impl LocksFirst {
+    pub fn again(&self) -> LocksFirst {
+        LocksFirst { stop: None, ..*self }
     }
-
-    /// Ends the wait, and forbids a further commit request (X24).
-    pub fn cancel(&mut self) {
-        if !has_fault(plants::WAIT_OUTLIVES_CALLER) {
-            self.is_cancelled = true;
-            self.stop.iter().for_each(AbortHandle::abort);
-        }
-    }
-
-    pub fn check_wanted(&self) -> Result<(), Error> {
-        if self.is_cancelled { Err(cancelled()) } else { Ok(()) }
-    }
-}
-
-fn cancelled() -> Error {
-    Error::aborted("the commit was cancelled")
 }
 
 impl State {
@@ -107,21 +93,44 @@ impl ReadWrite {
     #[doc(hidden)]
     pub fn bind_with(&self, binder: Arc<dyn Binder>) -> bool {
         let mut state = self.shared.state.lock();
-        (state.approach.binder, state.approach.is_needed) = (Some(binder), None);
-        self.must_approach(&mut state)
+        (state.bounds.binder, state.bounds.first_phase) = (Some(binder), None);
+        let first = self.first_phase(&state);
+        !matches!(state.bounds.first_phase.insert(first), Phase::Binding)
     }
 
     /// Makes the commit call `binder` once all writes are staged or locked (G28).
     #[doc(hidden)]
     pub fn bind_late(&self, binder: Arc<dyn Binder>) {
-        let approach = &mut self.shared.state.lock().approach;
-        (approach.binder, approach.is_needed) = (Some(binder), Some(true));
+        let bounds = &mut self.shared.state.lock().bounds;
+        (bounds.binder, bounds.first_phase) = (Some(binder), Some(Phase::Locking));
     }
 
     /// Gives the commit a further bound.
     #[doc(hidden)]
     pub fn set_fence(&self, fence: Arc<dyn Fence>) {
-        self.shared.state.lock().approach.fence = Some(fence);
+        self.shared.state.lock().bounds.fence = Some(fence);
+    }
+
+    /// Sends the commit within its bounds, and tells their owners when it is settled.
+    pub(super) async fn send_bounded(&self, yields: bool) -> Result<CommitReply, Error> {
+        let when_settled = self.shared.state.lock().bounds.when_settled.take();
+        let fence = self.shared.state.lock().bounds.fence.clone();
+        if let Some(bound) = fence.as_ref().and_then(|fence| fence.begin_commit()) {
+            let before = &mut self.shared.state.lock().bounds.before;
+            *before = Some(before.map_or(bound, |before| before.min(bound)));
+        }
+        let answer = self.send_commit(yields).await;
+        if !matches!(answer, Err(Error::OutcomeUnknown { .. })) {
+            fence.iter().for_each(|fence| fence.end_commit());
+            when_settled.into_iter().for_each(|on_settled| on_settled());
+        }
+        answer
+    }
+
+    /// Reports that no commit request is under way.
+    pub(super) fn note_settled(&self) {
+        let when_settled = self.shared.state.lock().bounds.when_settled.take();
+        when_settled.into_iter().for_each(|on_settled| on_settled());
     }
 
     /// Removes all versions of a range with the commit (Z12). Call it once, in a small transaction.
@@ -136,19 +145,21 @@ impl ReadWrite {
             .for_each(|(group, piece)| groups.entry(group).or_default().push(piece));
         for (group, ranges) in groups {
             self.send_stage(group, Vec::new(), Intent::Clear { ranges, unused_from }).await?;
-            self.shared.state.lock().approach.portions.insert(group, 1);
+            self.shared.state.lock().portions.insert(group, 1);
         }
         // The copy of an unfinished move may still have the rows. Its mover reads this.
         self.put_stamped(retired::last_clear(), vec![0; 8].into(), vec![0]);
         Ok(())
     }
 
-    pub(super) fn must_approach(&self, state: &mut State) -> bool {
-        let is_needed = state
-            .approach
-            .is_needed
-            .unwrap_or_else(|| self.is_large(state) || self.locks_first(state));
-        *state.approach.is_needed.insert(is_needed)
+    /// The phase in which the commit begins.
+    pub(super) fn first_phase(&self, state: &State) -> Phase {
+        match state.bounds.first_phase {
+            Some(Phase::Binding) => Phase::Binding,
+            _ if self.is_large(state) && state.portions.is_empty() => Phase::Staging,
+            None if !self.locks_first(state) => Phase::Binding,
+            _ => Phase::Locking,
+        }
     }
 
     fn is_large(&self, state: &State) -> bool {
@@ -172,7 +183,8 @@ impl ReadWrite {
         if state.is_read_committed() {
             return state.unclaimed().next().is_some(); // G23
         }
-        let Approach { binder, is_repeatable, has_waited, .. } = &state.approach;
+        let (LocksFirst { is_repeatable, has_waited, .. }, binder) =
+            (&state.locks_first, &state.bounds.binder);
         let is_explicit =
             !is_repeatable && !state.has_assumed && (binder.is_some() || self.sizes().lifts_limits);
         let written = state.writes.keys().map(|key| self.shared.inner.placement.group_of(key));
@@ -183,31 +195,21 @@ impl ReadWrite {
                 || BTreeSet::from_iter(state.locked.keys().copied().chain(written)).len() > 1)
     }
 
-    /// Stages or locks all writes, and binds the schema.
+    /// Goes from `Staging` or `Locking` through `Binding`. Keep-alives and a cancellation apply.
     pub(super) fn approach(&self) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             let (stop, registration) = AbortHandle::new_pair();
-            let (binder, is_large) = {
-                let mut state = self.open_state()?;
-                state.approach.check_wanted()?;
-                state.approach.stop = Some(stop);
-                (
-                    state.approach.binder.clone(),
-                    state.approach.portions.is_empty() && self.is_large(&state),
-                )
-            };
+            self.shared.state.lock().locks_first.stop = Some(stop);
+            let binder = self.shared.state.lock().bounds.binder.clone();
+            let is_large = matches!(self.phase(), Phase::Staging);
             let work = async {
                 if is_large {
-                    let allowed = match &binder {
-                        _ if !self.shared.inner.router.can_stage() => {
-                            Err(Error::FailedPrecondition("upgrade the servers first".into()))
-                        }
-                        Some(binder) => binder.allow_staging().await,
-                        None => Ok(()),
-                    };
-                    self.stage(allowed.err()).await?;
+                    self.stage(self.allow_staging(binder.as_deref()).await.err()).await?;
+                    self.proceed(Phase::Locking)?;
                 }
+                self.phase().check_wanted()?;
                 self.lock_writes().await?;
+                self.proceed(Phase::Binding)?;
                 match &binder {
                     Some(binder) => binder.bind(self, is_large).await,
                     None => Ok(()),
@@ -215,6 +217,19 @@ impl ReadWrite {
             };
             Abortable::new(self.alive_while(work), registration).await.map_err(|_| cancelled())?
         })
+    }
+
+    fn proceed(&self, next: Phase) -> Result<(), Error> {
+        let phase = &mut self.shared.state.lock().phase;
+        phase.check_wanted().map(|()| phase.advance(next))
+    }
+
+    async fn allow_staging(&self, binder: Option<&dyn Binder>) -> Result<(), Error> {
+        if !self.shared.inner.router.can_stage() {
+            return Err(Error::FailedPrecondition("upgrade the servers first".into()));
+        }
+        let Some(binder) = binder else { return Ok(()) };
+        binder.allow_staging().await
     }
 
     /// Sends each full portion, and leaves the other writes in memory. After a `refusal`, all stay.
@@ -268,7 +283,7 @@ impl ReadWrite {
     }
 
     fn next_portion(&self, group: GroupId) -> Intent {
-        let portions = &mut self.shared.state.lock().approach.portions;
+        let portions = &mut self.shared.state.lock().portions;
         let count = portions.entry(group).or_default();
         Intent::Store(std::mem::replace(count, *count + 1))
     }

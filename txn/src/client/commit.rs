@@ -15,18 +15,16 @@
 
 use super::options::micros;
 use super::part::Part;
+use super::phase::{Phase, ended};
 use super::read_only::unexpected;
 use super::read_write::ReadWrite;
 use super::{Inner, Limits};
-use crate::plants;
-use futures::future::BoxFuture;
-use futures::future::{self, Either, join_all};
-use proto::absent;
+use crate::{TOO_LATE, plants};
+use futures::future::{self, AbortHandle, BoxFuture, Either, join_all};
 use proto::operation::{Commit, CommitReply, Operation, Prepare, unsupported};
 use proto::plant::has_fault;
 use proto::request::{Age, Outcome, Receipt, ReplyBody};
-use proto::stamp::{self};
-use proto::{Error, GroupId, TxnId};
+use proto::{Error, GroupId, TxnId, absent, stamp};
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -59,7 +57,7 @@ const NO_LONGER_KNOWN: &str = "the commit was sent more than four minutes ago, a
                                no longer kept; read the rows to find out";
 
 /// The group that decides a commit, and how long it can be asked for the outcome.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Coordinator {
     pub group: GroupId,
     /// The deadline for all requests about the outcome. Servers reject later requests (X12).
@@ -186,50 +184,42 @@ impl ReadWrite {
     /// Waits until the commit timestamp has passed, unless a group has done so. Otherwise a
     /// transaction that begins later could get a lower timestamp from another clock (X8).
     async fn commit_wait(&self, timestamp: Timestamp) -> Result<(), Error> {
-        let coordinator = self.shared.state.lock().coordinator;
-        if coordinator.is_none_or(|coordinator| coordinator.answers_early)
-            && !has_fault(plants::EARLY_RELEASE_WITHOUT_WAIT)
-        {
+        let has_passed = match self.phase() {
+            Phase::Sent { coordinator, .. } => !coordinator.answers_early,
+            phase => matches!(phase, Phase::Committed(_)),
+        };
+        if !has_passed && !has_fault(plants::EARLY_RELEASE_WITHOUT_WAIT) {
             self.shared.inner.passed(timestamp).await?;
+        }
+        if let phase @ Phase::CommitWait(_) = &mut self.shared.state.lock().phase {
+            phase.advance(Phase::Committed(timestamp));
         }
         Ok(())
     }
 
+    /// Takes the attempt from `Executing` to its outcome.
     fn settle(&self) -> BoxFuture<'_, Result<Receipt, Error>> {
         Box::pin(async move {
-            let mut waits = self.begin_commit().await.inspect_err(|_| self.note_settled())?;
-            let _ending = Ending(self);
+            self.begin_commit().await.inspect_err(|_| self.note_settled())?;
+            let (_ending, mut yields) = (Ending(self), self.shared.limits.is_patient);
             loop {
-                if waits {
-                    self.note_settled(); // a schema change need not wait as well
-                    self.approach().await.inspect_err(|_| self.note_settled())?;
-                }
-                let when_settled = self.shared.state.lock().when_settled.take();
-                let fence = self.shared.state.lock().approach.fence.clone();
-                if let Some(bound) = fence.as_ref().and_then(|fence| fence.begin_commit()) {
-                    let before = &mut self.shared.state.lock().before;
-                    *before = Some(before.map_or(bound, |before| before.min(bound)));
-                }
-                let answer = self.send_commit(self.shared.limits.is_patient && !waits).await;
-                if !matches!(answer, Err(Error::OutcomeUnknown { .. })) {
-                    fence.iter().for_each(|fence| fence.end_commit());
-                    when_settled.into_iter().for_each(|on_settled| on_settled());
-                }
-                match answer? {
-                    CommitReply::Committed(receipt) => return Ok(receipt),
-                    CommitReply::Returned => waits = true,
+                match self.phase() {
+                    Phase::Binding => match self.send_bounded(yields).await? {
+                        CommitReply::Committed(receipt) => return Ok(receipt),
+                        CommitReply::Returned => {}
+                    },
+                    _ => {
+                        self.note_settled(); // a schema change need not wait as well
+                        self.approach().await.inspect_err(|_| self.note_settled())?;
+                        yields = false;
+                    }
                 }
             }
         })
     }
 
-    fn note_settled(&self) {
-        let when_settled = self.shared.state.lock().when_settled.take();
-        when_settled.into_iter().for_each(|on_settled| on_settled());
-    }
-
-    /// Checks the writes. Returns whether they are staged or locked first.
-    async fn begin_commit(&self) -> Result<bool, Error> {
+    /// Checks the writes. Only one call gets past `Executing`.
+    async fn begin_commit(&self) -> Result<(), Error> {
         if !self.has_ended() {
             self.validate_for_commit().await.inspect_err(|_| self.release())?;
         }
@@ -247,50 +237,39 @@ impl ReadWrite {
         for (key, write) in &state.writes {
             stamp::check_places(key, write.value.as_ref(), &write.places)?;
         }
-        if std::mem::replace(&mut state.approach.has_begun, true) {
-            return Err(Error::FailedPrecondition("the transaction has ended".into()));
+        match (state.phase, self.first_phase(&state)) {
+            (Phase::Executing, first) => state.phase.advance(first),
+            (Phase::Cancelled, _) => {}
+            _ => return Err(ended()),
         }
-        Ok(self.must_approach(&mut state))
+        Ok(())
     }
 
-    async fn send_commit(&self, yields: bool) -> Result<CommitReply, Error> {
+    /// Goes from `Binding` through `Sent`. The attempt stays there if the outcome is unknown.
+    pub(super) async fn send_commit(&self, yields: bool) -> Result<CommitReply, Error> {
         let (inner, limits) = (&self.shared.inner, self.shared.limits);
         let now = inner.clock.now()?;
-        let Some(request) = self.attempt(now, yields)? else {
-            if self.shared.state.lock().before.is_some_and(|before| now.latest() >= before) {
-                return Err(Error::aborted(
-                    "the schema may have changed since the transaction began",
-                ));
+        let Some(mut request) = self.attempt(now, yields)? else {
+            if self.shared.state.lock().bounds.before.is_some_and(|before| now.latest() >= before) {
+                return Err(Error::aborted(TOO_LATE));
             }
             let read_at = self.snapshot_timestamp().filter(|_| self.reads_optimistically());
-            return Ok(CommitReply::Committed(Receipt::plain(
-                read_at.unwrap_or(now.latest()),
-                GroupId::ROOT,
-            )));
+            let receipt = Receipt::plain(read_at.unwrap_or(now.latest()), GroupId::ROOT);
+            return Ok(CommitReply::Committed(receipt));
         };
-        if has_fault(plants::RETRY_NEW_ID) {
-            return Box::pin(retry_under_new_ids(inner, request, limits)).await;
-        }
-        let group = request.coordinator.group;
-        let mut undecided = Undecided { inner, request: &request, known: false };
-        let answer = request.decide(inner, limits).await;
-        undecided.known = !matches!(answer, Err(Error::OutcomeUnknown { .. }));
-        if let Ok(CommitReply::Returned) = answer {
-            let mut state = self.shared.state.lock();
-            (state.ended, state.coordinator) = (false, None);
-            state.asked.insert(group);
-        } else if let Err(Error::Aborted { .. }) = answer
-            && let Ok(ended) = inner.clock.now()
-        {
+        let answer = if has_fault(plants::RETRY_NEW_ID) {
+            Box::pin(retry_under_new_ids(inner, &mut request, limits)).await
+        } else {
+            request.decide(inner, limits).await
+        };
+        self.leave_sent(&answer);
+        if let (Err(Error::Aborted { .. }), Ok(ended)) = (&answer, inner.clock.now()) {
             let is_late = request.before.is_some_and(|before| !ended.before(before));
             if is_late {
-                inner.router.measure_late(group, now.latest(), ended.latest());
+                inner.router.measure_late(request.coordinator.group, now.latest(), ended.latest());
             }
-            self.shared.state.lock().approach.has_waited |=
+            self.shared.state.lock().locks_first.has_waited |=
                 is_late || ended.latest().since(now.latest()) >= LONG_WAIT;
-        }
-        if undecided.known && answer.is_err() {
-            request.roll_back_unprepared(inner);
         }
         if request.lost.load(Ordering::Relaxed) {
             // The keys have moved to an unknown group. Refresh the layout, or the next attempt
@@ -299,6 +278,25 @@ impl ReadWrite {
             let _ = Box::pin(inner.look_up_layout(limits)).await;
         }
         answer
+    }
+
+    fn leave_sent(&self, answer: &Result<CommitReply, Error>) {
+        let state = &mut *self.shared.state.lock();
+        let Phase::Sent { coordinator, is_cancelled } = state.phase else { return };
+        match answer {
+            Ok(CommitReply::Committed(Receipt { timestamp, .. })) => {
+                state.phase.advance(Phase::CommitWait(*timestamp));
+                if !coordinator.answers_early {
+                    state.phase.advance(Phase::Committed(*timestamp));
+                }
+            }
+            Ok(CommitReply::Returned) => {
+                state.asked.insert(coordinator.group);
+                state.phase.advance(if is_cancelled { Phase::Cancelled } else { Phase::Locking });
+            }
+            Err(Error::OutcomeUnknown { .. }) => {}
+            Err(_) => state.phase.advance(Phase::Aborted),
+        }
     }
 
     /// Returns a commit's outcome after the commit failed with `OutcomeUnknown` or its future was
@@ -324,40 +322,47 @@ impl ReadWrite {
     }
 
     async fn ask_for_outcome(&self, cancels: bool) -> Result<Outcome, Error> {
-        let inner = &self.shared.inner;
-        let (coordinator, has_begun) = {
-            let mut state = self.shared.state.lock();
-            if cancels || state.approach.has_begun {
-                state.approach.cancel();
+        let timestamp = match self.forbid_commit(cancels) {
+            Phase::Executing | Phase::Closed => {
+                let message = "the transaction has no outcome: it was not committed";
+                return Err(Error::FailedPrecondition(message.into()));
             }
-            (
-                state.coordinator,
-                state.approach.has_begun && (!state.ended || state.approach.stop.is_some()),
-            )
+            Phase::Sent { coordinator, .. } => {
+                let limits = Limits { deadline: None, ..self.shared.limits };
+                let asked = Error::DeadlineExceeded("the coordinator did not answer".into());
+                match resolve(&self.shared.inner, limits, self.id(), coordinator, cancels, asked)
+                    .await
+                {
+                    Err(Error::Aborted { .. }) => return Ok(Outcome::Aborted),
+                    resolved => resolved?.timestamp,
+                }
+            }
+            Phase::CommitWait(timestamp) | Phase::Committed(timestamp) => timestamp,
+            _ => return Ok(Outcome::Aborted),
         };
-        let Some(coordinator) = coordinator else {
-            if has_begun {
-                return Ok(Outcome::Aborted);
-            }
-            let message = "the transaction has no outcome: it was not committed";
-            return Err(Error::FailedPrecondition(message.into()));
+        self.commit_wait(timestamp).await.map(|()| Outcome::Committed(timestamp))
+    }
+
+    /// Ends the wait of a commit, and forbids a further request (X24). Returns the phase before.
+    fn forbid_commit(&self, cancels: bool) -> Phase {
+        let mut state = self.shared.state.lock();
+        let phase = state.phase;
+        let next = match phase {
+            _ if has_fault(plants::WAIT_OUTLIVES_CALLER) => return phase,
+            Phase::Executing if cancels => Phase::Cancelled,
+            Phase::Staging | Phase::Locking | Phase::Binding => Phase::Cancelled,
+            Phase::Sent { coordinator, .. } => Phase::Sent { coordinator, is_cancelled: true },
+            _ => return phase,
         };
-        let limits = Limits { deadline: None, ..self.shared.limits };
-        let asked = Error::DeadlineExceeded("the coordinator did not answer".into());
-        match resolve(inner, limits, self.shared.txn, coordinator, cancels, asked).await {
-            Ok(receipt) => {
-                self.commit_wait(receipt.timestamp).await?;
-                Ok(Outcome::Committed(receipt.timestamp))
-            }
-            Err(Error::Aborted { .. }) => Ok(Outcome::Aborted),
-            Err(error) => Err(error),
-        }
+        state.phase.advance(next);
+        state.locks_first.stop.iter().for_each(AbortHandle::abort);
+        phase
     }
 
     /// Ends the transaction's work, and returns its requests. Returns `None` if it has no group.
     fn attempt(&self, now: Interval, yields: bool) -> Result<Option<Attempt>, Error> {
-        let mut state = self.open_state()?;
-        state.approach.check_wanted()?;
+        let mut state = self.shared.state.lock();
+        state.phase.check_wanted()?;
         let mut parts: BTreeMap<GroupId, Part> = BTreeMap::new();
         for (group, ballot) in &state.locked {
             parts.entry(*group).or_default().locked = Some(*ballot);
@@ -366,10 +371,9 @@ impl ReadWrite {
             let (group, key) = self.place(key, write, now.latest())?;
             parts.entry(group).or_default().write(key, write.clone());
         }
-        for (group, portions) in &state.approach.portions {
+        for (group, portions) in &state.portions {
             parts.entry(*group).or_default().portions = *portions;
         }
-        state.ended = true;
         for (group, handover) in std::mem::take(&mut state.handovers) {
             parts.entry(group).or_default().handover = Some(handover);
         }
@@ -380,13 +384,16 @@ impl ReadWrite {
                 self.shared.inner.router.post(group, Operation::Rollback { txn: self.shared.txn });
             }
         }
-        let Some(group) = coordinator_of(&parts) else { return Ok(None) };
+        let Some(group) = coordinator_of(&parts) else {
+            state.phase.advance(Phase::Closed);
+            return Ok(None);
+        };
         let known_until = now.earliest().plus_micros(micros(KNOWN_FOR));
         let answers_early = parts.len() == 1 && parts[&group].writes.is_empty();
-        let coordinator =
-            *state.coordinator.insert(Coordinator { group, known_until, answers_early });
+        let coordinator = Coordinator { group, known_until, answers_early };
+        state.phase.advance(Phase::Sent { coordinator, is_cancelled: false });
         let participants = parts.keys().copied().filter(|other| *other != group).collect();
-        let (txn, age, before) = (self.id(), self.age(), state.before);
+        let (txn, age, before) = (self.id(), self.age(), state.bounds.before);
         let (lost, refusal) = Default::default();
         Ok(Some(Attempt {
             txn,
@@ -421,8 +428,19 @@ fn coordinator_of(parts: &BTreeMap<GroupId, Part>) -> Option<GroupId> {
 }
 
 impl Attempt {
-    /// Sends the commit, and asks for its outcome if the answer leaves that open.
+    /// Runs two-phase commit, and frees the locks that the groups may not free by themselves.
     async fn decide(&self, inner: &Inner, limits: Limits) -> Result<CommitReply, Error> {
+        let mut undecided = Undecided { inner, request: self, known: false };
+        let answer = self.send_and_resolve(inner, limits).await;
+        undecided.known = !matches!(answer, Err(Error::OutcomeUnknown { .. }));
+        if undecided.known && answer.is_err() {
+            self.roll_back_unprepared(inner);
+        }
+        answer
+    }
+
+    /// Sends the commit, and asks for its outcome if the answer leaves that open.
+    async fn send_and_resolve(&self, inner: &Inner, limits: Limits) -> Result<CommitReply, Error> {
         let resolve =
             |error| Box::pin(resolve(inner, limits, self.txn, self.coordinator, false, error));
         match self.send(inner, limits).await {
@@ -553,7 +571,9 @@ async fn resolve(
                 ReplyBody::Outcome(Outcome::Aborted) => {
                     return Err(Error::aborted("the commit was abandoned"));
                 }
-                other => return Err(unexpected(&other)),
+                other => {
+                    return Err(Error::OutcomeUnknown { reason: unexpected(&other).to_string() });
+                }
             },
             Err(Error::DeadlineExceeded(_) | Error::FailedPrecondition(_)) => {}
             Err(Error::ClockUnavailable { .. }) => inner.clock.sleep(TIMELESS_PAUSE).await,
@@ -568,7 +588,7 @@ async fn resolve(
 /// Implements a planted fault that resends an unanswered commit under a new transaction id.
 async fn retry_under_new_ids(
     inner: &Arc<Inner>,
-    mut request: Attempt,
+    request: &mut Attempt,
     limits: Limits,
 ) -> Result<CommitReply, Error> {
     let attempt = limits.at_most(Duration::from_millis(inner.config.attempt_ms));

@@ -80,7 +80,7 @@ impl ReadWrite {
     /// Whether the client has started to commit or roll back.
     #[doc(hidden)]
     pub fn has_ended(&self) -> bool {
-        self.shared.state.lock().ended
+        !self.phase().is_open()
     }
 
     /// Gives up the locks, as if an older transaction had taken them: the groups answer further

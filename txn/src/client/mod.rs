@@ -40,6 +40,7 @@ mod optimistic;
 mod options;
 mod part;
 mod patience;
+mod phase;
 mod pins;
 mod placement;
 mod placements;
@@ -453,7 +454,7 @@ impl Client {
         Fut: Future<Output = Result<T, E>>,
     {
         let retries_max = txn.shared.options.retries_max.unwrap_or(self.inner.config.retries_max);
-        txn.shared.state.lock().approach.is_repeatable = true;
+        txn.shared.state.lock().locks_first.is_repeatable = true;
         let mut attempt = 0;
         loop {
             let mut is_unknown = false;

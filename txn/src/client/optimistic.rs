@@ -9,6 +9,7 @@
 
 use super::Snapshot;
 use super::isolation::View;
+use super::phase::{Phase, ended};
 use super::read_write::{ReadWrite, State};
 use crate::plants;
 use proto::plant::has_fault;
@@ -71,8 +72,8 @@ impl ReadWrite {
         let noted = {
             let mut state = self.open_state()?;
             // The commit has begun, so a later read would not be validated.
-            if state.approach.has_begun {
-                return Err(Error::FailedPrecondition("the transaction has ended".into()));
+            if !matches!(state.phase, Phase::Executing | Phase::Cancelled) {
+                return Err(ended());
             }
             let Some(optimistic) = &mut state.optimistic else { return Ok(()) };
             optimistic.keys.extend(keys.iter().cloned());

@@ -5,16 +5,16 @@
 
 use super::Inner;
 use super::Snapshot;
-use super::approach::Approach;
+use super::approach::{Bounds, LocksFirst};
 use super::batch::Batches;
 use super::buffer::Buffered;
 use super::cache::Cache;
-use super::commit::Coordinator;
 use super::isolation::Isolated;
 use super::notes::Notes;
 use super::optimistic::Optimistic;
 use super::options::{Limits, TransactionOptions};
 use super::patience::Patience;
+use super::phase::{Phase, ended};
 use super::spill::Spilled;
 use parking_lot::Mutex;
 use proto::claim::{Claim, Need};
@@ -67,6 +67,7 @@ pub(super) struct Shared {
 
 #[derive(Default)]
 pub(super) struct State {
+    pub phase: Phase,
     /// The writes in memory, indexed by key.
     pub writes: BTreeMap<Key, Buffered>,
     /// The total size of the keys and values in `writes`, in bytes.
@@ -74,7 +75,10 @@ pub(super) struct State {
     /// The memory of `writes` and `undo`.
     pub held_bytes: usize,
     pub spilled: Spilled,
-    pub approach: Approach,
+    /// The number of staged portions in each group.
+    pub portions: BTreeMap<GroupId, u32>,
+    pub locks_first: LocksFirst,
+    pub bounds: Bounds,
     pub patience: Patience,
     /// The undo log for savepoints. It lists every change to `writes`, oldest first, as the key and
     /// its previous entry.
@@ -96,17 +100,8 @@ pub(super) struct State {
     pub asked: BTreeSet<GroupId>,
     /// The key ids of the root tables in which the attempt has locked or written keys (Z14).
     touched: BTreeSet<u32>,
-    /// Whether the client has started to commit or roll back. If so, no further operations are
-    /// allowed.
-    pub ended: bool,
-    /// An exclusive upper bound on the commit timestamp, if any.
-    pub before: Option<Timestamp>,
     /// The range moves that take effect with the commit, keyed by group (S3).
     pub handovers: BTreeMap<GroupId, Handover>,
-    /// The commit's coordinator, or `None` until the commit begins.
-    pub coordinator: Option<Coordinator>,
-    /// Called when the outcome of the commit is known.
-    pub when_settled: Option<Box<dyn FnOnce() + Send>>,
     /// Whether the attempt may assume that keys have no rows.
     pub assumes: bool,
     /// Whether the attempt has assumed that a key has no row.
@@ -149,7 +144,7 @@ fn table_id(key: &[u8]) -> Option<u32> {
 impl Drop for Shared {
     fn drop(&mut self) {
         let state = self.state.get_mut();
-        if !state.ended {
+        if state.phase.is_open() {
             for group in &state.asked {
                 self.inner.router.post(*group, Operation::Rollback { txn: self.txn });
             }
@@ -191,7 +186,7 @@ impl ReadWrite {
         let next = ReadWrite::new(inner.clone(), Some(*age), *options, *limits, age.start);
         next.shared.state.lock().follows_assumption = self.has_assumed();
         next.shared.state.lock().earlier_abort = self.shared.state.lock().abort.clone();
-        next.shared.state.lock().approach = self.shared.state.lock().approach.again();
+        next.shared.state.lock().locks_first = self.shared.state.lock().locks_first.again();
         next
     }
 
@@ -212,7 +207,7 @@ impl ReadWrite {
     pub fn has_written_in(&self, range: &KeyRange) -> bool {
         let state = self.shared.state.lock();
         // Staged writes have left the buffer.
-        !state.approach.portions.is_empty()
+        !state.portions.is_empty()
             && table_id(&range.start).is_none_or(|id| state.touched.contains(&id))
             || state.own_in(range, false, usize::MAX).next().is_some()
     }
@@ -270,13 +265,13 @@ impl ReadWrite {
     /// lock protects, such as the schema, which is known to be valid only up to some timestamp
     /// (S1). Only the last call before [`commit`](Self::commit) takes effect.
     pub fn commit_before(&self, before: Timestamp) {
-        self.shared.state.lock().before = Some(before);
+        self.shared.state.lock().bounds.before = Some(before);
     }
 
     /// Calls `on_settled` once the outcome of the next commit is known. If the commit fails with
     /// `OutcomeUnknown` or its future is dropped, `on_settled` is dropped without being called.
     pub fn when_settled(&self, on_settled: Box<dyn FnOnce() + Send>) {
-        self.shared.state.lock().when_settled = Some(on_settled);
+        self.shared.state.lock().bounds.when_settled = Some(on_settled);
     }
 
     /// The timestamp that must pass before the client acts on what it has read (X8). After
@@ -302,7 +297,7 @@ impl ReadWrite {
     /// after a few ε. The caller may then report those rows. Without a clock bound, the call
     /// returns after a few seconds. The locks are released before the wait.
     pub async fn rollback(&self) {
-        if self.shared.state.lock().ended {
+        if self.has_ended() {
             return;
         }
         self.release();
@@ -314,8 +309,10 @@ impl ReadWrite {
     pub(super) fn release(&self) {
         let asked = {
             let mut state = self.shared.state.lock();
-            if std::mem::replace(&mut state.ended, true) {
-                return;
+            match state.phase {
+                Phase::Executing => state.phase.advance(Phase::Closed),
+                phase if phase.is_open() => state.phase.advance(Phase::Aborted),
+                _ => return,
             }
             // Other handles may live on, and must not keep the files.
             (state.spilled.runs, state.notes.runs) = Default::default();
@@ -341,9 +338,10 @@ impl ReadWrite {
 
     pub(super) fn open_state(&self) -> Result<parking_lot::MutexGuard<'_, State>, Error> {
         let state = self.shared.state.lock();
-        if state.ended {
-            return Err(Error::FailedPrecondition("the transaction has ended".into()));
-        }
-        Ok(state)
+        if state.phase.is_open() { Ok(state) } else { Err(ended()) }
+    }
+
+    pub(super) fn phase(&self) -> Phase {
+        self.shared.state.lock().phase
     }
 }

@@ -8,7 +8,7 @@ use super::participant::two_roles;
 use super::roles::{Active, Role};
 use super::tally::Cause;
 use super::{Effects, Leader, RequestId, Then, tickets_of};
-use crate::plants;
+use crate::{TOO_LATE, plants};
 use bytes::Bytes;
 use proto::command::CommitRecord;
 use proto::operation::{Commit, CommitReply};
@@ -18,9 +18,6 @@ use proto::request::{Certificate, Outcome, Provenance, Receipt, ReplyBody, Timin
 use proto::{Command, Error, GroupId, Key, TxnId, stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use truetime::{Interval, Timestamp};
-
-/// Abort reason when the commit timestamp would not be below `before` (S1).
-pub(super) const TOO_LATE: &str = "the schema may have changed since the transaction began";
 
 /// A yielding commit waits for this fraction of the transaction time-out.
 const YIELD_FRACTION: u64 = 10;

@@ -23,13 +23,12 @@
 //! entries that are not applied yet (`Leading::in_flight`). The proof is in
 //! `docs/internals/decisions/0009-locks-end-when-the-commit-is-chosen.md`.
 
-use super::coordinator::TOO_LATE;
 use super::participant::{lease_ends, writes_at};
 use super::reads::Unapplied;
 use super::roles::Role;
 use super::tally::Cause;
 use super::{Effects, Leader, Leading, Manager, RequestId};
-use crate::plants;
+use crate::{TOO_LATE, plants};
 use proto::command::CommitRecord;
 use proto::keys::{Span, Write};
 use proto::peer::PeerBody;
