@@ -52,6 +52,7 @@ pub mod server;
 pub mod sizes;
 #[doc(hidden)]
 pub mod sorter;
+mod two_phase;
 
 /// Abort reason when the commit timestamp would not be below `before` (S1).
 const TOO_LATE: &str = "the schema may have changed since the transaction began";

@@ -20,13 +20,12 @@ use super::read_only::unexpected;
 use super::read_write::ReadWrite;
 use super::{Inner, Limits};
 use crate::{TOO_LATE, plants};
-use futures::future::{self, AbortHandle, BoxFuture, Either, join_all};
+use futures::future::{AbortHandle, BoxFuture};
 use proto::operation::{Commit, CommitReply, Operation, Prepare, unsupported};
 use proto::plant::has_fault;
 use proto::request::{Age, Outcome, Receipt, ReplyBody};
 use proto::{Error, GroupId, TxnId, absent, stamp};
 use std::collections::BTreeMap;
-use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -68,11 +67,11 @@ pub(super) struct Coordinator {
 }
 
 /// The contents of a commit request, which stay the same each time it is resent.
-struct Attempt {
+pub(crate) struct Attempt {
     txn: TxnId,
     age: Age,
     coordinator: Coordinator,
-    participants: Vec<GroupId>,
+    pub participants: Vec<GroupId>,
     before: Option<Timestamp>,
     parts: BTreeMap<GroupId, Part>,
     /// Whether the coordinator may end a long wait (Z19).
@@ -464,21 +463,6 @@ impl Attempt {
         }
     }
 
-    /// Sends all requests and waits for the coordinator.
-    async fn send(&self, inner: &Inner, limits: Limits) -> Result<CommitReply, Error> {
-        if self.participants.is_empty() {
-            return self.commit(inner, limits).await;
-        }
-        let prepares = self.participants.iter().map(|group| self.prepare(inner, limits, *group));
-        let commit = self.commit(inner, limits);
-        // The participants answer the coordinator directly, so wait only for the coordinator. If a
-        // participant cannot be reached, the coordinator reports a refusal or a time-out.
-        match future::select(pin!(commit), pin!(join_all(prepares))).await {
-            Either::Left((answer, _)) => answer,
-            Either::Right((_, commit)) => commit.await,
-        }
-    }
-
     /// Releases the locks that an aborted attempt holds in groups that its prepare may not have
     /// reached. A coordinator that aborts before the commit request arrives does not know them.
     fn roll_back_unprepared(&self, inner: &Inner) {
@@ -490,7 +474,7 @@ impl Attempt {
         }
     }
 
-    async fn prepare(&self, inner: &Inner, limits: Limits, group: GroupId) {
+    pub async fn prepare(&self, inner: &Inner, limits: Limits, group: GroupId) {
         let part = &self.parts[&group];
         let limits = limits.to_send(part.bytes());
         let (txn, age, coordinator) = (self.txn, self.age, self.coordinator.group);
@@ -526,7 +510,7 @@ impl Attempt {
         }
     }
 
-    async fn commit(&self, inner: &Inner, limits: Limits) -> Result<CommitReply, Error> {
+    pub async fn commit(&self, inner: &Inner, limits: Limits) -> Result<CommitReply, Error> {
         let Coordinator { group, known_until, .. } = self.coordinator;
         let part = &self.parts[&group];
         // Allow time to send every group's writes, because the coordinator replies only after all

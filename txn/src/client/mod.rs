@@ -19,8 +19,8 @@
 //! one message, which may be lost. The servers then release them after ten seconds of silence (X4).
 
 mod absent;
-mod approach;
 mod batch;
+mod bounds;
 mod buffer;
 mod cache;
 mod changed;
@@ -32,6 +32,7 @@ mod keep_alive;
 mod leader_zones;
 mod locking_reads;
 mod locking_scans;
+mod locks_first;
 mod mover;
 #[doc(hidden)]
 pub mod network;
@@ -44,6 +45,7 @@ mod phase;
 mod pins;
 mod placement;
 mod placements;
+mod portions;
 mod raise;
 mod ranges;
 mod read_only;
@@ -54,10 +56,6 @@ mod spill;
 mod token;
 
 pub use crate::released::transport::Transport;
-#[doc(hidden)]
-pub use approach::{Binder, Fence};
-#[doc(hidden)]
-pub use batch::turn;
 pub use buffer::Savepoint;
 pub use commit::{COMMIT_BYTES_MAX, LONG_BYTES};
 pub use compare::Compared;
@@ -76,11 +74,14 @@ pub use read_write::ReadWrite;
 #[doc(hidden)]
 pub use router::{Direction, Replicas};
 pub use token::SessionToken;
+#[doc(hidden)]
+pub use {batch::turn, bounds::Binder, bounds::Fence};
+pub(crate) use {commit::Attempt, options::Limits};
 
 use crate::sizes::Sizes;
 use futures::future::{BoxFuture, Either, select};
 use network::Network;
-use options::{Limits, too_late};
+use options::too_late;
 use parking_lot::Mutex;
 use proto::request::{Age, Receipt};
 use proto::{Error, TxnId};

@@ -5,11 +5,12 @@
 
 use super::Inner;
 use super::Snapshot;
-use super::approach::{Bounds, LocksFirst};
 use super::batch::Batches;
+use super::bounds::Bounds;
 use super::buffer::Buffered;
 use super::cache::Cache;
 use super::isolation::Isolated;
+use super::locks_first::LocksFirst;
 use super::notes::Notes;
 use super::optimistic::Optimistic;
 use super::options::{Limits, TransactionOptions};
@@ -259,19 +260,6 @@ impl ReadWrite {
 
     pub(super) fn need(&self, mode: LockMode) -> Need {
         self.need.unwrap_or(Claim::from(mode).into())
-    }
-
-    /// Makes the commit abort unless its timestamp is below `before`. Use this for data that no
-    /// lock protects, such as the schema, which is known to be valid only up to some timestamp
-    /// (S1). Only the last call before [`commit`](Self::commit) takes effect.
-    pub fn commit_before(&self, before: Timestamp) {
-        self.shared.state.lock().bounds.before = Some(before);
-    }
-
-    /// Calls `on_settled` once the outcome of the next commit is known. If the commit fails with
-    /// `OutcomeUnknown` or its future is dropped, `on_settled` is dropped without being called.
-    pub fn when_settled(&self, on_settled: Box<dyn FnOnce() + Send>) {
-        self.shared.state.lock().bounds.when_settled = Some(on_settled);
     }
 
     /// The timestamp that must pass before the client acts on what it has read (X8). After

@@ -60,16 +60,6 @@ pub enum StateChange {
 }
 
 impl Manager {
-    /// The timestamp that must pass before a command may take effect, so that no replica exposes
-    /// its writes earlier (X8). `None` means that the command takes effect immediately.
-    pub fn wait_for(command: &Command) -> Option<Timestamp> {
-        match command {
-            Command::Commit(record) => Some(record.timestamp),
-            Command::Decide { outcome: Outcome::Committed(at), .. } => Some(*at),
-            _ => None,
-        }
-    }
-
     /// Applies the next command in the log.
     pub fn apply(
         &mut self,

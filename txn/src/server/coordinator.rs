@@ -3,7 +3,7 @@
 use super::calls::{Arrival, Early};
 use super::early_release::Asked;
 use super::leader::ENDED;
-use super::locks::{Changes, Mode};
+use super::locks::Changes;
 use super::participant::two_roles;
 use super::roles::{Active, Role};
 use super::tally::Cause;
@@ -24,7 +24,7 @@ const YIELD_FRACTION: u64 = 10;
 
 /// What a coordinator knows about an attempt.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Deciding {
+pub(crate) struct Deciding {
     /// The time at which the first message about the transaction arrived.
     since: Timestamp,
     /// `None` if the attempt has asked for no locks here.
@@ -38,11 +38,11 @@ pub(super) struct Deciding {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Requested {
+pub(crate) struct Requested {
     /// The ids of the client's request and its retries.
     ids: Vec<RequestId>,
     arrived: Interval,
-    request: Commit,
+    pub request: Commit,
     /// The keys that must have no rows.
     pub absent: Vec<Key>,
     pub step_times: StepTimes,
@@ -50,7 +50,7 @@ pub(super) struct Requested {
 
 /// When each commit step happened, as `now().latest`. Used for the certificate.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct StepTimes {
+pub(crate) struct StepTimes {
     /// `None` until the commit has its locks.
     locked: Option<Timestamp>,
     decided: Timestamp,
@@ -78,7 +78,7 @@ impl StepTimes {
 
 /// The commit timestamps that a participant allows.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Ready {
+pub(crate) struct Ready {
     /// The prepare timestamp, which is the lowest commit timestamp allowed.
     pub at: Timestamp,
     /// The highest commit timestamp allowed. Set only for a read-only participant, which has logged
@@ -99,12 +99,12 @@ impl Deciding {
     }
 
     /// Their votes so far.
-    fn votes(&self) -> impl Iterator<Item = (GroupId, Ready)> {
+    pub fn votes(&self) -> impl Iterator<Item = (GroupId, Ready)> {
         self.named().iter().filter_map(|group| Some((*group, *self.votes.get(group)?)))
     }
 
     /// The request, once it has its locks and all votes.
-    fn ready(&self) -> Option<&Requested> {
+    pub fn ready(&self) -> Option<&Requested> {
         let commit = self.commit.as_ref().filter(|commit| commit.step_times.locked.is_some());
         commit.filter(|_| self.votes().count() == self.named().len())
     }
@@ -115,7 +115,7 @@ impl Deciding {
     }
 
     /// Moves the writes into a commit record, and fills in their stamps (C3).
-    fn record(&mut self, now: Interval, timestamp: Timestamp) -> CommitRecord {
+    pub fn record(&mut self, now: Interval, timestamp: Timestamp) -> CommitRecord {
         let logged = self.votes().filter(|(_, ready)| ready.until.is_none());
         let participants = logged.map(|(group, ready)| (group, ready.at)).collect();
         let Requested { request, step_times, .. } = self.commit.as_mut().expect("it is ready");
@@ -128,7 +128,7 @@ impl Deciding {
 
 impl Requested {
     /// `now().latest` when the request arrived.
-    fn arrival(&self) -> Timestamp {
+    pub fn arrival(&self) -> Timestamp {
         let is_planted = has_fault(plants::S_FROM_EARLIEST);
         if is_planted { self.arrived.earliest() } else { self.arrived.latest() }
     }
@@ -207,7 +207,7 @@ impl Leader<'_> {
     }
 
     /// Makes this group the coordinator of an attempt. One that has ended here is doomed.
-    fn coordinate(&mut self, now: Interval, txn: TxnId) -> &mut Deciding {
+    pub(crate) fn coordinate(&mut self, now: Interval, txn: TxnId) -> &mut Deciding {
         let roles = &mut self.leading.roles;
         let new =
             |active| Box::new(Deciding { since: now.latest(), active, ..Deciding::default() });
@@ -232,38 +232,8 @@ impl Leader<'_> {
         }
     }
 
-    /// The coordinator acquires its write locks too, but skips the prepare phase.
-    fn lock_to_commit(
-        &mut self,
-        now: Interval,
-        commit: Requested,
-        out: &mut Effects,
-    ) -> Result<(), Error> {
-        let Commit { txn, age, ref writes, .. } = commit.request;
-        let claims = self.claims(txn, writes, Mode::Append);
-        self.coordinate(now, txn).commit = Some(commit);
-        self.lock(now, txn, age, claims, Then::Decide, out)
-    }
-
-    /// After hearing from all participants, it picks the commit timestamp `s` and logs a commit
-    /// record. `s` is at least each prepare timestamp, above `now().latest` at the arrival of the
-    /// request, and above all that this leader has assigned (X7).
-    fn decide(&mut self, now: Interval, txn: TxnId, out: &mut Effects) {
-        let Some(Role::Collecting(deciding)) = self.leading.roles.get(txn) else { return };
-        let Some(commit) = deciding.ready() else { return };
-        let prepared = deciding.votes().map(|(_, ready)| ready.at).max().unwrap_or_default();
-        let s = prepared.max(commit.arrival().next()).max(self.leading.s_max.next());
-        if !self.may_commit_at(now, txn, s, out) || self.assign(now, s).is_none() {
-            return;
-        }
-        assert!(self.is_sound(txn, s), "X7: {txn} cannot commit at {s}");
-        self.leading.locks.make_immune(txn);
-        let record = self.leading.roles.pass_on(txn, Role::Proposed).record(now, s);
-        out.propose.push(Command::Commit(record));
-    }
-
     /// The conditions of X7, X3 and Z9, once `s` is assigned. Only an assertion asks.
-    fn is_sound(&self, txn: TxnId, s: Timestamp) -> bool {
+    pub(crate) fn is_sound(&self, txn: TxnId, s: Timestamp) -> bool {
         let Some(Role::Collecting(deciding)) = self.leading.roles.get(txn) else { return false };
         let Some(Requested { arrived, request, .. }) = deciding.ready() else { return false };
         (s > arrived.latest() || has_fault(plants::S_FROM_EARLIEST))
@@ -271,16 +241,6 @@ impl Leader<'_> {
             && s < request.before.unwrap_or(Timestamp::MAX).min(self.leading.lease_end)
             && s == self.leading.s_max
             && self.is_complete(txn, &request.writes)
-    }
-
-    /// After commit wait, it sends `s` to the client and to the participants.
-    pub(super) fn committed(&mut self, now: Interval, record: &CommitRecord, out: &mut Effects) {
-        debug_assert!(now.after(record.timestamp) || has_fault(plants::COMMIT_WAIT_OFF), "X8");
-        self.tell_participants(record, out);
-        let mut role = self.leading.roles.set(record.txn, None);
-        if let Some(deciding) = role.as_mut().and_then(Role::deciding) {
-            self.tell_client(now, record, deciding, out);
-        }
     }
 
     pub(super) fn locked_decide(&mut self, now: Interval, txn: TxnId, out: &mut Effects) {
@@ -378,7 +338,7 @@ impl Leader<'_> {
 
     /// Whether `s` is within the bounds of the schema (S1) and of the read-only participants (X6).
     /// If it never will be, the commit ends. Later timestamps are only higher.
-    fn may_commit_at(
+    pub(crate) fn may_commit_at(
         &mut self,
         now: Interval,
         txn: TxnId,
@@ -512,7 +472,13 @@ impl Leader<'_> {
         self.give_up(now, txn, "the transaction was aborted", out);
     }
 
-    fn tell_client(&self, now: Interval, record: &CommitRecord, of: &Deciding, out: &mut Effects) {
+    pub(crate) fn tell_client(
+        &self,
+        now: Interval,
+        record: &CommitRecord,
+        of: &Deciding,
+        out: &mut Effects,
+    ) {
         let (&CommitRecord { txn, timestamp, .. }, group) = (record, self.group);
         let Some(Requested { ids, arrived, step_times, .. }) = &of.commit else { return };
         let certificate = Certificate {

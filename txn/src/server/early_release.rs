@@ -41,7 +41,7 @@ use truetime::{Interval, Timestamp};
 /// The commit of a transaction that wrote nothing. The reply is delayed until everything that the
 /// transaction has read is visible.
 #[derive(Clone, Debug)]
-pub(super) struct ReadingCommit {
+pub(crate) struct ReadingCommit {
     txn: TxnId,
     /// The commit request, its retries, and any requests for the outcome.
     asked: Vec<(RequestId, Asked)>,
@@ -165,7 +165,7 @@ impl Leader<'_> {
     /// Tells the participants that the commit is chosen, so that they can log the decision now. A
     /// participant applies the decision once the timestamp has passed on its own clock (X8). This
     /// function sends the message once, and housekeeping resends it until it is acknowledged.
-    pub(super) fn tell_participants(&mut self, record: &CommitRecord, out: &mut Effects) {
+    pub(crate) fn tell_participants(&mut self, record: &CommitRecord, out: &mut Effects) {
         let deciding = match self.leading.roles.get(record.txn) {
             Some(Role::Chosen(_)) if self.config.early_release => return, // they were told then
             Some(Role::Proposed(deciding) | Role::Chosen(deciding)) => deciding,

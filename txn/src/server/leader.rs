@@ -27,13 +27,13 @@ use std::ops::RangeInclusive;
 use truetime::{Interval, Timestamp};
 
 /// A [`Manager`](super::Manager) while it leads. Only applied commands change the replicated state.
-pub(super) struct Leader<'m> {
+pub(crate) struct Leader<'m> {
     pub leading: &'m mut Leading,
     pub group: GroupId,
     pub config: &'m Config,
     pub replicated: &'m Replicated,
     pub holdings: &'m Holdings,
-    pub reads: &'m mut Reads,
+    pub(super) reads: &'m mut Reads,
     pub usage: &'m mut Usage,
     pub tally: &'m mut Tally,
     /// The time in which another group answers.
@@ -48,7 +48,7 @@ pub(super) const ENDED: &str = "wounded by an older transaction, timed out or al
 
 /// What to do once a transaction has acquired its locks.
 #[derive(Clone, Debug)]
-pub(super) enum Then {
+pub(crate) enum Then {
     Read(LockedRead),
     Prepare(participant::Preparing),
     Decide,
@@ -85,7 +85,7 @@ impl Then {
 /// The state that only a leader has.
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "plants", derive(Clone))]
-pub(super) struct Leading {
+pub(crate) struct Leading {
     pub ballot: Ballot,
     /// Every timestamp that this leader assigns is below its lease end (L4).
     pub lease_end: Timestamp,
@@ -187,7 +187,7 @@ impl Leader<'_> {
     }
 
     /// Requests locks, and continues with `then` once the transaction has acquired them.
-    pub(super) fn lock(
+    pub(crate) fn lock(
         &mut self,
         now: Interval,
         txn: TxnId,
@@ -365,7 +365,7 @@ impl Leader<'_> {
 
     /// Assigns a timestamp that is at or above `at_least`, above every earlier one, and inside the
     /// lease (X7, L4). Returns `None` if the lease ends too soon.
-    pub(super) fn assign(&mut self, now: Interval, at_least: Timestamp) -> Option<Timestamp> {
+    pub(crate) fn assign(&mut self, now: Interval, at_least: Timestamp) -> Option<Timestamp> {
         let s = at_least.max(self.leading.s_max.next());
         if !now.before(self.leading.lease_end) || s >= self.leading.lease_end {
             return None;
@@ -382,7 +382,7 @@ impl Leader<'_> {
 
     /// The claims that writes need. One that `changes` lists claims only its path. It claims only its
     /// changed columns if the transaction has kept the whole row from changing (X19).
-    pub(super) fn claims(&self, txn: TxnId, writes: &Writes, unknown: Mode) -> Vec<(Span, Claim)> {
+    pub(crate) fn claims(&self, txn: TxnId, writes: &Writes, unknown: Mode) -> Vec<(Span, Claim)> {
         let spans = written(&writes.rows, &writes.stamps, self.leading.s_max.next(), unknown);
         let mut claims = Vec::from_iter(spans.map(|(span, mode)| (span, mode.claim())));
         for Change { path, columns, writes } in &writes.changes {
@@ -399,7 +399,7 @@ impl Leader<'_> {
     }
 
     /// Whether an attempt has its locks and exactly its portions (X3, Z9).
-    pub(super) fn is_complete(&self, txn: TxnId, writes: &Writes) -> bool {
+    pub(crate) fn is_complete(&self, txn: TxnId, writes: &Writes) -> bool {
         self.leading.locks.knows(txn) && self.check_portions(txn, writes.portions).is_ok()
     }
 

@@ -57,8 +57,9 @@ pub use usage::Usage;
 use crate::plants;
 use crate::sizes::Sizes;
 use early_release::ReadingCommit;
-use leader::{Leader, Leading, Then, tickets_of, written};
+use leader::{Leading, tickets_of, written};
 use locks::{Held, LockReport, LockTable, Mode};
+pub(crate) use participant::{Preparing, lease_ends};
 use pending::Pending;
 use proto::claim::Claim;
 use proto::command::{PrepareRecord, Retention};
@@ -69,10 +70,11 @@ use proto::request::{Age, ReplyBody};
 use proto::stamp::Stamps;
 use proto::{Ballot, Command, Error, GroupId, TxnId};
 use reads::Reads;
-use roles::{Role, Roles};
+use roles::Roles;
 use std::collections::BTreeMap;
 use tally::Tally;
 use truetime::{Interval, Timestamp};
+pub(crate) use {coordinator::Requested, leader::Leader, leader::Then, roles::Role};
 
 /// The id of a client's request, unique within one server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

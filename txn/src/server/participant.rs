@@ -20,7 +20,7 @@ use truetime::{Interval, Timestamp};
 
 /// A prepare request that is not logged yet.
 #[derive(Clone, Debug)]
-pub(super) struct Preparing {
+pub(crate) struct Preparing {
     pub id: RequestId,
     pub request: Prepare,
     /// The keys that must have no rows.
@@ -29,7 +29,7 @@ pub(super) struct Preparing {
 
 /// A validated transaction, which has read but not written in this group.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Validated {
+pub(crate) struct Validated {
     pub coordinator: GroupId,
     /// The lowest commit timestamp allowed. It is above the timestamps of all writes that were
     /// read.
@@ -148,56 +148,16 @@ impl Leader<'_> {
             .any(|(_, then)| matches!(then, Then::Prepare(_)))
     }
 
-    /// A participant acquires its write locks.
-    fn lock_to_prepare(
-        &mut self,
-        now: Interval,
-        preparing: Preparing,
-        out: &mut Effects,
-    ) -> Result<(), Error> {
-        let (request, claims) = (&preparing.request, self.claims_to_prepare(&preparing.request));
-        self.lock(now, request.txn, request.age, claims, Then::Prepare(preparing), out)
-    }
-
-    /// It picks a prepare timestamp above all that it has assigned, and logs a prepare record.
-    fn prepare(&mut self, now: Interval, preparing: Preparing, out: &mut Effects) {
-        let Preparing { id, request, .. } = preparing;
-        let Some(timestamp) = self.assign(now, now.latest().next()) else {
-            return out.reply.push((id, Err(lease_ends())));
-        };
-        assert!(self.is_complete(request.txn, &request.writes), "Z9: {} prepares", request.txn);
-        self.make_immune(request.txn);
-        self.leading.roles.set(request.txn, Role::Preparing(vec![id]));
-        let record = self.prepare_record(request, timestamp, out);
-        out.propose.push(record);
-    }
-
-    /// Once Paxos has the record, it notifies the coordinator of its prepare timestamp.
-    pub(super) fn prepared(&mut self, record: &PrepareRecord, out: &mut Effects) {
-        self.vote(record.coordinator, record.txn, PeerBody::Prepared(record.timestamp), out);
-        let requests = self.leading.roles.set(record.txn, Role::Prepared).map(Role::into_requests);
-        out.reply.extend(requests.into_iter().flatten().map(|id| (id, Ok(ReplyBody::Done))));
-    }
-
-    /// Each participant logs the outcome, and gives its later entries higher timestamps.
-    fn log_outcome(&mut self, txn: TxnId, outcome: Outcome, out: &mut Effects) {
-        if let Outcome::Committed(s) = outcome {
-            self.leading.s_max = self.leading.s_max.max(s);
-        }
-        self.leading.roles.set(txn, Role::Settling);
-        out.propose.push(Command::Decide { txn, outcome });
-    }
-
     /// Two transactions with different coordinators may get the same timestamp. So a participant
     /// locks the range of keys that may contain it exclusively.
-    fn claims_to_prepare(&self, request: &Prepare) -> Vec<(Span, Claim)> {
+    pub(crate) fn claims_to_prepare(&self, request: &Prepare) -> Vec<(Span, Claim)> {
         let mut claims = self.claims(request.txn, &request.writes, Mode::Exclusive);
         let moves = request.handover.iter().filter(|_| !has_fault(plants::SPLIT_DROPS_LOCKS));
         claims.extend(moves.map(|of| (Span::Range(of.range().clone()), Claim::EXCLUSIVE)));
         claims
     }
 
-    fn make_immune(&mut self, txn: TxnId) {
+    pub(crate) fn make_immune(&mut self, txn: TxnId) {
         if !has_fault(plants::PREPARED_WOUNDED) {
             self.leading.locks.make_immune(txn);
         }
@@ -205,7 +165,7 @@ impl Leader<'_> {
 
     /// Tells the coordinator that this group is ready, and whether that blocks an older transaction.
     /// `Wound` comes second, because a coordinator ignores it for an attempt that it does not know.
-    pub(super) fn vote(&self, coordinator: GroupId, txn: TxnId, vote: PeerBody, out: &mut Effects) {
+    pub(crate) fn vote(&self, coordinator: GroupId, txn: TxnId, vote: PeerBody, out: &mut Effects) {
         out.send.push(self.to(coordinator, txn, vote));
         if self.leading.locks.hinders_senior(txn) {
             out.send.push(self.to(coordinator, txn, PeerBody::Wound));
@@ -325,7 +285,12 @@ impl Leader<'_> {
     }
 
     /// The record lists the reads too, because a new leader must lock them again (X10).
-    fn prepare_record(&self, request: Prepare, timestamp: Timestamp, out: &mut Effects) -> Command {
+    pub(crate) fn prepare_record(
+        &self,
+        request: Prepare,
+        timestamp: Timestamp,
+        out: &mut Effects,
+    ) -> Command {
         let Prepare { txn, age, coordinator, writes, handover, .. } = request;
         let Writes { rows: writes, stamps, .. } = writes;
         let written = writes.iter().map(|write| &write.key).collect();
@@ -391,7 +356,7 @@ impl Leader<'_> {
 }
 
 /// The refusal of a timestamp beyond the lease. The client sends the request again (L4).
-pub(super) fn lease_ends() -> Error {
+pub(crate) fn lease_ends() -> Error {
     Error::ResourceExhausted("the lease is being renewed".into())
 }
 

@@ -72,11 +72,11 @@ pub struct Unapplied {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct LockedRead {
+pub(crate) struct LockedRead {
     pub id: RequestId,
     pub age: Age,
     pub holds_locks: bool,
-    pub what: Wanted,
+    pub(super) what: Wanted,
     pub claim: Claim,
     pub manner: Manner,
     pub deadline: Timestamp,

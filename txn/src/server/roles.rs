@@ -19,7 +19,7 @@ use truetime::{Interval, Timestamp};
 
 /// The state of one attempt at a leader.
 #[derive(Clone, Debug)]
-pub(super) enum Role {
+pub(crate) enum Role {
     /// It takes locks under wound-wait, and its client sends keep-alives (X2, X4).
     Active(Active),
     /// A participant has the write locks and logs its prepare record. The requests wait for that.
@@ -48,7 +48,7 @@ pub(super) enum Role {
 
 /// An attempt that may take further locks.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Active {
+pub(crate) struct Active {
     pub last_seen: Timestamp,
     /// Whether its commit was returned. A copy of that request is then returned too (Z19).
     pub has_yielded: bool,
@@ -98,7 +98,7 @@ impl Role {
 
 /// The roles of all attempts. Only [`set`](Self::set) changes one.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Roles {
+pub(crate) struct Roles {
     open: BTreeMap<TxnId, Role>,
     /// A busy group has thousands of these, and most periodic work skips them.
     ended: BTreeMap<TxnId, Role>,

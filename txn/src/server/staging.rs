@@ -24,7 +24,7 @@ const MISSING_MAX: usize = 8 * PORTIONS;
 
 /// A request that waits for its locks, or for the check of its new keys.
 #[derive(Clone, Debug)]
-pub(super) struct Storing {
+pub(crate) struct Storing {
     pub id: RequestId,
     pub deadline: Timestamp,
     pub manner: Manner,
@@ -37,7 +37,7 @@ pub(super) struct Storing {
 
 /// The steps that a leader has begun.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Staging {
+pub(crate) struct Staging {
     /// The entries that the caller has not taken yet.
     steps: Vec<Step>,
     /// The proposed portions, with the requests that wait for them.

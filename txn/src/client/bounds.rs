@@ -1,0 +1,96 @@
+//! The limits that higher layers put on a commit timestamp: the phase `Binding` (S1, G26).
+
+use super::{ReadWrite, phase::Phase};
+use futures::future::BoxFuture;
+use proto::{Error, operation::CommitReply};
+use std::sync::Arc;
+use truetime::Timestamp;
+
+/// The steps of a commit that a higher layer performs.
+pub trait Binder: Send + Sync {
+    /// Limits the commit timestamp anew (S1). `is_large` tells that an abort would lose much work.
+    fn bind<'a>(&'a self, txn: &'a ReadWrite, is_large: bool) -> BoxFuture<'a, Result<(), Error>>;
+    /// Raises the universe to the level of staging.
+    fn allow_staging(&self) -> BoxFuture<'_, Result<(), Error>>;
+}
+
+/// A lease that the commits of a session rely on (G26).
+pub trait Fence: Send + Sync {
+    /// Announces a commit request, and returns the exclusive bound on its timestamp, if it has one.
+    fn begin_commit(&self) -> Option<Timestamp>;
+    /// Reports that the outcome of that request is known.
+    fn end_commit(&self);
+}
+
+/// The limits on the commit timestamp, and the layers that set them.
+#[derive(Default)]
+pub(super) struct Bounds {
+    /// The commit timestamp must be below this one.
+    pub before: Option<Timestamp>,
+    pub binder: Option<Arc<dyn Binder>>,
+    fence: Option<Arc<dyn Fence>>,
+    /// The phase after `Executing`, once the caller relies on it.
+    pub first_phase: Option<Phase>,
+    /// Called when the outcome of the commit is known.
+    pub when_settled: Option<Box<dyn FnOnce() + Send>>,
+}
+
+impl ReadWrite {
+    /// Makes the commit abort unless its timestamp is below `before`. Use this for data that no
+    /// lock protects, such as the schema, which is known to be valid only up to some timestamp
+    /// (S1). Only the last call before [`commit`](Self::commit) takes effect.
+    pub fn commit_before(&self, before: Timestamp) {
+        self.shared.state.lock().bounds.before = Some(before);
+    }
+
+    /// Calls `on_settled` once the outcome of the next commit is known. If the commit fails with
+    /// `OutcomeUnknown` or its future is dropped, `on_settled` is dropped without being called.
+    pub fn when_settled(&self, on_settled: Box<dyn FnOnce() + Send>) {
+        self.shared.state.lock().bounds.when_settled = Some(on_settled);
+    }
+
+    /// Lets the commit call `binder` after a wait. Returns whether it certainly does. Otherwise the
+    /// caller binds now.
+    #[doc(hidden)]
+    pub fn bind_with(&self, binder: Arc<dyn Binder>) -> bool {
+        let mut state = self.shared.state.lock();
+        (state.bounds.binder, state.bounds.first_phase) = (Some(binder), None);
+        let first = self.first_phase(&state);
+        !matches!(state.bounds.first_phase.insert(first), Phase::Binding)
+    }
+
+    /// Makes the commit call `binder` once all writes are staged or locked (G28).
+    #[doc(hidden)]
+    pub fn bind_late(&self, binder: Arc<dyn Binder>) {
+        let bounds = &mut self.shared.state.lock().bounds;
+        (bounds.binder, bounds.first_phase) = (Some(binder), Some(Phase::Locking));
+    }
+
+    /// Gives the commit a further bound.
+    #[doc(hidden)]
+    pub fn set_fence(&self, fence: Arc<dyn Fence>) {
+        self.shared.state.lock().bounds.fence = Some(fence);
+    }
+
+    /// Sends the commit within its bounds, and tells their owners when it is settled.
+    pub(super) async fn send_bounded(&self, yields: bool) -> Result<CommitReply, Error> {
+        let when_settled = self.shared.state.lock().bounds.when_settled.take();
+        let fence = self.shared.state.lock().bounds.fence.clone();
+        if let Some(bound) = fence.as_ref().and_then(|fence| fence.begin_commit()) {
+            let before = &mut self.shared.state.lock().bounds.before;
+            *before = Some(before.map_or(bound, |before| before.min(bound)));
+        }
+        let answer = self.send_commit(yields).await;
+        if !matches!(answer, Err(Error::OutcomeUnknown { .. })) {
+            fence.iter().for_each(|fence| fence.end_commit());
+            when_settled.into_iter().for_each(|on_settled| on_settled());
+        }
+        answer
+    }
+
+    /// Reports that no commit request is under way.
+    pub(super) fn note_settled(&self) {
+        let when_settled = self.shared.state.lock().bounds.when_settled.take();
+        when_settled.into_iter().for_each(|on_settled| on_settled());
+    }
+}
