@@ -45,13 +45,13 @@ pub(crate) struct Probes {
     /// The last known synced number, for the moments in which the storage is closed.
     synced: AtomicU64,
     /// Ends the pause before the next probe to a node.
-    hurry: Mutex<BTreeMap<NodeId, Arc<Notify>>>,
+    probe_now: Mutex<BTreeMap<NodeId, Arc<Notify>>>,
 }
 
 impl Probes {
     pub fn new(peers: Peers, keeps_clock: bool, is_full: bool) -> Probes {
         let (peers, is_full) = (Mutex::new(peers), is_full.into());
-        Probes { peers, keeps_clock, is_full, synced: 0.into(), hurry: Mutex::default() }
+        Probes { peers, keeps_clock, is_full, synced: 0.into(), probe_now: Mutex::default() }
     }
 }
 
@@ -79,7 +79,7 @@ pub(crate) async fn probe_all(inner: Arc<Inner>) {
 }
 
 async fn probe(inner: Arc<Inner>, node: NodeId) {
-    let hurry = inner.probes.hurry.lock().entry(node).or_default().clone();
+    let probe_now = inner.probes.probe_now.lock().entry(node).or_default().clone();
     let mut line = None;
     for count in 1_u32.. {
         let next = Instant::now() + PROBE_EVERY;
@@ -93,7 +93,7 @@ async fn probe(inner: Arc<Inner>, node: NodeId) {
             line = inner.open_line(node).await;
         }
         sleep(PAUSE_MIN).await;
-        let _ = timeout_at(next, hurry.notified()).await;
+        let _ = timeout_at(next, probe_now.notified()).await;
     }
 }
 
@@ -150,10 +150,10 @@ impl Inner {
     pub async fn answer_probe(&self, from: NodeId, probe: Value) -> Result<Value, Error> {
         let Body { probe, time: call } =
             serde_json::from_value(probe).map_err(|error| Error::Invalid(error.to_string()))?;
-        // Two servers that wait for cluster time would otherwise hurry each other without end.
+        // Two servers that wait for cluster time would otherwise wake each other without end.
         let can_compare = call.is_none() || probe.has_clock();
         if self.probes.peers.lock().called(self.node.id(), from, &probe) && can_compare {
-            self.probes.hurry.lock().entry(from).or_default().notify_one();
+            self.probes.probe_now.lock().entry(from).or_default().notify_one();
         }
         self.conclude().await;
         let vitals = self.vitals();

@@ -32,7 +32,7 @@ pub const SNAPSHOT_PART_BYTES: usize = 512 << 10;
 /// The maximum number of snapshots that a group's leader sends concurrently.
 const SNAPSHOTS_MAX: usize = 2;
 /// How many lease periods a member may stay silent before the leader stops sending it a snapshot.
-const PATIENCE_LEASES: u64 = 40;
+const SILENT_LEASES_MAX: u64 = 40;
 
 /// A snapshot that this replica is receiving.
 #[derive(Clone, Copy, Debug)]
@@ -194,12 +194,12 @@ impl Replica {
     /// snapshot.
     pub(crate) fn send_chunks(&mut self, now: Interval, out: &mut Output) {
         let again_after = self.again_after(now, None);
-        let patience_us = PATIENCE_LEASES * self.config.lease_ms * 1_000;
+        let silence_us = SILENT_LEASES_MAX * self.config.lease_ms * 1_000;
         let configuration = self.acceptor.log.configuration();
         let Role::Leader(leading) = &mut self.role else { return };
         for (node, peer) in &mut leading.peers {
             let empty = configuration.is_witness(*node);
-            let silent = now.after(peer.heard.plus_micros(patience_us));
+            let silent = now.after(peer.heard.plus_micros(silence_us));
             let next = peer.next;
             let Some(sending) = peer.sending().filter(|s| now.after(s.again_after)) else {
                 continue;
@@ -259,8 +259,8 @@ impl Replica {
         }
         receiving.next += 1;
         let next = receiving.next;
-        let stage = if index == 0 { Write::StageFirst(data) } else { Write::StageMore(data) };
-        out.writes.push(stage);
+        let receive = if index == 0 { Write::StageFirst(data) } else { Write::StageMore(data) };
+        out.writes.push(receive);
         if !last {
             out.send_after.push((from, Message::ChunkTaken { ballot, id, next }));
             return;

@@ -169,7 +169,7 @@ pub enum Message {
         chunk: Chunk,
     },
     /// Sent by a member to the leader to request part `next`. The last part is acknowledged with
-    /// `Accepted` instead. Disk first: the staged part.
+    /// `Accepted` instead. Disk first: the incoming part.
     ChunkTaken {
         /// The leader's ballot.
         ballot: Ballot,
@@ -364,12 +364,12 @@ pub enum Write {
         /// The last slot to keep.
         after: Slot,
     },
-    /// Stages the first part of a snapshot alongside the current tablet, and discards any
-    /// previously staged parts.
+    /// Stores the first part of a snapshot alongside the current tablet, and discards any
+    /// previously incoming parts.
     StageFirst(Bytes),
-    /// Stages the next part of the snapshot.
+    /// Stores the next part of the snapshot.
     StageMore(Bytes),
-    /// Atomically replaces the tablet and all applied state with the staged snapshot (P6). Removes
+    /// Atomically replaces the tablet and all applied state with the incoming snapshot (P6). Removes
     /// the log entries up to the snapshot's position, or the whole log if `keep_log` is `false`.
     Install {
         /// The last applied position in the snapshot, and its configuration.

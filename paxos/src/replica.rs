@@ -98,7 +98,7 @@ pub struct Replica {
     /// Whether the tablet is damaged; see `refill`.
     pub(crate) wants_tablet: bool,
     /// A slow disk is tolerated until this time; see [`be_patient`](Self::be_patient).
-    pub(crate) patient_until: Timestamp,
+    pub(crate) slow_disk_until: Timestamp,
     /// Messages that wait for the entry at their key; see `early`.
     pub(crate) early: BTreeMap<Slot, Accept>,
     pub(crate) receiving: Option<Receiving>,
@@ -147,7 +147,7 @@ impl Replica {
             retiring: false,
             stands_still: false,
             wants_tablet: false,
-            patient_until: Timestamp::MIN,
+            slow_disk_until: Timestamp::MIN,
             early: BTreeMap::new(),
             receiving: None,
             election_at: Timestamp::MIN,
@@ -246,7 +246,7 @@ impl Replica {
         if let Role::Leader(leading) = &self.role {
             let in_force = self.acceptor.log.in_force();
             let step_down = leading.lease.step_down_after(&self.config, in_force);
-            if now.after(step_down) && now.after(self.patient_until) {
+            if now.after(step_down) && now.after(self.slow_disk_until) {
                 return self.follow(now, None, out);
             }
             if now.after(leading.heartbeat_at) {
@@ -328,7 +328,7 @@ impl Replica {
     /// are slow to answer. The server calls this before a long disk write. Such a write delays all
     /// answers, because a disk confirms writes in order (P1).
     pub fn be_patient(&mut self, until: Timestamp) {
-        self.patient_until = until.max(self.patient_until);
+        self.slow_disk_until = until.max(self.slow_disk_until);
     }
 
     /// Returns the next entry to apply. The entry is chosen and on this replica's own disk, so the

@@ -39,7 +39,7 @@ impl Replica {
         let lease_us = self.config.lease_ms * 1_000;
         leading.heartbeat_at = now.latest().plus_micros(self.config.heartbeat_ms * 1_000);
         leading.renews_until = now.latest().plus_micros(2 * lease_us);
-        self.patient_until = self.patient_until.max(leading.renews_until);
+        self.slow_disk_until = self.slow_disk_until.max(leading.renews_until);
         if has_fault(plants::LAPSED_LEASE_SERVES) {
             let until = now.earliest().plus_micros(lease_us);
             leading.lease.count(self.config.node, until, self.acceptor.log.in_force());

@@ -181,7 +181,7 @@ impl Replica {
             leading.transfer = None;
             leading.own_disk.reset(); // no member took over, so measure the disk again
         }
-        let slow = leading.own_disk.is_slow(now) && now.after(self.patient_until);
+        let slow = leading.own_disk.is_slow(now) && now.after(self.slow_disk_until);
         if leading.transfer.is_some() || !(unfit || gone || slow) {
             return;
         }

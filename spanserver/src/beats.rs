@@ -87,7 +87,7 @@ struct SharedGroups {
     /// When the other server last accepted a beat, or when beats started.
     heard: Timestamp,
     /// The groups in `listed` wake up if no further beat arrives before this time.
-    patience: Timestamp,
+    wakes_at: Timestamp,
     /// The expiry time of the votes that the groups in `followed` granted to the other server (L1).
     granted: Timestamp,
     /// The value of `granted` that is on disk. It may be ahead of `granted`, so that most beats
@@ -331,7 +331,7 @@ impl Beats {
         let until = now.latest().plus_micros(self.lease_us);
         let between = self.between.entry(to).or_default();
         between.granted = between.granted.max(until);
-        between.patience = between.patience.max(until);
+        between.wakes_at = between.wakes_at.max(until);
         if between.granted > between.granted_on_disk
             && !has_fault(paxos::plants::LEASE_VOTE_UNSYNCED)
         {
@@ -422,7 +422,7 @@ impl SharedGroups {
             let listed = self.listed.as_ref().filter(|listed| listed.whole);
             let until = group.since.plus_micros(lease_us);
             let listed = listed.is_some_and(|listed| listed.levels.contains_key(id));
-            (*id, if listed { self.patience.max(until) } else { until })
+            (*id, if listed { self.wakes_at.max(until) } else { until })
         })
     }
 }

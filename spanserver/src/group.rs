@@ -419,7 +419,7 @@ impl Group {
     }
 
     /// Tolerates a slow disk up to the time `until`; see [`Replica::be_patient`].
-    pub(crate) fn be_patient(&mut self, until: Timestamp) {
+    pub(crate) fn tolerate_slow_disk(&mut self, until: Timestamp) {
         self.replica.be_patient(until);
     }
 
@@ -506,9 +506,9 @@ impl Group {
             let Some((slot, head)) = self.heads.pop_front() else { break };
             let early = head.wait_for().is_some_and(|at| !now.after(at));
             let follows = self.manager.serving().is_none();
-            let rash = has_fault(txn::plants::COMMIT_WAIT_OFF)
+            let skips_wait = has_fault(txn::plants::COMMIT_WAIT_OFF)
                 || (has_fault(plants::FOLLOWER_APPLIES_EARLY) && follows);
-            if early && !rash && !self.replica.is_witness() || self.has_applied_a_portion() {
+            if early && !skips_wait && !self.replica.is_witness() || self.has_applied_a_portion() {
                 self.heads.push_front((slot, head)); // until its timestamp has passed (X8, Z1)
                 break;
             }

@@ -458,7 +458,7 @@ impl Server {
             // This step's data will take a long time to write. The other members write the same
             // data, and all groups share the disk, so leaders must tolerate late replies.
             let until = now.latest().plus_micros(bytes / DISK_BYTES_PER_MS * 1_000);
-            self.groups.values_mut().for_each(|group| group.be_patient(until));
+            self.groups.values_mut().for_each(|group| group.tolerate_slow_disk(until));
         }
         self.hold(persisted, after, now, &mut out);
         for answer in &mut out.reply {

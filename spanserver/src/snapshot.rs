@@ -255,7 +255,7 @@ impl View {
     }
 }
 
-/// A snapshot that is being received. Its versions are written to the staged tablet, and its meta
+/// A snapshot that is being received. Its versions are written to the incoming tablet, and its meta
 /// records are collected here.
 #[derive(Debug, Default)]
 pub(crate) struct IncomingSnapshot {

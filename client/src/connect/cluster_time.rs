@@ -40,7 +40,7 @@ pub(super) async fn watch_for_change(map: Arc<MapCache>, clock: TrueTime) {
 struct Shared {
     clock: Arc<ClusterClock<ClientTime>>,
     /// Ends the thread's pause.
-    hurry: Notify,
+    probe_now: Notify,
     /// Whether a reading has waited in vain since the last bound.
     is_cut_off: Mutex<bool>,
     answered: Condvar,
@@ -52,10 +52,10 @@ struct Provider(Arc<Shared>);
 impl Clock for Provider {
     /// After a pause of the whole process, the first reading waits for a new answer.
     fn read(&self) -> Result<Reading, ClockError> {
-        let Shared { clock, hurry, is_cut_off, answered } = &*self.0;
+        let Shared { clock, probe_now, is_cut_off, answered } = &*self.0;
         clock.read().or_else(|_| {
             let lacks = |is_cut_off: &mut bool| {
-                !*is_cut_off && clock.read().inspect_err(|_| hurry.notify_one()).is_err()
+                !*is_cut_off && clock.read().inspect_err(|_| probe_now.notify_one()).is_err()
             };
             let guard = is_cut_off.lock().unwrap_or_else(PoisonError::into_inner);
             let (mut is_cut_off, _) = answered
@@ -80,10 +80,10 @@ pub(super) async fn start(
     map: Arc<MapCache>,
 ) -> Result<TrueTime, ConnectError> {
     wire.belong_to(&map.get().founding.cluster);
-    let (hurry, is_cut_off, answered) = Default::default();
+    let (probe_now, is_cut_off, answered) = Default::default();
     let shared = Arc::new(Shared {
         clock: ClusterClock::new(ClientTime::default()),
-        hurry,
+        probe_now,
         is_cut_off,
         answered,
     });
@@ -125,7 +125,7 @@ impl Asker {
                 self.shared.clock.read().is_err();
             self.shared.answered.notify_all();
             tokio::time::sleep(ASK_ALL_AFTER).await;
-            let _ = tokio::time::timeout_at(next.into(), self.shared.hurry.notified()).await;
+            let _ = tokio::time::timeout_at(next.into(), self.shared.probe_now.notified()).await;
         }
     }
 

@@ -67,11 +67,11 @@ impl Group {
             return;
         }
         let passed = self.manager.bound_until().is_none_or(|bound| now.after(bound));
-        let rash = match self.replica.transferring() {
+        let skips_wait = match self.replica.transferring() {
             Some(_) => has_fault(plants::ABDICATE_EARLY),
             None => has_fault(plants::RETIRE_EARLY),
         };
-        if !passed && !rash {
+        if !passed && !skips_wait {
             return;
         }
         let mut px = paxos::Output::default();

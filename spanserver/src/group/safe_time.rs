@@ -83,7 +83,7 @@ impl Group {
         self.manager.retiring(self.replica.steps_down());
         self.manager.call(now, id, (None, deadline), operation, &mut fx);
         let alone = self.replica.leading().is_none() && self.replica.leader_hint().is_none();
-        if alone && self.manager.wants_word(now).is_some() {
+        if alone && self.manager.wanted_promise(now).is_some() {
             // This replica does not know the leader, so the read would have to wait. Refuse it,
             // because the client may know the leader. Earlier reads keep waiting.
             self.manager.refuse_reads(None, |read| read == id, &mut fx);
@@ -123,28 +123,28 @@ impl Group {
         now: Interval,
         from: NodeId,
         ballot: Ballot,
-        word: MinNext,
+        promise: MinNext,
         out: &mut Output,
         mine: &mut GroupOutput,
     ) {
         if ballot.node != from {
             return;
         }
-        self.replica.told_chosen(ballot, word.slot);
+        self.replica.told_chosen(ballot, promise.slot);
         self.settle(now, out, mine);
-        self.hear(MinNext { at: MinNext::believed(now, word.at), ..word });
-        self.questions.asking.take_if(|asking| asking.upto <= word.at);
+        self.hear(MinNext { at: MinNext::believed(now, promise.at), ..promise });
+        self.questions.asking.take_if(|asking| asking.upto <= promise.at);
     }
 
     /// Passes the leader's promise to the manager.
-    pub(crate) fn hear(&mut self, word: MinNext) {
-        self.manager.hear(word, self.replica.slots().applied);
+    pub(crate) fn hear(&mut self, promise: MinNext) {
+        self.manager.hear(promise, self.replica.slots().applied);
     }
 
     /// Tells the transaction manager about a timestamp that the server's beats have promised while
     /// the group slept. The manager then assigns only later timestamps.
     pub(crate) fn promise_up_to(&mut self, at: Timestamp) {
-        self.manager.vow(at);
+        self.manager.raise_s_max(at);
     }
 
     /// Sends a `MinNext` promise to all members except witnesses, if the leader can make one
@@ -152,18 +152,18 @@ impl Group {
     pub(super) fn tell_members(&mut self, now: Interval, out: &mut Output) {
         let Slots { chosen, applied, .. } = self.replica.slots();
         self.manager.retiring(self.replica.steps_down());
-        let Some(word) = self.manager.min_next(now, None, (applied, chosen)) else { return };
+        let Some(promise) = self.manager.min_next(now, None, (applied, chosen)) else { return };
         let (_, configuration) = self.replica.configuration();
         let me = self.node;
         let members = configuration.members.iter().filter(|(node, _)| **node != me);
         for (node, _) in members.filter(|(_, member)| !member.witness) {
-            self.tell(*node, word, out);
+            self.tell(*node, promise, out);
         }
     }
 
-    fn tell(&self, to: NodeId, word: MinNext, out: &mut Output) {
+    fn tell(&self, to: NodeId, promise: MinNext, out: &mut Output) {
         if let Some(ballot) = self.replica.leading() {
-            out.send.push((to, Message::MinNext { group: self.id, ballot, word }));
+            out.send.push((to, Message::MinNext { group: self.id, ballot, word: promise }));
         }
     }
 
@@ -203,12 +203,12 @@ impl Group {
         let Slots { chosen, applied, .. } = self.replica.slots();
         let mut answers = Vec::new();
         asked.retain(|member, at| {
-            let word = self.manager.min_next(now, Some(*at), (applied, chosen));
-            answers.extend(word.map(|word| (*member, word)));
-            word.is_none()
+            let promise = self.manager.min_next(now, Some(*at), (applied, chosen));
+            answers.extend(promise.map(|promise| (*member, promise)));
+            promise.is_none()
         });
-        for (member, word) in answers {
-            self.tell(member, word, out);
+        for (member, promise) in answers {
+            self.tell(member, promise, out);
         }
         let due = asked.values().filter_map(|at| MinNext::near_after(now, *at)).min();
         self.questions.asked = asked;
@@ -219,7 +219,7 @@ impl Group {
     /// after which this function must be called again.
     fn ask(&mut self, now: Interval, out: &mut Output) -> Timestamp {
         let leader = self.replica.leader_hint().filter(|leader| *leader != self.node);
-        let (Some(at), Some(leader)) = (self.manager.wants_word(now), leader) else {
+        let (Some(at), Some(leader)) = (self.manager.wanted_promise(now), leader) else {
             self.questions.asking = None;
             return Timestamp::MAX;
         };

@@ -356,7 +356,7 @@ impl Node {
     /// Begins to verify all files, faster than the weekly pass does (Y6).
     #[doc(hidden)]
     pub fn verify(&self) {
-        self.shared.verification.lock().hurry();
+        self.shared.verification.lock().begin_fast_pass();
     }
 
     /// Whether a verification is under way, and how long ago the last one ended.

@@ -7,7 +7,7 @@ const FIRST_AFTER: Duration = Duration::from_secs(600);
 const EVERY: Duration = Duration::from_secs(7 * 86_400);
 /// The size of a step. The housekeeper takes up to 50 in a second.
 const STEP_BYTES: usize = 128 << 10;
-const HURRIED_STEP_BYTES: usize = 16 << 20;
+const FAST_STEP_BYTES: usize = 16 << 20;
 
 /// The progress of the passes.
 pub(super) struct Verification {
@@ -25,8 +25,8 @@ impl Default for Verification {
 
 impl Verification {
     /// Begins a pass with large steps.
-    pub fn hurry(&mut self) {
-        self.pass = Some((Vec::new(), HURRIED_STEP_BYTES));
+    pub fn begin_fast_pass(&mut self) {
+        self.pass = Some((Vec::new(), FAST_STEP_BYTES));
     }
 
     /// The start and the size of the next step, if one is due.

@@ -57,7 +57,7 @@ struct Disk {
     logs: BTreeMap<GroupId, BTreeMap<Slot, Entry>>,
     meta: Meta,
     live: BTreeMap<GroupId, Tablet>,
-    staged: BTreeMap<GroupId, Tablet>,
+    incoming: BTreeMap<GroupId, Tablet>,
     unsynced: Vec<Vec<Undo>>,
     horizon: Timestamp,
     collect_pending: bool,
@@ -79,9 +79,9 @@ enum Undo {
     Meta(Vec<u8>, Option<Vec<u8>>),
     MetaRemoved(Meta),
     Version(GroupId, Key, Timestamp, Option<Option<Value>>),
-    Staged(GroupId, Key, Timestamp, Option<Option<Value>>),
-    StageRemoved(GroupId, Option<Tablet>),
-    /// The live tablet as it was before a staged tablet replaced it.
+    Incoming(GroupId, Key, Timestamp, Option<Option<Value>>),
+    IncomingRemoved(GroupId, Option<Tablet>),
+    /// The live tablet as it was before an incoming tablet replaced it.
     Installed(GroupId, Option<Tablet>),
     TabletRemoved(GroupId, Option<Tablet>),
     RangeRemoved(GroupId, Tablet),
@@ -105,7 +105,7 @@ impl Memory {
     }
 
     /// Simulates a power failure. The first `keep` unsynced batches survive and the rest are lost.
-    /// Afterwards the engine has the state that a restarted process would find, without staged
+    /// Afterwards the engine has the state that a restarted process would find, without incoming
     /// tablets.
     pub fn crash(&self, keep: usize) {
         let mut disk = self.disk.lock();
@@ -115,7 +115,7 @@ impl Memory {
                 disk.undo(undo);
             }
         }
-        disk.staged.clear();
+        disk.incoming.clear();
         self.empty_cache();
         disk.synced();
     }
@@ -502,13 +502,15 @@ impl Disk {
                 Undo::MetaRemoved(removed.into_iter().collect())
             }
             WriteOp::StageVersion { group, key, at, value } => {
-                let tablet = self.staged.entry(*group).or_default();
+                let tablet = self.incoming.entry(*group).or_default();
                 let old = set_version(tablet, key, *at, Some(value.clone()));
-                Undo::Staged(*group, key.clone(), *at, old)
+                Undo::Incoming(*group, key.clone(), *at, old)
             }
-            WriteOp::DropStage { group } => Undo::StageRemoved(*group, self.staged.remove(group)),
+            WriteOp::DropStage { group } => {
+                Undo::IncomingRemoved(*group, self.incoming.remove(group))
+            }
             WriteOp::InstallStage { group } => {
-                let new = self.staged.remove(group).unwrap_or_default();
+                let new = self.incoming.remove(group).unwrap_or_default();
                 Undo::Installed(*group, self.live.insert(*group, new))
             }
             WriteOp::DropTablet { group } => Undo::TabletRemoved(*group, self.live.remove(group)),
@@ -541,13 +543,13 @@ impl Disk {
             Undo::Version(group, key, at, old) => {
                 set_version(self.live.entry(group).or_default(), &key, at, old);
             }
-            Undo::Staged(group, key, at, old) => {
-                set_version(self.staged.entry(group).or_default(), &key, at, old);
+            Undo::Incoming(group, key, at, old) => {
+                set_version(self.incoming.entry(group).or_default(), &key, at, old);
             }
-            Undo::StageRemoved(group, old) => put_back(&mut self.staged, group, old),
+            Undo::IncomingRemoved(group, old) => put_back(&mut self.incoming, group, old),
             Undo::Installed(group, old) => {
                 let installed = self.live.remove(&group);
-                put_back(&mut self.staged, group, installed);
+                put_back(&mut self.incoming, group, installed);
                 put_back(&mut self.live, group, old);
             }
             Undo::TabletRemoved(group, old) => put_back(&mut self.live, group, old),

@@ -17,18 +17,18 @@
 //! covers, or in a later batch.
 //!
 //! ## Tablets are replaced atomically (P6)
-//! A group has one *live* tablet, which reads see, and at most one *staged* tablet, which they do
+//! A group has one *live* tablet, which reads see, and at most one *incoming* tablet, which they do
 //! not see:
 //!
 //! ```text
-//!     StageVersion ─▶ staged ──InstallStage──▶ live ◀── PutVersion, reads
+//!     StageVersion ─▶ incoming ──InstallStage──▶ live ◀── PutVersion, reads
 //!                       │                       │
 //!                   DropStage         DropTablet, DropRange
 //! ```
 //!
 //! `InstallStage` takes effect with its batch. After a crash there is either the old or the new
 //! tablet, together with the rest of the batch (applied slot, prepared transactions). A read sees
-//! only one of the two. The same applies to a range that `DropRange` empties. A staged tablet is
+//! only one of the two. The same applies to a range that `DropRange` empties. An incoming tablet is
 //! discarded when the engine is opened.
 
 mod cache;
@@ -139,7 +139,7 @@ pub enum WriteOp {
         /// The prefix.
         prefix: Vec<u8>,
     },
-    /// Writes a version into the group's staged tablet. The versions of a key must be in ascending
+    /// Writes a version into the group's incoming tablet. The versions of a key must be in ascending
     /// timestamp order, as [`Pinned::read_versions`] returns them.
     StageVersion {
         /// The group.
@@ -151,24 +151,24 @@ pub enum WriteOp {
         /// The value.
         value: Option<Value>,
     },
-    /// Discards the group's staged tablet.
+    /// Discards the group's incoming tablet.
     DropStage {
         /// The group.
         group: GroupId,
     },
-    /// Replaces the group's live tablet with the staged one, or with an empty one if none is
-    /// staged.
+    /// Replaces the group's live tablet with the incoming one, or with an empty one if none is
+    /// incoming.
     InstallStage {
         /// The group.
         group: GroupId,
     },
-    /// Removes all versions of the group's live tablet. The staged tablet is not changed.
+    /// Removes all versions of the group's live tablet. The incoming tablet is not changed.
     DropTablet {
         /// The group.
         group: GroupId,
     },
     /// Removes all versions of a range from the group's live tablet, regardless of their
-    /// timestamps. The staged tablet is not changed. Later writes to these keys, even in the same
+    /// timestamps. The incoming tablet is not changed. Later writes to these keys, even in the same
     /// batch, may have lower timestamps than the removed versions. The cost does not depend on the
     /// range size, because disk space is freed later ([`Engine::sweep`]).
     DropRange {

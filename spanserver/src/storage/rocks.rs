@@ -6,7 +6,7 @@
 //! |------------|----------------------------|--------------------------------|
 //! | `log`      | group (u32), slot (u64)    | checksum, entry                |
 //! | `meta`     | the record's key           | checksum, record               |
-//! | `tablets`  | group (u32)                | checksum, the live and the staged generations of its tablet |
+//! | `tablets`  | group (u32)                | checksum, the live and the incoming generations of its tablet |
 //! | `default`  | see [`log_starts`], [`heal`] | the first slot of each log, and the live family of logs |
 //! | `versions` | group (u32), generation (u32), key, *timestamp* | timestamp (u64), row; a deletion is RocksDB's own |
 //!

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use truetime::Timestamp;
 
 /// The steps of a commit that a higher layer performs.
-pub trait Binder: Send + Sync {
+pub trait SchemaHook: Send + Sync {
     /// Limits the commit timestamp anew (S1). `is_large` tells that an abort would lose much work.
     fn bind<'a>(&'a self, txn: &'a ReadWrite, is_large: bool) -> BoxFuture<'a, Result<(), Error>>;
     /// Raises the universe to the level of staging.
@@ -15,7 +15,7 @@ pub trait Binder: Send + Sync {
 }
 
 /// A lease that the commits of a session rely on (G26).
-pub trait Fence: Send + Sync {
+pub trait CommitLease: Send + Sync {
     /// Announces a commit request, and returns the exclusive bound on its timestamp, if it has one.
     fn begin_commit(&self) -> Option<Timestamp>;
     /// Reports that the outcome of that request is known.
@@ -27,8 +27,8 @@ pub trait Fence: Send + Sync {
 pub(super) struct Bounds {
     /// The commit timestamp must be below this one.
     pub before: Option<Timestamp>,
-    pub binder: Option<Arc<dyn Binder>>,
-    fence: Option<Arc<dyn Fence>>,
+    pub hook: Option<Arc<dyn SchemaHook>>,
+    lease: Option<Arc<dyn CommitLease>>,
     /// The phase after `Executing`, once the caller relies on it.
     pub first_phase: Option<Phase>,
     /// Called when the outcome of the commit is known.
@@ -49,40 +49,40 @@ impl ReadWrite {
         self.shared.state.lock().bounds.when_settled = Some(on_settled);
     }
 
-    /// Lets the commit call `binder` after a wait. Returns whether it certainly does. Otherwise the
+    /// Lets the commit call `hook` after a wait. Returns whether it certainly does. Otherwise the
     /// caller binds now.
     #[doc(hidden)]
-    pub fn bind_with(&self, binder: Arc<dyn Binder>) -> bool {
+    pub fn bind_with(&self, hook: Arc<dyn SchemaHook>) -> bool {
         let mut state = self.shared.state.lock();
-        (state.bounds.binder, state.bounds.first_phase) = (Some(binder), None);
+        (state.bounds.hook, state.bounds.first_phase) = (Some(hook), None);
         let first = self.first_phase(&state);
         !matches!(state.bounds.first_phase.insert(first), Phase::Binding)
     }
 
-    /// Makes the commit call `binder` once all writes are staged or locked (G28).
+    /// Makes the commit call `hook` once all writes are staged or locked (G28).
     #[doc(hidden)]
-    pub fn bind_late(&self, binder: Arc<dyn Binder>) {
+    pub fn bind_late(&self, hook: Arc<dyn SchemaHook>) {
         let bounds = &mut self.shared.state.lock().bounds;
-        (bounds.binder, bounds.first_phase) = (Some(binder), Some(Phase::Locking));
+        (bounds.hook, bounds.first_phase) = (Some(hook), Some(Phase::Locking));
     }
 
     /// Gives the commit a further bound.
     #[doc(hidden)]
-    pub fn set_fence(&self, fence: Arc<dyn Fence>) {
-        self.shared.state.lock().bounds.fence = Some(fence);
+    pub fn set_lease(&self, lease: Arc<dyn CommitLease>) {
+        self.shared.state.lock().bounds.lease = Some(lease);
     }
 
     /// Sends the commit within its bounds, and tells their owners when it is settled.
     pub(super) async fn send_bounded(&self, yields: bool) -> Result<CommitReply, Error> {
         let when_settled = self.shared.state.lock().bounds.when_settled.take();
-        let fence = self.shared.state.lock().bounds.fence.clone();
-        if let Some(bound) = fence.as_ref().and_then(|fence| fence.begin_commit()) {
+        let lease = self.shared.state.lock().bounds.lease.clone();
+        if let Some(bound) = lease.as_ref().and_then(|lease| lease.begin_commit()) {
             let before = &mut self.shared.state.lock().bounds.before;
             *before = Some(before.map_or(bound, |before| before.min(bound)));
         }
         let answer = self.send_commit(yields).await;
         if !matches!(answer, Err(Error::OutcomeUnknown { .. })) {
-            fence.iter().for_each(|fence| fence.end_commit());
+            lease.iter().for_each(|lease| lease.end_commit());
             when_settled.into_iter().for_each(|on_settled| on_settled());
         }
         answer

@@ -200,7 +200,7 @@ impl ReadWrite {
     fn settle(&self) -> BoxFuture<'_, Result<Receipt, Error>> {
         Box::pin(async move {
             self.begin_commit().await.inspect_err(|_| self.note_settled())?;
-            let (_ending, mut yields) = (Ending(self), self.shared.limits.is_patient);
+            let (_ending, mut yields) = (Ending(self), self.shared.limits.outlasts_waits);
             loop {
                 match self.phase() {
                     Phase::Binding => match self.send_bounded(yields).await? {
@@ -209,7 +209,7 @@ impl ReadWrite {
                     },
                     _ => {
                         self.note_settled(); // a schema change need not wait as well
-                        self.approach().await.inspect_err(|_| self.note_settled())?;
+                        self.wait_and_bind().await.inspect_err(|_| self.note_settled())?;
                         yields = false;
                     }
                 }

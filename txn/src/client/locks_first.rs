@@ -55,12 +55,12 @@ impl ReadWrite {
         if state.is_read_committed() {
             return state.unclaimed().next().is_some(); // G23
         }
-        let (LocksFirst { is_repeatable, has_waited, .. }, binder) =
-            (&state.locks_first, &state.bounds.binder);
+        let (LocksFirst { is_repeatable, has_waited, .. }, hook) =
+            (&state.locks_first, &state.bounds.hook);
         let is_explicit =
-            !is_repeatable && !state.has_assumed && (binder.is_some() || self.sizes().lifts_limits);
+            !is_repeatable && !state.has_assumed && (hook.is_some() || self.sizes().lifts_limits);
         let written = state.writes.keys().map(|key| self.shared.inner.placement.group_of(key));
-        self.shared.limits.is_patient
+        self.shared.limits.outlasts_waits
             && (is_explicit || *has_waited)
             && state.unclaimed().any(|(_, write)| *has_waited || !stamp::is_in_key(&write.places))
             && (state.written_bytes > super::LONG_BYTES
@@ -68,22 +68,22 @@ impl ReadWrite {
     }
 
     /// Goes from `Staging` or `Locking` through `Binding`. Keep-alives and a cancellation apply.
-    pub(super) fn approach(&self) -> BoxFuture<'_, Result<(), Error>> {
+    pub(super) fn wait_and_bind(&self) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             let (stop, registration) = AbortHandle::new_pair();
             self.shared.state.lock().locks_first.stop = Some(stop);
-            let binder = self.shared.state.lock().bounds.binder.clone();
+            let hook = self.shared.state.lock().bounds.hook.clone();
             let is_large = matches!(self.phase(), Phase::Staging);
             let work = async {
                 if is_large {
-                    self.stage(self.allow_staging(binder.as_deref()).await.err()).await?;
+                    self.stage(self.allow_staging(hook.as_deref()).await.err()).await?;
                     self.proceed(Phase::Locking)?;
                 }
                 self.phase().check_wanted()?;
                 self.lock_writes().await?;
                 self.proceed(Phase::Binding)?;
-                match &binder {
-                    Some(binder) => binder.bind(self, is_large).await,
+                match &hook {
+                    Some(hook) => hook.bind(self, is_large).await,
                     None => Ok(()),
                 }
             };

@@ -75,7 +75,7 @@ pub use read_write::ReadWrite;
 pub use router::{Direction, Replicas};
 pub use token::SessionToken;
 #[doc(hidden)]
-pub use {batch::turn, bounds::Binder, bounds::Fence};
+pub use {batch::turn, bounds::CommitLease, bounds::SchemaHook};
 pub(crate) use {commit::Attempt, options::Limits};
 
 use crate::sizes::Sizes;

@@ -178,7 +178,7 @@ impl Client {
                 operation,
                 deadline: None,
                 transfer: Duration::ZERO,
-                is_patient: false,
+                outlasts_waits: false,
             })
             .await
     }
@@ -317,8 +317,8 @@ impl Piece<'_> {
             }
         }
         let round_trip = self.client.inner.router.longest_round_trip();
-        let patience = self.client.inner.clock.sleep(LOCKED_MAX + 8 * round_trip);
-        let copied = match future::select(pin!(self.copy_last(txn)), patience).await {
+        let timeout = self.client.inner.clock.sleep(LOCKED_MAX + 8 * round_trip);
+        let copied = match future::select(pin!(self.copy_last(txn)), timeout).await {
             Either::Left((copied, _)) => copied?,
             Either::Right(_) => return Err(StepError::Busy),
         };

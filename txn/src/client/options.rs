@@ -31,7 +31,7 @@ pub(crate) struct Limits {
     /// operation.
     pub transfer: Duration,
     /// Whether a wait that the leader confirms does not count (Z19). A chosen time-out counts it.
-    pub is_patient: bool,
+    pub outlasts_waits: bool,
 }
 
 /// The assumed bandwidth of a slow network, in bytes per second.
@@ -42,8 +42,8 @@ impl Limits {
     pub fn with(self, options: &TransactionOptions, now: Interval) -> Limits {
         let operation = options.operation_timeout.unwrap_or(self.operation);
         let deadline = options.timeout.map(|timeout| now.latest().plus_micros(micros(timeout)));
-        let is_patient = self.is_patient && options.operation_timeout.is_none();
-        Limits { operation, deadline, is_patient, ..self }
+        let outlasts_waits = self.outlasts_waits && options.operation_timeout.is_none();
+        Limits { operation, deadline, outlasts_waits, ..self }
     }
 
     /// Returns these limits with extra time for sending `bytes` bytes.
@@ -53,7 +53,7 @@ impl Limits {
 
     /// Returns these limits with the time for one operation capped at `operation`.
     pub fn at_most(self, operation: Duration) -> Limits {
-        Limits { operation: self.operation.min(operation), is_patient: false, ..self }
+        Limits { operation: self.operation.min(operation), outlasts_waits: false, ..self }
     }
 
     /// Returns these limits with a deadline no later than `end`.

@@ -4,7 +4,7 @@
 
 use super::buffer::{Buffered, size};
 use super::read_write::{ReadWrite, State};
-use super::{Binder, COMMIT_BYTES_MAX, part::Part, runs::Entry};
+use super::{COMMIT_BYTES_MAX, SchemaHook, part::Part, runs::Entry};
 use crate::{plants, sizes::PORTIONS};
 use futures::stream::{FuturesOrdered, TryStreamExt};
 use proto::operation::{Intent, Operation, Stage, unsupported};
@@ -51,12 +51,12 @@ impl ReadWrite {
             })
     }
 
-    pub(super) async fn allow_staging(&self, binder: Option<&dyn Binder>) -> Result<(), Error> {
+    pub(super) async fn allow_staging(&self, hook: Option<&dyn SchemaHook>) -> Result<(), Error> {
         if !self.shared.inner.router.can_stage() {
             return Err(Error::FailedPrecondition("upgrade the servers first".into()));
         }
-        let Some(binder) = binder else { return Ok(()) };
-        binder.allow_staging().await
+        let Some(hook) = hook else { return Ok(()) };
+        hook.allow_staging().await
     }
 
     /// Sends each full portion, and leaves the other writes in memory. After a `refusal`, all stay.
@@ -138,7 +138,7 @@ impl ReadWrite {
         let (txn, age, writes, only_locks) =
             (self.id(), self.age(), part.to_writes(), intent == Intent::Lock);
         let mut limits = self.shared.limits.to_send(part.bytes());
-        if limits.is_patient && !only_locks && !self.sizes().lifts_limits {
+        if limits.outlasts_waits && !only_locks && !self.sizes().lifts_limits {
             limits.operation = PORTION_TIME;
         }
         let manner = self.manner();

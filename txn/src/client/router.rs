@@ -100,7 +100,7 @@ pub struct Router {
     attempt: Duration,
     attempt_max: Duration,
     operation: Duration,
-    is_patient: bool,
+    outlasts_waits: bool,
 }
 
 impl Router {
@@ -112,7 +112,7 @@ impl Router {
         config: &ClientConfig,
     ) -> Router {
         Router {
-            is_patient: config.operation_ms == ClientConfig::default().operation_ms
+            outlasts_waits: config.operation_ms == ClientConfig::default().operation_ms
                 || transport.sizes().lifts_limits,
             transport,
             clock,
@@ -171,9 +171,9 @@ impl Router {
                     onward: None,
                     operation: operation.clone(),
                 };
-                let patience = self.patience(search.silent) + limits.transfer;
-                let patience = patience.min(give_up.since(now.latest()));
-                let attempt = pin!(self.attempt(target.node, call, patience));
+                let timeout = self.time_to_answer(search.silent) + limits.transfer;
+                let timeout = timeout.min(give_up.since(now.latest()));
+                let attempt = pin!(self.attempt(target.node, call, timeout));
 
                 let answer = match future::select(
                     attempt,
@@ -188,14 +188,14 @@ impl Router {
                     }
                 };
                 if matches!(answer, None | Some(Err(Error::DeadlineExceeded(_))))
-                    && (limits.is_patient || self.clock.now()?.latest() < give_up)
+                    && (limits.outlasts_waits || self.clock.now()?.latest() < give_up)
                 {
                     search.waits =
                         Box::pin(self.confirm_wait(target.node, group, &operation, &mut lookout))
                             .await;
                     if search.waits.is_some() {
                         now = self.clock.now()?;
-                        if limits.is_patient {
+                        if limits.outlasts_waits {
                             give_up = limits.give_up_at(now)?;
                         }
                         if now.latest() < give_up {
@@ -298,7 +298,7 @@ impl Router {
 
     /// How long to wait for an answer after `silent` requests have gone unanswered. A commit over
     /// several groups takes up to four round trips.
-    fn patience(&self, silent: u32) -> Duration {
+    fn time_to_answer(&self, silent: u32) -> Duration {
         let set = (self.attempt * (1 << silent.min(8))).min(self.attempt.max(self.attempt_max));
         set.max(5 * self.longest_round_trip())
     }
@@ -350,7 +350,7 @@ impl Router {
             let generation = self.generation(group);
             let operation = operation.clone();
             let call = Call { group, generation, ballot: None, deadline, onward: None, operation };
-            return match self.attempt(node, call, self.patience(0)).await {
+            return match self.attempt(node, call, self.time_to_answer(0)).await {
                 Some(Err(Error::StaleRoute { descriptor: Some(descriptor) })) => {
                     self.reroute((*descriptor).clone());
                     if self.generation(group) > generation {
@@ -404,7 +404,7 @@ impl Router {
     }
 
     /// Sends a call once. Returns `None` if no reply arrives in time.
-    async fn attempt(&self, node: NodeId, call: Call, patience: Duration) -> Option<Served> {
+    async fn attempt(&self, node: NodeId, call: Call, timeout: Duration) -> Option<Served> {
         let answer = async {
             let relay = self.detours.lock().relay_for(node);
             if let Some(relay) = relay {
@@ -424,7 +424,7 @@ impl Router {
             self.deliver(node, call).await
         };
         // A call that is answered at once needs no timer.
-        let late = async { self.clock.sleep(patience).await };
+        let late = async { self.clock.sleep(timeout).await };
         match future::select(pin!(answer), pin!(late)).await {
             Either::Left((answer, _)) => answer,
             Either::Right(_) => None,
@@ -462,7 +462,7 @@ impl Router {
             operation: self.operation,
             deadline: None,
             transfer: Duration::ZERO,
-            is_patient: self.is_patient,
+            outlasts_waits: self.outlasts_waits,
         }
     }
 

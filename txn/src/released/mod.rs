@@ -1,4 +1,4 @@
-//! The functions that released programs call with a [`Body`] or a [`Transport`].
+//! The functions that released programs call with a [`Body`] or a [`Transport`], or by an old name.
 
 pub mod transport;
 
@@ -76,6 +76,16 @@ impl Router {
 }
 
 impl Manager {
+    /// Ensures that later entries get timestamps above `at`, also under the next leader (L3 to L5).
+    pub fn vow(&mut self, at: Timestamp) {
+        self.raise_s_max(at);
+    }
+
+    /// Returns the timestamp that this follower should ask the leader to promise (R2).
+    pub fn wants_word(&self, now: Interval) -> Option<Timestamp> {
+        self.wanted_promise(now)
+    }
+
     /// Handles a client's request. The caller must first check the deadline. It must also check
     /// either that this replica is the leader with a valid lease, or that the request is a read at
     /// a timestamp and the replica has a tablet. `ballot` is the ballot that the client named

@@ -1,7 +1,7 @@
 //! Locking reads (X1), and reads at a timestamp on any replica (R1, R3, R5).
 
 use super::locks::Ticket;
-use super::safe_time::{MinNext, Words};
+use super::safe_time::{MinNext, Promises};
 use super::scans::{Scan, Wanted};
 use super::{Effects, Leader, Manager, Replicated, RequestId, Then, tickets_of};
 use crate::direct::DirectRead;
@@ -99,7 +99,7 @@ pub(super) struct PendingRead {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reads {
     pub pending: Vec<PendingRead>,
-    pub words: Words,
+    pub promises: Promises,
     /// The scans that the caller has not taken yet.
     pub scans: Vec<Scan>,
     /// The number of times that the tablet was replaced or part of it was dropped. Reads that began
@@ -286,7 +286,7 @@ impl Manager {
         self.leading = None;
         self.reads.tablet += 1;
         self.reads.unsettled = true;
-        self.reads.words = Words::default();
+        self.reads.promises = Promises::default();
     }
 
     /// Discards reads in progress, because this replica has left the group and its tablet has been

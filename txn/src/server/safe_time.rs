@@ -70,7 +70,7 @@ pub struct MinNext {
 
 /// The promises that this replica has received from leaders.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Words {
+pub(super) struct Promises {
     /// The highest timestamp among the promises for slots that this replica has applied. Only
     /// transactions that are already prepared can still write at or below it.
     reached: Timestamp,
@@ -78,33 +78,33 @@ pub(super) struct Words {
     ahead: VecDeque<MinNext>,
 }
 
-impl Words {
-    fn hear(&mut self, word: MinNext, applied: Slot) {
+impl Promises {
+    fn hear(&mut self, promise: MinNext, applied: Slot) {
         let last = self.ahead.back();
-        if word.slot <= applied {
-            self.reached = self.reached.max(word.at);
-        } else if last.is_none_or(|last| last.at < word.at) {
-            while self.ahead.back().is_some_and(|last| last.slot >= word.slot) {
+        if promise.slot <= applied {
+            self.reached = self.reached.max(promise.at);
+        } else if last.is_none_or(|last| last.at < promise.at) {
+            while self.ahead.back().is_some_and(|last| last.slot >= promise.slot) {
                 self.ahead.pop_back(); // the new promise is higher and applies at least as early
             }
             if self.ahead.len() == AHEAD_MAX {
                 self.ahead.pop_back();
             }
-            self.ahead.push_back(word);
+            self.ahead.push_back(promise);
         }
     }
 
     fn level(&mut self, applied: Slot) {
-        while self.ahead.front().is_some_and(|word| word.slot <= applied) {
-            let Some(word) = self.ahead.pop_front() else { return };
-            self.reached = self.reached.max(word.at);
+        while self.ahead.front().is_some_and(|promise| promise.slot <= applied) {
+            let Some(promise) = self.ahead.pop_front() else { return };
+            self.reached = self.reached.max(promise.at);
         }
     }
 
     /// The highest timestamp of all promises received. A read up to this timestamp needs no further
     /// promise, but may have to wait until slots are applied.
     fn told(&self) -> Timestamp {
-        self.ahead.back().map_or(self.reached, |word| word.at.max(self.reached))
+        self.ahead.back().map_or(self.reached, |promise| promise.at.max(self.reached))
     }
 }
 
@@ -146,13 +146,13 @@ impl Manager {
     }
 
     /// Handles a leader's promise (R2). `applied` is the last slot applied here.
-    pub fn hear(&mut self, word: MinNext, applied: Slot) {
-        self.reads.words.hear(word, applied);
+    pub fn hear(&mut self, promise: MinNext, applied: Slot) {
+        self.reads.promises.hear(promise, applied);
     }
 
     /// Records that every slot up to `applied` is applied, and starts the reads that waited for it.
     pub fn level(&mut self, now: Interval, applied: Slot, out: &mut Effects) {
-        self.reads.words.level(applied);
+        self.reads.promises.level(applied);
         if let Some(leading) = &mut self.leading {
             while leading.proposed.front().is_some_and(|entry| entry.slot <= applied) {
                 leading.proposed.pop_front();
@@ -187,7 +187,7 @@ impl Manager {
         // A promise up to `earliest` delays no commit, because later commits get higher timestamps
         // anyway.
         let promised = requested.max(now.earliest().min(max));
-        self.vow(promised);
+        self.raise_s_max(promised);
         let leading = self.leading.as_ref()?;
         let unchosen = leading.proposed.iter().find(|entry| entry.slot > chosen);
         let at = unchosen.map_or(promised, |entry| entry.at.prev().min(promised));
@@ -206,7 +206,8 @@ impl Manager {
 
     /// Ensures that later entries get timestamps above `at`. This holds for this leader (L4) and
     /// for the next one, whose lease begins after `at` (L3, L5).
-    pub fn vow(&mut self, at: Timestamp) {
+    #[doc(hidden)]
+    pub fn raise_s_max(&mut self, at: Timestamp) {
         if let Some(leading) = self.leading.as_mut()
             && !has_fault(plants::MIN_NEXT_TS_FORGOTTEN)
         {
@@ -219,11 +220,11 @@ impl Manager {
     /// but keeps it below the timestamp of its first unapplied entry. `requested` must be at most
     /// `promise_max`.
     pub(super) fn t_paxos(&mut self, requested: Option<Timestamp>) -> Timestamp {
-        let known = self.replicated.applied_at.max(self.reads.words.reached);
+        let known = self.replicated.applied_at.max(self.reads.promises.reached);
         let Some(requested) = requested.filter(|at| *at > known && self.leading.is_some()) else {
             return known;
         };
-        self.vow(requested);
+        self.raise_s_max(requested);
         let in_flight = self.leading.as_ref().and_then(|leading| leading.in_flight.front());
         known.max(in_flight.map_or(requested, |first| first.prev().min(requested)))
     }
@@ -254,11 +255,12 @@ impl Manager {
     /// Returns the timestamp that this follower should ask the leader to promise. It is the newest
     /// timestamp among the waiting reads, ignoring reads beyond `ahead_max` and reads that an
     /// earlier promise covers.
-    pub fn wants_word(&self, now: Interval) -> Option<Timestamp> {
+    #[doc(hidden)]
+    pub fn wanted_promise(&self, now: Interval) -> Option<Timestamp> {
         if self.leading.is_some() {
             return None;
         }
-        let told = self.replicated.applied_at.max(self.reads.words.told());
+        let told = self.replicated.applied_at.max(self.reads.promises.told());
         let max = ahead_max(now);
         let requested = self.reads.pending.iter().map(|read| read.at);
         requested.filter(|at| *at > told && *at <= max).max()

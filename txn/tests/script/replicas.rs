@@ -283,7 +283,7 @@ impl Runner {
 
     fn ask_leader(&mut self) -> Result<(), Box<dyn Error>> {
         let now = self.now();
-        match self.replica(Role::Follower)?.manager.wants_word(now) {
+        match self.replica(Role::Follower)?.manager.wanted_promise(now) {
             Some(at) => {
                 writeln!(self.output, "follower asks for {}", notation::time(at))?;
                 self.word(Some(at))

@@ -69,11 +69,11 @@ fn any_step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// The newest timestamp of each key, in the live and in the staged tablets.
+/// The newest timestamp of each key, in the live and in the incoming tablets.
 #[derive(Default)]
 struct Newest {
     live: BTreeMap<(GroupId, Key), Timestamp>,
-    staged: BTreeMap<(GroupId, Key), Timestamp>,
+    incoming: BTreeMap<(GroupId, Key), Timestamp>,
 }
 
 impl Newest {
@@ -92,16 +92,16 @@ impl Newest {
                     ascend(self.live.entry((*group, key.clone())).or_default(), at);
                 }
                 WriteOp::StageVersion { group, key, at, .. } => {
-                    ascend(self.staged.entry((*group, key.clone())).or_default(), at);
+                    ascend(self.incoming.entry((*group, key.clone())).or_default(), at);
                 }
                 WriteOp::DropRange { group, range } => {
                     self.live.retain(|(of, key), _| of != group || !range.contains(key));
                 }
                 WriteOp::DropTablet { group } => self.live.retain(|(of, _), _| of != group),
-                WriteOp::DropStage { group } => self.staged.retain(|(of, _), _| of != group),
+                WriteOp::DropStage { group } => self.incoming.retain(|(of, _), _| of != group),
                 WriteOp::InstallStage { group } => {
                     self.live.retain(|(of, _), _| of != group);
-                    self.live.extend(self.staged.extract_if(.., |(of, _), _| of == group));
+                    self.live.extend(self.incoming.extract_if(.., |(of, _), _| of == group));
                 }
                 _ => {}
             }

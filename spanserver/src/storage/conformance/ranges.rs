@@ -1,7 +1,7 @@
 //! Tests for moving a range: reading its versions, writing them to another group, and dropping
 //! them.
 
-use super::tablets::{Version, all_versions, install, stage, version, versions};
+use super::tablets::{Version, all_versions, install, receive, version, versions};
 use super::*;
 use proto::Rows;
 
@@ -248,7 +248,7 @@ fn drops_of_a_batch_apply_in_order(engine: &dyn Engine) {
         &[put(G, b"k", 1, Some(b"1")), put(G, b"z", 1, Some(b"1")), drop_range(G, b"k", b"l")],
     );
     assert_eq!(versions(engine, G), [version(b"z", 1, Some(b"1"))]);
-    write(engine, &[stage(G, b"s", 1, Some(b"1")), install(G), drop_range(G, b"s", b"t")]);
+    write(engine, &[receive(G, b"s", 1, Some(b"1")), install(G), drop_range(G, b"s", b"t")]);
     assert_eq!(versions(engine, G), []);
 }
 
@@ -266,13 +266,13 @@ fn drops_can_be_replayed(engine: &dyn Engine) {
 }
 
 fn drops_meet_other_changes_of_tablets(engine: &dyn Engine) {
-    write(engine, &[put(G, b"k", 5, Some(b"old")), stage(G, b"k", 3, Some(b"staged"))]);
+    write(engine, &[put(G, b"k", 5, Some(b"old")), receive(G, b"k", 3, Some(b"incoming"))]);
     write(engine, &[drop_range(G, b"a", b"z")]);
     write(engine, &[put(G, b"l", 2, Some(b"back"))]);
     assert_eq!(versions(engine, G), [version(b"l", 2, Some(b"back"))]);
-    write(engine, &[stage(G, b"m", 4, Some(b"staged"))]);
+    write(engine, &[receive(G, b"m", 4, Some(b"incoming"))]);
     write(engine, &[install(G)]);
-    assert_eq!(keys(engine, G, &KeyRange::all()), [b"k", b"m"], "the staged tablet is unchanged");
+    assert_eq!(keys(engine, G, &KeyRange::all()), [b"k", b"m"], "the incoming tablet is unchanged");
     write(engine, &[drop_range(G, b"a", b"l"), WriteOp::DropTablet { group: G }]);
     write(engine, &[put(G, b"k", 1, Some(b"first"))]);
     engine.sweep().unwrap();

@@ -1,13 +1,13 @@
-//! Tests that stage, install and drop tablets, and read them from a pinned view.
+//! Tests that receive, install and drop tablets, and read them from a pinned view.
 
 use super::*;
 use crate::storage::Pinned;
 
 cases!(
-    what_is_staged_is_not_seen,
+    what_is_incoming_is_not_seen,
     an_installed_tablet_replaces_the_old_one_whole,
-    a_stage_is_forgotten,
-    an_empty_stage_installs_an_empty_tablet,
+    an_incoming_tablet_is_forgotten,
+    an_empty_snapshot_installs_an_empty_tablet,
     a_dropped_tablet_is_empty_and_can_be_written_again,
     tablets_of_other_groups_stay,
     tablet_operations_of_a_batch_apply_in_order,
@@ -47,7 +47,7 @@ pub(super) fn version(key: &[u8], at: u64, value: Option<&[u8]>) -> Version {
     (key.to_vec(), at, value.map(<[u8]>::to_vec))
 }
 
-pub(super) fn stage(group: GroupId, key: &[u8], at: u64, value: Option<&[u8]>) -> WriteOp {
+pub(super) fn receive(group: GroupId, key: &[u8], at: u64, value: Option<&[u8]>) -> WriteOp {
     let value = value.map(Value::copy_from_slice);
     WriteOp::StageVersion { group, key: Key::copy_from_slice(key), at: s(at), value }
 }
@@ -56,14 +56,14 @@ pub(super) fn install(group: GroupId) -> WriteOp {
     WriteOp::InstallStage { group }
 }
 
-/// Creates a live tablet with two keys, and a staged tablet.
+/// Creates a live tablet with two keys, and an incoming tablet.
 fn two_tablets(engine: &dyn Engine) {
     write(engine, &[put(G, b"a", 1, Some(b"old")), put(G, b"b", 2, Some(b"old"))]);
-    write(engine, &[stage(G, b"b", 3, Some(b"new"))]);
-    write(engine, &[stage(G, b"b", 5, None), stage(G, b"c", 4, Some(b"new"))]);
+    write(engine, &[receive(G, b"b", 3, Some(b"new"))]);
+    write(engine, &[receive(G, b"b", 5, None), receive(G, b"c", 4, Some(b"new"))]);
 }
 
-fn what_is_staged_is_not_seen(engine: &dyn Engine) {
+fn what_is_incoming_is_not_seen(engine: &dyn Engine) {
     two_tablets(engine);
     assert_eq!(keys(engine, G, &KeyRange::all()), [b"a", b"b"]);
     assert_eq!(seen(engine, b"b", u64::MAX), Some((2, b"old".to_vec())));
@@ -88,22 +88,26 @@ fn an_installed_tablet_replaces_the_old_one_whole(engine: &dyn Engine) {
     }
     write(engine, &[put(G, b"a", 8, Some(b"on"))]);
     assert_eq!(keys(engine, G, &KeyRange::all()), [b"a", b"c"]);
-    write(engine, &[stage(G, b"z", 9, Some(b"third")), install(G)]);
+    write(engine, &[receive(G, b"z", 9, Some(b"third")), install(G)]);
     assert_eq!(keys(engine, G, &KeyRange::all()), [b"z"]);
     assert_eq!(versions(engine, G), [version(b"z", 9, Some(b"third"))]);
 }
 
-fn a_stage_is_forgotten(engine: &dyn Engine) {
+fn an_incoming_tablet_is_forgotten(engine: &dyn Engine) {
     two_tablets(engine);
     write(engine, &[WriteOp::DropStage { group: G }]);
     write(engine, &[WriteOp::DropStage { group: G }]);
     assert_eq!(keys(engine, G, &KeyRange::all()), [b"a", b"b"]);
-    write(engine, &[stage(G, b"d", 6, Some(b"again"))]);
+    write(engine, &[receive(G, b"d", 6, Some(b"again"))]);
     write(engine, &[install(G)]);
-    assert_eq!(versions(engine, G), [version(b"d", 6, Some(b"again"))], "the first stage is gone");
+    assert_eq!(
+        versions(engine, G),
+        [version(b"d", 6, Some(b"again"))],
+        "the first snapshot is gone"
+    );
 }
 
-fn an_empty_stage_installs_an_empty_tablet(engine: &dyn Engine) {
+fn an_empty_snapshot_installs_an_empty_tablet(engine: &dyn Engine) {
     write(engine, &[put(G, b"a", 1, Some(b"old"))]);
     write(engine, &[install(G)]);
     assert_eq!(versions(engine, G), []);
@@ -117,14 +121,14 @@ fn a_dropped_tablet_is_empty_and_can_be_written_again(engine: &dyn Engine) {
     write(engine, &[put(G, b"a", 1, Some(b"back"))]);
     assert_eq!(versions(engine, G), [version(b"a", 1, Some(b"back"))]);
     write(engine, &[install(G)]);
-    assert_eq!(keys(engine, G, &KeyRange::all()), [b"c"], "the staged tablet is unchanged");
+    assert_eq!(keys(engine, G, &KeyRange::all()), [b"c"], "the incoming tablet is unchanged");
 }
 
 fn tablets_of_other_groups_stay(engine: &dyn Engine) {
     let groups = [0, 1, 2, u32::MAX - 1, u32::MAX].map(GroupId);
     for group in groups {
         write(engine, &[put(group, b"\xff", 1, Some(b"old"))]);
-        write(engine, &[stage(group, b"\xff", 2, Some(b"new"))]);
+        write(engine, &[receive(group, b"\xff", 2, Some(b"new"))]);
     }
     for changed in [G, GroupId(u32::MAX)] {
         write(engine, &[install(changed)]);
@@ -143,12 +147,12 @@ fn tablet_operations_of_a_batch_apply_in_order(engine: &dyn Engine) {
         engine,
         &[
             put(G, b"a", 1, Some(b"before the first")),
-            stage(G, b"b", 1, Some(b"dropped")),
+            receive(G, b"b", 1, Some(b"dropped")),
             WriteOp::DropStage { group: G },
-            stage(G, b"c", 1, Some(b"first")),
+            receive(G, b"c", 1, Some(b"first")),
             install(G),
             put(G, b"d", 1, Some(b"into the first")),
-            stage(G, b"e", 1, Some(b"left")),
+            receive(G, b"e", 1, Some(b"left")),
         ],
     );
     assert_eq!(keys(engine, G, &KeyRange::all()), [b"c", b"d"]);
@@ -265,7 +269,7 @@ fn a_pin_keeps_history(engine: &dyn Engine) {
     assert_eq!(versions(engine, G).len(), 2);
 }
 
-/// P7: copying a tablet to another group (read from a view, stage, install) preserves all read
+/// P7: copying a tablet to another group (read from a view, receive, install) preserves all read
 /// results.
 fn a_copied_tablet_answers_alike(engine: &dyn Engine) {
     let keys: [&[u8]; 4] = [b"", b"a", b"a\0", b"\xff\xff"];
@@ -281,12 +285,12 @@ fn a_copied_tablet_answers_alike(engine: &dyn Engine) {
     loop {
         let page = view.read_versions(G, after.as_ref(), 20).unwrap();
         after = page.versions.last().map(|(key, at, _)| (key.clone(), *at));
-        let staged: Vec<WriteOp> = page
+        let incoming: Vec<WriteOp> = page
             .versions
             .into_iter()
             .map(|(key, at, value)| WriteOp::StageVersion { group: to, key, at, value })
             .collect();
-        write(engine, &staged);
+        write(engine, &incoming);
         if page.done {
             break;
         }

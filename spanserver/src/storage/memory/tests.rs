@@ -85,15 +85,15 @@ fn history_is_collected_but_not_what_a_power_cut_brings_back() {
 
 #[test]
 fn a_power_cut_around_an_install_leaves_either_tablet_whole() {
-    let stage = |key: &'static str, at, value| match put(key, at, value) {
+    let receive = |key: &'static str, at, value| match put(key, at, value) {
         WriteOp::PutVersion { group, key, at, value } => {
             WriteOp::StageVersion { group, key, at, value }
         }
         _ => unreachable!(),
     };
     let batches = [
-        vec![stage("k", 5, Some("new"))],
-        vec![stage("l", 6, Some("new"))],
+        vec![receive("k", 5, Some("new"))],
+        vec![receive("l", 6, Some("new"))],
         vec![WriteOp::InstallStage { group: G }, meta("6")],
         vec![put("m", 7, Some("on")), meta("7")],
         vec![WriteOp::DropTablet { group: G }, WriteOp::DropMeta { prefix: b"app".to_vec() }],
@@ -125,7 +125,7 @@ fn a_power_cut_around_an_install_leaves_either_tablet_whole() {
 
         disk.write(&[WriteOp::InstallStage { group: G }], Durability::Synced).unwrap();
         let page = disk.scan(G, &KeyRange::all(), Timestamp::MAX, 99, 99).unwrap();
-        assert!(page.rows.is_empty(), "staged tablets do not survive a restart");
+        assert!(page.rows.is_empty(), "incoming tablets do not survive a restart");
     }
 }
 

@@ -90,13 +90,13 @@ impl<'a> Batch<'a> {
                 self.put_version(tablet, key, *at, value.as_ref());
             }
             WriteOp::StageVersion { group, key, at, value } => {
-                let tablet = match self.tablets.staged(*group) {
+                let tablet = match self.tablets.incoming(*group) {
                     Some(tablet) => tablet,
-                    None => self.change_tablets(*group, Tablets::stage),
+                    None => self.change_tablets(*group, Tablets::receive),
                 };
                 self.put_version(tablet, key, *at, value.as_ref());
             }
-            WriteOp::DropStage { group } => self.change_tablets(*group, Tablets::drop_stage),
+            WriteOp::DropStage { group } => self.change_tablets(*group, Tablets::drop_incoming),
             WriteOp::InstallStage { group } => self.change_tablets(*group, Tablets::install),
             WriteOp::DropTablet { group } => {
                 let all = KeyRange::all();

@@ -64,8 +64,8 @@ impl Damaged {
         let last = file.end_key.clone().map(without_timestamp);
         let mut inside = Vec::new();
         for group in groups {
-            let staged = tablets.staged(*group).map(super::parts::Part::whole);
-            for part in tablets.parts(*group, &KeyRange::all()).into_iter().chain(staged) {
+            let incoming = tablets.incoming(*group).map(super::parts::Part::whole);
+            for part in tablets.parts(*group, &KeyRange::all()).into_iter().chain(incoming) {
                 let (start, end) = part.stored_range();
                 if last.as_ref().is_none_or(|last| start <= *last)
                     && (end.is_empty() || first < end)

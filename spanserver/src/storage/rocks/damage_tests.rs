@@ -162,7 +162,7 @@ pub(super) fn image(of: &Path) -> tempfile::TempDir {
     copy
 }
 
-fn stage(key: &[u8], at: u64, value: &[u8]) -> WriteOp {
+fn receive(key: &[u8], at: u64, value: &[u8]) -> WriteOp {
     let key = Key::copy_from_slice(key);
     let value = Some(Value::copy_from_slice(value));
     WriteOp::StageVersion { group: G, key, at: Timestamp::from_micros(at), value }
@@ -186,7 +186,7 @@ fn a_crash_at_any_point_of_an_install_leaves_either_tablet_whole() {
     let old = [put(b"a", 1, Some(b"old")), put(b"b", 1, Some(b"old")), applied(b"1")];
     engine.write(&old, Durability::Synced).unwrap();
     for n in 0..20u8 {
-        engine.write(&[stage(&[b'b', n], 2, b"new")], Durability::Buffered).unwrap();
+        engine.write(&[receive(&[b'b', n], 2, b"new")], Durability::Buffered).unwrap();
     }
     engine.note_syncs().unwrap(); // writes the waiting batches to the file
     let before = image(folder.path());
@@ -213,12 +213,12 @@ fn a_crash_at_any_point_of_an_install_leaves_either_tablet_whole() {
 }
 
 #[test]
-fn what_is_staged_does_not_outlive_the_process() {
+fn what_is_incoming_does_not_outlive_the_process() {
     let folder = tempfile::tempdir().unwrap();
     let engine = Rocks::open(folder.path()).unwrap();
     engine.write(&[put(b"a", 1, Some(b"old")), applied(b"1")], Durability::Synced).unwrap();
     engine
-        .write(&[stage(b"b", 2, b"stale"), stage(b"c", 2, b"stale")], Durability::Synced)
+        .write(&[receive(b"b", 2, b"stale"), receive(b"c", 2, b"stale")], Durability::Synced)
         .unwrap();
     drop(engine);
 
@@ -227,7 +227,7 @@ fn what_is_staged_does_not_outlive_the_process() {
     engine.sweep().unwrap();
     assert_eq!(rows(&engine), 1);
     engine
-        .write(&[stage(b"d", 2, b"new"), WriteOp::InstallStage { group: G }], Durability::Synced)
+        .write(&[receive(b"d", 2, b"new"), WriteOp::InstallStage { group: G }], Durability::Synced)
         .unwrap();
     assert_eq!(state(&engine).0, [b"d=new".to_vec()]);
     drop(engine);

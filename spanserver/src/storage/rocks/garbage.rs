@@ -40,7 +40,7 @@ impl Garbage {
                 }
                 next => {
                     part.range.end = next.map_or(Key::new(), |live| live.range.start);
-                    if Some(tablet) != tablets.staged(tablet.group) {
+                    if Some(tablet) != tablets.incoming(tablet.group) {
                         garbage.add([part.clone()]);
                     }
                 }

@@ -19,7 +19,7 @@ use std::sync::atomic::AtomicU64;
 use truetime::Timestamp;
 
 impl Rocks {
-    /// Opens the database in a folder, and creates the folder if it does not exist. Discards staged
+    /// Opens the database in a folder, and creates the folder if it does not exist. Discards incoming
     /// tablets, repairs a damaged log (`heal`), and removes damaged files that no tablet needs.
     ///
     /// # Errors
@@ -105,7 +105,7 @@ impl Rocks {
             damaged: Mutex::new(damaged),
             has_damaged_log: false.into(),
             ingesting: Mutex::new(options::versions(cache).map_err(storage_error)?),
-            tablets: RwLock::new(forget_stages(&db)?),
+            tablets: RwLock::new(forget_incoming(&db)?),
             log_starts: Mutex::new(log_starts),
             db: Arc::new(db),
             options,
@@ -168,11 +168,11 @@ pub(super) fn open_db(
     Ok((db, options))
 }
 
-/// Reads the tablets of all groups and discards staged ones.
-fn forget_stages(db: &Db) -> Result<Tablets, StorageError> {
+/// Reads the tablets of all groups and discards incoming ones.
+fn forget_incoming(db: &Db) -> Result<Tablets, StorageError> {
     let mut tablets = Tablets::read(db, ReadOptions::default())?;
     let mut batch = WriteBatch::default();
-    for group in tablets.drop_stages() {
+    for group in tablets.drop_all_incoming() {
         tablets.record(db, group, &mut batch);
     }
     // Discard the list of dropped tablets. `Garbage::find` finds their rows by scanning the

@@ -59,19 +59,19 @@ impl Part {
 ///
 /// Invariants:
 /// 1. The parts of the live tablet cover all keys; adjacent parts have different generations.
-/// 2. `staged` is not the generation of any live part, and no generation is above `newest`.
+/// 2. `incoming` is not the generation of any live part, and no generation is above `newest`.
 /// 3. Every generation that may have stored keys is at or below `newest`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Generations {
     /// The generation of each part, keyed by the part's first key; `None` if the part has no keys.
     live: BTreeMap<Key, Option<u32>>,
-    pub staged: Option<u32>,
+    pub incoming: Option<u32>,
     newest: u32,
 }
 
 impl Default for Generations {
     fn default() -> Generations {
-        Generations { live: BTreeMap::from([(Key::new(), Some(0))]), staged: None, newest: 0 }
+        Generations { live: BTreeMap::from([(Key::new(), Some(0))]), incoming: None, newest: 0 }
     }
 }
 
@@ -144,22 +144,22 @@ impl Generations {
         dropped
     }
 
-    /// Makes the staged tablet live, or an empty tablet if none is staged. Returns the parts of the
+    /// Makes the incoming tablet live, or an empty tablet if none is incoming. Returns the parts of the
     /// old tablet that may have had keys.
     pub fn install(&mut self) -> Vec<(u32, KeyRange)> {
         let old = self.parts(&KeyRange::all());
-        self.live = BTreeMap::from([(Key::new(), self.staged.take())]);
+        self.live = BTreeMap::from([(Key::new(), self.incoming.take())]);
         old
     }
 
     /// Encodes the generations. Three numbers come first: the generation of the first part, the
-    /// staged generation, and the newest generation. A staged generation of 0 means none, because
-    /// generation 0 is never staged. Each further part follows as the length of its first key, that
+    /// incoming generation, and the newest generation. An incoming generation of 0 means none, because
+    /// generation 0 is never incoming. Each further part follows as the length of its first key, that
     /// key, and its generation.
     pub fn encode(&self) -> Vec<u8> {
         let first = self.at(&[]).unwrap_or(NONE);
         let mut bytes =
-            [first, self.staged.unwrap_or(0), self.newest].map(u32::to_be_bytes).concat();
+            [first, self.incoming.unwrap_or(0), self.newest].map(u32::to_be_bytes).concat();
         for (start, generation) in self.live.iter().skip(1) {
             bytes.extend((start.len() as u32).to_be_bytes());
             bytes.extend_from_slice(start);
@@ -176,7 +176,7 @@ impl Generations {
         };
         let part = |number: u32| (number != NONE).then_some(number);
         let mut live = BTreeMap::from([(Key::new(), part(number(&mut bytes)?))]);
-        let staged = number(&mut bytes)?;
+        let incoming = number(&mut bytes)?;
         let newest = number(&mut bytes)?;
         while !bytes.is_empty() {
             let length = number(&mut bytes)? as usize;
@@ -184,7 +184,7 @@ impl Generations {
             bytes = rest;
             live.insert(Key::copy_from_slice(start), part(number(&mut bytes)?));
         }
-        Some(Generations { live, staged: (staged != 0).then_some(staged), newest })
+        Some(Generations { live, incoming: (incoming != 0).then_some(incoming), newest })
     }
 }
 
@@ -222,9 +222,9 @@ mod tests {
         assert_eq!(of.drop_range(&range("", "")), [(0, range("", "b"))]);
         assert_eq!(drawn(&of), ":-");
         assert_eq!(of.begin_at(b"x"), 2);
-        of.staged = Some(of.fresh());
+        of.incoming = Some(of.fresh());
         assert_eq!(of.install(), [(2, range("", ""))]);
-        assert_eq!((drawn(&of).as_str(), of.staged), (":3", None));
+        assert_eq!((drawn(&of).as_str(), of.incoming), (":3", None));
     }
 
     #[test]

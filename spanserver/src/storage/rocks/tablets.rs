@@ -1,4 +1,4 @@
-//! The live and the staged tablet of each group.
+//! The live and the incoming tablet of each group.
 //!
 //! A tablet is identified by a key prefix. To install a tablet, the record that names the live
 //! prefix is changed, in the same batch as the rest of the install. The old tablet's keys are then
@@ -6,7 +6,7 @@
 //! can have their own prefixes ([`super::parts`]).
 //!
 //! ```text
-//!     tablets:   g5 → live 0, staged 1        g5 → live 1
+//!     tablets:   g5 → live 0, incoming 1        g5 → live 1
 //!     versions:  g5/0/…  ◀─ reads             g5/0/…  garbage
 //!                g5/1/…            install    g5/1/…  ◀─ reads
 //! ```
@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 #[derive(Clone, Default)]
 pub struct Tablets {
     groups: BTreeMap<GroupId, Generations>,
-    /// The state of a group that has no record yet: one live tablet, and none staged.
+    /// The state of a group that has no record yet: one live tablet, and none incoming.
     first: Generations,
     /// The parts that became unused since the last [`Tablets::take_dropped`].
     dropped: Vec<Part>,
@@ -71,8 +71,8 @@ impl Tablets {
         parts_of(group, self.of(group).parts(range)).collect()
     }
 
-    pub fn staged(&self, group: GroupId) -> Option<TabletId> {
-        self.of(group).staged.map(|generation| TabletId { group, generation })
+    pub fn incoming(&self, group: GroupId) -> Option<TabletId> {
+        self.of(group).incoming.map(|generation| TabletId { group, generation })
     }
 
     /// Returns the tablet to which a new version of a key must be written. Later reads of the key
@@ -81,22 +81,22 @@ impl Tablets {
         TabletId { group, generation: self.groups.entry(group).or_default().begin_at(key) }
     }
 
-    /// Creates the staged tablet. The group must have none.
-    pub fn stage(&mut self, group: GroupId) -> TabletId {
+    /// Creates the incoming tablet. The group must have none.
+    pub fn receive(&mut self, group: GroupId) -> TabletId {
         let of = self.groups.entry(group).or_default();
-        assert!(of.staged.is_none(), "{group} has one staged tablet at a time");
+        assert!(of.incoming.is_none(), "{group} has one incoming tablet at a time");
         let generation = of.fresh();
-        of.staged = Some(generation);
+        of.incoming = Some(generation);
         TabletId { group, generation }
     }
 
-    pub fn drop_stage(&mut self, group: GroupId) {
-        let staged = self.groups.get_mut(&group).and_then(|of| of.staged.take());
-        let staged = staged.map(|generation| Part::whole(TabletId { group, generation }));
-        self.dropped.extend(staged);
+    pub fn drop_incoming(&mut self, group: GroupId) {
+        let incoming = self.groups.get_mut(&group).and_then(|of| of.incoming.take());
+        let incoming = incoming.map(|generation| Part::whole(TabletId { group, generation }));
+        self.dropped.extend(incoming);
     }
 
-    /// Makes the staged tablet live, or an empty tablet if none is staged.
+    /// Makes the incoming tablet live, or an empty tablet if none is incoming.
     pub fn install(&mut self, group: GroupId) {
         let old = self.groups.entry(group).or_default().install();
         self.dropped.extend(parts_of(group, old));
@@ -108,12 +108,12 @@ impl Tablets {
         self.dropped.extend(parts_of(group, old));
     }
 
-    /// Discards all staged tablets, which do not survive a restart. Returns their groups.
-    pub fn drop_stages(&mut self) -> Vec<GroupId> {
-        let staged = self.groups.iter().filter(|(_, of)| of.staged.is_some());
-        let staged: Vec<GroupId> = staged.map(|(group, _)| *group).collect();
-        staged.iter().for_each(|group| self.drop_stage(*group));
-        staged
+    /// Discards all incoming tablets, which do not survive a restart. Returns their groups.
+    pub fn drop_all_incoming(&mut self) -> Vec<GroupId> {
+        let incoming = self.groups.iter().filter(|(_, of)| of.incoming.is_some());
+        let incoming: Vec<GroupId> = incoming.map(|(group, _)| *group).collect();
+        incoming.iter().for_each(|group| self.drop_incoming(*group));
+        incoming
     }
 
     /// Adds a group's tablet record to a RocksDB batch.

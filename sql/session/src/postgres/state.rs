@@ -257,7 +257,7 @@ impl State {
     /// Gives a transaction the connection's limit on waits, and the bound of its advisory locks.
     pub(crate) fn equip(&self, txn: &ReadWrite) {
         txn.limit_waits(self.lock_timeout());
-        txn.set_fence(self.advisory.clone());
+        txn.set_lease(self.advisory.clone());
     }
 
     pub(crate) fn lock_timeout(&self) -> Option<Duration> {

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use truetime::Timestamp;
-use txn::client::{Fence, ReadWrite};
+use txn::client::{CommitLease, ReadWrite};
 
 const LEASE: Duration = Duration::from_secs(10);
 const RENEWED_EVERY: Duration = Duration::from_secs(2);
@@ -251,7 +251,7 @@ impl AdvisoryLocks {
     }
 }
 
-impl Fence for AdvisoryLocks {
+impl CommitLease for AdvisoryLocks {
     fn begin_commit(&self) -> Option<Timestamp> {
         let until = self.until().filter(|_| !has_fault(plants::LAPSED_HOLDER_COMMITS))?;
         let state = &mut *self.state.lock();

@@ -306,9 +306,9 @@ impl Schema {
             return Ok(None);
         }
         let (closed, given_up_below) = loop {
-            let patience = self.client.pause(CLOSING_TIME).boxed();
+            let timeout = self.client.pause(CLOSING_TIME).boxed();
             let closing = self.gate.close().boxed();
-            if let Either::Left((closed, _)) = select(closing, patience).await {
+            if let Either::Left((closed, _)) = select(closing, timeout).await {
                 break closed;
             }
             // Leave the gate open briefly to avoid a deadlock. A commit in flight may be waiting

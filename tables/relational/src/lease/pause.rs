@@ -23,7 +23,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 use truetime::Timestamp;
-use txn::client::{Binder, ReadWrite, TimestampBound};
+use txn::client::{ReadWrite, SchemaHook, TimestampBound};
 
 /// How long the commit has, besides some round trips. A dead server stops the database this long.
 const PAUSE: Duration = Duration::from_secs(2);
@@ -94,7 +94,7 @@ impl Schema {
             closed: Mutex::default(),
         });
         txn.bind_late(commit.clone());
-        let _doubt = Doubt(commit.clone());
+        let _guard = GateGuard(commit.clone());
         let receipt = txn.commit().await?;
         commit.publish().await;
         Ok(receipt)
@@ -173,7 +173,7 @@ impl Commit {
     }
 }
 
-impl Binder for Commit {
+impl SchemaHook for Commit {
     fn bind<'a>(&'a self, txn: &'a ReadWrite, _: bool) -> BoxFuture<'a, Result<(), proto::Error>> {
         Box::pin(async move { self.write(txn).await.map_err(of_kernel) })
     }
@@ -184,9 +184,9 @@ impl Binder for Commit {
 }
 
 /// Keeps the gate closed while a commit that was given up can still take effect.
-struct Doubt(Arc<Commit>);
+struct GateGuard(Arc<Commit>);
 
-impl Drop for Doubt {
+impl Drop for GateGuard {
     fn drop(&mut self) {
         let commit = self.0.clone();
         if commit.closed.lock().is_none() {

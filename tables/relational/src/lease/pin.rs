@@ -11,7 +11,7 @@ use proto::plant::has_fault;
 use std::sync::Arc;
 use std::time::Duration;
 use truetime::Timestamp;
-use txn::client::{Binder, LONG_BYTES, ReadWrite};
+use txn::client::{LONG_BYTES, ReadWrite, SchemaHook};
 
 /// A commit refreshes the catalog first if less than 1 / `COMMIT_NEEDS` of the lease is left.
 const COMMIT_NEEDS: u32 = 4;
@@ -345,7 +345,7 @@ impl SchemaPin {
     }
 }
 
-impl Binder for SchemaPin {
+impl SchemaHook for SchemaPin {
     fn bind<'a>(
         &'a self,
         txn: &'a ReadWrite,

@@ -60,11 +60,13 @@ impl Router {
         if !is_silent() || !can_relay || self.transport.local() == Some(relay) {
             return None;
         }
-        let (deadline, operation) = (now.plus(self.patience(0)), Operation::Status);
+        let (deadline, operation) = (now.plus(self.time_to_answer(0)), Operation::Status);
         let call =
             Call { group, generation: 0, ballot: None, deadline, onward: Some(leader), operation };
-        let answer =
-            future::select(self.transport.send(relay, call), self.clock.sleep(self.patience(0)));
+        let answer = future::select(
+            self.transport.send(relay, call),
+            self.clock.sleep(self.time_to_answer(0)),
+        );
         let Either::Left((Some(Ok(Reply { body: ReplyBody::Status(status), .. })), _)) =
             answer.await
         else {

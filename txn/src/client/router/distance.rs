@@ -95,7 +95,7 @@ impl Distances {
 
     /// How long to wait for a node before also asking another. This is the mean round-trip time
     /// plus a margin of four deviations or a quarter of the mean, whichever is larger.
-    pub fn patience(&self, node: NodeId) -> Duration {
+    pub fn hedge_after(&self, node: NodeId) -> Duration {
         let slack = |trip: &RoundTrip| (4 * trip.deviation_us).max(trip.mean_us / 4);
         let known = self.nodes.get(&node);
         let usual = known.map_or(PATIENCE_FIRST_US, |trip| trip.mean_us + slack(trip));

@@ -130,7 +130,7 @@ impl Router {
         group: GroupId,
     ) -> Option<(GroupStatus, Timestamp)> {
         let sent = self.clock.now().ok()?.latest();
-        let deadline = sent.plus_micros(super::micros(self.patience(0)));
+        let deadline = sent.plus_micros(super::micros(self.time_to_answer(0)));
         let generation = self.generation(group);
         let call = Call {
             group,

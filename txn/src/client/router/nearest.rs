@@ -166,8 +166,8 @@ impl<'a> HedgedRead<'a> {
     async fn run(mut self) -> Result<Result<Reply, Unserved>, Error> {
         self.ask_next()?;
         while !self.calls.is_empty() {
-            let patience = self.patience();
-            let sleep = self.router.clock.sleep(patience.unwrap_or(self.router.attempt));
+            let hedge_after = self.hedge_after();
+            let sleep = self.router.clock.sleep(hedge_after.unwrap_or(self.router.attempt));
             let answers = future::select_all(std::mem::take(&mut self.calls));
             let (node, answer) = match future::select(answers, sleep).await {
                 Either::Left(((answer, _, calls), _)) => {
@@ -176,7 +176,7 @@ impl<'a> HedgedRead<'a> {
                 }
                 Either::Right((_, answers)) => {
                     self.calls = answers.into_inner();
-                    if patience.is_some() && self.router.distances.lock().spend() {
+                    if hedge_after.is_some() && self.router.distances.lock().spend() {
                         self.hedges += 1;
                         self.ask_next()?;
                     } else {
@@ -232,10 +232,10 @@ impl<'a> HedgedRead<'a> {
     }
 
     /// How long to wait before also asking another node, or `None` if no other node may be asked.
-    fn patience(&self) -> Option<Duration> {
+    fn hedge_after(&self) -> Option<Duration> {
         let last = self.asked.last()?.node;
         let more = self.hedges < HEDGES_MAX && !self.rest.is_empty();
-        more.then(|| self.router.distances.lock().patience(last))
+        more.then(|| self.router.distances.lock().hedge_after(last))
     }
 
     fn ask_next(&mut self) -> Result<(), Error> {
@@ -246,7 +246,7 @@ impl<'a> HedgedRead<'a> {
             self.rest.clear();
             return Ok(());
         }
-        let deadline = self.give_up.min(since.plus_micros(super::micros(router.patience(0))));
+        let deadline = self.give_up.min(since.plus_micros(super::micros(router.time_to_answer(0))));
         let generation = router.generation(self.group);
         let operation = self.operation.clone();
         let call =

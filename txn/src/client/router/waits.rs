@@ -25,9 +25,9 @@ impl Router {
                 Operation::Snapshot { .. } => Question::Unstages,
                 _ => return None,
             };
-            let (now, patience) =
-                (self.clock.now().ok()?.latest(), self.patience(0) / QUESTION_FRACTION);
-            if !lookout.has_seen_lead(node, now.minus(self.patience(0))) {
+            let (now, timeout) =
+                (self.clock.now().ok()?.latest(), self.time_to_answer(0) / QUESTION_FRACTION);
+            if !lookout.has_seen_lead(node, now.minus(self.time_to_answer(0))) {
                 return None; // a question would only delay the search for the next leader
             }
             let (generation, operation) = (self.generation(group), Operation::Ask(question));
@@ -35,12 +35,12 @@ impl Router {
                 group,
                 generation,
                 ballot: None,
-                deadline: now.plus(patience),
+                deadline: now.plus(timeout),
                 onward: None,
                 operation,
             };
             match future::select(
-                pin!(self.attempt(node, call, patience)),
+                pin!(self.attempt(node, call, timeout)),
                 pin!(lookout.successor(node, now)),
             )
             .await

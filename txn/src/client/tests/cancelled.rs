@@ -77,12 +77,12 @@ fn a_dropped_commit_has_one_outcome() {
         let client = world.client(1);
         let requested = keys(&world);
         let inner = world.clone();
-        let patience = Duration::from_micros(seed * 20);
+        let timeout = Duration::from_micros(seed * 20);
         let outcome = world.run(async move {
             let txn = prepare(&client, &requested).await?;
             let committing = txn.clone();
             let mut commit = Box::pin(async move { committing.commit().await });
-            let sleep = crate::client::ClientClock::sleep(&inner, patience);
+            let sleep = crate::client::ClientClock::sleep(&inner, timeout);
             match futures::future::select(&mut commit, sleep).await {
                 futures::future::Either::Left((receipt, _)) => {
                     receipt.map(|receipt| Outcome::Committed(receipt.timestamp))
@@ -278,7 +278,7 @@ fn who_is_slow_is_waited_for_longer_each_time() {
     let world = World::new(0, 1, 1);
     world.slow_down(60 * MS);
     for (attempt_ms_max, is_answered) in [(0, false), (100, false), (1_000, true)] {
-        let client = world.patient_client(attempt_ms_max, attempt_ms_max);
+        let client = world.client_with_attempts(attempt_ms_max, attempt_ms_max);
         let key = world.key(1, 0);
         let before_us = world.now_us();
         let read = world.run(async move { client.begin().expect("a clock").get(&key).await });
@@ -374,7 +374,7 @@ fn keep_alives_end_with_the_transaction() {
 /// (X8).
 #[test]
 fn a_rollback_waits_out_what_was_read() {
-    for (ahead_us, patient) in [(3_000, true), (0, false)] {
+    for (ahead_us, has_time) in [(3_000, true), (0, false)] {
         let world = World::new(0, 1, 1);
         let client = world.client(1);
         let key = world.key(1, 0);
@@ -389,7 +389,7 @@ fn a_rollback_waits_out_what_was_read() {
             txn.get(&key).await.expect("reads");
             let rolling = txn.clone();
             let mut rollback = Box::pin(async move { rolling.rollback().await });
-            if patient {
+            if has_time {
                 assert!(futures::poll!(&mut rollback).is_pending());
                 inner.pass(MS);
                 assert_eq!(inner.0.lock().groups.holders(), 0, "locks are released first");
@@ -397,7 +397,7 @@ fn a_rollback_waits_out_what_was_read() {
             rollback.await;
         });
         let took_us = world.now_us() - before_us;
-        if patient {
+        if has_time {
             assert!(took_us > ahead_us + EPSILON_US, "ended after {took_us} µs");
             assert!(took_us < ahead_us + 3 * EPSILON_US, "ended much later");
         } else {

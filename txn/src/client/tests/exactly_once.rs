@@ -73,11 +73,11 @@ fn a_late_question_has_no_wrong_answer() {
 #[test]
 fn a_commit_is_not_repeated_after_its_outcome_is_forgotten() {
     let world = World::new(0, 1, 1);
-    let patient = TransactionOptions {
+    let long = TransactionOptions {
         operation_timeout: Some(10 * MINUTE),
         ..TransactionOptions::default()
     };
-    let txn = world.client(1).begin_with(patient).expect("there is time");
+    let txn = world.client(1).begin_with(long).expect("there is time");
     txn.put(world.key(1, 0), Bytes::from_static(b"new"));
     let network = world.clone();
     let client = world.clone();

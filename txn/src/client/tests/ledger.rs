@@ -93,12 +93,12 @@ impl Teller {
         for group in [1, 2] {
             txn.put_stamped(own_key(&self.world, group, number), value.clone(), vec![8]);
         }
-        let patience = Duration::from_micros(self.rng.random_range(0..4_000));
+        let timeout = Duration::from_micros(self.rng.random_range(0..4_000));
         let committing = txn.clone();
         let commit = async move { committing.commit().await }.boxed();
         // Some clients do not wait for the answer.
         let waits = self.rng.random_bool(0.8);
-        let outcome = match futures::future::select(commit, self.world.sleep(patience)).await {
+        let outcome = match futures::future::select(commit, self.world.sleep(timeout)).await {
             futures::future::Either::Left((answer, _)) => answer,
             futures::future::Either::Right((_, commit)) if waits => commit.await,
             futures::future::Either::Right(_) => {

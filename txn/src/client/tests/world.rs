@@ -140,12 +140,12 @@ impl World {
     }
 
     pub fn client(&self, number: u64) -> Client {
-        self.patient_client(number, 0)
+        self.client_with_attempts(number, 0)
     }
 
     /// Creates a client that waits 50 ms for an answer at first, and longer after each time-out, up
     /// to `attempt_ms_max`.
-    pub fn patient_client(&self, number: u64, attempt_ms_max: u64) -> Client {
+    pub fn client_with_attempts(&self, number: u64, attempt_ms_max: u64) -> Client {
         self.client_who_knows(Arc::new(self.placement()), number, attempt_ms_max)
     }
 

@@ -138,7 +138,7 @@ impl<'w> Walker<'w, '_> {
     ) -> Result<Walked> {
         let tables = self.route(chain)?.stops.swap_remove(end);
         let first = self.stop(&chain.stops[end], &tables, None, true)?;
-        self.hurry();
+        self.check_late();
         let quota = match selector {
             Selector::AllShortest => Expr::literal(Datum::Null, Type::Int64),
             Selector::Shortest(count) => match self.binder.count("the number of paths", count)? {

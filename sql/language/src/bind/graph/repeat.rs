@@ -96,7 +96,7 @@ impl<'w> Walker<'w, '_> {
         side: usize,
         demand: &Demand,
     ) -> Result<Repeated> {
-        self.hurry();
+        self.check_late();
         let (lower, upper) = self.bounds(repeat)?;
         let plan = self.plan_of(repeat, from, side, lower, demand)?;
         if upper.is_none() && plan.quota.is_none() && demand.modes.is_empty() {

@@ -31,7 +31,7 @@ pub(super) struct Walker<'w, 'b> {
     pub pending: Vec<Pending<'w>>,
     /// The conditions that can fail. They should see only the rows that match.
     pub late: Vec<Expr>,
-    /// The conditions that [`hurry`](Self::hurry) must not move: volatile ones, and those of `FILTER`.
+    /// The conditions that [`check_late`](Self::check_late) must not move: volatile ones, and those of `FILTER`.
     pub last: Vec<Expr>,
     /// Whether the scope runs for each row of another. It then looks all elements up, because a
     /// hash join would read its table each time.
@@ -208,7 +208,7 @@ impl<'w, 'b> Walker<'w, 'b> {
     }
 
     /// Checks the late conditions before work that each row makes expensive.
-    pub fn hurry(&mut self) {
+    pub fn check_late(&mut self) {
         let due = std::mem::take(&mut self.late);
         self.extend(|rel| rel.filter(due));
     }
