@@ -1,7 +1,9 @@
 //! Two-phase commit, in the order of the paper's §4.2.1 (X5 to X8).
 //!
-//! `client/phase.rs` and `server/roles.rs` have the states between these steps. Refusals, repeated
-//! messages and time-outs are in `client/commit.rs`, `server/participant.rs` and `server/coordinator.rs`.
+//! Before it, the client reads under wound-wait, buffers its writes and sends keep-alives
+//! (`client/read_write.rs`). `client/phase.rs` and `server/roles.rs` have the states between the steps.
+//! Refusals, repeated messages and time-outs are in `client/commit.rs` and in the server's
+//! `participant.rs` and `coordinator.rs`.
 
 use crate::client::{Attempt, Inner, Limits};
 use crate::server::{Effects, Leader, Manager, Preparing, Requested, Role, Then};
@@ -15,7 +17,7 @@ use std::pin::pin;
 use truetime::{Interval, Timestamp};
 
 impl Attempt {
-    /// Sends all requests and waits for the coordinator.
+    /// 1. The client sends each leader its buffered writes, and names the coordinator.
     pub(crate) async fn send(&self, inner: &Inner, limits: Limits) -> Result<CommitReply, Error> {
         if self.participants.is_empty() {
             return self.commit(inner, limits).await;
@@ -32,7 +34,7 @@ impl Attempt {
 }
 
 impl Leader<'_> {
-    /// A participant acquires its write locks.
+    /// 2. A participant acquires its write locks.
     pub(crate) fn lock_to_prepare(
         &mut self,
         now: Interval,
@@ -43,7 +45,7 @@ impl Leader<'_> {
         self.lock(now, request.txn, request.age, claims, Then::Prepare(preparing), out)
     }
 
-    /// It picks a prepare timestamp above all that it has assigned, and logs a prepare record.
+    /// 3. It picks a prepare timestamp above all that it has assigned, and logs a prepare record.
     pub(crate) fn prepare(&mut self, now: Interval, preparing: Preparing, out: &mut Effects) {
         let Preparing { id, request, .. } = preparing;
         let Some(timestamp) = self.assign(now, now.latest().next()) else {
@@ -56,14 +58,14 @@ impl Leader<'_> {
         out.propose.push(record);
     }
 
-    /// Once Paxos has the record, it notifies the coordinator of its prepare timestamp.
+    /// 4. Once Paxos has the record, it notifies the coordinator of its prepare timestamp.
     pub(crate) fn prepared(&mut self, record: &PrepareRecord, out: &mut Effects) {
         self.vote(record.coordinator, record.txn, PeerBody::Prepared(record.timestamp), out);
         let requests = self.leading.roles.set(record.txn, Role::Prepared).map(Role::into_requests);
         out.reply.extend(requests.into_iter().flatten().map(|id| (id, Ok(ReplyBody::Done))));
     }
 
-    /// The coordinator acquires its write locks too, but skips the prepare phase.
+    /// 5. The coordinator acquires its write locks too, but skips the prepare phase.
     pub(crate) fn lock_to_commit(
         &mut self,
         now: Interval,
@@ -76,9 +78,9 @@ impl Leader<'_> {
         self.lock(now, txn, age, claims, Then::Decide, out)
     }
 
-    /// After hearing from all participants, it picks the commit timestamp `s` and logs a commit
-    /// record. `s` is at least each prepare timestamp, above `now().latest` at the arrival of the
-    /// request, and above all that this leader has assigned (X7).
+    /// 6. After hearing from all participants, it picks the commit timestamp `s` and logs a commit
+    ///    record. `s` is at least each prepare timestamp, above `now().latest` at the arrival of the
+    ///    request, and above all that this leader has assigned. A time-out logs an abort instead.
     pub(crate) fn decide(&mut self, now: Interval, txn: TxnId, out: &mut Effects) {
         let Some(Role::Collecting(deciding)) = self.leading.roles.get(txn) else { return };
         let Some(commit) = deciding.ready() else { return };
@@ -95,6 +97,7 @@ impl Leader<'_> {
 }
 
 impl Manager {
+    // 7. Commit wait. `Group::settle` of `spanserver` holds an entry back until then.
     /// The timestamp that must pass before a command may take effect, so that no replica exposes
     /// its writes earlier (X8). `None` means that the command takes effect immediately.
     pub fn wait_for(command: &Command) -> Option<Timestamp> {
@@ -107,7 +110,8 @@ impl Manager {
 }
 
 impl Leader<'_> {
-    /// After commit wait, it sends `s` to the client and to the participants.
+    /// 8. The coordinator sends `s` to the client. The participants have usually got it during the
+    ///    wait, which each of them repeats (`server/early_release.rs`).
     pub(crate) fn committed(&mut self, now: Interval, record: &CommitRecord, out: &mut Effects) {
         debug_assert!(now.after(record.timestamp) || has_fault(plants::COMMIT_WAIT_OFF), "X8");
         self.tell_participants(record, out);
@@ -117,7 +121,8 @@ impl Leader<'_> {
         }
     }
 
-    /// Each participant logs the outcome, and gives its later entries higher timestamps.
+    /// 9. Each participant logs the outcome. All groups apply the writes at `s`, and release the
+    ///    locks (`Manager::apply_commit`, `Manager::apply_decide`).
     pub(crate) fn log_outcome(&mut self, txn: TxnId, outcome: Outcome, out: &mut Effects) {
         if let Outcome::Committed(s) = outcome {
             self.leading.s_max = self.leading.s_max.max(s);

@@ -92,32 +92,13 @@ impl Leader<'_> {
             self.read_absent(txn, ticket, then, out);
             return;
         }
-        let is_taken = matches!(found, Found::Values(values) if values.iter().any(Option::is_some));
-        if is_taken {
+        if matches!(found, Found::Values(values) if values.iter().any(Option::is_some)) {
             self.count_abort(txn, Cause::DuplicateKey);
+            self.leading.waiting.insert((txn, ticket), then); // it fails with the attempt
+            return self.give_up(now, txn, TAKEN, out);
         }
-        match then {
-            Then::Prepare(preparing) if is_taken => {
-                self.refuse_prepare(&preparing, Error::aborted(TAKEN), out);
-                self.give_up(now, txn, TAKEN, out);
-            }
-            Then::Prepare(preparing) => {
-                if !self.locked_prepare(now, preparing, out) {
-                    self.give_up(now, txn, "the transaction could not prepare", out);
-                }
-            }
-            Then::Store(storing) if is_taken => {
-                out.reply.push((storing.id, Err(Error::aborted(TAKEN))));
-                self.give_up(now, txn, TAKEN, out);
-            }
-            Then::Store(storing) => {
-                if !self.locked_store(now, txn, storing, out) {
-                    self.give_up(now, txn, "keys that it writes have moved", out);
-                }
-            }
-            Then::Decide if is_taken => self.give_up(now, txn, TAKEN, out),
-            Then::Decide => self.locked_decide(now, txn, out),
-            Then::Read(_) => {} // a read has no such keys
+        if let Some(reason) = self.resume(now, txn, then, out) {
+            self.give_up(now, txn, reason, out);
         }
     }
 
@@ -131,17 +112,12 @@ impl Leader<'_> {
         out: &mut Effects,
     ) {
         let Some(txn) = tag.txn.filter(|_| self.leading.ballot == tag.ballot) else { return };
-        let reason = error.to_string();
         self.leading.staging.end_read(txn, ticket);
-        match self.leading.waiting.remove(&(txn, ticket)) {
-            Some(Then::Read(read)) => out.reply.push((read.id, Err(error))),
-            Some(Then::Prepare(preparing)) => {
-                self.refuse_prepare(&preparing, Error::aborted(&reason), out);
-                self.give_up(now, txn, &reason, out);
-            }
-            Some(Then::Store(storing)) => out.reply.push((storing.id, Err(error))),
-            Some(Then::Decide) => self.give_up(now, txn, &reason, out),
-            None => {}
-        }
+        let Some(then) = self.leading.waiting.get(&(txn, ticket)) else { return };
+        let Some((id, _)) = then.before_commit() else {
+            return self.give_up(now, txn, &error.to_string(), out);
+        };
+        self.leading.waiting.remove(&(txn, ticket));
+        out.reply.push((id, Err(error)));
     }
 }

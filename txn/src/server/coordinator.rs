@@ -1,4 +1,7 @@
-//! The two-phase commit coordinator. A single-group commit has no participants (X5–X9).
+//! The coordinator around the steps of `two_phase.rs`: repeated requests, bounds and aborts (X5–X9).
+//!
+//! A commit in one group has no participants. Keys that contain the commit timestamp are locked as
+//! `Append`, which other commits share: this group gives each of them another timestamp.
 
 use super::calls::{Arrival, Early};
 use super::early_release::Asked;

@@ -294,28 +294,33 @@ impl Leader<'_> {
         for (txn, ticket) in changes.granted {
             let Some(then) = self.leading.waiting.remove(&(txn, ticket)) else { continue };
             let Some(then) = self.read_absent(txn, ticket, then, out) else { continue };
-            match then {
-                Then::Read(read) => {
-                    if let Err(Error::Moved { .. }) = self.locked_read(read, txn, out) {
-                        surplus.push(Surplus::Moved(txn));
-                    }
-                }
-                Then::Prepare(preparing) => {
-                    if !self.locked_prepare(now, preparing, out) {
-                        self.wounded(now, txn, "the transaction could not prepare", out);
-                        surplus.push(Surplus::All(txn));
-                    }
-                }
-                Then::Decide => self.locked_decide(now, txn, out),
-                Then::Store(storing) => {
-                    if !self.locked_store(now, txn, storing, out) {
-                        self.wounded(now, txn, "keys that it writes have moved", out);
-                        surplus.push(Surplus::All(txn));
-                    }
-                }
+            if let Then::Read(read) = then {
+                let has_moved =
+                    matches!(self.locked_read(read, txn, out), Err(Error::Moved { .. }));
+                surplus.extend(has_moved.then_some(Surplus::Moved(txn)));
+            } else if let Some(reason) = self.resume(now, txn, then, out) {
+                self.wounded(now, txn, reason, out);
+                surplus.push(Surplus::All(txn));
             }
         }
         surplus
+    }
+
+    /// Continues writes that have their locks. Returns the reason if the attempt must end.
+    pub(super) fn resume(
+        &mut self,
+        now: Interval,
+        txn: TxnId,
+        then: Then,
+        out: &mut Effects,
+    ) -> Option<&'static str> {
+        match then {
+            Then::Prepare(preparing) => return self.locked_prepare(now, preparing, out),
+            Then::Store(storing) => return self.locked_store(now, txn, storing, out),
+            Then::Decide => self.locked_decide(now, txn, out),
+            Then::Read(_) => {}
+        }
+        None
     }
 
     /// Releases all locks of a transaction that is not immune, and refuses its later requests.

@@ -5,12 +5,7 @@
 //! interval. The outputs are [`Effects`]: commands to replicate, replies, reads to run, and
 //! messages to other groups. Chosen commands come back through [`Manager::apply`] on every replica.
 //!
-//! ```text
-//!   Commit ─► locks ─► (participants ready) ─► assign s ─► replicated ─► after(s) ────► applied
-//!             locks/      coordinator.rs       X7                        X8: spanserver apply.rs
-//!   Prepare ─► locks ─► prepare timestamp ─► replicated ─► Prepared ─► Decided ─► replicated ─► applied
-//!                              participant.rs
-//! ```
+//! `two_phase.rs` has the steps of a commit, and `roles.rs` the states between them.
 //!
 //! Every replica has the replicated state ([`Replicated`]), which survives restarts. Only the
 //! leader has `Leading` (`leader.rs`), which holds locks, assigned timestamps and requests in progress. A new

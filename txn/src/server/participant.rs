@@ -1,4 +1,4 @@
-//! The two-phase commit participant (X6, X10).
+//! A participant around the steps of `two_phase.rs`: refusals, repetitions and validation (X6, X10).
 
 use super::calls::Arrival;
 use super::locks::Mode;
@@ -260,14 +260,14 @@ impl Leader<'_> {
         Ok(())
     }
 
-    /// Continues a prepare that has its locks. Returns `false` if the attempt must release them.
+    /// Continues a prepare that has its locks. Returns the reason if the attempt must end.
     pub(super) fn locked_prepare(
         &mut self,
         now: Interval,
         preparing: Preparing,
         out: &mut Effects,
-    ) -> bool {
-        let txn = preparing.request.txn;
+    ) -> Option<&'static str> {
+        let Prepare { txn, coordinator, .. } = preparing.request;
         // While this request waited, a faulty client may have named this group as the coordinator.
         let allowed = match self.leading.roles.get(txn) {
             Some(Role::Active(_)) => self.may_prepare(&preparing.request),
@@ -275,13 +275,14 @@ impl Leader<'_> {
         };
         let Err(error) = allowed else {
             self.prepare(now, preparing, out);
-            return true;
+            return None;
         };
         if matches!(error, Error::Moved { .. }) {
             self.count_abort(txn, Cause::Moved);
         }
-        self.refuse_prepare(&preparing, error, out);
-        false
+        out.send.push(self.to(coordinator, txn, PeerBody::Refused));
+        out.reply.push((preparing.id, Err(error)));
+        Some("the transaction could not prepare")
     }
 
     /// The record lists the reads too, because a new leader must lock them again (X10).
@@ -314,13 +315,6 @@ impl Leader<'_> {
         } else {
             Command::PrepareStamped(record, stamps)
         }
-    }
-
-    /// Tells the coordinator and the client that the transaction cannot prepare here.
-    pub(super) fn refuse_prepare(&self, preparing: &Preparing, why: Error, out: &mut Effects) {
-        let Prepare { txn, coordinator, .. } = preparing.request;
-        out.send.push(self.to(coordinator, txn, PeerBody::Refused));
-        out.reply.push((preparing.id, Err(why)));
     }
 
     /// Handles the coordinator's decision.

@@ -3,6 +3,24 @@
 //! The leader locks each portion and logs it. After the decision, it reads the portions back and
 //! logs their rows. So an entry still has all that its replicas write, and applying it reads no
 //! disk. The locks stay until the last portion is written.
+//!
+//! ## Why a staged commit is atomic
+//! The claim: *a read at `t` sees all rows of the attempt if it has committed at `s ≤ t`, and none
+//! otherwise.*
+//! 1. A stored portion lies under keys that no read asks for. Only `Unstage` writes its rows, and a
+//!    replica applies that only after the commit, at `s`.
+//! 2. The commit has all portions. A prepare or a commit names their number, and the leader admits it
+//!    only if exactly these are applied and no step of the attempt is proposed. From then on it stores
+//!    no new portion, and discards none until the attempt has aborted.
+//! 3. Each row is locked from its portion to the last `Unstage`, so no other write comes between. An
+//!    attempt that loses its locks is `Ended`, and cannot commit. A new leader ends the attempts that
+//!    are neither prepared nor committed, and locks the whole `Staged::ranges` of the others.
+//! 4. No read sees a part. Until the commit or the prepare is applied, safe time is below its
+//!    timestamp (R1). From that entry to the last `Unstage`, `prepared_in` holds back the reads of
+//!    `Staged::ranges` at or above that timestamp. `Staged` is replicated, so each replica does so.
+//! 5. The rows arrive. `Staged::committed` outlives the outcome's record, and each leader continues
+//!    at `Staged::written`. A replica ignores an `Unstage` that is not the next one, so two leaders
+//!    cannot write a portion twice.
 
 use super::locks::{Mode, Ticket};
 use super::roles::Role;
@@ -162,19 +180,19 @@ impl Leader<'_> {
         Some(new)
     }
 
-    /// Proposes a portion that has its locks. Returns `false` if the attempt must end.
+    /// Proposes a portion that has its locks. Returns the reason if the attempt must end.
     pub(super) fn locked_store(
         &mut self,
         now: Interval,
         txn: TxnId,
         storing: Storing,
         out: &mut Effects,
-    ) -> bool {
+    ) -> Option<&'static str> {
         let is_active = matches!(self.leading.roles.get(txn), Some(Role::Active(_)));
         let is_closed = !is_active || self.waits_to_prepare(txn);
         if let Err(error) = self.may_store(txn, &storing) {
             out.reply.push((storing.id, Err(error)));
-            return is_closed;
+            return (!is_closed).then_some("keys that it writes have moved");
         }
         let Storing { id, number, portion, .. } = storing;
         let is_new = |number: &u32| !self.staged.get(&txn).is_some_and(|of| of.has(*number));
@@ -200,7 +218,7 @@ impl Leader<'_> {
                 }
             }
         }
-        true
+        None
     }
 
     /// Answers the requests for a portion, once its entry is applied.

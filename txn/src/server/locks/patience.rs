@@ -2,6 +2,23 @@
 //!
 //! Such waits can form a cycle. In each cycle, a senior waits for a junior that waits too. After a
 //! second, the junior's client marks it as *stalled* in all its groups. The senior then wounds it.
+//!
+//! ## Why that is safe, and why every wait ends
+//! Patience changes who waits, and never who may hold a lock. So conflicting locks stay apart (X1),
+//! whatever happens to a mark: one that is late or wrong causes only a delay or an abort.
+//!
+//! A cycle of waits cannot point from junior to senior all the way round. So in it, a senior S waits
+//! for a junior J, and J waits too. A request queues only behind seniors, so J holds a lock that S needs.
+//! 1. J is not immune. Then both are patient, or S would have wounded J. J's client sees that J waits,
+//!    and repeats the mark in all of J's groups. That tries S's request again, which wounds J.
+//! 2. J is immune, and not patient or S is not. Its group sends `Wound` to the coordinator (X2).
+//! 3. J is immune, and both are patient. A patient transaction has all its locks before it prepares
+//!    anywhere, so J waits for no lock, and is in no cycle.
+//!
+//! A junior must not queue behind a senior that waits for it: that would be a cycle of two, which
+//! only an abort ends. So it passes ([`LockTable::may_pass`]), also if the senior begins to wait
+//! later. The oldest transaction is never wounded and keeps its age, so each one ends. `model.rs`
+//! checks the rules of one table on every schedule within its bounds.
 
 use super::{Changes, LockTable, Owner, Rank};
 use crate::plants;
