@@ -12,7 +12,8 @@
 //! flight ([gate](super::gate)).
 
 use super::gate::Closed;
-use super::{Schema, dropped, plus};
+use super::schema_lease::Announcement;
+use super::{Schema, dropped};
 use crate::catalog::Switch;
 use crate::catalog::record::LEVEL_5;
 use crate::catalog::repair::Repair;
@@ -35,12 +36,6 @@ use std::time::Duration;
 use truetime::{Interval, Timestamp};
 use txn::client::{ReadWrite, TimestampBound};
 
-/// An announced change must commit within the lease divided by `COMMIT_TIME`, or within
-/// `COMMIT_TIME_MIN` if that is longer. This limit doubles with each retry, at most `DOUBLINGS_MAX`
-/// times.
-const COMMIT_TIME_MIN: Duration = Duration::from_millis(20);
-const COMMIT_TIME: u32 = 6;
-const DOUBLINGS_MAX: u32 = 8;
 /// Without a lease, a schema change blocks new commits for at most `CLOSING_TIME` while it waits
 /// for the commits in flight. Then it lets new commits begin for `OPEN_TIME`, and tries again.
 const CLOSING_TIME: Duration = Duration::from_millis(500);
@@ -330,10 +325,11 @@ impl Schema {
         lease: Duration,
         tries: &AtomicU32,
     ) -> Timestamp {
-        let before = commit_before(now, lease, tries.fetch_add(1, Ordering::Relaxed));
-        let before = plus(before, self.client.router().round_trip(GroupId::ROOT));
-        txn.commit_before(before);
-        plus(before, lease)
+        let round_trip = self.client.router().round_trip(GroupId::ROOT);
+        let times =
+            Announcement::new(now, lease, round_trip, tries.fetch_add(1, Ordering::Relaxed));
+        txn.commit_before(times.before);
+        times.from
     }
 
     /// Locks the catalog. Of a large one, it reads only the rows that this process lacks (Z15).
@@ -397,10 +393,4 @@ impl Schema {
 pub(crate) fn start_of(draft: &Draft<'_>, from: &dyn Fn(bool) -> Timestamp) -> Timestamp {
     let is_early = has_fault(plants::STREAM_EARLY) && draft.changes_streams();
     from(draft.counts_at_once() || is_early)
-}
-
-/// Returns the commit deadline for an attempt that starts at `now`, after `tried` earlier attempts.
-fn commit_before(now: Interval, lease: Duration, tried: u32) -> Timestamp {
-    let time = (lease / COMMIT_TIME).max(COMMIT_TIME_MIN);
-    plus(now.latest(), time * 2u32.pow(tried.min(DOUBLINGS_MAX)))
 }

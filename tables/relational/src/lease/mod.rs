@@ -33,10 +33,13 @@ pub(crate) mod blocks;
 mod change;
 mod draws;
 mod gate;
+#[cfg(all(test, feature = "plants"))]
+mod model_tests;
 mod pause;
 mod pin;
 mod renewal;
 mod running;
+mod schema_lease;
 mod snapshot;
 
 pub use advisory::AdvisoryLocks;
@@ -50,7 +53,6 @@ use crate::catalog::formula::Formulas;
 use crate::catalog::timeline::Timeline;
 use crate::catalog::{Catalog, Rights, store};
 use crate::encoding::Prefix;
-use crate::plants;
 use crate::{Error, ErrorKind, Result};
 use arc_swap::ArcSwap;
 use blocks::Blocks;
@@ -59,12 +61,12 @@ use futures::future::BoxFuture;
 use gate::Gate;
 use parking_lot::Mutex;
 use proto::Key;
-use proto::plant::has_fault;
 use renewal::Renewal;
 use running::Running;
+use schema_lease::{Entry, Era, SchemaLease};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 use truetime::Timestamp;
 use txn::client::{Client, Snapshot, TimestampBound};
@@ -77,101 +79,41 @@ const READS_MAX: u32 = 8;
 /// A function that runs a future in the background, either on tokio or on a simulation's scheduler.
 pub type Spawn = Arc<dyn Fn(BoxFuture<'static, ()>) + Send + Sync>;
 
-/// A timestamp that never decreases.
-#[derive(Debug, Default)]
-struct Mark(AtomicU64);
-
-impl Mark {
-    fn get(&self) -> Timestamp {
-        Timestamp::from_micros(self.0.load(Ordering::Acquire))
-    }
-
-    fn raise(&self, to: Timestamp) {
-        self.0.fetch_max(to.micros(), Ordering::AcqRel);
-    }
-}
-
-/// A series of catalogs, each of which [extends](Catalog::extends) the previous one. A transaction
-/// can continue with any catalog from its era. This struct tracks how long these catalogs may be
-/// used.
-///
-/// Invariants: `before` never decreases, and never exceeds the start of the next era. If a
-/// transaction relies on a catalog from this era and commits earlier than `before`, the catalog in
-/// force at its commit extends that catalog.
-///
-/// An older program changes objects without announcing it. Then `before` can exceed the start of
-/// the next era by a lease.
-#[derive(Debug, Default)]
-struct Era {
-    /// The era's catalogs may be used only before this timestamp. It is [`Timestamp::MAX`] if only
-    /// this process changes the schema.
-    before: Mark,
-}
-
-/// The known catalogs.
+/// The known catalogs, and how long they may be used.
+#[derive(Clone)]
 struct Known {
-    timeline: Timeline,
-    /// The era of each timeline entry. Adjacent entries may share an era.
-    eras: Vec<Arc<Era>>,
-    /// The catalog's rows are known to be unchanged up to this timestamp.
-    read_at: Mark,
+    timeline: Arc<Timeline>,
+    lease: SchemaLease,
 }
 
 impl Known {
-    /// Builds the successor of this state from the new `timeline`, after the catalog's rows have
-    /// changed.
+    /// `earlier` is the catalog that was known for the start of the timeline.
+    fn new(timeline: Timeline, lease: &SchemaLease, earlier: Option<&Arc<Catalog>>) -> Known {
+        let entries = timeline.entries();
+        let earlier = [earlier].into_iter().chain(entries.iter().map(Some));
+        let catalogs = entries.iter().zip(earlier).map(|(entry, earlier)| {
+            (entry.since, earlier.is_some_and(|earlier| entry.extends(earlier)))
+        });
+        let lease =
+            lease.succeeded(catalogs, timeline.pause().map(|pause| pause.from..pause.until));
+        Known { timeline: Arc::new(timeline), lease }
+    }
+
+    /// The state after the catalog's rows have changed.
     fn succeeded(&self, timeline: Timeline) -> Known {
-        let mut eras: Vec<Arc<Era>> = Vec::new();
-        for (index, entry) in timeline.entries().iter().enumerate() {
-            let (earlier, era) = match index.checked_sub(1) {
-                Some(before) => (&timeline.entries()[before], eras[before].clone()),
-                None => {
-                    let then = self.timeline.place_at(entry.since);
-                    (&self.timeline.entries()[then], self.eras[then].clone())
-                }
-            };
-            eras.push(if entry.extends(earlier) { era } else { Arc::default() });
-        }
-        Known { timeline, eras, read_at: Mark::default() }
+        let earlier = self.timeline.at(timeline.entries()[0].since);
+        Known::new(timeline, &self.lease, Some(earlier))
     }
 
-    /// Records that the catalog's rows were unchanged at `read_at`. Each era is then valid until
-    /// `before`, or until the next era starts if that is earlier.
-    fn confirm(&self, read_at: Timestamp, before: Timestamp) {
-        let (entries, before) = (self.timeline.entries(), before.min(self.paused_from(read_at)));
-        let mut end = before;
-        for index in (0..entries.len()).rev() {
-            let next = self.eras.get(index + 1);
-            if next.is_some_and(|next| !Arc::ptr_eq(next, &self.eras[index])) {
-                end = before.min(entries[index + 1].since);
-            }
-            self.eras[index].before.raise(end);
-        }
-        self.read_at.raise(read_at);
+    /// Records that the catalog's rows were unchanged at `read_at`.
+    fn confirmed(mut self, read_at: Timestamp) -> Arc<Known> {
+        self.lease.confirm(read_at);
+        Arc::new(self)
     }
 
-    /// Returns the start of the era that follows `era`, or [`Timestamp::MAX`] if no later era is
-    /// known. Returns `None` if `era` has ended and none of the known catalogs belongs to it.
-    fn end_of(&self, era: &Arc<Era>) -> Option<Timestamp> {
-        let last = self.eras.iter().rposition(|known| Arc::ptr_eq(known, era))?;
-        Some(self.timeline.entries().get(last + 1).map_or(Timestamp::MAX, |next| next.since))
-    }
-
-    /// The start of the pause that limits a lease from a read at this timestamp (G28).
-    fn paused_from(&self, read_at: Timestamp) -> Timestamp {
-        self.timeline
-            .pause()
-            .filter(|pause| read_at < pause.until && !has_fault(plants::PAUSE_IGNORED))
-            .map_or(Timestamp::MAX, |pause| pause.from)
-    }
-
-    fn current_era(&self) -> Arc<Era> {
-        self.eras[self.eras.len() - 1].clone()
-    }
-
-    fn current(&self, index: usize) -> Result<(Arc<Catalog>, Arc<Era>)> {
+    fn current(&self, index: usize) -> Result<(Arc<Catalog>, Era)> {
         self.timeline.check_valid()?;
-        Ok((self.timeline.entries()[index].clone(), self.eras[index].clone()))
+        Ok((self.timeline.entries()[index].clone(), self.lease.era(index)))
     }
 }
 
@@ -241,16 +183,15 @@ impl Schema {
         timeline: Timeline,
         read_at: Timestamp,
     ) -> Arc<Schema> {
-        let eras = timeline.entries().iter().map(|_| Arc::default()).collect();
         let name = timeline.database().to_owned();
-        let known = Known { timeline, eras, read_at: Mark::default() };
+        let known = Known::new(timeline, &SchemaLease::new(settings.lease), None);
         let lanes = Lanes::new(client.clone());
-        let schema = Schema {
+        Arc::new(Schema {
             client: client.clone(),
             prefix,
             name,
             settings,
-            known: ArcSwap::from_pointee(known),
+            known: ArcSwap::new(known.confirmed(read_at)),
             turn: Mutex::new(()),
             renewal: Renewal::default(),
             is_doubtful: AtomicBool::new(false),
@@ -261,9 +202,7 @@ impl Schema {
             draws: Draws::default(),
             lanes,
             running: Running::default(),
-        };
-        schema.known.load().confirm(read_at, schema.before(read_at));
-        Arc::new(schema)
+        })
     }
 
     /// The transaction layer client.
@@ -335,17 +274,6 @@ impl Schema {
         Ok(self.client.snapshot(TimestampBound::Strong)?.get_many(keys).await?)
     }
 
-    /// Returns the timestamp at which a catalog read at `read_at` expires.
-    fn before(&self, read_at: Timestamp) -> Timestamp {
-        let factor = if has_fault(plants::SCHEMA_LEASE_TOO_LONG) { 8 } else { 1 };
-        self.settings.lease.map_or(Timestamp::MAX, |lease| plus(read_at, lease * factor))
-    }
-
-    fn lease_end(&self, known: &Known) -> Timestamp {
-        let read_at = known.read_at.get();
-        self.before(read_at).min(known.paused_from(read_at))
-    }
-
     /// Returns the current schema, for a statement or a transaction that relies on it.
     ///
     /// # Errors
@@ -381,7 +309,7 @@ impl Schema {
         Ok(())
     }
 
-    async fn current(self: &Arc<Self>) -> Result<(Arc<Catalog>, Arc<Era>)> {
+    async fn current(self: &Arc<Self>) -> Result<(Arc<Catalog>, Era)> {
         self.settled().await?;
         for _ in 0..READS_MAX {
             let known = self.known.load_full();
@@ -391,22 +319,13 @@ impl Schema {
                 return Err(dropped());
             }
             if self.settings.lease.is_none() {
-                return known.current(known.eras.len() - 1);
+                return known.current(known.timeline.entries().len() - 1);
             }
-            let now = self.client.now()?;
-            if now.latest() >= self.lease_end(&known) {
-                Box::pin(self.renew_after_pause(Duration::ZERO)).await?;
-                continue;
+            match known.lease.enter(self.client.now()?) {
+                Entry::Renew => Box::pin(self.renew_after_pause(Duration::ZERO)).await?,
+                Entry::Wait(since) => self.client.passed(since).await?,
+                Entry::Use(index) => return known.current(index),
             }
-            let index = known.timeline.place_at(now.latest());
-            let since = known.timeline.entries()[index].since;
-            if index > 0 && !now.after(since) {
-                // Wait until the change is certainly in effect. Otherwise a commit by this client
-                // could get a timestamp at which the new catalog is not valid yet.
-                self.client.passed(since).await?;
-                continue;
-            }
-            return known.current(index);
         }
         Err(too_slow())
     }
@@ -430,7 +349,7 @@ impl Schema {
     fn catalog_from(&self, oldest: Timestamp) -> Option<Arc<Catalog>> {
         let known = self.known.load();
         let last = known.timeline.last();
-        let counts = last.since <= oldest && oldest < self.lease_end(&known);
+        let counts = last.since <= oldest && oldest < known.lease.end();
         (counts && known.timeline.check_valid().is_ok()).then(|| last.clone())
     }
 
@@ -444,7 +363,7 @@ impl Schema {
         self.settled().await?;
         let at = snapshot.timestamp();
         let known = self.known.load_full();
-        let catalog = if at >= self.lease_end(&known) {
+        let catalog = if at >= known.lease.end() {
             let catalog = Box::pin(self.reread_at(snapshot)).await?;
             self.renew_soon(&self.known.load(), at);
             catalog
@@ -468,7 +387,8 @@ impl Schema {
     /// Like [`fresh_at`](Self::fresh_at), but returns `None` before the database's creation.
     async fn reread_at(&self, snapshot: &Snapshot) -> Result<Option<Arc<Catalog>>> {
         self.settled().await?;
-        if self.settings.lease.is_some() && snapshot.timestamp() > self.known.load().read_at.get() {
+        if self.settings.lease.is_some() && snapshot.timestamp() > self.known.load().lease.read_at()
+        {
             Box::pin(self.learn(snapshot)).await?;
         }
         self.exactly_at(&self.known.load_full(), snapshot).await
@@ -521,7 +441,7 @@ impl Schema {
         let old = self.known.load_full();
         let newer = if written > old.timeline.since() {
             Some(self.own(
-                Box::pin(old.timeline.reread(&self.client, snapshot, old.read_at.get())).await?,
+                Box::pin(old.timeline.reread(&self.client, snapshot, old.lease.read_at())).await?,
             )?)
         } else {
             None
@@ -530,11 +450,11 @@ impl Schema {
         let known = self.known.load_full();
         match newer {
             Some(timeline) if written > known.timeline.since() => {
-                let known = known.succeeded(timeline);
-                known.confirm(at, self.before(at));
-                self.known.store(Arc::new(known));
+                self.known.store(known.succeeded(timeline).confirmed(at));
             }
-            _ if written == known.timeline.since() => known.confirm(at, self.before(at)),
+            _ if written == known.timeline.since() => {
+                self.known.store(Known::clone(&known).confirmed(at));
+            }
             // The catalog has no rows left, so the database has been dropped and its rows deleted.
             None if written == Timestamp::MIN && at > known.timeline.since() => {
                 let timeline = Timeline::new(self.prefix, at, &[])?.end(at);

@@ -68,7 +68,7 @@ impl Schema {
         loop {
             self.renew().await?;
             let known = self.known.load_full();
-            if plus(self.client.now()?.latest(), margin) < known.paused_from(known.read_at.get()) {
+            if plus(self.client.now()?.latest(), margin) < known.lease.paused_from() {
                 return Ok(());
             }
             self.client.pause(LOOK_EVERY).await;

@@ -25,7 +25,7 @@ const LONG_COMMIT_TIME: Duration = Duration::from_secs(60);
 #[derive(Clone)]
 pub struct SchemaPin {
     catalog: Arc<Catalog>,
-    era: Arc<Era>,
+    era: Era,
     schema: Arc<Schema>,
     /// The session's role.
     role: Option<Arc<str>>,
@@ -34,7 +34,7 @@ pub struct SchemaPin {
 }
 
 impl SchemaPin {
-    pub(super) fn new(catalog: Arc<Catalog>, era: Arc<Era>, schema: Arc<Schema>) -> SchemaPin {
+    pub(super) fn new(catalog: Arc<Catalog>, era: Era, schema: Arc<Schema>) -> SchemaPin {
         SchemaPin { catalog, era, schema, role: None, replaced: Vec::new() }
     }
 
@@ -226,9 +226,9 @@ impl SchemaPin {
         let likely = txn.time_to_decide(lease / COMMIT_NEEDS);
         let Some(likely) = likely.filter(|_| !has_fault(plants::SHORT_SCHEMA_LEASE)) else {
             self.hold(lease / COMMIT_NEEDS).await?;
-            return Ok(self.era.before.get());
+            return Ok(self.before());
         };
-        let before = self.era.before.get();
+        let before = self.before();
         if plus(self.schema.client.now()?.latest(), likely) < before {
             return Ok(before);
         }
@@ -236,6 +236,10 @@ impl SchemaPin {
             return Ok(Timestamp::MAX);
         }
         self.lock(txn).await
+    }
+
+    fn before(&self) -> Timestamp {
+        self.schema.known.load().lease.before(self.era)
     }
 
     /// Registers a commit as in flight, so that schema changes in this process wait for it. The
@@ -247,7 +251,7 @@ impl SchemaPin {
             let before = plus(schema.client.now()?.latest(), time);
             let Some(flight) = schema.gate.start(before) else { continue };
             // A schema change may have committed since the check above, so check the era again.
-            if !Arc::ptr_eq(&schema.known.load().current_era(), &self.era) {
+            if schema.known.load().lease.last_era() != self.era {
                 flight.land();
                 return Err(changed());
             }
@@ -273,7 +277,7 @@ impl SchemaPin {
             }
             let known = schema.known.load();
             if known.timeline.since() == written {
-                known.end_of(&self.era).ok_or_else(changed)
+                known.lease.end_of(self.era).ok_or_else(changed)
             } else {
                 Err(changed())
             }
@@ -284,20 +288,20 @@ impl SchemaPin {
         let schema = &self.schema;
         schema.settled().await?;
         if schema.settings.lease.is_none() {
-            let is_current = Arc::ptr_eq(&schema.known.load().current_era(), &self.era);
+            let is_current = schema.known.load().lease.last_era() == self.era;
             return if is_current { Ok(()) } else { Err(changed()) };
         }
         for read in 0..READS_MAX {
             let latest = schema.client.now()?.latest();
             let rest = if read == 0 { rest } else { Duration::ZERO };
             let known = schema.known.load_full();
-            if plus(latest, rest) < self.era.before.get() {
+            if plus(latest, rest) < known.lease.before(self.era) {
                 schema.renew_soon(&known, latest);
                 return Ok(());
             }
-            if latest < schema.lease_end(&known) {
+            if latest < known.lease.end() {
                 let (_, era) = known.current(known.timeline.place_at(latest))?;
-                if !Arc::ptr_eq(&era, &self.era) {
+                if era != self.era {
                     return Err(changed());
                 }
             }
@@ -322,7 +326,7 @@ impl SchemaPin {
             Box::pin(schema.renew()).await?;
             (newest, era) = schema.current().await?;
         }
-        match (newest.since > catalog.since, Arc::ptr_eq(&era, &self.era)) {
+        match (newest.since > catalog.since, era == self.era) {
             (true, true) => self.limited(newest),
             (true, false) => Err(changed()),
             (false, _) => Err(error),
@@ -341,7 +345,7 @@ impl SchemaPin {
             Box::pin(self.schema.renew()).await?;
         }
         let (newest, era) = self.schema.current().await?;
-        if Arc::ptr_eq(&era, &self.era) { self.limited(newest) } else { Err(changed()) }
+        if era == self.era { self.limited(newest) } else { Err(changed()) }
     }
 }
 

@@ -4,10 +4,10 @@
 //! from it, a read uses up most of the lease that it brings. Reads then overlap, and go on for a
 //! while after the last statement.
 
-use super::{Known, Mark, Schema, plus};
+use super::{Known, Schema, plus};
 use proto::GroupId;
 use proto::round_trip::FAR;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use truetime::Timestamp;
@@ -18,6 +18,20 @@ const RENEWED_AFTER: u32 = 3;
 const OVERLAP_MAX: u32 = 10;
 /// For how many leases a distant process goes on after its last statement: a minute.
 const IDLE_LEASES: u32 = 100;
+
+/// A timestamp that never decreases.
+#[derive(Debug, Default)]
+struct Mark(AtomicU64);
+
+impl Mark {
+    fn get(&self) -> Timestamp {
+        Timestamp::from_micros(self.0.load(Ordering::Acquire))
+    }
+
+    fn raise(&self, to: Timestamp) {
+        self.0.fetch_max(to.micros(), Ordering::AcqRel);
+    }
+}
 
 /// The state of the background reads.
 #[derive(Default)]
@@ -34,7 +48,7 @@ impl Schema {
         let Some(lease) = self.settings.lease else { return };
         self.renewal.used_at.raise(now);
         let round_trip = self.client.router().round_trip(GroupId::ROOT);
-        let is_due = round_trip >= FAR || now >= plus(known.read_at.get(), lease / RENEWED_AFTER);
+        let is_due = round_trip >= FAR || now >= plus(known.lease.read_at(), lease / RENEWED_AFTER);
         if !is_due || self.renewal.is_running.swap(true, Ordering::AcqRel) {
             return;
         }
