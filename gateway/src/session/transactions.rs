@@ -678,11 +678,6 @@ impl TransactionGuard {
                 self.end(State::Unsettled(transaction, mutations, self.open.ambient.now()));
                 Err(failure::status(&error, Request::Rows))
             }
-            // The commit was not sent, so the client can safely run the transaction again.
-            Err(error) if error.kind() == ErrorKind::Unavailable => {
-                let aborted = Error::new(ErrorKind::Aborted, error.message());
-                Err(self.give_up(aborted).await)
-            }
             Err(error) => Err(self.give_up(error).await),
         }
     }
@@ -720,6 +715,11 @@ impl TransactionGuard {
 
     /// Ends the transaction after its commit has failed.
     pub async fn give_up(&mut self, error: impl Into<Error>) -> Status {
+        let mut error = error.into();
+        if error.kind() == ErrorKind::Unavailable {
+            // Nothing was committed. After `UNAVAILABLE`, a client would only repeat its last call.
+            error = Error::new(ErrorKind::Aborted, error.message());
+        }
         let status = self.failed(error, Request::Rows).await;
         if let State::Active(transaction) = &self.turn.state {
             transaction.rollback().await;
