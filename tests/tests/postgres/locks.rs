@@ -53,6 +53,18 @@ fn an_older_writer_waits_and_a_deadlock_has_one_victim() {
 }
 
 #[test]
+fn a_deadlock_after_nowait_ends_at_the_level_serializable() {
+    let emulator = Emulator::start();
+    let [mut older, mut younger, mut watcher] = connect(&emulator);
+    watcher.rows("CREATE TABLE u (id int PRIMARY KEY)");
+    older.rows("BEGIN ISOLATION LEVEL SERIALIZABLE; LOCK TABLE t NOWAIT");
+    younger.rows("BEGIN ISOLATION LEVEL SERIALIZABLE; LOCK TABLE u NOWAIT");
+    block(&mut younger, &mut watcher, "LOCK TABLE t");
+    older.rows("LOCK TABLE u; COMMIT");
+    assert_eq!(answer(&mut younger), "ERROR 40P01; ready E");
+}
+
+#[test]
 fn locks_on_rows_and_numbers_have_one_holder() {
     let emulator = Emulator::start();
     let [mut first, mut second, mut third] = connect(&emulator);

@@ -27,6 +27,8 @@ pub enum Conflict {
 pub(super) struct Patience {
     manner: Manner,
     limit: Option<Duration>,
+    /// Whether a request without a wait has made it patient in some group.
+    has_tried: bool,
     pub conflict: Option<Conflict>,
 }
 
@@ -84,23 +86,22 @@ impl ReadWrite {
         group: GroupId,
         call: impl Future<Output = Result<T, Error>> + Unpin,
     ) -> Result<T, Error> {
-        let Patience { manner, limit, .. } = self.shared.state.lock().patience;
+        let Patience { manner, limit, has_tried, .. } = self.shared.state.lock().patience;
+        let is_spared = has_tried || manner != Manner::Wounding;
         if !self.may_wait {
+            self.shared.state.lock().patience.has_tried = true;
             return call.await.map_err(|error| match error {
                 Error::FailedPrecondition(_) => self.met(Conflict::Busy, error),
                 _ => error,
             });
         }
-        if manner == Manner::Wounding && limit.is_none() {
+        if !is_spared && limit.is_none() {
             return call.await;
         }
         let mut marked = Marked(None);
         let watch = Box::pin(async {
             let stall = pin!(async {
-                match manner {
-                    Manner::Wounding => pending().await,
-                    _ => self.stall(group, &mut marked).await,
-                }
+                if is_spared { self.stall(group, &mut marked).await } else { pending().await }
             });
             select(stall, pin!(self.time_out(group, limit))).await.factor_first().0
         });

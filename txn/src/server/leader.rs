@@ -405,7 +405,9 @@ impl Leader<'_> {
 
     /// Whether an attempt has its locks and exactly its portions (X3, Z9).
     pub(crate) fn is_complete(&self, txn: TxnId, writes: &Writes) -> bool {
-        self.leading.locks.knows(txn) && self.check_portions(txn, writes.portions).is_ok()
+        // The table forgets an attempt that holds nothing.
+        (writes.rows.is_empty() || self.leading.locks.knows(txn))
+            && self.check_portions(txn, writes.portions).is_ok()
     }
 
     /// The recorded outcome of a transaction.

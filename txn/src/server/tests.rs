@@ -431,6 +431,27 @@ fn a_read_that_its_rollback_has_overtaken_takes_no_locks() {
     assert_eq!(bench.manager.lock_holders(), 0);
 }
 
+/// The coordinator has no lock of the attempt, because its only read has given up.
+#[test]
+fn a_commit_without_writes_outlives_a_read_that_waited() {
+    let mut bench = Bench::new(ms(60_000));
+    let (what, mode) = (ReadSet::Keys(vec![Key::from_static(b"k")]), LockMode::Exclusive);
+    let read =
+        |txn| Body::Read { txn, age: age(txn), holds_locks: false, mode, what: what.clone() };
+    let txn = TxnId { client: 3, seq: 1 };
+    bench.ask(10, None, read(WRITER));
+    bench.ask(10, None, read(txn));
+    let (writes, participants) = (Vec::new(), vec![OTHER]);
+    let commit =
+        Body::Commit { txn, age: age(txn), holds_locks: false, writes, participants, before: None };
+    bench.ask(20, Some(bench.ballot), commit);
+    let mut out = Effects::default();
+    bench.manager.tick(now(9_100), &mut out);
+    let vote = PeerMessage { from: OTHER, to: GroupId(2), txn, body: PeerBody::Prepared(ms(30)) };
+    bench.manager.peer(now(9_100), vote, &mut out);
+    assert!(matches!(out.propose.last(), Some(Command::Commit(_))), "{out:?}");
+}
+
 /// A faulty client sends a commit while its prepare request waits for a lock.
 #[test]
 fn a_group_that_waits_to_prepare_refuses_to_coordinate() {

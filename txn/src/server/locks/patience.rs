@@ -9,16 +9,18 @@
 //!
 //! A cycle of waits cannot point from junior to senior all the way round. So in it, a senior S waits
 //! for a junior J, and J waits too. A request queues only behind seniors, so J holds a lock that S needs.
-//! 1. J is not immune. Then both are patient, or S would have wounded J. J's client sees that J waits,
-//!    and repeats the mark in all of J's groups. That tries S's request again, which wounds J.
+//! 1. J is not immune. Then both are patient in this group, or S would have wounded J. A client that
+//!    has sent a patient or a `NoWait` request repeats the mark in all its groups while it waits. That
+//!    tries S's request again, which wounds J.
 //! 2. J is immune, and not patient or S is not. Its group sends `Wound` to the coordinator (X2).
-//! 3. J is immune, and both are patient. A patient transaction has all its locks before it prepares
-//!    anywhere, so J waits for no lock, and is in no cycle.
+//! 3. J is immune, or its commit waits and so sends no mark. A patient transaction takes its locks
+//!    before its commit, so this is rare: a participant still widens the claim on stamped keys, and
+//!    `NoWait` alone takes nothing ahead. The coordinator's time-out ends such a wait (Z19).
 //!
 //! A junior must not queue behind a senior that waits for it: that would be a cycle of two, which
 //! only an abort ends. So it passes ([`LockTable::may_pass`]), also if the senior begins to wait
-//! later. The oldest transaction is never wounded and keeps its age, so each one ends. `model.rs`
-//! checks the rules of one table on every schedule within its bounds.
+//! later. No conflict wounds the oldest transaction unless it is idle, and a retry keeps its age. So
+//! none starves. `model.rs` checks the rules of one table on every schedule within its bounds.
 
 use super::{Changes, LockTable, Owner, Rank};
 use crate::plants;
