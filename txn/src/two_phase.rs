@@ -1,9 +1,12 @@
 //! Two-phase commit, in the order of the paper's §4.2.1 (X5 to X8).
 //!
-//! Before it, the client reads under wound-wait, buffers its writes and sends keep-alives
-//! (`client/read_write.rs`). `client/phase.rs` and `server/roles.rs` have the states between the steps.
-//! Refusals, repeated messages and time-outs are in `client/commit.rs` and in the server's
-//! `participant.rs` and `coordinator.rs`.
+//! Before it, the client reads under wound-wait (`client/locking_reads.rs`), buffers its writes
+//! (`client/buffer.rs`) and sends keep-alives (`client/keep_alive.rs`). `client/phase.rs` and
+//! `server/roles.rs` have the states between the steps. Refusals and repeated messages are in
+//! `client/commit.rs`, `server/participant.rs` and `server/coordinator.rs`.
+//!
+//! Unlike in the paper, locks end and participants learn the outcome once Paxos has chosen it, during
+//! commit wait. `server/early_release.rs` shows why that is safe.
 
 use crate::client::{Attempt, Inner, Limits};
 use crate::server::{Effects, Leader, Manager, Preparing, Requested, Role, Then};
@@ -17,7 +20,8 @@ use std::pin::pin;
 use truetime::{Interval, Timestamp};
 
 impl Attempt {
-    /// 1. The client sends each leader its buffered writes, and names the coordinator.
+    /// 1. The client has chosen a coordinator (`coordinator_of`). It sends each leader that name and
+    ///    the buffered writes.
     pub(crate) async fn send(&self, inner: &Inner, limits: Limits) -> Result<CommitReply, Error> {
         if self.participants.is_empty() {
             return self.commit(inner, limits).await;
@@ -80,7 +84,7 @@ impl Leader<'_> {
 
     /// 6. After hearing from all participants, it picks the commit timestamp `s` and logs a commit
     ///    record. `s` is at least each prepare timestamp, above `now().latest` at the arrival of the
-    ///    request, and above all that this leader has assigned. A time-out logs an abort instead.
+    ///    request, and above all that this leader has assigned. If one is late, `expire_deciding` aborts.
     pub(crate) fn decide(&mut self, now: Interval, txn: TxnId, out: &mut Effects) {
         let Some(Role::Collecting(deciding)) = self.leading.roles.get(txn) else { return };
         let Some(commit) = deciding.ready() else { return };
@@ -110,8 +114,7 @@ impl Manager {
 }
 
 impl Leader<'_> {
-    /// 8. The coordinator sends `s` to the client. The participants have usually got it during the
-    ///    wait, which each of them repeats (`server/early_release.rs`).
+    /// 8. The coordinator sends `s` to the client, and to the participants that lack it.
     pub(crate) fn committed(&mut self, now: Interval, record: &CommitRecord, out: &mut Effects) {
         debug_assert!(now.after(record.timestamp) || has_fault(plants::COMMIT_WAIT_OFF), "X8");
         self.tell_participants(record, out);
@@ -121,8 +124,8 @@ impl Leader<'_> {
         }
     }
 
-    /// 9. Each participant logs the outcome. All groups apply the writes at `s`, and release the
-    ///    locks (`Manager::apply_commit`, `Manager::apply_decide`).
+    /// 9. Each participant logs the outcome. All groups apply the writes at `s`, after their own
+    ///    commit wait, and release the locks that are left (`server/apply.rs`).
     pub(crate) fn log_outcome(&mut self, txn: TxnId, outcome: Outcome, out: &mut Effects) {
         if let Outcome::Committed(s) = outcome {
             self.leading.s_max = self.leading.s_max.max(s);

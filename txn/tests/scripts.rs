@@ -39,6 +39,7 @@ scripts! { groups:
     fence
     keys_move
     new_leader
+    optimistic_commit
     patient_deadlock
     portions
     prepare_refused

@@ -5,8 +5,8 @@
 //!                              ▲────── returned ───┘
 //! ```
 //!
-//! Most commits skip to `Binding`. Up to there, an attempt may be `Cancelled`, or end as `Aborted`
-//! or `Closed`. Only its coordinator's answer ends `Sent`.
+//! Most commits skip to `Binding`. Up to there, an attempt may be `Cancelled`. A commit that fails
+//! ends as `Aborted`, and an attempt without one as `Closed`. Only its coordinator's answer ends `Sent`.
 
 use super::commit::Coordinator;
 use proto::Error;

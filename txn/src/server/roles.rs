@@ -7,7 +7,7 @@
 //!   aborts        Active ─► Ended       Collecting, Ended ─► Doomed ─► Aborting
 //! ```
 //!
-//! An attempt loses its role when the group applies its outcome. Roles are only in memory: a new
+//! [`Roles::set`] lists all legal changes. An attempt loses its role when the group applies its outcome. Roles are only in memory: a new
 //! leader starts the prepared attempts at `Prepared`, and other attempts with portions at `Ended`.
 
 use super::RequestId;
@@ -69,7 +69,7 @@ impl Role {
         matches!(self, Role::Preparing(_) | Role::Prepared | Role::Settling | Role::Validated(_))
     }
 
-    /// Whether no other transaction may take its locks (X2).
+    /// Whether the attempt can no longer be wounded (X2).
     pub fn is_immune(&self) -> bool {
         self.is_promised() || matches!(self, Role::Proposed(_) | Role::Chosen(_))
     }

@@ -394,6 +394,7 @@ const PHASES: &str = "Aborting Active Chosen Collecting Doomed Ended Prepared Pr
 fn every_schedule_has_one_outcome() {
     let searches = [
         ("portions", &[IN_PARTICIPANT][..], 1, 1),
+        ("portions and a snapshot", &[IN_PARTICIPANT, READER], 1, 0),
         ("wounding", WOUNDING, 1, 0),
         ("validating", VALIDATING, 1, 0),
         ("dooming", DOOMING, 1, 0),
