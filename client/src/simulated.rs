@@ -31,6 +31,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use thiserror::Error;
 use txn::client::{Client, ClientConfig, SharedLayout};
+use txn::sizes::Sizes;
 
 pub use sim::history::{Anomaly, Story};
 pub use sim::program::FaultRates;
@@ -84,6 +85,7 @@ impl Builder {
             time_limit: TIME_LIMIT_DEFAULT,
             is_traced: false,
             options: None,
+            sizes: Sizes::REAL,
         }
     }
 }
@@ -98,6 +100,7 @@ pub struct Simulation {
     time_limit: Duration,
     is_traced: bool,
     options: Option<Options>,
+    sizes: Sizes,
 }
 
 /// The result of a run.
@@ -149,8 +152,8 @@ impl Simulation {
 
     /// Chooses the servers and their delays, in place of the builder's settings.
     #[doc(hidden)]
-    pub fn with_options(self, options: Options) -> Simulation {
-        Simulation { options: Some(options), ..self }
+    pub fn with_options(self, options: Options, sizes: Sizes) -> Simulation {
+        Simulation { options: Some(options), sizes, ..self }
     }
 
     /// Runs a program in the universe, on this thread. The program can spawn tasks with
@@ -208,9 +211,7 @@ impl Simulation {
         });
         let world = ProgramWorld::new(self.seed, options, &self.universe.clocks);
         let mut world = world.map_err(OpenError::Invalid)?;
-        if self.options.is_some() {
-            world.shrink_by_seed(self.seed);
-        }
+        world.set_sizes(self.sizes);
         if self.is_traced {
             world.print_trace();
         }

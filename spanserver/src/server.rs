@@ -177,7 +177,8 @@ pub struct Server {
     next_batch: u64,
     sizes: Sizes,
     /// Whether the disk delays writes (Z2).
-    pub(crate) is_disk_busy: bool,
+    #[doc(hidden)]
+    pub is_disk_busy: bool,
 }
 
 impl Server {

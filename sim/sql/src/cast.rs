@@ -1,9 +1,11 @@
 //! The actors of a run, their processes, and what they have recorded.
 
+use super::chores::Logbook;
 use super::copies::Archive;
 use super::drills::Journal;
 use super::fronts::Stop;
 use super::judge::records::Records;
+use super::pairs::{Meetings, strikes};
 use super::plan::{Actor, BLACKOUT, Plan, Task, Work};
 use super::setup::move_keys;
 use client::SimulatedUniverse;
@@ -38,6 +40,8 @@ pub struct Cast<'p> {
     pub journal: RefCell<Journal>,
     /// For each recorded attempt, the ids that its process gave to transactions meanwhile.
     pub ids: RefCell<Vec<Range<TxnId>>>,
+    pub logbook: RefCell<Logbook>,
+    pub meetings: RefCell<Meetings>,
     pub archive: Archive,
     pub done: Arc<Mutex<Done>>,
     processes: RefCell<BTreeMap<Actor, Process>>,
@@ -49,6 +53,13 @@ pub struct Process {
     pub database: Arc<Database>,
     pub gateway: Gateway,
     port: Port,
+}
+
+impl Process {
+    /// The number of its client, which the ids of its transactions have.
+    pub fn number(&self) -> u64 {
+        self.port.number().into()
+    }
 }
 
 /// The violation for an error that nothing explains.
@@ -72,6 +83,8 @@ impl<'p> Cast<'p> {
             records: RefCell::default(),
             journal: RefCell::default(),
             ids: RefCell::default(),
+            logbook: RefCell::default(),
+            meetings: RefCell::default(),
             archive: Archive::default(),
             done: Arc::default(),
             processes: RefCell::default(),
@@ -101,7 +114,11 @@ impl<'p> Cast<'p> {
             for task in self.plan.tasks.iter().filter(|task| task.actor == actor) {
                 self.pause(task.at.saturating_sub(self.universe.elapsed() - began)).await;
                 self.trace(format_args!("task {task}"));
+                let (began_us, before) =
+                    (self.now_us(), self.universe.with_world(|world| strikes(world)));
                 self.perform_task(task).await?;
+                let strikes = [before, self.universe.with_world(|world| strikes(world))];
+                self.meetings.borrow_mut().add(self.plan, task, began_us..=self.now_us(), strikes);
             }
             Ok(())
         };
@@ -117,6 +134,7 @@ impl<'p> Cast<'p> {
                 Box::pin(self.exercise(&database().await?, exercise)).await
             }
             Work::Request(ref request) => Box::pin(self.request(task, request)).await,
+            Work::Chore(ref chore) => Box::pin(self.do_chore(task, chore)).await,
             Work::Replicate { batches } => {
                 Box::pin(self.replicate(&database().await?, batches)).await
             }
@@ -133,7 +151,10 @@ impl<'p> Cast<'p> {
             Work::Follow(time) => Box::pin(self.follow(&database().await?, time)).await,
             Work::Move { first, count, group } => {
                 let database = database().await?;
-                match Box::pin(move_keys(&database, self.plan, first, count, group)).await {
+                match self
+                    .excused(Box::pin(move_keys(&database, self.plan, first, count, group)))
+                    .await
+                {
                     Ok(has_moved) => self.done.lock().moves += u64::from(has_moved),
                     Err(stop @ (Stop::Refused(..) | Stop::Wrong(_))) => {
                         return Err(unexplained(task, &stop));
@@ -157,8 +178,10 @@ impl<'p> Cast<'p> {
 
     /// Stops all servers for a time.
     pub async fn black_out(&self, time: Duration) -> Result<(), Violation> {
-        self.universe
-            .with_world(|world| world.nodes().into_iter().for_each(|node| world.kill(node)));
+        self.universe.with_world(|world| {
+            world.strikes.outages += 1;
+            world.nodes().into_iter().for_each(|node| world.kill(node));
+        });
         self.pause(time).await;
         self.universe
             .with_world(|world| world.nodes().into_iter().try_for_each(|node| world.revive(node)))
@@ -196,6 +219,19 @@ impl<'p> Cast<'p> {
         done
     }
 
+    /// Runs a call. If a full disk has refused any request meanwhile, that explains its error: the
+    /// front ends have no code of their own for it.
+    pub async fn excused<T>(&self, call: impl Future<Output = Result<T, Stop>>) -> Result<T, Stop> {
+        let refusals = || self.universe.with_world(|world| world.strikes.refusals);
+        let before = refusals();
+        match call.await {
+            Err(Stop::Wrong(text) | Stop::Refused(_, text)) if refusals() > before => {
+                Err(Stop::Unavailable(text))
+            }
+            result => result,
+        }
+    }
+
     /// Repeats a call for as long as faults end it.
     pub async fn persist<T>(
         &self,
@@ -203,7 +239,7 @@ impl<'p> Cast<'p> {
         mut call: impl AsyncFnMut() -> Result<T, Stop>,
     ) -> Result<T, Violation> {
         loop {
-            match Box::pin(call()).await {
+            match self.excused(Box::pin(call())).await {
                 Ok(done) => return Ok(done),
                 Err(stop @ (Stop::Refused(..) | Stop::Wrong(_))) => {
                     return Err(unexplained(subject, &stop));

@@ -34,7 +34,7 @@ impl Cast<'_> {
                 _ => session::change_schema(&process.database, &sql).await,
             }
         };
-        let result = self.survive(task, &process, work).await;
+        let result = self.survive(task, &process, self.excused(work)).await;
         self.trace(format_args!("task of {:?}: {sql}: {result:?}", task.actor));
         let (at, refusal, ended_us) = match result {
             Some(Ok(at)) => (Some(at), None, self.now_us()),

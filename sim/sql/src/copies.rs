@@ -162,6 +162,10 @@ impl Cast<'_> {
                 .persist(&name, async || audit(&*databases.open(&name).await?, checker, at).await)
                 .await?;
             self.records.borrow_mut().audits.push(audit);
+            if let Some(at) = at.filter(|_| self.plan.has_chores()) {
+                let copy = self.persist(&name, async || Ok(databases.open(&name).await?)).await?;
+                self.audit_loads_of(&copy, at).await?;
+            }
         }
         Ok(())
     }

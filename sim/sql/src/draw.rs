@@ -14,6 +14,7 @@ use sim::options::Lasting;
 use sim::world::stream;
 use sql::catalog::Dialect;
 use std::time::Duration;
+use txn::sizes::Sizes;
 
 /// The transactions of all writers begin together, so many times.
 const ROUNDS: u32 = 10;
@@ -23,6 +24,11 @@ const SEEDS_PER_POSTGRES: u64 = 4;
 impl Plan {
     /// Draws the plan of a seed for `everything`.
     pub fn draw(seed: u64) -> Plan {
+        Plan::draw_with(seed, false)
+    }
+
+    /// With `has_known_faults`, the plan may have combinations that are known to fail.
+    pub fn draw_with(seed: u64, has_known_faults: bool) -> Plan {
         let rng = &mut stream(seed, SETUP_STREAM);
         let round_trip = Duration::from_millis(pick(rng, &[0, 0, 2, 2, 20, 80, 200, 400]));
         let dialect =
@@ -33,6 +39,8 @@ impl Plan {
             drill: None,
             dialect,
             servers: servers(rng, round_trip),
+            sizes: Sizes::REAL,
+            has_cluster_time: false,
             has_near_clients: rng.random_bool(0.6),
             parts: subset(rng, &parts, 0.4).into_iter().collect(),
             stream: pick(rng, &[None, None, Some("OLD_AND_NEW_VALUES"), Some("NEW_ROW")])
@@ -62,6 +70,7 @@ impl Plan {
             plan.add_administration(rng, &scripts);
             plan.add_faults(rng);
         }
+        plan.add_extras(has_known_faults);
         plan.tasks.sort_by_key(|task| task.at);
         plan
     }
@@ -162,7 +171,7 @@ impl Plan {
     }
 
     /// With the given probability, adds up to `count` tasks at random times.
-    fn scatter(
+    pub(super) fn scatter(
         &mut self,
         rng: &mut SmallRng,
         probability: f64,

@@ -10,17 +10,21 @@
 //! - `plan` is a run as data. `draw` and `scripts` make one from a seed, and `stored` helps to write it as JSON.
 //! - `cast` does its tasks, with `transactions`, `changes`, `stream` and `copies`.
 //! - `judge` has the model, and `text` says the same in SQL.
+//! - `extras` draws the sizes, and the `chores`, which have their own checkers. `pairs` counts what has met.
 //! - `drills` has five smaller scenarios, with their own tables and tasks.
 //!
 //! `docs/internals/testing.md` lists the checkers.
 
 mod cast;
 mod changes;
+mod chores;
 mod copies;
 mod draw;
 mod drills;
+mod extras;
 mod fronts;
 mod judge;
+mod pairs;
 mod plan;
 mod scripts;
 mod setup;
@@ -31,6 +35,7 @@ mod text;
 mod transactions;
 
 pub use drills::Drill;
+pub use pairs::{LONG_RUN, Pair, Pairs};
 pub use plan::Plan;
 
 use cast::{Cast, unexplained};
@@ -49,10 +54,11 @@ use sim::operator::Done;
 use sim::run::guarded;
 use sim::scenario::Report;
 use sim::world::World;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// The planted faults that `everything` must find within [`SEEDS`], with their checkers.
-pub const CONTROLS: [(Fault, &str); 8] = [
+pub const CONTROLS: [(Fault, &str); 11] = [
     (txn::plants::RETRY_WITHOUT_SNAPSHOT, "model"),
     (tables::plants::UNPROVEN_CASCADE, "model"),
     (tables::plants::EARLY_SYNONYM, "model"),
@@ -61,10 +67,15 @@ pub const CONTROLS: [(Fault, &str); 8] = [
     (txn::plants::RUN_UNREAD, "statements"),
     (txn::plants::PREFETCH_UNLOCKED, "model"),
     (txn::plants::PREFETCH_HIDES_OWN_WRITE, "model"),
+    (tables::plants::BLOCK_REUSED, "sequences"),
+    (sql::plants::RANGE_SKIPPED, "partitioned"),
+    (sql::plants::TRUNCATE_SKIPPED, "loads"),
 ];
 /// See [`CONTROLS`].
 pub const SEEDS: u64 = 500;
 
+/// With tiny portions between continents, one schema change takes a minute.
+const TIME_LIMIT: Duration = Duration::from_secs(1_800);
 const GROUPS: u32 = 3;
 /// The random stream that draws a plan. The world uses the lower ones.
 const SETUP_STREAM: u64 = 100;
@@ -84,19 +95,36 @@ const CLUSTER_EPSILON_US: u64 = 1_000_000;
 /// # Errors
 /// The first violation.
 pub fn run(plan: &Plan, trace: bool) -> Result<Report, Violation> {
+    run_counting(plan, trace).map(|(report, _)| report)
+}
+
+/// Like [`run`], and also returns the features and the faults that have met.
+///
+/// # Errors
+/// The first violation.
+pub fn run_counting(plan: &Plan, trace: bool) -> Result<(Report, BTreeSet<Pair>), Violation> {
+    let run = || run_and_judge(plan, trace);
+    if plan.has_cluster_time { sim::keepers::with_cluster_time(run) } else { run() }
+}
+
+fn run_and_judge(plan: &Plan, trace: bool) -> Result<(Report, BTreeSet<Pair>), Violation> {
     if trace {
         println!("seed {}: {}", plan.seed, plan.summary());
     }
     let (options, mut epsilon_us) = (plan.servers.options(), plan.servers.epsilon_us);
     let universe = Universe::builder().clock(ClockSpec::Local { epsilon_us });
-    let simulation = universe.simulated(plan.seed).with_options(options.clone()).traced(trace);
+    let simulation = universe
+        .simulated(plan.seed)
+        .with_options(options.clone(), plan.sizes)
+        .traced(trace)
+        .time_limit(TIME_LIMIT);
     let run = simulate(simulation, |universe| {
         if universe.with_world(|world| world.has_cluster_time()) {
             epsilon_us = CLUSTER_EPSILON_US;
         }
         Box::pin(play(universe, plan, trace))
     })?;
-    let (records, mut journal, operator) = run.value?;
+    let (records, mut journal, operator, met) = run.value?;
     let (committed, snapshots, unknown) = if plan.drill.is_some() {
         let (committed, snapshots) = journal.check()?;
         // `everything` and `migrations` have weaker levels, which this checker would report.
@@ -115,14 +143,14 @@ pub fn run(plan: &Plan, trace: bool) -> Result<Report, Violation> {
         )
     };
     let (trace_hash, tally) = (run.trace_hash, run.tally);
-    Ok(Report { options, trace_hash, tally, operator, committed, snapshots, unknown })
+    Ok((Report { options, trace_hash, tally, operator, committed, snapshots, unknown }, met))
 }
 
 async fn play(
     universe: SimulatedUniverse,
     plan: &Plan,
     trace: bool,
-) -> Result<(Records, Journal, Done), Violation> {
+) -> Result<(Records, Journal, Done, BTreeSet<Pair>), Violation> {
     universe.with_world(|world| world.has_near_clients = plan.has_near_clients);
     let main = &universe.database().live().clone();
     let database = match plan.drill {
@@ -143,11 +171,22 @@ async fn play(
     } else {
         Box::pin(cast.audit_all()).await?;
         cast.follow(&database, Duration::ZERO).await?;
+        if plan.has_chores() {
+            Box::pin(cast.audit_chores()).await?;
+        }
+        if plan.has_chores() && plan.dialect == sql::catalog::Dialect::Postgres {
+            Box::pin(cast.audit_migrations()).await?;
+        }
         cast.settle_changes().await?;
         cast.find_commits();
     }
     cast.universe.with_world(|world| world.check_atomicity())?;
-    Ok((cast.records.take(), cast.journal.take(), *cast.done.lock()))
+    Ok((
+        cast.records.take(),
+        cast.journal.take(),
+        *cast.done.lock(),
+        cast.meetings.take().into_pairs(),
+    ))
 }
 
 /// Does the tasks. Faults last for the span of the plan, or in a drill until its last task is done.

@@ -1,5 +1,6 @@
 //! Everything that a run does, as data. A plan with some of it left out is still a plan.
 
+use super::chores::Chore;
 use super::drills::{Drill, Exercise};
 use super::judge::model::{Part, Parts, Statement};
 use super::judge::records::Mode;
@@ -13,6 +14,7 @@ use sql::catalog::Dialect;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
+use txn::sizes::Sizes;
 
 /// Clients give up before this time has passed, and do not learn the outcomes of their commits.
 pub const BLACKOUT: Duration = Duration::from_secs(75);
@@ -24,6 +26,10 @@ pub struct Plan {
     /// `everything` has none.
     pub(super) drill: Option<Drill>,
     pub(super) servers: Servers,
+    #[serde(default, with = "stored::SizesByName")]
+    pub(super) sizes: Sizes,
+    #[serde(default)]
+    pub(super) has_cluster_time: bool,
     pub(super) has_near_clients: bool,
     pub(super) dialect: Dialect,
     /// The parts that the schema has at first.
@@ -95,9 +101,14 @@ pub enum Actor {
     Reader(u8),
     /// Changes the schema. Each part belongs to one of them.
     Designer(u8),
+    /// Does chores, or the requests of the drill `migrations`.
+    Clerk(u8),
+    /// Changes only its own rows.
+    Neighbour(u8),
     Archivist,
     Follower,
     Mover,
+    Planner,
     Operator,
     Chance,
 }
@@ -118,6 +129,7 @@ pub enum Work {
     Script(Script),
     Exercise(Exercise),
     Request(crate::drills::Request),
+    Chore(Chore),
     /// Drops a part if the schema has it, and adds it otherwise.
     Toggle(Part, Front),
     /// Moves the keys between some of the places at which tables can be split.
@@ -179,6 +191,7 @@ pub struct Manners {
 
 /// How a client of the Cloud Spanner API makes its calls.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct ApiStyle {
     /// The first statement begins the transaction.
     pub begins_inline: bool,
@@ -187,6 +200,9 @@ pub struct ApiStyle {
     pub marks_last: bool,
     /// Changes and commits are sent twice, as if an answer was lost.
     pub repeats: bool,
+    /// Snapshots avoid the leaders.
+    pub directs: bool,
+    pub has_low_priority: bool,
 }
 
 impl Script {
@@ -216,6 +232,11 @@ impl Plan {
         !self.noise.is_empty() || self.tasks.iter().any(is_fault)
     }
 
+    pub(super) fn has_chores(&self) -> bool {
+        self.tasks.iter().any(|task| matches!(task.work, Work::Chore(_) | Work::Request(_)))
+            && self.drill.is_none()
+    }
+
     /// The same plan, with the timing of the next seed.
     #[must_use]
     pub fn with_next_seed(&self) -> Plan {
@@ -231,8 +252,18 @@ impl Plan {
             Some(drill) => format!("tables of `{}`", drill.name()),
             None => format!("dialect {:?}, parts {:?}, stream {stream}", self.dialect, self.parts),
         };
+        let clock = if self.has_cluster_time {
+            "cluster time".into()
+        } else {
+            format!("ε {epsilon_us} µs")
+        };
+        let sizes = if self.sizes == Sizes::REAL {
+            "real sizes".into()
+        } else {
+            format!("{:?}", self.sizes)
+        };
         format!(
-            "{nodes} nodes, {groups} groups, ε {epsilon_us} µs, round trip {} ms, clients {clients}, \
+            "{nodes} nodes, {groups} groups, {clock}, round trip {} ms, clients {clients}, {sizes}, \
              {schema}, noise {:?}, lasting: {:?}, {} tasks",
             latency_us.1 / 500,
             self.noise,
@@ -256,6 +287,8 @@ impl Case for Plan {
             self,
             &[
                 |plan| plan.stream = None,
+                |plan| plan.sizes = Sizes::REAL,
+                |plan| plan.has_cluster_time = false,
                 |plan| plan.lasting = Lasting::Nothing,
                 |plan| plan.tasks.iter_mut().for_each(|task| task.death = None),
             ],
@@ -354,6 +387,8 @@ impl fmt::Display for Front {
             (style.batches, ", batches"),
             (style.marks_last, ", last_statement"),
             (style.repeats, ", repeated calls"),
+            (style.directs, ", directed reads"),
+            (style.has_low_priority, ", low priority"),
         ];
         style.iter().filter(|(has, _)| *has).try_for_each(|(_, text)| f.write_str(text))
     }

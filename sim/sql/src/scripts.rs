@@ -41,7 +41,14 @@ impl Scripts {
             return Front::Port(Manners { is_extended: rng.random(), copies: rng.random() });
         }
         let [begins_inline, streams, batches, marks_last, repeats] = rng.random();
-        let api = Front::Api(ApiStyle { begins_inline, streams, batches, marks_last, repeats });
+        let api = Front::Api(ApiStyle {
+            begins_inline,
+            streams,
+            batches,
+            marks_last,
+            repeats,
+            ..ApiStyle::default()
+        });
         pick(rng, &[Front::Session, Front::Library, api, api])
     }
 

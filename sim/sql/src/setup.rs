@@ -1,5 +1,7 @@
 //! Creates the database, and spreads its keys over the groups.
 
+use super::chores;
+use super::drills::MIGRATIONS;
 use super::fronts::{Stop, api, library};
 use super::judge::model::{Verb, Write};
 use super::plan::Plan;
@@ -18,17 +20,31 @@ pub async fn create(main: &Arc<Database>, plan: &Plan) -> Result<Arc<Database>, 
         Dialect::GoogleSql => main.clone(),
         Dialect::Postgres => main.databases().create_postgres("postgres").await?,
     };
-    let stream = plan.stream.as_deref().map(|capture| stream(plan.dialect, capture));
+    let has_migrations = plan.has_chores() && plan.dialect == Dialect::Postgres;
+    // A change stream forbids the DDL of those transactions.
+    let watched = if has_migrations { "owners, items, orders, notes, loads, plots" } else { "ALL" };
+    let stream = plan.stream.as_deref().map(|capture| stream(plan.dialect, watched, capture));
     let parts = plan.parts.iter().map(|part| part.sql(true, plan.dialect));
+    let (more, more_rows) =
+        if plan.has_chores() { chores::schema(plan.dialect) } else { Default::default() };
+    let all = tables(plan.dialect).into_iter().chain(more.iter().copied());
     let mut session = database.session();
+    if has_migrations {
+        for sql in MIGRATIONS {
+            session.execute(sql).await?;
+        }
+    }
     session.execute("START BATCH DDL").await?;
-    for sql in tables(plan.dialect).map(String::from).into_iter().chain(parts).chain(stream) {
+    for sql in all.map(String::from).chain(parts).chain(stream) {
         session.execute(&sql).await?;
     }
     session.execute("RUN BATCH").await?;
     session.execute("ALTER DATABASE SET OPTIONS (snapshot_isolation = true)").await?;
     let rows = first_rows().into_iter().map(|(key, row)| Write(Verb::Insert, key, row));
     database.apply(library::mutations(&Vec::from_iter(rows))).await?;
+    for sql in more_rows {
+        session.execute(&sql).await?;
+    }
     // The first call creates the registry of the API.
     api::create_session(&Gateway::over(database.databases().clone()), database).await?;
     move_keys(database, plan, 1, 3, 2).await?;

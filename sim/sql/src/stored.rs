@@ -3,6 +3,7 @@
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sim::internal::{Death, Mishap};
 use sim::options::Lasting;
+use txn::sizes::Sizes;
 
 #[derive(Serialize, Deserialize)]
 #[serde(remote = "Lasting")]
@@ -27,6 +28,21 @@ pub enum MishapName {
     Transfer,
     Members,
     LostDisk,
+    FullDisks,
+    BusyDisk,
+    BetweenPortions,
+    Placement,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "Sizes")]
+pub struct SizesByName {
+    portion_keys: usize,
+    portion_bytes: usize,
+    large_portions: usize,
+    escalation_spans: usize,
+    spill_bytes: usize,
+    lifts_limits: bool,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -25,7 +25,11 @@ impl Cast<'_> {
             while position() < until {
                 let batch = watch.next().await?.expect("the stream has no end");
                 let (after, at) = (position(), batch.timestamp().micros());
-                let changes = batch.changes().map(row_change).collect();
+                let changes = batch.changes().filter_map(row_change).collect();
+                for change in batch.changes().filter(|change| change.table() == "loads") {
+                    self.logbook.borrow_mut().streamed +=
+                        if change.kind() == ChangeKind::Delete { -1 } else { 1 };
+                }
                 self.records.borrow_mut().batches.push(StreamBatch {
                     after,
                     at,
@@ -43,19 +47,20 @@ impl Cast<'_> {
     }
 }
 
-fn row_change(change: sql::RowChange<'_>) -> RowChange {
-    let table = Table::ALL.into_iter().find(|table| table.name() == change.table());
+/// `None` for the tables of chores.
+fn row_change(change: sql::RowChange<'_>) -> Option<RowChange> {
+    let table = Table::ALL.into_iter().find(|table| table.name() == change.table())?;
     let [id, item] = cells(change.key(), ["id", "item"]).map(|cell| cell.flatten().unwrap_or(0));
-    RowChange {
+    Some(RowChange {
         verb: match change.kind() {
             ChangeKind::Insert => Verb::Insert,
             ChangeKind::Delete => Verb::Delete,
             _ => Verb::Update,
         },
-        key: Key(table.expect("F4: a record names an unknown table"), id, item),
+        key: Key(table, id, item),
         old: cells(change.old_values(), ["a", "n"]),
         new: cells(change.new_values(), ["a", "n"]),
-    }
+    })
 }
 
 fn cells<'c>(

@@ -9,9 +9,9 @@ pub fn tables(dialect: Dialect) -> [&'static str; 6] {
     if dialect == Dialect::Postgres { POSTGRES_TABLES } else { TABLES }
 }
 
-pub fn stream(dialect: Dialect, capture: &str) -> String {
+pub fn stream(dialect: Dialect, watched: &str, capture: &str) -> String {
     let word = if dialect == Dialect::Postgres { "WITH" } else { "OPTIONS" };
-    format!("CREATE CHANGE STREAM changes FOR ALL {word} (value_capture_type = '{capture}')")
+    format!("CREATE CHANGE STREAM changes FOR {watched} {word} (value_capture_type = '{capture}')")
 }
 
 const POSTGRES_TABLES: [&str; 6] = [

@@ -70,7 +70,7 @@ impl Cast<'_> {
                 Front::Api(style) => Box::pin(api::run(call, &process.gateway, style)).await,
             }
         };
-        let (mut result, last_id) = match self.survive(task, process, work).await {
+        let (mut result, last_id) = match self.survive(task, process, self.excused(work)).await {
             Some(result) => (result, next_id()),
             None => (Err(Stop::Unknown("it has died".into())), TxnId { seq: u64::MAX, ..first_id }),
         };

@@ -58,6 +58,10 @@ pub(crate) struct Disturbances {
     /// sees that it has been chosen or applied.
     pending: Vec<(NodeId, GroupId, Slot)>,
     count: u32,
+    /// How many more portions the leaders may store or write, before one of them is disturbed.
+    pub portions_left: Option<u32>,
+    /// How far each leader has come with its portions.
+    portions: BTreeMap<(GroupId, TxnId), (u32, u32)>,
 }
 
 impl Disturbances {
@@ -134,11 +138,45 @@ impl World {
             return None;
         }
         self.disturbances.count += 1;
-        Some(match self.faults.rng.random_range(0..10) {
+        Some(self.any_disturbance())
+    }
+
+    fn any_disturbance(&mut self) -> Disturbance {
+        match self.faults.rng.random_range(0..10) {
             0..=1 => Disturbance::Pause(self.leases_ns(1.0, 3.0)),
             2..=3 => Disturbance::CutOff(self.leases_ns(1.5, 5.0)),
             _ => Disturbance::Crash,
-        })
+        }
+    }
+
+    /// May disturb a leader whose step has stored or written a portion (Z8, Z10). Returns whether the
+    /// process continues.
+    pub(crate) fn disturb_between_portions(
+        &mut self,
+        node: NodeId,
+        effects: &mut VecDeque<Effect>,
+    ) -> bool {
+        let Disturbances { portions_left: Some(left), portions, .. } = &mut self.disturbances
+        else {
+            return true;
+        };
+        let mut has_advanced = false;
+        for (id, group) in self.nodes[&node].server.iter().flat_map(|server| server.groups()) {
+            let manager = group.manager();
+            for (txn, staged) in manager.staged().iter().filter(|_| manager.serving().is_some()) {
+                let progress = (staged.count, staged.written);
+                has_advanced |= portions.insert((id, *txn), progress) != Some(progress);
+            }
+        }
+        *left = left.saturating_sub(u32::from(has_advanced));
+        if *left > 0 || !self.faults.injecting {
+            return true;
+        }
+        self.disturbances.portions_left = None;
+        self.strikes.between_portions += 1;
+        self.note(|| format!("{node} is struck between portions"));
+        let disturbance = self.any_disturbance();
+        self.disturb(node, disturbance, None, effects)
     }
 
     /// Immediately crashes, pauses or cuts off a node, depending on `disturbance`. Returns whether

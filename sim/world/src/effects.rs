@@ -99,6 +99,7 @@ impl World {
                 self.judge(visibility::check(self.true_ns(), node, step.ops()))?;
                 let stamped = self.watch.stamps.stored(node, step.ops());
                 self.judge(stamped)?;
+                self.take_space(node, step.ops())?;
                 step.run(self.node(node).engine.as_ref()).expect("memory writes");
                 self.note_stored(node, step.ops());
                 if self.contents_every == u64::MAX || self.loads {
@@ -262,6 +263,9 @@ impl World {
                 (answer.id, Err(unavailable(&error)))
             }
         };
+        if matches!(answer, Err(Error::FailedPrecondition(_))) && self.disks.is_any_full() {
+            self.strikes.refusals += 1;
+        }
         if let (Some(lease_end), Ok(_)) = (lease_end, &answer) {
             self.judge(lease_disjoint::leaves(self.true_ns(), node, lease_end))?;
         }

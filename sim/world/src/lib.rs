@@ -59,6 +59,7 @@ pub mod checkers;
 mod compare_tests;
 pub mod controls;
 pub mod crash_points;
+mod disks;
 mod disturbances;
 mod driver;
 mod effects;
@@ -111,7 +112,8 @@ pub mod world;
 /// What other crates of the workspace need. It is not part of the API.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::mishaps::Mishap;
+    pub use crate::disks::RESERVE_BYTES;
+    pub use crate::mishaps::{Mishap, Strikes};
     pub use crate::phases::{Activity, Phase};
     pub use crate::probe::{After, Probe};
     pub use crate::program::notebook::Notebook;

@@ -2,6 +2,7 @@
 //! and so find those that a violation needs.
 
 use crate::checkers::progress::lease_us;
+use crate::driver::Driver;
 use crate::faults::Kind;
 use crate::operator::{Desk, Done, Operator};
 use crate::options::Options;
@@ -9,8 +10,13 @@ use crate::world::{World, stream};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use proto::TxnId;
 use rand::Rng;
 use std::sync::Arc;
+use std::time::Duration;
+
+/// How long the planner works, besides some round trips.
+const PLACEMENT_US: u64 = 2_000_000;
 
 /// A kind of fault. [`faults`](crate::faults) describes the first seven.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +37,46 @@ pub enum Mishap {
     Members,
     /// A node loses its disk, and joins all groups again.
     LostDisk,
+    /// The disks have little more than their reserve free, and writes fill them (Y19).
+    FullDisks,
+    /// A disk delays writes, so that portions wait (Z2).
+    BusyDisk,
+    /// A leader crashes, pauses or is cut off after one of the next portions.
+    BetweenPortions,
+    /// The production planner moves keys, replicas and leaders for a time. A world has it once.
+    Placement,
+}
+
+/// Counts the faults that the released [`Fault`](crate::tally::Fault) lacks. One that lasts counts
+/// each 100 ms.
+#[derive(Clone, Copy, Debug, Default)]
+#[doc(hidden)]
+pub struct Strikes {
+    pub(crate) full_disks: u64,
+    pub(crate) busy_disks: u64,
+    pub(crate) between_portions: u64,
+    leases: u64,
+    transfers: u64,
+    members: u64,
+    /// How often all servers were stopped.
+    pub outages: u64,
+    /// The requests that were refused while a disk was full.
+    pub refusals: u64,
+}
+
+impl Strikes {
+    /// The faults, with their names in reports.
+    pub fn named(self) -> [(&'static str, u64); 7] {
+        [
+            ("full disks", self.full_disks),
+            ("busy disks", self.busy_disks),
+            ("crashes between portions", self.between_portions),
+            ("changes of leases", self.leases),
+            ("transfers of leaders", self.transfers),
+            ("changes of members", self.members),
+            ("outages", self.outages),
+        ]
+    }
 }
 
 #[doc(hidden)]
@@ -44,6 +90,18 @@ impl World {
     pub fn has_long_leases(&self) -> bool {
         self.servers()
             .any(|(_, server)| 1_000 * server.lease_ms() > lease_us(&self.options_in_effect()))
+    }
+
+    /// The attempts that wait for a lock, each with one that it waits for.
+    pub fn lock_waits(&self) -> Vec<(TxnId, TxnId)> {
+        let groups = self.servers().flat_map(|(_, server)| server.groups());
+        let managers =
+            groups.map(|(_, of)| of.manager()).filter(|of| of.blocked().next().is_some());
+        let spans = managers.flat_map(|manager| manager.lock_report(usize::MAX).spans);
+        let waiters = spans.flat_map(|span| span.waiters);
+        waiters
+            .flat_map(|of| of.blocked_by.into_iter().map(move |holder| (of.txn, holder)))
+            .collect()
     }
 
     /// Injects a fault, if faults have begun. The seed chooses its place and its length. Returns
@@ -69,8 +127,24 @@ impl World {
             Mishap::ClockStep => self.inject(Kind::ClockStep),
             Mishap::ClockLoss => self.inject(Kind::ClockLoss),
             Mishap::Closing => self.inject(Kind::Closing),
-            Mishap::Lease => self.set_lease(node, self.options.lease_ms * rng.random_range(1..=3)),
+            Mishap::Lease => {
+                self.strikes.leases += 1;
+                self.set_lease(node, self.options.lease_ms * rng.random_range(1..=3));
+            }
+            Mishap::FullDisks => self.shrink_disks(rng),
+            Mishap::BusyDisk => self.make_disk_busy(rng, node),
+            Mishap::BetweenPortions => {
+                self.disturbances.portions_left = Some(rng.random_range(1..8))
+            }
+            Mishap::Placement => {
+                let time = Duration::from_micros(PLACEMENT_US + 20 * self.options.latency_us.1);
+                return Some(
+                    Driver::new(self, seed, Desk::default(), done.clone()).work_for(time).boxed(),
+                );
+            }
             Mishap::Transfer | Mishap::Members | Mishap::LostDisk => {
+                self.strikes.transfers += u64::from(mishap == Mishap::Transfer);
+                self.strikes.members += u64::from(mishap == Mishap::Members);
                 let mut operator =
                     Operator::new(self, seed, Vec::new(), Desk::default(), done.clone());
                 let groups = self.groups.clone();

@@ -117,6 +117,8 @@ pub(crate) enum Action {
         node: NodeId,
     },
     Fault(Kind),
+    /// The servers learn which disks are full or busy.
+    LookAtDisks,
     /// An event of cluster time.
     Fleet(Party, crate::keepers::Event),
     /// An event of a world with sick servers, and the process that handles it.

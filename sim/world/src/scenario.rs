@@ -215,7 +215,7 @@ pub fn run_with(options: Options, seed: u64, trace: bool) -> Result<Report, Viol
         println!("seed {seed}: {options}");
     }
     let mut world = World::new(seed, options.clone(), trace);
-    world.shrink_by_seed(seed, true);
+    world.shrink_by_seed(seed);
     if scenario.workload() == Kind::Tables {
         return schema::run_in(&mut world, scenario, seed, options);
     }

@@ -37,7 +37,7 @@ pub(crate) const SCALED: Sizes = Sizes {
 
 impl World {
     /// For some seeds, lets ordinary transactions escalate, spill and stage. Call it first.
-    pub(crate) fn shrink_by_seed(&mut self, seed: u64, lifts_limits: bool) {
+    pub(crate) fn shrink_by_seed(&mut self, seed: u64) {
         if seed % SHRUNK_EVERY == SHRUNK_EVERY - 1 && self.options.level == NEWEST {
             let mut rng = stream(seed, 10);
             let (portion_keys, escalation_spans) =
@@ -48,7 +48,6 @@ impl World {
                 large_portions: 1,
                 escalation_spans,
                 spill_bytes,
-                lifts_limits,
                 ..SCALED
             });
         }

@@ -280,9 +280,11 @@ impl World {
                 format!("{group}: {left} transactions are left prepared, staged or holding locks");
             return Err(Violation::new("locks", "X4/X10", message));
         }
-        self.watch
-            .durability
-            .kept(group, |txn| replicated.outcomes.get(&txn).map(|record| record.outcome))?;
+        let keep_us = self.settings.txn.outcome_keep_ms * 1_000;
+        let kept_from = Timestamp::from_micros(self.true_ns() / 1_000).minus_micros(keep_us);
+        self.watch.durability.kept_from(group, kept_from, |txn| {
+            replicated.outcomes.get(&txn).map(|record| record.outcome)
+        })?;
         Ok((node, led.replica().slots().applied))
     }
 }

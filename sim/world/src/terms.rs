@@ -121,7 +121,7 @@ pub fn run(scenario: Scenario, seed: u64, trace: bool) -> Result<Report, Violati
             world.install(node, TERMS_LEVEL - 1);
         }
     }
-    world.shrink_by_seed(seed, true);
+    world.shrink_by_seed(seed);
     world.listen_to(checker);
     guarded(|| scenario::play(&mut world, seed, workload))
 }

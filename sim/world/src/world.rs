@@ -93,6 +93,9 @@ pub struct World {
     /// The origin of each request. Requests are numbered from 1.
     callers: Vec<Caller>,
     pub(crate) disturbances: Disturbances,
+    pub(crate) disks: crate::disks::Disks,
+    #[doc(hidden)]
+    pub strikes: crate::mishaps::Strikes,
     /// The ailments of servers. Nodes exchange probes only in a world that has this.
     pub(crate) sickness: Option<Box<Sickness>>,
     /// `None` unless the world has cluster time.
@@ -231,6 +234,8 @@ impl World {
             snapshots: BTreeSet::new(),
             callers: Vec::new(),
             disturbances: Disturbances::default(),
+            disks: Default::default(),
+            strikes: Default::default(),
             sickness: None,
             keepers: None,
             watch: Watch::default(),
@@ -554,6 +559,7 @@ impl World {
             Action::Join { partition } => self.network.join(partition),
             Action::ClockBack { node } => self.node(node).skew.set(|skew| skew.lost = false),
             Action::Fault(kind) => self.inject(kind),
+            Action::LookAtDisks => self.look_at_disks(),
             Action::Fleet(party, event) => self.fleet_event(party, event),
             Action::Sick(_, event) => self.sick_event(event)?,
             #[cfg(not(target_family = "wasm"))]
@@ -654,7 +660,9 @@ impl World {
         self.schedule_wake(node, now, actions.output.wake_after);
         let work = actions.work;
         let mut effects = in_order(actions, self.loads);
-        if self.disturb_after_step(node, heard, &mut effects) {
+        if self.disturb_between_portions(node, &mut effects)
+            && self.disturb_after_step(node, heard, &mut effects)
+        {
             self.after_work(node, work, effects)
         } else {
             Ok(())
@@ -703,6 +711,7 @@ impl World {
             self.watch.restarted(now_ns, node, &server)?;
         }
         self.node(node).server = Some(server);
+        self.report_disks(node);
         self.note(|| format!("{node} starts"));
         self.collect(node);
         if !self.loads {

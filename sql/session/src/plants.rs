@@ -5,6 +5,12 @@ proto::faults! {
         /// A session gets the role in its name, even if its user lacks that role.
         ROLE_FROM_SESSION_NAME "role-from-session-name" "U13",
     }
+    Everything {
+        /// Partitioned DML skips one of its ranges.
+        RANGE_SKIPPED "range-skipped" "",
+        /// `TRUNCATE` in PostgreSQL's dialect leaves the rows of a small table.
+        TRUNCATE_SKIPPED "truncate-skipped" "",
+    }
     Queries {
         /// `DO UPDATE` ignores its condition.
         UPSERT_UNFILTERED "upsert-unfiltered" "",

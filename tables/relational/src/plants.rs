@@ -69,6 +69,8 @@ proto::faults! {
         OWN_ROWS_UNINDEXED "own-rows-unindexed" "G30",
     }
     Everything {
+        /// A process takes the same numbers of a sequence again.
+        BLOCK_REUSED "block-reused" "C4",
         /// A foreign key cascades while a job still checks it.
         UNPROVEN_CASCADE "unproven-cascade" "J12",
         /// A change of synonyms takes effect before all clients know it.

@@ -26,12 +26,12 @@ const KNOWN: &[(&str, u64)] = &[
     ("stream-early", 5),
     ("lanes-cached", 4),
     ("timestamp-split", 5),
-    ("retry-without-snapshot", 273),
+    ("retry-without-snapshot", 9),
     ("unproven-cascade", 335),
     ("early-synonym", 441),
-    ("short-schema-lease", 63),
+    ("short-schema-lease", 6),
     ("split-vote", 191),
-    ("prefetch-unlocked", 20),
+    ("prefetch-unlocked", 8),
     ("pause-ignored", 7),
 ];
 

@@ -7,7 +7,8 @@ mod scenario;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use meridian_command::exit::Exit;
-use meridian_sim_sql::Drill;
+use meridian_sim_sql::{Drill, LONG_RUN};
+use parking_lot::Mutex;
 use print::ScenarioResult;
 use proto::TxnId;
 use proto::plant::Fault;
@@ -177,6 +178,9 @@ pub struct Arguments {
     /// Give the servers and the clients the clock `cluster` (unstable).
     #[arg(long)]
     cluster_time: bool,
+    /// Let `everything` draw the combinations that are known to fail (unstable).
+    #[arg(long)]
+    known_faults: bool,
 }
 
 impl Arguments {
@@ -225,7 +229,9 @@ pub fn run(command: Command) -> Result<(), Exit> {
         Command::Keepers(arguments) => (vec![AnyScenario::Keepers], arguments),
         Command::Size(arguments) => (vec![AnyScenario::Size], arguments),
         Command::Sickness(arguments) => (vec![AnyScenario::Sickness], arguments),
-        Command::Everything(arguments) => (vec![AnyScenario::Everything], arguments),
+        Command::Everything(arguments) => {
+            (vec![AnyScenario::Everything(arguments.known_faults)], arguments)
+        }
         Command::ListPlants => {
             plants::list();
             return Ok(());
@@ -263,8 +269,9 @@ fn one(scenario: AnyScenario, seed: u64, arguments: &Arguments) -> Result<(), Ex
         scenario,
         summary: Summary { seeds: 1, ..Summary::default() },
         seconds: 0.0,
+        pairs: Vec::new(),
     };
-    let run = || scenario.run(seed, arguments.trace);
+    let run = || scenario.run(seed, arguments.trace, &Mutex::default());
     let result = match arguments.txn.map(|txn| (txn, sim::internal::only_transaction(txn, run))) {
         None => run(),
         Some((txn, (Ok(_), false))) => {
@@ -314,10 +321,13 @@ fn many(scenarios: &[AnyScenario], arguments: &Arguments) -> Result<(), Exit> {
             bar.set_position(index * count + done);
             true
         };
-        let run = |seed| arguments.with_clock(|| scenario.run(seed, false));
+        let pairs = Mutex::default();
+        let run = |seed| arguments.with_clock(|| scenario.run(seed, false, &pairs));
         let summary = run::many_of(&run, seeds.clone(), threads, VIOLATIONS_MAX, &on_progress);
-        let done =
-            ScenarioResult { scenario: *scenario, summary, seconds: began.elapsed().as_secs_f64() };
+        let has_pairs = matches!(scenario, AnyScenario::Everything(_));
+        let pairs = if has_pairs { pairs.lock().counts() } else { Vec::new() };
+        let seconds = began.elapsed().as_secs_f64();
+        let done = ScenarioResult { scenario: *scenario, summary, seconds, pairs };
         match (arguments.json, scenarios.len()) {
             (true, _) => println!("{}", print::json(&done)),
             (false, 1) => bar.suspend(|| print::summary(&done)),
@@ -334,7 +344,12 @@ fn many(scenarios: &[AnyScenario], arguments: &Arguments) -> Result<(), Exit> {
     if scenarios.len() > 1 && !arguments.json {
         print::totals(&all);
     }
+    let mut unmet =
+        all.iter().filter(|done| done.summary.seeds >= LONG_RUN).flat_map(ScenarioResult::unmet);
     match all.iter().map(|done| done.summary.violations.len()).sum::<usize>() {
+        0 if let Some((feature, fault)) = unmet.next() => Err(Exit::Failed(format!(
+            "in this long run, {feature} never met {fault}; the plans must draw them more often"
+        ))),
         0 if arguments.json => Ok(()),
         0 => {
             println!("no violations");

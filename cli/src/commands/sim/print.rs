@@ -1,6 +1,7 @@
 //! Output for `meridian sim`: details for one scenario, a table for several, or JSON.
 
 use super::scenario::AnyScenario;
+use meridian_sim_sql::Pair;
 use serde_json::{Map, Value, json};
 use sim::crash_points::Point;
 use sim::history::Violation;
@@ -12,10 +13,21 @@ pub struct ScenarioResult {
     pub scenario: AnyScenario,
     pub summary: Summary,
     pub seconds: f64,
+    /// The number of seeds in which each feature has met each fault, the rarest pair first.
+    pub pairs: Vec<(u64, Pair)>,
 }
 
+impl ScenarioResult {
+    pub fn unmet(&self) -> impl Iterator<Item = Pair> {
+        self.pairs.iter().filter(|(seeds, _)| *seeds == 0).map(|(_, pair)| *pair)
+    }
+}
+
+/// So many pairs are printed.
+const RAREST: usize = 5;
+
 /// Prints the details of one scenario.
-pub fn summary(ScenarioResult { summary, seconds, .. }: &ScenarioResult) {
+pub fn summary(done @ ScenarioResult { summary, seconds, pairs, .. }: &ScenarioResult) {
     let seconds = seconds.max(1e-6);
     let per_minute = summary.seeds as f64 / seconds * 60.0;
     let tally = &summary.tally;
@@ -46,6 +58,16 @@ pub fn summary(ScenarioResult { summary, seconds, .. }: &ScenarioResult) {
     println!("catching up     {} snapshots installed", tally.snapshots_installed);
     faults(summary.faults());
     points(&[summary]);
+    if !pairs.is_empty() {
+        let met = pairs.len() - done.unmet().count();
+        println!(
+            "pairs           {met} of {} pairs of a feature and a fault have met; the rarest:",
+            pairs.len()
+        );
+    }
+    for (seeds, (feature, fault)) in pairs.iter().take(RAREST) {
+        println!("{:15} {seeds:>5} {feature} and {fault}", "");
+    }
 }
 
 fn faults(faults: &FaultCount) {
@@ -139,10 +161,9 @@ pub fn violation(
     arguments: &super::Arguments,
 ) {
     let plant = arguments.plant.map(|fault| format!(" --plant {}", fault.name()));
-    let (name, flags) = (
-        scenario.name(),
-        plant.unwrap_or_default() + if arguments.cluster_time { " --cluster-time" } else { "" },
-    );
+    let clock = if arguments.cluster_time { " --cluster-time" } else { "" };
+    let known = if arguments.known_faults { " --known-faults" } else { "" };
+    let (name, flags) = (scenario.name(), plant.unwrap_or_default() + clock + known);
     verdict(seed, violation);
     println!("  options   {}", scenario.options(seed));
     println!("  again     meridian sim {name} --seed {seed} --trace{flags}");
@@ -164,7 +185,7 @@ fn verdict(seed: u64, violation: &Violation) {
 }
 
 /// One scenario as a JSON object.
-pub fn json(ScenarioResult { scenario, summary, seconds }: &ScenarioResult) -> Value {
+pub fn json(ScenarioResult { scenario, summary, seconds, pairs }: &ScenarioResult) -> Value {
     let tally = &summary.tally;
     let operator = &summary.operator;
     let faults = Fault::ALL
@@ -202,6 +223,7 @@ pub fn json(ScenarioResult { scenario, summary, seconds }: &ScenarioResult) -> V
         "members": { "changed": operator.changes, "given_up": operator.changes_given_up },
         "faults": faults.collect::<Map<_, _>>(),
         "struck": points.collect::<Map<_, _>>(),
+        "pairs": pairs.iter().map(|(seeds, (feature, fault))| json!([feature, fault, seeds])).collect::<Value>(),
         "violations": violations,
     })
 }

@@ -1,6 +1,7 @@
 //! The scenarios that `meridian sim` can run.
 
-use meridian_sim_sql::{Drill, Plan};
+use meridian_sim_sql::{Drill, Pairs, Plan};
+use parking_lot::Mutex;
 use sim::history::Violation;
 use sim::internal::{Case, shrink};
 use sim::scenario::{Report, Scenario};
@@ -14,8 +15,8 @@ pub enum AnyScenario {
     Keys(Scenario),
     /// A scenario whose clients run a few statements of SQL.
     Drill(Drill),
-    /// The scenario with all features and all faults.
-    Everything,
+    /// The scenario with all features and all faults, and whether it has those that are known to fail.
+    Everything(bool),
     /// Servers that are partly wrong.
     Sickness,
     /// Cluster time without Paxos.
@@ -34,7 +35,7 @@ impl AnyScenario {
                 AnyScenario::Sickness,
                 AnyScenario::Keepers,
                 AnyScenario::Size,
-                AnyScenario::Everything,
+                AnyScenario::Everything(false),
             ])
             .collect()
     }
@@ -43,7 +44,7 @@ impl AnyScenario {
         match self {
             AnyScenario::Keys(scenario) => scenario.name(),
             AnyScenario::Drill(drill) => drill.name(),
-            AnyScenario::Everything => "everything",
+            AnyScenario::Everything(_) => "everything",
             AnyScenario::Sickness => "sickness",
             AnyScenario::Size => "size",
             AnyScenario::Keepers => "keepers",
@@ -55,7 +56,7 @@ impl AnyScenario {
         match self {
             AnyScenario::Keys(scenario) => sim::scenario::options(scenario, seed).to_string(),
             AnyScenario::Drill(drill) => Plan::of_drill(drill, seed).summary(),
-            AnyScenario::Everything => Plan::draw(seed).summary(),
+            AnyScenario::Everything(known) => Plan::draw_with(seed, known).summary(),
             AnyScenario::Keepers => "six servers and two clients".into(),
             AnyScenario::Size => format!("{:?}", of_size(seed)),
             AnyScenario::Sickness => format!("ailment {:?}", sickness::Ailment::of(seed)),
@@ -74,18 +75,26 @@ impl AnyScenario {
             AnyScenario::Drill(drill) => {
                 simplest(Plan::of_drill(drill, seed), trace, meridian_sim_sql::run)
             }
-            AnyScenario::Everything => simplest(Plan::draw(seed), trace, meridian_sim_sql::run),
+            AnyScenario::Everything(known) => {
+                simplest(Plan::draw_with(seed, known), trace, meridian_sim_sql::run)
+            }
             AnyScenario::Size | AnyScenario::Keepers | AnyScenario::Sickness => {
-                Some((self.options(seed), self.run(seed, trace).err()?))
+                Some((self.options(seed), self.run(seed, trace, &Mutex::default()).err()?))
             }
         }
     }
 
-    pub fn run(self, seed: u64, trace: bool) -> Result<Report, Violation> {
+    /// `everything` adds the features and faults that have met to `pairs`.
+    pub fn run(self, seed: u64, trace: bool, pairs: &Mutex<Pairs>) -> Result<Report, Violation> {
         match self {
             AnyScenario::Keys(scenario) => sim::run::one(scenario, seed, trace),
             AnyScenario::Drill(drill) => meridian_sim_sql::run(&Plan::of_drill(drill, seed), trace),
-            AnyScenario::Everything => meridian_sim_sql::run(&Plan::draw(seed), trace),
+            AnyScenario::Everything(known) => {
+                let (report, met) =
+                    meridian_sim_sql::run_counting(&Plan::draw_with(seed, known), trace)?;
+                pairs.lock().add(met);
+                Ok(report)
+            }
             AnyScenario::Sickness => sickness::one(seed, trace),
             AnyScenario::Keepers => sim::keepers::one(seed, trace),
             AnyScenario::Size => terms::run(of_size(seed), seed / 2, trace),

@@ -6,6 +6,7 @@ use super::model::{ACCOUNTS, OWNERS};
 use super::statements::Arguments;
 use super::{Drill, streams};
 use crate::draw::{servers, subset};
+use crate::extras::{EXTRAS_STREAM, sizes};
 use crate::plan::{Actor, Noise, Plan, Servers, Task, Work};
 use crate::{GROUPS, SETUP_STREAM, pick};
 use rand::Rng;
@@ -38,6 +39,8 @@ impl Plan {
                 Dialect::GoogleSql
             },
             servers: Servers { nodes: 3, ..servers(rng, ROUND_TRIP) },
+            sizes: sizes(&mut stream(seed, EXTRAS_STREAM)),
+            has_cluster_time: false,
             has_near_clients: false,
             parts: Default::default(),
             stream: None,

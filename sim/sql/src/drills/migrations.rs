@@ -49,13 +49,13 @@ const SIMPLE: Manners = Manners { is_extended: false, copies: false };
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Request {
     pub(super) id: usize,
-    pub(super) kind: Kind,
+    pub kind: Kind,
     /// The time between its first and its last statements.
     pause: Duration,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(super) enum Kind {
+pub enum Kind {
     /// With `reads`, the client computes the balances from `SELECT … FOR UPDATE`.
     Transfer { source: u8, target: u8, reads: bool },
     /// Takes a job with `SKIP LOCKED`.
@@ -70,8 +70,20 @@ pub(super) enum Kind {
     Check(usize),
 }
 
+impl Kind {
+    /// Its names in [`pairs`](crate::pairs).
+    pub fn features(self) -> &'static [&'static str] {
+        match self {
+            Kind::Transfer { .. } | Kind::Claim => &["READ COMMITTED"],
+            Kind::Turn { .. } => &["READ COMMITTED", "advisory locks"],
+            Kind::Migration { .. } => &["READ COMMITTED", "DDL in transactions"],
+            Kind::Serializable | Kind::Check(_) => &[],
+        }
+    }
+}
+
 impl Request {
-    pub(super) fn draw(rng: &mut SmallRng, id: usize) -> Request {
+    pub fn draw(rng: &mut SmallRng, id: usize) -> Request {
         let kind = match rng.random_range(0..20) {
             0..7 => Kind::Transfer {
                 source: rng.random_range(0..4),
@@ -214,7 +226,7 @@ impl Cast<'_> {
     }
 
     /// Checks the indexes, the invariants, and the outcomes that clients were told.
-    pub(super) async fn audit_migrations(&self) -> Result<(), Violation> {
+    pub async fn audit_migrations(&self) -> Result<(), Violation> {
         let database = &self.database;
         let through = |index: &str| format!("SELECT id FROM done /*@ FORCE_INDEX = {index} */");
         for index in

@@ -20,7 +20,7 @@ mod streams;
 mod upserts;
 
 pub use exercise::Exercise;
-pub use migrations::Request;
+pub use migrations::{Request, SCHEMA as MIGRATIONS};
 
 use crate::cast::Cast;
 use crate::fronts::Stop;

@@ -17,6 +17,7 @@ pub struct Client {
 
 pub async fn run(call: &Call<'_>, manners: Manners) -> Result<Ending, Stop> {
     let mut client = Client::connect(&call.database, manners)?;
+    client.ask(&["SET default_transaction_isolation = serializable"]).await?;
     let ending = client.run(call).await;
     client.close().await;
     ending

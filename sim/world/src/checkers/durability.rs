@@ -192,8 +192,18 @@ impl Durability {
         group: GroupId,
         outcome: impl Fn(TxnId) -> Option<Outcome>,
     ) -> Result<(), Violation> {
+        self.kept_from(group, Timestamp::MIN, outcome)
+    }
+
+    /// Like [`kept`](Self::kept). The group may have forgotten the commits before `from`.
+    pub(crate) fn kept_from(
+        &self,
+        group: GroupId,
+        from: Timestamp,
+        outcome: impl Fn(TxnId) -> Option<Outcome>,
+    ) -> Result<(), Violation> {
         for ((of, txn), at) in &self.acknowledged {
-            if *of == group && outcome(*txn) != Some(Outcome::Committed(*at)) {
+            if *of == group && *at >= from && outcome(*txn) != Some(Outcome::Committed(*at)) {
                 let message =
                     format!("{group}: {txn} was acknowledged at {at} but its outcome is lost");
                 return Err(broken("P1/X9", message));

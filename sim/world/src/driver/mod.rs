@@ -16,8 +16,9 @@ use crate::faults::Damage;
 use crate::operator::{Desk, Done, Orders};
 use crate::workloads::client;
 use crate::world::{World, stream};
+use futures::FutureExt;
 use parking_lot::Mutex;
-use placement::{Action, Cause, Step, plan};
+use placement::{Action, Cause, Situation, Step, plan};
 use proto::operation::Operation;
 use proto::universe::NodeState;
 use proto::{GroupId, KeyRange, NodeId};
@@ -71,10 +72,10 @@ impl Driver {
             ..ClientConfig::default()
         };
         let fragment_bytes = if seed.is_multiple_of(2) { 100 } else { config.fragment_bytes };
-        let patient = ClientConfig { operation_ms: 3_000, fragment_bytes, ..config.clone() };
+        let slow = ClientConfig { operation_ms: 3_000, fragment_bytes, ..config.clone() };
         let founders = world.options.founders;
         let (there, newcomers) = world.node_ids().into_iter().partition(|node| node.0 <= founders);
-        let mover = client(&port, &world.options, 2_001, patient);
+        let mover = client(&port, &world.options, 2_001, slow);
         let client = client(&port, &world.options, 2_000, config);
         let moving = Moving::default();
         Driver {
@@ -101,19 +102,8 @@ impl Driver {
             if in_trouble {
                 self.disturb().await;
             }
-            for (group, founder) in self.view.founders() {
-                if self.port.found(group, founder).await {
-                    self.view.note_founded(group);
-                }
-            }
-            let Some((now, situation)) = self.view.refresh().await else { continue };
-            let steps = plan(&situation);
-            let changes = situation.groups.values().any(|group| group.changing.is_some());
-            let done = steps.is_empty() && !changes && self.view.knows_all(&situation);
-            let rests = done && !in_trouble;
-            for step in steps {
-                self.start(now, step).await;
-            }
+            let Some((now, situation, is_idle)) = self.look_and_act().await else { continue };
+            let rests = is_idle && !in_trouble;
             let since = rests.then(|| rests_since.unwrap_or(now));
             rests_since = since;
             if since.is_some_and(|since| now.since(since) > REST) {
@@ -121,6 +111,32 @@ impl Driver {
                 return;
             }
         }
+    }
+
+    /// Runs the driver for a time, without its events. Work that it has begun goes on.
+    pub async fn work_for(mut self, time: Duration) {
+        let mut end = self.port.sleep(time);
+        while (&mut end).now_or_never().is_none() {
+            self.look_and_act().await;
+            self.port.sleep(Duration::from_micros(self.rng.random_range(20_000..100_000))).await;
+        }
+    }
+
+    /// Starts the planned steps. Also returns whether nothing is left to do.
+    async fn look_and_act(&mut self) -> Option<(Timestamp, Situation, bool)> {
+        for (group, founder) in self.view.founders() {
+            if self.port.found(group, founder).await {
+                self.view.note_founded(group);
+            }
+        }
+        let (now, situation) = self.view.refresh().await?;
+        let steps = plan(&situation);
+        let changes = situation.groups.values().any(|group| group.changing.is_some());
+        let is_idle = steps.is_empty() && !changes && self.view.knows_all(&situation);
+        for step in steps {
+            self.start(now, step).await;
+        }
+        Some((now, situation, is_idle))
     }
 
     /// Occasionally adds, kills or drains a node.

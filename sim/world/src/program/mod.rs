@@ -95,10 +95,10 @@ pub struct ProgramWorld {
 }
 
 impl ProgramWorld {
-    /// For some seeds, lets small transactions take the paths of large ones (Z18). Call it first.
+    /// Lets small transactions take the paths of large ones (Z18). Call it first.
     #[doc(hidden)]
-    pub fn shrink_by_seed(&mut self, seed: u64) {
-        self.world.shrink_by_seed(seed, false);
+    pub fn set_sizes(&mut self, sizes: txn::sizes::Sizes) {
+        self.world.set_sizes(sizes);
     }
 
     /// Creates the servers, without faults.

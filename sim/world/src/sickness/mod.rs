@@ -122,7 +122,7 @@ pub fn run(ailment: Ailment, seed: u64, trace: bool) -> Result<(Report, u64), Vi
     }
     let workload = workloads::of(&options);
     let mut world = World::new(seed, options, trace);
-    world.shrink_by_seed(seed, true);
+    world.shrink_by_seed(seed);
     world.fall_sick(Some(ailment), seed);
     guarded(|| {
         let report = scenario::play(&mut world, seed, workload)?;

@@ -9,6 +9,7 @@ use super::dml::search::Statement;
 use super::transaction::unless;
 use crate::parser::Dml;
 use crate::parser::{Ast, Name};
+use crate::plants;
 use crate::query::Params;
 use crate::query::parsed::Parsed;
 use crate::query::program::{StatementContext, pages};
@@ -18,6 +19,7 @@ use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
 use language::bind;
 use language::syntax::walk;
+use proto::plant::has_fault;
 use proto::{Key, KeyRange};
 use sqlparser::ast::Expr;
 use std::collections::BTreeSet;
@@ -149,6 +151,7 @@ impl Partitioned<'_> {
         let mut cancelled = active.cancelled();
         let divided = Box::pin(self.divide(KeyRange::all(), RANGE_ROWS));
         let ranges = unless(&mut cancelled, divided).await?.into_iter().rev();
+        let ranges = ranges.skip(has_fault(plants::RANGE_SKIPPED).into());
         // After an error, no range begins. Those in progress end, so that none commits later.
         let has_failed = &AtomicBool::new(false);
         let complete = |range| async move {

@@ -1,6 +1,8 @@
 //! The counter values of sequences that this process has reserved (C4).
 
+use crate::plants;
 use parking_lot::Mutex;
+use proto::plant::has_fault;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use truetime::Timestamp;
@@ -23,7 +25,9 @@ impl Blocks {
         let mut all = self.0.lock();
         let block = &mut all.get_mut(&id).filter(|block| !block.unused.is_empty())?.unused;
         let taken = block.start..block.end.min(block.start.saturating_add(expected));
-        block.start = taken.end;
+        if !has_fault(plants::BLOCK_REUSED) {
+            block.start = taken.end;
+        }
         Some(taken)
     }
 

@@ -135,6 +135,9 @@ impl Attempt<'_> {
 
     async fn request(&self, statement: &Statement) -> Result<api::ResultSet, Status> {
         let (gateway, session, transaction) = (self.gateway, self.session.clone(), self.selector());
+        let is_directed = self.style.directs && self.call.script.mode.is_snapshot();
+        let directed_read_options = is_directed.then(wire::off_the_leaders);
+        let request_options = self.style.has_low_priority.then(wire::low_priority);
         let stream = if let Statement::Read(key) = *statement {
             let (table, columns, key_set) =
                 (key.0.name().into(), wire::columns(key.0), wire::key_set(key));
@@ -144,6 +147,8 @@ impl Attempt<'_> {
                 table,
                 columns,
                 key_set,
+                directed_read_options,
+                request_options,
                 ..Default::default()
             });
             if !self.style.streams {
@@ -157,6 +162,8 @@ impl Attempt<'_> {
                 sql: statement.sql(self.call.script.dialect),
                 seqno: self.answered() as i64 + 1,
                 last_statement: statement.is_counted() && self.are_last(1),
+                directed_read_options,
+                request_options,
                 ..Default::default()
             });
             if !self.style.streams {

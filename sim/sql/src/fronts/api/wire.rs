@@ -115,3 +115,17 @@ pub fn rows(statement: &Statement, result: &api::ResultSet) -> Rows {
         _ => result.rows.iter().map(|row| row.values.iter().map(number).collect()).collect(),
     }
 }
+
+pub fn off_the_leaders() -> api::DirectedReadOptions {
+    use api::directed_read_options::{ExcludeReplicas, ReplicaSelection, Replicas};
+    let leader = ReplicaSelection { location: "leader".into(), ..Default::default() };
+    let excluded = ExcludeReplicas { replica_selections: vec![leader] };
+    api::DirectedReadOptions { replicas: Some(Replicas::ExcludeReplicas(excluded)) }
+}
+
+pub fn low_priority() -> api::RequestOptions {
+    api::RequestOptions {
+        priority: api::request_options::Priority::Low.into(),
+        ..Default::default()
+    }
+}

@@ -243,6 +243,8 @@ impl Session {
                 return Ok(ResultSet::done(Command::Delete).committed(receipt));
             }
         }
+        let tables =
+            if proto::plant::has_fault(crate::plants::TRUNCATE_SKIPPED) { &[][..] } else { tables };
         self.change_within(timer, move |txn: Transaction| async move { txn.empty(tables).await })
             .await
     }

@@ -1,0 +1,264 @@
+//! Draws the sizes and the clock of a plan, the work that the model does not judge, and the faults of
+//! disks and portions. They have a random stream of their own.
+//!
+//! Some combinations are known to fail. `docs/internals/testing.md` lists them, and a plan has them
+//! only on demand.
+
+use crate::chores::{Chore, PLOTS};
+use crate::drills::Request;
+use crate::plan::{Actor, Front, Noise, Plan, Script, Task, Work};
+use crate::{SETUP_STREAM, pick};
+use rand::Rng;
+use rand::rngs::SmallRng;
+use sim::internal::{Death, Mishap, RESERVE_BYTES};
+use sim::options::Lasting;
+use sim::world::stream;
+use sql::catalog::Dialect;
+use std::time::Duration;
+use txn::sizes::Sizes;
+
+pub const EXTRAS_STREAM: u64 = SETUP_STREAM + 2;
+const NEIGHBOURS: u8 = 2;
+/// The transactions of the neighbours, and those at READ COMMITTED, begin together so many times.
+const ROUNDS: u32 = 4;
+
+/// Most seeds have the real sizes. The others draw each one separately (Z18).
+pub fn sizes(rng: &mut SmallRng) -> Sizes {
+    let real = Sizes::REAL;
+    if rng.random_bool(0.6) {
+        return real;
+    }
+    let (spans, spilled) = (rng.random_range(2..=6), rng.random_range(0..1_000));
+    Sizes {
+        portion_keys: pick(rng, &[1, 1, 2, 2, real.portion_keys]),
+        portion_bytes: pick(rng, &[100, real.portion_bytes]),
+        large_portions: pick(rng, &[1, 1, 2, real.large_portions]),
+        escalation_spans: pick(rng, &[spans, real.escalation_spans]),
+        spill_bytes: pick(rng, &[spilled, real.spill_bytes]),
+        lifts_limits: rng.random_bool(0.3),
+    }
+}
+
+impl Plan {
+    pub(super) fn add_extras(&mut self, has_known_faults: bool) {
+        let rng = &mut stream(self.seed, EXTRAS_STREAM);
+        (self.sizes, self.has_cluster_time) = (sizes(rng), rng.random_bool(0.2));
+        for task in &mut self.tasks {
+            if let Work::Script(Script { front: Front::Api(style), .. }) = &mut task.work {
+                [style.directs, style.has_low_priority] = rng.random();
+            }
+        }
+        if self.is_calm() {
+            return;
+        }
+        let first_chore = self.tasks.len();
+        self.add_chores(rng, has_known_faults);
+        if self.tasks.iter().any(|task| task.death.is_some()) {
+            for task in &mut self.tasks[first_chore..] {
+                let death =
+                    (rng.random_range(1..20), pick(rng, &[Death::OfTheProcess, Death::OfTheTask]));
+                task.death = rng.random_bool(0.15).then_some(death);
+            }
+        }
+        if self.has_chores() {
+            self.add_rare_work(rng, first_chore);
+        }
+        self.add_mishaps(rng);
+        if self.has_chores() {
+            self.aim_faults(rng, first_chore);
+        }
+    }
+
+    /// Few plans have chores, so those get more of what few plans have.
+    fn add_rare_work(&mut self, rng: &mut SmallRng, first_chore: usize) {
+        let at = self.tasks[rng.random_range(first_chore..self.tasks.len())].at;
+        let task = |actor, work, at| Task { actor, at, work, death: None };
+        self.tasks.extend(rng.random_bool(0.4).then(|| task(Actor::Archivist, Work::Dump, at)));
+        let soon = (at + Duration::from_millis(12)).min(self.span);
+        let is_safe = !self.risks_a_quorum();
+        let has_outage = self.tasks.iter().any(|task| matches!(task.work, Work::Blackout));
+        let (noise, actor, work) = match rng.random_range(0..12) {
+            0 | 1 if is_safe => (vec![Noise::Rot, Noise::PowerCuts], Actor::Chance, Mishap::Crash),
+            2 if is_safe => (Vec::new(), Actor::Operator, Mishap::LostDisk),
+            3 if !has_outage => return self.tasks.push(task(Actor::Chance, Work::Blackout, soon)),
+            _ => return,
+        };
+        self.noise.extend(noise);
+        self.tasks.push(task(actor, Work::Fault(work, rng.random()), soon));
+    }
+
+    /// Whether a further damaged disk or change of members could cost a group its quorum.
+    fn risks_a_quorum(&self) -> bool {
+        let is_risk =
+            |task: &Task| matches!(task.work, Work::Fault(Mishap::Members | Mishap::LostDisk, _));
+        self.noise.iter().any(|noise| matches!(noise, Noise::Rot)) || self.tasks.iter().any(is_risk)
+    }
+
+    /// Most chores are short. So some of the plan's faults strike again, just after one has begun.
+    fn aim_faults(&mut self, rng: &mut SmallRng, first_chore: usize) {
+        let is_repeatable =
+            |task: &&Task| matches!(task.work, Work::Fault(..)) && task.actor != Actor::Planner;
+        let faults = Vec::from_iter(self.tasks.iter().filter(is_repeatable).cloned());
+        let starts = Vec::from_iter(self.tasks[first_chore..].iter().map(|task| task.at));
+        for mut fault in faults {
+            let delay = rng.random_range(0..3_000 + 2 * self.servers.one_way_us);
+            fault.at = (pick(rng, &starts) + Duration::from_micros(delay)).min(self.span);
+            if let Work::Fault(_, seed) = &mut fault.work {
+                *seed = rng.random();
+            }
+            self.tasks.push(fault);
+        }
+    }
+
+    fn add_mishaps(&mut self, rng: &mut SmallRng) {
+        let fault =
+            |actor, mishap| move |rng: &mut SmallRng| (actor, Work::Fault(mishap, rng.random()));
+        if self.has_faults() {
+            self.scatter(rng, 0.25, 3, fault(Actor::Chance, Mishap::FullDisks));
+            self.scatter(rng, 0.25, 3, fault(Actor::Chance, Mishap::BusyDisk));
+            let chance = if self.sizes == Sizes::REAL { 0.0 } else { 0.6 };
+            self.scatter(rng, chance, 3, fault(Actor::Chance, Mishap::BetweenPortions));
+        }
+        if !self.risks_a_quorum() && self.lasting != Lasting::Chain {
+            self.scatter(rng, 0.25, 1, fault(Actor::Planner, Mishap::Placement));
+        }
+    }
+
+    fn add_chores(&mut self, rng: &mut SmallRng, has_known_faults: bool) {
+        let is_postgres = self.dialect == Dialect::Postgres;
+        if !rng.random_bool(if is_postgres { 0.8 } else { 0.3 }) {
+            return;
+        }
+        // The portions of a commit take no account of the reserve.
+        let is_wide = has_known_faults && self.sizes.is_large(12, 0);
+        let width = if is_wide { RESERVE_BYTES as usize / 6 } else { 20 };
+        self.scatter_chores(rng, 0, 4, |rng| Chore::Load { batch: rng.random(), rows: 12, width });
+        self.scatter_chores(rng, 1, 3, |_| Chore::Truncate);
+        self.scatter_chores(rng, 2, 4, |_| Chore::Ticket);
+        self.scatter_chores(rng, 3, 3, |rng| Chore::Mark(rng.random_range(1..100)));
+        if is_postgres {
+            self.add_read_committed(rng, has_known_faults);
+        }
+    }
+
+    fn add_read_committed(&mut self, rng: &mut SmallRng, has_known_faults: bool) {
+        let pause = Duration::from_millis(pick(rng, &[0, 10, 100]));
+        if rng.random_bool(0.6) {
+            self.add_rounds(rng, [4, 5].map(Actor::Clerk), |rng, _, id| {
+                let mut draws = std::iter::repeat_with(|| Request::draw(rng, id));
+                let (usual, rare) = (draws.next(), draws.find(|of| of.kind.features().len() > 1));
+                Work::Request(pick(rng, &[&usual, &rare]).clone().expect("the draws have no end"))
+            });
+        }
+        if rng.random_bool(0.6) {
+            self.add_rounds(rng, [6, 7].map(Actor::Clerk), |_, _, _| {
+                Work::Chore(Chore::Invoice(pause))
+            });
+        }
+        // `TRUNCATE` of a large table does not wait for a table lock.
+        if has_known_faults || !self.sizes.is_large(4 * 12, 4 * 12 * 100) {
+            self.scatter_chores(rng, 8, 3, |_| Chore::Archive(2 * pause));
+        }
+        // Locks grow into ranges, which cover the rows of others.
+        if rng.random_bool(0.6) && (has_known_faults || self.sizes.escalation_spans > PLOTS.into())
+        {
+            let plot = |rng: &mut SmallRng, own: u8, _| {
+                let mut id = || rng.random_range(0..PLOTS / NEIGHBOURS) * NEIGHBOURS + own;
+                Work::Chore(Chore::Plot(vec![id(), id(), id(), id()], pause))
+            };
+            self.add_rounds(rng, [0, 1].map(Actor::Neighbour), plot);
+        }
+    }
+
+    fn scatter_chores(
+        &mut self,
+        rng: &mut SmallRng,
+        clerk: u8,
+        count: u32,
+        draw: impl Fn(&mut SmallRng) -> Chore,
+    ) {
+        self.scatter(rng, 0.6, count, |rng| (Actor::Clerk(clerk), Work::Chore(draw(rng))));
+    }
+
+    /// `draw` gets the index of the actor, and a number that no other task has.
+    fn add_rounds(
+        &mut self,
+        rng: &mut SmallRng,
+        actors: [Actor; 2],
+        draw: impl Fn(&mut SmallRng, u8, usize) -> Work,
+    ) {
+        for round in 0..ROUNDS {
+            let start =
+                self.span / ROUNDS * round + rng.random_range(Duration::ZERO..self.span / ROUNDS);
+            for (index, actor) in (0..).zip(actors) {
+                let at = start + Duration::from_millis(rng.random_range(0..10));
+                let work = draw(rng, index, self.tasks.len());
+                self.tasks.push(Task { actor, at, work, death: None });
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::Servers;
+
+    /// Runs chores that begin at whole tenths of a second, with tiny sizes. Returns the broken rule.
+    fn broken(sizes: Sizes, work: Vec<(Actor, u32, Work)>) -> Option<(&'static str, String)> {
+        let task = |(actor, tenths, work)| Task {
+            actor,
+            at: Duration::from_millis(100) * tenths,
+            work,
+            death: None,
+        };
+        let drawn = Plan::draw(2);
+        let plan = Plan {
+            servers: Servers { nodes: 3, one_way_us: 0, outage_us: 3_000_000, ..drawn.servers },
+            sizes,
+            has_cluster_time: false,
+            parts: Default::default(),
+            stream: None,
+            noise: Vec::new(),
+            tasks: work.into_iter().map(task).collect(),
+            span: Duration::from_secs(4),
+            lasting: Lasting::Nothing,
+            ..drawn
+        };
+        crate::run(&plan, false).err().map(|found| (found.checker, found.rule))
+    }
+
+    const STAGING: Sizes = Sizes { portion_keys: 1, large_portions: 1, ..Sizes::REAL };
+
+    fn load(width: usize) -> Work {
+        Work::Chore(Chore::Load { batch: 1, rows: 12, width })
+    }
+
+    #[test]
+    fn neighbours_wait_if_their_locks_grow_into_ranges() {
+        let plot = |own: u8| {
+            let ids = vec![own, own + 10, own + 4, own + 6];
+            (Actor::Neighbour(own), 1, Work::Chore(Chore::Plot(ids, Duration::from_millis(100))))
+        };
+        let sizes = Sizes { escalation_spans: 2, ..Sizes::REAL };
+        assert_eq!(broken(sizes, vec![plot(0), plot(1)]), Some(("neighbours", "G23".into())));
+    }
+
+    #[test]
+    fn truncate_of_a_large_table_ignores_a_table_lock() {
+        let archive = Work::Chore(Chore::Archive(Duration::from_millis(1_500)));
+        let work = vec![
+            (Actor::Clerk(0), 0, load(1)),
+            (Actor::Clerk(0), 5, archive),
+            (Actor::Clerk(1), 6, Work::Chore(Chore::Truncate)),
+        ];
+        assert_eq!(broken(STAGING, work), Some(("table_locks", "G22".into())));
+    }
+
+    #[test]
+    fn a_staged_commit_above_the_reserve_fills_the_disks() {
+        let full = (Actor::Chance, 0, Work::Fault(Mishap::FullDisks, 0));
+        let work = vec![full, (Actor::Clerk(0), 1, load(RESERVE_BYTES as usize / 6))];
+        assert_eq!(broken(STAGING, work), Some(("servers", "Y19".into())));
+    }
+}
