@@ -158,7 +158,8 @@ impl ReadWrite {
     /// most `enough`.
     ///
     /// One group decides when the request arrives. With several, a participant first replicates its
-    /// prepare record and reports it, which makes two round trips. Both figures have a margin.
+    /// prepare record and reports it, which makes two round trips. So does the search for an
+    /// unknown leader. Both figures have a margin.
     #[doc(hidden)]
     pub fn time_to_decide(&self, enough: Duration) -> Option<Duration> {
         let Inner { router, placement, .. } = &*self.shared.inner;
@@ -172,7 +173,7 @@ impl ReadWrite {
         let first = groups.next()?;
         let is_single = groups.all(|group| group == first);
         let to_leader = Some(router.round_trip(first)).filter(|known| !known.is_zero());
-        let likely = if is_single {
+        let likely = if is_single && router.known_leader(first).is_some() {
             to_leader.unwrap_or_else(|| router.longest_round_trip()) * 3 / 5
         } else {
             of_several

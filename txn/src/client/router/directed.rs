@@ -83,7 +83,7 @@ impl Router {
         }
     }
 
-    pub(super) fn known_leader(&self, group: GroupId) -> Option<NodeId> {
+    pub(crate) fn known_leader(&self, group: GroupId) -> Option<NodeId> {
         self.leaders.lock().get(&group).and_then(|known| Some(known.ballot?.node))
     }
 
