@@ -11,8 +11,9 @@ use spanserver::storage::WriteOp;
 use std::collections::{BTreeMap, BTreeSet};
 use truetime::internal::SmallRng;
 
-/// The space that a node keeps free. It holds many small commits, as a real reserve does.
-pub const RESERVE_BYTES: u64 = 16 << 10;
+/// The space that a node keeps free. As a real reserve does, it holds many commits without portions. The
+/// largest of them stores the catalog of a restored database.
+pub const RESERVE_BYTES: u64 = 256 << 10;
 /// As in a server.
 const LOOK_EVERY_NS: u64 = 100_000_000;
 
