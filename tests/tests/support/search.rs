@@ -46,8 +46,14 @@ impl Debug for Failure {
 }
 
 /// A world, and the assertion that its last step has broken.
-#[derive(Clone, Hash)]
+#[derive(Clone)]
 struct State<W>(W, Option<Broken>);
+
+impl<W: Hash> Hash for State<W> {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (&self.0, &self.1).hash(hasher);
+    }
+}
 
 impl<W: Hash> PartialEq for State<W> {
     fn eq(&self, other: &Self) -> bool {
