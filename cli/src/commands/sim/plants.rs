@@ -114,8 +114,10 @@ mod tests {
     fn faults_above_the_kernel_belong_to_suites_that_see_them() {
         for fault in ABOVE_THE_KERNEL.concat() {
             use Suite::{Access, Queries, Recovery, RoundTrips, Threads};
+            let is_control = meridian_sim_sql::CONTROLS.iter().any(|(known, _)| *known == fault);
             assert!(
-                matches!(fault.suite(), Access | Queries | Recovery | RoundTrips | Threads),
+                is_control
+                    || matches!(fault.suite(), Access | Queries | Recovery | RoundTrips | Threads),
                 "{fault:?}"
             );
         }
