@@ -29,7 +29,7 @@ const KNOWN: &[(&str, u64)] = &[
     ("retry-without-snapshot", 9),
     ("unproven-cascade", 335),
     ("early-synonym", 441),
-    ("short-schema-lease", 6),
+    ("short-schema-lease", 78),
     ("split-vote", 191),
     ("prefetch-unlocked", 8),
     ("pause-ignored", 7),
