@@ -69,7 +69,7 @@ impl Plan {
         }
     }
 
-    /// Few plans have chores, so those get more of what few plans have.
+    /// Adds a dump or a rare fault beside a chore. Otherwise these pairs would seldom meet.
     fn add_rare_work(&mut self, rng: &mut SmallRng, first_chore: usize) {
         let at = self.tasks[rng.random_range(first_chore..self.tasks.len())].at;
         let task = |actor, work, at| Task { actor, at, work, death: None };
@@ -129,7 +129,7 @@ impl Plan {
         if !rng.random_bool(if is_postgres { 0.8 } else { 0.3 }) {
             return;
         }
-        // The portions of a commit take no account of the reserve.
+        // Known fault: a staged commit above the reserve fills the disks.
         let is_wide = has_known_faults && self.sizes.is_large(12, 0);
         let width = if is_wide { RESERVE_BYTES as usize / 6 } else { 20 };
         self.scatter_chores(rng, 0, 4, |rng| Chore::Load { batch: rng.random(), rows: 12, width });
@@ -155,11 +155,11 @@ impl Plan {
                 Work::Chore(Chore::Invoice(pause))
             });
         }
-        // `TRUNCATE` of a large table does not wait for a table lock.
+        // Known fault: `TRUNCATE` of a large table does not wait for a table lock.
         if has_known_faults || !self.sizes.is_large(4 * 12, 4 * 12 * 100) {
             self.scatter_chores(rng, 8, 3, |_| Chore::Archive(2 * pause));
         }
-        // Locks grow into ranges, which cover the rows of others.
+        // Known fault: locks grow into ranges, which cover the rows of others.
         if rng.random_bool(0.6) && (has_known_faults || self.sizes.escalation_spans > PLOTS.into())
         {
             let plot = |rng: &mut SmallRng, own: u8, _| {
@@ -204,7 +204,7 @@ mod tests {
     use super::*;
     use crate::plan::Servers;
 
-    /// Runs chores that begin at whole tenths of a second, with tiny sizes. Returns the broken rule.
+    /// Runs chores that begin at whole tenths of a second. Returns the checker and the broken rule.
     fn broken(sizes: Sizes, work: Vec<(Actor, u32, Work)>) -> Option<(&'static str, String)> {
         let task = |(actor, tenths, work)| Task {
             actor,

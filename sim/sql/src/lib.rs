@@ -10,7 +10,7 @@
 //! - `plan` is a run as data. `draw` and `scripts` make one from a seed, and `stored` helps to write it as JSON.
 //! - `cast` does its tasks, with `transactions`, `changes`, `stream` and `copies`.
 //! - `judge` has the model, and `text` says the same in SQL.
-//! - `extras` draws the sizes, and the `chores`, which have their own checkers. `pairs` counts what has met.
+//! - `extras` draws the sizes and the `chores`. `pairs` counts the features and faults that overlap in time.
 //! - `drills` has five smaller scenarios, with their own tables and tasks.
 //!
 //! `docs/internals/testing.md` lists the checkers.
