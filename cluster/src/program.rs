@@ -64,6 +64,9 @@ pub trait Program: Send + Sync {
 
     /// The answer to [`Question::CancelQuery`].
     fn cancel_query(&self, id: u64) -> bool;
+
+    /// The answer to [`Question::Sessions`] and [`Question::EndSession`].
+    fn sessions(&self, question: &Question) -> serde_json::Value;
 }
 
 /// A handle to a running server.

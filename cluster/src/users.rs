@@ -101,7 +101,7 @@ impl Inner {
     }
 
     /// Answers a question from a caller at this node's own port.
-    pub async fn answer(&self, peer: &Peer, question: Question) -> Result<Value, Error> {
+    pub async fn answer(&self, peer: &Peer, mut question: Question) -> Result<Value, Error> {
         let visit = Visit { listener: Listener::Native, peer, user: None };
         let action = match &question {
             Question::Users(request) => request.to_string(),
@@ -113,7 +113,13 @@ impl Inner {
             account.check_rank(question.rank()).map(|()| account)
         });
         let account = decided.await.map_err(refused)?;
-        if let Question::SetLease(_) | Question::CancelQuery(_) | Question::Verify(true) = question
+        if !account.is_admin() {
+            question.restrict_to(account.user.id);
+        }
+        if let Question::SetLease(_)
+        | Question::CancelQuery(_)
+        | Question::EndSession(_)
+        | Question::Verify(true) = question
         {
             self.guard.log().allowed(visit, &action);
         }
@@ -162,6 +168,9 @@ impl Inner {
             Question::Queries => self.program.get().ok_or_else(starting)?.queries().await,
             Question::CancelQuery(id) => {
                 json!(self.program.get().is_some_and(|of| of.cancel_query(*id)))
+            }
+            Question::Sessions { .. } | Question::EndSession(_) => {
+                self.program.get().ok_or_else(starting)?.sessions(question)
             }
             Question::Users(_) | Question::Probe(..) => {
                 return Err(Error::Invalid("this question needs a caller".into()));

@@ -40,7 +40,7 @@ pub use apply::{Actor, BeforeFirstUser, Check, apply, saved_accounts};
 pub use error::Error;
 pub use guard::{Guard, Start};
 pub use log::{AccessLog, Listener, Visit};
-pub use question::Question;
+pub use question::{CancelKey, Ended, Ending, Question, SESSION_IDS, session_base};
 pub use request::{Change, NewUser, PastChange, Reply, Request};
 pub use scram::Exchange;
 pub use secret::{Digest, Secret, Verifier};

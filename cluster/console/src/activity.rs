@@ -1,7 +1,7 @@
-//! Who waits for whom, the busiest ranges, and jobs.
+//! The sessions, who waits for whom, the busiest ranges, and jobs.
 
 use crate::api::{Failure, Page};
-use access::Rank;
+use access::{Ending, Error, Rank};
 use futures::future::join_all;
 use proto::KeyRange;
 use proto::control::{ControlReply, ControlRequest, RangeUsage};
@@ -48,6 +48,7 @@ pub(crate) async fn answer(page: Page<'_>) -> Result<Value, Failure> {
             Err(_) => notes.push(format!("A group of database {name} does not answer.")),
         }
     }
+    let sessions = sessions(page, &mut notes).await;
     let mut hot = Vec::new();
     match hot_ranges(page).await {
         Ok(ranges) => {
@@ -62,7 +63,53 @@ pub(crate) async fn answer(page: Page<'_>) -> Result<Value, Failure> {
     let waits = found.iter().flat_map(|found| &found.waits).take(WAITS_MAX);
     let jobs = found.iter().flat_map(|found| &found.jobs);
     let (waits, jobs) = (Value::from_iter(waits.cloned()), Value::from_iter(jobs.cloned()));
-    Ok(json!({ "waits": waits, "hot": hot, "jobs": jobs, "notes": notes }))
+    Ok(json!({ "sessions": sessions, "waits": waits, "hot": hot, "jobs": jobs, "notes": notes }))
+}
+
+/// The id of the user, if that may see and end only its own sessions.
+fn owner(page: Page<'_>) -> Option<u64> {
+    (!page.account.is_admin()).then_some(page.account.user.id)
+}
+
+/// The sessions, those with the oldest transactions first.
+async fn sessions(page: Page<'_>, notes: &mut Vec<String>) -> Value {
+    let databases = &page.console.databases;
+    let mut list = databases.list_sessions(None, owner(page)).await;
+    let blockers = timeout(ANSWER_WITHIN, databases.blockers_of(&list)).await.unwrap_or_default();
+    notes.extend(list.silent.iter().map(|node| format!("The sessions of {node} are left out.")));
+    if list.entries.len() > WAITS_MAX {
+        notes.push(format!("Only {WAITS_MAX} of {} sessions are shown.", list.entries.len()));
+    }
+    list.entries.sort_by_key(|(_, entry)| entry.transaction_began.unwrap_or(i64::MAX));
+    let now = databases.client().now().ok().map(|now| now.latest().micros().cast_signed());
+    Value::from_iter(list.entries.iter().take(WAITS_MAX).map(|(_, entry)| {
+        json!({
+            "id": entry.id,
+            "user": entry.user,
+            "database": entry.database,
+            "interface": entry.interface.name(),
+            "state": entry.doing.name(),
+            "age_ms": now.zip(entry.transaction_began).map(|(now, at)| (now - at).max(0) / 1_000),
+            "blocked_by": blockers.get(&entry.id).cloned().unwrap_or_default(),
+            "statement": &*entry.statement,
+        })
+    }))
+}
+
+/// Rolls a session back, and disconnects it.
+pub(crate) async fn end_session(page: Page<'_>, id: i32) -> Result<Value, Failure> {
+    let ending = Ending { id, disconnects: true, owner: owner(page), secret: None };
+    let action = format!("CANCEL SESSION {id}");
+    let exists = page
+        .console
+        .databases
+        .end_session(ending)
+        .await
+        .map_err(|error| page.refused(&action, Error::Invalid(error.message().to_owned())))?;
+    if exists && page.console.guard.is_enforcing() {
+        page.console.guard.log().allowed(page.visit, &action);
+    }
+    Ok(json!({ "exists": exists }))
 }
 
 async fn of_database(page: Page<'_>, name: &str) -> Result<Found, sql::Error> {

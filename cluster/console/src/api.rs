@@ -67,10 +67,11 @@ struct Arguments {
     database: String,
     #[serde(alias = "text")]
     sql: String,
+    session: i32,
 }
 
 pub(crate) async fn answer(page: Page<'_>, call: &str, arguments: Value) -> Result<Value, Failure> {
-    let Arguments { database, sql } =
+    let Arguments { database, sql, session } =
         serde_json::from_value(arguments).map_err(|_| Failure::malformed())?;
     if matches!(call, "status" | "clocks" | "history") {
         page.account.check_rank(Rank::Monitor).map_err(|error| page.refused(call, error))?;
@@ -83,6 +84,7 @@ pub(crate) async fn answer(page: Page<'_>, call: &str, arguments: Value) -> Resu
         "statements" => statements::answer(page).await,
         "plan" => statements::plan(&*page.open(call, &database).await?, &sql).await,
         "activity" => activity::answer(page).await,
+        "end-session" => activity::end_session(page, session).await,
         "databases" => data::databases(page).await,
         "tables" => data::tables(page, &*page.open(call, &database).await?).await,
         "query" => data::query(page, &database, &sql).await,

@@ -4,6 +4,7 @@ use crate::api::{Failure, Page};
 use access::{DatabaseId, Error};
 use serde_json::{Value, json};
 use sql::catalog::Table;
+use sql::internal::{Interface, holds_secret};
 use sql::{
     Database, ErrorKind, Params, ResultSet, Session, StatementKind, StatementText, Value as Cell,
 };
@@ -69,10 +70,14 @@ pub(crate) async fn tables(page: Page<'_>, database: &Database) -> Result<Value,
 /// Runs a script in a new session, up to its first error.
 pub(crate) async fn query(page: Page<'_>, database: &str, script: &str) -> Result<Value, Failure> {
     let mut session = page.as_user(database).await?.session();
+    let presence = session.database().attend(Interface::Console);
+    presence.admit(page.visit.peer.address, None);
     let mut results = Vec::new();
     let mut room = BYTES_MAX;
     for statement in sql::split_in(script, session.database().dialect()) {
-        match run(page, &mut session, statement.sql, &mut room).await {
+        let text = if holds_secret(statement.sql) { "…" } else { statement.sql };
+        let running = Box::pin(run(page, &mut session, statement.sql, &mut room));
+        match presence.run(text, running).await {
             Ok(result) => results.push(result),
             Err(error) => {
                 return Ok(

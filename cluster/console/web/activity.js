@@ -1,12 +1,13 @@
 // @ts-check
-// The activity page: lock waits, hot ranges, and schema jobs.
+// The activity page: sessions, lock waits, hot ranges, and schema jobs.
 
-import { Source } from "./api.js";
+import { call, Source } from "./api.js";
 import { h } from "./dom.js";
 import { age, bytes, number } from "./format.js";
 import { badge, bar, card, empty, loaded, notice, table } from "./widgets.js";
 
 /** @typedef {{database: string, key: string, mode: string, transaction: string, age_ms: number | null, blocked_by: string[]}} Wait */
+/** @typedef {{id: number, user: string | null, database: string, interface: string, state: string, age_ms: number | null, blocked_by: number[], statement: string}} Session */
 /** @typedef {{group: string, name: string, rate: number, bytes: number | null}} HotRange */
 /**
  * @typedef {object} Job
@@ -19,8 +20,10 @@ import { badge, bar, card, empty, loaded, notice, table } from "./widgets.js";
  * @property {string | null} error
  */
 
-/** @type {Source<{waits: Wait[], hot: HotRange[], jobs: Job[], notes: string[]}>} */
+/** @type {Source<{sessions: Session[], waits: Wait[], hot: HotRange[], jobs: Job[], notes: string[]}>} */
 const source = new Source("activity");
+/** Why the last session was not ended. */
+let refusal = "";
 
 /** @type {import("./widgets.js").Page} */
 export const activity = {
@@ -28,13 +31,36 @@ export const activity = {
   purpose: "What the cluster is doing now.",
   sources: () => [source],
   view: () =>
-    loaded(source, ({ waits, hot, jobs, notes }) => [
+    loaded(source, ({ sessions, waits, hot, jobs, notes }) => [
       notes.map((note) => notice("warning", note)),
+      refusal && notice("warning", refusal),
+      card("Sessions", "oldest transaction first", sessionList(sessions)),
       card("Lock waits", "oldest first", lockWaits(waits)),
       card("Hot ranges", "busiest first", hotRanges(hot)),
       card("Schema jobs", null, schemaJobs(jobs)),
     ]),
 };
+
+/** @param {Session} session */
+async function end({ id }) {
+  if (!confirm(`Roll back and disconnect session ${id}?`)) return;
+  refusal = await call("end-session", { session: id }).then(() => "", (failure) => failure.message);
+}
+
+/** @param {Session[]} sessions */
+function sessionList(sessions) {
+  if (sessions.length === 0) return empty("No sessions", "Connections and open transactions appear here.");
+  const rows = sessions.map((session) => ({
+    key: String(session.id),
+    cells: [
+      h("code", {}, String(session.id)), session.user ?? "", session.database, session.interface, session.state,
+      session.blocked_by.join(", "), h("code.wrap", {}, session.statement), age(session.age_ms),
+      h("button.small", { type: "button", "aria-label": `End session ${session.id}`, onclick: () => end(session) }, "End"),
+    ],
+  }));
+  const columns = ["Id", "User", "Database", "Interface", "State", "Waits for", "Statement", { number: "Transaction" }, "Action"];
+  return table("Sessions", columns, rows);
+}
 
 /** @param {Wait[]} waits */
 function lockWaits(waits) {

@@ -347,6 +347,9 @@ fn databases(server: &Server) -> Result<Arc<Databases>, Error> {
     Ok(databases)
 }
 
+/// What a silent server costs a question for all.
+const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+
 /// Puts a question to every node.
 async fn ask_all(
     server: Handle,
@@ -354,11 +357,16 @@ async fn ask_all(
 ) -> Vec<(NodeId, Result<Value, access::Error>)> {
     let ask = async |node: NodeId| {
         let old = || access::Error::Invalid(format!("{node} cannot answer this: upgrade it"));
-        (node, server.ask(node, &question).await.and_then(|answer| answer.ok_or_else(old)))
+        let silent = |_| Err(access::Error::Invalid(format!("{node} does not answer")));
+        let answer = tokio::time::timeout(ANSWER_WITHIN, server.ask(node, &question)).await;
+        (node, answer.unwrap_or_else(silent).and_then(|answer| answer.ok_or_else(old)))
     };
     let map = server.map();
     let present = map.nodes.values().filter(|info| info.state != NodeState::Removed);
-    join_all(Vec::from_iter(present.map(|info| ask(info.node)))).await
+    join_all(Vec::from_iter(
+        present.map(|info| info.node).filter(|node| question.concerns(*node)).map(ask),
+    ))
+    .await
 }
 
 /// Creates the user `admin`, unless the universe has users (U3).

@@ -103,6 +103,10 @@ impl Program for Parts {
         self.recorder.databases().cancel_query(id)
     }
 
+    fn sessions(&self, question: &access::Question) -> serde_json::Value {
+        self.recorder.databases().answer_about_sessions(question)
+    }
+
     /// U2 and U6.
     fn listener_warnings(&self) -> Vec<(String, String)> {
         if self.guard.is_enforcing() {

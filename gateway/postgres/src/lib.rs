@@ -18,11 +18,8 @@ mod serve;
 mod start;
 
 use access::Guard;
-use parking_lot::Mutex;
 use rpc::{ConnectionLimit, Security, Socket};
 use sql::Databases;
-use sql::postgres::Interrupt;
-use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,8 +47,6 @@ pub struct PostgresPort {
     security: Security,
     /// The bytes that large messages may take together.
     budget: Arc<Semaphore>,
-    /// Each connection by its process id, with the secret that cancels its statement.
-    connections: Mutex<BTreeMap<i32, (i32, Arc<Interrupt>)>>,
     /// Each connection has a receiver.
     phase: watch::Sender<Phase>,
 }
@@ -68,7 +63,6 @@ impl PostgresPort {
             guard,
             security,
             budget: Arc::new(Semaphore::new(input::BUDGET_BYTES)),
-            connections: Mutex::default(),
             phase: watch::Sender::new(Phase::Serving),
         })
     }

@@ -5,11 +5,11 @@ use crate::inbox::Inbox;
 use crate::input::{self, Message, lost, violation};
 use crate::start::{self, Greeting, Visitor};
 use crate::{Phase, PostgresPort, decode, encode};
-use access::{Listener, Visit};
+use access::{CancelKey, Listener, Visit};
 use bytes::{BufMut, BytesMut};
 use futures::future::BoxFuture;
 use rpc::Socket;
-use sql::postgres::{Client, Connection, Interrupt, Reply, Report, Request, Start, Status};
+use sql::postgres::{Client, Connection, Reply, Report, Request, Start, Status};
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -43,13 +43,12 @@ pub(crate) async fn connection(port: Arc<PostgresPort>, socket: Socket) {
     else {
         return;
     };
-    let (mut output, id) = (BytesMut::new(), Registered::new(&port));
-    let opened =
-        timeout(SIGN_IN_WITHIN, Box::pin(open(&port, &mut socket, packet, id.process_id))).await;
+    let (mut output, id) = (BytesMut::new(), port.databases.new_session_id());
+    let opened = timeout(SIGN_IN_WITHIN, Box::pin(open(&port, &mut socket, packet, id))).await;
     let error = match opened.unwrap_or_else(|_| Err(violation("the sign-in has taken too long"))) {
         Ok(None) => return,
         Ok(Some((mut connection, visitor))) => {
-            output = id.announce(connection.interrupt());
+            output = announce(&connection, id, &visitor);
             let ended =
                 converse(&port, &mut socket, &mut connection, &visitor, &mut output, phase.clone())
                     .await;
@@ -68,40 +67,14 @@ pub(crate) async fn connection(port: Arc<PostgresPort>, socket: Socket) {
     let _ = timeout(FAREWELL_WITHIN, farewell).await;
 }
 
-/// The entry of a connection among those of its port.
-struct Registered<'p> {
-    port: &'p PostgresPort,
-    process_id: i32,
-}
-
-impl Registered<'_> {
-    fn new(port: &PostgresPort) -> Registered<'_> {
-        let mut connections = port.connections.lock();
-        loop {
-            let process_id = rand::random_range(1..i32::MAX);
-            if let std::collections::btree_map::Entry::Vacant(free) = connections.entry(process_id)
-            {
-                free.insert((0, Arc::default()));
-                return Registered { port, process_id };
-            }
-        }
-    }
-
-    /// Returns the messages that admit the client, and tell it how to cancel a statement.
-    fn announce(&self, interrupt: Arc<Interrupt>) -> BytesMut {
-        let (secret, mut output) = (rand::random(), start::authentication(0, &[]));
-        self.port.connections.lock().insert(self.process_id, (secret, interrupt));
-        encode::message(&mut output, b'K', |to| {
-            [self.process_id, secret].into_iter().for_each(|int| to.put_i32(int))
-        });
-        output
-    }
-}
-
-impl Drop for Registered<'_> {
-    fn drop(&mut self) {
-        self.port.connections.lock().remove(&self.process_id);
-    }
+/// Returns the messages that admit the client, and tell it how to cancel a statement.
+fn announce(connection: &Connection, process_id: i32, visitor: &Visitor) -> BytesMut {
+    let (secret, mut output) = (rand::random(), start::authentication(0, &[]));
+    connection.presence().admit(visitor.peer.address, Some(CancelKey(secret)));
+    encode::message(&mut output, b'K', |to| {
+        [process_id, secret].into_iter().for_each(|int| to.put_i32(int))
+    });
+    output
 }
 
 fn refusal(error: &access::Error) -> Error {
@@ -171,7 +144,7 @@ async fn converse(
 ) -> Result<()> {
     let (reader, mut writer) = tokio::io::split(socket.watched(connection.holds_locks()));
     let (inbox, interrupt) = (&Inbox::default(), connection.interrupt());
-    let held_up = connection.held_up();
+    let (held_up, presence) = (connection.held_up(), connection.presence());
     // X32: a change that waits for a lock after its client has left could replace a later one.
     let left = async {
         let limit = input::read_all(reader, inbox, &port.budget).await?;
@@ -187,6 +160,7 @@ async fn converse(
         let reason = tokio::select! {
             biased;
             () = stopped => stopping(),
+            error = presence.ended() => error,
             error = port.guard.revoked(&visitor.account, |guard| visitor.check(guard)), if port.guard.expects_users() => refusal(&error),
             left = left => left.err().unwrap_or_else(lost),
         };
@@ -218,7 +192,7 @@ struct Wire<'w> {
 impl Wire<'_> {
     async fn answer_all(&mut self, connection: &mut Connection) -> Result<()> {
         connection.handle(Request::Sync, self).await;
-        let mut is_ready = true;
+        let (presence, mut is_ready) = (connection.presence(), true);
         loop {
             if self.taken.is_empty() {
                 self.flush().await?;
@@ -237,6 +211,7 @@ impl Wire<'_> {
                 _ if self.inbox.reason.get().is_some_and(|reason| *reason == lost()) => {
                     return Err(lost());
                 }
+                _ if let Err(ended) = presence.check() => return Err(ended),
                 b'H' => {
                     self.flush().await?;
                     continue;

@@ -98,10 +98,10 @@ pub(crate) async fn greeting(
     let (mut body, malformed) = (Body(packet), || violation("invalid startup packet layout"));
     let version = body.int().ok_or_else(malformed)?;
     if version == CANCEL {
-        let target = body.int().and_then(|id| port.connections.lock().get(&id).cloned());
-        if let Some((_, interrupt)) = target.filter(|(secret, _)| Some(*secret) == body.int()) {
-            interrupt
-                .raise(SqlState::QueryCanceled.error("canceling statement due to user request"));
+        if let (Some(id), secret @ Some(_)) = (body.int(), body.int().map(access::CancelKey)) {
+            let ending = access::Ending { id, disconnects: false, owner: None, secret };
+            // The protocol has no answer.
+            let _ = port.databases.end_session(ending).await;
         }
         return Ok(None);
     }

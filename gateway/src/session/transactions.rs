@@ -454,6 +454,11 @@ impl Drop for OpenTransaction {
     }
 }
 
+/// Fails after `CANCEL SESSION`. A client would repeat an aborted transaction.
+fn check_wanted(transaction: &Transaction) -> Result<(), Status> {
+    transaction.check_wanted().map_err(|error| Status::cancelled(error.message()))
+}
+
 async fn begin_attempt(
     database: &Database,
     age: Option<Age>,
@@ -461,6 +466,7 @@ async fn begin_attempt(
 ) -> Result<Transaction, Status> {
     let begun = database.begin_transaction(age).await;
     let mut transaction = begun.map_err(|error| failure::status(&error, Request::Sql))?;
+    transaction.attend(database);
     if reading.is_repeatable_read {
         transaction.ask_for_repeatable_read();
         transaction.verify_reads_of_changes();
@@ -546,7 +552,7 @@ impl TransactionGuard {
         let ended = || Status::failed_precondition("Cannot use a transaction that has ended");
         match &self.turn.state {
             State::Active(_) if self.open.alive.lock().is_none() => Err(ended()),
-            State::Active(transaction) => Ok(transaction),
+            State::Active(transaction) => check_wanted(transaction).map(|()| transaction),
             State::Aborted(_, reason) => Err(failure::aborted(reason)),
             State::Committed(_) | State::Unsettled(..) => {
                 Err(Status::failed_precondition("Cannot use a transaction that was committed"))
@@ -563,6 +569,9 @@ impl TransactionGuard {
         }
         if let State::Active(transaction) = &self.turn.state {
             transaction.rollback().await;
+            if let Err(cancelled) = check_wanted(transaction) {
+                return cancelled;
+            }
             let age = transaction.age();
             // The client may have rolled back while the request ran.
             let is_wanted = self.open.alive.lock().is_some();

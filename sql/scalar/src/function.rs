@@ -60,6 +60,13 @@ pub enum Request {
     },
     /// The numbers of an advisory lock, or none for all.
     AdvisoryUnlock,
+    /// The id of a session. The result has the ids of those that it waits for.
+    Blockers,
+    /// The id of a session, whose statement ends.
+    EndSession {
+        /// Whether the session ends too.
+        disconnects: bool,
+    },
 }
 
 /// What a query does with a row that another transaction has locked.

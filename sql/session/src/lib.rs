@@ -57,6 +57,7 @@ pub mod functions;
 pub mod plants;
 pub mod postgres;
 pub mod query;
+mod sessions;
 pub mod sorter;
 pub(crate) mod system;
 
@@ -79,6 +80,7 @@ pub mod internal {
     pub use crate::query::parsed::{Parsed, check_time_zone};
     pub use crate::query::place::{leave_connection, on_connection};
     pub use crate::query::stored::refuse_pending;
+    pub use crate::sessions::{Doing, Interface, Presence, SessionEntry, SessionList};
     pub use crate::system::statements::{Recent, Totals};
     pub use engine::FileTable;
     pub use language::bind::{Files, Place, QuoteJudge};

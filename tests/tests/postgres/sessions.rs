@@ -83,3 +83,39 @@ fn a_change_waits_for_no_lock_after_its_client_has_left() {
     }
     assert_eq!(holder.rows("UPDATE t SET a = 2; COMMIT; SELECT a FROM t"), ["2"]);
 }
+
+#[test]
+fn a_forgotten_transaction_is_found_and_ended() {
+    let emulator = Emulator::start();
+    let [mut holder, mut waiter, mut admin] = [(); 3].map(|()| emulator.wire());
+    let [held, waiting] =
+        [&mut holder, &mut waiter].map(|wire| wire.rows("SELECT pg_backend_pid()").remove(0));
+    holder.rows("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)");
+    holder
+        .rows("SET application_name = 'shop'; BEGIN; SELECT pg_advisory_lock(3, 4); DELETE FROM t");
+    let blockers = format!("SELECT pg_blocking_pids({waiting})");
+    for (sql, event) in [("DELETE FROM t", "tuple"), ("SELECT pg_advisory_lock(3, 4)", "advisory")]
+    {
+        waiter.send(&[query(sql)]);
+        until("it waits", || admin.rows(&blockers) == [format!("{{{held}}}")]);
+        let cancel = "SELECT wait_event, query, pg_cancel_backend(pid) FROM pg_stat_activity \
+                      WHERE wait_event_type = 'Lock'";
+        assert_eq!(admin.rows(cancel), [format!("{event}|{sql}|t")]);
+        assert_eq!(waiter.ask(&[]), ["ERROR 57014", "ready I"]);
+    }
+    let locks = "SELECT DISTINCT locktype, relation::regclass::text, objid, application_name, \
+                 client_addr FROM pg_locks JOIN pg_stat_activity USING (pid) \
+                 WHERE state = 'idle in transaction' AND locktype <> 'tuple' ORDER BY 1";
+    assert_eq!(
+        admin.rows(locks),
+        ["advisory|NULL|4|shop|127.0.0.1", "relation|t|NULL|shop|127.0.0.1"]
+    );
+    assert!(admin.rows("SHOW SESSIONS").iter().any(|row| row.ends_with("|DELETE FROM t")));
+
+    admin.rows(&format!("CANCEL SESSION {held}"));
+    assert_eq!(holder.line().as_deref(), Some("FATAL 57P01"));
+    assert_eq!(waiter.rows("SELECT pg_advisory_lock(3, 4); DELETE FROM t RETURNING id"), ["", "1"]);
+    until("it is gone", || admin.rows(&format!("SELECT pg_terminate_backend({held})")) == ["f"]);
+    let calls = "SELECT calls FROM pg_stat_statements WHERE query = 'SELECT pg_backend_pid()'";
+    assert_eq!(admin.rows(calls), ["2"]);
+}

@@ -37,6 +37,7 @@ mod mover;
 #[doc(hidden)]
 pub mod network;
 mod notes;
+mod observed;
 mod optimistic;
 mod options;
 mod part;
@@ -60,8 +61,6 @@ pub use buffer::Savepoint;
 pub use commit::{COMMIT_BYTES_MAX, LONG_BYTES};
 pub use compare::Compared;
 pub use mover::{MoveStep, MovedRange, Watcher};
-#[doc(hidden)]
-pub use notes::TakenNotes;
 pub use options::TransactionOptions;
 #[doc(hidden)]
 pub use patience::Conflict;
@@ -77,6 +76,8 @@ pub use token::SessionToken;
 #[doc(hidden)]
 pub use {batch::turn, bounds::CommitLease, bounds::SchemaHook};
 pub(crate) use {commit::Attempt, options::Limits};
+#[doc(hidden)]
+pub use {notes::TakenNotes, observed::Observed};
 
 use crate::sizes::Sizes;
 use futures::future::{BoxFuture, Either, select};
@@ -88,8 +89,8 @@ use proto::{Error, TxnId};
 use rand::{Rng, SeedableRng};
 use router::Router;
 use std::future::Future;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use truetime::internal::SmallRng;
 use truetime::{Interval, Timestamp};
@@ -194,6 +195,7 @@ pub(crate) struct Inner {
     pub(crate) sizes: Sizes,
     seq: AtomicU64,
     rng: Mutex<SmallRng>,
+    observer: OnceLock<fn(&ReadWrite)>,
 }
 
 impl Inner {
@@ -261,8 +263,9 @@ impl Client {
         let sizes = network.sizes();
         let router = Router::over(network, clock.clone(), placement.clone(), &config);
         let rng = Mutex::new(SmallRng::seed_from_u64(config.seed));
-        let seq = AtomicU64::new(1);
-        Client { inner: Arc::new(Inner { router, clock, placement, config, sizes, seq, rng }) }
+        let (seq, observer) = (AtomicU64::new(1), OnceLock::new());
+        let inner = Inner { router, clock, placement, config, sizes, seq, rng, observer };
+        Client { inner: Arc::new(inner) }
     }
 
     /// The current interval according to this client's clock.

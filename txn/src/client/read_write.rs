@@ -167,8 +167,14 @@ impl ReadWrite {
         let state = Mutex::new(State { spilled: Spilled::new(inner.sizes), ..State::default() });
         let batches = Batches::default();
         let shared = Shared { inner, txn, age, options, limits, is_first, state, batches };
+        let attempt = ReadWrite::of(Arc::new(shared));
+        attempt.shared.inner.observer.get().inspect(|observer| observer(&attempt));
+        attempt
+    }
+
+    pub(super) fn of(shared: Arc<Shared>) -> ReadWrite {
         ReadWrite {
-            shared: Arc::new(shared),
+            shared,
             visible: usize::MAX,
             need: None,
             is_viewing: false,

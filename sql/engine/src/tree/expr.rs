@@ -304,13 +304,13 @@ impl Expr {
 
     /// Whether the expression calls one of PostgreSQL's functions that do more than return a value.
     pub fn has_effect(&self) -> bool {
-        use Request::{AdvisoryLock, AdvisoryUnlock, SetValue};
+        use Request::{AdvisoryLock, AdvisoryUnlock, EndSession, SetValue};
         self.any(&|expr| match &expr.kind {
             ExprKind::Call(function, _) => {
                 **function == sequences::NEXTVAL
                     || matches!(
                         function.request,
-                        Some(SetValue | AdvisoryLock { .. } | AdvisoryUnlock)
+                        Some(SetValue | AdvisoryLock { .. } | AdvisoryUnlock | EndSession { .. })
                     )
                     || matches!(function.name, "set_config" | "pg_sleep")
             }

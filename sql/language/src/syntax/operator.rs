@@ -10,6 +10,10 @@ pub enum OperatorCommand {
     ShowQueries,
     /// `CANCEL QUERY id`.
     CancelQuery(u64),
+    /// `SHOW SESSIONS`.
+    ShowSessions,
+    /// `CANCEL SESSION id`.
+    CancelSession(u64),
     /// `CREATE BACKUP SCHEDULE name TO 'target' OPTIONS (…)`.
     CreateSchedule(Box<Schedule>),
     /// `DROP BACKUP SCHEDULE name`, and whether it has `IF EXISTS`.

@@ -190,7 +190,7 @@ impl FromLive<Command> for Tag {
             | Command::DropLocalityGroup => Tag::Alter,
             Command::CreatePlacement => Tag::CreatePlacement,
             Command::DropPlacement => Tag::DropPlacement,
-            Command::CancelJob | Command::CancelQuery => Tag::CancelJob,
+            Command::CancelJob | Command::CancelQuery | Command::CancelSession => Tag::CancelJob,
             Command::CreateSchedule | Command::DropSchedule | Command::DropPin => Tag::Alter,
             Command::Analyze => Tag::Analyze,
             Command::StartBatch => Tag::StartBatch,

@@ -1,10 +1,10 @@
 //! The functions that ask about the connection or the catalog. Those of the catalog are queries of
 //! `pg_catalog`, whose tables have hidden columns with the definitions (G19).
 
-use super::signature::{Row, lax, sql, strict, varying};
+use super::signature::{Row, asked, lax, sql, strict, varying};
 use super::text;
 use crate::Volatility::{Statement, Volatile};
-use crate::{Call, Datum, Function};
+use crate::{Call, Datum, Function, Request};
 use tables::postgres::SqlState;
 use tables::{Error, Result};
 
@@ -50,6 +50,10 @@ pub(super) static ROWS: &[Row] = &[
     varying("pg_backend_pid", "> int4", Statement, |c, _| {
         Ok(i64::from(connection(c)?.process_id()).into())
     }),
+    asked("pg_blocking_pids", "int4 > int4[]", Request::Blockers),
+    sql("pg_isolation_test_session_is_blocked", "int4 int4[] > bool", "pg_blocking_pids(a1) && a2"),
+    asked("pg_cancel_backend", "int4 > bool", Request::EndSession { disconnects: false }),
+    asked("pg_terminate_backend", "int4 > bool", Request::EndSession { disconnects: true }),
     sql(
         "current_user current_role user",
         "> name",

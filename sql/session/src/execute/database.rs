@@ -412,6 +412,7 @@ impl Database {
             ledger: Arc::default(),
             aborted: Arc::default(),
             verifies_changes: false,
+            presence: None,
             request_tag: None,
         }
     }

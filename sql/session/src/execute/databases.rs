@@ -31,8 +31,7 @@ pub struct Databases {
     client: Client,
     pub(crate) engine: Arc<SharedEngine>,
     pub(crate) known: databases::Databases,
-    /// The connections at the PostgreSQL port of this process.
-    pub(crate) connections: Mutex<Vec<std::sync::Weak<crate::postgres::State>>>,
+    pub(crate) sessions: crate::sessions::Sessions,
     /// Executes statements about users, if the universe can.
     pub(super) users: Mutex<Option<UserService>>,
     /// Asks the servers of a cluster. An embedded universe has none.
@@ -100,7 +99,7 @@ impl Databases {
             engine,
             known,
             users: Mutex::default(),
-            connections: Mutex::default(),
+            sessions: Default::default(),
             postgres_isolation: Default::default(),
             servers: Mutex::default(),
         })

@@ -3,6 +3,7 @@
 
 use super::database::Database;
 use super::transaction::{ReadOnlyTransaction, Transaction};
+use crate::sessions::{Doing, Interface};
 use crate::system::attempts::Commit;
 use futures::future::BoxFuture;
 use proto::claim::Claim;
@@ -63,6 +64,23 @@ impl ReadOnlyTransaction {
 }
 
 impl Transaction {
+    /// Lists the transaction as a session of the Cloud Spanner API.
+    #[doc(hidden)]
+    pub fn attend(&mut self, database: &Database) {
+        let presence = self.presence.insert(database.attend(Interface::Spanner));
+        presence.add_attempt(&self.txn);
+        presence.rest(Doing::InTransaction);
+    }
+
+    /// Fails if somebody has ended that session.
+    ///
+    /// # Errors
+    /// `Cancelled`.
+    #[doc(hidden)]
+    pub fn check_wanted(&self) -> Result<()> {
+        self.presence.as_ref().map_or(Ok(()), |presence| presence.check())
+    }
+
     /// Sets the tag that `SPANNER_SYS.ACTIVE_TRANSACTIONS` shows for the transaction.
     pub fn set_tag(&self, tag: &str) {
         self.active.set_tag(tag);

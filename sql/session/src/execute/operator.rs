@@ -1,4 +1,4 @@
-//! Runs the statements of an operator: running queries (Y17), schedules of backups (Y11), and the
+//! Runs the statements of an operator: sessions, running queries (Y17), schedules of backups (Y11), and the
 //! history of schemas (Y12).
 
 use super::database::Database;
@@ -51,6 +51,7 @@ impl Databases {
     pub fn serve_as(&self, node: NodeId, slots: usize) -> Result<()> {
         let engine = self.engine.get()?;
         engine.admission.set_slots(slots);
+        self.sessions.number_as(node, engine.ambient.now());
         engine.activity.number_from(u64::from(node.0).saturating_mul(IDS_PER_NODE));
         Ok(())
     }
@@ -80,7 +81,7 @@ impl Databases {
         self.engine.get().is_ok_and(|engine| engine.activity.cancel(id))
     }
 
-    async fn ask_servers(&self, question: Question) -> Option<Answers> {
+    pub(crate) async fn ask_servers(&self, question: Question) -> Option<Answers> {
         let service = self.servers.lock().clone()?;
         Some(service(question).await)
     }
@@ -106,6 +107,8 @@ pub(super) async fn run(database: &Database, command: &OperatorCommand) -> Resul
     match command {
         OperatorCommand::ShowQueries => show_queries(&database.databases).await,
         OperatorCommand::CancelQuery(id) => cancel(&database.databases, *id).await,
+        OperatorCommand::ShowSessions => Ok(show_sessions(database).await),
+        OperatorCommand::CancelSession(id) => end_session(database, *id).await,
         OperatorCommand::CreateSchedule(schedule) => create(database, schedule).await,
         OperatorCommand::DropSchedule(name, if_exists) => {
             let dropped = drop_schedule(database, &name.text.to_lowercase(), *if_exists).await;
@@ -191,6 +194,58 @@ async fn cancel(databases: &Databases, id: u64) -> Result<ResultSet> {
         _ => Err(Error::new(ErrorKind::NotFound, format!("no statement with id {id} is running"))
             .with_hint("SHOW QUERIES lists the ids")),
     }
+}
+
+async fn show_sessions(database: &Database) -> ResultSet {
+    let names = [
+        "id",
+        "server",
+        "interface",
+        "user",
+        "database",
+        "address",
+        "application",
+        "state",
+        "transaction_began",
+        "waits_for",
+        "statement",
+    ];
+    let list = database.databases.list_sessions(None, database.restricted_user()).await;
+    let blockers = database.databases.blockers_of(&list).await;
+    let mut rows = Vec::new();
+    for (server, entry) in &list.entries {
+        let began = entry.transaction_began.map(|at| Timestamp::from_micros(at.cast_unsigned()));
+        let ids = blockers.get(&entry.id).map(|ids| Vec::from_iter(ids.iter().map(i32::to_string)));
+        rows.push(vec![
+            entry.id.to_string().into(),
+            server.map(|node| node.to_string()).into(),
+            entry.interface.name().into(),
+            entry.user.as_deref().into(),
+            entry.database.as_str().into(),
+            entry.address.map(|address| address.to_string()).into(),
+            entry.application.as_str().into(),
+            entry.doing.name().into(),
+            began.map_or(Value::Null, time),
+            ids.map(|ids| ids.join(", ")).into(),
+            entry.statement[..].into(),
+        ]);
+    }
+    for node in list.silent {
+        let mut row = vec![Value::Null; names.len()];
+        (row[1], row[names.len() - 1]) = (node.to_string().into(), "(no answer)".into());
+        rows.push(row);
+    }
+    ResultSet::texts(Command::Show, &names, rows)
+}
+
+async fn end_session(database: &Database, id: u64) -> Result<ResultSet> {
+    if let Ok(id) = i32::try_from(id)
+        && database.end_session(id, true).await?
+    {
+        return Ok(ResultSet::done(Command::CancelSession));
+    }
+    Err(Error::new(ErrorKind::NotFound, format!("no session has the id {id}"))
+        .with_hint("SHOW SESSIONS lists the ids"))
 }
 
 async fn create(database: &Database, wanted: &Schedule) -> Result<ResultSet> {

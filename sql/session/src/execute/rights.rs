@@ -7,6 +7,7 @@
 //! `SET ROLE` replaces the list by one role that it includes.
 
 use super::database::Database;
+use crate::parser::operator::OperatorCommand;
 use crate::parser::{Ast, DatabaseCommand, PlacementCommand, SchemaCommand, SetOptions};
 use crate::plants;
 use crate::query::parsed::Parsed;
@@ -129,6 +130,10 @@ impl Database {
         match statement {
             // A user without any grant must be able to leave, and to change the password.
             Ast::User(_) | Ast::Database(DatabaseCommand::Show | DatabaseCommand::Use(_)) => {
+                return Ok(());
+            }
+            // They reach only the user's own sessions.
+            Ast::Operator(OperatorCommand::ShowSessions | OperatorCommand::CancelSession(_)) => {
                 return Ok(());
             }
             Ast::Database(

@@ -21,6 +21,7 @@ use crate::query::memory::Share;
 use crate::query::parsed::Parsed;
 use crate::query::program::StatementContext;
 use crate::query::result::{Aborted, ResultSet};
+use crate::sessions::{Doing, Presence};
 use crate::system::activity::{Active, Tag as RequestTag, Work};
 use crate::system::statements::Execution;
 use futures::future::{BoxFuture, Either, select};
@@ -66,6 +67,8 @@ pub struct Transaction {
     pub(super) verifies_changes: bool,
     /// The tag for statements that run through this handle.
     pub(super) request_tag: RequestTag,
+    /// See [`attend`](Self::attend).
+    pub(super) presence: Option<Arc<Presence>>,
 }
 
 /// The schema of a read-write transaction. Its first use chooses it, so a schema change does not
@@ -358,7 +361,10 @@ impl Transaction {
         let activity = &self.engine.activity;
         let database = self.pins.begun.schema().prefix();
         let execution = Execution::begin(activity, database, &parsed.text, true);
-        match execution.of(as_written(self.run_newest(parsed, params).await, parsed, params)) {
+        self.presence.iter().for_each(|presence| presence.begin_statement(&parsed.text));
+        let result = self.run_newest(parsed, params).await;
+        self.presence.iter().for_each(|presence| presence.rest(Doing::InTransaction));
+        match execution.of(as_written(result, parsed, params)) {
             Ok(result) => {
                 let (txn, aborted) = (self.txn.clone(), self.aborted.clone());
                 Ok(result.map_failure(move |error| reported(txn.clone(), aborted.clone(), error)))

@@ -183,7 +183,7 @@ async fn role_name(databases: &Databases, database: &str, role: &Role) -> Option
     pin.catalog().objects.iter().find(|role| role.id == id).map(|role| role.name.clone())
 }
 
-pub(super) fn convert(error: access::Error) -> Error {
+pub(crate) fn convert(error: access::Error) -> Error {
     use access::Error as E;
     match error {
         E::Universe(error) => error.into(),

@@ -37,6 +37,7 @@ pub use transcript::Transcript;
 use crate::execute::{Database, Session};
 use crate::parser::{StatementText, split_in};
 use crate::query::parsed::Parsed;
+use crate::sessions::{Doing, Presence};
 use blocks::Block;
 use futures::future::BoxFuture;
 use statements::{Portal, Statement};
@@ -92,7 +93,6 @@ impl Connection {
     /// A setting is unknown or invalid.
     pub fn new(database: Arc<Database>, start: &Start<'_>) -> Result<Connection> {
         let state = Arc::new(State::new(database.clone(), start)?);
-        state.register();
         let mut session = database.session();
         session.connection = Some(state.clone());
         Ok(Connection {
@@ -114,7 +114,13 @@ impl Connection {
 
     /// The handle with which another task stops the running statement.
     pub fn interrupt(&self) -> Arc<Interrupt> {
-        self.state.interrupt.clone()
+        self.state.presence.interrupt.clone()
+    }
+
+    /// The connection's entry in the list of sessions.
+    #[doc(hidden)]
+    pub fn presence(&self) -> Arc<Presence> {
+        self.state.presence.clone()
     }
 
     /// Returns a test whether the connection is in a read-write transaction.
@@ -142,13 +148,14 @@ impl Connection {
         request: Request<'a>,
         client: &'a mut dyn Client,
     ) -> BoxFuture<'a, ()> {
-        Box::pin(async move {
+        let presence = self.presence();
+        Box::pin(presence.own(async move {
             let ends_batch = matches!(request, Request::Sync | Request::Query(_));
             if self.skips && !matches!(request, Request::Sync) {
                 return;
             }
             if std::mem::take(&mut self.is_ready) {
-                self.state.interrupt.clear();
+                self.state.presence.interrupt.clear();
             }
             let begins_dump = std::mem::take(&mut self.is_new)
                 && self.state.values().get("application_name") == Some("pg_dump");
@@ -163,13 +170,19 @@ impl Connection {
             if ends_batch && done.is_ok() {
                 done = self.end_implicit().await;
             }
+            let remarks = self.state.take_remarks();
+            remarks.actions.iter().for_each(|action| client.send(Reply::Administered(action)));
+            for warning in remarks.warnings {
+                let warning = tables::postgres::SqlState::Warning.error(warning);
+                client.send(Reply::Notice(&Report::new("WARNING", &warning)));
+            }
             if let Err(error) = done {
                 Box::pin(self.report(&error, client)).await;
             }
             if ends_batch {
                 self.end_batch(client);
             }
-        })
+        }))
     }
 
     /// Rolls the open transaction back, so that its locks are free at once.
@@ -287,6 +300,11 @@ impl Connection {
         }
         (self.is_ready, self.skips, self.has_defined) = (true, false, false);
         self.last_draft = None;
+        self.state.presence.rest(match self.status() {
+            Status::Idle => Doing::Idle,
+            Status::InTransaction => Doing::InTransaction,
+            Status::Failed => Doing::Failed,
+        });
         client.send(Reply::Ready(self.status()));
     }
 }

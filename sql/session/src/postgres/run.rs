@@ -173,6 +173,7 @@ impl Connection {
         call: &mut Call<'_>,
     ) -> Result<Option<String>> {
         let statement = portal.statement.clone();
+        self.state.presence.begin_statement(&statement.parsed.text);
         self.check_usable(&statement.parsed)?;
         let mut tag = tag_of(&statement.parsed);
         if let Some(Command::Execute { name, .. }) = statement.parsed.command() {

@@ -5,6 +5,7 @@ use super::settings::{ISOLATION, Level};
 use super::settings::{KNOWN, NO_ROLE, REPORTED, Values, checked, on_or_off};
 use crate::execute::Database;
 use crate::execute::session::timeout::Timer;
+use crate::sessions::{Interface, Presence};
 use futures::FutureExt;
 use futures::future::select;
 use parking_lot::Mutex;
@@ -12,7 +13,7 @@ use proto::TxnId;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::pin::pin;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 use tables::lease::AdvisoryLocks;
@@ -21,8 +22,8 @@ use tables::{Error, Result};
 use txn::client::ReadWrite;
 
 /// PostgreSQL also waits five seconds for the connections to a database that it drops.
-const LEAVE_LOOKS: u32 = 250;
-const LEAVE_LOOK_EVERY: Duration = Duration::from_millis(20);
+const LEAVE_WITHIN: Duration = Duration::from_secs(5);
+const LEAVE_LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// Stops the running statement of a connection. A commit that is decided is not stopped.
 #[derive(Debug, Default)]
@@ -45,6 +46,10 @@ impl Interrupt {
 
     pub(super) fn clear(&self) {
         self.0.lock().error = None;
+    }
+
+    pub(crate) fn raised(&self) -> Option<Error> {
+        self.0.lock().error.clone()
     }
 
     pub(crate) fn poll(&self, waker: &Waker) -> Poll<Error> {
@@ -93,6 +98,15 @@ struct Changing {
     /// The last number from each sequence, and the sequence that has given the very last.
     numbers: BTreeMap<u32, i64>,
     drawn: Option<u32>,
+    remarks: Remarks,
+}
+
+/// What the functions of a statement leave for the port.
+#[derive(Default)]
+pub(super) struct Remarks {
+    pub warnings: Vec<String>,
+    /// Actions for the access log.
+    pub actions: Vec<String>,
 }
 
 const ASKS_FOR_LOCKS_EVERY: std::time::Duration = std::time::Duration::from_millis(20);
@@ -102,7 +116,7 @@ pub(crate) struct State {
     database: Arc<Database>,
     process_id: i32,
     defaults: Arc<Values>,
-    pub(super) interrupt: Arc<Interrupt>,
+    pub(crate) presence: Arc<Presence>,
     changing: Mutex<Changing>,
     pub(crate) advisory: Arc<AdvisoryLocks>,
     /// Whether the database or the server names a level. Otherwise READ COMMITTED is serializable.
@@ -164,33 +178,59 @@ impl State {
             level: 0,
             numbers: BTreeMap::new(),
             drawn: None,
+            remarks: Remarks::default(),
         };
+        let advisory = AdvisoryLocks::new(database.schema.clone())?;
+        let presence = Presence::new(&database, Interface::Postgres, start.process_id);
+        presence.change(|entry| _ = entry.user.get_or_insert_with(|| start.user.to_owned()));
+        presence.set_advisory(&advisory);
         Ok(State {
-            advisory: AdvisoryLocks::new(database.schema.clone())?,
+            advisory,
             has_read_committed,
             database,
             process_id: start.process_id,
             defaults,
-            interrupt: Arc::default(),
+            presence,
             changing: changing.into(),
         })
     }
 
-    /// Adds the connection to those of its process.
-    pub(super) fn register(self: &Arc<State>) {
-        let mut all = self.database.databases.connections.lock();
-        all.retain(|other| other.strong_count() > 0);
-        all.push(Arc::downgrade(self));
+    /// The database, with the rights of the connection's user.
+    pub(crate) fn own_database(&self) -> &Arc<Database> {
+        &self.database
     }
 
-    /// Waits until no connection of this process uses a database. A client may just have closed one.
+    pub(crate) fn warn(&self, warnings: impl IntoIterator<Item = String>) {
+        self.changing.lock().remarks.warnings.extend(warnings);
+    }
+
+    pub(super) fn take_remarks(&self) -> Remarks {
+        std::mem::take(&mut self.changing.lock().remarks)
+    }
+
+    /// `pg_cancel_backend` and `pg_terminate_backend`.
+    pub(crate) async fn end_other(&self, id: i32, disconnects: bool) -> Result<bool> {
+        let exists = self.database.end_session(id, disconnects).await?;
+        let remarks = &mut self.changing.lock().remarks;
+        match (exists, disconnects) {
+            (false, _) => remarks.warnings.push(format!("no session has the id {id}")),
+            (true, false) => remarks.actions.push(format!("pg_cancel_backend({id})")),
+            (true, true) => remarks.actions.push(format!("pg_terminate_backend({id})")),
+        }
+        Ok(exists)
+    }
+
+    /// Waits until no connection to any server uses a database. A client may just have closed one.
     pub(super) async fn check_unused(&self, database: &str) -> Result<()> {
-        for _ in 0..if self.database.name() == database { 0 } else { LEAVE_LOOKS } {
-            let all = self.database.databases.connections.lock().clone();
-            if all.iter().filter_map(Weak::upgrade).all(|other| other.database.name() != database) {
+        let client = &self.database.client;
+        let until = client.now()?.latest().plus(LEAVE_WITHIN);
+        while self.database.name() != database && client.now()?.latest() < until {
+            let list = self.database.databases.list_sessions(Some(database), None).await;
+            if list.entries.iter().all(|(_, entry)| entry.interface != Interface::Postgres) {
+                self.warn(list.warnings());
                 return Ok(());
             }
-            self.database.client.pause(LEAVE_LOOK_EVERY).await;
+            client.pause(LEAVE_LOOK_EVERY).await;
         }
         Err(SqlState::ObjectInUse
             .error(format!("database \"{database}\" is being accessed by other users"))
@@ -275,12 +315,14 @@ impl State {
             return Err(Error::unsupported("a database in GoogleSQL has no advisory locks"));
         }
         let level = is_local.then(|| self.changing.lock().level);
-        let Some(limit) = self.values().lock_timeout.filter(|_| waits) else {
-            return self.advisory.lock(numbers, level, waits).await;
-        };
-        if self.advisory.lock(numbers, level, false).await? {
-            return Ok(true);
+        let is_taken = self.advisory.lock(numbers, level, false).await?;
+        if is_taken || !waits {
+            return Ok(is_taken);
         }
+        let _awaiting = self.presence.awaiting(numbers);
+        let Some(limit) = self.values().lock_timeout else {
+            return self.advisory.lock(numbers, level, true).await;
+        };
         let late = self.database.client.pause(limit).map(|()| {
             Err(SqlState::LockNotAvailable.error("canceling statement due to lock timeout"))
         });
@@ -302,6 +344,7 @@ impl State {
         }
         changing.settings = Settings::of(&changing.committed);
         (changing.start, changing.sleep, changing.level) = (None, 0.0, 0);
+        self.presence.change(|entry| entry.transaction_began = None);
     }
 
     /// The settings that the client must be told about now.
@@ -312,6 +355,8 @@ impl State {
         if known.as_ref().is_some_and(|known| Arc::ptr_eq(known, current)) {
             return Vec::new();
         }
+        let application = current.get("application_name").unwrap_or_default();
+        self.presence.change(|entry| entry.application = application.chars().take(63).collect());
         let is_new =
             |name: &&str| known.as_ref().is_none_or(|known| known.get(name) != current.get(name));
         let names = KNOWN[..REPORTED].iter().map(|(name, ..)| *name).filter(is_new);
@@ -393,7 +438,8 @@ impl State {
     pub(crate) fn timer(&self) -> Timer {
         let late =
             |_| SqlState::QueryCanceled.error("canceling statement due to statement timeout");
-        Timer::after(&self.database.client, self.values().timeout, late).or(self.interrupt.clone())
+        Timer::after(&self.database.client, self.values().timeout, late)
+            .or(self.presence.interrupt.clone())
     }
 }
 

@@ -93,6 +93,8 @@ pub enum Command {
     CancelJob,
     /// `CANCEL QUERY`.
     CancelQuery,
+    /// `CANCEL SESSION`.
+    CancelSession,
     /// `CREATE BACKUP SCHEDULE`.
     CreateSchedule,
     /// `DROP BACKUP SCHEDULE`.
@@ -209,6 +211,7 @@ impl fmt::Display for Command {
             Command::DropPlacement => "DROP PLACEMENT",
             Command::CancelJob => "CANCEL JOB",
             Command::CancelQuery => "CANCEL QUERY",
+            Command::CancelSession => "CANCEL SESSION",
             Command::CreateSchedule => "CREATE BACKUP SCHEDULE",
             Command::DropSchedule => "DROP BACKUP SCHEDULE",
             Command::DropPin => "DROP BACKUP PIN",

@@ -439,6 +439,7 @@ impl Parsed {
                     | Ast::Database(DatabaseCommand::Show)
                     | Ast::Operator(
                         OperatorCommand::ShowQueries
+                            | OperatorCommand::ShowSessions
                             | OperatorCommand::ShowSchedules
                             | OperatorCommand::ShowPins
                             | OperatorCommand::ShowSchemaHistory

@@ -3,7 +3,8 @@
 
 use super::Rows;
 use super::intervals::sum;
-use futures::future::{BoxFuture, try_join_all};
+use futures::FutureExt;
+use futures::future::{BoxFuture, Either, join_all, select, try_join_all};
 use proto::claim::{Claim, Columns};
 use proto::keys::{Span, prefix_end};
 use proto::layout::ROOT_PREFIX;
@@ -14,6 +15,7 @@ use proto::{GroupId, TxnId};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 use tables::Result;
 use tables::catalog::{Catalog, Column};
 use tables::lease::Schema;
@@ -41,26 +43,56 @@ pub(super) const TABLES: &[(&str, &str, Rows)] = &[
     ("LOCK_STATS_TOTAL_HOUR", TOTAL, Rows::Stored(total::<60>)),
 ];
 
-/// Fetches the locks on a database's keys from the groups that store them.
-pub(crate) async fn read(schema: &Schema) -> Result<Locks> {
+/// How long [`read_soon`] waits for a group.
+const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+
+/// For each group that stores keys of a database, a request for their locks.
+fn asks(schema: &Schema) -> Vec<(GroupId, BoxFuture<'_, Result<Locks>>)> {
     let client = schema.client();
     let mut range = schema.prefix().range();
     // The range of `main` begins with root rows, which are in no table and closed to its users.
     range.start = range.start.max(prefix_end(&ROOT_PREFIX));
     let pieces = client.placement().pieces_of(&range);
     let groups: BTreeSet<GroupId> = pieces.into_iter().map(|(group, _)| group).collect();
-    let asks = groups.into_iter().map(|group| {
-        client.router().call(group, Operation::Locks { range: range.clone(), lists_claims: true })
-    });
-    let mut all = Locks::default();
-    for reply in try_join_all(asks).await? {
-        let ReplyBody::Locks(locks) = reply.body else {
-            return Err(Error::internal(format!("unexpected answer: {:?}", reply.body)));
+    let ask = |group| {
+        let operation = Operation::Locks { range: range.clone(), lists_claims: true };
+        let answer = async move {
+            match client.router().call(group, operation).await?.body {
+                ReplyBody::Locks(locks) => Ok(locks),
+                other => Err(Error::internal(format!("unexpected answer: {other:?}"))),
+            }
         };
+        (group, answer.boxed())
+    };
+    groups.into_iter().map(ask).collect()
+}
+
+/// Fetches the locks on a database's keys from the groups that store them.
+pub(crate) async fn read(schema: &Schema) -> Result<Locks> {
+    let mut all = Locks::default();
+    let (_, asks): (Vec<_>, Vec<_>) = asks(schema).into_iter().unzip();
+    for locks in try_join_all(asks).await? {
         all.present.extend(locks.present);
         all.past.extend(locks.past);
     }
     Ok(all)
+}
+
+/// Like [`read`], but returns the present locks, and the groups that have not answered in time.
+pub(crate) async fn read_soon(schema: &Schema) -> (Vec<Lock>, Vec<GroupId>) {
+    let (groups, asks): (Vec<_>, Vec<_>) = asks(schema).into_iter().unzip();
+    let mut soon = Vec::new();
+    for ask in asks {
+        soon.push(select(ask, schema.client().pause(ANSWER_WITHIN).boxed()));
+    }
+    let (mut present, mut silent) = (Vec::new(), Vec::new());
+    for (group, answer) in groups.into_iter().zip(join_all(soon).await) {
+        match answer {
+            Either::Left((Ok(locks), _)) => present.extend(locks.present),
+            _ => silent.push(group),
+        }
+    }
+    (present, silent)
 }
 
 pub(super) fn locks<'a>(

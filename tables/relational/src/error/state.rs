@@ -27,6 +27,7 @@ macro_rules! states {
 
 states! {
     SuccessfulCompletion "00000" Internal,
+    Warning "01000" Internal,
     ProtocolViolation "08P01" Syntax,
     FeatureNotSupported "0A000" Unsupported,
     CardinalityViolation "21000" OutOfRange,

@@ -233,6 +233,15 @@ impl AdvisoryLocks {
         self.state.lock().held.values().map(|held| held.until).min()
     }
 
+    /// The numbers of each lock that the session holds.
+    pub fn numbers(&self) -> Vec<Vec<i64>> {
+        let start = self.key(&[]).len();
+        let numbers = |key: &Key| {
+            key[start..].as_chunks().0.iter().map(|of| i64::from_be_bytes(*of)).collect()
+        };
+        self.state.lock().held.keys().map(numbers).collect()
+    }
+
     /// Whether the session holds a lock.
     pub fn has_any(&self) -> bool {
         self.until().is_some()

@@ -31,6 +31,10 @@ pub(super) fn statement(parser: &mut Parser<'_>) -> Result<Option<Ast>> {
         ["CANCEL", "QUERY", _] => {
             (2, |parser| id(parser, "SHOW QUERIES").map(OperatorCommand::CancelQuery))
         }
+        ["SHOW", "SESSIONS", _] => (2, |_| Ok(OperatorCommand::ShowSessions)),
+        ["CANCEL", "SESSION", _] => {
+            (2, |parser| id(parser, "SHOW SESSIONS").map(OperatorCommand::CancelSession))
+        }
         ["CREATE", "BACKUP", "SCHEDULE"] => (3, create),
         ["DROP", "BACKUP", "SCHEDULE"] => (3, |parser| {
             let if_exists = parser.parse_keywords(&[Keyword::IF, Keyword::EXISTS]);

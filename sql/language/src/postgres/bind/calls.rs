@@ -50,7 +50,7 @@ const APPROXIMATE: &[(&str, &str)] = &[("vector1", ""), ("vector2", ""), ("optio
 /// Functions of PostgreSQL that Meridian lacks, or has only for some types.
 const ABSENT: &str = "pg_notify pg_advisory_lock_shared pg_try_advisory_lock_shared \
     pg_advisory_unlock_shared pg_advisory_xact_lock_shared pg_try_advisory_xact_lock_shared to_char to_number gcd lcm txid_current pg_current_xact_id \
-    has_table_privilege has_schema_privilege has_database_privilege has_column_privilege pg_has_role pg_cancel_backend \
+    has_table_privilege has_schema_privilege has_database_privilege has_column_privilege pg_has_role \
     pg_terminate_backend jsonb_path_query jsonb_path_query_first jsonb_path_query_array jsonb_path_exists to_tsvector \
     to_tsquery plainto_tsquery regr_slope regr_intercept regr_r2 regr_count";
 /// The functions of Cloud Spanner that GoogleSQL's rules bind.

@@ -2,9 +2,11 @@
 
 use super::Transactional;
 use crate::postgres::State;
+use crate::sessions::waits::Look;
 use engine::Host;
 use proto::claim::{Claim, Columns, Need};
 use scalar::{Datum, IfLocked, Request, Type};
+use std::collections::{BTreeMap, BTreeSet};
 use tables::catalog::Object;
 use tables::read::Reader;
 use tables::{Error, ErrorKind, Result};
@@ -28,6 +30,10 @@ impl Transactional {
             }
         }
         let mut answers = Vec::with_capacity(calls.len());
+        let blockers = match request {
+            Request::Blockers => self.blockers().await?,
+            _ => BTreeMap::new(),
+        };
         let is_joint = |one: &Vec<Datum>, next: &Vec<Datum>| match request {
             Request::NextValue | Request::Counter => one == next,
             Request::LockRow(IfLocked::Wait | IfLocked::Fail) => one[..2] == next[..2],
@@ -71,6 +77,13 @@ impl Transactional {
                 Request::AdvisoryUnlock => {
                     self.connection()?.advisory.unlock(&numbers()?).await.into()
                 }
+                Request::Blockers => {
+                    let ids = blockers.get(&(first[0].int()? as i32)).into_iter().flatten();
+                    Vec::from_iter(ids.map(|id| Datum::Int64((*id).into()))).into()
+                }
+                Request::EndSession { disconnects } => {
+                    self.connection()?.end_other(first[0].int()? as i32, disconnects).await?.into()
+                }
             };
             answers.resize(answers.len() + joint.len(), answer);
         }
@@ -81,6 +94,13 @@ impl Transactional {
         self.connection.as_deref().ok_or_else(|| {
             Error::unsupported("this function needs a connection to the PostgreSQL port")
         })
+    }
+
+    async fn blockers(&self) -> Result<BTreeMap<i32, BTreeSet<i32>>> {
+        let connection = self.connection()?;
+        let mut look = Box::pin(Look::take(connection.own_database())).await;
+        connection.warn(look.warnings.drain(..));
+        Ok(look.blockers())
     }
 
     /// Locks rows of one table. Returns `false` if the only one is skipped.

@@ -4,6 +4,7 @@
 //! has this value in all rows. Nothing after `=` is NULL. A row lists only the other columns. A `*`
 //! marks a hidden column, from which a function such as `pg_get_indexdef` reads.
 
+mod activity;
 mod comments;
 mod constraints;
 mod dependencies;
@@ -17,13 +18,14 @@ pub(crate) use constraints::key_name;
 use super::activity::Activity;
 use crate::execute::dml::columns::is_listed;
 use crate::postgres::State;
+use crate::sessions::waits::Look;
 use language::postgres::PUBLIC;
 use language::postgres::parse::type_name;
 use scalar::postgres::strings::quote_ident;
 use scalar::postgres::text;
 use scalar::{Context, Datum, Type};
 use std::sync::{Arc, LazyLock};
-use tables::catalog::{Catalog, Column, INFO_READER, Table};
+use tables::catalog::{Catalog, Column, INFO_READER, SYS_READER, Table};
 use tables::{Element, Error, Result};
 
 /// The first OID of the objects of users.
@@ -45,6 +47,9 @@ struct Source<'s> {
     only: Option<Vec<String>>,
     /// The schemas that a printed name can omit.
     path: Vec<String>,
+    activity: &'s Activity,
+    /// The sessions and the locks, if the table shows them.
+    look: Look,
 }
 
 struct SystemTable {
@@ -73,7 +78,8 @@ static TABLES: LazyLock<Vec<SystemTable>> = LazyLock::new(|| {
     ]
     .concat()
     .into_iter()
-    .chain(empty);
+    .chain(empty)
+    .chain(activity::TABLES.iter().copied());
     let table = |(index, (name, columns, rows)): (usize, Declaration)| {
         let columns = format!("{columns}, *tableoid oid={}", relations::system_oid(name, index));
         let columns = columns
@@ -134,8 +140,23 @@ pub(super) async fn load(
     connection: Option<&Arc<State>>,
 ) -> Result<Rows> {
     let table = find(name)?;
+    let is_activity = activity::TABLES.iter().any(|(own, ..)| *own == name);
+    let look = match (connection, &catalog.rights) {
+        _ if !is_activity => Look::default(),
+        (None, _) => {
+            let message = format!("{name} needs a connection to the PostgreSQL port");
+            return Err(Error::unsupported(message));
+        }
+        (Some(connection), _) if name != "pg_stat_statements" => {
+            Box::pin(activity::look(name, connection)).await
+        }
+        (_, Some(rights)) if !rights.includes(SYS_READER) => {
+            return Err(rights.refuse("table", name, &format!("membership in {SYS_READER}")));
+        }
+        _ => Look::default(),
+    };
     let databases = match connection {
-        Some(connection) if matches!(name, "pg_database" | "pg_db_role_setting") => {
+        Some(connection) if is_activity || matches!(name, "pg_database" | "pg_db_role_setting") => {
             connection.databases().await?
         }
         _ => Vec::from_iter(activity.name(catalog.prefix).map(|name| (name, locale(catalog)))),
@@ -157,6 +178,8 @@ pub(super) async fn load(
         catalog,
         connection: connection.map(|state| &**state),
         databases,
+        activity,
+        look,
         only,
         path: connection.map_or_else(|| vec![PUBLIC.to_owned()], |state| state.search_path()),
     };

@@ -1,0 +1,149 @@
+//! The sessions of all servers, their locks, and the statistics of statements.
+
+use super::{Declaration, FIRST_OID, OWNER, Rows, Source, oid, row};
+use crate::postgres::State;
+use crate::sessions::waits::Look;
+use crate::sessions::{Doing, Interface, SessionEntry};
+use crate::system::activity::fingerprint;
+use proto::claim::Claim;
+use proto::locks::Lock;
+use proto::{Span, root_rows};
+use scalar::Datum;
+use std::collections::BTreeSet;
+use tables::catalog::Catalog;
+use txn::server::locks::Mode;
+
+pub(super) const TABLES: &[Declaration] = &[
+    ("pg_stat_activity", "datid oid, datname name, pid int4, leader_pid int4=, usesysid oid, usename name, application_name text,
+        client_addr inet, client_hostname text=, client_port int4, backend_start timestamptz, xact_start timestamptz,
+        query_start timestamptz, state_change timestamptz, wait_event_type text, wait_event text, state text, backend_xid oid=,
+        backend_xmin oid=, query_id int8=, query text, backend_type text", sessions),
+    ("pg_locks", "locktype text, database oid, relation oid, page int4=, tuple int2=, virtualxid text=, transactionid oid=,
+        classid oid, objid oid, objsubid int2, virtualtransaction text, pid int4, mode text, granted bool, fastpath bool=f,
+        waitstart timestamptz", locks),
+    ("pg_stat_statements", "userid oid=10, dbid oid, toplevel bool=t, queryid int8, query text, calls int8, total_exec_time float8,
+        min_exec_time float8=, max_exec_time float8=, mean_exec_time float8, stddev_exec_time float8=, rows int8", statements),
+];
+
+/// Asks the servers and the leaders for what a table shows.
+pub(super) async fn look(name: &str, connection: &State) -> Look {
+    let database = connection.own_database();
+    let mut look = Look::take(database).await;
+    if name == "pg_stat_activity" && look.warnings.is_empty() {
+        let all = database.databases.list_sessions(None, database.restricted_user()).await;
+        let others = all.entries.into_iter().filter(|(_, of)| of.database != database.name());
+        look.sessions.extend(others.map(|(_, entry)| entry));
+    }
+    connection.warn(look.warnings.drain(..));
+    look
+}
+
+fn database_oid(source: &Source<'_>, name: &str) -> Option<i64> {
+    source.databases.iter().zip(FIRST_OID..).find(|((own, _), _)| own == name).map(|(_, oid)| oid)
+}
+
+fn own_oid(source: &Source<'_>) -> Option<i64> {
+    database_oid(source, source.connection?.own_database().name())
+}
+
+fn time(micros: Option<i64>) -> Datum {
+    micros.map_or(Datum::Null, Datum::from_micros)
+}
+
+fn sessions(source: &Source<'_>) -> Rows {
+    let user = source.connection.and_then(|state| state.own_database().restricted_user());
+    let blockers = source.look.blockers();
+    let row = |entry: &SessionEntry| {
+        let (kind, event) = match (entry.doing, blockers.contains_key(&entry.id)) {
+            (_, true) if entry.awaited.is_some() => Some(("Lock", "advisory")),
+            (_, true) => Some(("Lock", "tuple")),
+            (Doing::Active, _) => None,
+            _ => Some(("Client", "ClientRead")),
+        }
+        .unzip();
+        let own = Some(entry).filter(|_| user.is_none_or(|user| Some(user) == entry.owner));
+        let address = own.and_then(|own| own.address);
+        let backend = match entry.interface {
+            Interface::Postgres => "client backend",
+            other => other.name(),
+        };
+        row![
+            database_oid(source, &entry.database),
+            &entry.database[..],
+            i64::from(entry.id),
+            OWNER,
+            entry.user.as_deref(),
+            own.map(|own| &own.application[..]),
+            address.map(|address| address.ip().to_canonical().to_string()),
+            address.map(|address| i64::from(address.port())),
+            time(own.map(|own| own.began)),
+            time(own.and_then(|own| own.transaction_began)),
+            time(own.and_then(|own| own.statement_began)),
+            time(own.map(|own| own.changed)),
+            kind,
+            event,
+            own.map(|own| own.doing.name()),
+            own.map_or("<insufficient privilege>", |own| &own.statement),
+            backend,
+        ]
+    };
+    source.look.sessions.iter().map(row).collect()
+}
+
+/// The type of a lock, its relation and its mode. `None` for the locks of Meridian's own rows.
+fn describe(catalog: &Catalog, lock: &Lock) -> Option<(&'static str, Option<i64>, &'static str)> {
+    let (claim, start) = (Claim::from_text(&lock.mode)?, lock.span.start());
+    let mode = if Mode::of(&claim) == Mode::Shared { "ShareLock" } else { "ExclusiveLock" };
+    if *start == catalog.prefix.key(&root_rows::key(root_rows::TURN, b"")) {
+        return Some(("object", None, mode));
+    }
+    let table = catalog.tables().find(|table| {
+        let mut paths = table.indexes().iter().map(|index| index.path()).chain([table.path()]);
+        paths.any(|path| {
+            path.range().contains(start) && claim.path().is_none_or(|id| id == path.id())
+        })
+    })?;
+    let is_whole = lock.span == Span::Range(table.range());
+    Some((if is_whole { "relation" } else { "tuple" }, Some(oid(table.id())), mode))
+}
+
+/// The rows of one table that a transaction has locked in one mode make one row.
+fn locks(source: &Source<'_>) -> Rows {
+    let (look, database, null) = (&source.look, own_oid(source), || Datum::Null);
+    let described = look.locks.iter().filter_map(|lock| {
+        let since = (!lock.blocked_by.is_empty()).then(|| lock.since.micros().cast_signed());
+        Some((lock.txn, describe(source.catalog, lock)?, since))
+    });
+    let of_leader = |(txn, (kind, relation, mode), since): (_, (&str, _, &str), Option<i64>)| {
+        let pid = look.party(txn).id().map(i64::from);
+        let object = row![kind, database, relation, null(), null(), null()];
+        [object, row![txn.to_string(), pid, mode, since.is_none(), time(since)]].concat()
+    };
+    let mut rows = Vec::from_iter(BTreeSet::from_iter(described).into_iter().map(of_leader));
+    for entry in &look.sessions {
+        let held = entry.advisory.iter().map(|numbers| (numbers, None));
+        for (numbers, since) in held.chain(entry.awaited.iter().map(|(of, at)| (of, Some(*at)))) {
+            let [high, low] = match numbers[..] {
+                [high, low] => [high, low],
+                _ => [numbers[0] >> 32, numbers[0]],
+            }
+            .map(|half| i64::from(half as u32));
+            let object = row!["advisory", database, null(), high, low, numbers.len() as i64];
+            let pid = i64::from(entry.id);
+            let holder = row![pid.to_string(), pid, "ExclusiveLock", since.is_none(), time(since)];
+            rows.push([object, holder].concat());
+        }
+    }
+    rows
+}
+
+/// The statements that this server has run in the last hour.
+fn statements(source: &Source<'_>) -> Rows {
+    let own = source.activity.recent().into_iter().filter(|(of, _)| *of == source.catalog.prefix);
+    own.map(|(_, recent)| {
+        let (ms, count) = (recent.time.as_secs_f64() * 1e3, recent.count.cast_signed());
+        let (id, rows) = (fingerprint(&recent.text), recent.rows.cast_signed());
+        row![own_oid(source), &id, &*recent.text, count, ms, ms / count as f64, rows]
+    })
+    .collect()
+}
