@@ -111,6 +111,10 @@ java-clients: build ## Google's client for Java, JDBC, Hibernate, Flyway and Bea
 postgres-clients: build ## six drivers of PostgreSQL, pandas, pgbench and Django at the PostgreSQL port
 	@scripts/postgres-clients.sh "$(PROGRAM)"
 
+postgres-schedules: build ## concurrent sessions and PostgreSQL's isolation specs, beside a real PostgreSQL
+	@scripts/postgres-schedules.sh "$(PROGRAM)" --servers 3
+	@scripts/postgres-schedules.sh "$(PROGRAM)" --specs
+
 postgres-queries: build ## random statements beside a real PostgreSQL
 	@scripts/postgres-queries.sh "$(PROGRAM)"
 
