@@ -40,6 +40,12 @@ impl Columns {
         self.0 & other.0 == other.0
     }
 
+    /// The columns that `other` lacks.
+    #[must_use]
+    pub fn without(self, other: Columns) -> Columns {
+        Columns(self.0 & !other.0)
+    }
+
     fn meets(self, other: Columns) -> bool {
         self.0 & other.0 != 0
     }
@@ -96,6 +102,15 @@ impl Claim {
         Claim { path: self.path, reads: columns | Columns::EXISTENCE, ..Claim::SHARED }
     }
 
+    pub(crate) fn writing(self, writes: Columns) -> Claim {
+        Claim { writes, ..self }
+    }
+
+    /// Whether it claims [modes of a table](crate::locking::TableMode).
+    pub(crate) fn is_of_modes(&self) -> bool {
+        !self.is_writer && self.writes != Columns::NONE && Columns::of(0..8).contains(self.writes)
+    }
+
     /// The id of the table or index, or `None` for all.
     pub fn path(&self) -> Option<u32> {
         self.path
@@ -150,7 +165,8 @@ impl Claim {
             && if self.is_writer {
                 self.reads == Columns::ALL
             } else {
-                self.reads.contains(Columns::EXISTENCE) && self.writes == Columns::NONE
+                self.reads.contains(Columns::EXISTENCE)
+                    && (self.writes == Columns::NONE || self.is_of_modes())
             }
     }
 

@@ -52,6 +52,8 @@ pub mod ids;
 pub mod keys;
 pub mod layout;
 pub mod level;
+#[doc(hidden)]
+pub mod locking;
 pub mod locks;
 #[doc(hidden)]
 pub mod operation;

@@ -4,7 +4,7 @@
 //! operation needs a newer [level](Operation::level) only if it uses something newer.
 //!
 //! The parts that level 5 has added are *terms* (X14). They change no stored data, so they need
-//! that level on the connection, but not in the universe. A few terms need level 6 or 7.
+//! that level on the connection, but not in the universe. A few terms need a later level.
 
 use crate::absent;
 use crate::claim::{Change, Claim};
@@ -13,6 +13,7 @@ use crate::control::ControlRequest;
 use crate::error::Error;
 use crate::ids::{Ballot, GroupId, NodeId, TxnId};
 use crate::keys::{Key, KeyRange, Write};
+use crate::locking::{self, Detail, Release, TableMode};
 use crate::ranges::RangeRead;
 use crate::request::{Age, Members, ReadAt, ReadSet, Receipt, ReplyBody};
 use crate::staging;
@@ -92,6 +93,8 @@ pub enum Operation {
         /// Whether older patient transactions may wound it.
         is_stalled: bool,
     },
+    /// Free some locks of an attempt (G48). A required term.
+    Release(TxnId, Release),
     /// Release the locks of an attempt, unless it is prepared, validated (X6) or being decided.
     Rollback {
         /// The attempt.
@@ -156,6 +159,8 @@ pub struct Read {
     pub what: Selection,
     /// The answer to a conflict. A term.
     pub manner: Manner,
+    /// A term.
+    pub detail: Detail,
 }
 
 /// How a request treats the holders of the locks that it needs.
@@ -168,6 +173,8 @@ pub enum Manner {
     Patient,
     /// It is patient, but fails with `FailedPrecondition` instead of waiting or wounding (G25).
     NoWait,
+    /// It waits for a younger one that is patient, but any older one wounds it (G49).
+    Sparing,
 }
 
 /// The keys of a read.
@@ -338,6 +345,7 @@ impl Operation {
             | Operation::Veto { txn, .. }
             | Operation::Rollback { txn }
             | Operation::Stall { txn, .. }
+            | Operation::Release(txn, _)
             | Operation::KeepAlive { txn, .. }
             | Operation::Resolve { txn, .. } => Some(*txn),
             Operation::Ask(_)
@@ -377,6 +385,14 @@ impl Operation {
     pub fn level(&self) -> u32 {
         let or_term = |level, is_term| if is_term { TERMS_LEVEL } else { level };
         match self {
+            Operation::Read(Read { detail, claim, .. })
+                if *detail != Detail::default() || claim.is_of_modes() =>
+            {
+                locking::LEVEL
+            }
+            Operation::Read(Read { manner: Manner::Sparing, .. })
+            | Operation::Stage(Stage { manner: Manner::Sparing, .. })
+            | Operation::Release(..) => locking::LEVEL,
             Operation::Read(read) if read.manner != Manner::Wounding => staging::LEVEL,
             Operation::Read(Read { claim, what, .. }) => {
                 or_term(what.level(), *claim != claim.mode().into())
@@ -425,8 +441,25 @@ impl Operation {
         self.level() >= TERMS_LEVEL
     }
 
-    /// Removes the optional terms that a server of [`TERMS_LEVEL`] does not know (X15).
-    pub fn drop_newer_terms(&mut self) {
+    /// Removes the optional terms that a server of this level, or of [`TERMS_LEVEL`], does not know (X15).
+    pub fn drop_terms_above(&mut self, level: u32) {
+        if level >= locking::LEVEL {
+            return;
+        }
+        if let Operation::Read(Read { claim, detail, .. }) = self {
+            (*claim, *detail) = (TableMode::for_older_leader(*claim), Detail::default());
+        }
+        if let Operation::Read(Read { manner, .. }) | Operation::Stage(Stage { manner, .. }) = self
+            && *manner == Manner::Sparing
+        {
+            *manner = Manner::Wounding;
+        }
+        if self.level() > level {
+            self.drop_newer_terms();
+        }
+    }
+
+    fn drop_newer_terms(&mut self) {
         if let Operation::Snapshot { what: Selection::Ranges(read), .. } = self {
             read.reduction = None;
             read.filter.drop_substrings();
@@ -442,11 +475,12 @@ impl Operation {
     /// Removes the terms, for an older server. Returns `false` if one of them is required: the
     /// reply would be wrong without it (X15).
     pub fn drop_terms(&mut self) -> bool {
-        self.drop_newer_terms();
+        self.drop_terms_above(0);
         match self {
             Operation::Stage(_)
             | Operation::Ask(_)
             | Operation::Stall { .. }
+            | Operation::Release(..)
             | Operation::Read(Read { manner: Manner::NoWait, .. })
             | Operation::Left(_) => return false,
             Operation::Read(Read { claim, what, .. }) => {

@@ -118,6 +118,8 @@ pub enum Suite {
     Recovery,
     /// `meridian check round-trips`.
     RoundTrips,
+    /// `scripts/postgres-schedules.sh`, or the model of the lock table.
+    Schedules,
 }
 
 #[cfg(feature = "plants")]
@@ -147,8 +149,11 @@ mod chosen {
 
     #[inline]
     const fn may_be_in_thread(fault: Fault) -> bool {
-        use Suite::{Batches, Migrations, Queries, Recovery, Schema, Terms};
-        matches!(fault.suite, Queries | Batches | Recovery | Terms | Schema | Migrations)
+        use Suite::{Batches, Migrations, Queries, Recovery, Schedules, Schema, Terms};
+        matches!(
+            fault.suite,
+            Queries | Batches | Recovery | Terms | Schema | Migrations | Schedules
+        )
     }
 
     /// Whether this fault is planted.

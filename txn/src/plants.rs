@@ -108,6 +108,16 @@ proto::faults! {
         /// A patient transaction never wounds another one, so a deadlock lasts.
         STALLED_SPARED "stalled-spared" "G23",
     }
+    Schedules {
+        /// A grant to a patient transaction does not report `s_max`.
+        GRANT_WITHOUT_TIME "grant-without-time" "G44",
+        /// A statement keeps a snapshot from before a table lock has ended.
+        LATE_SNAPSHOT "late-snapshot" "G45",
+        /// An insert keeps its lock on a key that has a row.
+        FOUND_KEY_LOCKED "found-key-locked" "G47",
+        /// A request relies on a lock that a release frees without it.
+        FREED_LOCK_RELIED_ON "freed-lock-relied-on" "G48",
+    }
     Everything {
         /// A read of a key misses the writes in temporary files.
         RUN_UNREAD "run-unread" "Z7",

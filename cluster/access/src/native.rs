@@ -85,6 +85,7 @@ pub fn check_call(account: &Account, call: &Call) -> Result<(), Error> {
         | Operation::Veto { .. }
         | Operation::KeepAlive { .. }
         | Operation::Stall { .. }
+        | Operation::Release(..)
         | Operation::Resolve { .. }
         | Operation::Ask(_)
         | Operation::Status => Ok(()),
@@ -132,6 +133,7 @@ pub fn describe(operation: &Operation) -> &'static str {
         | Operation::Veto { .. }
         | Operation::KeepAlive { .. }
         | Operation::Stall { .. }
+        | Operation::Release(..)
         | Operation::Left(_)
         | Operation::Resolve { .. } => "transaction",
         Operation::Status | Operation::Ask(_) => "status",
@@ -160,6 +162,7 @@ pub fn administration(operation: &Operation, is_node: bool) -> Option<&'static s
         | Operation::Veto { .. }
         | Operation::KeepAlive { .. }
         | Operation::Stall { .. }
+        | Operation::Release(..)
         | Operation::Resolve { .. }
         | Operation::Status
         | Operation::Copy(_)

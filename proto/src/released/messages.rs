@@ -15,6 +15,7 @@ use crate::filter::Filter;
 use crate::ids::{Ballot, GroupId, NodeId, TxnId};
 use crate::keys::KeyRange;
 use crate::level::Encoded;
+use crate::locking::{self, Detail, Release};
 use crate::operation::Manner;
 use crate::operation::{
     Call, Commit, Intent, NodeOperation, Operation, Prepare, Question, Read, Readiness, Selection,
@@ -90,6 +91,10 @@ pub enum Term {
     Manner(Manner),
     /// A keep-alive stands for [`Operation::Stall`].
     Stall(bool),
+    /// A locking read has a number, an aim or a snapshot. This term and the next one need level 8.
+    Detail(Detail),
+    /// A keep-alive stands for [`Operation::Release`].
+    Release(Release),
 }
 
 impl Term {
@@ -97,6 +102,8 @@ impl Term {
         match self {
             Term::Reduction(_) => reduction::LEVEL,
             Term::Filter(filter) if filter.has_substrings() => reduction::LEVEL,
+            Term::Detail(_) | Term::Release(_) | Term::Manner(Manner::Sparing) => locking::LEVEL,
+            Term::Claim(claim) if claim.is_of_modes() => locking::LEVEL,
             Term::Yield
             | Term::Portions(_)
             | Term::Stage(_)
@@ -185,6 +192,7 @@ impl From<Body> for Operation {
                     claim,
                     what,
                     manner: Manner::Wounding,
+                    detail: Detail::default(),
                 })
             }
             Body::Snapshot { at, what } => Operation::Snapshot { at, what: what.into() },
@@ -250,10 +258,11 @@ impl From<Body> for Operation {
 /// Returns the oldest body that fits, and appends the terms that it lacks.
 fn body_of(operation: Operation, terms: &mut Vec<Term>) -> Body {
     match operation {
-        Operation::Read(Read { txn, age, holds_locks, claim, what, manner }) => {
+        Operation::Read(Read { txn, age, holds_locks, claim, what, manner, detail }) => {
             let (what, mode) = (read_set_of(what, terms), claim.mode());
             terms.extend((claim != mode.into()).then_some(Term::Claim(claim)));
             terms.extend((manner != Manner::Wounding).then_some(Term::Manner(manner)));
+            terms.extend((detail != Detail::default()).then_some(Term::Detail(detail)));
             Body::Read { txn, age, holds_locks, mode, what }
         }
         Operation::Snapshot { at, what } => Body::Snapshot { at, what: read_set_of(what, terms) },
@@ -284,6 +293,10 @@ fn body_of(operation: Operation, terms: &mut Vec<Term>) -> Body {
         }
         Operation::Stall { txn, is_stalled } => {
             terms.push(Term::Stall(is_stalled));
+            Body::KeepAlive { txn }
+        }
+        Operation::Release(txn, release) => {
+            terms.push(Term::Release(release));
             Body::KeepAlive { txn }
         }
         Operation::Left(client) => {
@@ -395,6 +408,13 @@ fn add_term(operation: &mut Operation, term: Term) -> bool {
         ) => wanted != Manner::Wounding && std::mem::replace(manner, wanted) == Manner::Wounding,
         (Term::Stall(is_stalled), &mut Operation::KeepAlive { txn, is_idle: false }) => {
             *operation = Operation::Stall { txn, is_stalled };
+            true
+        }
+        (Term::Detail(wanted), Operation::Read(Read { detail, .. })) => {
+            wanted != Detail::default() && std::mem::replace(detail, wanted) == Detail::default()
+        }
+        (Term::Release(release), &mut Operation::KeepAlive { txn, is_idle: false }) => {
+            *operation = Operation::Release(txn, release);
             true
         }
         (Term::Left(client), Operation::Status) => {

@@ -185,6 +185,7 @@ pub(crate) fn operation(operation: &Operation) -> String {
         | Operation::Ask(_)
         | Operation::Left(_)
         | Operation::Stall { .. }
+        | Operation::Release(..)
         | Operation::Rollback { .. }
         | Operation::Collect
         | Operation::Status => {

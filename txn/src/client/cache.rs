@@ -50,6 +50,14 @@ impl Cache {
         self.rows.get(key).is_some_and(|(held, _)| held.covers(claim))
     }
 
+    /// Forgets these keys, or all.
+    pub fn forget(&mut self, keys: Option<&[Key]>) {
+        match keys {
+            Some(keys) => keys.iter().for_each(|key| drop(self.rows.remove(key))),
+            None => *self = Cache::default(),
+        }
+    }
+
     /// Whether many more rows fit.
     pub fn has_room(&self) -> bool {
         self.bytes < BYTES_MAX * 3 / 4

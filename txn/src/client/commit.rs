@@ -151,6 +151,10 @@ impl ReadWrite {
         }
         let receipt = answer?;
         self.commit_wait(receipt.timestamp).await?;
+        if self.shared.state.lock().is_eager() {
+            // G44: a commit without writes has no commit wait. Without a bound, no snapshot begins.
+            let _ = self.shared.inner.reached(self.newest_seen()).await;
+        }
         Ok(receipt)
     }
 

@@ -20,6 +20,7 @@ use crate::plants;
 use futures::future::BoxFuture;
 use futures::future::try_join_all;
 use proto::claim::{Claim, Need};
+use proto::locking::Aim;
 use proto::plant::has_fault;
 use proto::request::{LockMode, Versioned};
 use proto::{Error, Key, KeyRange, stamp};
@@ -39,6 +40,8 @@ pub(super) struct Isolated {
     /// The other keys that the attempt has written.
     unverified: BTreeSet<Key>,
     is_read_committed: bool,
+    /// Whether each statement locks all that it writes, as at the PostgreSQL port (G23).
+    is_eager: bool,
     /// The rows that have made the current statement run again. Its writer's locks keep them as they are.
     changed: BTreeMap<Key, (Claim, Versioned)>,
 }
@@ -46,6 +49,16 @@ pub(super) struct Isolated {
 impl State {
     pub fn is_read_committed(&self) -> bool {
         self.isolated.as_ref().is_some_and(|isolated| isolated.is_read_committed)
+    }
+
+    pub fn is_eager(&self) -> bool {
+        self.isolated.as_ref().is_some_and(|isolated| isolated.is_eager)
+    }
+
+    /// The snapshot of the running statement, at READ COMMITTED.
+    pub fn statement_time(&self) -> Option<Timestamp> {
+        let isolated = self.isolated.as_ref().filter(|isolated| isolated.is_read_committed)?;
+        Some(isolated.snapshot.as_ref()?.timestamp())
     }
 }
 
@@ -56,11 +69,19 @@ impl Isolated {
         self.unverified.clear();
     }
 
-    /// At READ COMMITTED, a write must also keep `FOR SHARE` out of its columns at once (G25).
+    /// Forgets what the attempt has learned under its locks on these keys, or on any (G48).
+    pub fn forget_locks(&mut self, keys: Option<&[Key]>) {
+        match keys {
+            Some(keys) => keys.iter().for_each(|key| _ = self.verified.remove(key)),
+            None => self.verified.clear(),
+        }
+        self.changed.clear();
+    }
+
+    /// At the PostgreSQL port, a write must also keep `FOR SHARE` out of its columns at once (G25).
     pub fn note_write(&mut self, key: &Key, write: &Buffered) {
-        let is_enough = |held: &Claim| {
-            !self.is_read_committed || held.writes().contains(claim_of(write).writes())
-        };
+        let is_enough =
+            |held: &Claim| !self.is_eager || held.writes().contains(claim_of(write).writes());
         if !self.verified.get(key).is_some_and(is_enough) {
             self.unverified.insert(key.clone());
         }
@@ -89,8 +110,33 @@ impl ReadWrite {
     /// Gives this attempt the level READ COMMITTED. Call it before the first read or write.
     #[doc(hidden)]
     pub fn isolate_statements(&self) {
-        self.be_patient();
+        self.isolate_eagerly();
         self.shared.state.lock().isolated.get_or_insert_default().is_read_committed = true;
+    }
+
+    /// Like [`isolate`](Self::isolate), for a patient attempt whose statements lock their writes.
+    #[doc(hidden)]
+    pub fn isolate_eagerly(&self) {
+        self.be_patient();
+        self.shared.state.lock().isolated.get_or_insert_default().is_eager = true;
+    }
+
+    /// Whether one of these two functions has isolated the attempt.
+    #[doc(hidden)]
+    pub fn is_eager(&self) -> bool {
+        self.shared.state.lock().is_eager()
+    }
+
+    /// Forgets a snapshot that no statement has read.
+    #[doc(hidden)]
+    pub fn forget_snapshot(&self) {
+        self.shared.state.lock().isolated.iter_mut().for_each(|isolated| isolated.snapshot = None);
+    }
+
+    /// The snapshot, at REPEATABLE READ.
+    pub(super) fn transaction_snapshot(&self) -> Option<Snapshot> {
+        let state = self.shared.state.lock();
+        state.isolated.as_ref().filter(|isolated| !isolated.is_read_committed)?.snapshot.clone()
     }
 
     /// Whether the attempt has that level.
@@ -105,8 +151,8 @@ impl ReadWrite {
     /// `ClockUnavailable`.
     #[doc(hidden)]
     pub async fn begin_statement(&self, is_repeated: bool) -> Result<Timestamp, Error> {
-        // Locks are released early, so a locked row can be newer than the clock.
-        self.shared.inner.passed(self.newest_seen()).await?;
+        // G44: an earlier holder of a lock may have committed above this clock.
+        self.shared.inner.reached(self.newest_seen()).await?;
         let (snapshot, mut state) = (self.strong_snapshot()?, self.open_state()?);
         state.patience.conflict = None;
         let isolated = state.isolated.get_or_insert_default();
@@ -206,6 +252,9 @@ impl ReadWrite {
         mode: LockMode,
         newest: &[Option<Versioned>],
     ) -> Result<(), Error> {
+        if self.aim.0 == Aim::Insert && newest.iter().any(Option::is_some) {
+            return Box::pin(self.verify_inserted(snapshot, keys, mode, newest)).await;
+        }
         // A read does not tell when a row was deleted.
         let absent = keys.iter().zip(newest).filter(|(_, found)| found.is_none());
         let absent: Vec<Key> = absent.map(|(key, _)| key.clone()).collect();
@@ -234,16 +283,43 @@ impl ReadWrite {
         Ok(())
     }
 
+    /// The keys with rows are not locked. At REPEATABLE READ, an insert must not skip a row that its
+    /// snapshot lacks.
+    async fn verify_inserted(
+        &self,
+        snapshot: &Snapshot,
+        keys: Vec<Key>,
+        mode: LockMode,
+        newest: &[Option<Versioned>],
+    ) -> Result<(), Error> {
+        let skips = self.need(mode).claim.path().is_none() && !self.is_read_committed();
+        if skips && newest.iter().flatten().any(|(at, _)| *at > snapshot.timestamp()) {
+            return Err(self.outdated());
+        }
+        let absent = keys.into_iter().zip(newest).filter(|(_, found)| found.is_none());
+        let (keys, newest): (Vec<_>, Vec<_>) = absent.map(|(key, _)| (key, None)).unzip();
+        self.verify_keys(snapshot, keys, mode, &newest).await
+    }
+
     /// Locks ranges, and aborts if any of their keys has changed since the snapshot.
     pub(super) async fn verify_ranges(
         &self,
         snapshot: &Snapshot,
-        ranges: &[KeyRange],
+        all: &[KeyRange],
         mode: LockMode,
     ) -> Result<(), Error> {
-        let ranges = || ranges.iter().filter(|range| !range.is_empty());
-        try_join_all(ranges().map(|range| self.lock(range, mode))).await?;
+        let ranges = all.iter().filter(|range| !range.is_empty());
+        try_join_all(ranges.map(|range| self.lock(range, mode))).await?;
         self.shared.inner.passed(self.newest_seen()).await?;
+        self.verify_locked(snapshot, all).await
+    }
+
+    /// Aborts if a key has changed since the snapshot. All earlier commits of them must have passed.
+    pub(super) async fn verify_locked(
+        &self,
+        snapshot: &Snapshot,
+        ranges: &[KeyRange],
+    ) -> Result<(), Error> {
         let now = &self.strong_snapshot()?;
         let verify = |range| async move {
             let mut resume = None;
@@ -258,7 +334,7 @@ impl ReadWrite {
                 }
             }
         };
-        try_join_all(ranges().map(verify)).await.map(drop)
+        try_join_all(ranges.iter().filter(|range| !range.is_empty()).map(verify)).await.map(drop)
     }
 
     /// Locks the keys that an attempt with snapshot isolation has written. The commit does so too.
@@ -267,7 +343,7 @@ impl ReadWrite {
     /// `Aborted` if one of them has changed since the snapshot.
     #[doc(hidden)]
     pub async fn verify_writes(&self) -> Result<(), Error> {
-        if self.snapshot_timestamp().is_none() && !self.is_read_committed() {
+        if self.snapshot_timestamp().is_none() && !self.is_eager() {
             return Ok(());
         }
         self.lock_unverified().await
@@ -282,7 +358,7 @@ impl ReadWrite {
             };
             try_join_all(self.unverified().into_iter().map(verify)).await?;
             if let Some(isolated) = &mut self.shared.state.lock().isolated
-                && isolated.is_read_committed
+                && isolated.is_eager
             {
                 isolated.unverified.clear();
             }
@@ -317,7 +393,7 @@ impl ReadWrite {
 
     /// Ends the attempt's chance to commit, even if the caller ignores the error. At READ COMMITTED,
     /// it ends only the statement.
-    fn outdated(&self) -> Error {
+    pub(super) fn outdated(&self) -> Error {
         let error = Error::aborted("another transaction has changed a row since the snapshot");
         let mut state = self.shared.state.lock();
         if !state.is_read_committed() {

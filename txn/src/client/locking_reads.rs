@@ -11,6 +11,7 @@ use futures::future::BoxFuture;
 use futures::future::try_join_all;
 use proto::claim::Claim;
 use proto::keys::Value;
+use proto::locking::Aim;
 use proto::operation::{Operation, Read, Selection, unsupported};
 use proto::plant::has_fault;
 use proto::request::{Found, LockMode, ReadSet, ReplyBody};
@@ -142,7 +143,7 @@ impl ReadWrite {
         };
         let values = if let Some(known) = known {
             known
-        } else if self.may_wait && self.gathers {
+        } else if self.may_wait && self.gathers && self.aim.0 == Aim::Rows {
             let txn = self.clone();
             let send = move |keys| async move { txn.read_keys(group, mode, keys).await };
             self.shared.batches.read((group, self.need(mode).claim), keys, send).await?
@@ -171,7 +172,8 @@ impl ReadWrite {
             other => return Err(unexpected(&other)),
         };
         let cache = &mut self.shared.state.lock().cache;
-        for ((key, claim), found) in cached.into_iter().zip(&values) {
+        let is_locked = |(_, found): &(_, &Option<_>)| found.is_none() || self.aim.0 != Aim::Insert;
+        for ((key, claim), found) in cached.into_iter().zip(&values).filter(is_locked) {
             cache.put(key, claim, found.as_ref().map(|(_, value)| value.clone()));
         }
         Ok(values)
@@ -203,10 +205,23 @@ impl ReadWrite {
         limits: Limits,
     ) -> Result<Option<ReplyBody>, Error> {
         let (txn, age, claim) = (self.id(), self.age(), self.need(mode).claim);
-        let manner = self.manner();
-        let read =
-            |holds_locks| Operation::Read(Read { txn, age, holds_locks, claim, what, manner });
-        self.call_locking(group, read, limits).await
+        let (manner, mut what) = (self.manner(), Some(what));
+        loop {
+            let detail = self.shared.state.lock().detail(group, self.aim)?;
+            let may_be_freed = detail.number > 0 && detail.aim == Aim::Rows;
+            let what = if may_be_freed { what.clone() } else { what.take() };
+            let what = what.expect("only a request that may be freed is repeated");
+            let read = |holds_locks| {
+                Operation::Read(Read { txn, age, holds_locks, claim, what, manner, detail })
+            };
+            match self.call_locking(group, read, limits).await {
+                // Another part of the statement has freed locks meanwhile.
+                Ok(_) | Err(Error::FailedPrecondition(_))
+                    if may_be_freed && self.open_state()?.numbers.is_freed(detail.number) => {}
+                Ok(Some(ReplyBody::SafeTime(_))) => return Err(self.outdated()), // G45
+                answer => return answer,
+            }
+        }
     }
 
     /// Sends an operation that takes locks. `operation` learns whether the group has some already.
@@ -233,15 +248,16 @@ impl ReadWrite {
             }
             (held, operation)
         };
+        let may_wait = !matches!(operation, Operation::Release(..));
         let call = self.shared.inner.router.call_within(group, operation, held, limits);
-        let answer = self.await_locks(group, call).await;
+        let answer = if may_wait { self.await_locks(group, call).await } else { call.await };
         let mut state = self.shared.state.lock();
         state.is_unanswered =
             matches!(answer, Err(Error::DeadlineExceeded(_) | Error::ClockUnavailable { .. }));
         let answer = answer
             .map_err(|error| if error.is_aborted() { state.note_abort(error) } else { error });
         let Some(reply) = answer? else { return Ok(None) };
-        if let ReplyBody::Read { ahead, .. } = &reply.body {
+        if let ReplyBody::Read { ahead, .. } | ReplyBody::SafeTime(ahead) = &reply.body {
             state.seen = state.seen.max(*ahead);
         }
         let first = *state.locked.entry(group).or_insert(reply.ballot);

@@ -52,7 +52,7 @@ impl ReadWrite {
     /// In several groups, a conflict shows only when others have prepared. Work that is repeated
     /// after an abort takes that risk once, and saves a round trip.
     fn locks_first(&self, state: &State) -> bool {
-        if state.is_read_committed() {
+        if state.is_eager() {
             return state.unclaimed().next().is_some(); // G23
         }
         let (LocksFirst { is_repeatable, has_waited, .. }, hook) =

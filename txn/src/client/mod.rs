@@ -51,9 +51,11 @@ mod raise;
 mod ranges;
 mod read_only;
 mod read_write;
+mod releases;
 pub mod router;
 mod runs;
 mod spill;
+mod table_locks;
 mod token;
 
 pub use crate::released::transport::Transport;
@@ -62,8 +64,6 @@ pub use commit::{COMMIT_BYTES_MAX, LONG_BYTES};
 pub use compare::Compared;
 pub use mover::{MoveStep, MovedRange, Watcher};
 pub use options::TransactionOptions;
-#[doc(hidden)]
-pub use patience::Conflict;
 pub use pins::{ChoosePeriod, Pinned};
 pub use placement::{HashPlacement, Placement, SharedLayout};
 pub use placements::{Assignment, Placements};
@@ -78,6 +78,8 @@ pub use {batch::turn, bounds::CommitLease, bounds::SchemaHook};
 pub(crate) use {commit::Attempt, options::Limits};
 #[doc(hidden)]
 pub use {notes::TakenNotes, observed::Observed};
+#[doc(hidden)]
+pub use {patience::Arbiter, patience::Conflict, patience::Verdict, releases::Mark};
 
 use crate::sizes::Sizes;
 use futures::future::{BoxFuture, Either, select};
@@ -241,6 +243,16 @@ impl Inner {
             let rest = at.next().since(now.earliest());
             self.clock.sleep(rest.clamp(Duration::from_micros(1), PASSED_PAUSE_MAX)).await;
         }
+    }
+
+    /// Waits until a strong snapshot is at or above `at` (G44).
+    async fn reached(&self, at: Timestamp) -> Result<(), Error> {
+        while let latest = self.clock.now()?.latest()
+            && latest < at
+        {
+            self.clock.sleep(at.since(latest).min(PASSED_PAUSE_MAX)).await;
+        }
+        Ok(())
     }
 
     /// Sleeps for a time that grows with `attempt`. Jitter keeps two clients from colliding again.

@@ -1,15 +1,39 @@
-//! Waits for locks: those of patient transactions, and those with a time limit (G23, G25).
+//! Waits for locks: those of patient transactions, and those with a time limit (G23, G25, G49).
 
 use super::ReadWrite;
 use futures::future::BoxFuture;
 use futures::future::{Either, join_all, pending, select};
+use proto::locking::{Aim, Part};
 use proto::operation::{Manner, Operation, Question};
-use proto::{Error, GroupId};
+use proto::{Error, GroupId, TxnId};
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// After this time, a patient transaction's wait may be a deadlock.
 const STALLED_AFTER: Duration = Duration::from_secs(1);
+
+/// A table lock holds up many others, so it looks for a cycle this early.
+const FIRST_LOOK: Duration = Duration::from_millis(20);
+
+/// Finds the deadlocks that an attempt is in (G49).
+pub trait Arbiter: Send + Sync {
+    /// The time of waiting between two calls of `judge`.
+    fn period(&self) -> Duration;
+    /// Looks at all waits. Only an attempt that `may_fail` gets [`Verdict::Fail`].
+    fn judge(&self, may_fail: bool) -> BoxFuture<'_, Verdict>;
+}
+
+/// What an attempt that waits must do.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// Nothing.
+    Wait,
+    /// It ends a deadlock, by failing.
+    Fail,
+    /// It ends a cycle, by letting these waiters pass.
+    LetPass(Vec<TxnId>),
+}
 
 /// The cause of an error that another transaction has brought about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,8 +42,11 @@ pub enum Conflict {
     Outdated,
     /// A lock was not free in time. The transaction keeps its other locks.
     Busy,
-    /// The transaction was wounded while it was stalled.
+    /// The wait was a part of a deadlock. After an error other than `Aborted`, the transaction keeps
+    /// its other locks.
     Deadlock,
+    /// A table lock must let others pass.
+    InTheWay,
 }
 
 /// How an attempt waits.
@@ -30,6 +57,10 @@ pub(super) struct Patience {
     /// Whether a request without a wait has made it patient in some group.
     has_tried: bool,
     pub conflict: Option<Conflict>,
+    /// With one, the attempt sends no marks.
+    arbiter: Option<Arc<dyn Arbiter>>,
+    /// See [`Conflict::InTheWay`].
+    pub passing: Vec<TxnId>,
 }
 
 /// Removes the mark of a wait that is given up.
@@ -53,6 +84,19 @@ impl ReadWrite {
     /// Makes the attempt patient. It must then hold all its locks before it commits.
     pub fn be_patient(&self) {
         self.shared.state.lock().patience.manner = Manner::Patient;
+    }
+
+    /// Makes the attempt wait for younger ones that are patient. Its waits need a limit or an arbiter.
+    pub fn be_sparing(&self) {
+        let patience = &mut self.shared.state.lock().patience;
+        if patience.manner == Manner::Wounding {
+            patience.manner = Manner::Sparing;
+        }
+    }
+
+    /// Lets an arbiter end the attempt's deadlocks.
+    pub fn set_arbiter(&self, arbiter: Arc<dyn Arbiter>) {
+        self.shared.state.lock().patience.arbiter = Some(arbiter);
     }
 
     /// Limits each later wait for a lock.
@@ -86,8 +130,11 @@ impl ReadWrite {
         group: GroupId,
         call: impl Future<Output = Result<T, Error>> + Unpin,
     ) -> Result<T, Error> {
-        let Patience { manner, limit, has_tried, .. } = self.shared.state.lock().patience;
-        let is_spared = has_tried || manner != Manner::Wounding;
+        let (limit, is_spared, arbiter) = {
+            let Patience { manner, limit, has_tried, arbiter, .. } =
+                &self.shared.state.lock().patience;
+            (*limit, *has_tried || *manner == Manner::Patient, arbiter.clone())
+        };
         if !self.may_wait {
             self.shared.state.lock().patience.has_tried = true;
             return call.await.map_err(|error| match error {
@@ -95,13 +142,17 @@ impl ReadWrite {
                 _ => error,
             });
         }
-        if !is_spared && limit.is_none() {
+        if !is_spared && limit.is_none() && arbiter.is_none() {
             return call.await;
         }
         let mut marked = Marked(None);
         let watch = Box::pin(async {
             let stall = pin!(async {
-                if is_spared { self.stall(group, &mut marked).await } else { pending().await }
+                match &arbiter {
+                    Some(arbiter) => self.consult(group, &**arbiter).await,
+                    None if is_spared => self.stall(group, &mut marked).await,
+                    None => pending().await,
+                }
             });
             select(stall, pin!(self.time_out(group, limit))).await.factor_first().0
         });
@@ -110,9 +161,48 @@ impl ReadWrite {
             Either::Right((error, _)) => return Err(error),
         };
         if marked.0.take().is_some() {
-            Box::pin(self.mark(false)).await?;
+            Box::pin(self.set_mark(false)).await?;
         }
         answer
+    }
+
+    /// Asks the arbiter for as long as the attempt waits. Returns if the wait must end.
+    async fn consult(&self, group: GroupId, arbiter: &dyn Arbiter) -> Error {
+        let (period, is_table) = (arbiter.period(), self.aim.0 == Aim::Table);
+        let (mut pause, mut waited) =
+            (if is_table { FIRST_LOOK.min(period) } else { period }, Duration::ZERO);
+        loop {
+            self.still_waiting(group, pause).await;
+            waited = waited.saturating_add(pause);
+            pause = if waited < period { (pause * 2).min(period - waited) } else { period };
+            match arbiter.judge(waited >= period).await {
+                Verdict::Wait => {}
+                // The application has seen rows that only its locks keep as they were.
+                Verdict::Fail if !self.is_eager() => {
+                    self.give_up_locks();
+                    return self.met(Conflict::Deadlock, Error::aborted("deadlock detected"));
+                }
+                Verdict::Fail => {
+                    return self.met(
+                        Conflict::Deadlock,
+                        Error::DeadlineExceeded("deadlock detected".into()),
+                    );
+                }
+                Verdict::LetPass(passing) if is_table => {
+                    self.shared.state.lock().patience.passing = passing;
+                    return self.met(
+                        Conflict::InTheWay,
+                        Error::DeadlineExceeded("others must pass".into()),
+                    );
+                }
+                Verdict::LetPass(passing) => {
+                    let part = Part::Yielded(passing);
+                    if let Err(error) = self.send_release(vec![group], 0, 0, &part).await {
+                        return error;
+                    }
+                }
+            }
+        }
     }
 
     /// Marks the attempt for as long as it waits. Returns if it is wounded.
@@ -120,7 +210,7 @@ impl ReadWrite {
         loop {
             self.still_waiting(group, STALLED_AFTER).await;
             marked.0 = Some(self);
-            if let Err(error) = self.mark(true).await {
+            if let Err(error) = self.set_mark(true).await {
                 return error;
             }
         }
@@ -147,7 +237,7 @@ impl ReadWrite {
     }
 
     /// A lost mark is sent again. One that stays can only cause an abort.
-    fn mark(&self, is_stalled: bool) -> BoxFuture<'_, Result<(), Error>> {
+    fn set_mark(&self, is_stalled: bool) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             let asked = self.shared.state.lock().asked.clone();
             let (txn, limits) = (self.id(), self.shared.limits.at_most(STALLED_AFTER));

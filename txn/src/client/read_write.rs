@@ -16,10 +16,12 @@ use super::optimistic::Optimistic;
 use super::options::{Limits, TransactionOptions};
 use super::patience::Patience;
 use super::phase::{Phase, ended};
+use super::releases::Numbers;
 use super::spill::Spilled;
 use parking_lot::Mutex;
 use proto::claim::{Claim, Need};
 use proto::command::Handover;
+use proto::locking::Aim;
 use proto::operation::Operation;
 use proto::request::{Age, LockMode};
 use proto::{Ballot, Error, GroupId, Key, KeyRange, TxnId};
@@ -51,6 +53,8 @@ pub struct ReadWrite {
     pub(super) may_wait: bool,
     /// Whether reads through this handle wait for others that may share their request.
     pub(super) gathers: bool,
+    /// What reads through this handle lock, and the number of an insert.
+    pub(super) aim: (Aim, u32),
 }
 
 pub(super) struct Shared {
@@ -81,6 +85,7 @@ pub(super) struct State {
     pub locks_first: LocksFirst,
     pub bounds: Bounds,
     pub patience: Patience,
+    pub numbers: Numbers,
     /// The undo log for savepoints. It lists every change to `writes`, oldest first, as the key and
     /// its previous entry.
     pub undo: Vec<(Key, Option<Buffered>)>,
@@ -181,6 +186,7 @@ impl ReadWrite {
             statement: None,
             may_wait: true,
             gathers: true,
+            aim: Default::default(),
         }
     }
 

@@ -371,7 +371,7 @@ impl Router {
         let relay = self.detours.lock().relay_for(target.node);
         let (next, onward) = relay.map_or((target.node, None), |relay| (relay, Some(target.node)));
         if operation.level() > self.transport.level(next) {
-            operation.drop_newer_terms();
+            operation.drop_terms_above(self.transport.level(next));
         }
         if operation.has_terms() && !self.transport.accepts_terms(next) && !operation.drop_terms() {
             return;
@@ -436,7 +436,7 @@ impl Router {
         let accepts =
             || self.transport.accepts_terms(node) || has_fault(plants::TERM_SENT_TO_OLDER);
         if call.operation.level() > self.transport.level(node) {
-            call.operation.drop_newer_terms();
+            call.operation.drop_terms_above(self.transport.level(node));
         }
         let sends_terms = call.operation.has_terms() && accepts();
         if !sends_terms && !call.operation.drop_terms() && !has_fault(plants::REQUIRED_TERM_DROPPED)

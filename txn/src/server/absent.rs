@@ -80,6 +80,9 @@ impl Leader<'_> {
             return self.portion_read(txn, found, out);
         }
         let Some(then) = self.leading.waiting.remove(&(txn, ticket)) else { return }; // it was aborted
+        if let Then::Read(read) = then {
+            return self.inserted_read(now, (txn, tag), read, found, out);
+        }
         if let Then::Store(storing) = &then
             && self.leading.roles.active(txn).is_none()
         {

@@ -209,6 +209,9 @@ impl Manager {
             let writes = writes_at(&prepared, stamps.as_ref(), at);
             self.as_leader(|leader| leader.drop_unapplied(&writes, at));
             changes.extend(self.apply_handover(&prepared, at));
+            if let Some(leading) = self.leading.as_mut().filter(|_| prepared.handover.is_some()) {
+                leading.table_times.note(None, at);
+            }
             changes.extend(writes.into_iter().map(|write| StateChange::Version { write, at }));
         }
         self.as_leader(|leader| {

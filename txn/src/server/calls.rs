@@ -124,6 +124,13 @@ impl Leader<'_> {
                 }
                 return Ok(Some(ReplyBody::Done));
             }
+            Operation::Release(txn, release) => {
+                if release.holds_locks {
+                    self.check_locks_kept(arrival, txn)?;
+                }
+                self.on_release(now, txn, &release, out)?;
+                return Ok(Some(ReplyBody::Done));
+            }
             Operation::Resolve { txn, cancels } => {
                 return self.on_resolve(arrival, txn, cancels, out);
             }
@@ -185,14 +192,25 @@ impl Leader<'_> {
 
     fn begin_read(&mut self, arrival: Arrival, read: Read, out: &mut Effects) -> Result<(), Error> {
         let Arrival { now, id, deadline, named, .. } = arrival;
-        let Read { txn, age, holds_locks, claim, what, manner } = read;
+        let Read { txn, age, holds_locks, claim, what, manner, detail } = read;
         if holds_locks {
             self.check_locks_kept(arrival, txn)?;
         }
         arrival.check_ballot(named.is_none() || has_fault(plants::READ_LOCKS_SURVIVE))?;
         self.usage.note_read(&what);
         let what = what.into();
-        let read = LockedRead { id, age, holds_locks, what, claim, manner, deadline, stale: None };
+        let read = LockedRead {
+            id,
+            age,
+            holds_locks,
+            what,
+            claim,
+            manner,
+            detail,
+            deadline,
+            stale: None,
+            has_rows: None,
+        };
         self.on_read(now, txn, read, out);
         Ok(())
     }

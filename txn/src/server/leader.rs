@@ -92,6 +92,7 @@ pub(crate) struct Leading {
     /// No timestamp assigned so far is above this (L4).
     pub s_max: Timestamp,
     pub locks: LockTable,
+    pub table_times: super::finer_locks::TableTimes,
     pub ticket: Ticket,
     pub staging: Staging,
     /// The next step of each lock request. It runs after the locks are granted, and after the keys
@@ -205,7 +206,8 @@ impl Leader<'_> {
         self.leading.ticket += 1;
         let (ticket, locks) = (self.leading.ticket, &mut self.leading.locks);
         let mut changes = Changes::default();
-        let request = Request { ticket, txn, age, manner, spans, escalation };
+        let detail = if let Then::Read(read) = &then { read.detail } else { Default::default() };
+        let request = Request { ticket, txn, age, manner, detail, spans, escalation };
         let max = self.config.waiting_max;
         let refusal = if !locks.acquire(request, now.latest(), &mut changes) {
             Some(Error::FailedPrecondition("another transaction holds the lock".into()))
@@ -253,6 +255,10 @@ impl Leader<'_> {
             if let Some(waits) = self.leading.locks.take_waits() {
                 self.tally.lock_waits += *waits;
             }
+            for table in std::mem::take(&mut self.leading.locks.freed_tables) {
+                let at = self.grant_time();
+                self.leading.table_times.note(Some(table), at);
+            }
             let surplus = self.follow_locks(now, changed, out);
             if surplus.is_empty() {
                 return;
@@ -267,7 +273,7 @@ impl Leader<'_> {
                         let Leading { locks, roles, .. } = &mut *self.leading;
                         let Some(Role::Active(active)) = roles.get(txn) else { continue };
                         locks.narrow(txn, |span| holdings.parts_of(span), now, next);
-                        if !locks.knows(txn) && !active.has_yielded {
+                        if !locks.knows(txn) && !active.has_yielded && active.freed_upto == 0 {
                             roles.set(txn, None);
                         }
                     }

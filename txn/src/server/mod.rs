@@ -17,6 +17,7 @@ mod calls;
 mod config;
 mod coordinator;
 mod early_release;
+mod finer_locks;
 pub mod holdings;
 mod housekeeping;
 mod idle;
@@ -267,6 +268,7 @@ impl Manager {
             // L4: start above every timestamp of earlier leaders. Such a timestamp is either
             // applied, or lies in a lease that ended before this lease began.
             s_max: lease_start.max(self.replicated.applied_at),
+            table_times: finer_locks::TableTimes::from(lease_start.max(self.replicated.applied_at)),
             locks,
             roles,
             inherited_upto: self.replicated.applied_at,

@@ -1,5 +1,6 @@
 //! Locking reads (X1), and reads at a timestamp on any replica (R1, R3, R5).
 
+use super::finer_locks::freed;
 use super::locks::Ticket;
 use super::safe_time::{MinNext, Promises};
 use super::scans::{Scan, Wanted};
@@ -8,6 +9,7 @@ use crate::direct::DirectRead;
 use crate::plants;
 use proto::claim::Claim;
 use proto::keys::{Span, Write};
+use proto::locking::Detail;
 use proto::operation::Manner;
 use proto::plant::has_fault;
 use proto::request::{Age, Found, ReadAt, ReadSet, ReplyBody};
@@ -30,7 +32,7 @@ pub struct ReadTag {
     /// The read timestamp, or `MAX` for a locking read.
     pub at: Timestamp,
     /// For a locking read, the newest timestamp in [`ReadJob::unapplied`], or `s_max` if the read
-    /// only locks a range.
+    /// only locks a range, or is patient (G44).
     pub ahead: Timestamp,
     /// The tablet's version number when the read began. The number increases when the tablet is
     /// replaced or partly dropped, which invalidates the read's result.
@@ -79,6 +81,9 @@ pub(crate) struct LockedRead {
     pub(super) what: Wanted,
     pub claim: Claim,
     pub manner: Manner,
+    pub detail: Detail,
+    /// For each key of an insert, whether the last read has found a row.
+    pub has_rows: Option<Vec<bool>>,
     pub deadline: Timestamp,
     /// The result of the probe. Only a planted fault keeps it.
     pub stale: Option<Found>,
@@ -392,6 +397,10 @@ impl Leader<'_> {
                 let probing = self.may_lock(&read.what).map(|()| self.probe(txn, read, ranges));
                 out.reply.extend(probing.err().map(|error| (id, Err(error))));
             }
+            _ if read.inserted().is_some() => match self.may_lock(&read.what) {
+                Ok(()) => self.read_inserted(txn, read, out),
+                Err(error) => out.reply.push((read.id, Err(error))),
+            },
             _ => self.lock_read(now, txn, read, out),
         }
     }
@@ -404,11 +413,15 @@ impl Leader<'_> {
         read: LockedRead,
         out: &mut Effects,
     ) {
-        let LockedRead { id, age, holds_locks, claim, .. } = read;
-        let spans = read.what.spans().into_iter().map(|span| (span, claim)).collect();
+        let (LockedRead { id, age, holds_locks, detail, .. }, spans) = (&read, read.claims());
+        let (id, age, holds_locks, number) = (*id, *age, *holds_locks, detail.number);
         let locked = self
             .may_lock(&read.what)
             .and_then(|()| self.touch(now, txn, holds_locks))
+            .and_then(|()| match self.leading.roles.active(txn) {
+                Some(active) if (1..=active.freed_upto).contains(&number) => Err(freed()),
+                _ => Ok(()),
+            })
             .and_then(|()| self.lock(now, txn, age, spans, Then::Read(read), out));
         if let Err(error) = locked {
             out.reply.push((id, Err(error)));
@@ -427,7 +440,7 @@ impl Leader<'_> {
         for (_, then) in self.leading.waiting.range_mut(tickets_of(txn)) {
             if let Then::Read(old) = then
                 && old.what.is_same(&read.what)
-                && old.claim == read.claim
+                && (old.claim, old.detail) == (read.claim, read.detail)
             {
                 old.deadline = read.deadline;
                 if let Some(active) = self.leading.roles.active(txn) {
@@ -467,6 +480,14 @@ impl Leader<'_> {
             out.reply.push((read.id, Err(error.clone())));
             return Err(error);
         }
+        if self.leading.table_times.outdates(&read) {
+            out.reply.push((read.id, Ok(ReplyBody::SafeTime(self.grant_time()))));
+            return Ok(());
+        }
+        if read.inserted().is_some() {
+            self.read_inserted(txn, read, out);
+            return Ok(());
+        }
         // Read the newest versions. While the transaction holds the locks, no newer version can be
         // written.
         let ballot = self.leading.ballot;
@@ -475,6 +496,11 @@ impl Leader<'_> {
         let tablet = self.reads.tablet;
         let mut unapplied = self.unapplied_in(|| what.spans());
         let mut ahead = unapplied.iter().map(|newer| newer.at).max().unwrap_or_default();
+        if matches!(read.manner, Manner::Patient | Manner::NoWait)
+            && !has_fault(plants::GRANT_WITHOUT_TIME)
+        {
+            ahead = ahead.max(self.grant_time()); // G44
+        }
         if let Some(found) = read.stale {
             out.reply.push((id, Ok(ReplyBody::Read { found, ahead })));
             return Ok(());

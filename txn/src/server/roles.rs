@@ -55,11 +55,19 @@ pub(crate) struct Active {
     /// When it arrived, and how many keys it has locked or read since (Z11).
     pub since: Timestamp,
     pub keys: usize,
+    /// Requests with numbers from 1 to this one are refused (G48).
+    pub freed_upto: u32,
 }
 
 impl Active {
     pub fn new(now: Interval) -> Active {
-        Active { last_seen: now.latest(), has_yielded: false, since: now.latest(), keys: 0 }
+        Active {
+            last_seen: now.latest(),
+            has_yielded: false,
+            since: now.latest(),
+            keys: 0,
+            freed_upto: 0,
+        }
     }
 }
 

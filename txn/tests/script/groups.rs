@@ -294,7 +294,15 @@ impl Runner {
         let claim = wanted[0].0.0.into();
         let spans: Vec<Span> = wanted.iter().map(|(_, span)| span.0.clone()).collect();
         let what = read_set(&spans).into();
-        let read = Read { txn: txn.0, age: txn.age(), holds_locks, claim, what, manner };
+        let read = Read {
+            txn: txn.0,
+            age: txn.age(),
+            holds_locks,
+            claim,
+            what,
+            detail: Default::default(),
+            manner,
+        };
         self.held.entry((txn.0, group.0)).or_insert(ballot);
         let name = format!("read of {} by", notation::spans(&spans));
         self.ask(group.0, &name, Some(txn.0), Some(ballot), Operation::Read(read))

@@ -73,6 +73,7 @@ impl goldenscript::Runner for Runner {
                     txn: txn.0,
                     age: txn.age(),
                     manner: manner.unwrap_or_default().0,
+                    detail: Default::default(),
                     spans: requested.iter().map(claim).collect(),
                     escalation: Some(Escalation { locks_max: 100_000, parts_of }),
                 };

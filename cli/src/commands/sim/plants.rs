@@ -77,6 +77,7 @@ fn detector(fault: Fault) -> (&'static str, &'static str, Option<u64>) {
             ("-", "tests of sim/world", None)
         }
         Suite::RoundTrips => ("-", "check round-trips", None),
+        Suite::Schedules => ("-", "postgres-schedules.sh", None),
         Suite::Threads => ("-", "tests with threads", None),
         Suite::Access => ("-", "tests of access", None),
         Suite::Batches => ("-", "tests of batches", None),
@@ -113,11 +114,14 @@ mod tests {
     #[test]
     fn faults_above_the_kernel_belong_to_suites_that_see_them() {
         for fault in ABOVE_THE_KERNEL.concat() {
-            use Suite::{Access, Queries, Recovery, RoundTrips, Threads};
+            use Suite::{Access, Queries, Recovery, RoundTrips, Schedules, Threads};
             let is_control = meridian_sim_sql::CONTROLS.iter().any(|(known, _)| *known == fault);
             assert!(
                 is_control
-                    || matches!(fault.suite(), Access | Queries | Recovery | RoundTrips | Threads),
+                    || matches!(
+                        fault.suite(),
+                        Access | Queries | Recovery | RoundTrips | Schedules | Threads
+                    ),
                 "{fault:?}"
             );
         }

@@ -14,6 +14,7 @@ use crate::plants;
 use proto::claim::Claim;
 use proto::keys::{Span, key_after};
 use proto::layout::ROOT_PREFIX;
+use proto::locking::Detail;
 use proto::plant::has_fault;
 use proto::{Key, KeyRange, TxnId};
 use std::collections::BTreeMap;
@@ -49,6 +50,15 @@ struct Reach {
     hull: Option<KeyRange>,
     /// The range that was last requested in their place.
     escalated: Option<KeyRange>,
+}
+
+impl Reaches {
+    /// Notes that the owner's span at this position is gone.
+    pub fn forget_from(&mut self, position: usize) {
+        if position < self.counted {
+            *self = Reaches::default();
+        }
+    }
 }
 
 impl Reach {
@@ -100,15 +110,19 @@ pub(super) fn bytes_of(span: &Span) -> usize {
 }
 
 impl LockTable {
-    /// Puts ranges before the spans of a request, if its transaction has many locks.
+    /// Puts ranges before the spans of a request, if its transaction has many locks. Returns how many
+    /// of the spans remain.
     pub(super) fn escalate(
         &mut self,
         txn: TxnId,
         spans: &mut Vec<(Span, Claim)>,
+        detail: Detail,
         escalation: &Escalation<'_>,
         now: Timestamp,
-    ) {
-        for (range, claim) in self.ranges_for(txn, spans, escalation.locks_max) {
+    ) -> usize {
+        let ranges = self.ranges_for(txn, spans, detail, escalation.locks_max);
+        let own = spans.len();
+        for (range, claim) in ranges {
             for part in (escalation.parts_of)(&range) {
                 if has_fault(plants::ESCALATION_SKIPS_CONFLICTS) {
                     self.hold(txn, part.clone(), claim, now);
@@ -116,6 +130,7 @@ impl LockTable {
                 spans.insert(0, (part, claim));
             }
         }
+        own
     }
 
     /// Returns the ranges to request before `spans`, and may remove spans that are held already.
@@ -123,6 +138,7 @@ impl LockTable {
         &mut self,
         txn: TxnId,
         spans: &mut Vec<(Span, Claim)>,
+        detail: Detail,
         total_max: usize,
     ) -> Vec<(Span, Claim)> {
         let Some(owner) = self.owners.get(&txn) else { return Vec::new() };
@@ -132,7 +148,7 @@ impl LockTable {
         {
             return Vec::new();
         }
-        spans.retain(|(span, claim)| !self.holds(txn, span, claim));
+        spans.retain(|(span, claim)| !self.keeps(txn, span, claim, detail));
         let is_full = held + spans.len() > total_max || bytes > SPANS_BYTES_MAX;
         let has_too_many = |reaches: &Reaches| reaches.all.len() > self.sizes.portion_keys;
         let name = if is_full && has_too_many(&owner.reaches) { family_of } else { table_of };
@@ -176,11 +192,13 @@ impl LockTable {
     /// among the owner's spans, and both ranges as one.
     pub(super) fn continued(&self, txn: TxnId, span: &Span, claim: Claim) -> Option<(usize, Span)> {
         let Span::Range(new) = span else { return None };
-        let owner = self.owners.get(&txn).filter(|owner| owner.reaches.has_escalated)?;
+        let owner =
+            self.owners.get(&txn).filter(|of| of.reaches.has_escalated && !of.grants.has(span))?;
         let meets = |one: &KeyRange, next: &KeyRange| !one.end.is_empty() && one.end == next.start;
         let mut last = owner.held.iter().enumerate().rev().take(NEIGHBOURS_MAX);
         let (position, old) = last.find(|(_, held)| {
             matches!(held, Span::Range(old) if meets(old, new) || meets(new, old))
+                && !owner.grants.has(held)
                 && self.own_claims(txn, held).eq([claim])
         })?;
         let mut both = new.clone();

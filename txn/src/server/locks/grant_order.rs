@@ -5,6 +5,7 @@ use super::{Changes, LockTable, Owner, Rank, Seniority, Ticket, Waiting};
 use crate::plants;
 use proto::claim::Claim;
 use proto::keys::Span;
+use proto::locking::Detail;
 use proto::plant::has_fault;
 use proto::{KeyRange, TxnId};
 use std::collections::BTreeSet;
@@ -35,6 +36,10 @@ enum Availability {
     Blocked,
 }
 
+fn is_empty(span: &Span) -> bool {
+    matches!(span, Span::Range(range) if range.is_empty())
+}
+
 impl LockTable {
     /// Locks as many of a request's spans as possible. The request is granted if it gets all of
     /// them, and is otherwise queued on the first span that is not free.
@@ -45,6 +50,8 @@ impl LockTable {
         let ticket = rank.ticket;
         while let Some((span, claim)) = waiting.rest.pop() {
             self.work += 1;
+            let detail =
+                if waiting.rest.len() < waiting.own { waiting.detail } else { Detail::default() };
             match self.clear_the_way(rank, &span, claim, turn) {
                 Availability::Blocked => {
                     if !waiting.queued {
@@ -64,8 +71,14 @@ impl LockTable {
                         self.leave_queue(rank, &span, &claim);
                         self.waits.add(turn.now, waiting.since, &span);
                     }
-                    if let Availability::Free = way {
-                        self.hold(txn, span, claim, turn.now);
+                    let needs_lock = match way {
+                        Availability::Held if !self.owner(txn).grants.is_empty() => {
+                            !is_empty(&span) && !self.keeps(txn, &span, &claim, detail)
+                        }
+                        way => matches!(way, Availability::Free),
+                    };
+                    if needs_lock {
+                        self.grant(txn, (span, claim), detail, turn);
                     }
                 }
             }
@@ -86,7 +99,7 @@ impl LockTable {
         turn: &mut Turn<'_>,
     ) -> Availability {
         let txn = rank.who.txn();
-        if matches!(span, Span::Range(range) if range.is_empty()) {
+        if is_empty(span) {
             return Availability::Held;
         }
         let mut conflicting = Vec::new();
@@ -112,8 +125,7 @@ impl LockTable {
             blocked = true;
         }
         // Older transactions waiting for the same span go first. Otherwise they could starve.
-        blocked |=
-            self.seniors_waiting(rank.who, span, claim).any(|senior| !self.may_pass(txn, senior));
+        blocked |= self.ahead_of(rank.who, span, claim).next().is_some();
         if blocked { Availability::Blocked } else { Availability::Free }
     }
 
@@ -133,6 +145,16 @@ impl LockTable {
     pub(in crate::server) fn holds(&self, txn: TxnId, span: &Span, claim: &Claim) -> bool {
         self.held.overlapping(span).any(|(place, holders)| {
             place.covers(span) && holders.claims_of(txn).any(|(own, _)| own.covers(claim))
+        })
+    }
+
+    /// Like [`holds`](Self::holds), with a lock that no release frees before that of this request.
+    pub(super) fn keeps(&self, txn: TxnId, span: &Span, claim: &Claim, request: Detail) -> bool {
+        let Some(Owner { grants, .. }) = self.owners.get(&txn) else { return false };
+        self.held.overlapping(span).any(|(place, holders)| {
+            place.covers(span)
+                && holders.claims_of(txn).any(|(own, _)| own.covers(claim))
+                && grants.lasts_for(|| place.span(), claim, request)
         })
     }
 
@@ -170,7 +192,7 @@ impl LockTable {
         }
     }
 
-    fn owner(&mut self, txn: TxnId) -> &mut Owner {
+    pub(super) fn owner(&mut self, txn: TxnId) -> &mut Owner {
         self.owners.get_mut(&txn).expect("a holder has an entry")
     }
 
@@ -183,6 +205,7 @@ impl LockTable {
     pub(super) fn remove(&mut self, txn: TxnId, turn: &mut Turn<'_>) {
         let Some(owner) = self.owners.remove(&txn) else { return };
         self.attempts.remove(&owner.who);
+        self.freed_tables.extend(owner.tables);
         for ticket in owner.tickets {
             self.stop_waiting(ticket, turn);
         }
@@ -270,7 +293,16 @@ impl LockTable {
             let Some((_, group)) = queue.groups().find(|(own, _)| **own == claim) else { continue };
             let stays = group.contains_key(&rank);
             let after = (Bound::Excluded(rank), Bound::Unbounded);
-            let next = group.range(after).map(|(next, ())| *next).next();
+            let mut later = group.range(after).map(|(next, ())| *next);
+            if stays
+                && !self
+                    .blockers(&span, claim)
+                    .any(|other| other != rank.who.txn() && self.knows(other))
+            {
+                // Only a queue blocks it, and a patient junior may not stand in that one.
+                turn.due.extend(later.clone().find(|next| self.is_patient(next.who.txn())));
+            }
+            let next = later.next();
             turn.due.extend(next.filter(|next| !stays || next.who == rank.who));
         }
     }

@@ -88,6 +88,7 @@ pub(crate) mod escalation;
 mod grant_order;
 #[cfg(all(test, feature = "plants"))]
 mod model;
+mod numbered;
 mod patience;
 mod report;
 mod spans;
@@ -103,8 +104,10 @@ use crate::sizes::Sizes;
 use by_claim::ByClaim;
 use escalation::Reaches;
 use grant_order::Turn;
+use numbered::Grants;
 use proto::claim::{Claim, Columns};
 use proto::keys::Span;
+use proto::locking::Detail;
 use proto::operation::Manner;
 use proto::request::{Age, LockMode};
 use proto::{Key, KeyRange, TxnId};
@@ -173,6 +176,7 @@ pub struct Request<'a> {
     pub txn: TxnId,
     pub age: Age,
     pub manner: Manner,
+    pub detail: Detail,
     pub spans: Vec<(Span, Claim)>,
     /// `None` if the locks must not grow into ranges.
     pub escalation: Option<Escalation<'a>>,
@@ -223,7 +227,9 @@ struct Owner {
     immune: bool,
     /// Whether even a junior may wound the transaction (X25). An idle one has no tickets.
     is_idle: bool,
-    /// Whether it spares patient juniors, and patient seniors spare it (G23).
+    /// Whether it spares patient juniors (G23, G49).
+    is_sparing: bool,
+    /// Whether such seniors spare it.
     is_patient: bool,
     /// Whether it has waited so long that they no longer spare it.
     is_stalled: bool,
@@ -234,21 +240,33 @@ struct Owner {
     reaches: Reaches,
     /// This transaction's waiting tickets.
     tickets: BTreeSet<Ticket>,
+    grants: Grants,
+    /// The waiters that it lets pass (G49).
+    passing: BTreeSet<TxnId>,
+    /// Whether a senior lets it pass, and may thus queue behind it.
+    is_passing: bool,
+    /// The tables that it has locked as a whole (G45).
+    tables: BTreeSet<Key>,
 }
 
 impl Owner {
     fn new(who: Seniority, immune: bool) -> Owner {
-        let (held, reaches, tickets) = Default::default();
+        let (held, reaches, tickets, grants, passing, tables) = Default::default();
         Owner {
             who,
             immune,
             is_idle: false,
+            is_passing: false,
+            is_sparing: false,
             is_patient: false,
             is_stalled: false,
             held,
             bytes: 0,
             reaches,
             tickets,
+            grants,
+            passing,
+            tables,
         }
     }
 }
@@ -258,6 +276,9 @@ struct Waiting {
     rank: Rank,
     /// The spans still to be locked, in reverse order. The request waits for the last one.
     rest: Vec<(Span, Claim)>,
+    /// How many spans the request has named. Those beyond are escalated ranges, which have no number.
+    own: usize,
+    detail: Detail,
     since: Timestamp,
     /// Whether the request is queued on the last span in `rest`. False only while the request is
     /// being tried.
@@ -295,6 +316,8 @@ pub struct LockTable {
     ended: BTreeMap<TxnId, Vec<Span>>,
     /// The spans that were locked or freed since the manager last took this count (Z16).
     pub(super) work: usize,
+    /// The tables whose locks have ended since the leader last took them (G45).
+    pub(super) freed_tables: BTreeSet<Key>,
 }
 
 fn claims(spans: impl IntoIterator<Item = (Span, Mode)>) -> Vec<(Span, Claim)> {
@@ -333,7 +356,10 @@ impl LockTable {
         now: Timestamp,
         changes: &mut Changes,
     ) {
-        self.claim_as(ticket, (txn, age, Manner::Wounding), claims(spans), now, changes);
+        let (manner, detail) = Default::default();
+        let request =
+            Request { ticket, txn, age, manner, detail, spans: claims(spans), escalation: None };
+        self.acquire(request, now, changes);
     }
 
     #[cfg(feature = "plants")]
@@ -344,13 +370,21 @@ impl LockTable {
     /// Like [`request`](Self::request), for any claims and manner. Returns `false` if the request
     /// may not wait, and its locks are not free (G25).
     #[doc(hidden)]
-    pub fn acquire(&mut self, request: Request<'_>, now: Timestamp, changes: &mut Changes) -> bool {
-        let Request { ticket, txn, age, manner, mut spans, escalation } = request;
-        escalation.iter().for_each(|escalation| self.escalate(txn, &mut spans, escalation, now));
-        if manner == Manner::NoWait && !self.is_free(txn, &spans) {
+    pub fn acquire(
+        &mut self,
+        mut request: Request<'_>,
+        now: Timestamp,
+        changes: &mut Changes,
+    ) -> bool {
+        let Request { ticket, txn, manner, detail, .. } = request;
+        let mut own = request.spans.len();
+        if let Some(escalation) = &request.escalation {
+            own = self.escalate(txn, &mut request.spans, detail, escalation, now);
+        }
+        if manner == Manner::NoWait && !self.is_free(txn, &request.spans) {
             return false;
         }
-        self.claim_as(ticket, (txn, age, manner), spans, now, changes);
+        self.claim(request, own, now, changes);
         let is_refused = manner == Manner::NoWait && self.waits(ticket);
         if is_refused {
             self.withdraw(ticket, now, changes);
@@ -359,14 +393,8 @@ impl LockTable {
     }
 
     /// Ends the transaction's idleness. One patient request makes it patient.
-    fn claim_as(
-        &mut self,
-        ticket: Ticket,
-        (txn, age, manner): (TxnId, Age, Manner),
-        mut spans: Vec<(Span, Claim)>,
-        now: Timestamp,
-        changes: &mut Changes,
-    ) {
+    fn claim(&mut self, request: Request<'_>, own: usize, now: Timestamp, changes: &mut Changes) {
+        let Request { ticket, txn, age, manner, detail, mut spans, .. } = request;
         let last = self.waiting.last_key_value();
         assert!(last.is_none_or(|(last, _)| *last < ticket), "tickets grow: {ticket}");
         self.sweep(spans.len());
@@ -376,10 +404,14 @@ impl LockTable {
         }
         let Some(owner) = self.owners.get_mut(&txn) else { return };
         owner.is_idle = false;
-        owner.is_patient |= manner != Manner::Wounding;
+        owner.is_sparing |= manner != Manner::Wounding;
+        owner.is_patient |= matches!(manner, Manner::Patient | Manner::NoWait);
         let rank = Rank { who: owner.who, ticket };
         spans.reverse();
-        self.advance(Waiting { rank, rest: spans, since: now, queued: false }, &mut turn);
+        self.advance(
+            Waiting { rank, rest: spans, own, detail, since: now, queued: false },
+            &mut turn,
+        );
         self.wake(turn);
     }
 
@@ -533,11 +565,14 @@ impl LockTable {
             let own: Vec<(Claim, Timestamp)> = own.map(|(claim, since)| (claim, *since)).collect();
             let is_whole = left == [span.clone()];
             self.let_go(txn, &span);
+            if !is_whole {
+                left.iter().chain([&span]).for_each(|of| self.owner(txn).grants.forget(of));
+            }
             // Lock the remaining parts again. They may also stand in for narrower locks that the
             // transaction requested inside the span, which have no entries of their own.
             for (claim, since) in own {
                 for part in &left {
-                    if is_whole || !self.holds(txn, part, &claim) {
+                    if is_whole || !self.keeps(txn, part, &claim, Detail::default()) {
                         self.hold(txn, part.clone(), claim, since);
                     }
                 }

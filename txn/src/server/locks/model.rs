@@ -1,4 +1,4 @@
-//! Tries every schedule of a few requests on the real lock table (X1, X2, G23, G25, Z5).
+//! Tries every schedule of a few requests on the real lock table (X1, X2, G23, G25, G48, G49, Z5).
 //!
 //! A failure is printed as a script for `tests/scripts/txn/locks/`.
 
@@ -7,6 +7,7 @@ mod search;
 
 use super::*;
 use crate::plants;
+use proto::locking::{Aim, Part, Release};
 use proto::plant::{Fault, plant_in_thread};
 use search::{Broken, Failure, Searched, World};
 use std::fmt;
@@ -16,6 +17,8 @@ const NOW: Timestamp = Timestamp::MIN;
 /// They belong to one table, so their locks can escalate.
 const KEYS: [&str; 3] = ["row/a", "row/b", "row/c"];
 const MANNERS: [Manner; 3] = [Manner::Wounding, Manner::Patient, Manner::NoWait];
+/// The manners at the PostgreSQL port, and that of the others.
+const OF_PORT: [Manner; 3] = [Manner::Wounding, Manner::Patient, Manner::Sparing];
 
 #[derive(Clone, Copy)]
 struct Bounds {
@@ -27,6 +30,8 @@ struct Bounds {
     escalates: bool,
     /// How often a transaction may become immune or idle, or withdraw a request.
     extras: u8,
+    /// How often transactions may free locks or let others pass. With any, requests have numbers.
+    releases: u8,
 }
 
 #[derive(Clone)]
@@ -38,6 +43,18 @@ struct Locks {
     ticket: Ticket,
     /// What the last step has done wrong.
     wrong: Option<Broken>,
+    is_numbered: bool,
+    /// The requests that their clients have not given up.
+    needed: Vec<Needed>,
+}
+
+#[derive(Clone, Debug)]
+struct Needed {
+    txn: TxnId,
+    /// Also the number of the request.
+    ticket: Ticket,
+    aim: Aim,
+    lock: (Span, Claim),
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -48,6 +65,14 @@ enum Step {
     Immune(TxnId),
     Idle(TxnId),
     Withdraw(Ticket),
+    /// Locks a key for an insert, or all keys as a table.
+    LockFor(TxnId, Aim, Mode),
+    /// Frees the requests from this one on.
+    Free(TxnId, Ticket),
+    /// Frees the key of an insert.
+    Skip(TxnId, Ticket),
+    /// Lets the second transaction pass the requests from this one on.
+    Yield(TxnId, Ticket, TxnId),
 }
 
 impl fmt::Display for Step {
@@ -61,6 +86,9 @@ impl fmt::Display for Step {
             Step::Immune(txn) => write!(f, "immune {txn}"),
             Step::Idle(txn) => write!(f, "idle {txn}"),
             Step::Withdraw(ticket) => write!(f, "withdraw {ticket}"),
+            Step::LockFor(..) | Step::Free(..) | Step::Skip(..) | Step::Yield(..) => {
+                write!(f, "# {self:?}")
+            }
         }
     }
 }
@@ -73,10 +101,14 @@ impl Hash for Locks {
             (span.start().clone(), end, *claim == Claim::SHARED)
         };
         self.manners.iter().for_each(|manner| (*manner as u8).hash(hasher));
-        (self.left.requests, self.left.extras, &self.wrong).hash(hasher);
+        (self.left.requests, self.left.extras, self.left.releases, &self.wrong).hash(hasher);
+        for Needed { txn, aim, lock: (span, claim), .. } in &self.needed {
+            (txn, *aim as u8, lock(span, claim)).hash(hasher);
+        }
         for (txn, owner) in &self.table.owners {
             let Owner { immune, is_idle, is_patient, is_stalled, held, tickets, .. } = owner;
             (txn, immune, is_idle, is_patient, is_stalled, held.len(), tickets.len()).hash(hasher);
+            owner.passing.hash(hasher);
             for span in held {
                 self.table.own_claims(*txn, span).for_each(|claim| lock(span, &claim).hash(hasher));
             }
@@ -96,14 +128,27 @@ impl Locks {
         if left.escalates {
             table.sizes.escalation_spans = 2;
         }
-        Locks { table, manners: manners.to_vec(), left, ticket: 0, wrong: None }
+        Locks {
+            table,
+            manners: manners.to_vec(),
+            left,
+            ticket: 0,
+            wrong: None,
+            is_numbered: left.releases > 0,
+            needed: Vec::new(),
+        }
     }
 
-    fn lock(&mut self, txn: TxnId, spans: Vec<(Span, Claim)>, manner: Manner) {
+    fn lock(&mut self, txn: TxnId, lock: (Span, Claim), manner: Manner, aim: Aim) {
         (self.ticket, self.left.requests) = (self.ticket + 1, self.left.requests - 1);
         let age = Age { start: Timestamp::from_micros(txn.client), first: txn };
         let escalation = Some(Escalation { locks_max: 100, parts_of: &|span| vec![span.clone()] });
-        let request = Request { ticket: self.ticket, txn, age, manner, spans, escalation };
+        let (spans, mut detail) = (vec![lock.clone()], Detail::default());
+        if self.is_numbered {
+            detail = Detail { number: self.ticket as u32, aim, snapshot: None };
+            self.needed.push(Needed { txn, ticket: self.ticket, aim, lock });
+        }
+        let request = Request { ticket: self.ticket, txn, age, manner, detail, spans, escalation };
         let in_use = self.table.owners.iter().filter(|(_, owner)| !owner.is_idle);
         let in_use = Vec::from_iter(in_use.map(|(txn, _)| *txn));
         let mut changes = Changes::default();
@@ -112,6 +157,50 @@ impl Locks {
         if manner == Manner::NoWait && (has_wounded || self.table.waits(self.ticket)) {
             self.wrong = Some(("G25", "a request that may not wait has waited or wounded".into()));
         }
+    }
+
+    fn free(&mut self, txn: TxnId, first: Ticket, part: Part) {
+        let last = if let Part::Keys(_) = part { first } else { self.ticket };
+        (self.ticket, self.left.releases) = (self.ticket + 1, self.left.releases - 1);
+        let is_meant = |of: &Needed| of.txn == txn && (first..=last).contains(&of.ticket);
+        if let Part::Yielded(_) = part {
+            self.needed.iter_mut().filter(|of| is_meant(of)).for_each(|of| of.ticket = self.ticket);
+        } else {
+            self.needed.retain(|of| !is_meant(of));
+        }
+        let release = Release { holds_locks: true, first: first as u32, last: last as u32, part };
+        self.table.free(txn, &release, self.ticket, NOW, &mut Changes::default());
+    }
+
+    /// The steps with which a transaction gives locks back.
+    fn releases(&self, txn: TxnId) -> Vec<Step> {
+        let own = Vec::from_iter(self.needed.iter().filter(|of| of.txn == txn));
+        let mut steps = Vec::from_iter(own.iter().map(|of| Step::Free(txn, of.ticket)));
+        let inserts = own.iter().filter(|of| of.aim == Aim::Insert && !self.table.waits(of.ticket));
+        steps.extend(inserts.map(|of| Step::Skip(txn, of.ticket)));
+        if let Some(last) = own.last().filter(|last| last.aim == Aim::Table) {
+            let others = self.table.blocked().filter(|other| *other != txn);
+            steps.extend(others.map(|other| Step::Yield(txn, last.ticket, other)));
+        }
+        steps
+    }
+
+    /// An attempt holds what its remaining requests have got, and nothing else.
+    fn check_releases(&self) -> Result<(), Broken> {
+        for Needed { txn, ticket, lock: (span, claim), .. } in &self.needed {
+            if !self.table.waits(*ticket) && !self.table.holds(*txn, span, claim) {
+                return Err(("G48", format!("{txn} has lost the lock of request {ticket}")));
+            }
+        }
+        for held in self.table.claims(usize::MAX).iter().filter(|_| self.is_numbered) {
+            let needs = |of: &Needed| {
+                (of.txn, &of.lock.0) == (held.txn, &held.span) && of.lock.1.covers(&held.claim)
+            };
+            if !self.needed.iter().any(needs) {
+                return Err(("G48", format!("{} still holds a freed lock", held.txn)));
+            }
+        }
+        Ok(())
     }
 
     /// X1.
@@ -153,8 +242,12 @@ impl Locks {
         for waiter in table.report(usize::MAX).spans.into_iter().flat_map(|span| span.waiters) {
             let is_fine = |other: &TxnId| {
                 let Owner { who, immune, is_patient, is_stalled, .. } = &table.owners[other];
-                let is_spared = *is_patient && !is_stalled && table.owners[&waiter.txn].is_patient;
-                who.age < waiter.age || is_spared || *immune && table.hinders_senior(*other)
+                let own = &table.owners[&waiter.txn];
+                let is_spared = *is_patient && !is_stalled && own.is_sparing;
+                who.age < waiter.age
+                    || is_spared
+                    || own.passing.contains(other)
+                    || *immune && table.hinders_senior(*other)
             };
             if let Some(junior) = waiter.blocked_by.iter().find(|other| !is_fine(other)) {
                 return Err(("G23", format!("{} waits for the junior {junior}", waiter.txn)));
@@ -181,10 +274,19 @@ impl World for Locks {
                 let lock = |mode| Step::Lock(txn, mode, key, *manner);
                 steps.extend([Mode::Shared, Mode::Exclusive].map(lock));
             }
+            if self.is_numbered && may_ask && self.left.requests > 0 && *manner == Manner::Patient {
+                let aims = [(Aim::Insert, Mode::Exclusive), (Aim::Table, Mode::Exclusive)];
+                steps.extend(aims.map(|(aim, mode)| Step::LockFor(txn, aim, mode)));
+            }
             let Some(owner) = owner else { continue };
+            if self.left.releases > 0 && *manner == Manner::Patient {
+                steps.extend(self.releases(txn));
+            }
             steps.push(Step::Release(txn));
             // A client marks a long wait, and removes the mark at any later time.
-            if owner.is_stalled || owner.is_patient && !owner.tickets.is_empty() {
+            if owner.is_stalled
+                || owner.is_patient && !owner.tickets.is_empty() && !self.is_numbered
+            {
                 steps.push(Step::Stall(txn, !owner.is_stalled));
             }
             if self.left.extras > 0 && owner.tickets.is_empty() {
@@ -202,20 +304,30 @@ impl World for Locks {
         self.left.extras -= u8::from(is_extra);
         match *step {
             Step::Lock(txn, mode, key, manner) => {
-                self.lock(txn, vec![(Span::Key(key.into()), mode.claim())], manner);
+                self.lock(txn, (Span::Key(key.into()), mode.claim()), manner, Aim::Rows);
             }
+            Step::LockFor(txn, aim, mode) => {
+                let all = Span::Range(KeyRange::prefix(b"row/"));
+                let span = if aim == Aim::Table { all } else { Span::Key(KEYS[0].into()) };
+                self.lock(txn, (span, mode.claim()), Manner::Patient, aim);
+            }
+            Step::Free(txn, first) => self.free(txn, first, Part::All),
+            Step::Skip(txn, only) => self.free(txn, only, Part::Keys(vec![KEYS[0].into()])),
+            Step::Yield(txn, first, other) => self.free(txn, first, Part::Yielded(vec![other])),
             Step::Release(txn) => table.release(txn, NOW, changes),
             Step::Stall(txn, is_stalled) => table.set_stalled(txn, is_stalled, NOW, changes),
             Step::Immune(txn) => table.make_immune(txn),
             Step::Idle(txn) => table.set_idle(txn, true, NOW, changes),
             Step::Withdraw(ticket) => table.withdraw(ticket, NOW, changes),
         }
+        self.needed.retain(|of| self.table.knows(of.txn));
         self.table.forget_statistics();
     }
 
     fn check(&self) -> Result<(), Broken> {
         self.wrong.clone().map_or(Ok(()), Err)?;
         self.check_holders()?;
+        self.check_releases()?;
         self.check_waiters()?;
         self.check_cycles()
     }
@@ -237,9 +349,9 @@ impl World for Locks {
 }
 
 /// Every assignment of manners to so many transactions.
-fn all_manners(count: usize) -> Vec<Vec<Manner>> {
+fn all_manners(count: usize, manners: [Manner; 3]) -> Vec<Vec<Manner>> {
     (0..count).fold(vec![Vec::new()], |all, _| {
-        all.iter().flat_map(|some| MANNERS.map(|next| [&some[..], &[next]].concat())).collect()
+        all.iter().flat_map(|some| manners.map(|next| [&some[..], &[next]].concat())).collect()
     })
 }
 
@@ -256,7 +368,9 @@ fn search(
 fn verify(searches: &[(usize, Bounds)]) -> Vec<String> {
     let mut phases = BTreeSet::new();
     for (transactions, bounds) in searches {
-        let searched = search(&all_manners(*transactions), *bounds, None).unwrap();
+        let manners =
+            all_manners(*transactions, if bounds.releases > 0 { OF_PORT } else { MANNERS });
+        let searched = search(&manners, *bounds, None).unwrap();
         println!("lock table, {transactions} transactions: {} states", searched.states);
         phases.extend(searched.phases);
     }
@@ -264,12 +378,21 @@ fn verify(searches: &[(usize, Bounds)]) -> Vec<String> {
 }
 
 const PHASES: [&str; 5] = ["escalated", "idle", "immune", "stalled", "waiting"];
-const PLAIN: Bounds = Bounds { keys: 2, requests: 4, tickets: 1, escalates: false, extras: 1 };
-const ESCALATING: Bounds = Bounds { keys: 3, requests: 3, tickets: 1, escalates: true, extras: 0 };
+const PLAIN: Bounds =
+    Bounds { keys: 2, requests: 4, tickets: 1, escalates: false, extras: 1, releases: 0 };
+const ESCALATING: Bounds =
+    Bounds { keys: 3, requests: 3, tickets: 1, escalates: true, extras: 0, releases: 0 };
+const FREEING: Bounds = Bounds { keys: 1, requests: 3, extras: 0, releases: 1, ..PLAIN };
 
 #[test]
 fn every_schedule_keeps_the_rules() {
-    assert_eq!(verify(&[(2, PLAIN), (3, Bounds { keys: 1, ..PLAIN }), (2, ESCALATING)]), PHASES);
+    let searches = [(2, PLAIN), (3, Bounds { keys: 1, ..PLAIN }), (2, ESCALATING), (3, FREEING)];
+    assert_eq!(verify(&searches), PHASES);
+}
+
+#[test]
+fn freed_locks_within_wide_bounds() {
+    verify(&[(3, Bounds { keys: 2, requests: 4, releases: 2, ..FREEING })]);
 }
 
 #[test]
@@ -287,6 +410,7 @@ fn the_planted_faults_are_caught() {
     let faults = [
         (plants::ESCALATION_SKIPS_CONFLICTS, ESCALATING, "X1"),
         (plants::STALLED_SPARED, PLAIN, "G23"),
+        (plants::FREED_LOCK_RELIED_ON, FREEING, "G48"),
     ];
     for (fault, bounds, rule) in faults {
         let failure = search(&[vec![Manner::Patient; 2]], bounds, Some(fault)).unwrap_err();

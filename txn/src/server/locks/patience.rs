@@ -21,8 +21,13 @@
 //! only an abort ends. So it passes ([`LockTable::may_pass`]), also if the senior begins to wait
 //! later. No conflict wounds the oldest transaction unless it is idle, and a retry keeps its age. So
 //! none starves. `model.rs` checks the rules of one table on every schedule within its bounds.
+//!
+//! ## Sessions of the PostgreSQL port (G49)
+//! They send no marks: their [arbiter](crate::client::Arbiter) finds each cycle that they are in. As
+//! in PostgreSQL, patient requests do not queue behind each other for one key, so such a queue closes
+//! no cycle. One that waits for a range lets a waiter pass when its arbiter asks for that.
 
-use super::{Changes, LockTable, Owner, Rank};
+use super::{Changes, LockTable, Owner, Rank, Seniority};
 use crate::plants;
 use proto::TxnId;
 use proto::claim::Claim;
@@ -31,7 +36,7 @@ use proto::plant::has_fault;
 use truetime::Timestamp;
 
 impl LockTable {
-    fn is_patient(&self, txn: TxnId) -> bool {
+    pub(super) fn is_patient(&self, txn: TxnId) -> bool {
         self.owners.get(&txn).is_some_and(|owner| owner.is_patient)
     }
 
@@ -39,37 +44,77 @@ impl LockTable {
     pub(super) fn spares(&self, senior: TxnId, holder: &Owner) -> bool {
         holder.is_patient
             && (!holder.is_stalled || has_fault(plants::STALLED_SPARED))
-            && self.is_patient(senior)
+            && self.owners.get(&senior).is_some_and(|owner| owner.is_sparing)
     }
 
     /// The transactions with a lock that conflicts with a claim.
-    fn blockers<'a>(&'a self, (span, claim): &'a (Span, Claim)) -> impl Iterator<Item = TxnId> {
-        let groups = self.held.overlapping(span).flat_map(|(_, of)| of.conflicting(*claim));
+    pub(super) fn blockers<'a>(
+        &'a self,
+        span: &'a Span,
+        claim: Claim,
+    ) -> impl Iterator<Item = TxnId> {
+        let groups = self.held.overlapping(span).flat_map(move |(_, of)| of.conflicting(claim));
         groups.flat_map(|group| group.keys().copied())
     }
 
-    /// Whether a transaction need not queue behind a senior, because that waits for it anyway.
-    pub(super) fn may_pass(&self, txn: TxnId, senior: TxnId) -> bool {
-        let tickets = self.owners.get(&senior).into_iter().flat_map(|owner| &owner.tickets);
-        let mut wanted = tickets.filter_map(|ticket| self.waiting.get(ticket)?.rest.last());
-        self.is_patient(txn) && wanted.any(|wanted| self.blockers(wanted).any(|of| of == txn))
+    /// The spans that a transaction waits for.
+    fn awaited(&self, txn: TxnId) -> impl Iterator<Item = &(Span, Claim)> {
+        let tickets = self.owners.get(&txn).into_iter().flat_map(|owner| &owner.tickets);
+        tickets.filter_map(|ticket| self.waiting.get(ticket)?.rest.last())
     }
 
-    /// The later requests that [may pass](Self::may_pass) one that waits for this span.
+    pub(super) fn ranks_of(&self, txn: TxnId) -> Vec<Rank> {
+        let Some(owner) = self.owners.get(&txn) else { return Vec::new() };
+        owner.tickets.iter().map(|ticket| Rank { who: owner.who, ticket: *ticket }).collect()
+    }
+
+    /// Whether one transaction waits for a lock of another one.
+    fn waits_for(&self, waiter: TxnId, holder: TxnId) -> bool {
+        self.awaited(waiter).any(|(span, claim)| self.blockers(span, *claim).any(|of| of == holder))
+    }
+
+    /// Whether a transaction need not queue behind a senior.
+    fn may_pass(&self, txn: TxnId, senior: TxnId) -> bool {
+        let (Some(own), Some(other)) = (self.owners.get(&txn), self.owners.get(&senior)) else {
+            return false;
+        };
+        let waits_for_keys = || self.awaited(senior).all(|(span, _)| matches!(span, Span::Key(_)));
+        other.passing.contains(&txn)
+            || own.is_patient && other.is_patient && waits_for_keys()
+            || own.is_sparing && self.waits_for(senior, txn)
+    }
+
+    /// The waiting transactions that a request queues behind: seniors, and those that it lets pass.
+    pub(super) fn ahead_of<'a>(
+        &'a self,
+        who: Seniority,
+        span: &'a Span,
+        claim: Claim,
+    ) -> impl Iterator<Item = TxnId> {
+        let txn = who.txn();
+        let passing = self.owners.get(&txn).into_iter().flat_map(|owner| &owner.passing).copied();
+        let passing = passing.filter(move |other| {
+            let meets =
+                |(of, wanted): &(Span, Claim)| of.overlaps(span) && wanted.conflicts(&claim);
+            let yields = self.owners.get(other).is_some_and(|of| of.passing.contains(&txn));
+            !yields && self.awaited(*other).any(meets) && !self.waits_for(*other, txn)
+        });
+        let seniors = self.seniors_waiting(who, span, claim);
+        seniors.filter(move |senior| !self.may_pass(txn, *senior)).chain(passing)
+    }
+
+    /// The other requests that [may pass](Self::may_pass) one that waits for this span.
     pub(super) fn passing(&self, rank: Rank, span: &Span) -> Vec<Rank> {
-        if !self.is_patient(rank.who.txn()) {
+        let Some(owner) = self.owners.get(&rank.who.txn()).filter(|of| of.is_sparing) else {
             return Vec::new();
-        }
-        let wanted = (span.clone(), Claim::EXCLUSIVE);
-        let holders = self.blockers(&wanted).filter_map(|txn| self.owners.get(&txn));
-        let ranks = holders
-            .flat_map(|of| of.tickets.iter().map(|ticket| Rank { who: of.who, ticket: *ticket }));
-        ranks.filter(|later| *later > rank).collect()
+        };
+        let others = self.blockers(span, Claim::EXCLUSIVE).chain(owner.passing.iter().copied());
+        others.flat_map(|txn| self.ranks_of(txn)).filter(|later| *later > rank).collect()
     }
 
     /// Whether no other transaction that is in use holds one of these locks (G25).
     pub(super) fn is_free(&self, txn: TxnId, spans: &[(Span, Claim)]) -> bool {
-        let mut blockers = spans.iter().flat_map(|wanted| self.blockers(wanted));
+        let mut blockers = spans.iter().flat_map(|(span, claim)| self.blockers(span, *claim));
         blockers.all(|other| other == txn || self.owners.get(&other).is_none_or(|of| of.is_idle))
     }
 

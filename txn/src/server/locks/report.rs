@@ -118,7 +118,11 @@ impl LockTable {
         for span in all.into_iter().take(spans_max) {
             let report = SpanReport {
                 holders: self.holders(&span).into_iter().map(|(holder, _)| holder).collect(),
-                waiters: self.waiters(&span).into_iter().map(|(waiter, _)| waiter).collect(),
+                waiters: self
+                    .waiters(&span, WAITERS_MAX)
+                    .into_iter()
+                    .map(|(waiter, _)| waiter)
+                    .collect(),
                 span: span.clone(),
             };
             spans.insert((span.start().to_vec(), span), report);
@@ -189,7 +193,10 @@ impl LockTable {
             for (HolderReport { txn, since, .. }, claim) in self.holders(span) {
                 present.push(lock(txn, claim, since, BTreeSet::new()));
             }
-            for (WaiterReport { txn, since, blocked_by, .. }, claim) in self.waiters(span) {
+            // A deadlock may pass through any of them (G49).
+            for (WaiterReport { txn, since, blocked_by, .. }, claim) in
+                self.waiters(span, usize::MAX)
+            {
                 present.push(lock(txn, claim, since, blocked_by));
             }
         }
@@ -210,32 +217,28 @@ impl LockTable {
         reports
     }
 
-    fn waiters(&self, span: &Span) -> Vec<(WaiterReport, Claim)> {
+    /// At most `max` requests. Only the first ones name all that they queue behind.
+    fn waiters(&self, span: &Span, max: usize) -> Vec<(WaiterReport, Claim)> {
         let groups = self.queues.get(span).into_iter().flat_map(|queue| queue.groups());
         let first: BTreeSet<(Rank, Claim)> = groups
-            .flat_map(|(claim, group)| group.keys().take(WAITERS_MAX).map(|rank| (*rank, *claim)))
+            .flat_map(|(claim, group)| group.keys().take(max).map(|rank| (*rank, *claim)))
             .collect();
-        let report = |(rank, claim): (Rank, Claim)| {
-            let waiter = WaiterReport {
-                txn: rank.who.txn(),
-                age: rank.who.age,
-                mode: Mode::of(&claim),
-                since: self.waiting[&rank.ticket].since,
-                blocked_by: self.blocked_by(rank, span, claim),
-            };
-            (waiter, claim)
+        let report = |(place, (rank, claim)): (usize, (Rank, Claim))| {
+            let txn = rank.who.txn();
+            let holders =
+                self.blockers(span, claim).filter(|other| *other != txn && self.knows(*other));
+            let is_early = place < WAITERS_MAX;
+            let mut blocked_by =
+                BTreeSet::from_iter(holders.take(if is_early { max } else { BLOCKERS_MAX }));
+            let room = (if is_early { BLOCKERS_MAX } else { 1 }).saturating_sub(blocked_by.len());
+            blocked_by.extend(self.ahead_of(rank.who, span, claim).take(room));
+            let since = self.waiting[&rank.ticket].since;
+            (
+                WaiterReport { txn, age: rank.who.age, mode: Mode::of(&claim), since, blocked_by },
+                claim,
+            )
         };
-        first.into_iter().take(WAITERS_MAX).map(report).collect()
-    }
-
-    /// The transactions that block a waiting request, at most [`BLOCKERS_MAX`].
-    fn blocked_by(&self, rank: Rank, span: &Span, claim: Claim) -> BTreeSet<TxnId> {
-        let groups = self.held.overlapping(span).flat_map(|(_, of)| of.conflicting(claim));
-        let holders = groups.flat_map(|group| group.keys().copied());
-        let seniors = self.seniors_waiting(rank.who, span, claim);
-        let others =
-            holders.chain(seniors).filter(|txn| *txn != rank.who.txn() && self.knows(*txn));
-        others.take(BLOCKERS_MAX).collect()
+        first.into_iter().take(max).enumerate().map(report).collect()
     }
 }
 

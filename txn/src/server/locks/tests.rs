@@ -277,8 +277,7 @@ impl Both {
         let mut expected = Changes::default();
         self.ticket += 1;
         let rank = Rank { who, ticket: self.ticket };
-        let asker = (who.txn(), who.age, Manner::Wounding);
-        self.table.claim_as(self.ticket, asker, spans.clone(), NOW, &mut found);
+        self.table.acquire(plain(self.ticket, who, spans.clone()), NOW, &mut found);
         self.naive.request(rank, spans, &mut expected);
         (found, expected)
     }
@@ -484,10 +483,12 @@ fn a_report_has_bounded_room() {
     let mut table = LockTable::default();
     let key = Span::Key(Key::from_static(b"k"));
     for n in 1..=400 {
-        let Seniority { age, attempt: Reverse(txn) } = attempt(n, 2);
         let mode = if n <= 200 { Claim::SHARED } else { Claim::EXCLUSIVE };
-        let (asker, spans) = ((txn, age, Manner::Wounding), vec![(key.clone(), mode)]);
-        table.claim_as(n, asker, spans, NOW, &mut Changes::default());
+        table.acquire(
+            plain(n, attempt(n, 2), vec![(key.clone(), mode)]),
+            NOW,
+            &mut Changes::default(),
+        );
     }
     let report = table.report(1);
     let waiters = &report.spans[0].waiters;
@@ -522,8 +523,7 @@ fn the_locks_of_a_large_transaction_stay_few() {
         let spans = [key("left", 2 * n), key("rear", 2_000 - 2 * n)];
         let spans = spans.map(|span| (span, Claim::SHARED)).to_vec();
         let escalation = Some(Escalation { locks_max: 100, parts_of: &|span| vec![span.clone()] });
-        let (txn, age, manner) = (who.txn(), who.age, Manner::Wounding);
-        let request = Request { ticket: n, txn, age, manner, spans, escalation };
+        let request = Request { escalation, ..plain(n, who, spans) };
         table.acquire(request, Timestamp::MIN, &mut Changes::default());
     }
     assert_eq!(table.owners[&who.txn()].held.len(), 20);
@@ -542,4 +542,10 @@ fn a_short_list_keeps_the_spans_that_are_waited_for() {
     assert!(
         listed.iter().map(|lock| (lock.txn.client, lock.blocked_by.len())).eq([(9, 0), (10, 1)])
     );
+}
+
+/// A request that wounds, and has no number.
+fn plain(ticket: Ticket, who: Seniority, spans: Vec<(Span, Claim)>) -> Request<'static> {
+    let (manner, detail) = Default::default();
+    Request { ticket, txn: who.txn(), age: who.age, manner, detail, spans, escalation: None }
 }

@@ -60,6 +60,7 @@ impl Leader {
         let what = Selection::ranges(read.clone()).unwrap();
         let age = Age { start: ms(0), first: TXN };
         let body = Operation::Read(Read {
+            detail: Default::default(),
             txn: TXN,
             age,
             holds_locks: false,

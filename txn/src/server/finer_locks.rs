@@ -1,0 +1,179 @@
+//! The leader's side of [`proto::locking`]: releases, inserts, and the ends of table locks.
+//!
+//! ```text
+//!   insert ─► read, without locks ─► lock ─► read ─► free the keys with rows ─► reply
+//!                                     ▲        │ a row has vanished
+//!                                     └────────┘
+//! ```
+//! An absent key gets the request's claim. For a key with a row, the leader only reads its existence.
+
+use super::locks::Changes;
+use super::locks::escalation::table_of;
+use super::reads::LockedRead;
+use super::scans::Wanted;
+use super::{Effects, Leader, Purpose, ReadJob, ReadTag, Then, tickets_of};
+use crate::plants;
+use proto::claim::{Claim, Columns};
+use proto::locking::{Aim, Part, Release};
+use proto::plant::has_fault;
+use proto::request::{Found, ReadSet, ReplyBody};
+use proto::{Error, Key, Span, TxnId};
+use std::collections::BTreeMap;
+use truetime::{Interval, Timestamp};
+
+/// With more tables, one time stands for all.
+const TABLES_MAX: usize = 1_024;
+
+/// When the last lock on each whole table has ended (G45).
+#[derive(Clone, Debug, Default)]
+pub(crate) struct TableTimes {
+    /// Up to this time, another leader or group may have had such a lock.
+    all: Timestamp,
+    newest: Timestamp,
+    by_table: BTreeMap<Key, Timestamp>,
+}
+
+impl TableTimes {
+    pub fn from(all: Timestamp) -> TableTimes {
+        TableTimes { all, newest: all, by_table: BTreeMap::new() }
+    }
+
+    /// Notes the end of a lock on one table, or on any.
+    pub fn note(&mut self, table: Option<Key>, at: Timestamp) {
+        self.newest = self.newest.max(at);
+        match table.filter(|_| self.by_table.len() < TABLES_MAX) {
+            Some(table) => drop(self.by_table.insert(table, self.newest)),
+            None => *self = TableTimes::from(self.newest),
+        }
+    }
+
+    /// Whether a read's table was locked as a whole after its snapshot.
+    pub(super) fn outdates(&self, read: &LockedRead) -> bool {
+        let Some(snapshot) = read.detail.snapshot.filter(|at| *at < self.newest) else {
+            return false;
+        };
+        let ended = |span: &Span| *self.by_table.get(&table_of(span.start())).unwrap_or(&self.all);
+        read.what.spans().iter().any(|span| ended(span) > snapshot)
+            && !has_fault(plants::LATE_SNAPSHOT)
+    }
+}
+
+impl LockedRead {
+    /// The keys, if the read is for an insert.
+    pub(super) fn inserted(&self) -> Option<&[Key]> {
+        match &self.what {
+            Wanted::Plain(ReadSet::Keys(keys)) if self.detail.aim == Aim::Insert => Some(keys),
+            _ => None,
+        }
+    }
+
+    /// The locks to request.
+    pub(super) fn claims(&self) -> Vec<(Span, Claim)> {
+        let has_row = |index: usize| self.has_rows.as_ref().is_some_and(|all| all[index]);
+        let existence = self.claim.reading(Columns::NONE);
+        let claim = |(index, span)| (span, if has_row(index) { existence } else { self.claim });
+        self.what.spans().into_iter().enumerate().map(claim).collect()
+    }
+}
+
+pub(super) fn freed() -> Error {
+    Error::FailedPrecondition("the attempt has freed the locks of this request".into())
+}
+
+impl Leader<'_> {
+    /// No earlier holder of a lock in this group has committed above this timestamp (G44).
+    pub(super) fn grant_time(&self) -> Timestamp {
+        self.leading.s_max.max(self.replicated.applied_at)
+    }
+
+    pub(super) fn on_release(
+        &mut self,
+        now: Interval,
+        txn: TxnId,
+        release: &Release,
+        out: &mut Effects,
+    ) -> Result<(), Error> {
+        self.touch(now, txn, release.holds_locks)?;
+        let Some(active) = self.leading.roles.active(txn) else { return Ok(()) };
+        if (1..=active.freed_upto).contains(&release.last) {
+            return Ok(()); // a copy
+        }
+        active.freed_upto = active.freed_upto.max(release.last);
+        let numbers = release.first.max(1)..=release.last;
+        let is_freed = |_: &_, then: &mut Then| {
+            matches!(then, Then::Read(read) if numbers.contains(&read.detail.number))
+                && !matches!(release.part, Part::Keys(_))
+        };
+        let ended = self.leading.waiting.extract_if(tickets_of(txn), is_freed);
+        out.reply.extend(ended.filter_map(|(_, then)| Some((then.request()?, Err(freed())))));
+        self.free(now, txn, release, out);
+        Ok(())
+    }
+
+    fn free(&mut self, now: Interval, txn: TxnId, release: &Release, out: &mut Effects) {
+        self.leading.ticket += 1;
+        let mut changes = Changes::default();
+        self.leading.locks.free(txn, release, self.leading.ticket, now.latest(), &mut changes);
+        self.after_locks(now, changes, out);
+    }
+
+    /// Reads the keys of an insert. The request waits under a ticket, like one that waits for locks.
+    pub(super) fn read_inserted(&mut self, txn: TxnId, read: LockedRead, out: &mut Effects) {
+        let unapplied = self.unapplied_in(|| read.what.spans());
+        let what = ReadSet::Keys(read.inserted().unwrap_or_default().to_vec());
+        self.leading.ticket += 1;
+        self.leading.waiting.insert((txn, self.leading.ticket), Then::Read(read));
+        let tag = ReadTag {
+            purpose: Purpose::Check(self.leading.ticket),
+            txn: Some(txn),
+            ballot: self.leading.ballot,
+            at: Timestamp::MAX,
+            ahead: Timestamp::MIN,
+            tablet: self.reads.tablet(),
+        };
+        out.read.push(ReadJob { tag, what, unapplied });
+    }
+
+    /// Continues an insert once its keys are read.
+    pub(super) fn inserted_read(
+        &mut self,
+        now: Interval,
+        (txn, tag): (TxnId, ReadTag),
+        mut read: LockedRead,
+        found: &Found,
+        out: &mut Effects,
+    ) {
+        let (Found::Values(values), Some(keys)) = (found, read.inserted()) else { return };
+        let has_rows = Vec::from_iter(values.iter().map(Option::is_some));
+        let Some(expected) = &read.has_rows else {
+            read.has_rows = Some(has_rows);
+            return self.lock_read(now, txn, read, out);
+        };
+        if tag.tablet != self.reads.tablet() || !now.before(self.leading.lease_end) {
+            return out.reply.push((read.id, Err(Error::NotLeader { hint: None })));
+        }
+        if let Err(error) = self.touch(now, txn, true) {
+            return out.reply.push((read.id, Err(error)));
+        }
+        let has_vanished = expected.iter().zip(&has_rows).any(|(was, is)| *was && !is);
+        let unused = keys.iter().enumerate().filter(|(at, _)| expected[*at] || has_rows[*at]);
+        let unused = Vec::from_iter(unused.map(|(_, key)| key.clone()));
+        if !unused.is_empty() && !has_fault(plants::FOUND_KEY_LOCKED) {
+            let (first, last) = (read.detail.number, read.detail.number);
+            self.free(
+                now,
+                txn,
+                &Release { holds_locks: true, first, last, part: Part::Keys(unused) },
+                out,
+            );
+        }
+        if has_vanished {
+            read.has_rows = Some(has_rows);
+            return self.lock_read(now, txn, read, out);
+        }
+        out.reply.push((
+            read.id,
+            Ok(ReplyBody::Read { found: found.clone(), ahead: self.grant_time() }),
+        ));
+    }
+}
