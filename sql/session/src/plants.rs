@@ -11,6 +11,10 @@ proto::faults! {
         /// `TRUNCATE` in PostgreSQL's dialect leaves the rows of a small table.
         TRUNCATE_SKIPPED "truncate-skipped" "",
     }
+    Schedules {
+        /// A table lock lets no waiter pass, although it waits for that one.
+        NO_WAITER_PASSES "no-waiter-passes" "G49",
+    }
     Queries {
         /// `DO UPDATE` ignores its condition.
         UPSERT_UNFILTERED "upsert-unfiltered" "",

@@ -47,9 +47,11 @@ fn an_older_writer_waits_and_a_deadlock_has_one_victim() {
 
     younger.rows("BEGIN; UPDATE t SET a = 7 WHERE id = 2");
     block(&mut younger, &mut watcher, "UPDATE t SET a = 7 WHERE id = 1");
-    older.rows("UPDATE t SET a = a + 1 WHERE id = 2; COMMIT");
-    assert_eq!(answer(&mut younger), "ERROR 40P01; ready E");
-    assert_eq!(watcher.rows("SELECT a FROM t ORDER BY id"), ["6", "1"]);
+    older.rows("SET deadlock_timeout = 20; SAVEPOINT s");
+    assert_eq!(older.run("UPDATE t SET a = a + 1 WHERE id = 2"), "ERROR 40P01; ready E");
+    older.rows("ROLLBACK TO s; COMMIT");
+    assert_eq!(answer(&mut younger), "UPDATE 1; ready T");
+    assert_eq!(watcher.rows("SELECT a FROM t ORDER BY id"), ["6", "0"]);
 }
 
 #[test]
@@ -60,8 +62,8 @@ fn a_deadlock_after_nowait_ends_at_the_level_serializable() {
     older.rows("BEGIN ISOLATION LEVEL SERIALIZABLE; LOCK TABLE t NOWAIT");
     younger.rows("BEGIN ISOLATION LEVEL SERIALIZABLE; LOCK TABLE u NOWAIT");
     block(&mut younger, &mut watcher, "LOCK TABLE t");
-    older.rows("LOCK TABLE u; COMMIT");
-    assert_eq!(answer(&mut younger), "ERROR 40P01; ready E");
+    assert_eq!(older.run("SET deadlock_timeout = 20; LOCK TABLE u"), "SET; ERROR 40P01; ready E");
+    assert_eq!(answer(&mut younger), "LOCK TABLE; ready T");
 }
 
 #[test]

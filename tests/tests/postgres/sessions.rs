@@ -92,7 +92,7 @@ fn a_forgotten_transaction_is_found_and_ended() {
         [&mut holder, &mut waiter].map(|wire| wire.rows("SELECT pg_backend_pid()").remove(0));
     holder.rows("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)");
     holder
-        .rows("SET application_name = 'shop'; BEGIN; SELECT pg_advisory_lock(3, 4); DELETE FROM t");
+        .rows("SET application_name = 'shop'; BEGIN; SELECT pg_advisory_lock(3, 4); LOCK t; DELETE FROM t");
     let blockers = format!("SELECT pg_blocking_pids({waiting})");
     for (sql, event) in [("DELETE FROM t", "tuple"), ("SELECT pg_advisory_lock(3, 4)", "advisory")]
     {

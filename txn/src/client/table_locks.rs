@@ -22,7 +22,6 @@ impl ReadWrite {
         let first = KeyRange { start: range.start.clone(), end: key_after(&range.start) };
         let rest = KeyRange { start: first.end.clone(), end: range.end.clone() };
         let (since, whole) = (self.mark(), ReadWrite { aim: (Aim::Table, 0), ..self.locking() });
-        self.note_locked(range);
         loop {
             let locked = async {
                 let claim = mode.claim(path);

@@ -335,7 +335,7 @@ impl Session {
             SessionCommand::Commit => self.commit().await,
             SessionCommand::Rollback => self.rollback().await,
             SessionCommand::Savepoint(name) => Box::pin(self.set_savepoint(name)).await,
-            SessionCommand::RollbackTo(name) => self.roll_back_to(name),
+            SessionCommand::RollbackTo(name) => Box::pin(self.roll_back_to(name)).await,
             SessionCommand::Release(name) => self.release(name),
             SessionCommand::ResetAll => {
                 self.check_idle()?;

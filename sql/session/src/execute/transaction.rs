@@ -3,6 +3,7 @@
 mod draft;
 mod read_committed;
 mod steps;
+mod table_locks;
 pub(super) mod truncate;
 
 pub(super) use draft::Draft;
@@ -212,7 +213,7 @@ impl Transaction {
                     Err(error) => Err(error),
                 };
                 let applied = match applied {
-                    Ok(()) if self.txn.is_read_committed() => {
+                    Ok(()) if self.txn.is_eager() => {
                         Box::pin(self.txn.verify_writes()).await.map_err(Error::from)
                     }
                     other => other,
@@ -324,6 +325,13 @@ impl Transaction {
         }
     }
 
+    /// The same for a connection to the PostgreSQL port, whose statements lock their writes (G49).
+    pub(super) fn ask_for_eager_snapshot(&self) {
+        if self.pins.begun.catalog().has(Switch::SnapshotIsolation) {
+            self.txn.isolate_eagerly();
+        }
+    }
+
     /// Makes changes lock all that they read, and abort if it is newer than the snapshot, as in
     /// Cloud Spanner. Call it after [`ask_for_repeatable_read`](Self::ask_for_repeatable_read).
     #[doc(hidden)]
@@ -414,6 +422,10 @@ impl Transaction {
         loop {
             match self.run_under(&catalog, parsed, params).await {
                 Err(error) => catalog = Box::pin(self.newer(&catalog, error)).await?,
+                // A later savepoint must not own the locks of these rows (G48).
+                Ok(result) if parsed.locks_rows() && self.txn.is_eager() => {
+                    return Box::pin(result.gathered(self.engine.memory.share())).await;
+                }
                 result => return result,
             }
         }
@@ -511,12 +523,18 @@ async fn reported(txn: ReadWrite, aborted: Aborted, error: Error) -> Error {
 /// Gives the error of a wait for a lock its cause.
 pub(super) fn explained(txn: &ReadWrite, error: Error) -> Error {
     if txn.has_met(Conflict::Deadlock) {
-        SqlState::DeadlockDetected.error("deadlock detected")
+        deadlock(error.is_aborted())
     } else if txn.has_met(Conflict::Busy) {
         SqlState::LockNotAvailable.error("could not obtain lock: another transaction holds it")
     } else {
         error
     }
+}
+
+/// The error of a deadlock's victim. It ends the transaction, or only the statement (G49).
+pub(crate) fn deadlock(aborts: bool) -> Error {
+    let kind = if aborts { SqlState::DeadlockDetected } else { SqlState::LockNotAvailable };
+    kind.error("deadlock detected").with_state(SqlState::DeadlockDetected)
 }
 
 /// Changes that need no statement.

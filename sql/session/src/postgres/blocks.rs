@@ -19,6 +19,7 @@ use scalar::postgres::Connection as _;
 use tables::catalog::{Dialect, Switch};
 use tables::postgres::SqlState;
 use tables::{Code, Error, Result};
+use txn::client::Retryable;
 
 #[derive(Default)]
 pub(super) struct Block {
@@ -214,19 +215,29 @@ impl Connection {
         match self.block.phase {
             Phase::None | Phase::Implicit => return self.roll_back().await,
             Phase::Explicit => {
-                self.block.phase = Phase::Failed(
-                    matches!(
-                        error.state(),
-                        SqlState::SerializationFailure | SqlState::DeadlockDetected
-                    )
-                    .then(|| error.clone()),
-                )
+                let is_aborted = error.state() == SqlState::SerializationFailure
+                    || error.state() == SqlState::DeadlockDetected && error.is_aborted();
+                self.block.phase = Phase::Failed(is_aborted.then(|| error.clone()));
             }
             Phase::Failed(_) => {}
         }
-        if self.block.savepoints.is_empty() || matches!(self.block.phase, Phase::Failed(Some(_))) {
-            self.free_locks().await;
+        match (self.block.level().checked_sub(1), &self.block.phase) {
+            (Some(last), Phase::Failed(None)) => {
+                // G48: only the savepoints can still be used.
+                if let Err(abort) = Box::pin(self.undo_since(last)).await {
+                    self.block.phase = Phase::Failed(Some(abort));
+                    self.free_locks().await;
+                }
+            }
+            _ => self.free_locks().await,
         }
+    }
+
+    /// Discards the writes and the locks since a savepoint.
+    async fn undo_since(&mut self, index: usize) -> Result<()> {
+        self.session.session_command(&SessionCommand::RollbackTo(numbered(index))).await?;
+        self.state.advisory.unlock_from(index + 1).await;
+        Ok(())
     }
 
     /// `COMMIT AND CHAIN` and `ROLLBACK AND CHAIN`.
@@ -333,16 +344,12 @@ impl Connection {
         Ok(None)
     }
 
-    /// The session compares names in any case, so it knows a savepoint by its number.
     async fn savepoint(&mut self, command: &SessionCommand, name: &Name) -> Result<()> {
         if self.status() == Status::Idle {
             return Err(SqlState::NoActiveSqlTransaction
                 .error("savepoints can only be used in transaction blocks"));
         }
-        let (savepoints, numbered) = (&mut self.block.savepoints, |index: usize| Name {
-            text: index.to_string(),
-            position: None,
-        });
+        let savepoints = &mut self.block.savepoints;
         if matches!(command, SessionCommand::Savepoint(_)) {
             self.session
                 .session_command(&SessionCommand::Savepoint(numbered(savepoints.len())))
@@ -363,13 +370,17 @@ impl Connection {
                 .values_mut()
                 .for_each(|portal| portal.level = portal.level.min(Some(index)));
         } else {
-            self.session.session_command(&SessionCommand::RollbackTo(numbered(index))).await?;
-            savepoints.truncate(index + 1);
-            self.state.advisory.unlock_from(index + 1).await;
-            self.state.restore(savepoints[index].1.clone());
+            self.undo_since(index).await?;
+            self.block.savepoints.truncate(index + 1);
+            self.state.restore(self.block.savepoints[index].1.clone());
             self.portals.retain(|_, portal| portal.level <= Some(index));
             self.block.phase = Phase::Explicit;
         }
         Ok(())
     }
+}
+
+/// The session compares names in any case, so it knows a savepoint by its number.
+fn numbered(index: usize) -> Name {
+    Name { text: index.to_string(), position: None }
 }

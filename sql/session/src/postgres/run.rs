@@ -12,8 +12,8 @@ use crate::query::NO_PARAMS;
 use crate::query::Params;
 use crate::query::parsed::{Parsed, StatementKind};
 use crate::query::result::{self, ResultSet};
-use language::postgres::parse::TableLock;
 use language::postgres::parse::{Command, Copy, Ddl};
+use proto::locking::TableMode;
 use scalar::postgres::session::unknown_setting;
 use scalar::postgres::{Connection as _, binary, text};
 use scalar::{Datum, Zone};
@@ -553,8 +553,8 @@ impl Connection {
                     .await?;
             }
             Command::Lock { tables, mode, may_wait } => {
-                self.enter((*mode != TableLock::Name).then(|| tag_of(parsed)), call.is_last)
-                    .await?;
+                let only_reads = *mode == TableMode::AccessShare;
+                self.enter((!only_reads).then(|| tag_of(parsed)), call.is_last).await?;
                 let attached = self.attached(parsed);
                 self.session
                     .lock_tables(

@@ -18,6 +18,9 @@ use txn::client::TimestampBound;
 const SETTINGS_MAX: usize = 1_000;
 const VALUE_BYTES_MAX: usize = 64 << 10;
 
+/// A look for deadlocks asks all servers, so a lower `deadlock_timeout` counts as this.
+const LOOKS_APART: Duration = Duration::from_millis(20);
+
 #[derive(Clone, Copy)]
 pub(super) enum Kind {
     /// It cannot be set.
@@ -76,6 +79,7 @@ pub(super) const KNOWN: &[(&str, &str, Kind)] = &[
     ("bytea_output", "hex", Kind::Choice(&[("hex", "hex")])),
     ("check_function_bodies", "on", Kind::Bool),
     ("client_min_messages", "notice", Kind::Free),
+    ("deadlock_timeout", "1s", Kind::Duration),
     ("default_table_access_method", "heap", Kind::Free),
     ("default_tablespace", "", Kind::Free),
     ("default_transaction_deferrable", "off", Kind::Bool),
@@ -169,6 +173,7 @@ pub(super) struct Values {
     /// The same at READ COMMITTED.
     pub committed_scope: Arc<Scope>,
     pub lock_timeout: Option<Duration>,
+    pub deadlock_timeout: Duration,
     pub timeout: Option<Duration>,
     pub idle_in_transaction: Option<Duration>,
     pub staleness: TimestampBound,
@@ -301,6 +306,7 @@ impl Values {
             committed_scope: scope(Options { is_read_committed: true, ..options.clone() }),
             scope: scope(options),
             lock_timeout: limit("lock_timeout"),
+            deadlock_timeout: limit("deadlock_timeout").unwrap_or_default().max(LOOKS_APART),
             timeout: limit("statement_timeout"),
             idle_in_transaction: limit("idle_in_transaction_session_timeout"),
             staleness: staleness(get("spanner.read_only_staleness"))?,

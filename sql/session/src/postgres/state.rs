@@ -5,6 +5,8 @@ use super::settings::{ISOLATION, Level};
 use super::settings::{KNOWN, NO_ROLE, REPORTED, Values, checked, on_or_off};
 use crate::execute::Database;
 use crate::execute::session::timeout::Timer;
+use crate::execute::transaction::deadlock;
+use crate::sessions::deadlocks::Judge;
 use crate::sessions::{Interface, Presence};
 use futures::FutureExt;
 use futures::future::select;
@@ -19,7 +21,7 @@ use std::time::Duration;
 use tables::lease::AdvisoryLocks;
 use tables::postgres::SqlState;
 use tables::{Error, Result};
-use txn::client::ReadWrite;
+use txn::client::{Arbiter, ReadWrite, Verdict};
 
 /// PostgreSQL also waits five seconds for the connections to a database that it drops.
 const LEAVE_WITHIN: Duration = Duration::from_secs(5);
@@ -117,6 +119,7 @@ pub(crate) struct State {
     process_id: i32,
     defaults: Arc<Values>,
     pub(crate) presence: Arc<Presence>,
+    judge: Arc<Judge>,
     changing: Mutex<Changing>,
     pub(crate) advisory: Arc<AdvisoryLocks>,
     /// Whether the database or the server names a level. Otherwise READ COMMITTED is serializable.
@@ -186,6 +189,11 @@ impl State {
         presence.set_advisory(&advisory);
         Ok(State {
             advisory,
+            judge: Arc::new(Judge {
+                database: database.clone(),
+                presence: presence.clone(),
+                period: Mutex::default(),
+            }),
             has_read_committed,
             database,
             process_id: start.process_id,
@@ -290,14 +298,47 @@ impl State {
         }
     }
 
+    pub(crate) fn is_read_only(&self) -> bool {
+        self.modes().0
+    }
+
     pub(crate) fn is_read_committed(&self) -> bool {
         self.modes().1 == Level::ReadCommitted
     }
 
-    /// Gives a transaction the connection's limit on waits, and the bound of its advisory locks.
+    /// Gives a transaction the connection's rules for waits, and the bound of its advisory locks.
     pub(crate) fn equip(&self, txn: &ReadWrite) {
-        txn.limit_waits(self.lock_timeout());
+        self.watch(txn);
         txn.set_lease(self.advisory.clone());
+    }
+
+    /// Lets the waits of an attempt end by `lock_timeout`, or as the victim of a deadlock (G49).
+    pub(crate) fn watch(&self, txn: &ReadWrite) {
+        let values = self.values();
+        *self.judge.period.lock() = values.deadlock_timeout;
+        self.presence.note_judged(txn.id());
+        txn.limit_waits(values.lock_timeout);
+        txn.set_arbiter(self.judge.clone());
+        txn.be_sparing();
+    }
+
+    /// Completes when a wait for an advisory lock must end.
+    async fn give_up_waiting(&self) -> Error {
+        let (client, values) = (&self.database.client, self.values());
+        *self.judge.period.lock() = values.deadlock_timeout;
+        let deadlock = async {
+            loop {
+                client.pause(values.deadlock_timeout).await;
+                if self.judge.judge(true).await == Verdict::Fail {
+                    return deadlock(self.modes().1 == Level::Serializable && self.is_read_write());
+                }
+            }
+        };
+        let Some(limit) = values.lock_timeout else { return deadlock.await };
+        let late = client
+            .pause(limit)
+            .map(|()| SqlState::LockNotAvailable.error("canceling statement due to lock timeout"));
+        select(pin!(deadlock), pin!(late)).await.factor_first().0
     }
 
     pub(crate) fn lock_timeout(&self) -> Option<Duration> {
@@ -320,13 +361,8 @@ impl State {
             return Ok(is_taken);
         }
         let _awaiting = self.presence.awaiting(numbers);
-        let Some(limit) = self.values().lock_timeout else {
-            return self.advisory.lock(numbers, level, true).await;
-        };
-        let late = self.database.client.pause(limit).map(|()| {
-            Err(SqlState::LockNotAvailable.error("canceling statement due to lock timeout"))
-        });
-        select(pin!(self.advisory.lock(numbers, level, true)), pin!(late)).await.factor_first().0
+        let (taken, ended) = (self.advisory.lock(numbers, level, true), self.give_up_waiting());
+        select(pin!(taken), Box::pin(ended.map(Err))).await.factor_first().0
     }
 
     pub(super) fn is_read_write(&self) -> bool {

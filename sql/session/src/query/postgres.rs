@@ -142,6 +142,11 @@ impl Parsed {
             && self.postgres.as_ref().is_some_and(|postgres| postgres.facts.needs_locks)
     }
 
+    /// Whether the statement is a query with a clause such as `FOR UPDATE`.
+    pub(crate) fn locks_rows(&self) -> bool {
+        !self.is_dml() && self.postgres.as_ref().is_some_and(|postgres| postgres.facts.locks_rows)
+    }
+
     /// Whether the statement has changes of rows inside `WITH`.
     pub(crate) fn has_steps(&self) -> bool {
         self.postgres.as_ref().is_some_and(|postgres| !postgres.facts.steps.is_empty())

@@ -3,9 +3,11 @@
 //! ```text
 //!   presence   one session of this process
 //!   waits      joins the sessions of a database with the locks that its leaders report
+//!   deadlocks  finds the cycles among those waits
 //! ```
 //! Each process lists its own sessions. A reader asks all servers, and nothing is stored.
 
+pub(crate) mod deadlocks;
 mod presence;
 pub(crate) mod waits;
 
@@ -14,13 +16,17 @@ pub use presence::{Doing, Interface, Presence, SessionEntry};
 use crate::execute::users::convert;
 use crate::{Database, Databases};
 use access::{Ended, Ending, Question, SESSION_IDS};
+use deadlocks::LastLook;
 use parking_lot::Mutex;
 use proto::NodeId;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use tables::postgres::SqlState;
-use tables::{Error, Result};
+use tables::{Error, Prefix, Result};
+
+/// With more databases, the looks that are not in use are dropped.
+const LOOKS_MAX: usize = 64;
 
 /// The sessions of this process.
 #[derive(Default)]
@@ -35,6 +41,7 @@ struct Registry {
     /// The number of sessions so far. It tells those apart to which a program has given one id.
     count: u64,
     present: BTreeMap<(i32, u64), Weak<Presence>>,
+    looks: BTreeMap<Prefix, LastLook>,
 }
 
 /// The sessions of all servers.
@@ -52,6 +59,14 @@ impl Sessions {
         let registry = &mut *self.0.lock();
         registry.base = access::session_base(node);
         registry.last = start.rem_euclid(SESSION_IDS.into()) as i32;
+    }
+
+    fn last_look(&self, database: Prefix) -> LastLook {
+        let looks = &mut self.0.lock().looks;
+        if looks.len() >= LOOKS_MAX {
+            looks.retain(|_, look| Arc::strong_count(look) > 1);
+        }
+        looks.entry(database).or_default().clone()
     }
 
     fn new_id(&self) -> i32 {

@@ -15,6 +15,7 @@ use std::sync::{Arc, Weak};
 use tables::lease::AdvisoryLocks;
 use tables::postgres::SqlState;
 use tables::{Code, Error, Result};
+use truetime::Timestamp;
 use txn::client::{Observed, ReadWrite};
 
 /// The list has this many characters of a statement.
@@ -92,6 +93,10 @@ pub struct SessionEntry {
     pub statement: Arc<str>,
     /// Its attempts, also those that it runs beside its transaction.
     pub attempts: Vec<TxnId>,
+    /// The attempts whose waits may fail to end a deadlock (G49).
+    pub judged: Vec<TxnId>,
+    /// The last waits that it has let pass: the attempt, and the start of the wait.
+    pub passed: Vec<(TxnId, Timestamp)>,
     /// The numbers of its advisory locks.
     pub advisory: Vec<Vec<i64>>,
     /// The advisory lock that it waits for, and since when.
@@ -150,6 +155,8 @@ impl Presence {
             changed: now,
             statement: "".into(),
             attempts: Vec::new(),
+            judged: Vec::new(),
+            passed: Vec::new(),
             advisory: Vec::new(),
             awaited: None,
         };
@@ -210,9 +217,27 @@ impl Presence {
     }
 
     pub(crate) fn add_attempt(&self, attempt: &ReadWrite) {
-        let attempts = &mut self.known.lock().attempts;
+        let Known { attempts, entry, .. } = &mut *self.known.lock();
         attempts.retain(|earlier| earlier.id().is_some());
+        entry.judged.retain(|id| attempts.iter().any(|attempt| attempt.id() == Some(*id)));
         attempts.push(attempt.observed());
+    }
+
+    pub(crate) fn id(&self) -> i32 {
+        self.id
+    }
+
+    pub(crate) fn note_judged(&self, attempt: TxnId) {
+        let judged = &mut self.known.lock().entry.judged;
+        if !judged.contains(&attempt) {
+            judged.push(attempt);
+        }
+    }
+
+    pub(super) fn note_passed(&self, waits: &[(TxnId, Timestamp)]) {
+        let passed = &mut self.known.lock().entry.passed;
+        passed.retain(|(attempt, _)| waits.iter().all(|(again, _)| again != attempt));
+        passed.extend(waits);
     }
 
     pub(crate) fn set_advisory(&self, locks: &Arc<AdvisoryLocks>) {
@@ -228,6 +253,7 @@ impl Presence {
         (entry.doing, entry.statement) = (Doing::Active, text.clone());
         (entry.statement_began, entry.changed) = (Some(now), now);
         entry.transaction_began.get_or_insert(now);
+        entry.passed.clear();
     }
 
     /// Notes that the session waits for its client.

@@ -4,8 +4,9 @@ use super::{Doing, SessionEntry, SessionList};
 use crate::system::locks;
 use crate::{Database, Databases};
 use futures::future::{join, join_all};
-use proto::TxnId;
 use proto::locks::Lock;
+use proto::retired::table_of;
+use proto::{Span, TxnId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use truetime::Timestamp;
@@ -33,6 +34,12 @@ pub(crate) struct Wait {
     pub waiter: Party,
     pub blocker: Party,
     pub since: Timestamp,
+    /// The attempt that waits, unless the lock is advisory.
+    pub attempt: Option<TxnId>,
+    /// Whether the wait fails if its session is a victim.
+    pub may_fail: bool,
+    /// Whether the blocker may end it, by letting it pass (G49).
+    pub is_soft: bool,
 }
 
 impl SessionList {
@@ -67,11 +74,22 @@ impl Look {
     /// The waits for locks of the leaders, and for advisory locks.
     pub fn waits(&self) -> BTreeSet<Wait> {
         let mut waits = BTreeSet::new();
-        for Lock { txn, since, blocked_by, .. } in &self.locks {
+        let judged = self.sessions.iter().flat_map(|of| of.judged.iter().map(move |id| (*id, of)));
+        let judged = BTreeMap::from_iter(judged);
+        let waiting = || self.locks.iter().filter(|lock| !lock.blocked_by.is_empty());
+        // The tables in which each attempt waits for a range. That may be an incomplete table lock.
+        let ranges = waiting().filter(|lock| matches!(lock.span, Span::Range(_)));
+        let ranges =
+            BTreeSet::from_iter(ranges.map(|lock| (lock.txn, table_of(lock.span.start()))));
+        for Lock { txn, since, blocked_by, span, .. } in waiting() {
             let wait = |blocker: &TxnId| Wait {
                 waiter: self.party(*txn),
                 blocker: self.party(*blocker),
                 since: *since,
+                attempt: Some(*txn),
+                may_fail: judged.contains_key(txn),
+                is_soft: ranges.contains(&(*blocker, table_of(span.start())))
+                    && judged.get(blocker).is_some_and(|of| !of.passed.contains(&(*txn, *since))),
             };
             waits.extend(blocked_by.iter().map(wait));
         }
@@ -85,6 +103,9 @@ impl Look {
                 waiter: Party::Session(entry.id),
                 blocker: Party::Session(*holders.get(numbers).filter(|id| **id != entry.id)?),
                 since: Timestamp::from_micros(since.cast_unsigned()),
+                attempt: None,
+                may_fail: true,
+                is_soft: false,
             })
         }));
         waits

@@ -8,6 +8,7 @@ use futures::future::{BoxFuture, Either, join_all, select, try_join_all};
 use proto::claim::{Claim, Columns};
 use proto::keys::{Span, prefix_end};
 use proto::layout::ROOT_PREFIX;
+use proto::locking::TableMode;
 use proto::locks::{Lock, Locks};
 use proto::operation::Operation;
 use proto::request::ReplyBody;
@@ -102,7 +103,7 @@ pub(super) fn locks<'a>(
     Box::pin(async move {
         let row = |lock: Lock| {
             let blocked_by: Vec<String> = lock.blocked_by.iter().map(TxnId::to_string).collect();
-            let claim = Claim::from_text(&lock.mode)?;
+            let claim = of_rows(Claim::from_text(&lock.mode)?);
             Some(vec![
                 name(catalog, &lock.span, claim.path())?.into(),
                 Mode::of(&claim).name().into(),
@@ -116,6 +117,12 @@ pub(super) fn locks<'a>(
         present.sort_by_key(|lock| lock.blocked_by.is_empty());
         Ok(present.into_iter().filter_map(row).collect())
     })
+}
+
+/// The claim that stands for the modes of a table lock. Other claims stay as they are.
+fn of_rows(claim: Claim) -> Claim {
+    let Some((path, modes)) = TableMode::of(&claim) else { return claim };
+    modes.last().and_then(|mode| mode.rows(path)).unwrap_or(Claim::reader(path, Columns::NONE))
 }
 
 /// The columns that a lock writes, or else those that it reads. `*` stands for the whole row, and

@@ -6,6 +6,7 @@ use super::{Ddl, Kind, Parser, TypeName, command};
 use crate::syntax::dml::Name;
 use crate::syntax::session::{Characteristics, TransactionKind};
 use crate::syntax::{Ast, SchemaCommand, SessionCommand};
+use proto::locking::TableMode;
 use scalar::postgres::text::read_bool;
 use tables::postgres::SqlState;
 use tables::{Error, Result};
@@ -72,7 +73,7 @@ pub enum Command {
     /// `LOCK TABLE`.
     Lock {
         tables: Vec<Name>,
-        mode: TableLock,
+        mode: TableMode,
         may_wait: bool,
     },
     /// `ALTER DATABASE … SET` and `RESET`. No database means the current one.
@@ -83,21 +84,6 @@ pub enum Command {
     },
     CreateDatabase(String),
     Ddl(Ddl),
-}
-
-/// The effect of a mode of `LOCK TABLE` (G25).
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum TableLock {
-    /// Only checks the name, because a snapshot keeps its schema (R6).
-    Name,
-    /// Keeps exclusive locks out, and so DDL in transactions.
-    Rows,
-    /// Also keeps shared locks and its own kind out, but no writer.
-    Maintenance,
-    /// Keeps writers out.
-    Shared,
-    /// Keeps all other locks out.
-    Exclusive,
 }
 
 #[derive(Clone)]
@@ -421,19 +407,19 @@ impl Parser<'_> {
         self.eat("table");
         let tables = self.list(|parser| (parser.eat("only"), parser.name()).1)?;
         let modes = [
-            ("in access share mode", TableLock::Name),
-            ("in row share mode", TableLock::Rows),
-            ("in row exclusive mode", TableLock::Rows),
-            ("in share update exclusive mode", TableLock::Maintenance),
-            ("in share mode", TableLock::Shared),
-            ("in share row exclusive mode", TableLock::Exclusive),
-            ("in exclusive mode", TableLock::Exclusive),
-            ("in access exclusive mode", TableLock::Exclusive),
+            ("in access share mode", TableMode::AccessShare),
+            ("in row share mode", TableMode::RowShare),
+            ("in row exclusive mode", TableMode::RowExclusive),
+            ("in share update exclusive mode", TableMode::ShareUpdateExclusive),
+            ("in share mode", TableMode::Share),
+            ("in share row exclusive mode", TableMode::ShareRowExclusive),
+            ("in exclusive mode", TableMode::Exclusive),
+            ("in access exclusive mode", TableMode::AccessExclusive),
         ];
         let mode = modes
             .into_iter()
             .find(|(words, _)| self.eat(words))
-            .map_or(TableLock::Exclusive, |(_, mode)| mode);
+            .map_or(TableMode::AccessExclusive, |(_, mode)| mode);
         Ok(Command::Lock { tables, mode, may_wait: !self.eat("nowait") })
     }
 

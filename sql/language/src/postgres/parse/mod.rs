@@ -31,7 +31,7 @@ mod tables;
 mod types;
 
 pub use self::tables::sequence_of;
-pub use command::{Command, Copy, CopyFormat, CopyOptions, TableLock};
+pub use command::{Command, Copy, CopyFormat, CopyOptions};
 pub use ddl::{Alteration, Ddl, LabelChange, ObjectClass};
 pub use lexer::escaped_byte;
 pub use steps::{Step, StepMark};

@@ -26,7 +26,9 @@ impl Session {
             }
             State::Begun(wanted) => {
                 let transaction = self.database.begin_transaction(self.age.take()).await?;
-                if wanted.is_repeatable_read == Some(true) {
+                if wanted.is_repeatable_read == Some(true) && self.connection.is_some() {
+                    transaction.ask_for_eager_snapshot();
+                } else if wanted.is_repeatable_read == Some(true) {
                     transaction.ask_for_repeatable_read();
                 } else if wanted.is_read_committed && self.connection.is_some() {
                     transaction.txn.isolate_statements();

@@ -11,20 +11,15 @@ use crate::query::parsed::Parsed;
 use crate::query::result::{Command, ResultSet};
 use language::postgres::ddl;
 use language::postgres::full_name;
-use language::postgres::parse::TableLock;
 use language::postgres::parse::{Command as Statement, Ddl};
-use proto::Key;
-use proto::KeyRange;
-use proto::keys::key_after;
-use proto::request::LockMode;
+use proto::locking::TableMode;
 use tables::catalog::Catalog;
+use tables::catalog::Dialect;
 use tables::catalog::clauses::ALL_LETTERS;
 use tables::catalog::clauses::{Deferral, in_schema_of};
-use tables::catalog::{Access, Dialect};
 use tables::change::{Change, CreateTable};
 use tables::postgres::SqlState;
 use tables::{Error, Result};
-use txn::client::ReadWrite;
 
 impl Session {
     pub(super) async fn postgres_command(
@@ -178,7 +173,7 @@ impl Session {
         &mut self,
         timer: Timer,
         names: &[Name],
-        (mode, may_wait): (TableLock, bool),
+        (mode, may_wait): (TableMode, bool),
         parsed: &Parsed,
     ) -> Result<ResultSet> {
         if !self.in_transaction() {
@@ -190,25 +185,16 @@ impl Session {
             .iter()
             .map(|name| parsed.table_name(&catalog, name))
             .collect::<Result<Vec<_>>>()?;
-        if mode == TableLock::Name {
+        self.start_transaction().await?;
+        // An election would otherwise end `pg_dump`. A snapshot keeps its schema (R6).
+        let only_reads = matches!(self.state, State::ReadOnly(_))
+            || self.connection.as_ref().is_some_and(|connection| connection.is_read_only());
+        if mode == TableMode::AccessShare && only_reads {
             return Ok(ResultSet::done(Command::Set));
         }
         let work = move |txn: Transaction| async move {
-            let locking =
-                if may_wait { txn.txn.clone() } else { txn.txn.clone().without_waiting() };
             for name in names {
-                let mut locked = None;
-                // The table can get other keys during the wait.
-                while let table = txn.table(name).await?
-                    && locked.replace(table.range()) != Some(table.range())
-                {
-                    txn.catalog()
-                        .check(&table, Access::Update(&[]))
-                        .or_else(|_| txn.catalog().check(&table, Access::Delete))?;
-                    if let Err(error) = lock(&locking, table.range(), mode).await {
-                        return Err(txn.reported(error.into()).await);
-                    }
-                }
+                txn.lock_table(name, mode, may_wait).await?;
             }
             Ok(ResultSet::done(Command::Set))
         };
@@ -247,19 +233,6 @@ impl Session {
             if proto::plant::has_fault(crate::plants::TRUNCATE_SKIPPED) { &[][..] } else { tables };
         self.change_within(timer, move |txn: Transaction| async move { txn.empty(tables).await })
             .await
-    }
-}
-
-/// A weak mode locks one of the first two keys of the table's range, which no row has.
-async fn lock(txn: &ReadWrite, range: KeyRange, mode: TableLock) -> Result<(), proto::Error> {
-    let only = |start: Key| KeyRange { end: key_after(&start), start };
-    match mode {
-        TableLock::Name | TableLock::Rows => {
-            txn.lock(&only(key_after(&range.start)), LockMode::Shared).await
-        }
-        TableLock::Maintenance => txn.lock(&only(range.start), LockMode::Exclusive).await,
-        TableLock::Shared => txn.lock(&range, LockMode::Shared).await,
-        TableLock::Exclusive => txn.freeze(&range).await,
     }
 }
 

@@ -1,4 +1,5 @@
-//! `SAVEPOINT`, `ROLLBACK TO` and `RELEASE`. Rolling back discards writes, and keeps locks.
+//! `SAVEPOINT`, `ROLLBACK TO` and `RELEASE`. Rolling back discards writes. It frees locks only at the
+//! PostgreSQL port, below SERIALIZABLE (G48).
 
 use super::{Session, State, failed, state_error};
 use crate::execute::strict::Ledger;
@@ -23,6 +24,7 @@ pub(super) struct Savepoint {
 /// All that a rollback restores.
 struct Work {
     writes: txn::client::Savepoint,
+    locks: Option<txn::client::Mark>,
     ledger: Ledger,
     draft: Option<Arc<Draft>>,
     modes: Option<Modes>,
@@ -36,6 +38,7 @@ impl Session {
             State::Failed(reason) => return Err(failed(reason)),
             State::ReadWrite(transaction, _) => Some(Work {
                 writes: transaction.txn.savepoint(),
+                locks: self.connection.as_ref().map(|_| transaction.txn.mark()),
                 ledger: transaction.ledger.lock().clone(),
                 draft: transaction.draft.clone(),
                 modes: transaction.deferred.as_ref().map(|keys| keys.modes.lock().clone()),
@@ -51,11 +54,13 @@ impl Session {
     }
 
     /// Discards the writes and savepoints after a savepoint, which stays.
-    pub(super) fn roll_back_to(&mut self, name: &Name) -> Result<ResultSet> {
+    pub(super) async fn roll_back_to(&mut self, name: &Name) -> Result<ResultSet> {
         let index = self.find_savepoint(name)?;
         self.savepoints.truncate(index + 1);
-        if let (State::ReadWrite(transaction, _), Some(Work { writes, ledger, draft, modes })) =
-            (&mut self.state, &self.savepoints[index].work)
+        if let (
+            State::ReadWrite(transaction, _),
+            Some(Work { writes, locks, ledger, draft, modes }),
+        ) = (&mut self.state, &self.savepoints[index].work)
         {
             transaction.draft.clone_from(draft);
             if let (Some(keys), Some(modes)) = (&transaction.deferred, modes) {
@@ -64,6 +69,12 @@ impl Session {
             transaction.txn.rollback_to(*writes);
             transaction.ledger.lock().clone_from(ledger);
             transaction.written.set(transaction.txn.bytes_in_memory())?;
+            if let Some(mark) = locks.filter(|_| transaction.txn.is_eager()) {
+                let freed = transaction.txn.free_since(mark).await.map_err(|error| {
+                    Error::new(ErrorKind::Aborted, format!("its locks cannot be freed: {error}"))
+                });
+                self.fail_on_abort(freed).await?;
+            }
         }
         Ok(ResultSet::done(Command::Rollback))
     }

@@ -1,6 +1,6 @@
 //! Schema changes.
 
-use super::timeout::{Timer, within};
+use super::timeout::{Timer, repeated_victim, within};
 use super::{Session, state_error};
 use super::{State, failed};
 use crate::execute::strict;
@@ -46,8 +46,9 @@ impl Session {
     pub(super) async fn await_turn(&self) -> Result<()> {
         let Some(connection) = &self.connection else { return Ok(()) };
         let wait = self.database.client.run(|txn| async move {
-            txn.limit_waits(connection.lock_timeout());
-            self.database.schema.take_turn(&txn).await.map_err(|error| explained(&txn, error))
+            connection.watch(&txn);
+            let taken = self.database.schema.take_turn(&txn).await;
+            taken.map_err(|error| repeated_victim(explained(&txn, error), Some(connection)))
         });
         within(&connection.timer(), Box::pin(wait)).await.map(drop)
     }
@@ -90,6 +91,7 @@ impl Session {
                 own.commit_until(timer.clone()).await.map(|_| result)
             };
             let result = Box::pin(attempt).await;
+            let result = result.map_err(|error| repeated_victim(error, self.connection.as_deref()));
             if own.in_transaction() {
                 own.rollback().await?;
             }

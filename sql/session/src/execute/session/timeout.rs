@@ -6,10 +6,10 @@
 
 use super::Session;
 use crate::execute::show;
-use crate::execute::transaction::Transaction;
+use crate::execute::transaction::{Transaction, deadlock};
 use crate::parser::session::duration_text;
 use crate::parser::timeout::NAME;
-use crate::postgres::Interrupt;
+use crate::postgres::{Interrupt, State};
 use crate::query::Params;
 use crate::query::parsed::Parsed;
 use crate::query::result::ResultSet;
@@ -23,6 +23,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tables::Result;
+use tables::postgres::SqlState;
 use tables::{Error, ErrorKind, Value};
 use txn::client::Client;
 use txn::client::ReadWrite;
@@ -140,6 +141,7 @@ impl Session {
                         }
                     }
                     let result = within(timer, work(txn)).await;
+                    let result = result.map_err(|error| repeated_victim(error, connection));
                     *committing.lock() = result.is_ok().then_some(attempt);
                     result
                 })
@@ -156,6 +158,14 @@ impl Session {
             self.has_committed(receipt.clone());
             Ok((result, receipt))
         })
+    }
+}
+
+/// A statement that is a transaction by itself runs again after a deadlock, unless that would return.
+pub(super) fn repeated_victim(error: Error, connection: Option<&State>) -> Error {
+    match connection.filter(|_| error.state() == SqlState::DeadlockDetected) {
+        Some(connection) => deadlock(!connection.advisory.has_any()),
+        None => error,
     }
 }
 

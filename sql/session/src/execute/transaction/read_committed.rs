@@ -16,8 +16,7 @@ impl Transaction {
         parsed: &Parsed,
         params: &Params,
     ) -> Result<ResultSet> {
-        let has_row_locks = parsed.postgres.as_ref().is_some_and(|of| of.facts.locks_rows);
-        let locks = parsed.is_dml() || parsed.has_steps() || has_row_locks;
+        let locks = parsed.is_dml() || parsed.has_steps() || parsed.locks_rows();
         if parsed.shows_schema {
             self.pins.begun.schema().newest().await;
         }
@@ -38,7 +37,7 @@ impl Transaction {
             }
             let undo = Undo::new(&self.txn);
             let result = match self.run_under(pin.catalog(), parsed, params).await {
-                Ok(result) if has_row_locks && !parsed.is_dml() => {
+                Ok(result) if parsed.locks_rows() => {
                     Box::pin(result.gathered(self.engine.memory.share())).await
                 }
                 other => other,

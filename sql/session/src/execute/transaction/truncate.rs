@@ -6,6 +6,7 @@ use crate::query::NO_PARAMS;
 use crate::query::parsed::Parsed;
 use crate::query::result::{Command, ResultSet};
 use language::postgres::texts::with_schema;
+use proto::locking::TableMode;
 use std::sync::Arc;
 use tables::catalog::{Access, Catalog, Table};
 use tables::postgres::quote_path;
@@ -64,11 +65,9 @@ impl Transaction {
     /// Deletes all rows of tables, which may refer to each other.
     pub(crate) async fn empty(&self, tables: &[&Arc<Table>]) -> Result<ResultSet> {
         self.check_emptying(tables).await?;
-        // At this level, a deletion would miss the rows that others are inserting.
-        for table in tables.iter().filter(|_| self.txn.is_read_committed()) {
-            if let Err(error) = self.txn.freeze(&table.range()).await {
-                return Err(self.reported(error.into()).await);
-            }
+        // Below SERIALIZABLE, a deletion would miss the rows that others are inserting.
+        for table in tables.iter().rev().filter(|_| self.txn.is_eager()) {
+            self.lock_table(table.name(), TableMode::AccessExclusive, true).await?;
         }
         let undo = Undo::new(&self.txn);
         let deferring =

@@ -6,8 +6,9 @@ use crate::sessions::waits::Look;
 use crate::sessions::{Doing, Interface, SessionEntry};
 use crate::system::activity::fingerprint;
 use proto::claim::Claim;
+use proto::locking::TableMode;
 use proto::locks::Lock;
-use proto::{Span, root_rows};
+use proto::root_rows;
 use scalar::Datum;
 use std::collections::BTreeSet;
 use tables::catalog::Catalog;
@@ -90,29 +91,36 @@ fn sessions(source: &Source<'_>) -> Rows {
     source.look.sessions.iter().map(row).collect()
 }
 
-/// The type of a lock, its relation and its mode. `None` for the locks of Meridian's own rows.
-fn describe(catalog: &Catalog, lock: &Lock) -> Option<(&'static str, Option<i64>, &'static str)> {
-    let (claim, start) = (Claim::from_text(&lock.mode)?, lock.span.start());
+/// The type, the relation and the mode of a lock. Those of Meridian's own rows have none.
+fn describe(catalog: &Catalog, lock: &Lock) -> Vec<(&'static str, Option<i64>, &'static str)> {
+    let (Some(claim), start) = (Claim::from_text(&lock.mode), lock.span.start()) else {
+        return Vec::new();
+    };
     let mode = if Mode::of(&claim) == Mode::Shared { "ShareLock" } else { "ExclusiveLock" };
     if *start == catalog.prefix.key(&root_rows::key(root_rows::TURN, b"")) {
-        return Some(("object", None, mode));
+        return vec![("object", None, mode)];
     }
+    let modes = TableMode::of(&claim);
+    let claimed = modes.as_ref().map(|(path, _)| *path).or(claim.path());
     let table = catalog.tables().find(|table| {
         let mut paths = table.indexes().iter().map(|index| index.path()).chain([table.path()]);
-        paths.any(|path| {
-            path.range().contains(start) && claim.path().is_none_or(|id| id == path.id())
-        })
-    })?;
-    let is_whole = lock.span == Span::Range(table.range());
-    Some((if is_whole { "relation" } else { "tuple" }, Some(oid(table.id())), mode))
+        paths.any(|path| path.range().contains(start) && claimed.is_none_or(|id| id == path.id()))
+    });
+    match (table.map(|table| Some(oid(table.id()))), modes) {
+        (None, _) => Vec::new(),
+        (Some(table), None) => vec![("tuple", table, mode)],
+        (Some(table), Some((_, modes))) => {
+            modes.iter().map(|mode| ("relation", table, mode.name())).collect()
+        }
+    }
 }
 
 /// The rows of one table that a transaction has locked in one mode make one row.
 fn locks(source: &Source<'_>) -> Rows {
     let (look, database, null) = (&source.look, own_oid(source), || Datum::Null);
-    let described = look.locks.iter().filter_map(|lock| {
+    let described = look.locks.iter().flat_map(|lock| {
         let since = (!lock.blocked_by.is_empty()).then(|| lock.since.micros().cast_signed());
-        Some((lock.txn, describe(source.catalog, lock)?, since))
+        describe(source.catalog, lock).into_iter().map(move |what| (lock.txn, what, since))
     });
     let of_leader = |(txn, (kind, relation, mode), since): (_, (&str, _, &str), Option<i64>)| {
         let pid = look.party(txn).id().map(i64::from);
