@@ -27,6 +27,8 @@ impl Columns {
     pub const NONE: Columns = Columns(0);
     /// Whether the row exists. Only an insert or a deletion changes it.
     pub const EXISTENCE: Columns = Columns(1);
+    /// The bit that an insert reads in a row that it finds. Locks of rows that stay leave it out (G47).
+    pub const WITNESS: Columns = Columns(2);
     /// The row's existence, and every column.
     pub const ALL: Columns = Columns(u128::MAX);
 
@@ -100,6 +102,12 @@ impl Claim {
     #[must_use]
     pub fn reading(self, columns: Columns) -> Claim {
         Claim { path: self.path, reads: columns | Columns::EXISTENCE, ..Claim::SHARED }
+    }
+
+    /// A claim on the same path that waits only for an insert or a deletion.
+    #[must_use]
+    pub fn witnessing(self) -> Claim {
+        Claim { path: self.path, reads: Columns::WITNESS, ..Claim::SHARED }
     }
 
     pub(crate) fn writing(self, writes: Columns) -> Claim {

@@ -49,7 +49,7 @@ pub enum Request {
     DatabaseSize,
     /// The OID of a relation or a schema, and the names of privileges.
     HasPrivilege,
-    /// The id of a table, whether the lock is shared, and the key of a row (G25).
+    /// The id of a table, the strength of the lock, and the key of a row (G25).
     LockRow(IfLocked),
     /// The numbers of an advisory lock.
     AdvisoryLock {

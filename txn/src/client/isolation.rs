@@ -215,6 +215,16 @@ impl ReadWrite {
         Snapshot::choose(self.shared.inner.clone(), TimestampBound::Strong, &self.shared.options)
     }
 
+    /// Reads stored rows without locks, as a hint for what to lock.
+    ///
+    /// # Errors
+    /// As for a read of a snapshot.
+    #[doc(hidden)]
+    pub async fn peek(&self, keys: &[Key]) -> Result<Vec<Option<proto::Value>>, Error> {
+        let snapshot = self.statement_snapshot().map_or_else(|| self.strong_snapshot(), Ok)?;
+        Box::pin(snapshot.get_many(keys)).await
+    }
+
     /// The rows that a read would find, if an earlier run of the statement has locked them all.
     pub(super) fn changed_rows(&self, keys: &[Key], mode: LockMode, view: &View) -> Option<Values> {
         let (View::Snapshot(snapshot) | View::Unchanged(snapshot)) = view else { return None };

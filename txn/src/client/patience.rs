@@ -99,6 +99,11 @@ impl ReadWrite {
         self.shared.state.lock().patience.arbiter = Some(arbiter);
     }
 
+    /// Whether the attempt has an arbiter, as only those of the PostgreSQL port do.
+    pub fn is_of_port(&self) -> bool {
+        self.shared.state.lock().patience.arbiter.is_some()
+    }
+
     /// Limits each later wait for a lock.
     pub fn limit_waits(&self, limit: Option<Duration>) {
         self.shared.state.lock().patience.limit = limit;

@@ -13,7 +13,7 @@ use super::reads::LockedRead;
 use super::scans::Wanted;
 use super::{Effects, Leader, Purpose, ReadJob, ReadTag, Then, tickets_of};
 use crate::plants;
-use proto::claim::{Claim, Columns};
+use proto::claim::Claim;
 use proto::locking::{Aim, Part, Release};
 use proto::plant::has_fault;
 use proto::request::{Found, ReadSet, ReplyBody};
@@ -70,7 +70,7 @@ impl LockedRead {
     /// The locks to request.
     pub(super) fn claims(&self) -> Vec<(Span, Claim)> {
         let has_row = |index: usize| self.has_rows.as_ref().is_some_and(|all| all[index]);
-        let existence = self.claim.reading(Columns::NONE);
+        let existence = self.claim.witnessing();
         let claim = |(index, span)| (span, if has_row(index) { existence } else { self.claim });
         self.what.spans().into_iter().enumerate().map(claim).collect()
     }

@@ -4,11 +4,12 @@
 //! a grouping or a union has no key up there, so it still locks the range that it reads.
 
 use super::{Binder, refusal};
+use crate::syntax::lock_clause::parts_of;
 use engine::tree::{Expr, Rel, Scan, SortKey};
 use proto::request::LockMode;
 use scalar::postgres::locks::LOCK_ROW;
 use scalar::{IfLocked, Type};
-use sqlparser::ast::{self, LockClause, LockType, NonBlock};
+use sqlparser::ast::{self, LockClause, NonBlock};
 use tables::Result;
 
 fn is_locking(scan: &Scan) -> bool {
@@ -41,14 +42,14 @@ fn lock(scan: &Scan, clauses: &[&LockClause]) -> Expr {
         (_, true) => IfLocked::Skip,
         _ => IfLocked::Wait,
     };
-    let is_shared = clauses.iter().all(|clause| clause.lock_type == LockType::Share);
+    let strength = clauses.iter().map(|clause| parts_of(clause).0 as i64).max().unwrap_or_default();
     let key = scan.table.key().iter().filter_map(|part| {
         let read = scan.columns.iter().find(|read| read.position == part.column)?;
         Some(Expr::column(read.column, Type::of_column(&scan.table.columns()[part.column])))
     });
     let first = [
         Expr::literal(i64::from(scan.table.id()), Type::Int64),
-        Expr::literal(is_shared, Type::Bool),
+        Expr::literal(strength, Type::Int64),
     ];
     Expr::call(&LOCK_ROW[if_locked as usize], first.into_iter().chain(key).collect(), Type::Bool)
 }
@@ -86,7 +87,8 @@ impl Binder<'_> {
         );
         // The name of a view or a subquery stands for all tables.
         let reaches = |clause: &LockClause, alias: Option<&String>| {
-            let name = clause.of.as_ref().and_then(|name| Some(&name.0.last()?.as_ident()?.value));
+            let name = parts_of(clause).1.map(str::to_owned);
+            let name = name.as_ref();
             name.is_none() || name == alias || !aliases.contains(&name)
         };
         let mut locks = Vec::new();

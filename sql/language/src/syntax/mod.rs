@@ -6,6 +6,7 @@ mod ast;
 pub(crate) mod chains;
 pub mod conflict;
 pub mod dml;
+pub(crate) mod lock_clause;
 pub mod operator;
 pub mod pending;
 pub mod placement;

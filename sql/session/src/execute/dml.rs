@@ -508,7 +508,12 @@ async fn store(
     columns: &[usize],
     rows: Vec<(Row, Row)>,
 ) -> Result<()> {
-    if moves(table, columns) {
+    // ORMs set all columns, but only a new key needs the locks of a deletion (G47).
+    let keeps_key = |(old, new): &(Row, Row)| {
+        let is_kept = |at: usize| table.columns()[at].generated.is_none() && old[at] == new[at];
+        table.key().iter().all(|part| is_kept(part.column))
+    };
+    if moves(table, columns) && !rows.iter().all(keeps_key) {
         Box::pin(writer.rekey(table, columns, rows)).await
     } else {
         writer.replace(table, columns, rows)

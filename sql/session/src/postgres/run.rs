@@ -271,7 +271,9 @@ impl Connection {
         };
         let parsed = attached.as_deref().unwrap_or(parsed);
         let writes = (parsed.is_dml() || parsed.needs_locks()).then(|| tag_of(parsed));
-        self.enter(writes, is_alone).await?;
+        // A locking query always gets a transaction (G47).
+        let shares = parsed.locks_rows() && writes.is_none() && self.state.is_read_committed();
+        self.enter(writes, is_alone && !shares).await?;
         if parsed.shows_schema {
             let named = |(name, statement): (&String, &Arc<Statement>)| {
                 (!name.is_empty()).then(|| (name.clone(), statement.parsed.text.clone()))

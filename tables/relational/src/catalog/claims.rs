@@ -5,8 +5,24 @@
 use super::Table;
 use crate::plants;
 use crate::value::Value;
-use proto::claim::Columns;
+use proto::claim::{Claim, Columns, Need};
 use proto::plant::has_fault;
+
+/// The strength of a lock on a row, from the weakest to the strongest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[allow(missing_docs, reason = "PostgreSQL names them")]
+pub enum RowLock {
+    KeyShare,
+    Share,
+    NoKeyUpdate,
+    Update,
+}
+
+impl RowLock {
+    /// All, in the order of their numbers.
+    pub const ALL: [RowLock; 4] =
+        [RowLock::KeyShare, RowLock::Share, RowLock::NoKeyUpdate, RowLock::Update];
+}
 
 #[doc(hidden)]
 impl Table {
@@ -23,6 +39,37 @@ impl Table {
         let columns = self.columns_at(positions[..positions.len() - forgotten].iter().copied());
         let is_whole = columns == self.columns_at(0..self.columns().len());
         if is_whole { Columns::ALL } else { columns }
+    }
+
+    /// The columns of the unique keys without a predicate or an expression (G47).
+    pub fn unique_columns(&self) -> Columns {
+        let unique = self.indexes().iter().filter(|index| {
+            let is_plain = index.indexed().iter().all(|at| !self.columns()[*at].serves_index);
+            index.definition().serves_foreign_key(true) && is_plain
+        });
+        self.columns_at(unique.flat_map(|index| index.indexed()).copied()) | Columns::EXISTENCE
+    }
+
+    /// The lock of a clause such as `FOR KEY SHARE`.
+    pub fn row_lock(&self, strength: RowLock) -> Need {
+        let (path, others) = (self.path().id(), Columns::ALL.without(Columns::WITNESS));
+        match strength {
+            RowLock::KeyShare => {
+                Need { claim: Claim::reader(path, self.unique_columns()), is_change: true }
+            }
+            RowLock::Share => Need::share(path),
+            RowLock::NoKeyUpdate => {
+                Claim::writer(path, others.without(self.unique_columns())).into()
+            }
+            RowLock::Update => Claim::writer(path, others).into(),
+        }
+    }
+
+    /// The columns that an update of these claims before it knows their values (G47).
+    pub fn columns_to_update(&self, set: Columns) -> Columns {
+        Some(set.without(self.unique_columns()))
+            .filter(|others| *others != Columns::NONE)
+            .unwrap_or_else(|| self.row_lock(RowLock::NoKeyUpdate).claim.writes())
     }
 
     /// The columns that differ between two versions of a row (X19).

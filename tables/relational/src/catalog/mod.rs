@@ -10,7 +10,8 @@
 mod advance;
 mod bundle;
 pub(crate) mod changes;
-mod claims;
+#[doc(hidden)]
+pub mod claims;
 pub mod clauses;
 pub(crate) mod codec;
 pub(crate) mod counter;

@@ -230,7 +230,8 @@ impl Entries {
             }
         }
         if !new.is_empty() || !old.is_empty() {
-            let reads = try_join(txn.read_new(&new), txn.get_many(&old, LockMode::Exclusive));
+            let inserting = txn.clone().inserting();
+            let reads = try_join(inserting.read_new(&new), txn.get_many(&old, LockMode::Exclusive));
             let (of_new, of_old) = Box::pin(reads).await?;
             let found = new.into_iter().zip(of_new).chain(old.into_iter().zip(of_old));
             stored.extend(found.filter_map(|(key, value)| Some((key, value?))));

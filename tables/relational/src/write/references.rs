@@ -2,7 +2,7 @@
 //!
 //! | change | check at the end of the batch (W5) | lock |
 //! |---|---|---|
-//! | a row refers to another key | the key exists | the existence of the referenced key |
+//! | a row refers to another key | the key exists | the existence of the referenced key; at the PostgreSQL port, all keys of its row (G47) |
 //! | a key is deleted or changed | no row refers to it, or those rows are deleted too | the range of referring rows |
 //!
 //! As a result, a transaction that adds a reference conflicts with one that deletes the referenced
@@ -14,6 +14,7 @@ mod spilled;
 pub use deferred::{Deferred, Due, Modes};
 
 use crate::catalog::Phase;
+use crate::catalog::claims::RowLock;
 use crate::catalog::clauses::Action;
 use crate::catalog::{Catalog, ForeignKey, OnDelete, Path, Table};
 use crate::error::{Error, ErrorKind, Result, Subject};
@@ -300,14 +301,21 @@ impl References {
         if self.needed.is_empty() {
             return Ok(());
         }
+        let deferred = self.deferred.as_deref().filter(|_| txn.is_eager());
         let needed = self
             .needed
             .into_values()
             .map(|of| ((of.path, of.key.clone(), of.from.id(), of.constraint), of));
-        let needed: Vec<Needed> = needed.collect::<BTreeMap<_, _>>().into_values().collect();
+        let mut needed: Vec<Needed> = needed.collect::<BTreeMap<_, _>>().into_values().collect();
+        needed.retain(|of| {
+            !deferred.is_some_and(|later| later.takes(&of.from, of.constraint, &of.values, true))
+        });
         let mut reads = Vec::new();
         for of_path in needed.chunk_by(|one, next| one.path == next.path) {
-            reads.push(read_needed(txn, schema, of_path));
+            let Needed { from, constraint, path, .. } = &of_path[0];
+            let to = target(catalog, &from.definition().foreign_keys[*constraint])?;
+            let keys = of_path.iter().map(|needed| needed.key.clone()).collect();
+            reads.push(read_needed(txn, schema, (to, *path), keys));
         }
         let found = try_join_all(reads).await?.into_iter().flatten();
         for (Needed { from, constraint, row, values, .. }, _) in
@@ -326,6 +334,11 @@ impl References {
         txn: &ReadWrite,
         gone: &Released,
     ) -> Result<()> {
+        let later = deferred.filter(|_| txn.is_eager() && gone.action == Action::NoAction);
+        if later.is_some_and(|later| later.takes(&gone.from, gone.constraint, &gone.values, false))
+        {
+            return Ok(());
+        }
         match referring(txn, gone, &mut None).await {
             Err(error)
                 if error.kind() == ErrorKind::ForeignKey && gone.action == Action::NoAction =>
@@ -341,16 +354,54 @@ impl References {
 async fn read_needed(
     txn: &ReadWrite,
     schema: Option<&Schema>,
-    needed: &[Needed],
+    (to, path): (&Table, u32),
+    keys: Vec<Key>,
 ) -> Result<Vec<Option<proto::Value>>> {
-    let keys: Vec<Key> = needed.iter().map(|needed| needed.key.clone()).collect();
-    let reader = txn.claiming(Claim::reader(needed[0].path, Columns::NONE));
+    if txn.is_of_port() && !has_fault(plants::REFERENCE_UNLOCKED) {
+        return Box::pin(share_keys(txn, to, path, &keys)).await;
+    }
+    let reader = txn.claiming(Claim::reader(path, Columns::NONE));
     Ok(match schema {
         Some(schema) if has_fault(plants::REFERENCE_UNLOCKED) => {
             Box::pin(schema.read_unlocked(&keys)).await?
         }
         _ => Box::pin(reader.get_many(&keys, LockMode::Shared)).await?,
     })
+}
+
+/// Locks the referenced rows as `FOR KEY SHARE` does (G47). As in an update, a row comes before its
+/// index entry.
+async fn share_keys(
+    txn: &ReadWrite,
+    to: &Table,
+    path: u32,
+    keys: &[Key],
+) -> Result<Vec<Option<proto::Value>>> {
+    let rows = txn.claiming(to.row_lock(RowLock::KeyShare).claim);
+    let Some(index) = to.indexes().iter().find(|index| index.path().id() == path) else {
+        return Ok(rows.get_many(keys, LockMode::Shared).await?);
+    };
+    let owners = |entries: &[Option<proto::Value>]| -> Result<Vec<Key>> {
+        let mut owners = Vec::new();
+        for (key, entry) in
+            keys.iter().zip(entries).filter_map(|(key, of)| Some((key, of.as_ref()?)))
+        {
+            owners.extend(
+                index.path().decode(to.columns(), key, entry)?.map(|row| to.encode_key(&row)),
+            );
+        }
+        owners.into_iter().collect()
+    };
+    let likely = owners(&txn.peek(keys).await?)?;
+    rows.get_many(&likely, LockMode::Shared).await?;
+    let entries =
+        txn.claiming(Claim::reader(path, Columns::NONE)).get_many(keys, LockMode::Shared).await?;
+    if let found = owners(&entries)?
+        && found != likely
+    {
+        rows.get_many(&found, LockMode::Shared).await?;
+    }
+    Ok(entries)
 }
 
 /// Finds and locks the rows that refer to a removed key, for its action. If the

@@ -70,7 +70,7 @@ pub(super) async fn read_new(
     keys: &[Key],
 ) -> Result<Vec<Option<proto::Value>>> {
     let known = known(table, keys);
-    let writer = txn.claiming(Need::change(table.path().id(), Columns::ALL));
+    let writer = txn.claiming(Need::change(table.path().id(), Columns::ALL)).inserting();
     let found = writer.read_new(&known).await?;
     Ok(with_pending(txn, keys, &known, found))
 }

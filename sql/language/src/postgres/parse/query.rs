@@ -3,6 +3,7 @@
 use super::expr::Power;
 use super::steps::CHANGES;
 use super::{Kind, Parser, recursion};
+use crate::syntax::lock_clause;
 use sqlparser::ast::helpers::attached_token::AttachedToken;
 use sqlparser::ast::{
     self, AccessExpr, Cte, Distinct, Expr, FunctionArguments, Ident, Join, JoinConstraint,
@@ -11,6 +12,7 @@ use sqlparser::ast::{
     SetQuantifier, TableAlias, TableAliasColumnDef, TableFactor, TableWithJoins, Value,
     WindowFrame, WindowFrameBound, WindowFrameUnits, WindowSpec, With,
 };
+use tables::catalog::claims::RowLock;
 use tables::postgres::SqlState;
 use tables::{Error, Result};
 
@@ -204,24 +206,21 @@ impl Parser<'_> {
         if self.eat("read only") {
             return Ok(Vec::new());
         }
-        let is_exclusive = self.eat("update") || self.eat("no key update");
-        if !(is_exclusive || self.eat("share") || self.eat("key share")) {
+        let strengths =
+            ["key share", "share", "no key update", "update"].into_iter().zip(RowLock::ALL);
+        let Some((_, strength)) = strengths.into_iter().find(|(words, _)| self.eat(words)) else {
             return Err(self.unexpected());
-        }
+        };
         let names =
             self.clause("of", |parser| parser.list(|parser| Ok(Some(parser.path()?.into()))))?;
         let options =
             [("nowait", ast::NonBlock::Nowait), ("skip locked", ast::NonBlock::SkipLocked)];
         let nonblock =
             options.into_iter().find(|(words, _)| self.eat(words)).map(|(_, option)| option);
-        self.facts.needs_locks |= is_exclusive || nonblock.is_some();
+        self.facts.needs_locks |= strength >= RowLock::NoKeyUpdate || nonblock.is_some();
         self.facts.locks_rows = true;
-        let lock_type = if is_exclusive { ast::LockType::Update } else { ast::LockType::Share };
-        Ok(names
-            .unwrap_or(vec![None])
-            .into_iter()
-            .map(|table| ast::LockClause { lock_type, of: table, nonblock })
-            .collect())
+        let clause = |table| lock_clause::clause(strength, table, nonblock);
+        Ok(names.unwrap_or(vec![None]).into_iter().map(clause).collect())
     }
 
     /// `INTERSECT` binds more tightly than the other two.

@@ -109,7 +109,10 @@ impl<'s> Statement<'s> {
         table: &Arc<Table>,
         assigned: &Assigned<'_>,
     ) -> Result<Arc<Program>> {
-        let changes = table.columns_at(assigned.set.iter().chain(&assigned.reset).copied());
+        let mut changes = table.columns_at(assigned.set.iter().chain(&assigned.reset).copied());
+        if self.parsed.postgres.as_ref().is_some_and(|of| of.scope.options.is_of_port) {
+            changes = table.columns_to_update(changes);
+        }
         let target = self.target(table, update.alias.as_deref(), &update.filter);
         let returns_others =
             reads_others(self, table, update.alias.as_deref(), update.returning.as_ref());

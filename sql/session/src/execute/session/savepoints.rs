@@ -27,7 +27,8 @@ struct Work {
     locks: Option<txn::client::Mark>,
     ledger: Ledger,
     draft: Option<Arc<Draft>>,
-    modes: Option<Modes>,
+    /// The modes of the deferred keys, and the number of their notes.
+    modes: Option<(Modes, usize)>,
 }
 
 impl Session {
@@ -41,7 +42,10 @@ impl Session {
                 locks: self.connection.as_ref().map(|_| transaction.txn.mark()),
                 ledger: transaction.ledger.lock().clone(),
                 draft: transaction.draft.clone(),
-                modes: transaction.deferred.as_ref().map(|keys| keys.modes.lock().clone()),
+                modes: transaction
+                    .deferred
+                    .as_ref()
+                    .map(|keys| (keys.modes.lock().clone(), keys.count())),
             }),
             State::Begun(_) | State::ReadOnly(_) => None,
         };
@@ -63,8 +67,9 @@ impl Session {
         ) = (&mut self.state, &self.savepoints[index].work)
         {
             transaction.draft.clone_from(draft);
-            if let (Some(keys), Some(modes)) = (&transaction.deferred, modes) {
+            if let (Some(keys), Some((modes, notes))) = (&transaction.deferred, modes) {
                 keys.modes.lock().clone_from(modes);
+                keys.truncate(*notes);
             }
             transaction.txn.rollback_to(*writes);
             transaction.ledger.lock().clone_from(ledger);

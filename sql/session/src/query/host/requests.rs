@@ -4,10 +4,10 @@ use super::Transactional;
 use crate::postgres::State;
 use crate::sessions::waits::Look;
 use engine::Host;
-use proto::claim::{Claim, Columns, Need};
 use scalar::{Datum, IfLocked, Request, Type};
 use std::collections::{BTreeMap, BTreeSet};
 use tables::catalog::Object;
+use tables::catalog::claims::RowLock;
 use tables::read::Reader;
 use tables::{Error, ErrorKind, Result};
 use txn::client::Conflict;
@@ -123,12 +123,8 @@ impl Transactional {
         if if_locked == IfLocked::Skip && keys.iter().any(|key| self.skipped.lock().contains(key)) {
             return Ok(false);
         }
-        let path = table.path().id();
-        let need = if calls[0][1].is_true() {
-            Need::share(path)
-        } else {
-            Claim::writer(path, Columns::ALL).into()
-        };
+        let strength = RowLock::ALL.get(calls[0][1].int()? as usize);
+        let need = table.row_lock(*strength.ok_or_else(|| Error::internal("no such lock"))?);
         let locking = txn.claiming(need);
         let locking = if if_locked == IfLocked::Wait { locking } else { locking.without_waiting() };
         match locking.get_many(&keys, need.claim.mode()).await {
@@ -136,7 +132,7 @@ impl Transactional {
                 self.skipped.lock().extend(keys);
                 Ok(false)
             }
-            locked => Ok(locked.map(|_| true)?),
+            locked => Ok(locked.map(|_| txn.note_locked(&table.range())).map(|()| true)?),
         }
     }
 

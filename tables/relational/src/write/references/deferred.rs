@@ -1,10 +1,12 @@
 //! Foreign keys that a transaction may break until it commits (G33).
 //!
-//! Each statement checks them like any other key, but only notes the values that fail. The later
-//! check asks whether a row still refers to such values while no row has them. It depends only on
-//! the rows, so a rollback to a savepoint need not remove a note.
+//! A statement notes the values that may fail. The later check asks whether a row still refers to such
+//! values while no row has them. It depends only on the rows, so a needless note costs only locks.
+//!
+//! Below SERIALIZABLE at the PostgreSQL port, a key locks only when it is checked (G47). Otherwise, and
+//! beyond [`UNCHECKED_MAX`] notes, each statement checks it at once, and notes only what fails.
 
-use super::{Released, referenced_key, referring, target, unknown};
+use super::{Released, read_needed, referenced_key, referring, target, unknown};
 use crate::catalog::clauses::{Action, Deferral};
 use crate::catalog::{Catalog, ForeignKey, Table};
 use crate::error::{Error, ErrorKind, Result, Subject};
@@ -16,7 +18,9 @@ use txn::client::ReadWrite;
 
 /// The most broken references that a transaction can carry.
 const NOTES_MAX: usize = 2_000_000;
+const UNCHECKED_MAX: usize = 10_000;
 const CHECKS_AT_ONCE: usize = 32;
+const KEYS_AT_ONCE: usize = 4_096;
 
 /// The effect of `SET CONSTRAINTS`: whether the key with an id is deferred. `None` stands for all.
 pub type Modes = BTreeMap<Option<u32>, bool>;
@@ -90,6 +94,38 @@ impl Deferred {
                 && chosen.unwrap_or(declared == Deferral::Deferred)
     }
 
+    /// Notes values without a check, if their key is deferred. Returns whether it did.
+    pub(super) fn takes(
+        &self,
+        from: &Arc<Table>,
+        constraint: usize,
+        values: &[Value],
+        is_new: bool,
+    ) -> bool {
+        let is_taken = self.defers(from, &from.definition().foreign_keys[constraint])
+            && !self.defers_all
+            && self.count() < UNCHECKED_MAX;
+        if is_taken {
+            self.notes.lock().push(Note {
+                from: from.clone(),
+                constraint,
+                values: values.to_vec(),
+                is_new,
+            });
+        }
+        is_taken
+    }
+
+    /// The number of notes.
+    pub fn count(&self) -> usize {
+        self.notes.lock().len()
+    }
+
+    /// Forgets the notes since [`count`](Self::count), whose writes are undone.
+    pub fn truncate(&self, count: usize) {
+        self.notes.lock().truncate(count);
+    }
+
     /// Whether no reference was broken.
     pub fn is_empty(&self) -> bool {
         self.notes.lock().is_empty()
@@ -101,18 +137,44 @@ impl Deferred {
     /// `ForeignKey`, and those of a read.
     pub async fn check(&self, txn: &ReadWrite, catalog: &Catalog, due: Due) -> Result<()> {
         let count = self.notes.lock().len();
-        for first in (0..count).step_by(CHECKS_AT_ONCE) {
-            let mut some = self.notes.lock()[first..count.min(first + CHECKS_AT_ONCE)].to_vec();
+        for first in (0..count).step_by(KEYS_AT_ONCE) {
+            let mut some = self.notes.lock()[first..count.min(first + KEYS_AT_ONCE)].to_vec();
             some.retain(|note| match due {
                 Due::All => true,
                 Due::Immediate => !self.defers(&note.from, note.key()),
                 Due::Table(id) => [note.from.id(), note.key().table].contains(&id),
             });
-            let checks = Vec::from_iter(some.into_iter().map(|note| note.check(txn, catalog)));
-            futures::future::join_all(checks).await.into_iter().collect::<Result<()>>()?;
+            for some in without_whole(txn, catalog, some).await?.chunks(CHECKS_AT_ONCE) {
+                let checks =
+                    Vec::from_iter(some.iter().map(|note| note.clone().check(txn, catalog)));
+                futures::future::join_all(checks).await.into_iter().collect::<Result<()>>()?;
+            }
         }
         Ok(())
     }
+}
+
+/// Locks the keys that new rows refer to, in one read for each path. Returns the notes that remain.
+async fn without_whole(txn: &ReadWrite, catalog: &Catalog, notes: Vec<Note>) -> Result<Vec<Note>> {
+    let (mut rest, mut by_path) = (Vec::new(), BTreeMap::<_, (Vec<_>, Vec<_>)>::new());
+    for note in notes {
+        match note.current(catalog).filter(|_| note.is_new) {
+            Some((from, constraint)) => {
+                let key = &from.definition().foreign_keys[constraint];
+                let (path, referenced) = referenced_key(target(catalog, key)?, key, &note.values)?;
+                by_path.entry((key.table, path)).or_default().extend([(referenced, note)]);
+            }
+            None => rest.push(note),
+        }
+    }
+    for ((_, path), (keys, notes)) in by_path {
+        let to = target(catalog, notes[0].key())?;
+        let found = read_needed(txn, None, (to, path), keys).await?;
+        rest.extend(
+            notes.into_iter().zip(found).filter_map(|(note, row)| row.is_none().then_some(note)),
+        );
+    }
+    Ok(rest)
 }
 
 impl Note {
@@ -120,13 +182,17 @@ impl Note {
         &self.from.definition().foreign_keys[self.constraint]
     }
 
-    async fn check(self, txn: &ReadWrite, catalog: &Catalog) -> Result<()> {
-        // The transaction may have dropped the key since.
-        let Some(from) = catalog.by_id(self.from.id()) else { return Ok(()) };
-        let keys = &from.definition().foreign_keys;
+    /// The table and the position of the key, unless the transaction has dropped that since.
+    fn current<'c>(&self, catalog: &'c Catalog) -> Option<(&'c Arc<Table>, usize)> {
+        let from = catalog.by_id(self.from.id())?;
         let is_same =
             |key: &ForeignKey| (key.id, &key.columns) == (self.key().id, &self.key().columns);
-        let Some(constraint) = keys.iter().position(is_same) else { return Ok(()) };
+        Some((from, from.definition().foreign_keys.iter().position(is_same)?))
+    }
+
+    async fn check(self, txn: &ReadWrite, catalog: &Catalog) -> Result<()> {
+        let Some((from, constraint)) = self.current(catalog) else { return Ok(()) };
+        let keys = &from.definition().foreign_keys;
         let (_, key) =
             referenced_key(target(catalog, &keys[constraint])?, &keys[constraint], &self.values)?;
         let gone = Released {

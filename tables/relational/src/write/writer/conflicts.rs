@@ -46,9 +46,17 @@ impl Writer<'_> {
         }
         let unread: Vec<Key> = unread.into_iter().collect();
         // With snapshot isolation, a row must not yield to one that its transaction cannot see (X29).
-        let writer = self.txn.claiming(Need { claim: Claim::EXCLUSIVE, is_change: true });
+        let writer =
+            self.txn.claiming(Need { claim: Claim::EXCLUSIVE, is_change: true }).inserting();
         let found = writer.get_many(&unread, LockMode::Exclusive).await?;
-        taken.extend(unread.into_iter().zip(found).filter_map(|(key, value)| value.map(|_| key)));
+        let mut unused = BTreeSet::new();
+        for (key, value) in unread.into_iter().zip(found) {
+            if value.is_some() {
+                taken.insert(key)
+            } else {
+                unused.insert(key)
+            };
+        }
         let mut new = Vec::new();
         for (row, claimed) in rows.into_iter().zip(claims) {
             if !claimed.iter().any(|key| taken.contains(key)) {
@@ -56,6 +64,9 @@ impl Writer<'_> {
                 new.push(row);
             }
         }
+        // The other keys of a skipped row (G47).
+        unused.retain(|key| !taken.contains(key) && self.txn.written(key).is_none());
+        writer.free_unused(unused.into_iter().collect()).await?;
         if !unique.contains(&None) {
             return self.insert_new(table, new).await;
         }
@@ -146,7 +157,8 @@ impl Writer<'_> {
             }
         }
         let entries = Vec::from_iter(places.keys().cloned());
-        let writer = self.txn.claiming(Need { claim: Claim::EXCLUSIVE, is_change: true });
+        let writer =
+            self.txn.claiming(Need { claim: Claim::EXCLUSIVE, is_change: true }).inserting();
         let found = writer.get_many(&entries, LockMode::Exclusive).await?;
         let mut owners = Vec::new();
         for ((entry, place), value) in places.into_iter().zip(found) {

@@ -88,7 +88,8 @@ impl Writer<'_> {
     }
 
     async fn arrive(&mut self, table: &Arc<Table>, new: Vec<Keyed>) -> Result<()> {
-        let found = stamped::get_many(self.txn, table, &keys_of(&new), Columns::ALL).await?;
+        let inserting = self.txn.clone().inserting();
+        let found = stamped::get_many(&inserting, table, &keys_of(&new), Columns::ALL).await?;
         if let Some(index) = found.iter().position(Option::is_some) {
             return Err(exists(table, &new[index].1));
         }
