@@ -12,6 +12,8 @@ proto::faults! {
         TRUNCATE_SKIPPED "truncate-skipped" "",
     }
     Schedules {
+        /// An online change takes no table lock.
+        ONLINE_UNLOCKED "online-unlocked" "G46",
         /// A table lock lets no waiter pass, although it waits for that one.
         NO_WAITER_PASSES "no-waiter-passes" "G49",
     }

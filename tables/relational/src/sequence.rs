@@ -26,6 +26,8 @@ use std::ops::Range;
 use truetime::Timestamp;
 use txn::client::{ReadWrite, Snapshot, TimestampBound};
 
+/// How long a statement waits for the draw of another one.
+const QUEUED_MAX: std::time::Duration = std::time::Duration::from_secs(1);
 /// Number of counter values that a process takes from a sequence at a time, unless it needs more.
 const BLOCK: u64 = 1_000;
 /// A block of an ascending sequence has one value for this many that the process has reserved before.
@@ -147,7 +149,9 @@ impl Schema {
                     None if is_ordered => {
                         self.complete_restart(id, catalog.since).await?;
                         let reserve = |size| async move { Ok(self.take_block(id, size).await?.0) };
-                        self.draws.draw(id, expected, reserve).await?
+                        self.draws
+                            .draw(id, expected, self.client().pause(QUEUED_MAX), reserve)
+                            .await?
                     }
                     None => {
                         self.complete_restart(id, catalog.since).await?;

@@ -205,6 +205,9 @@ impl ReadWrite {
         limits: Limits,
     ) -> Result<Option<ReplyBody>, Error> {
         let (txn, age, claim) = (self.id(), self.age(), self.need(mode).claim);
+        if self.need(mode).is_asked_for() && self.aim.0 == Aim::Rows {
+            self.note_asked(&what);
+        }
         let (manner, mut what) = (self.manner(), Some(what));
         loop {
             let detail = self.shared.state.lock().detail(group, self.aim)?;

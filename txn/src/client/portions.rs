@@ -36,6 +36,14 @@ impl ReadWrite {
         Ok(())
     }
 
+    /// Makes the commit leave out the writes in a range. Call it after the last write.
+    #[doc(hidden)]
+    pub fn discard(&self, range: KeyRange) {
+        let mut state = self.shared.state.lock();
+        state.writes.retain(|key, _| !range.contains(key));
+        state.discarded = Some(range);
+    }
+
     pub(super) fn is_large(&self, state: &State) -> bool {
         let sizes = self.sizes();
         if !state.spilled.may_be_large || !sizes.is_large(state.writes.len(), state.written_bytes) {
@@ -62,6 +70,7 @@ impl ReadWrite {
     /// Sends each full portion, and leaves the other writes in memory. After a `refusal`, all stay.
     pub(super) async fn stage(&self, refusal: Option<Error>) -> Result<(), Error> {
         let (now, sizes) = (self.shared.inner.clock.now()?.latest(), self.sizes());
+        let discarded = self.shared.state.lock().discarded.clone();
         let merged = {
             let mut state = self.open_state()?;
             let newer = std::mem::take(&mut state.writes).into_iter();
@@ -81,6 +90,9 @@ impl ReadWrite {
             else {
                 continue;
             };
+            if discarded.as_ref().is_some_and(|range| range.contains(&key)) {
+                continue;
+            }
             let (group, key) = self.place(&key, &write, now)?;
             let (entries, bytes) = open.entry(group).or_default();
             let is_full = entries.len() >= sizes.portion_keys || *bytes >= sizes.portion_bytes;

@@ -86,6 +86,8 @@ pub(super) struct State {
     pub bounds: Bounds,
     pub patience: Patience,
     pub numbers: Numbers,
+    /// The keys whose writes the commit leaves out.
+    pub discarded: Option<KeyRange>,
     /// The undo log for savepoints. It lists every change to `writes`, oldest first, as the key and
     /// its previous entry.
     pub undo: Vec<(Key, Option<Buffered>)>,

@@ -27,6 +27,8 @@ pub(super) struct Numbers {
     sent: BTreeMap<GroupId, u32>,
     /// The first key of each table with locks that a statement has asked for, and their first number.
     pub tables: BTreeMap<Key, u32>,
+    /// The same for the running statement, which may still run again under another schema.
+    pub statement_tables: BTreeMap<Key, u32>,
 }
 
 impl Numbers {

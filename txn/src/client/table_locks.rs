@@ -4,6 +4,9 @@ use super::ReadWrite;
 use super::patience::Conflict;
 use proto::keys::key_after;
 use proto::locking::{Aim, Part, TableMode};
+use proto::operation::Selection;
+use proto::request::ReadSet;
+use proto::retired::table_of;
 use proto::{Error, Key, KeyRange};
 
 #[doc(hidden)]
@@ -64,6 +67,31 @@ impl ReadWrite {
         let numbers = &mut self.shared.state.lock().numbers;
         let number = numbers.next();
         numbers.tables.entry(range.start.clone()).or_insert(number);
+    }
+
+    /// Notes the table of a read with a lock such as `FOR UPDATE`.
+    pub(super) fn note_asked(&self, what: &Selection) {
+        let (mut state, key) = match what {
+            Selection::Plain(ReadSet::Keys(keys)) => (self.shared.state.lock(), keys.first()),
+            Selection::Plain(ReadSet::Range { range, .. }) => {
+                (self.shared.state.lock(), Some(&range.start))
+            }
+            _ => return,
+        };
+        if let Some(table) = key.filter(|_| state.is_eager()).and_then(|key| table_of(key)) {
+            let number = state.numbers.next();
+            state.numbers.statement_tables.entry(Key::copy_from_slice(table)).or_insert(number);
+        }
+    }
+
+    /// Ends a run of a statement. If its result counts, so do the locks that it has asked for (G31).
+    pub fn end_run(&self, counts: bool) {
+        let numbers = &mut self.shared.state.lock().numbers;
+        for (table, number) in
+            std::mem::take(&mut numbers.statement_tables).into_iter().filter(|_| counts)
+        {
+            numbers.tables.entry(table).or_insert(number);
+        }
     }
 
     /// Whether the attempt still has such locks in the table with this first key.

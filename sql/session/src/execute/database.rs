@@ -394,7 +394,7 @@ impl Database {
         let database = self.schema.prefix();
         engine.activity.attempt(database, txn.age().first != txn.id());
         let active = engine.activity.begin(database, Work::Transaction(txn.id()), None);
-        let pins = Arc::new(Pins { begun: pin, used: OnceLock::new() });
+        let pins = Arc::new(Pins { begun: pin, used: OnceLock::new(), has_defined: false.into() });
         let active = Arc::new(active);
         let written = Arc::new(engine.memory.share());
         if !engine.is_strict(pins.begun.catalog()) {

@@ -18,6 +18,7 @@ mod bulk;
 mod calls;
 mod control;
 pub(super) mod create_as;
+mod online;
 pub(crate) mod postgres;
 mod progress;
 mod savepoints;

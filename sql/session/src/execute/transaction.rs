@@ -1,5 +1,6 @@
 //! Transactions for Rust programs.
 
+pub(super) mod ddl_locks;
 mod draft;
 mod read_committed;
 mod steps;
@@ -28,6 +29,7 @@ use crate::system::statements::Execution;
 use futures::future::{BoxFuture, Either, select};
 use parking_lot::Mutex;
 use proto::request::LockMode;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use tables::Result;
 use tables::catalog::{Access, Catalog, Statements, Switch, Table};
@@ -79,6 +81,8 @@ pub(super) struct Pins {
     pub begun: SchemaPin,
     /// The schema that the transaction relies on.
     pub used: OnceLock<Used>,
+    /// Whether it has begun DDL, which may have locked the counters of sequences.
+    pub has_defined: AtomicBool,
 }
 
 /// A pin in use, and its successor after the `TRUNCATE` of other tables (Z14).
@@ -271,7 +275,7 @@ impl Transaction {
     /// The schema that the transaction relies on from now on.
     pub(super) fn pin(&self) -> &SchemaPin {
         if let Some(draft) = &self.draft {
-            return draft.migration.pin();
+            return draft.last().migration.pin();
         }
         &self.pins.used.get_or_init(|| Used::new(self.pins.begun.clone())).last().pin
     }
@@ -279,9 +283,15 @@ impl Transaction {
     /// Like [`pin`](Self::pin), but a transaction that has done nothing gets the current schema.
     /// Any other transaction fails with `Aborted` if the schema has changed.
     pub(super) async fn enter(&self) -> Result<&SchemaPin> {
-        if self.draft.is_some() {
-            return Ok(self.pin());
+        match &self.draft {
+            None => self.enter_stored().await,
+            Some(draft) if draft.migration.has_turn() => Ok(self.pin()),
+            Some(draft) => Box::pin(self.follow_with(draft)).await,
         }
+    }
+
+    /// Like [`enter`](Self::enter), without the transaction's own schema.
+    async fn enter_stored(&self) -> Result<&SchemaPin> {
         if let Some(used) = self.pins.used.get().map(Used::last) {
             let Some(next) = used.pin.follow(&self.txn).await? else { return Ok(&used.pin) };
             return Ok(&used.next.get_or_init(|| Box::new(Used::new(next))).pin);
@@ -341,6 +351,13 @@ impl Transaction {
 
     /// See [`SchemaPin::newer`].
     pub(super) async fn newer(&self, catalog: &Catalog, error: Error) -> Result<Arc<Catalog>> {
+        if self.draft.as_ref().is_some_and(|draft| !draft.migration.has_turn())
+            && error.kind() == ErrorKind::UnknownTable
+        {
+            self.pins.begun.schema().newest().await;
+            let newest = self.enter().await?.catalog();
+            return if newest.since > catalog.since { Ok(newest.clone()) } else { Err(error) };
+        }
         if !self.txn.is_read_committed() || error.is_aborted() {
             return self.as_old_as_rows(self.pin().newer(catalog, error).await?);
         }
@@ -413,6 +430,9 @@ impl Transaction {
         if self.txn.is_read_committed() {
             return Box::pin(self.run_committed(parsed, params)).await;
         }
+        if self.txn.is_eager() {
+            return Box::pin(self.run_repeatable(parsed, params)).await;
+        }
         self.enter().await?;
         let mut catalog = if parsed.shows_schema {
             self.as_old_as_rows(self.pin().newest().await?)?
@@ -422,10 +442,6 @@ impl Transaction {
         loop {
             match self.run_under(&catalog, parsed, params).await {
                 Err(error) => catalog = Box::pin(self.newer(&catalog, error)).await?,
-                // A later savepoint must not own the locks of these rows (G48).
-                Ok(result) if parsed.locks_rows() && self.txn.is_eager() => {
-                    return Box::pin(result.gathered(self.engine.memory.share())).await;
-                }
                 result => return result,
             }
         }

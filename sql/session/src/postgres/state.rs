@@ -7,7 +7,7 @@ use crate::execute::Database;
 use crate::execute::session::timeout::Timer;
 use crate::execute::transaction::deadlock;
 use crate::sessions::deadlocks::Judge;
-use crate::sessions::{Interface, Presence};
+use crate::sessions::{Awaited, Interface, Presence};
 use futures::FutureExt;
 use futures::future::select;
 use parking_lot::Mutex;
@@ -322,7 +322,35 @@ impl State {
         txn.be_sparing();
     }
 
-    /// Completes when a wait for an advisory lock must end.
+    /// The attempts that one waits for.
+    pub(crate) async fn blockers_of(&self, waiter: TxnId) -> Vec<TxnId> {
+        let (locks, _) = crate::system::locks::read_soon(&self.database.schema).await;
+        locks
+            .into_iter()
+            .filter(|lock| lock.txn == waiter)
+            .flat_map(|lock| lock.blocked_by)
+            .collect()
+    }
+
+    /// Waits, outside all queues, until these attempts have no locks (G46).
+    pub(crate) async fn await_end_of(&self, attempts: Vec<TxnId>) -> Result<()> {
+        let _awaiting = self.presence.awaiting(Awaited::Attempts(attempts.clone()));
+        let ended = async {
+            let has_lock = |lock: &proto::locks::Lock| attempts.contains(&lock.txn);
+            while crate::system::locks::read_soon(&self.database.schema)
+                .await
+                .0
+                .iter()
+                .any(has_lock)
+            {
+                self.database.client.pause(LEAVE_LOOK_EVERY).await;
+            }
+            Ok(())
+        };
+        select(Box::pin(ended), Box::pin(self.give_up_waiting().map(Err))).await.factor_first().0
+    }
+
+    /// Completes when a wait outside the lock tables must end.
     async fn give_up_waiting(&self) -> Error {
         let (client, values) = (&self.database.client, self.values());
         *self.judge.period.lock() = values.deadlock_timeout;
@@ -360,7 +388,7 @@ impl State {
         if is_taken || !waits {
             return Ok(is_taken);
         }
-        let _awaiting = self.presence.awaiting(numbers);
+        let _awaiting = self.presence.awaiting(Awaited::Advisory(numbers.to_vec()));
         let (taken, ended) = (self.advisory.lock(numbers, level, true), self.give_up_waiting());
         select(pin!(taken), Box::pin(ended.map(Err))).await.factor_first().0
     }

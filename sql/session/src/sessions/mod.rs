@@ -11,7 +11,7 @@ pub(crate) mod deadlocks;
 mod presence;
 pub(crate) mod waits;
 
-pub use presence::{Doing, Interface, Presence, SessionEntry};
+pub use presence::{Awaited, Doing, Interface, Presence, SessionEntry};
 
 use crate::execute::users::convert;
 use crate::{Database, Databases};

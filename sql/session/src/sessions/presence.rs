@@ -99,8 +99,17 @@ pub struct SessionEntry {
     pub passed: Vec<(TxnId, Timestamp)>,
     /// The numbers of its advisory locks.
     pub advisory: Vec<Vec<i64>>,
-    /// The advisory lock that it waits for, and since when.
-    pub awaited: Option<(Vec<i64>, i64)>,
+    /// What it waits for outside the lock tables, and since when.
+    pub awaited: Option<(Awaited, i64)>,
+}
+
+/// See [`SessionEntry::awaited`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Awaited {
+    /// The advisory lock with these numbers.
+    Advisory(Vec<i64>),
+    /// The end of these attempts, for `CONCURRENTLY`.
+    Attempts(Vec<TxnId>),
 }
 
 /// Lists a session until it is dropped.
@@ -264,9 +273,9 @@ impl Presence {
             (doing != Doing::Idle).then(|| entry.transaction_began.unwrap_or(now));
     }
 
-    /// Lists a wait for an advisory lock, until the result is dropped.
-    pub(crate) fn awaiting(&self, numbers: &[i64]) -> Awaiting<'_> {
-        self.known.lock().entry.awaited = Some((numbers.to_vec(), self.engine.ambient.now()));
+    /// Lists a wait outside the lock tables, until the result is dropped.
+    pub(crate) fn awaiting(&self, awaited: Awaited) -> Awaiting<'_> {
+        self.known.lock().entry.awaited = Some((awaited, self.engine.ambient.now()));
         Awaiting(self)
     }
 

@@ -1,6 +1,6 @@
 //! Who waits for whom in one database.
 
-use super::{Doing, SessionEntry, SessionList};
+use super::{Awaited, Doing, SessionEntry, SessionList};
 use crate::system::locks;
 use crate::{Database, Databases};
 use futures::future::{join, join_all};
@@ -34,7 +34,7 @@ pub(crate) struct Wait {
     pub waiter: Party,
     pub blocker: Party,
     pub since: Timestamp,
-    /// The attempt that waits, unless the lock is advisory.
+    /// The attempt that waits, if it waits in a lock table.
     pub attempt: Option<TxnId>,
     /// Whether the wait fails if its session is a victim.
     pub may_fail: bool,
@@ -97,17 +97,24 @@ impl Look {
         for entry in &self.sessions {
             holders.extend(entry.advisory.iter().map(|numbers| (numbers, entry.id)));
         }
-        waits.extend(self.sessions.iter().filter_map(|entry| {
-            let (numbers, since) = entry.awaited.as_ref()?;
-            Some(Wait {
+        for entry in &self.sessions {
+            let Some((awaited, since)) = &entry.awaited else { continue };
+            let blockers = match awaited {
+                Awaited::Attempts(attempts) => attempts.iter().map(|id| self.party(*id)).collect(),
+                Awaited::Advisory(numbers) => {
+                    let holder = holders.get(numbers).filter(|id| **id != entry.id);
+                    Vec::from_iter(holder.map(|id| Party::Session(*id)))
+                }
+            };
+            waits.extend(blockers.into_iter().map(|blocker| Wait {
                 waiter: Party::Session(entry.id),
-                blocker: Party::Session(*holders.get(numbers).filter(|id| **id != entry.id)?),
+                blocker,
                 since: Timestamp::from_micros(since.cast_unsigned()),
                 attempt: None,
                 may_fail: true,
                 is_soft: false,
-            })
-        }));
+            }));
+        }
         waits
     }
 

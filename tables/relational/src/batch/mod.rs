@@ -42,11 +42,13 @@ pub fn run<'a>(
     schema: &'a Arc<Schema>,
     statements: &'a [Change],
     watcher: Option<Watcher<'a>>,
+    on_effect: &'a (dyn Fn() + Sync),
     commits: &'a mut Vec<Timestamp>,
 ) -> BoxFuture<'a, Result<Made>> {
     Box::pin(async move {
         let mut runner = Runner::new(schema, None, statements);
         let first = runner.step().await?;
+        on_effect();
         let watched =
             watcher.filter(|_| !runner.is_finished()).map(|watcher| (watcher, runner.watched()));
         *commits = runner.commit_timestamps();
@@ -143,7 +145,7 @@ impl Schema {
     /// rule, that statement is undone, and no later one runs. Also fails if the catalog cannot be
     /// read or written.
     pub fn apply<'a>(self: &'a Arc<Self>, statements: &'a [Change]) -> BoxFuture<'a, Result<Made>> {
-        Box::pin(async move { run(self, statements, None, &mut Vec::new()).await })
+        Box::pin(async move { run(self, statements, None, &|| {}, &mut Vec::new()).await })
     }
 
     /// Like [`apply`](Self::apply), but returns the jobs of the last statement instead of running

@@ -2,7 +2,7 @@
 //!
 //! Locks leave out the primary key. Its values change only with the existence of the row.
 
-use super::Table;
+use super::{Path, Table};
 use crate::plants;
 use crate::value::Value;
 use proto::claim::{Claim, Columns, Need};
@@ -48,6 +48,17 @@ impl Table {
             index.definition().serves_foreign_key(true) && is_plain
         });
         self.columns_at(unique.flat_map(|index| index.indexed()).copied()) | Columns::EXISTENCE
+    }
+
+    /// The path in which a foreign key to these columns finds its row.
+    pub(crate) fn referenced_path(&self, ids: &[u32]) -> Option<&Path> {
+        let is_whole = |path: &&Path| {
+            path.parts().len() == ids.len()
+                && path.parts().iter().all(|part| ids.contains(&self.columns()[*part].id))
+        };
+        let unique =
+            self.indexes().iter().filter(|index| index.definition().serves_foreign_key(true));
+        [self.path()].into_iter().chain(unique.map(|index| index.path())).find(is_whole)
     }
 
     /// The lock of a clause such as `FOR KEY SHARE`.

@@ -254,8 +254,9 @@ impl Catalog {
         let children = self.children(table.id()).map(|child| child.id());
         let referenced = table.definition().related().filter_map(|id| self.by_id(id));
         let paths = referenced.flat_map(|to| {
-            let unique = to.indexes().iter().filter(|of| of.definition().serves_foreign_key(true));
-            unique.map(|index| index.path().id()).chain([to.path().id()])
+            let keys = table.definition().foreign_keys.iter().filter(|key| key.table == to.id());
+            let used = keys.filter_map(|key| to.referenced_path(&key.referenced));
+            used.chain([to.path()]).map(Path::id)
         });
         (BTreeMap::from_iter(keys), BTreeSet::from_iter(children.chain(paths)))
     }

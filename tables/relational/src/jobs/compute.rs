@@ -42,7 +42,7 @@ fn compute<'a>(
     keys: &'a [Key],
 ) -> BoxFuture<'a, Result<()>> {
     Box::pin(async move {
-        let write = |txn: ReadWrite| async move {
+        let write = |txn: ReadWrite, keys: &'a [Key]| async move {
             let pin = schema.enter().await?;
             let (table, column) = current(pin.catalog(), job)?;
             let found = txn.get_many(keys, LockMode::Exclusive).await?;
@@ -54,9 +54,9 @@ fn compute<'a>(
             let mut writer = Writer::new(&txn, pin.catalog()).with(schema);
             writer.compute(table, column, rows).await?;
             writer.finish().await?;
-            pin.bind(&txn).await
+            pin.bind(&txn).await.map(|()| 0)
         };
-        schema.client().run(write).await.map(drop)
+        super::page::commit(schema, keys, write).await.map(drop)
     })
 }
 

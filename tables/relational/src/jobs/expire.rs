@@ -107,14 +107,14 @@ async fn delete_free(
 }
 
 /// Locks the rows with these keys, and deletes those that are still expired.
-async fn delete(
+async fn delete<'k>(
     schema: &Arc<Schema>,
     table: u32,
     policy: Deletion,
     before: i64,
-    keys: &[Key],
+    keys: &'k [Key],
 ) -> Result<u64> {
-    let write = |txn: ReadWrite| async move {
+    let write = |txn: ReadWrite, keys: &'k [Key]| async move {
         let pin = schema.enter().await?;
         let Some(table) = pin.catalog().by_id(table) else { return Ok::<u64, Error>(0) };
         if table.definition().deletion != Some(policy) {
@@ -132,5 +132,5 @@ async fn delete(
         pin.bind_as(&txn, &Author::row_deletion_policy()).await?;
         Ok(count)
     };
-    Ok(schema.client().run(write).await?.0)
+    super::page::commit(schema, keys, write).await
 }

@@ -67,23 +67,23 @@ fn fill<'a>(
     page: Page,
 ) -> BoxFuture<'a, Result<(usize, Option<Key>)>> {
     Box::pin(async move {
-        let page = &page;
-        let write = |txn: ReadWrite| async move {
+        let is_dense = page.is_dense;
+        let write = |txn: ReadWrite, rows| async move {
             let pin = schema.enter().await?;
             let (table, index) = current(pin.catalog(), table, index)?;
             table.check_writable()?;
             let found = if has_fault(plants::FILL_UNLOCKED) {
-                page.rows.iter().cloned().map(stored).collect()
+                <[_]>::iter(rows).cloned().map(stored).collect()
             } else {
-                read_again(&txn, page).await?
+                read_again(&txn, rows, is_dense).await?
             };
             write_entries(&txn, pin.catalog(), table, index, found).await?;
             // `bind` limits the commit timestamp. Otherwise, an entry could be written after the
             // index is dropped, and would never be deleted (J6).
-            pin.bind(&txn).await
+            pin.bind(&txn).await.map(|()| 0)
         };
         if !page.rows.is_empty() {
-            schema.client().run(write).await?;
+            super::page::commit(schema, &page.rows, write).await?;
         }
         Ok((page.rows.len(), page.next.clone()))
     })
@@ -109,8 +109,12 @@ async fn write_entries(
 
 /// Rereads a page's rows under shared locks, because they may have been changed or deleted since
 /// the first read (J3).
-async fn read_again(txn: &ReadWrite, page: &Page) -> Result<Vec<(Key, proto::Value)>> {
-    if let (true, Some(first), Some(last)) = (page.is_dense, page.rows.first(), page.rows.last()) {
+async fn read_again(
+    txn: &ReadWrite,
+    page: &[proto::keys::Row],
+    is_dense: bool,
+) -> Result<Vec<(Key, proto::Value)>> {
+    if let (true, Some(first), Some(last)) = (is_dense, page.first(), page.last()) {
         // One lock and one scan cost less than a lock and a read for each row. The scan may also
         // return rows that were inserted since the page was read. That is harmless, because their
         // writers have already added the same entries (J2).
@@ -118,7 +122,7 @@ async fn read_again(txn: &ReadWrite, page: &Page) -> Result<Vec<(Key, proto::Val
         let rows = txn.scan_all(&range, LockMode::Shared).await?;
         return Ok(rows.into_iter().map(stored).collect());
     }
-    let keys: Vec<Key> = page.rows.iter().map(|row| row.key.clone()).collect();
+    let keys: Vec<Key> = page.iter().map(|row| row.key.clone()).collect();
     let found = txn.get_many(&keys, LockMode::Shared).await?;
     Ok(keys.into_iter().zip(found).filter_map(|(key, value)| Some((key, value?))).collect())
 }

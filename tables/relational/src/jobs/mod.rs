@@ -28,6 +28,7 @@ mod expire;
 mod fill;
 mod list;
 pub(crate) mod pace;
+mod page;
 mod place;
 pub(crate) mod retire;
 mod truncate;

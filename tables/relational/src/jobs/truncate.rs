@@ -32,11 +32,25 @@ impl Schema {
     /// # Errors
     /// The same as for [`change`](Self::change).
     pub async fn truncate(self: &Arc<Self>, ids: &[u32]) -> Result<Option<Receipt>> {
+        self.truncate_then(ids, &|| {}).await
+    }
+
+    /// Like [`truncate`](Self::truncate). Calls `on_effect` before the job that removes the old rows.
+    ///
+    /// # Errors
+    /// The same.
+    #[doc(hidden)]
+    pub async fn truncate_then(
+        self: &Arc<Self>,
+        ids: &[u32],
+        on_effect: &(dyn Fn() + Sync),
+    ) -> Result<Option<Receipt>> {
         let replace = |draft: &mut Draft<'_>| {
             draft.replace_keys(ids);
             Ok(())
         };
         let made = self.change(&replace).await?;
+        on_effect();
         let mut jobs = needed(&self.last());
         jobs.retain(|job| job.kind == Kind::Clear && ids.contains(&job.table.id()));
         self.complete_all(&jobs).await?;

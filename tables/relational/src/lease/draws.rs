@@ -4,10 +4,13 @@
 //! statements that were waiting when it began.
 
 use crate::Result;
+use futures::FutureExt;
 use futures::channel::oneshot;
+use futures::future::{Either, select};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::pin::pin;
 use std::sync::Arc;
 
 /// The queue of each sequence, by its id.
@@ -21,21 +24,31 @@ struct Queue {
 }
 
 impl Draws {
-    /// Returns up to `count` values, from a call of `reserve` that begins after this one.
+    /// Returns up to `count` values, from a call of `reserve` that begins after this one. After
+    /// `late`, it leaves the queue, so that a lock that it waits for shows as its own wait (G49).
     pub(crate) async fn draw<F: Future<Output = Result<Range<u64>>>>(
         &self,
         id: u32,
         count: u64,
+        late: impl Future<Output = ()>,
         reserve: impl FnOnce(u64) -> F,
     ) -> Result<Range<u64>> {
         let queue = self.0.lock().entry(id).or_default().clone();
         let (sender, mut receiver) = oneshot::channel();
         queue.waiting.lock().push((count, sender));
-        let _turn = queue.turn.lock().await;
+        let turn = select(queue.turn.lock(), pin!(late))
+            .map(|first| match first {
+                Either::Left((turn, _)) => Some(turn),
+                Either::Right(_) => None,
+            })
+            .await;
         if let Ok(Some(values)) = receiver.try_recv() {
             return Ok(values);
         }
         drop(receiver);
+        if turn.is_none() {
+            return reserve(count).await;
+        }
         let mut others = std::mem::take(&mut *queue.waiting.lock());
         others.retain(|(_, sender)| !sender.is_canceled());
         let mut block =
@@ -59,9 +72,8 @@ impl Draws {
 mod tests {
     use super::*;
     use crate::Error;
-    use futures::FutureExt;
     use futures::executor::block_on;
-    use futures::future::{join_all, ready};
+    use futures::future::{join_all, pending, ready};
     use std::cell::RefCell;
 
     #[test]
@@ -69,7 +81,7 @@ mod tests {
         for fails in [false, true] {
             let (draws, sizes) = (Draws::default(), RefCell::new(Vec::new()));
             let (release, released) = oneshot::channel();
-            let mut first = Box::pin(draws.draw(1, 1, |_| released.map(Result::unwrap)));
+            let mut first = Box::pin(draws.draw(1, 1, pending(), |_| released.map(Result::unwrap)));
             let reserve = |size| {
                 let start = 2 + sizes.borrow().iter().sum::<u64>();
                 sizes.borrow_mut().push(size);
@@ -80,7 +92,8 @@ mod tests {
                     Ok(start..start + size)
                 })
             };
-            let mut later = Box::pin(join_all([2, 3].map(|count| draws.draw(1, count, reserve))));
+            let mut later =
+                Box::pin(join_all([2, 3].map(|count| draws.draw(1, count, pending(), reserve))));
             assert!((&mut first).now_or_never().is_none() && (&mut later).now_or_never().is_none());
             release.send(Ok(1..2)).expect("the first one waits");
             assert_eq!(block_on(first), Ok(1..2));

@@ -54,13 +54,18 @@ impl Schema {
         let since = self.last().since;
         self.client.passed(since).await?;
         self.complete_change(since).await?;
-        let known = self.known.load_full();
-        if let Some(locked) = Locked::of(&known.timeline, known.timeline.since()) {
+        if let Some(locked) = self.known_rows() {
             return Ok(locked);
         }
         let timeline =
             store::load(&self.client.snapshot(TimestampBound::Strong)?, self.prefix).await?;
         Locked::of(&timeline, timeline.since()).ok_or_else(changed)
+    }
+
+    /// The rows of the newest catalog that this process knows, if it has kept them.
+    pub(crate) fn known_rows(&self) -> Option<Locked> {
+        let known = self.known.load();
+        Locked::of(&known.timeline, known.timeline.since())
     }
 
     /// Reads the catalog. If a pause begins within `margin`, reads it until that is over.

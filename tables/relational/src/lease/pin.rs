@@ -2,7 +2,7 @@
 
 use super::{Era, READS_MAX, Schema, changed, plus, too_slow};
 use crate::capture::{self, Author};
-use crate::catalog::{Catalog, Rights, store};
+use crate::catalog::{Catalog, Rights, Table, store};
 use crate::error::{Code, Error, ErrorKind, Result};
 use crate::plants;
 use futures::future::BoxFuture;
@@ -62,16 +62,20 @@ impl SchemaPin {
     }
 
     /// Like [`check`](Self::check). But if only other tables than those of the transaction have got
-    /// new key ids, returns the pin with which it continues (Z14). At READ COMMITTED, those tables
-    /// may change in any way (G31).
+    /// new key ids, returns the pin with which it continues (Z14). At the PostgreSQL port below
+    /// SERIALIZABLE, those tables may change in any way (G31). REPEATABLE READ keeps its pin (G46).
     ///
     /// # Errors
     /// The same as for `check`.
     pub async fn follow(&self, txn: &ReadWrite) -> Result<Option<SchemaPin>> {
+        let keeps_pin =
+            txn.is_eager() && !txn.is_read_committed() && txn.snapshot_timestamp().is_some();
         match self.check().await {
             checked if self.catalog.is_draft() => checked.map(|()| None),
+            Ok(()) if keeps_pin => Ok(None),
+            Err(error) if keeps_pin => Box::pin(self.successor(txn, error)).await.map(|_| None),
             // Its next check must know all tables that it may write.
-            Ok(()) if txn.is_read_committed() && self.catalog.since < self.schema.last().since => {
+            Ok(()) if txn.is_eager() && self.catalog.since < self.schema.last().since => {
                 let next = Box::pin(self.successor(txn, changed())).await?;
                 Ok(Some(next).filter(|next| next.catalog.since > self.catalog.since))
             }
@@ -82,7 +86,7 @@ impl SchemaPin {
 
     async fn successor(&self, txn: &ReadWrite, error: Error) -> Result<SchemaPin> {
         // A snapshot from before a `TRUNCATE` has no rows under the new keys.
-        let has_snapshot = txn.snapshot_timestamp().is_some() && !txn.is_read_committed();
+        let has_snapshot = txn.snapshot_timestamp().is_some() && !txn.is_eager();
         if error.kind() != ErrorKind::Aborted || has_snapshot || self.catalog.is_draft() {
             return Err(error);
         }
@@ -93,9 +97,19 @@ impl SchemaPin {
 
     /// The key ids that are replaced in a later catalog, if the transaction can continue with it.
     fn unused_keys(&self, later: &Catalog, txn: &ReadWrite) -> Option<Vec<u32>> {
-        if txn.is_read_committed() {
-            let mut changed = self.catalog.tables().filter(|old| !later.keeps(&self.catalog, old));
-            return changed.all(|table| !txn.has_written_in(&table.range())).then(Vec::new);
+        if txn.is_eager() {
+            // A lock protects the same rows as long as the table has its name and its keys.
+            let is_same = |old: &Table| {
+                later
+                    .by_id(old.id())
+                    .is_some_and(|new| (new.name(), new.range()) == (old.name(), old.range()))
+            };
+            let is_lost = |old: &Arc<Table>| {
+                !later.keeps(&self.catalog, old)
+                    && (txn.has_written_in(&old.range())
+                        || txn.has_locked(&old.range().start) && !is_same(old))
+            };
+            return (!self.catalog.tables().any(is_lost)).then(Vec::new);
         }
         let replaced = [later.replaced_keys(&self.catalog)?, self.replaced.clone()].concat();
         // A statement may have used a table that is newer than this pin. It may have changed in any way.

@@ -4,7 +4,12 @@
 //! an online change. The transaction then freezes the tables, and does the work of the jobs itself.
 //! Only the removal of dropped rows is left to a job after the commit.
 
+mod locks;
 mod rows;
+mod temporary;
+
+pub use locks::Survey;
+pub use temporary::TEMPORARY_IDS;
 
 use crate::capture::Author;
 use crate::catalog::changes::Changes;
@@ -20,9 +25,10 @@ use crate::jobs::{self, Job};
 use crate::lease::{Schema, SchemaPin};
 use proto::codec;
 use proto::keys::Write;
-use proto::request::Receipt;
+use proto::locking::TableMode;
+use proto::request::{LockMode, Receipt};
 use rows::Rows;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use truetime::Timestamp;
 use txn::client::ReadWrite;
@@ -42,6 +48,12 @@ pub struct Migration {
     frozen: BTreeSet<u32>,
     /// The indexes that were filled. The commit gives them the placement of their tables.
     filled: Vec<Job>,
+    has_turn: bool,
+    /// Whether the next changes concern only temporary tables.
+    pub is_for_temporary: bool,
+    next_temporary: Option<u32>,
+    /// The strongest mode in which it has locked each table (G46).
+    locked: BTreeMap<u32, TableMode>,
 }
 
 impl Migration {
@@ -55,13 +67,17 @@ impl Migration {
         enter: impl Future<Output = Result<&SchemaPin>>,
     ) -> Result<Migration> {
         let base = Arc::new(schema.lock_for_draft(txn).await?);
-        let (stored, timeline) = (Stored::clone(&base.stored), base.timeline.clone());
-        if txn.snapshot_timestamp().is_some_and(|at| at < timeline.last().since) {
+        if txn.snapshot_timestamp().is_some_and(|at| at < base.timeline.last().since) {
             return Err(crate::lease::changed());
         }
-        let (counters, changed, frozen, filled) = Default::default();
+        Ok(Migration::over(base, enter.await?.clone()))
+    }
+
+    fn over(base: Arc<Locked>, pin: SchemaPin) -> Migration {
+        let (stored, timeline) = (Stored::clone(&base.stored), base.timeline.clone());
+        let (counters, changed, frozen, filled, locked) = Default::default();
         let mut migration = Migration {
-            pin: enter.await?.clone(),
+            pin,
             base,
             stored,
             timeline,
@@ -69,9 +85,13 @@ impl Migration {
             changed,
             frozen,
             filled,
+            has_turn: true,
+            is_for_temporary: false,
+            next_temporary: None,
+            locked,
         };
         migration.pin_draft();
-        Ok(migration)
+        migration
     }
 
     fn pin_draft(&mut self) {
@@ -85,8 +105,8 @@ impl Migration {
         &self.pin
     }
 
-    fn draft<'c>(&self, catalog: &'c Catalog) -> Draft<'c> {
-        let mut draft = Draft::new(catalog, self.stored.head.next_id);
+    fn draft<'c>(&mut self, catalog: &'c Catalog) -> Draft<'c> {
+        let mut draft = Draft::new(catalog, *self.next_id());
         draft.is_transactional = true;
         draft
     }
@@ -110,11 +130,17 @@ impl Migration {
             draft.check_writable()?;
             let is_preparing = draft.only_prerequisites();
             let (touched, rewritten) = (draft.touched(), draft.rewritten.take());
+            if txn.is_of_port() {
+                let mut survey = Survey::default();
+                survey.add_locks(self.base.timeline.last(), &draft, change);
+                self.lock(txn, survey).await?;
+            }
             for id in &touched {
                 self.freeze_for(txn, *id, draft.by_id(*id)).await?;
             }
             let changes = draft.finish(Timestamp::MIN);
             self.freeze_numbered(txn, &changes).await?;
+            self.lock_counters(txn, &changes).await?;
             self.follow_increments(&changes).await?;
             self.adopt(changes)?;
             if let Some((id, value)) = rewritten
@@ -217,7 +243,36 @@ impl Migration {
             if let Some(table) = self.base.timeline.last().by_id(id)
                 && self.frozen.insert(id)
             {
-                txn.freeze_unchanged(&table.range()).await?;
+                if txn.is_of_port() {
+                    txn.freeze_table(&table.range(), table.path().id(), TableMode::Share).await?;
+                } else {
+                    txn.freeze_unchanged(&table.range()).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn lock(&mut self, txn: &ReadWrite, survey: Survey) -> Result<()> {
+        for (id, (table, mode)) in survey.locks {
+            if self.locked.get(&id).is_none_or(|held| *held < mode) {
+                txn.lock_table(&table.range(), table.path().id(), mode).await?;
+                self.locked.insert(id, mode);
+            }
+        }
+        Ok(())
+    }
+
+    /// Keeps others from drawing the numbers that a restarted sequence gives again (G46).
+    async fn lock_counters(&self, txn: &ReadWrite, changes: &Changes) -> Result<()> {
+        let (schema, objects) = (self.pin.schema(), &self.base.timeline.last().objects);
+        let is_sequence = |id: u32| objects.by_id(id).is_some_and(|of| of.sequence().is_some());
+        for id in
+            changes.objects.keys().filter(|id| changes.resets_counter(**id) && is_sequence(**id))
+        {
+            if txn.is_of_port() {
+                txn.get_many(&[counter_key(schema.prefix(), *id)], LockMode::Exclusive).await?;
+                schema.blocks().forget(*id);
             }
         }
         Ok(())
@@ -255,6 +310,10 @@ impl Migration {
 
     /// Makes changes a part of the transaction's catalog.
     fn adopt(&mut self, mut changes: Changes) -> Result<()> {
+        let mut ids = changes.records.keys().chain(changes.objects.keys());
+        if !self.has_turn && !ids.all(|id| TEMPORARY_IDS.contains(id)) {
+            return Err(crate::lease::changed()); // it was planned for another catalog
+        }
         if changes.time_zone.is_some() {
             return Err(Error::unsupported("the time zone cannot change inside a transaction"));
         }
@@ -273,7 +332,7 @@ impl Migration {
         if !changes.objects.is_empty() {
             self.stored.objects = self.stored.objects.with(changes.objects);
         }
-        self.stored.head.next_id = changes.next_id;
+        *self.next_id() = changes.next_id;
         self.timeline = self.timeline.drafted(&self.stored, tables)?;
         self.pin_draft();
         Ok(())
@@ -311,14 +370,15 @@ impl Migration {
     /// The rows of the catalog that differ from the base.
     fn changes(&self) -> Changes {
         let (old, new) = (&self.base.stored, &self.stored);
-        let records = self.changed.iter().filter_map(|id| Some((*id, new.records.get(id)?)));
+        let lasting = || self.changed.iter().filter(|id| !TEMPORARY_IDS.contains(id));
+        let records = lasting().filter_map(|id| Some((*id, new.records.get(id)?)));
         let records = records
             .filter(|(id, record)| old.records.get(id).is_none_or(|was| was.after != record.after));
         let mut changes = Changes::of(
             records.map(|(id, record)| (id, Some((**record).clone()))).collect(),
             new.head.next_id,
         );
-        for id in &self.changed {
+        for id in lasting() {
             let object = new.objects.by_id(*id);
             if object == old.objects.by_id(*id) && !self.counters.contains_key(id) {
                 continue;
@@ -335,12 +395,19 @@ impl Migration {
         changes
     }
 
+    /// The keys of the counters of a catalog's sequences.
+    pub fn counter_keys(catalog: &Catalog) -> Vec<proto::Key> {
+        let sequences = catalog.objects.iter().filter(|object| object.sequence().is_some());
+        sequences.map(|object| counter_key(catalog.prefix, object.id)).collect()
+    }
+
     /// Commits the transaction with its schema.
     ///
     /// # Errors
     /// Those of a commit.
     pub async fn commit(&self, txn: &ReadWrite, author: &Author) -> Result<Receipt> {
         let (schema, changes) = (self.pin.schema(), self.changes());
+        self.next_temporary.inspect(|_| txn.discard(self.temporary_keys()));
         if changes.records.is_empty() && changes.objects.is_empty() {
             self.pin.bind_as(txn, author).await?;
             return Ok(txn.commit().await?);

@@ -59,7 +59,8 @@ impl Rows<'_> {
         Scan {
             reader,
             table,
-            next: Some(table.range().start),
+            // The first key has no row, but the claims of table locks (G45).
+            next: Some(proto::keys::key_after(&table.range().start)),
             page_rows: self.txn.sizes().portion_keys as u32,
         }
     }

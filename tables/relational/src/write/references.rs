@@ -525,10 +525,7 @@ pub(super) fn referenced_key(
     values: &[Value],
 ) -> Result<(u32, Key)> {
     let ids = &constraint.referenced;
-    let is_whole = |path: &Path| path.parts().len() == ids.len() && begins_with(table, path, ids);
-    let unique = table.indexes().iter().filter(|index| index.definition().serves_foreign_key(true));
-    let mut paths = [table.path()].into_iter().chain(unique.map(|index| index.path()));
-    let path = paths.find(|path| is_whole(path)).ok_or_else(|| no_index(constraint))?;
+    let path = table.referenced_path(ids).ok_or_else(|| no_index(constraint))?;
     Ok((path.id(), path.layout().encode(&in_order(table, path, ids, values))?))
 }
 

@@ -95,7 +95,7 @@ impl Session {
         if batch.statements.is_empty() {
             return Ok(ResultSet::done(Command::RunBatch));
         }
-        let receipt = self.apply_noted(&batch.statements, &batch.texts).await?;
+        let receipt = self.apply_noted(&batch.statements, &batch.texts, Default::default()).await?;
         Ok(ResultSet::done(Command::RunBatch).committed(receipt))
     }
 }

@@ -166,7 +166,7 @@ impl Session {
                 self.age =
                     committed.as_ref().is_err_and(Error::is_aborted).then(|| transaction.age());
                 let receipt = committed?;
-                if let Some(draft) = &transaction.draft {
+                if let Some(draft) = transaction.draft.as_ref().filter(|of| !of.texts.is_empty()) {
                     Box::pin(
                         self.database.note_schema_change(receipt.timestamp, draft.texts.join("; ")),
                     )

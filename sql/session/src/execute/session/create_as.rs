@@ -61,7 +61,12 @@ impl Session {
         let formulas = self.database.schema.formulas();
         Plan::new(catalog).add(&creation(&table)?, formulas)?;
         table.name = format!("unfinished_{}", self.database.client.now()?.latest().micros());
-        self.apply_noted(&[creation(&table)?], std::slice::from_ref(&parsed.text)).await?;
+        self.apply_noted(
+            &[creation(&table)?],
+            std::slice::from_ref(&parsed.text),
+            Default::default(),
+        )
+        .await?;
         let mut unfinished =
             Unfinished { database: self.database.clone(), table: Some(table.name.clone()) };
         let result = self.fill(&table, rows, name).await;

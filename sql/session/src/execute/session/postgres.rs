@@ -4,6 +4,7 @@ use super::Session;
 use super::State;
 use super::timeout::{Timer, within};
 use crate::execute::transaction::Transaction;
+use crate::execute::transaction::ddl_locks::{Needs, needs};
 use crate::execute::transaction::truncate;
 use crate::parser::{Ast, CreateTableAs, Name};
 use crate::query::Params;
@@ -13,11 +14,13 @@ use language::postgres::ddl;
 use language::postgres::full_name;
 use language::postgres::parse::{Command as Statement, Ddl};
 use proto::locking::TableMode;
+use std::sync::Arc;
 use tables::catalog::Catalog;
 use tables::catalog::Dialect;
 use tables::catalog::clauses::ALL_LETTERS;
 use tables::catalog::clauses::{Deferral, in_schema_of};
 use tables::change::{Change, CreateTable};
+use tables::migration::Survey;
 use tables::postgres::SqlState;
 use tables::{Error, Result};
 
@@ -93,8 +96,26 @@ impl Session {
         if is_fenced || needs_draft || ddl.steps().len() > 1 {
             return self.define_atomically(parsed, params).await;
         }
-        self.await_turn().await?;
-        let (catalog, path) = (self.database.catalog().await, parsed.search_path());
+        let (schema, path) = (self.database.schema.clone(), parsed.search_path());
+        let plan = |catalog: &Catalog| {
+            crate::query::stack::parsing(|| {
+                ddl::plan_in(parsed.zone(), ddl, catalog, path, schema.formulas())
+            })
+        };
+        // No stored row can refuse a removal or a grant.
+        let is_atomic = |changes: &[Change]| {
+            changes.len() > 1 && !matches!(ddl, Ddl::Drop { .. } | Ddl::Grant(_))
+                || changes.iter().any(Change::needs_transaction)
+        };
+        let wanted = |catalog: &Arc<Catalog>| match needs(ddl, parsed, catalog, &schema) {
+            Needs::Turn(survey) if matches!(ddl, Ddl::CreateTableAs { .. }) => Some(survey),
+            Needs::Turn(survey) if !plan(catalog).is_ok_and(|plan| is_atomic(&plan.changes)) => {
+                Some(survey)
+            }
+            _ => None,
+        };
+        let locks = Box::pin(self.lock_online(&wanted, parsed.is_concurrent())).await?;
+        let catalog = self.database.catalog().await;
         if let Ddl::CreateTableAs { name, if_not_exists, columns, query, has_data, .. } = ddl {
             let name = ddl::new_name(&catalog, &name.text, path)?;
             let table =
@@ -102,19 +123,21 @@ impl Session {
             let statement = CreateTableAs { table, query: query.clone() };
             return self.create_table_as(&statement, columns, *has_data, parsed, params).await;
         }
-        let ddl::Plan { changes, notices, objection } = crate::query::stack::parsing(|| {
-            ddl::plan_in(parsed.zone(), ddl, &catalog, path, self.database.schema.formulas())
-        })?;
-        // No stored row can refuse a removal or a grant.
-        let has_steps = changes.len() > 1 && !matches!(ddl, Ddl::Drop { .. } | Ddl::Grant(_));
-        if has_steps || changes.iter().any(Change::needs_transaction) {
+        let ddl::Plan { changes, notices, objection } = plan(&catalog)?;
+        if is_atomic(&changes) {
+            locks.release();
             return self.define_atomically(parsed, params).await;
         }
         objection.filter(|_| parsed.connection().is_some()).map_or(Ok(()), Err)?;
         self.notices = notices;
         let Some(last) = changes.last() else { return Ok(ResultSet::done(Command::Alter)) };
+        if self.connection.is_some()
+            && matches!(needs(ddl, parsed, &catalog, &schema), Needs::Nothing(_))
+        {
+            return Ok(ResultSet::done(Command::of(last)));
+        }
         self.check_supported(last).await?;
-        let receipt = self.apply_noted(&changes, std::slice::from_ref(&parsed.text)).await?;
+        let receipt = self.apply_noted(&changes, std::slice::from_ref(&parsed.text), locks).await?;
         Ok(ResultSet::done(Command::of(last)).committed(receipt))
     }
 
@@ -221,8 +244,21 @@ impl Session {
             if !self.in_transaction()
                 && within(&timer, Box::pin(schema.should_truncate(&ids))).await?
                 && let Some(receipt) = {
-                    self.await_turn().await?;
-                    Box::pin(schema.truncate(&ids)).await?
+                    let wanted = |catalog: &Arc<Catalog>| {
+                        let mut survey = Survey::default();
+                        let tables = ids.iter().filter_map(|id| catalog.by_id(*id));
+                        tables.for_each(|table| survey.lock(table, TableMode::AccessExclusive));
+                        Some(survey)
+                    };
+                    let locks = Box::pin(self.lock_online(&wanted, false)).await?;
+                    // During the wait, other tables may have got these names.
+                    let catalog = self.database.catalog().await;
+                    let named = truncate::tables(&catalog, names, cascades, parsed)?;
+                    if !named.iter().map(|table| table.id()).eq(ids.iter().copied()) {
+                        locks.release();
+                        return Box::pin(self.truncate_all(timer, names, cascades, parsed)).await;
+                    }
+                    Box::pin(schema.truncate_then(&ids, &|| locks.release())).await?
                 }
             {
                 self.has_committed(receipt.clone());

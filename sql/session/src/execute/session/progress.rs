@@ -47,16 +47,17 @@ impl Session {
         Ok(ResultSet::done(Command::CancelJob))
     }
 
-    /// Runs schema statements and their jobs, and returns the last change.
+    /// Runs schema statements and their jobs, and returns the last change. `on_effect` follows the first.
     pub(super) async fn run_changes(
         &self,
         changes: &[Change],
+        on_effect: &(dyn Fn() + Sync),
         commits: &mut Vec<Timestamp>,
     ) -> Result<Made> {
         let schema = &self.database.schema;
         let engine = &self.database.engine;
         let Some(watcher) = &self.job_watcher else {
-            return tables::internal::run(schema, changes, None, commits).await;
+            return tables::internal::run(schema, changes, None, on_effect, commits).await;
         };
         let filled = changes.iter().filter_map(|change| match change {
             Change::CreateSearchIndex(new) => Some(&new.index.table),
@@ -81,6 +82,6 @@ impl Session {
                 total: table.and_then(|table| engine.samples.rows(table)),
             })
         };
-        tables::internal::run(schema, changes, Some(&on_progress), commits).await
+        tables::internal::run(schema, changes, Some(&on_progress), on_effect, commits).await
     }
 }

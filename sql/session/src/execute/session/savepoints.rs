@@ -74,8 +74,8 @@ impl Session {
             transaction.txn.rollback_to(*writes);
             transaction.ledger.lock().clone_from(ledger);
             transaction.written.set(transaction.txn.bytes_in_memory())?;
-            if let Some(mark) = locks.filter(|_| transaction.txn.is_eager()) {
-                let freed = transaction.txn.free_since(mark).await.map_err(|error| {
+            if let Some(mark) = *locks {
+                let freed = transaction.free_since(mark).await.map_err(|error| {
                     Error::new(ErrorKind::Aborted, format!("its locks cannot be freed: {error}"))
                 });
                 self.fail_on_abort(freed).await?;

@@ -1,10 +1,11 @@
 //! Schema changes.
 
+use super::online::TableLocks;
 use super::timeout::{Timer, repeated_victim, within};
 use super::{Session, state_error};
 use super::{State, failed};
 use crate::execute::strict;
-use crate::execute::transaction::explained;
+use crate::execute::transaction::ddl_locks::await_turn;
 use crate::parser::Ast;
 use crate::parser::Characteristics;
 use crate::parser::SchemaCommand;
@@ -45,12 +46,7 @@ impl Session {
     /// Waits until no transaction has DDL. A client can end this wait, but not an online change.
     pub(super) async fn await_turn(&self) -> Result<()> {
         let Some(connection) = &self.connection else { return Ok(()) };
-        let wait = self.database.client.run(|txn| async move {
-            connection.watch(&txn);
-            let taken = self.database.schema.take_turn(&txn).await;
-            taken.map_err(|error| repeated_victim(explained(&txn, error), Some(connection)))
-        });
-        within(&connection.timer(), Box::pin(wait)).await.map(drop)
+        within(&connection.timer(), Box::pin(await_turn(&self.database, connection))).await
     }
 
     /// Runs DDL in the open transaction (G27).
@@ -148,13 +144,15 @@ impl Session {
             _ => None,
         };
         let changes = parsed.schema_changes(&*schema.newest().await)?;
-        let applied = self.apply_noted(&changes, std::slice::from_ref(&parsed.text)).await;
+        let applied = self
+            .apply_noted(&changes, std::slice::from_ref(&parsed.text), TableLocks::default())
+            .await;
         let receipt = applied.map_err(|error| error.at(position))?;
         Ok(ResultSet::done(tag).committed(receipt))
     }
 
     pub(super) async fn apply_changes(&mut self, changes: &[Change]) -> Result<Receipt> {
-        let receipt = self.run_changes(changes, &mut Vec::new()).await?.effective_receipt();
+        let receipt = self.run_changes(changes, &|| {}, &mut Vec::new()).await?.effective_receipt();
         self.has_committed(receipt.clone());
         Ok(receipt)
     }
@@ -165,9 +163,10 @@ impl Session {
         &mut self,
         changes: &[Change],
         texts: &[Arc<str>],
+        locks: TableLocks,
     ) -> Result<Receipt> {
         let mut commits = Vec::new();
-        let made = self.run_changes(changes, &mut commits).await;
+        let made = self.run_changes(changes, &|| locks.release(), &mut commits).await;
         let first = commits.first().copied();
         let (at, count) = match &made {
             Ok(made) => {

@@ -162,7 +162,7 @@ impl Session {
 }
 
 /// A statement that is a transaction by itself runs again after a deadlock, unless that would return.
-pub(super) fn repeated_victim(error: Error, connection: Option<&State>) -> Error {
+pub(crate) fn repeated_victim(error: Error, connection: Option<&State>) -> Error {
     match connection.filter(|_| error.state() == SqlState::DeadlockDetected) {
         Some(connection) => deadlock(!connection.advisory.has_any()),
         None => error,

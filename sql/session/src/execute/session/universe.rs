@@ -93,6 +93,7 @@ impl Session {
                     &databases.schema_of(prefix).await?,
                     &change,
                     None,
+                    &|| {},
                     &mut Vec::new(),
                 )
                 .await?;

@@ -1,5 +1,6 @@
 //! Runs DDL as a part of a transaction, in both dialects (G27, G29).
 
+use super::ddl_locks::Needs;
 use super::{Transaction, Undo, Writes, explained};
 use crate::execute::session::create_as::{creation, for_rows};
 use crate::parser::{Ast, CreateTableAs, Name, SchemaCommand};
@@ -10,11 +11,12 @@ use language::postgres::ddl;
 use language::postgres::parse::{Alteration, Command as Statement, Ddl, ObjectClass};
 use language::postgres::texts::with_schema;
 use proto::request::Receipt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use tables::ErrorKind;
 use tables::catalog::clauses::Materialized;
 use tables::change::edit::{SequenceOption, TableEdit};
 use tables::change::{Change, CreateTable, TableChange};
+use tables::lease::SchemaPin;
 use tables::migration::Migration;
 use tables::postgres::{SqlState, quote_ident, quote_path};
 use tables::write::Due;
@@ -22,13 +24,36 @@ use tables::write::NewRows;
 use tables::{Error, Result};
 
 /// The DDL of a transaction so far. A statement that succeeds replaces it.
-#[derive(Clone)]
 pub(crate) struct Draft {
     pub migration: Migration,
     /// The statements, for `SHOW SCHEMA HISTORY`.
     pub texts: Vec<Arc<str>>,
     /// The id of each temporary table, and whether the commit drops it.
     temporary: Vec<(u32, bool)>,
+    /// Without the turn, the same tables on top of a newer catalog.
+    next: OnceLock<Box<Draft>>,
+}
+
+impl Draft {
+    pub fn last(&self) -> &Draft {
+        self.next.get().map_or(self, |next| next.last())
+    }
+
+    fn with(&self, migration: Migration) -> Draft {
+        let Draft { texts, temporary, .. } = self;
+        Draft {
+            migration,
+            texts: texts.clone(),
+            temporary: temporary.clone(),
+            next: OnceLock::new(),
+        }
+    }
+}
+
+impl Clone for Draft {
+    fn clone(&self) -> Draft {
+        self.with(self.last().migration.clone())
+    }
 }
 
 /// One statement at work.
@@ -65,18 +90,55 @@ impl Transaction {
         }
     }
 
-    /// Returns the draft. The first call waits for the turn.
+    /// Returns the draft. Without one, it waits for the turn.
     async fn own_draft(&mut self) -> Result<&mut Draft> {
         let draft = match self.draft.take() {
+            Some(draft) if draft.next.get().is_some() => Arc::new(Draft::clone(&draft)),
             Some(draft) => draft,
-            None => {
-                let migration =
-                    Box::pin(Migration::begin(self.pins.begun.schema(), &self.txn, self.enter()))
-                        .await?;
-                Arc::new(Draft { migration, texts: Vec::new(), temporary: Vec::new() })
-            }
+            None => Arc::new(self.new_draft(true).await?),
         };
         Ok(Arc::make_mut(self.draft.insert(draft)))
+    }
+
+    async fn new_draft(&self, takes_turn: bool) -> Result<Draft> {
+        let migration = if takes_turn {
+            Box::pin(Migration::begin(self.pins.begun.schema(), &self.txn, self.enter_stored()))
+                .await?
+        } else {
+            Box::pin(Migration::without_turn(self.enter_stored().await?, &self.txn)).await?
+        };
+        let (texts, temporary, next) = Default::default();
+        Ok(Draft { migration, texts, temporary, next })
+    }
+
+    /// Prepares the draft for a statement. Only one about temporary tables needs no turn (G46).
+    async fn draft_for(&mut self, is_temporary: bool) -> Result<&mut Draft> {
+        match self.draft.clone() {
+            None => self.draft = Some(self.new_draft(!is_temporary).await?.into()),
+            Some(own) if !is_temporary && !own.migration.has_turn() => {
+                let mut migration = self.new_draft(true).await?.migration;
+                migration.take_temporary(&own.last().migration)?;
+                self.draft = Some(own.with(migration).into());
+            }
+            Some(_) => {}
+        }
+        let draft = self.own_draft().await?;
+        draft.migration.is_for_temporary = is_temporary;
+        Ok(draft)
+    }
+
+    /// The schema of a transaction whose draft has no turn, so that others may change the catalog.
+    pub(super) async fn follow_with<'d>(&'d self, draft: &'d Draft) -> Result<&'d SchemaPin> {
+        loop {
+            let (stored, last) = (self.enter_stored().await?, draft.last());
+            let Some(migration) = last.migration.followed(stored, &self.txn).await? else {
+                return Ok(last.migration.pin());
+            };
+            // The catalog may belong to a later era than that pin. Then the next round has its own.
+            if stored.check().await.is_ok() {
+                last.next.get_or_init(|| Box::new(last.with(migration)));
+            }
+        }
     }
 
     async fn apply(&mut self, change: &Change, zone: Option<&str>) -> Result<()> {
@@ -105,7 +167,13 @@ impl Transaction {
         let (txn, author) = (self.txn.clone(), self.active.author());
         let commit = async {
             self.drop_temporary().await?;
-            Box::pin(self.own_draft().await?.migration.commit(&txn, &author)).await
+            let migration = &self.own_draft().await?.migration;
+            if migration.has_turn() {
+                return Box::pin(migration.commit(&txn, &author)).await;
+            }
+            txn.discard(migration.temporary_keys());
+            self.enter_stored().await?.bind_as(&txn, &author).await?;
+            Ok(txn.commit().await?)
         };
         let committed = commit.await.map_err(|error| explained(&txn, error));
         if !txn.has_ended() {
@@ -123,6 +191,9 @@ impl Transaction {
                     "a temporary table that outlives its transaction is not supported",
                 )
                 .with_hint("Create it in a transaction block, with ON COMMIT DROP."));
+            }
+            if !self.draft.as_ref().is_some_and(|draft| draft.migration.has_turn()) {
+                continue; // nothing stored depends on it
             }
             let removal = Ddl::Drop {
                 class: ObjectClass::Table,
@@ -143,7 +214,19 @@ impl Transaction {
 impl Definer<'_> {
     async fn run(&mut self) -> Result<ResultSet> {
         let parsed = self.parsed;
-        self.transaction.own_draft().await?.texts.push(parsed.text.clone());
+        let needs = match parsed.postgres_ddl().zip(parsed.connection()) {
+            Some((ddl, connection)) => {
+                Box::pin(self.transaction.lock_for(ddl, parsed, connection)).await?
+            }
+            None => Needs::Turn(Default::default()),
+        };
+        if let Needs::Nothing(notices) = needs {
+            self.notices.extend(notices);
+            return Ok(ResultSet::done(Command::Alter));
+        }
+        let is_temporary = matches!(needs, Needs::Temporary);
+        let draft = self.transaction.draft_for(is_temporary).await?;
+        draft.texts.extend((!is_temporary).then(|| parsed.text.clone()));
         match (parsed.statement(), parsed.command()) {
             (_, Some(Statement::Ddl(ddl))) => self.postgres(ddl).await,
             (_, Some(Statement::Truncate { tables, cascades, .. })) => {

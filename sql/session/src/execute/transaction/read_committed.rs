@@ -1,4 +1,4 @@
-//! Runs a statement at READ COMMITTED (G22, G31).
+//! Runs a statement of the PostgreSQL port below SERIALIZABLE (G22, G31, G46).
 
 use super::{Transaction, Undo};
 use crate::query::parsed::Parsed;
@@ -29,6 +29,7 @@ impl Transaction {
             {
                 locks.restore(counts).await;
             }
+            self.txn.end_run(false);
             let at = self.txn.begin_statement(run > 0).await?;
             let pin = self.enter().await?;
             if pin.catalog().since > at {
@@ -51,11 +52,45 @@ impl Transaction {
             match result {
                 Ok(result) => {
                     undo.keep();
+                    self.txn.end_run(true);
                     return Ok(result);
                 }
                 Err(error) => drop(Box::pin(self.newer(pin.catalog(), error)).await?),
             }
         }
         Err(Error::new(ErrorKind::Aborted, "other transactions keep changing the statement's rows"))
+    }
+
+    /// Runs a statement at REPEATABLE READ. The transaction keeps the catalog of its snapshot.
+    pub(super) async fn run_repeatable(
+        &self,
+        parsed: &Parsed,
+        params: &Params,
+    ) -> Result<ResultSet> {
+        while self.txn.snapshot_timestamp().is_none() {
+            if parsed.shows_schema {
+                self.pins.begun.schema().newest().await;
+            }
+            let pin = self.enter().await?;
+            let at = self.txn.begin_statement(false).await?;
+            if pin.catalog().since > at || pin.check().await.is_err() {
+                self.txn.forget_snapshot();
+                pin.schema().client().passed(pin.catalog().since).await?;
+            }
+        }
+        let mut catalog = self.enter().await?.catalog().clone();
+        let mut result = loop {
+            self.txn.end_run(false);
+            match self.run_under(&catalog, parsed, params).await {
+                Err(error) => catalog = Box::pin(self.newer(&catalog, error)).await?,
+                Ok(result) => break result,
+            }
+        };
+        if parsed.locks_rows() {
+            // A later savepoint must not own the locks of these rows (G48).
+            result = Box::pin(result.gathered(self.engine.memory.share())).await?;
+        }
+        self.txn.end_run(true);
+        self.enter().await.map(|_| result) // the statement may have waited for DDL
     }
 }

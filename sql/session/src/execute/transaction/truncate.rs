@@ -66,8 +66,12 @@ impl Transaction {
     pub(crate) async fn empty(&self, tables: &[&Arc<Table>]) -> Result<ResultSet> {
         self.check_emptying(tables).await?;
         // Below SERIALIZABLE, a deletion would miss the rows that others are inserting.
-        for table in tables.iter().rev().filter(|_| self.txn.is_eager()) {
-            self.lock_table(table.name(), TableMode::AccessExclusive, true).await?;
+        for table in tables.iter().rev().filter(|_| self.txn.is_of_port()) {
+            let mode = TableMode::AccessExclusive;
+            self.lock_table(table.name(), mode, true).await?;
+            if self.txn.is_eager() && !self.txn.is_read_committed() {
+                self.txn.freeze_table(&table.range(), table.path().id(), mode).await?;
+            }
         }
         let undo = Undo::new(&self.txn);
         let deferring =

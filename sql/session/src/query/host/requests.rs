@@ -132,7 +132,7 @@ impl Transactional {
                 self.skipped.lock().extend(keys);
                 Ok(false)
             }
-            locked => Ok(locked.map(|_| txn.note_locked(&table.range())).map(|()| true)?),
+            locked => Ok(locked.map(|_| true)?),
         }
     }
 

@@ -3,7 +3,7 @@
 use super::{Declaration, FIRST_OID, OWNER, Rows, Source, oid, row};
 use crate::postgres::State;
 use crate::sessions::waits::Look;
-use crate::sessions::{Doing, Interface, SessionEntry};
+use crate::sessions::{Awaited, Doing, Interface, SessionEntry};
 use crate::system::activity::fingerprint;
 use proto::claim::Claim;
 use proto::locking::TableMode;
@@ -51,12 +51,18 @@ fn time(micros: Option<i64>) -> Datum {
     micros.map_or(Datum::Null, Datum::from_micros)
 }
 
+/// The advisory lock that a session waits for, and since when.
+fn awaited_numbers(entry: &SessionEntry) -> Option<(&Vec<i64>, Option<i64>)> {
+    let Some((Awaited::Advisory(numbers), since)) = &entry.awaited else { return None };
+    Some((numbers, Some(*since)))
+}
+
 fn sessions(source: &Source<'_>) -> Rows {
     let user = source.connection.and_then(|state| state.own_database().restricted_user());
     let blockers = source.look.blockers();
     let row = |entry: &SessionEntry| {
         let (kind, event) = match (entry.doing, blockers.contains_key(&entry.id)) {
-            (_, true) if entry.awaited.is_some() => Some(("Lock", "advisory")),
+            (_, true) if awaited_numbers(entry).is_some() => Some(("Lock", "advisory")),
             (_, true) => Some(("Lock", "tuple")),
             (Doing::Active, _) => None,
             _ => Some(("Client", "ClientRead")),
@@ -130,7 +136,7 @@ fn locks(source: &Source<'_>) -> Rows {
     let mut rows = Vec::from_iter(BTreeSet::from_iter(described).into_iter().map(of_leader));
     for entry in &look.sessions {
         let held = entry.advisory.iter().map(|numbers| (numbers, None));
-        for (numbers, since) in held.chain(entry.awaited.iter().map(|(of, at)| (of, Some(*at)))) {
+        for (numbers, since) in held.chain(awaited_numbers(entry)) {
             let [high, low] = match numbers[..] {
                 [high, low] => [high, low],
                 _ => [numbers[0] >> 32, numbers[0]],

@@ -157,7 +157,7 @@ impl Fill<'_> {
         batch: &'b [Entry],
         read_at: Timestamp,
     ) -> BoxFuture<'b, Result<usize>> {
-        let write = move |txn: ReadWrite| async move {
+        let write = move |txn: ReadWrite, batch: &'b [Entry]| async move {
             let pin = self.schema.enter().await?;
             let (table, index) = current(pin.catalog(), self.table, self.index)?;
             table.check_writable()?;
@@ -166,9 +166,11 @@ impl Fill<'_> {
             let found = txn.get_many(&rows, LockMode::Shared).await?;
             let found = rows.into_iter().zip(found).filter_map(|(key, value)| Some((key, value?)));
             write_entries(&txn, pin.catalog(), table, index, found.collect()).await?;
-            pin.bind(&txn).await
+            pin.bind(&txn).await.map(|()| 0)
         };
-        Box::pin(async move { self.schema.client().run(write).await.map(|_| batch.len()) })
+        Box::pin(async move {
+            crate::jobs::page::commit(self.schema, batch, write).await.map(|_| batch.len())
+        })
     }
 
     /// Writes the entries that are still right. Returns the keys of the rows that must be read again.

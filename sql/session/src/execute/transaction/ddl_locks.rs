@@ -1,0 +1,176 @@
+//! The order in which DDL at the PostgreSQL port takes its locks (G46).
+//!
+//! ```text
+//!   read the catalog ─► lock its tables ─► take the turn, if that is free
+//!         ▲                                  │ busy
+//!         └────── wait for the turn ◄── free the tables
+//! ```
+//! So a statement that waits for the turn holds up no writer, whom the turn's holder may wait for.
+
+use super::{Transaction, explained};
+use crate::execute::Database;
+use crate::execute::session::timeout::repeated_victim;
+use crate::postgres::State;
+use crate::query::parsed::Parsed;
+use language::postgres::ddl;
+use language::postgres::parse::Ddl;
+use proto::locking::TableMode;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use tables::Result;
+use tables::catalog::Catalog;
+use tables::lease::Schema;
+use tables::migration::{Migration, Survey, TEMPORARY_IDS};
+use txn::client::{Conflict, Mark, ReadWrite};
+
+/// What a statement needs.
+pub(crate) enum Needs {
+    /// It changes nothing, and gives these notices.
+    Nothing(Vec<String>),
+    /// It changes only temporary tables.
+    Temporary,
+    /// It needs these locks, and then the turn.
+    Turn(Survey),
+}
+
+/// Plans a statement without running it. One that fails needs the turn, whose holder may cure that.
+pub(crate) fn needs(
+    statement: &Ddl,
+    parsed: &Parsed,
+    catalog: &Arc<Catalog>,
+    schema: &Schema,
+) -> Needs {
+    let (mut survey, mut notices, mut is_valid) = (Survey::default(), Vec::new(), true);
+    let (planned, is_new_temporary) = match statement {
+        Ddl::Temporary(creation, _) if matches!(**creation, Ddl::CreateTable(_)) => {
+            (&**creation, true)
+        }
+        Ddl::Temporary(..) => return Needs::Temporary,
+        Ddl::CreateTableAs { .. } | Ddl::Refresh { .. } => return Needs::Turn(survey),
+        other => (other, false),
+    };
+    for step in planned.steps() {
+        let added = crate::query::stack::parsing(|| {
+            let plan = ddl::plan_in(
+                parsed.zone(),
+                &step,
+                catalog,
+                parsed.search_path(),
+                schema.formulas(),
+            )?;
+            plan.objection.map_or(Ok(()), Err)?;
+            notices.extend(plan.notices);
+            survey.add(catalog, &plan.changes, schema.formulas())
+        });
+        is_valid &= added.is_ok();
+    }
+    if let Ddl::AlterTable { name, .. } = statement
+        && let Some(table) = parsed.table_name(catalog, name).ok().and_then(|of| catalog.find(&of))
+        && !is_valid
+    {
+        survey.tables.insert(table.id());
+        survey.lock(table, TableMode::AccessExclusive);
+    }
+    let is_temporary =
+        !survey.tables.is_empty() && survey.tables.iter().all(|id| TEMPORARY_IDS.contains(id));
+    if (is_new_temporary || is_temporary) && survey.locks.is_empty() {
+        Needs::Temporary
+    } else if is_valid && !survey.has_effect {
+        Needs::Nothing(notices)
+    } else {
+        Needs::Turn(survey)
+    }
+}
+
+/// The table locks of one statement, by the path of each table.
+#[derive(Default)]
+pub(crate) struct Held(BTreeMap<u32, TableMode>);
+
+impl Held {
+    /// Takes the locks that are missing, and returns whether there were any. During a wait, the catalog
+    /// may have changed.
+    pub async fn complete(&mut self, txn: &ReadWrite, survey: &Survey) -> Result<bool> {
+        let mut has_locked = false;
+        for (table, mode) in survey.locks.values() {
+            let path = table.path().id();
+            if self.0.get(&path).is_none_or(|held| held < mode) {
+                txn.lock_table(&table.range(), path, *mode).await?;
+                self.0.insert(path, *mode);
+                has_locked = true;
+            }
+        }
+        Ok(has_locked)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+/// Takes the turn, and returns `false` if another transaction has it.
+pub(crate) async fn try_turn(schema: &Schema, txn: &ReadWrite) -> Result<bool> {
+    match schema.take_turn(&txn.clone().without_waiting()).await {
+        Err(_) if txn.has_met(Conflict::Busy) => Ok(false),
+        taken => taken.map(|()| true),
+    }
+}
+
+/// Waits until no transaction has DDL.
+pub(crate) async fn await_turn(database: &Database, connection: &State) -> Result<()> {
+    let wait = |txn: ReadWrite| async move {
+        connection.watch(&txn);
+        let taken = database.schema.take_turn(&txn).await;
+        taken.map_err(|error| repeated_victim(explained(&txn, error), Some(connection)))
+    };
+    database.client.run(wait).await.map(drop)
+}
+
+impl Transaction {
+    /// Takes the table locks of a statement, and then the turn, if it needs that.
+    pub(super) async fn lock_for(
+        &self,
+        statement: &Ddl,
+        parsed: &Parsed,
+        connection: &State,
+    ) -> Result<Needs> {
+        let schema = self.pins.begun.schema();
+        self.pins.has_defined.store(true, Relaxed);
+        if self.draft.as_ref().is_some_and(|draft| draft.migration.has_turn()) {
+            return Ok(match needs(statement, parsed, self.catalog(), schema) {
+                Needs::Temporary => Needs::Temporary,
+                _ => Needs::Turn(Survey::default()),
+            });
+        }
+        let (mut since, mut held) = (self.txn.mark(), Held::default());
+        loop {
+            let mut catalog = schema.newest().await;
+            if self.draft.is_some() {
+                catalog = self.enter().await?.catalog().clone();
+            }
+            let needs = needs(statement, parsed, &catalog, schema);
+            let Needs::Turn(survey) = &needs else { return Ok(needs) };
+            if held.complete(&self.txn, survey).await? {
+                continue;
+            }
+            if held.is_empty() || try_turn(schema, &self.txn).await? {
+                return Ok(needs);
+            }
+            self.txn.free_since(since).await?;
+            Box::pin(await_turn(connection.own_database(), connection)).await?;
+            (since, held) = (self.txn.mark(), Held::default());
+        }
+    }
+
+    /// Frees the locks since a savepoint (G48). At SERIALIZABLE, the application has seen rows that only
+    /// the locks keep as they were. It frees only counters, for which its own `nextval` would wait.
+    pub(crate) async fn free_since(&self, mark: Mark) -> Result<()> {
+        if self.txn.is_eager() {
+            self.txn.free_since(mark).await?;
+        } else if self.pins.has_defined.load(Relaxed) {
+            let counters = Migration::counter_keys(&self.pins.begun.schema().last());
+            self.txn.free_keys_since(mark, counters).await?;
+        }
+        Ok(())
+    }
+}

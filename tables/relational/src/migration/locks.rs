@@ -1,0 +1,91 @@
+//! The table locks of DDL, in PostgreSQL's modes (G46).
+
+use super::TEMPORARY_IDS;
+use crate::catalog::{Catalog, Definition, Table};
+use crate::change::edit::TableEdit;
+use crate::change::{Change, Draft, TableChange};
+use crate::error::Result;
+use crate::formula::Formulas;
+use proto::locking::TableMode;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// What statements would do to a catalog.
+#[derive(Default)]
+pub struct Survey {
+    /// The existing tables to lock, by their ids.
+    pub locks: BTreeMap<u32, (Arc<Table>, TableMode)>,
+    /// The ids of the tables that they change, also of new ones.
+    pub tables: BTreeSet<u32>,
+    /// Whether they change anything.
+    pub has_effect: bool,
+}
+
+impl Survey {
+    /// Adds the changes of one statement.
+    ///
+    /// # Errors
+    /// A change is invalid.
+    pub fn add(
+        &mut self,
+        catalog: &Arc<Catalog>,
+        changes: &[Change],
+        formulas: &dyn Formulas,
+    ) -> Result<()> {
+        let mut draft = Draft::plan(catalog.clone());
+        draft.is_transactional = true;
+        for change in changes {
+            draft.apply_checked(change, formulas)?;
+            self.add_locks(catalog, &draft, change);
+        }
+        self.tables.extend(draft.touched());
+        self.has_effect |= !draft.is_empty() || draft.has_notes();
+        Ok(())
+    }
+
+    /// Adds the lock on one table. A temporary one needs none.
+    pub fn lock(&mut self, table: &Arc<Table>, mode: TableMode) {
+        if !TEMPORARY_IDS.contains(&table.id()) {
+            let (_, known) = self.locks.entry(table.id()).or_insert((table.clone(), mode));
+            *known = mode.max(*known);
+        }
+    }
+
+    /// Adds the locks for a change that a draft has applied.
+    pub(super) fn add_locks(&mut self, catalog: &Catalog, draft: &Draft<'_>, change: &Change) {
+        for id in draft.touched() {
+            let (old, new) = (catalog.by_id(id), draft.by_id(id));
+            let mut lock = |id: u32, mode| catalog.by_id(id).map(|table| self.lock(table, mode));
+            if let Some(old) = old {
+                lock(id, mode_of(change, old.definition(), new));
+            }
+            let [was, is] = [old.map(|old| old.definition()), new]
+                .map(|of| BTreeSet::from_iter(of.into_iter().flat_map(Definition::related)));
+            is.difference(&was).for_each(|id| _ = lock(*id, TableMode::ShareRowExclusive));
+            was.difference(&is).for_each(|id| _ = lock(*id, TableMode::AccessExclusive));
+        }
+    }
+}
+
+/// At least `SHARE` if the table's writers are concerned.
+fn mode_of(change: &Change, old: &Definition, new: Option<&Definition>) -> TableMode {
+    let mut alteration =
+        if let Change::AlterTable { change, .. } = change { Some(change) } else { None };
+    if let Some(TableChange::IfExists(inner)) = alteration {
+        alteration = Some(inner);
+    }
+    match (change, alteration) {
+        (
+            Change::CreateIndex(_) | Change::CreateSearchIndex(_) | Change::CreateVectorIndex(..),
+            _,
+        )
+        | (_, Some(TableChange::Edit(TableEdit::Validate(_)))) => TableMode::Share,
+        (Change::CreateTable(_), _) | (_, Some(TableChange::AddForeignKey(_))) => {
+            TableMode::ShareRowExclusive
+        }
+        _ if new.is_some_and(|new| new.for_writers() == old.for_writers()) => {
+            TableMode::ShareUpdateExclusive
+        }
+        _ => TableMode::AccessExclusive,
+    }
+}
