@@ -47,6 +47,8 @@ def script(schedule: Schedule, run: Run) -> Iterator[str]:
     yield from [schedule.tables, draw.ROWS]
     for moment in run.moments:
         step = moment.step
+        if step not in schedule.steps and len(moment.running) == 1:
+            continue  # it only ends a session
         yield f"{step.session}: " + "\\start " * (step.session not in moment.answers) + step.sql
         yield f"  = {moment.outcome(step.session)}"
         for session in sorted(moment.answers.keys() - {step.session}):

@@ -36,9 +36,7 @@ impl<'r> Input<'r> {
     }
 
     pub fn is_volatile(&self) -> bool {
-        let mut is_volatile = false;
-        self.rel.each_expr(&mut |expr| is_volatile |= expr.is_volatile());
-        is_volatile
+        self.rel.has_effects()
     }
 }
 

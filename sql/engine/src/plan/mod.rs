@@ -253,13 +253,16 @@ impl Planner {
             // Only the rows that pass all conditions are locked, in their order (G25).
             Rel::Filter { input, conditions: written } if written[0].locks_row() => {
                 let (rows, locks) = (self.plan(input, conditions, goal)?, self.derived(written)?);
-                self.filter(rows, &locks)
+                let locked = self.filter(rows, &locks)?;
+                self.effects.insert(locked.id);
+                Ok(locked)
             }
             Rel::Filter { input, conditions: written } => {
                 let mut all = self.derived(written)?;
                 all.extend(conditions);
                 self.plan(input, all, goal)
             }
+            Rel::Fence { input, is_closed } => self.fence(input, *is_closed, &conditions),
             Rel::Map { input, columns } => self.map(input, columns, &conditions, goal),
             Rel::Join(join) => self.join(join, conditions, goal),
             Rel::Aggregate { input, keys, calls } => {
@@ -376,6 +379,22 @@ impl Planner {
         let (mut below, above) = split(conditions, |condition| !condition.can_fail);
         below.extend(above.iter().filter(|condition| !condition.is_volatile).map(Condition::hint));
         let rows = self.plan(view, below, goal)?;
+        self.filter(rows, &above)
+    }
+
+    /// Plans a query with effects (G50). As in PostgreSQL, a stable condition enters a subquery.
+    fn fence(
+        &mut self,
+        input: &Rel,
+        is_closed: bool,
+        conditions: &[Condition],
+    ) -> Result<Arc<Node>> {
+        let local = input.columns();
+        let (below, above) = split(conditions, |condition| {
+            let is_local = condition.columns.iter().all(|column| local.contains(column));
+            !is_closed && !condition.is_volatile && is_local
+        });
+        let rows = self.plan(input, below, Goal::ALL)?;
         self.filter(rows, &above)
     }
 

@@ -203,8 +203,9 @@ impl Planner {
             let key = SortKey::new(argument.as_column()?, *call.function == MAX);
             (is_extreme && call.clause_columns().next().is_none()).then(|| (key, argument.clone()))
         };
-        let mut is_usable = self.has(Rule::Extremes) && (1..=EXTREMES_MAX).contains(&calls.len());
-        input.each_expr(&mut |expr| is_usable &= !expr.is_volatile());
+        let mut is_usable = self.has(Rule::Extremes)
+            && (1..=EXTREMES_MAX).contains(&calls.len())
+            && !input.has_effects();
         let Some(all) = calls.iter().map(extreme).collect::<Option<Vec<_>>>() else {
             return Ok(None);
         };

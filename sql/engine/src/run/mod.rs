@@ -257,7 +257,9 @@ impl Run {
             }
             Operator::Filter { input, condition } => {
                 let filter = move |batch| self.filter(condition, batch, outer);
-                self.open(input, outer, start).and_then(filter).boxed()
+                let demand = start.demand.filter(|_| self.plan.effects.contains(&node.id));
+                let rows = self.open(input, outer, start);
+                demand.into_iter().fold(rows, Self::rationed).and_then(filter).boxed()
             }
             Operator::Map { input, values } => {
                 let demand = start.demand.filter(|_| self.plan.effects.contains(&node.id));

@@ -67,7 +67,9 @@ fn defer(rel: &mut Rel) -> Definitions {
             recursion.inputs.iter_mut().for_each(|(input, _)| input.defer_failures());
             Definitions::new()
         }
-        Rel::Window { input, .. } | Rel::Order { input, .. } => defer(input),
+        Rel::Window { input, .. } | Rel::Order { input, .. } | Rel::Fence { input, .. } => {
+            defer(input)
+        }
         Rel::Scan(_)
         | Rel::Values { .. }
         | Rel::Given { .. }

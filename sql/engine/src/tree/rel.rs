@@ -38,6 +38,12 @@ pub enum Rel {
     Window { input: Box<Rel>, window: Window },
     /// A sort with its limit, which no rule may separate. Either may be absent.
     Order { input: Box<Rel>, keys: Vec<SortKey>, offset: Option<Expr>, limit: Option<Expr> },
+    /// The rows of a query that locks or is volatile (G50). No limit or order enters it.
+    Fence {
+        input: Box<Rel>,
+        /// Whether conditions stay outside too, as for a `WITH` query.
+        is_closed: bool,
+    },
     /// The rows of all inputs. Each input names its counterparts of the columns.
     Union { columns: Vec<Col>, inputs: Vec<(Rel, Vec<Col>)> },
     /// The rows of `WITH RECURSIVE`, or the paths of a quantified graph pattern.
@@ -214,6 +220,19 @@ impl SortKey {
 }
 
 impl Rel {
+    /// Whether computing a row locks one, or calls a volatile function.
+    pub fn has_effects(&self) -> bool {
+        let mut has_effects = false;
+        self.each_expr(&mut |expr| has_effects |= expr.is_volatile() || expr.locks_row());
+        has_effects
+    }
+
+    /// Encloses the rows, if they [have effects](Self::has_effects).
+    #[must_use]
+    pub fn fenced(self, is_closed: bool) -> Rel {
+        if self.has_effects() { Rel::Fence { input: Box::new(self), is_closed } } else { self }
+    }
+
     /// The scan whose key ranges divide the result: each row comes from one of its rows alone.
     pub fn driving_scan(&mut self) -> Option<&mut Scan> {
         match self {
@@ -266,6 +285,7 @@ impl Rel {
             | Rel::Map { input, .. }
             | Rel::Aggregate { input, .. }
             | Rel::Window { input, .. }
+            | Rel::Fence { input, .. }
             | Rel::Order { input, .. } => vec![input],
             Rel::Recursion(recursion) => recursion.inputs.iter().map(|(input, _)| input).collect(),
             Rel::Join(join) => vec![&join.left, &join.right],
@@ -282,6 +302,7 @@ impl Rel {
             | Rel::File { .. }
             | Rel::Window { .. }
             | Rel::Recursion(_)
+            | Rel::Fence { .. }
             | Rel::Union { .. } => vec![],
             Rel::Values { rows, .. } => rows.iter().flatten().collect(),
             Rel::Unnest { array, .. } => vec![array],
@@ -322,7 +343,7 @@ impl Rel {
             Rel::Aggregate { input, calls, .. } => {
                 (vec![input], calls.iter_mut().flat_map(|(_, call)| &mut call.arguments).collect())
             }
-            Rel::Window { input, .. } => (vec![input], vec![]),
+            Rel::Window { input, .. } | Rel::Fence { input, .. } => (vec![input], vec![]),
             Rel::Order { input, offset, limit, .. } => {
                 (vec![input], offset.iter_mut().chain(limit).collect())
             }
@@ -349,7 +370,7 @@ impl Rel {
             Rel::Map { columns, .. } => columns.iter().map(|(column, _)| *column).collect(),
             Rel::Aggregate { calls, .. } => calls.iter().map(|(column, _)| *column).collect(),
             Rel::Window { window, .. } => window.calls.iter().map(|(column, _)| *column).collect(),
-            Rel::Filter { .. } | Rel::Join(_) | Rel::Order { .. } => vec![],
+            Rel::Filter { .. } | Rel::Join(_) | Rel::Order { .. } | Rel::Fence { .. } => vec![],
         }
     }
 

@@ -275,7 +275,7 @@ impl Binder<'_> {
             for (name, count) in exprs.flat_map(|expr| uses_in(expr)).chain(uses_in(from)) {
                 *uses.entry(name).or_default() += count;
             }
-            self.define(with, &uses)?;
+            self.define(with, &uses, None)?;
         }
         (!from.is_empty()).then(|| self.from(from)).transpose()
     }

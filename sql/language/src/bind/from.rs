@@ -125,6 +125,13 @@ impl Binder<'_> {
 
     /// `left` has the names that an array or a `LATERAL` subquery may use.
     pub(super) fn factor(&mut self, factor: &TableFactor, left: [&[Named]; 2]) -> Result<Source> {
+        if self.row_locks.is_empty() || matches!(factor, TableFactor::NestedJoin { .. }) {
+            return self.table_factor(factor, left);
+        }
+        self.locked_item(factor, |binder| binder.table_factor(factor, left))
+    }
+
+    fn table_factor(&mut self, factor: &TableFactor, left: [&[Named]; 2]) -> Result<Source> {
         self.count_table()?;
         let (mut source, alias, sample) = match factor {
             TableFactor::Table {
@@ -146,7 +153,10 @@ impl Binder<'_> {
             }
             TableFactor::Derived { lateral, subquery, alias, sample } => {
                 let visible = Level::of(if *lateral { left.concat() } else { Vec::new() });
-                let (relation, _) = self.within(visible, |binder| binder.query(subquery))?;
+                let (mut relation, _) = self.within(visible, |binder| binder.query(subquery))?;
+                if self.environment.postgres.is_some() && !subquery.locks.is_empty() {
+                    relation.rel = relation.rel.fenced(false);
+                }
                 if let Some(row) = alias
                     .as_ref()
                     .filter(|alias| !alias.explicit && self.dialect.rules().has_standard_tables)
@@ -328,9 +338,6 @@ impl Binder<'_> {
                 .iter()
                 .map(|read| (read.column, Type::of_column(&table.columns()[read.position])));
             self.dependencies.push((key.collect(), all.collect()));
-        }
-        if let Some(first) = columns.first().filter(|_| self.lock != Lock::Read) {
-            self.locked_aliases.insert(first.column, alias.to_owned());
         }
         let scan = Scan {
             table: table.clone(),

@@ -195,8 +195,8 @@ pub(crate) struct Binder<'b> {
     /// The locks for the tables of the current `FROM` clause.
     lock: Lock,
     is_for_update: bool,
-    /// The alias of each locking scan, by its first column.
-    locked_aliases: BTreeMap<Col, String>,
+    /// The clauses such as `FOR UPDATE` of the query whose `FROM` is being bound (G50).
+    row_locks: Vec<row_locks::Wanted>,
     /// Whether the statement calls `SEARCH` or a relative.
     pub(crate) searches: bool,
     privileges: Privileges,
@@ -359,7 +359,7 @@ impl<'b> Binder<'b> {
             recorder: None,
             lock: Lock::Read,
             is_for_update: false,
-            locked_aliases: BTreeMap::new(),
+            row_locks: Vec::new(),
             searches: false,
             privileges: Privileges::default(),
             system: Vec::new(),

@@ -84,7 +84,7 @@ impl Cutter<'_> {
                     call.arguments.iter().take(1).for_each(|from| self.copy(*from, *column));
                 }
             }
-            Rel::Order { input, .. } => self.visit_rel(input),
+            Rel::Order { input, .. } | Rel::Fence { input, .. } => self.visit_rel(input),
             Rel::Recursion(recursion) => {
                 for (input, source) in &mut recursion.inputs {
                     self.visit_rel(input);

@@ -77,9 +77,13 @@ impl Binder<'_> {
         };
         let lock = self.lock_of(locks)?;
         let visible = self.with_queries.len();
-        let arrays = with_clause
-            .as_ref()
-            .map_or(Ok(None), |with_clause| self.define(with_clause, &uses_in(query)))?;
+        let outer_locks = std::mem::take(&mut self.row_locks);
+        let arrays = with_clause.as_ref().map_or(Ok(None), |with_clause| {
+            self.define(with_clause, &uses_in(query), super::with::first_table(body))
+        })?;
+        if self.locks_rows() {
+            self.row_locks = locks.iter().map(super::row_locks::Wanted::of).collect();
+        }
         let bound: Result<_> = self.with_lock(lock, |binder| {
             if let SetExpr::Select(select) = &**body
                 && select.flavor == ast::SelectFlavor::FromFirstNoSelect
@@ -100,6 +104,7 @@ impl Binder<'_> {
             };
             Ok((binder.piped(relation, pipe_operators)?, Vec::new()))
         });
+        self.row_locks = outer_locks;
         self.with_queries.truncate(visible);
         let (mut relation, keys) = bound?;
         if let Some(arrays) = arrays {

@@ -2,15 +2,18 @@
 //!
 //! The scans read the snapshot, and a filter above the sort locks each row by its key. A scan below
 //! a grouping or a union has no key up there, so it still locks the range that it reads.
+//! `OF` names items of `FROM`, and the others lock nothing (G50).
 
+use super::from::Source;
 use super::{Binder, refusal};
 use crate::syntax::lock_clause::parts_of;
-use engine::tree::{Expr, Rel, Scan, SortKey};
+use engine::tree::{Col, Expr, Rel, Scan, SortKey};
 use proto::request::LockMode;
 use scalar::postgres::locks::LOCK_ROW;
 use scalar::{IfLocked, Type};
 use sqlparser::ast::{self, LockClause, NonBlock};
 use tables::Result;
+use tables::postgres::SqlState;
 
 fn is_locking(scan: &Scan) -> bool {
     scan.lock == LockMode::Exclusive || scan.is_for_share
@@ -20,9 +23,10 @@ fn is_locking(scan: &Scan) -> bool {
 fn reachable(rel: &mut Rel) -> Vec<&mut Scan> {
     match rel {
         Rel::Scan(scan) if is_locking(scan) => vec![scan],
-        Rel::Filter { input, .. } | Rel::Map { input, .. } | Rel::Order { input, .. } => {
-            reachable(input)
-        }
+        Rel::Filter { input, .. }
+        | Rel::Map { input, .. }
+        | Rel::Order { input, .. }
+        | Rel::Fence { input, is_closed: false } => reachable(input),
         Rel::Join(join) => {
             [&mut join.left, &mut join.right].into_iter().flat_map(reachable).collect()
         }
@@ -67,7 +71,7 @@ impl Binder<'_> {
         limit: Option<&ast::LimitClause>,
         clauses: &[LockClause],
     ) -> Result<Rel> {
-        let locks = self.take_locks(&mut rel, clauses);
+        let locks = self.take_locks(&mut rel, clauses)?;
         if locks_ranges(&rel) && clauses.iter().any(|clause| clause.nonblock.is_some()) {
             return Err(refusal("NOWAIT or SKIP LOCKED for grouped or combined rows"));
         }
@@ -79,24 +83,75 @@ impl Binder<'_> {
         self.limited(with_locks(sorted), Vec::new(), limit)
     }
 
-    /// Takes the locks from the scans, and returns the conditions that replace them.
-    fn take_locks(&self, rel: &mut Rel, clauses: &[LockClause]) -> Vec<Expr> {
-        let scans = reachable(rel);
-        let aliases = Vec::from_iter(
-            scans.iter().map(|scan| self.locked_aliases.get(&scan.columns.first()?.column)),
-        );
-        // The name of a view or a subquery stands for all tables.
-        let reaches = |clause: &LockClause, alias: Option<&String>| {
-            let name = parts_of(clause).1.map(str::to_owned);
-            let name = name.as_ref();
-            name.is_none() || name == alias || !aliases.contains(&name)
-        };
-        let mut locks = Vec::new();
-        for (scan, alias) in scans.into_iter().zip(&aliases) {
-            (scan.lock, scan.is_for_share) = (LockMode::Shared, false);
-            let own = Vec::from_iter(clauses.iter().filter(|clause| reaches(clause, *alias)));
-            locks.extend((!own.is_empty()).then(|| lock(scan, &own)));
+    /// Binds an item of `FROM` with the lock of the clauses that name it.
+    pub(super) fn locked_item(
+        &mut self,
+        factor: &ast::TableFactor,
+        bind: impl FnOnce(&mut Self) -> Result<Source>,
+    ) -> Result<Source> {
+        let name = name_of(factor);
+        let is_named = |wanted: &Wanted| wanted.name.is_none() || wanted.name.as_deref() == name;
+        let is_locked = self.row_locks.iter().any(is_named);
+        let mut source =
+            self.with_lock(if is_locked { self.lock } else { self.least_lock() }, bind)?;
+        let scans = reachable(&mut source.rel);
+        let scans =
+            Vec::from_iter(scans.iter().filter_map(|scan| Some(scan.columns.first()?.column)));
+        for wanted in self.row_locks.iter_mut().filter(|wanted| is_named(wanted)) {
+            wanted.is_found = true;
+            wanted.scans.extend(&scans);
         }
-        locks
+        Ok(source)
+    }
+
+    /// Takes the locks from the scans, and returns the conditions that replace them.
+    fn take_locks(&self, rel: &mut Rel, clauses: &[LockClause]) -> Result<Vec<Expr>> {
+        if let Some(name) =
+            self.row_locks.iter().find_map(|of| of.name.as_ref().filter(|_| !of.is_found))
+        {
+            let message =
+                format!("relation \"{name}\" in a locking clause is not in the FROM clause");
+            return Err(SqlState::UndefinedTable.error(message));
+        }
+        let mut locks = Vec::new();
+        for scan in reachable(rel) {
+            let first = scan.columns.first().map(|read| read.column);
+            let reaches = |wanted: &Wanted| {
+                wanted.name.is_none() || first.is_some_and(|first| wanted.scans.contains(&first))
+            };
+            let own = clauses.iter().zip(&self.row_locks).filter(|(_, wanted)| reaches(wanted));
+            let own = Vec::from_iter(own.map(|(clause, _)| clause));
+            // A scan that no clause names has the lock of an outer query.
+            if !own.is_empty() {
+                (scan.lock, scan.is_for_share) = (LockMode::Shared, false);
+                locks.push(lock(scan, &own));
+            }
+        }
+        Ok(locks)
+    }
+}
+
+/// A clause, with the scans in the items that it names. The first column stands for a scan.
+pub(super) struct Wanted {
+    name: Option<String>,
+    is_found: bool,
+    scans: Vec<Col>,
+}
+
+impl Wanted {
+    pub fn of(clause: &LockClause) -> Wanted {
+        Wanted { name: parts_of(clause).1.map(str::to_owned), is_found: false, scans: Vec::new() }
+    }
+}
+
+/// The name by which `OF` knows an item.
+fn name_of(factor: &ast::TableFactor) -> Option<&str> {
+    use ast::TableFactor::{Derived, Table};
+    match factor {
+        Table { alias: Some(alias), .. } | Derived { alias: Some(alias), .. } => {
+            Some(&alias.name.value)
+        }
+        Table { name, .. } => Some(&name.0.last()?.as_ident()?.value),
+        _ => None,
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! Each use normally gets its own copy of the query, so that conditions can be pushed into it. If
 //! the copies could return different rows, or would be expensive, the query runs once instead. Its
-//! rows become one array, and each use unnests that array.
+//! rows become one array, and each use unnests that array. In PostgreSQL's dialect, the only use of a
+//! query with effects gets it behind a fence, if that use comes first in `FROM`.
 
 mod recursive;
 
@@ -50,6 +51,7 @@ impl Binder<'_> {
         &mut self,
         clause: &ast::With,
         uses: &BTreeMap<String, usize>,
+        first_table: Option<&String>,
     ) -> Result<Option<Rel>> {
         let ast::With { with_token: _, recursive, cte_tables } = clause;
         let first = self.with_queries.len();
@@ -75,7 +77,8 @@ impl Binder<'_> {
             let relation = self.with_rows(definition, is_recursive)?;
             let tables = std::mem::replace(&mut self.tables, before) - before;
             let has_copies = uses.get(&key).is_some_and(|uses| *uses > own_uses + 1);
-            let mut rows = self.rows(relation, tables, has_copies);
+            let mut rows =
+                self.rows(relation, tables, [has_copies, !has_copies && first_table == Some(name)]);
             if let Rows::Shared { array, .. } = &mut rows
                 && array.uses(|_| true)
             {
@@ -148,9 +151,18 @@ impl Binder<'_> {
         })
     }
 
-    fn rows(&mut self, relation: Relation, tables: usize, has_copies: bool) -> Rows {
-        let mut is_volatile = false;
-        relation.rel.each_expr(&mut |expr| is_volatile |= expr.is_volatile());
+    fn rows(
+        &mut self,
+        mut relation: Relation,
+        tables: usize,
+        [has_copies, is_streamed]: [bool; 2],
+    ) -> Rows {
+        let is_volatile = relation.rel.has_effects();
+        // Any other use may run again for each row of a join or of an outer query (G50).
+        if is_volatile && self.environment.postgres.is_some() && is_streamed {
+            relation.rel = relation.rel.fenced(!proto::plant::has_fault(crate::plants::OPEN_FENCE));
+            return Rows::Unused(relation, tables);
+        }
         let mut is_costly = tables > COPIED_TABLES_MAX;
         relation.rel.each(&mut |rel| {
             use Rel::{Aggregate, Order, Recursion, Window};
@@ -248,6 +260,14 @@ impl Binder<'_> {
         self.with_queries.extend(hidden);
         result
     }
+}
+
+/// The name of the first item in `FROM`, whose rows are read once.
+pub(super) fn first_table(body: &ast::SetExpr) -> Option<&String> {
+    let ast::SetExpr::Select(select) = body else { return None };
+    let ast::TableFactor::Table { name, .. } = &select.from.first()?.relation else { return None };
+    let [only] = &name.0[..] else { return None };
+    Some(&only.as_ident()?.value)
 }
 
 /// How often a query names each table, by its name in lower case.

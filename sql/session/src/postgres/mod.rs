@@ -188,7 +188,7 @@ impl Connection {
     /// Rolls the open transaction back, so that its locks are free at once.
     pub async fn close(mut self) {
         self.roll_back().await;
-        self.state.advisory.unlock_all().await;
+        self.state.advisory.unlock_all(false).await;
     }
 
     /// Checks that the connection still has its advisory locks (G26).
@@ -287,6 +287,7 @@ impl Connection {
             );
         }
         self.fail(error).await;
+        self.state.advisory.settle().await;
         self.skips = true;
         client.send(Reply::Error(&report));
     }

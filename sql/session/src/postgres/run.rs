@@ -155,6 +155,7 @@ impl Connection {
         if call.is_last {
             self.end_implicit().await?;
         }
+        self.state.advisory.settle().await;
         call.client.send(match tag.as_deref() {
             None => Reply::Suspended,
             Some("") => Reply::Empty,
@@ -458,7 +459,7 @@ impl Connection {
                 self.state.reset_all()?;
                 self.statements.clear();
                 self.state.forget_numbers();
-                self.state.advisory.unlock_all().await;
+                self.state.advisory.unlock_all(false).await;
                 self.portals.clear();
             }
             Command::Prepare { name, types, statement } => {

@@ -138,14 +138,24 @@ impl AdvisoryLocks {
         Ok(true)
     }
 
-    /// Undoes one [`lock`](Self::lock) of the session itself. Returns whether there was one.
-    pub async fn unlock(&self, numbers: &[i64]) -> bool {
+    /// Undoes one [`lock`](Self::lock) of the session itself. Returns whether there was one. In a
+    /// statement that `may_repeat`, the lock stays until [`settle`](Self::settle) (G50).
+    pub async fn unlock(&self, numbers: &[i64], may_repeat: bool) -> bool {
         match self.state.lock().held.get_mut(&self.key(numbers)) {
             Some(held) if held.count > 0 => held.count -= 1,
             _ => return false,
         }
-        self.release(|_| {}).await;
+        if !may_repeat {
+            self.settle().await;
+        }
         true
+    }
+
+    /// Releases the locks that the last statement has unlocked.
+    pub async fn settle(&self) {
+        if !self.state.lock().held.is_empty() {
+            self.release(|_| {}).await;
+        }
     }
 
     /// How often the session has taken each lock for itself.
@@ -153,17 +163,20 @@ impl AdvisoryLocks {
         self.state.lock().held.iter().map(|(key, held)| (key.clone(), held.count)).collect()
     }
 
-    /// Undoes the locks since [`counts`](Self::counts), before a statement runs again.
+    /// Undoes the locks and unlocks since [`counts`](Self::counts), before a statement runs again.
     pub async fn restore(&self, counts: &BTreeMap<Key, usize>) {
         for (key, held) in &mut self.state.lock().held {
-            held.count = held.count.min(counts.get(key).copied().unwrap_or(0));
+            held.count = counts.get(key).copied().unwrap_or(0);
         }
         self.release(|_| {}).await;
     }
 
-    /// Releases all locks of the session itself.
-    pub async fn unlock_all(&self) {
-        self.release(|held| held.count = 0).await;
+    /// Like [`unlock`](Self::unlock), for all locks of the session itself.
+    pub async fn unlock_all(&self, may_repeat: bool) {
+        self.state.lock().held.values_mut().for_each(|held| held.count = 0);
+        if !may_repeat {
+            self.settle().await;
+        }
     }
 
     /// Releases the locks that the transaction took while it had at least so many savepoints.

@@ -147,14 +147,22 @@ impl Transaction {
         if let Change::AlterTable { name, .. } | Change::DropTableAndIndexes { name, .. } = change
             && let (Some(deferred), Some(table)) = (&self.deferred, self.catalog().find(name))
         {
-            deferred.check(&txn, self.catalog(), Due::Table(table.id())).await.map_err(
-                |error| match error.kind() {
+            let only_adds = matches!(
+                change,
+                Change::AlterTable {
+                    change: TableChange::AddCheck(_) | TableChange::AddColumn { .. },
+                    ..
+                }
+            );
+            let due = if only_adds { Due::Rows(table.id()) } else { Due::Table(table.id()) };
+            deferred.check(&txn, self.catalog(), due).await.map_err(|error| {
+                match error.kind() {
                     ErrorKind::ForeignKey => SqlState::ObjectInUse.error(format!(
                         "cannot change \"{name}\" because it has pending checks of a foreign key"
                     )),
                     _ => error,
-                },
-            )?;
+                }
+            })?;
         }
         Box::pin(self.own_draft().await?.migration.apply(&txn, change, zone)).await?;
         let declared = change.declared_text().and_then(|name| self.catalog().objects.find(name));

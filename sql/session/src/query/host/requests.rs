@@ -70,12 +70,12 @@ impl Transactional {
                 }
                 Request::AdvisoryUnlock if first.is_empty() => {
                     if let Some(connection) = &self.connection {
-                        connection.advisory.unlock_all().await;
+                        connection.advisory.unlock_all(self.is_locking()).await;
                     }
                     "".into()
                 }
                 Request::AdvisoryUnlock => {
-                    self.connection()?.advisory.unlock(&numbers()?).await.into()
+                    self.connection()?.advisory.unlock(&numbers()?, self.is_locking()).await.into()
                 }
                 Request::Blockers => {
                     let ids = blockers.get(&(first[0].int()? as i32)).into_iter().flatten();

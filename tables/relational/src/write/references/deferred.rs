@@ -34,6 +34,8 @@ pub enum Due {
     Immediate,
     /// Those of the keys from or to the table with this id.
     Table(u32),
+    /// Those that a change of this table's rows has caused.
+    Rows(u32),
 }
 
 #[derive(Clone)]
@@ -141,6 +143,7 @@ impl Deferred {
             let mut some = self.notes.lock()[first..count.min(first + KEYS_AT_ONCE)].to_vec();
             some.retain(|note| match due {
                 Due::All => true,
+                Due::Rows(id) => id == if note.is_new { note.from.id() } else { note.key().table },
                 Due::Immediate => !self.defers(&note.from, note.key()),
                 Due::Table(id) => [note.from.id(), note.key().table].contains(&id),
             });
