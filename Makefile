@@ -59,7 +59,7 @@ ci: ## what a change must pass: `test` and the linters
 # With RESUME=1, the steps that have passed since the last start are left out.
 full: ## `ci`, additions to the API, the slow tests, DataFusion, installs, the book, the site, the package, images, outside suites and searches
 	@[ -n "$(RESUME)" ] || rm -f "$(TARGET)/full-steps"
-	@scripts/steps.sh --record "$(TARGET)/full-steps" ci test-api test-slow book test-site searches suites go-clients java-clients postgres-clients postgres-queries alone datafusion installs package images
+	@scripts/steps.sh --record "$(TARGET)/full-steps" ci test-api test-slow book test-site searches suites go-clients java-clients postgres-clients postgres-queries postgres-schedules alone datafusion installs package images
 
 tidy:
 	@$(CARGO) test -p meridian-tidy --test tidy -- --quiet

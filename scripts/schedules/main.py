@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
+from threading import Event
 
 import draw
 import servers
@@ -16,6 +17,7 @@ from tolerances import TOLERANCES, Difference
 
 AGREES, DIFFERS = "agree", "differ"
 SHRUNK_MAX = 3
+FOUND = Event()
 DATABASES = [f"schedules{number}" for number in range(10_000)]
 
 
@@ -79,17 +81,20 @@ class Pair:
                 schedule = shorter
         return schedule
 
-    def check(self, seeds: list[int], shrunk: list[int]) -> Counter[str]:
+    def check(self, seeds: list[int], shrunk: list[int], stops_early: bool) -> Counter[str]:
         counts: Counter[str] = Counter()
         # Schedules with the same tables need no DDL between them.
         for seed in sorted(seeds, key=lambda seed: draw.schedule(seed).reference):
+            if stops_early and FOUND.is_set():
+                break
             schedule = draw.schedule(seed)
             verdict, run = self.judge(schedule)
             counts[verdict.kind] += 1
             if verdict.kind != DIFFERS:
                 continue
+            FOUND.set()
             lines = [f"# seed {seed}: {verdict.text}"]
-            if shrunk:
+            if shrunk and not stops_early:
                 shrunk.pop()
                 short = self.shrink(schedule)
                 again, short_run = self.judge(short)
@@ -107,6 +112,7 @@ def main() -> int:
     parser.add_argument("--servers", type=int, default=1, help="1 is the emulator; more have different clock bounds")
     parser.add_argument("--at-once", type=int, default=4, help="the schedules that run at the same time")
     parser.add_argument("--shrink", type=int, default=SHRUNK_MAX, help="so many differences are shrunk and printed")
+    parser.add_argument("--until-found", action="store_true", help="stop at the first difference")
     parser.add_argument("--specs", nargs="*", help="run PostgreSQL's isolation specs instead: these, or all")
     parser.add_argument("--plant", help="plant this fault, which the seeds must find")
     options = parser.parse_args()
@@ -116,7 +122,8 @@ def main() -> int:
             return specs.check(addresses[0], options.specs)
         seeds, shrunk = list(range(options.first, options.first + options.seeds)), [0] * options.shrink
         with ThreadPoolExecutor(options.at_once) as pool:
-            parts = pool.map(lambda part: Pair(addresses).check(seeds[part::options.at_once], shrunk), range(options.at_once))
+            parts = pool.map(lambda part: Pair(addresses).check(seeds[part::options.at_once], shrunk, options.until_found),
+                             range(options.at_once))
             counts = sum(parts, Counter())
     agreeing, differing = counts.pop(AGREES, 0), counts.pop(DIFFERS, 0)
     for name, count in counts.most_common():

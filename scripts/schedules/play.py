@@ -8,7 +8,7 @@ from draw import ROWS, Schedule, Step
 from servers import Address, Answer, Connection
 
 SESSIONS = (1, 2, 3)
-SETTLES_WITHIN = 20
+SETTLES_WITHIN = 10
 BROKEN = {
     "a child has no parent": "SELECT id FROM c WHERE NOT EXISTS (SELECT FROM p WHERE p.{key} = c.p)",
     "a unique value occurs twice": "SELECT code + 0 FROM p GROUP BY 1 HAVING count(*) > 1",
@@ -99,7 +99,8 @@ class Stage:
                 break
             pause = 0.004 if is_blocked or ready else min(2 * pause, 0.05)
             if time.monotonic() > deadline:
-                raise Stuck(f"after `{step.sql}`, these sessions do not settle: {moment.blockers}")
+                raise Stuck(f"after `{step.sql}`, these sessions do not settle: {moment.blockers}\n"
+                            + "\n".join(self.watcher.run("SELECT * FROM spanner_sys.locks")))
         return moment
 
     def play(self, schedule: Schedule) -> Run:

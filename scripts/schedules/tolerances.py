@@ -106,15 +106,19 @@ def ddl_ends_a_snapshot(it: Difference) -> bool:
     found = it.found.answers.get(it.session)
     moments = [*it.earlier, it.found]
     has_ddl = any(step.kind in ("ddl", "truncate") for moment in moments for step in moment.running.values())
-    return it.is_repeatable(it.session) and has_ddl and (found is not None and found.error == "40001" or any(
-        moment.step.kind == "truncate" for moment in moments))
+    # PostgreSQL shows a truncated table as empty, also to an older snapshot.
+    reads_truncated = (it.step.table == "c" or it.step.is_referential) and any(
+        moment.step.kind == "truncate" and moment.step.session != it.session for moment in moments)
+    return it.is_repeatable(it.session) and has_ddl and (found is not None and found.error == "40001" or reads_truncated)
 
 
 def repeatable_read_locks_ranges(it: Difference) -> bool:
     def locks_ranges(step: Step) -> bool:
         return step.kind == "rows" and it.is_repeatable(step.session)
 
-    return locks_ranges(it.step) or it.meridian_waits and it.other_has(locks_ranges)
+    found = it.found.answers.get(it.session)
+    is_stopped = it.meridian_waits or found is not None and found.error == "40001"
+    return is_stopped and locks_ranges(it.step) or it.meridian_waits and it.other_has(locks_ranges)
 
 
 def checks_wait_for_uncommitted_rows(it: Difference) -> bool:
@@ -130,6 +134,11 @@ def checks_wait_for_uncommitted_rows(it: Difference) -> bool:
 def duplicate_does_not_wait_for_an_update(it: Difference) -> bool:
     return it.only_postgres_waits and it.step.is_referential and it.other_has(
         lambda step: step.table == it.step.table and (step.sql.startswith("UPDATE") or step.kind == "upsert"))
+
+
+def pending_checks_stop_no_ddl(it: Difference) -> bool:
+    expected = it.expected.answers.get(it.session)
+    return it.step.kind in ("ddl", "truncate") and expected is not None and expected.error == "55006"
 
 
 def another_victim(it: Difference) -> bool:
@@ -155,4 +164,5 @@ def order_of_a_statement_s_locks(it: Difference) -> bool:
 
 TOLERANCES = [reads_take_no_table_lock, table_locks_are_row_locks, whole_statement_runs_again, ddl_runs_in_turn,
               ddl_ends_a_snapshot, repeatable_read_locks_ranges, checks_wait_for_uncommitted_rows,
-              duplicate_does_not_wait_for_an_update, another_victim, order_of_waiters, order_of_a_statement_s_locks]
+              duplicate_does_not_wait_for_an_update, pending_checks_stop_no_ddl, another_victim,
+              order_of_waiters, order_of_a_statement_s_locks]

@@ -4,6 +4,7 @@ mod bad_input;
 mod driver;
 mod locks;
 mod protocol;
+mod schedules;
 mod sessions;
 mod spanner;
 #[path = "../support/mod.rs"]

@@ -128,12 +128,21 @@ impl Graph {
         Graph { waits, victims: absent }
     }
 
-    /// The soft waits for a party that close a cycle.
+    /// The soft waits for a party that close a cycle. Only the blocker of the newest one yields: two
+    /// that yield to each other at once would meet again.
     fn passing(&self, own: Party) -> Vec<(proto::TxnId, Timestamp)> {
-        let awaited = reachable(&edges(self.waits.iter()), own, |_| true);
-        let soft = self.waits.iter().filter(|wait| wait.is_soft && wait.blocker == own);
-        let closing = soft.filter(|wait| awaited.contains(&wait.waiter));
-        closing.filter_map(|wait| Some((wait.attempt?, wait.since))).collect()
+        let all = edges(self.waits.iter());
+        let mut cycle = reachable(&all, own, |_| true);
+        let back =
+            self.waits.iter().map(|of| Wait { waiter: of.blocker, blocker: of.waiter, ..*of });
+        let waiters = reachable(&edges(Vec::from_iter(back).iter()), own, |_| true);
+        cycle.retain(|party| waiters.contains(party));
+        let is_inside =
+            |wait: &&Wait| cycle.contains(&wait.waiter) && cycle.contains(&wait.blocker);
+        let soft = || self.waits.iter().filter(|wait| wait.is_soft).filter(is_inside);
+        let yielder = soft().max_by_key(|wait| wait.since).map(|wait| wait.blocker);
+        let own = soft().filter(|wait| wait.blocker == own && yielder == Some(own));
+        own.filter_map(|wait| Some((wait.attempt?, wait.since))).collect()
     }
 }
 
@@ -162,6 +171,12 @@ mod tests {
         assert_eq!(victims(&[(2, 1, false), (1, 2, false), (3, 1, false)]), [1]);
         // The first victim ends the second cycle too.
         assert_eq!(victims(&[(1, 2, false), (2, 1, false), (2, 3, false), (3, 2, false)]), [2]);
+    }
+
+    #[test]
+    fn only_one_party_of_a_cycle_yields() {
+        let graph = graph(&[(1, 2, true), (2, 1, true)]);
+        assert_eq!([1, 2].map(|id| graph.passing(Party::Session(id)).len()), [1, 0]);
     }
 
     #[test]

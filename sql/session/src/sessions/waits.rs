@@ -4,6 +4,7 @@ use super::{Awaited, Doing, SessionEntry, SessionList};
 use crate::system::locks;
 use crate::{Database, Databases};
 use futures::future::{join, join_all};
+use proto::keys::key_after;
 use proto::locks::Lock;
 use proto::retired::table_of;
 use proto::{Span, TxnId};
@@ -77,10 +78,23 @@ impl Look {
         let judged = self.sessions.iter().flat_map(|of| of.judged.iter().map(move |id| (*id, of)));
         let judged = BTreeMap::from_iter(judged);
         let waiting = || self.locks.iter().filter(|lock| !lock.blocked_by.is_empty());
-        // The tables in which each attempt waits for a range. That may be an incomplete table lock.
+        // An attempt that waits for a range may have an incomplete table lock. That begins with the
+        // first key (G45), which only other table locks meet.
+        let is_first = |span: &Span| table_of(span.start()) == Some(span.start());
+        let is_only_first = |span: &Span| {
+            is_first(span)
+                && matches!(span, Span::Range(range) if range.end == key_after(&range.start))
+        };
         let ranges = waiting().filter(|lock| matches!(lock.span, Span::Range(_)));
-        let ranges =
-            BTreeSet::from_iter(ranges.map(|lock| (lock.txn, table_of(lock.span.start()))));
+        let ranges = ranges.map(|of| (of.txn, table_of(of.span.start()), is_only_first(&of.span)));
+        let ranges = BTreeSet::from_iter(ranges);
+        let may_yield = |blocker: TxnId, span: &Span| {
+            let has = |only_first| ranges.contains(&(blocker, table_of(span.start()), only_first));
+            has(false) || is_first(span) && has(true)
+        };
+        let has_passed = |own: &TxnId, other: &TxnId| {
+            judged.get(own).is_some_and(|of| of.passed.iter().any(|(id, _)| id == other))
+        };
         for Lock { txn, since, blocked_by, span, .. } in waiting() {
             let wait = |blocker: &TxnId| Wait {
                 waiter: self.party(*txn),
@@ -88,7 +102,8 @@ impl Look {
                 since: *since,
                 attempt: Some(*txn),
                 may_fail: judged.contains_key(txn),
-                is_soft: ranges.contains(&(*blocker, table_of(span.start())))
+                is_soft: may_yield(*blocker, span)
+                    && !(has_passed(txn, blocker) && has_passed(blocker, txn))
                     && judged.get(blocker).is_some_and(|of| !of.passed.contains(&(*txn, *since))),
             };
             waits.extend(blocked_by.iter().map(wait));
