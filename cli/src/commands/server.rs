@@ -104,6 +104,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         origins: settings.allow_origin.clone(),
         query_memory: settings.query_memory,
         query_disk: settings.query_disk,
+        log_slow: settings.log_slow,
         caches: settings.caches,
         console: settings.console.clone(),
         console_hosts: settings.console_hosts(),

@@ -56,6 +56,8 @@ pub struct Options {
     pub query_memory: usize,
     /// The limit of their temporary files, in bytes.
     pub query_disk: usize,
+    /// Statements that take so long are logged.
+    pub log_slow: Option<std::time::Duration>,
     /// The memory of the storage's caches.
     pub caches: spanserver::storage::CacheLimits,
     /// The address of the console, if the node serves it.
@@ -168,6 +170,7 @@ async fn serve(
     let databases = databases(server)?;
     databases.query_memory().set_limit(*query_memory);
     databases.query_memory().set_disk_limit(options.query_disk);
+    options.log_slow.into_iter().for_each(|limit| databases.log_slow_statements(limit));
     let recorder = Recorder::new(vec![handle.node().clone()], databases.clone());
     statements.handle().spawn(recorder.clone().run());
     let parts = parts(server, &options, &recorder, statements).await;

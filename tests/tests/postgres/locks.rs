@@ -2,6 +2,9 @@
 
 use crate::Emulator;
 use crate::support::node::until;
+use crate::support::ports::free_port;
+use crate::support::servers::Servers;
+use crate::support::{Process, meridian};
 use crate::wire::{Wire, message, query};
 
 /// Three connections at READ COMMITTED, and a table with two rows.
@@ -176,4 +179,45 @@ fn a_copy_of_scattered_keys_locks_no_row_between_them() {
     );
     other.rows("SET lock_timeout = '5s'; INSERT INTO t VALUES (1001)");
     loader.rows("ROLLBACK");
+}
+
+#[test]
+fn another_server_lists_a_wait_and_ends_its_holder() {
+    let flags =
+        [free_port(), free_port()].map(|port| (port, format!("--pg-listen=127.0.0.1:{port}")));
+    let mut servers = Servers::founded(&[&flags[0].1]);
+    servers.restart(2, &[&flags[1].1]);
+    let [mut holder, mut waiter, mut watcher] =
+        [0, 1, 1].map(|at| Wire::connect(flags[at].0, "postgres"));
+    holder.rows("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)");
+    let id = holder.rows("BEGIN; LOCK t; SELECT pg_backend_pid()").concat();
+    block(&mut waiter, &mut watcher, "BEGIN; LOCK t");
+    let blockers = "SELECT unnest(pg_blocking_pids(pid)) FROM pg_stat_activity";
+    assert_eq!(watcher.rows(blockers), [&id[..]]);
+    assert_eq!(watcher.rows(&format!("SELECT pg_terminate_backend({id})")), ["t"]);
+    assert_eq!(answer(&mut waiter), "BEGIN; LOCK TABLE; ready T");
+}
+
+#[test]
+fn a_slow_statement_is_logged_with_its_wait_and_without_literals() {
+    let (folder, port) = (tempfile::tempdir().expect("a folder"), free_port());
+    let mut command = meridian();
+    command.args("server --node=1 --init --replicas=1 --listen=127.0.0.1:0 --http=off".split(' '));
+    command.args(["--log=json", "--log-slow-ms=0", &format!("--pg-listen=127.0.0.1:{port}")]);
+    let log = folder.path().join("log");
+    let mut server =
+        Process::start_logging(command.arg("--data").arg(folder.path().join("n1")), &log);
+    server.line();
+    let [mut holder, mut waiter, mut watcher] = [(); 3].map(|()| Wire::connect(port, "postgres"));
+    holder.rows("CREATE TABLE t (id int PRIMARY KEY, a text); INSERT INTO t VALUES (7)");
+    holder.rows("BEGIN; LOCK t");
+    block(&mut waiter, &mut watcher, "UPDATE t SET a = 'secret' /* secret */ WHERE id = 7");
+    holder.rows("COMMIT");
+    assert_eq!(answer(&mut waiter), "UPDATE 1; ready I");
+    let text = || std::fs::read_to_string(&log).expect("a log");
+    let is_meant = |line: &str| {
+        line.contains("UPDATE t SET a = ? WHERE id = ?") && line.contains("lock_wait_ms")
+    };
+    until("the statement is logged", || text().lines().any(is_meant));
+    assert!(!text().contains("secret"));
 }

@@ -9,6 +9,7 @@ use proto::{Error, GroupId, TxnId};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
+use truetime::Timestamp;
 
 /// After this time, a patient transaction's wait may be a deadlock.
 const STALLED_AFTER: Duration = Duration::from_secs(1);
@@ -61,6 +62,36 @@ pub(super) struct Patience {
     arbiter: Option<Arc<dyn Arbiter>>,
     /// See [`Conflict::InTheWay`].
     pub passing: Vec<TxnId>,
+    /// Is `None` unless [`ReadWrite::time_for_locks`] was called.
+    stopwatch: Option<Stopwatch>,
+}
+
+/// Measures the time during which some request for locks is open.
+#[derive(Default)]
+struct Stopwatch {
+    open: usize,
+    since: Timestamp,
+    total: Duration,
+}
+
+/// Counts as an open request until it is dropped.
+struct Timed<'t>(&'t ReadWrite);
+
+impl Timed<'_> {
+    fn change(&self, by: isize) {
+        let now = self.0.shared.inner.clock.now().map(|now| now.latest());
+        if let Some(watch) = &mut self.0.shared.state.lock().patience.stopwatch {
+            let now = now.unwrap_or(watch.since);
+            watch.total += if watch.open > 0 { now.since(watch.since) } else { Duration::ZERO };
+            (watch.open, watch.since) = (watch.open.saturating_add_signed(by), now);
+        }
+    }
+}
+
+impl Drop for Timed<'_> {
+    fn drop(&mut self) {
+        self.change(-1);
+    }
 }
 
 /// Removes the mark of a wait that is given up.
@@ -104,6 +135,11 @@ impl ReadWrite {
         self.shared.state.lock().patience.arbiter.is_some()
     }
 
+    /// How long the attempt has waited for answers to its requests for locks, since the first call.
+    pub fn time_for_locks(&self) -> Duration {
+        self.shared.state.lock().patience.stopwatch.get_or_insert_default().total
+    }
+
     /// Limits each later wait for a lock.
     pub fn limit_waits(&self, limit: Option<Duration>) {
         self.shared.state.lock().patience.limit = limit;
@@ -135,11 +171,12 @@ impl ReadWrite {
         group: GroupId,
         call: impl Future<Output = Result<T, Error>> + Unpin,
     ) -> Result<T, Error> {
-        let (limit, is_spared, arbiter) = {
-            let Patience { manner, limit, has_tried, arbiter, .. } =
+        let (limit, is_spared, arbiter, is_timed) = {
+            let Patience { manner, limit, has_tried, arbiter, stopwatch, .. } =
                 &self.shared.state.lock().patience;
-            (*limit, *has_tried || *manner == Manner::Patient, arbiter.clone())
+            (*limit, *has_tried || *manner == Manner::Patient, arbiter.clone(), stopwatch.is_some())
         };
+        let _timed = is_timed.then(|| Timed(self)).inspect(|timed| timed.change(1));
         if !self.may_wait {
             self.shared.state.lock().patience.has_tried = true;
             return call.await.map_err(|error| match error {

@@ -361,6 +361,14 @@ pub const FIELDS: &[Field] = &[
         help: "Set the log level (error, warn, info, debug, trace) or a filter: info,rpc=debug",
     },
     Field {
+        name: "log-slow-ms",
+        placeholder: "N",
+        kind: Number,
+        default: None,
+        heading: WATCHING,
+        help: "Log each statement that takes so long, without its literals",
+    },
+    Field {
         name: "drain-seconds",
         placeholder: "N",
         kind: Number,

@@ -59,6 +59,7 @@ pub struct Settings {
     pub access_log: Option<PathBuf>,
     pub log: LogForm,
     pub log_level: String,
+    pub log_slow: Option<Duration>,
     pub drain: Duration,
     pub split_bytes: u64,
     pub split_rate: u64,
@@ -124,6 +125,9 @@ impl Settings {
             http: parser.http(&listen)?,
             log: parser.required("log", log_form)?,
             log_level: parser.required("log-level", filter)?,
+            log_slow: parser
+                .optional("log-slow-ms", |text| number(text, 0..=86_400_000))?
+                .map(Duration::from_millis),
             drain: Duration::from_secs(
                 parser.required("drain-seconds", |text| number(text, 0..=3_600))?,
             ),

@@ -74,6 +74,7 @@ const SAMPLES: &[(&str, &str, &str)] = &[
     ("access-log", "a.log", "\"a.log\""),
     ("log", "json", "\"json\""),
     ("log-level", "debug", "\"debug\""),
+    ("log-slow-ms", "500", "500"),
     ("drain-seconds", "3", "3"),
 ];
 
@@ -335,6 +336,7 @@ http = \"127.0.0.1:8100\"                  # default: the port of listen, plus 1
 # access-log =                           # not set
 log = \"text\"                             # default
 log-level = \"info\"                       # default
+# log-slow-ms =                          # not set
 drain-seconds = 15                       # default
 ";
 

@@ -120,6 +120,7 @@ impl Universe {
             origins: Vec::new(),
             query_memory: 256 << 20,
             query_disk: 0,
+            log_slow: None,
             caches: Default::default(),
             console: Some(format!("127.0.0.1:{console}")),
             console_hosts: vec!["console.example".into()],

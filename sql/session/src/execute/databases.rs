@@ -67,6 +67,12 @@ impl Databases {
         &self.engine.memory
     }
 
+    /// Logs each statement that takes so long, without its literals. Only the first call has an effect.
+    #[doc(hidden)]
+    pub fn log_slow_statements(&self, limit: std::time::Duration) {
+        self.engine.get().iter().for_each(|engine| _ = engine.activity.slow.set(limit));
+    }
+
     /// Lets queries force a `NULL_FILTERED` index that may lack rows. Call it before the first one.
     #[doc(hidden)]
     pub fn skip_null_filtered_index_check(&self) -> Result<()> {

@@ -385,7 +385,7 @@ impl Transaction {
     pub(crate) async fn run_any(&self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
         let activity = &self.engine.activity;
         let database = self.pins.begun.schema().prefix();
-        let execution = Execution::begin(activity, database, &parsed.text, true);
+        let execution = Execution::begin(activity, database, parsed, Some(&self.txn));
         self.presence.iter().for_each(|presence| presence.begin_statement(&parsed.text));
         let result = self.run_newest(parsed, params).await;
         self.presence.iter().for_each(|presence| presence.rest(Doing::InTransaction));
@@ -692,7 +692,7 @@ impl ReadOnlyTransaction {
     pub(crate) async fn run_any(&self, parsed: &Parsed, params: &Params) -> Result<ResultSet> {
         let activity = &self.engine.activity;
         let database = self.schema.catalog().prefix;
-        let execution = Execution::begin(activity, database, &parsed.text, false);
+        let execution = Execution::begin(activity, database, parsed, None);
         execution.of(as_written(self.run_newest(parsed, params).await, parsed, params))
     }
 

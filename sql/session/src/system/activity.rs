@@ -49,6 +49,8 @@ pub(crate) struct Activity {
     past: Mutex<BTreeMap<Prefix, Past>>,
     /// All statements since the process started.
     pub(super) totals: Mutex<Totals>,
+    /// Statements that take so long are logged.
+    pub slow: std::sync::OnceLock<Duration>,
     /// The schemas and the names of the open databases.
     schemas: Mutex<BTreeMap<Prefix, (Weak<Schema>, String)>>,
 }

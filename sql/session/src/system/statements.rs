@@ -3,14 +3,18 @@
 use super::Rows;
 use super::activity::{Activity, fingerprint, now};
 use super::intervals::{average, int, sum};
+use crate::query::parsed::Parsed;
 use crate::query::result::ResultSet;
+use language::syntax::split::{PartKind, parts_in};
 use std::collections::BTreeMap;
 use std::ops::AddAssign;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tables::Result;
+use tables::catalog::Dialect;
 use tables::{Prefix, Row};
 use truetime::Timestamp;
+use txn::client::ReadWrite;
 use txn::histogram::Histogram;
 use txn::minutes::add_to_largest;
 
@@ -127,6 +131,9 @@ pub(crate) struct Execution {
     since: Option<Instant>,
     rows: u64,
     has_failed: bool,
+    /// For the log of slow statements: the transaction, with its time for locks at the start.
+    locking: Option<(ReadWrite, Duration)>,
+    dialect: Dialect,
 }
 
 impl Execution {
@@ -134,16 +141,31 @@ impl Execution {
     pub(crate) fn begin(
         activity: &Arc<Activity>,
         database: Prefix,
-        text: &Arc<str>,
-        is_read_write: bool,
+        parsed: &Parsed,
+        txn: Option<&ReadWrite>,
     ) -> Execution {
+        let is_read_write = txn.is_some();
+        let locking = activity.slow.get().and(txn).map(|txn| (txn.clone(), txn.time_for_locks()));
         let activity = activity.clone();
-        let text = text.clone();
+        let text = parsed.text.clone();
+        let dialect =
+            if parsed.postgres.is_some() { Dialect::Postgres } else { Dialect::GoogleSql };
         let time = Duration::ZERO;
         let since = Some(Instant::now());
         let rows = 0;
         let has_failed = false;
-        Execution { activity, database, text, is_read_write, time, since, rows, has_failed }
+        Execution {
+            activity,
+            database,
+            text,
+            is_read_write,
+            time,
+            since,
+            rows,
+            has_failed,
+            locking,
+            dialect,
+        }
     }
 
     /// Stops the timer while the client reads rows.
@@ -181,10 +203,40 @@ impl Execution {
     }
 }
 
+/// A statement with `?` in the place of each literal, and without its comments.
+fn without_literals(text: &str, dialect: Dialect) -> String {
+    let (mut shown, mut end) = (String::new(), 0);
+    for part in parts_in(text, dialect) {
+        if part.range.start > end && !shown.ends_with(' ') {
+            shown.push(' ');
+        }
+        let is_parameter = shown.ends_with('$');
+        shown += match part.kind {
+            PartKind::Comment => "",
+            PartKind::String => "?",
+            PartKind::Number if !is_parameter => "?",
+            _ => &text[part.range.clone()],
+        };
+        end = part.range.end;
+    }
+    shown.trim().chars().take(TEXT_MAX).collect()
+}
+
 impl Drop for Execution {
     fn drop(&mut self) {
         self.pause();
         let time = self.time;
+        if self.activity.slow.get().is_some_and(|slow| time >= *slow) {
+            let waited = self.locking.iter().map(|(txn, before)| txn.time_for_locks() - *before);
+            tracing::warn!(
+                ms = time.as_millis(),
+                lock_wait_ms = waited.sum::<Duration>().as_millis(),
+                rows = self.rows,
+                failed = self.has_failed,
+                statement = without_literals(&self.text, self.dialect),
+                "a slow statement"
+            );
+        }
         let failed_time = if self.has_failed { time } else { Duration::ZERO };
         let executions = Executions {
             time,
