@@ -8,6 +8,7 @@
 
 use crate::functions::time::offsets::Clocks;
 use crate::functions::time::read_timestamp;
+use crate::postgres::text::Spelling;
 use std::sync::Arc;
 use tables::Result;
 use tables::catalog::Catalog;
@@ -18,8 +19,8 @@ use tables::{Element, Error, Type, Value};
 pub struct Zone {
     name: Arc<str>,
     pub(crate) clocks: Clocks,
-    /// Whether the connection with this zone has the `IntervalStyle` `iso_8601`.
-    pub has_iso_intervals: bool,
+    /// How the connection with this zone wants values as text.
+    pub spelling: Spelling,
 }
 
 impl Zone {
@@ -40,14 +41,18 @@ impl Zone {
             let hint = "use a name such as 'UTC' or 'America/Los_Angeles'";
             Error::schema(format!("unknown time zone `{name}`")).with_hint(hint)
         })?;
-        Ok((name != "UTC").then(|| Zone { name: name.into(), clocks, has_iso_intervals: false }))
+        Ok((name != "UTC").then(|| Zone {
+            name: name.into(),
+            clocks,
+            spelling: Spelling::default(),
+        }))
     }
 
     /// Looks up the value of PostgreSQL's setting `TimeZone`.
     pub fn of_setting(name: &str) -> Option<Zone> {
         let clocks = crate::postgres::time::zones::find(name)?;
         let name = if let Clocks::Named(zone) = clocks { zone.name() } else { name };
-        Some(Zone { name: name.into(), clocks, has_iso_intervals: false })
+        Some(Zone { name: name.into(), clocks, spelling: Spelling::default() })
     }
 
     /// The name.

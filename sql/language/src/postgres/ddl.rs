@@ -6,6 +6,7 @@
 mod alter;
 mod cascades;
 mod indexes;
+mod like;
 mod meanings;
 mod objects;
 mod spanner;
@@ -370,6 +371,9 @@ impl Planner<'_> {
 
     fn create_table(&mut self, mut table: CreateTable) -> Result<()> {
         let Some(name) = self.created(&table.name, table.if_not_exists)? else { return Ok(()) };
+        for like in std::mem::take(&mut table.clauses.likes).iter().rev() {
+            self.copy(like, &mut table)?;
+        }
         for key in &mut table.foreign_keys {
             let is_own = new_name(self.catalog, &key.table, self.path)
                 .is_ok_and(|referenced| referenced == name);

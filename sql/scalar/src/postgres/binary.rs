@@ -201,11 +201,20 @@ fn write(to: &mut Vec<u8>, value: &Datum, data_type: &Type) -> Result<()> {
             to.extend(span.micros().to_be_bytes());
             to.extend([span.days, span.months].map(i32::to_be_bytes).as_flattened());
         }
-        (Datum::Array(elements), None) => write_array(to, elements, part_type(data_type, 0), 1)?,
+        (Datum::Array(rows), None) if let Some(element) = part_type(data_type, 0).element() => {
+            let lengths = [rows.len(), super::text::width(rows)?];
+            let rows =
+                rows.iter().map(|row| if let Datum::Array(all) = row { &all[..] } else { &[] });
+            write_array(to, &Vec::from_iter(rows).concat(), &lengths, element, 1)?;
+        }
+        (Datum::Array(elements), None) => {
+            write_array(to, elements, &[elements.len()], part_type(data_type, 0), 1)?
+        }
         (Datum::Array(elements), Some(vector)) => {
             write_array(
                 to,
                 elements,
+                &[elements.len()],
                 &if vector == B::OidVector { B::Oid } else { B::Int2 }.into(),
                 0,
             )?;
@@ -228,17 +237,16 @@ fn read_inet(rest: &mut &[u8], context: &Context<'_>) -> Result<Datum> {
     super::text::read(&format!("{address}/{bits}"), &BaseType::Inet.into(), context)
 }
 
-fn write_array(to: &mut Vec<u8>, elements: &[Datum], element: &Type, first: u32) -> Result<()> {
-    let has_null = elements.iter().any(Datum::is_null);
-    let head = [
-        (!elements.is_empty()).into(),
-        has_null.into(),
-        oid_of(element),
-        elements.len() as u32,
-        first,
-    ];
-    to.extend(
-        head[..if elements.is_empty() { 3 } else { 5 }].iter().flat_map(|word| word.to_be_bytes()),
-    );
+fn write_array(
+    to: &mut Vec<u8>,
+    elements: &[Datum],
+    lengths: &[usize],
+    element: &Type,
+    first: u32,
+) -> Result<()> {
+    let lengths = if elements.is_empty() { &[] } else { lengths };
+    let head = [lengths.len() as u32, elements.iter().any(Datum::is_null).into(), oid_of(element)];
+    let bounds = lengths.iter().flat_map(|length| [*length as u32, first]);
+    to.extend(head.into_iter().chain(bounds).flat_map(u32::to_be_bytes));
     elements.iter().try_for_each(|value| write_sized(to, value, element))
 }

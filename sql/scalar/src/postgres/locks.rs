@@ -32,11 +32,37 @@ pub(super) static ROWS: &[Row] = &[
     asked("pg_advisory_unlock", "int8 > bool", AdvisoryUnlock),
     asked("pg_advisory_unlock", "int4 int4 > bool", AdvisoryUnlock),
     asked("pg_advisory_unlock_all", "> void", AdvisoryUnlock),
+    strict("bittoint4", "text int4 > int4", |_, a| Ok(i64::from(bits(a, 32)? as i32).into())),
+    strict("bittoint8", "text int4 > int8", |_, a| Ok((bits(a, 64)? as i64).into())),
     strict("hashtext", "text > int4", |_, a| Ok(i64::from(hash(a[0].bytes()?, 0) as i32).into())),
     strict("hashtextextended", "text int8 > int8", |_, a| {
         Ok((hash(a[0].bytes()?, a[1].int()? as u64) as i64).into())
     }),
 ];
+
+/// Cuts or pads a bit string such as `x1F` or `101` to a length, and reads that as a number.
+fn bits(arguments: &[crate::Datum], length_max: i64) -> tables::Result<u64> {
+    use tables::postgres::SqlState;
+    let (text, length) = (arguments[0].text()?, arguments[1].int()?);
+    let (digits, width, kind) = match text.strip_prefix(['x', 'X']) {
+        Some(digits) => (digits, 4, "hexadecimal"),
+        None => (text.strip_prefix(['b', 'B']).unwrap_or(text), 1, "binary"),
+    };
+    let mut all = Vec::new();
+    for digit in digits.chars() {
+        let invalid = || {
+            SqlState::InvalidTextRepresentation
+                .error(format!("\"{digit}\" is not a valid {kind} digit"))
+        };
+        let value = digit.to_digit(1 << width).ok_or_else(invalid)?;
+        all.extend((0..width).rev().map(|bit| u64::from(value >> bit & 1)));
+    }
+    if !(1..=length_max).contains(&length) {
+        return Err(SqlState::NumericValueOutOfRange.error("integer out of range"));
+    }
+    all.resize(length as usize, 0);
+    Ok(all.into_iter().fold(0, |number, bit| number << 1 | bit))
+}
 
 /// Locks a row, and returns whether the query keeps it. There is one for each [`IfLocked`].
 pub static LOCK_ROW: [Function; 3] = [

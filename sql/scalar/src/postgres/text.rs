@@ -56,6 +56,15 @@ pub fn read(text: &str, data_type: &Type, context: &Context<'_>) -> Result<Datum
     })
 }
 
+/// The settings of a connection that change the text of values.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Spelling {
+    /// Whether `IntervalStyle` is `iso_8601`.
+    pub has_iso_intervals: bool,
+    /// Whether `bytea_output` is `escape`.
+    pub escapes_bytes: bool,
+}
+
 fn invalid(text: &str, data_type: &Type) -> Error {
     let message = format!("invalid input syntax for type {}: \"{text}\"", name_of(data_type));
     SqlState::InvalidTextRepresentation.error(message)
@@ -161,12 +170,19 @@ pub fn write(to: &mut String, value: &Datum, data_type: &Type, zone: Option<&Zon
         (Datum::Float32(float), _) => put(&float_text(&format!("{float:e}"), 6)),
         (Datum::Float64(float), _) => put(&float_text(&format!("{float:e}"), 15)),
         (Datum::Decimal(number), _) => put(number),
+        (Datum::Bytes(bytes), _) if zone.is_some_and(|zone| zone.spelling.escapes_bytes) => {
+            bytes.iter().try_for_each(|byte| match byte {
+                b'\\' => put(&"\\\\"),
+                b' '..=b'~' => put(&char::from(*byte)),
+                _ => put(&format_args!("\\{byte:03o}")),
+            })
+        }
         (Datum::Bytes(bytes), _) => put(&format_args!("\\x{}", hex::encode(bytes))),
         (Datum::Timestamp(at), base) => {
             let clocks = (base != Some(BaseType::Timestamp)).then(|| time::clocks(zone));
             put(&time::show(at.micros, clocks, false)?)
         }
-        (Datum::Interval(span), _) if zone.is_some_and(|zone| zone.has_iso_intervals) => {
+        (Datum::Interval(span), _) if zone.is_some_and(|zone| zone.spelling.has_iso_intervals) => {
             put(&time::intervals::in_iso_8601(*span))
         }
         (Datum::Array(rows), _) if let Some(row @ Type::Array(_)) = data_type.element() => {
@@ -208,13 +224,19 @@ fn float_text(shortest: &str, digits: i32) -> String {
 
 /// The text of an array of arrays. They must have one length.
 fn matrix(rows: &[Datum], row_type: &Type, zone: Option<&Zone>) -> Result<String> {
+    width(rows)?;
+    let texts = rows.iter().map(|row| show(row, row_type, zone)).collect::<Result<Vec<_>>>()?;
+    Ok(format!("{{{}}}", texts.join(",")))
+}
+
+/// The length that all rows of such an array must have.
+pub(super) fn width(rows: &[Datum]) -> Result<usize> {
     let length = |row: &Datum| if let Datum::Array(all) = row { all.len() } else { 0 };
     if rows.iter().any(|row| length(row) == 0 || length(row) != length(&rows[0])) {
         return Err(SqlState::ArraySubscriptError
             .error("cannot accumulate arrays that are NULL, empty or of different lengths"));
     }
-    let texts = rows.iter().map(|row| show(row, row_type, zone)).collect::<Result<Vec<_>>>()?;
-    Ok(format!("{{{}}}", texts.join(",")))
+    Ok(rows.first().map_or(0, length))
 }
 
 /// `format_type`. With a modifier of -1, `character` is `bpchar`.

@@ -6,6 +6,7 @@ use crate::query::postgres::Scope;
 use language::postgres::Options;
 use scalar::Zone;
 use scalar::postgres::session::{SERVER_VERSION, name_parts, unknown_setting};
+use scalar::postgres::text::Spelling;
 use scalar::postgres::text::read_bool;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -76,7 +77,7 @@ pub(super) const KNOWN: &[(&str, &str, Kind)] = &[
     ("session_authorization", "", Kind::Fixed),
     ("standard_conforming_strings", "on", ON),
     ("TimeZone", "UTC", Kind::Zone),
-    ("bytea_output", "hex", Kind::Choice(&[("hex", "hex")])),
+    ("bytea_output", "hex", Kind::Choice(&[("hex", "hex"), ("escape", "escape")])),
     ("check_function_bodies", "on", Kind::Bool),
     ("client_min_messages", "notice", Kind::Free),
     ("deadlock_timeout", "1s", Kind::Duration),
@@ -299,8 +300,11 @@ impl Values {
         let options =
             Options { search_path: schemas.collect(), is_of_port: true, ..Options::default() };
         let mut zone = Zone::of_setting(get("timezone"));
-        zone.iter_mut()
-            .for_each(|zone| zone.has_iso_intervals = get("intervalstyle") == "iso_8601");
+        let spelling = Spelling {
+            has_iso_intervals: get("intervalstyle") == "iso_8601",
+            escapes_bytes: get("bytea_output") == "escape",
+        };
+        zone.iter_mut().for_each(|zone| zone.spelling = spelling);
         let scope = |options| Arc::new(Scope { options, zone: zone.clone() });
         Ok(Values {
             committed_scope: scope(Options { is_read_committed: true, ..options.clone() }),

@@ -32,8 +32,8 @@ pub(crate) struct Scope {
 
 impl PartialEq for Scope {
     fn eq(&self, other: &Scope) -> bool {
-        let [own, others] = [self, other]
-            .map(|scope| scope.zone.as_ref().map(|zone| (zone.name(), zone.has_iso_intervals)));
+        let [own, others] =
+            [self, other].map(|scope| scope.zone.as_ref().map(|zone| (zone.name(), zone.spelling)));
         self.options == other.options && own == others
     }
 }

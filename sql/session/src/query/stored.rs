@@ -140,7 +140,7 @@ impl OtherZones {
         if let Some(known) = self.compiled.lock().get(&name) {
             return Ok(known.clone());
         }
-        zone.has_iso_intervals = false;
+        zone.spelling = Default::default();
         let texts = Vec::from_iter(self.texts.iter().map(|(text, column, target)| Text {
             text,
             column: *column,

@@ -40,7 +40,7 @@ pub fn quote_path(name: &str) -> String {
     Dialect::Postgres.quoted(name)
 }
 
-/// The name of an index or a constraint, which is in the schema of its table.
+/// The name of an index or a key, which is in the schema of its table.
 fn own_name(name: &str) -> String {
     quote_ident(name.rsplit('.').next().unwrap_or(name))
 }
@@ -130,7 +130,7 @@ impl Statements<'_> {
             definition.checks.iter().filter(|check| !definition.unproven.contains(&check.id)).map(
                 |check| {
                     let text = without_mark_8(&check.formula.text);
-                    format!("CONSTRAINT {} CHECK ({text})", own_name(&check.name))
+                    format!("CONSTRAINT {} CHECK ({text})", quote_ident(&check.name))
                 },
             ),
         );
@@ -293,7 +293,7 @@ impl Statements<'_> {
         let checks = checks.map(|check| {
             format!(
                 "ALTER TABLE {name} ADD CONSTRAINT {} CHECK ({}) NOT VALID",
-                own_name(&check.name),
+                quote_ident(&check.name),
                 without_mark_8(&check.formula.text)
             )
         });
@@ -389,7 +389,7 @@ impl Statements<'_> {
         let to = self.catalog.by_id(key.table)?;
         let (own, referenced) =
             (names(table, key.columns.clone()), names(to, key.referenced.clone()));
-        let (name, to) = (own_name(&key.name), quote_path(to.name()));
+        let (name, to) = (quote_ident(&key.name), quote_path(to.name()));
         Some(format!(
             "CONSTRAINT {name} FOREIGN KEY ({own}) REFERENCES {to} ({referenced}){}{}",
             table.definition().conduct(key).clauses(key),

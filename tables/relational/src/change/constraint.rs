@@ -416,7 +416,13 @@ pub(super) fn constraint_name(
     other: impl Fn() -> String,
 ) -> Result<String> {
     let Some(name) = given else { return Ok(other()) };
-    check_name_in(table.dialect(), "constraint", name)?;
+    // Only the name of an index must not look as if it had a schema (G12).
+    let is_postgres = table.dialect() == Dialect::Postgres;
+    check_name_in(
+        table.dialect(),
+        "constraint",
+        &name.replace(|of| is_postgres && of == '.', "_"),
+    )?;
     if table.has_constraint(name) {
         let message = format!("table `{}` already has a constraint `{name}`", table.name);
         return Err(Error::schema(message).with_state(crate::error::SqlState::DuplicateObject));

@@ -143,6 +143,17 @@ pub enum Change {
 /// Options to set. One without a value is removed.
 pub type NewOptions = Vec<(String, Option<String>)>;
 
+/// `LIKE source INCLUDING …`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Like {
+    /// The number of other columns before it.
+    pub position: usize,
+    /// The written name of the table.
+    pub source: String,
+    /// Whether it includes `DEFAULTS`, `CONSTRAINTS` and `GENERATED`.
+    pub includes: [bool; 3],
+}
+
 /// The clauses that several statements have. The record of a batch stores them beside a statement.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Clauses {
@@ -159,6 +170,9 @@ pub struct Clauses {
     /// are checked before their batch is stored, so its record omits this.
     #[serde(skip)]
     pub adds_policy: bool,
+    /// The `LIKE` clauses of a new table, until its planner has copied their columns.
+    #[serde(skip)]
+    pub likes: Vec<Like>,
     /// Whether `ALTER TABLE` has `IF EXISTS`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub if_exists: bool,

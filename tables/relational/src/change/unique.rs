@@ -18,6 +18,7 @@ impl Draft<'_> {
         let mut name =
             constraint_name(table, new.name.as_deref(), || self.unused_name(table, new))?;
         if table.dialect() == Dialect::Postgres {
+            super::table::check_name_in(Dialect::Postgres, "unique constraint", &name)?;
             name = in_schema_of(&table.name, &name);
         }
         self.check_free_beside(table, &name)?;

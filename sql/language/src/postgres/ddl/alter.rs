@@ -141,6 +141,8 @@ impl Planner<'_> {
             Alteration::UnlessColumn(name, _) if has_column(table, &name) => {
                 self.skip(table, &name, "already exists")
             }
+            Alteration::Mention(name) if has_column(table, &name) => {}
+            Alteration::Mention(name) => return Err(Error::unknown_column(table.name(), &name)),
             Alteration::UnlessColumn(_, clauses) => {
                 clauses.into_iter().try_for_each(|clause| self.alter(table, clause))?
             }

@@ -114,8 +114,15 @@ impl Parser<'_> {
                 name: self.word()?,
                 cascades: self.cascades(),
             }]);
+        } else if self.storage_option()? {
+            return Ok(Vec::new());
         } else if self.eat("alter") {
             self.eat("column");
+            let (start, column) = (self.at, self.word()?);
+            if self.storage_option()? {
+                return Ok(vec![Alteration::Mention(column)]);
+            }
+            self.at = start;
             return Ok(vec![self.column_change()?]);
         } else if self.eat("rename to") {
             let to = self.word()?;
@@ -139,6 +146,22 @@ impl Parser<'_> {
             return Err(self.unexpected());
         };
         Ok(vec![Alteration::Change(change)])
+    }
+
+    /// Skips a clause that tunes PostgreSQL's storage or statistics. No result depends on it.
+    fn storage_option(&mut self) -> Result<bool> {
+        let start = self.at;
+        if (self.is("set (") || self.is("reset (")) && self.eat_any("set reset") {
+            self.options()?;
+        } else if self.eat("set statistics") {
+            self.integer()?;
+        } else if self.eat("set storage") || self.eat("set compression") {
+            self.label()?;
+        } else if !self.eat("set unlogged") {
+            self.eat("set logged");
+        }
+        self.note_foreign(self.at > start, "storage parameters", "leave them out");
+        Ok(self.at > start)
     }
 
     fn addition(&mut self) -> Result<Vec<Alteration>> {

@@ -148,6 +148,8 @@ pub enum Alteration {
     IfExists(TableEdit),
     /// `ADD COLUMN IF NOT EXISTS`, with the constraints of that column.
     UnlessColumn(String, Vec<Alteration>),
+    /// A clause without an effect, whose column must exist.
+    Mention(String),
     DropConstraint {
         name: String,
         if_exists: bool,
@@ -209,6 +211,15 @@ impl Parser<'_> {
             }
             ("alter", "schema") if self.word_at(1) == "owner" => {
                 self.facts.tag = "ALTER SCHEMA";
+                return Ok(self.skip_rest());
+            }
+            // No such object can exist.
+            ("drop", class @ ("function" | "procedure" | "trigger")) if self.eat("if exists") => {
+                self.facts.tag = match class {
+                    "function" => "DROP FUNCTION",
+                    "procedure" => "DROP PROCEDURE",
+                    _ => "DROP TRIGGER",
+                };
                 return Ok(self.skip_rest());
             }
             ("drop", "extension") if self.eat("if exists") => {

@@ -4,6 +4,7 @@ use super::operand::{call, cast};
 use super::{Kind, Parser};
 use sqlparser::ast::{BinaryOperator, Expr, ObjectName, UnaryOperator, Value};
 use tables::Result;
+use tables::postgres::BaseType;
 
 /// How tightly an operator binds.
 #[derive(Clone, Copy, PartialEq, PartialOrd)]
@@ -137,11 +138,27 @@ impl Parser<'_> {
         })
     }
 
+    /// `::bit(n)::bigint`, by which programs make the number of a lock from a hash. No value has that type.
+    fn bits_as_number(&mut self, text: Expr) -> Result<Expr> {
+        let (span, refusal) = (self.token().span, self.refusal("type bit"));
+        let length = self.expect(":: bit").and_then(|()| self.enclosed(Self::expr))?;
+        let to = self.expect("::").and_then(|()| self.type_name())?;
+        let function = match to.declared.base {
+            BaseType::Int4 if !to.is_array => "bittoint4",
+            BaseType::Int8 if !to.is_array => "bittoint8",
+            _ => return Err(refusal),
+        };
+        Ok(cast(call(function, vec![text, length], span), to))
+    }
+
     fn suffixed(&mut self, left: Expr, power: Power) -> Result<Expr> {
         let span = self.token().span;
         match power {
             Power::Is => self.test(left.into()),
             Power::Like => self.membership(left),
+            Power::Cast if self.is(":: bit (") && self.word_at(5) == "::" => {
+                self.bits_as_number(left)
+            }
             Power::Cast => self.expect("::").and_then(|()| Ok(cast(left, self.type_name()?))),
             Power::Zone => self
                 .expect("at time zone")

@@ -10,7 +10,7 @@ use tables::catalog::clauses::{Action, Conduct, Deferral};
 use tables::catalog::{Numbering, OnDelete, Sequence};
 use tables::change::edit::SequenceOption;
 use tables::change::{
-    ColumnDefinition, CreateTable, Expression, NewCheck, NewForeignKey, NewOptions, NewUnique,
+    ColumnDefinition, CreateTable, Expression, Like, NewCheck, NewForeignKey, NewOptions, NewUnique,
 };
 use tables::postgres::{BaseType, Modifier, SqlState};
 use tables::{Error, Result, Type};
@@ -107,7 +107,9 @@ impl Parser<'_> {
 
     fn table_and_end(&mut self) -> Result<(Ddl, bool)> {
         let (if_not_exists, name) = (self.eat("if not exists"), self.name()?);
-        if !self.is("(") || self.word_at(1) != ")" && matches!(self.word_at(2), "," | ")") {
+        if !self.is("(")
+            || !matches!(self.word_at(1), ")" | "like") && matches!(self.word_at(2), "," | ")")
+        {
             return self.create_table_as(name, if_not_exists);
         }
         let mut table = CreateTable { name: name.text, if_not_exists, ..CreateTable::default() };
@@ -117,7 +119,10 @@ impl Parser<'_> {
                 return Ok(Vec::new());
             }
             parser.list(|parser| {
-                parser.refuse("like")?;
+                if parser.eat("like") {
+                    table.clauses.likes.push(parser.like(table.columns.len())?);
+                    return Ok(());
+                }
                 if parser.is("synonym (") && parser.eat("synonym") {
                     table.synonyms.extend(parser.words()?);
                     return Ok(());
@@ -151,6 +156,26 @@ impl Parser<'_> {
         }
         table.deletion = self.clause("ttl", Self::time_to_live)?;
         Ok((Ddl::CreateTable(table), self.drops_on_commit()?))
+    }
+
+    fn like(&mut self, position: usize) -> Result<Like> {
+        self.note_foreign(true, "LIKE", "list the columns");
+        let mut like = Like { position, source: self.name()?.text, ..Like::default() };
+        while self.is_any("including excluding") {
+            let includes = self.take().text == "including";
+            match ["defaults", "constraints", "generated"].iter().position(|part| self.eat(part)) {
+                Some(part) => like.includes[part] = includes,
+                None if includes && self.is_any("all comments identity indexes") => {
+                    return Err(self
+                        .refusal(&format!("LIKE … INCLUDING {}", self.word_at(0).to_uppercase())));
+                }
+                None if self.eat("all") => like.includes = [false; 3],
+                None if self
+                    .eat_any("comments identity indexes compression statistics storage") => {}
+                None => return Err(self.unexpected()),
+            }
+        }
+        Ok(like)
     }
 
     fn create_table_as(&mut self, name: Name, if_not_exists: bool) -> Result<(Ddl, bool)> {

@@ -283,7 +283,7 @@ fn deferrable(catalog: &Catalog, written: &str, defers: bool) -> Result<Vec<u32>
         for key in table
             .foreign_keys
             .iter()
-            .filter(|key| is_meant && key.name.rsplit('.').next() == Some(name))
+            .filter(|key| is_meant && key.name == name || key.name == written)
         {
             if defers && table.conduct(key).deferral == Deferral::NotDeferrable {
                 return Err(SqlState::WrongObjectType

@@ -229,7 +229,7 @@ fn foreign_key_row(source: &Source<'_>, table: &Table, key: &ForeignKey) -> Opti
         (source.namespace(table.name()), numbers(table, own), numbers(to, referenced));
     Some(row![
         oid(key.id),
-        short(&key.name),
+        &key.name[..],
         namespace,
         "f",
         conduct.deferral != Deferral::NotDeferrable,
@@ -294,7 +294,7 @@ fn constraint_rows(source: &Source<'_>) -> Rows {
                 .map(|condition| format!("CHECK ({condition}){}", validity(table, check.id)));
             rows.push(row![
                 oid(check.id),
-                short(&check.name),
+                &check.name[..],
                 namespace,
                 "c",
                 false,

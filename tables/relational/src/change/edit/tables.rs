@@ -86,11 +86,13 @@ impl Draft<'_> {
     }
 
     fn rename_part(&self, table: &mut Definition, name: &str, to: &str) -> Result<()> {
-        check_name_in(Dialect::Postgres, "constraint", to)?;
         let (id, full) = (
             constraint_id(table, name).or_else(|_| index_id(table, name))?,
             in_schema_of(&table.name, to),
         );
+        if id == table.id || table.indexes.iter().any(|index| index.id == id) {
+            check_name_in(Dialect::Postgres, "index", to)?;
+        }
         if let Some(index) = table.indexes.iter_mut().find(|index| index.id == id) {
             return self.check_free(&full).map(|()| index.name = full);
         }
