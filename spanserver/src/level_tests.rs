@@ -32,6 +32,7 @@ fn words_keep_their_bytes() {
         include_str!("../../tests/levels/5/words/servers.txt"),
         include_str!("../../tests/levels/6/terms.txt"),
         include_str!("../../tests/levels/7/words.txt"),
+        include_str!("../../tests/levels/8/words.txt"),
     ]);
     // Types that processes exchange.
     words.check::<Request>("Request");

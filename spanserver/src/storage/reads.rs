@@ -16,6 +16,8 @@ pub const PAGE_BYTES_MAX: usize = 1 << 20;
 /// Maximum number of keys read at a time when checking that a commit's new keys do not exist yet.
 /// Without this limit, a large commit could load the rows for all its keys into memory.
 const CHECKED_KEYS_MAX: usize = 256;
+/// Such a check omits the remaining keys once it has found rows of this size.
+const CHECKED_BYTES_MAX: usize = 16 << 20;
 
 /// Runs a read. The simulator uses the same function.
 ///
@@ -127,13 +129,16 @@ fn look_up(
     if let Purpose::Answer(_) = job.tag.purpose {
         return Ok(Found::Values(with_unapplied(job, keys, get(keys)?)));
     }
+    let (mut all, mut bytes) = (Vec::new(), 0);
     for some in keys.chunks(CHECKED_KEYS_MAX) {
         let found = with_unapplied(job, some, get(some)?);
-        if found.iter().any(Option::is_some) {
-            return Ok(Found::Values(found));
+        bytes += found.iter().flatten().map(|(_, value)| value.len()).sum::<usize>();
+        all.extend(found);
+        if bytes > CHECKED_BYTES_MAX {
+            break;
         }
     }
-    Ok(Found::Values(Vec::new()))
+    Ok(Found::Values(all))
 }
 
 /// Overlays the stored versions with writes that are chosen but not stored yet.

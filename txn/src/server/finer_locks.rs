@@ -144,6 +144,11 @@ impl Leader<'_> {
         out: &mut Effects,
     ) {
         let (Found::Values(values), Some(keys)) = (found, read.inserted()) else { return };
+        if values.len() != keys.len() {
+            // A check may omit keys. The request then locks all of them, as any read does.
+            (read.detail.aim, read.has_rows) = (Aim::Rows, None);
+            return self.lock_read(now, txn, read, out);
+        }
         let has_rows = Vec::from_iter(values.iter().map(Option::is_some));
         let Some(expected) = &read.has_rows else {
             read.has_rows = Some(has_rows);

@@ -184,7 +184,7 @@ fn a_reduction_and_a_substring_need_a_newer_level_and_a_snapshot() {
         assert_eq!(call.operation.level(), reduction::LEVEL);
         let refusal = TooNew { needs: reduction::LEVEL, reads: TERMS_LEVEL };
         assert_eq!(encode_for(&call.clone().into_message(), TERMS_LEVEL), Err(refusal));
-        call.operation.drop_newer_terms();
+        call.operation.drop_terms_above(TERMS_LEVEL);
         assert_eq!(call.into_request(), Some(request(snapshot())));
         assert!(decoded(read(), vec![term]).is_err());
     }
