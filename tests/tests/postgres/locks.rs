@@ -221,3 +221,67 @@ fn a_slow_statement_is_logged_with_its_wait_and_without_literals() {
     until("the statement is logged", || text().lines().any(is_meant));
     assert!(!text().contains("secret"));
 }
+
+#[test]
+fn a_temporary_table_follows_other_ddl_unless_that_concerns_it() {
+    let emulator = Emulator::start();
+    let [mut own, mut other, _] = connect(&emulator);
+    own.rows("CREATE TYPE e AS ENUM ('a')");
+    own.rows("BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE t");
+    other.rows("CREATE TABLE unrelated (a int)");
+    let create =
+        "CREATE TEMP TABLE x ON COMMIT DROP AS SELECT 'a'::e AS a FROM generate_series(1, 300)";
+    assert_eq!(own.rows(&format!("{create}; SELECT count(*) FROM x; COMMIT")), ["300"]);
+    for change in ["ALTER TYPE e ADD VALUE 'b'", "CREATE VIEW x AS SELECT 9"] {
+        own.rows(&format!("BEGIN; {create}"));
+        other.rows(change);
+        assert_eq!(own.run("TABLE x"), "ERROR 40001; ready E", "{change}");
+        own.rows("ROLLBACK");
+    }
+}
+
+#[test]
+fn truncate_finds_its_tables_after_the_wait() {
+    let emulator = Emulator::start();
+    let [mut holder, mut waiter, mut watcher] = connect(&emulator);
+    holder.rows("BEGIN; INSERT INTO t VALUES (3, 0)");
+    block(&mut waiter, &mut watcher, "BEGIN; TRUNCATE t RESTART IDENTITY CASCADE; COMMIT");
+    holder.rows("CREATE TABLE c (t int REFERENCES t); INSERT INTO c VALUES (3); COMMIT");
+    assert_eq!(answer(&mut waiter), "BEGIN; TRUNCATE TABLE; COMMIT; ready I");
+    assert_eq!(watcher.rows("SELECT count(*) FROM c"), ["0"]);
+}
+
+#[test]
+fn a_commit_that_waits_for_a_deferred_key_can_be_cancelled() {
+    let emulator = Emulator::start();
+    let [mut holder, mut waiter, mut watcher] = connect(&emulator);
+    holder.rows("CREATE TABLE c (t int REFERENCES t DEFERRABLE INITIALLY DEFERRED)");
+    holder.rows("BEGIN; SELECT FROM t FOR UPDATE");
+    let id = waiter.rows("BEGIN; INSERT INTO c VALUES (1); SELECT pg_backend_pid()").concat();
+    block(&mut waiter, &mut watcher, "COMMIT");
+    watcher.rows(&format!("SELECT pg_cancel_backend({id})"));
+    assert_eq!(answer(&mut waiter), "ERROR 57014; ready I");
+}
+
+#[test]
+fn an_insert_finds_its_duplicates_among_many_keys() {
+    let emulator = Emulator::start();
+    let [mut wire, _, _] = connect(&emulator);
+    let insert = "INSERT INTO t SELECT generate_series(1000, 1, -1) ON CONFLICT DO NOTHING";
+    assert_eq!(wire.run(insert), "INSERT 0 998; ready I");
+    assert_eq!(
+        wire.run("INSERT INTO t SELECT generate_series(1001, 2000)"),
+        "INSERT 0 1000; ready I"
+    );
+}
+
+#[test]
+fn a_change_locks_no_index_entry_while_it_waits_for_the_row() {
+    let emulator = Emulator::start();
+    let [mut holder, mut waiter, mut watcher] = connect(&emulator);
+    holder.rows("CREATE INDEX ON t (a)");
+    holder.rows("BEGIN; SELECT FROM t WHERE id = 1 FOR UPDATE");
+    block(&mut waiter, &mut watcher, "BEGIN; UPDATE t SET a = a + 1 WHERE id = 1");
+    holder.rows("UPDATE t SET a = a + 1 WHERE id = 1; COMMIT");
+    assert_eq!(answer(&mut waiter), "BEGIN; UPDATE 1; ready T");
+}

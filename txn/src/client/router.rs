@@ -389,6 +389,15 @@ impl Router {
         self.transport.nodes()
     }
 
+    /// Whether no node is known to lack requests without a wait.
+    pub(crate) fn can_try(&self) -> bool {
+        let is_old = |node| {
+            let level = self.transport.level(node);
+            level > 0 && (level < proto::staging::LEVEL || !self.transport.accepts_terms(node))
+        };
+        !self.nodes().into_iter().any(is_old)
+    }
+
     /// Whether portions can reach any node. The transport of a released program carries none.
     pub(crate) fn can_stage(&self) -> bool {
         let reads = |node| {

@@ -310,6 +310,12 @@ impl Migration {
 
     /// Makes changes a part of the transaction's catalog.
     fn adopt(&mut self, mut changes: Changes) -> Result<()> {
+        let is_temporary = |id: u32| TEMPORARY_IDS.contains(&id);
+        let mut objects = changes.objects.values().flatten().filter(|of| !is_temporary(of.id));
+        if objects.any(|object| object.owning_table().is_some_and(is_temporary)) {
+            let message = "a temporary table cannot own a permanent sequence";
+            return Err(crate::postgres::SqlState::ObjectNotInPrerequisiteState.error(message));
+        }
         let mut ids = changes.records.keys().chain(changes.objects.keys());
         if !self.has_turn && !ids.all(|id| TEMPORARY_IDS.contains(id)) {
             return Err(crate::lease::changed()); // it was planned for another catalog

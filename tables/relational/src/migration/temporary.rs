@@ -5,6 +5,7 @@
 
 use super::Migration;
 use crate::catalog::store::{self, Locked};
+use crate::catalog::{Catalog, Column};
 use crate::error::Result;
 use crate::lease::{SchemaPin, changed};
 use proto::KeyRange;
@@ -24,9 +25,12 @@ impl Migration {
     /// # Errors
     /// `Aborted` if the schema has changed under the transaction.
     pub async fn without_turn(pin: &SchemaPin, txn: &ReadWrite) -> Result<Migration> {
-        let base = stored_of(pin).await?;
-        if txn.snapshot_timestamp().is_some_and(|at| at < base.timeline.last().since) {
-            return Err(changed());
+        let mut base = stored_of(pin).await?;
+        if let Some(at) = txn.snapshot_timestamp().filter(|at| *at < base.timeline.last().since) {
+            base = Arc::new(load(pin, TimestampBound::ReadTimestamp(at)).await?);
+            if base.timeline.last().since != pin.catalog().since {
+                return Err(changed());
+            }
         }
         Ok(Migration { has_turn: false, ..Migration::over(base, pin.clone()) })
     }
@@ -56,6 +60,9 @@ impl Migration {
     /// # Errors
     /// `Aborted` if they do not fit into this one.
     pub fn take_temporary(&mut self, from: &Migration) -> Result<()> {
+        if !from.fits_onto(self.timeline.last()) {
+            return Err(changed());
+        }
         let mut tables = BTreeSet::new();
         for id in &from.changed {
             if let Some(record) = from.stored.records.get(id) {
@@ -75,6 +82,28 @@ impl Migration {
             timeline.and_then(|of| of.check_valid().map(|()| of)).map_err(|_| changed())?;
         self.pin_draft();
         Ok(())
+    }
+
+    /// Whether another catalog leaves the names of the temporary tables free, and has the types and the
+    /// sequences that they use.
+    fn fits_onto(&self, other: &Catalog) -> bool {
+        let own = self.timeline.last();
+        let is_free = |name: &str| {
+            other.find(name).is_none()
+                && other.objects.find(name).is_none()
+                && other.table_of_index(name).is_none()
+        };
+        let is_kept = |id: u32| {
+            TEMPORARY_IDS.contains(&id) || own.objects.by_id(id) == other.objects.by_id(id)
+        };
+        self.changed.iter().filter_map(|id| own.by_id(*id)).all(|table| {
+            let used = |column: &Column| {
+                [column.sequence, column.declared.and_then(|of| Some(of.as_enum()?.id))]
+            };
+            is_free(table.name())
+                && table.indexes().iter().all(|index| is_free(index.name()))
+                && table.columns().iter().flat_map(used).flatten().all(is_kept)
+        })
     }
 
     /// The keys of all temporary tables.
@@ -103,12 +132,14 @@ async fn stored_of(pin: &SchemaPin) -> Result<Arc<Locked>> {
     let schema = pin.schema();
     let base = match schema.known_rows() {
         Some(known) => known,
-        None => {
-            let snapshot = schema.client().snapshot(TimestampBound::Strong)?;
-            let timeline = store::load(&snapshot, schema.prefix()).await?;
-            Locked::of(&timeline, timeline.since()).ok_or_else(changed)?
-        }
+        None => load(pin, TimestampBound::Strong).await?,
     };
     schema.client().passed(base.timeline.last().since).await?;
     Ok(Arc::new(base))
+}
+
+async fn load(pin: &SchemaPin, bound: TimestampBound) -> Result<Locked> {
+    let schema = pin.schema();
+    let timeline = store::load(&schema.client().snapshot(bound)?, schema.prefix()).await?;
+    Locked::of(&timeline, timeline.since()).ok_or_else(changed)
 }

@@ -37,6 +37,8 @@ pub(super) struct Entries {
     early: Option<u32>,
     /// The [mutations](count) that no change in `changed` or `spool` stands for.
     counted: usize,
+    /// Whether an entry belongs to a row that existed before.
+    has_old_row: bool,
 }
 
 /// The changes to one entry.
@@ -105,6 +107,7 @@ impl Entries {
             {
                 continue;
             }
+            self.has_old_row |= old.is_some();
             let entries = |row: &[Value]| index.entries(table.columns(), &table.as_stored(row));
             let mut old = old.map(entries).transpose()?.unwrap_or_default();
             let mut new = new.map(entries).transpose()?.unwrap_or_default();
@@ -194,6 +197,10 @@ impl Entries {
     pub async fn write(mut self, txn: &ReadWrite) -> Result<usize> {
         if self.spool.is_empty() && self.changed.is_empty() {
             return Ok(self.counted);
+        }
+        if self.has_old_row && txn.is_eager() {
+            // Two changes of a row would otherwise deadlock, one with the row and one with its entry (G47).
+            Box::pin(txn.verify_writes()).await?;
         }
         if self.spool.is_empty() {
             return Ok(self.counted + Entries::write_some(self.changed, txn).await?);

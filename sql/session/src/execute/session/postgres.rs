@@ -265,10 +265,12 @@ impl Session {
                 return Ok(ResultSet::done(Command::Delete).committed(receipt));
             }
         }
-        let tables =
-            if proto::plant::has_fault(crate::plants::TRUNCATE_SKIPPED) { &[][..] } else { tables };
-        self.change_within(timer, move |txn: Transaction| async move { txn.empty(tables).await })
-            .await
+        let empty = move |txn: Transaction| async move {
+            let tables = txn.lock_to_empty(names, cascades, parsed).await?;
+            let is_skipped = proto::plant::has_fault(crate::plants::TRUNCATE_SKIPPED);
+            txn.empty(if is_skipped { &[] } else { &tables }).await
+        };
+        self.change_within(timer, empty).await
     }
 }
 

@@ -178,6 +178,7 @@ pub(super) async fn cancelling<T>(
     attempt: &ReadWrite,
     commit: impl Future<Output = T> + Unpin,
 ) -> T {
+    attempt.give_up_locks(); // before the commit, a deferred key may wait for a lock
     match select(Box::pin(attempt.cancel()), commit).await {
         Either::Left((_, commit)) => commit.await,
         Either::Right((outcome, _)) => outcome,

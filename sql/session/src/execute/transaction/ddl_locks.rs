@@ -108,9 +108,10 @@ impl Held {
     }
 }
 
-/// Takes the turn, and returns `false` if another transaction has it.
+/// Takes the turn, and returns `false` if another transaction has it. Beside old servers, it waits.
 pub(crate) async fn try_turn(schema: &Schema, txn: &ReadWrite) -> Result<bool> {
-    match schema.take_turn(&txn.clone().without_waiting()).await {
+    let trying = if txn.can_try() { txn.clone().without_waiting() } else { txn.clone() };
+    match schema.take_turn(&trying).await {
         Err(_) if txn.has_met(Conflict::Busy) => Ok(false),
         taken => taken.map(|()| true),
     }

@@ -222,6 +222,9 @@ impl Transaction {
 impl Definer<'_> {
     async fn run(&mut self) -> Result<ResultSet> {
         let parsed = self.parsed;
+        if let Some(Statement::Truncate { tables, cascades, .. }) = parsed.command() {
+            Box::pin(self.transaction.lock_to_empty(tables, *cascades, parsed)).await?; // before the turn
+        }
         let needs = match parsed.postgres_ddl().zip(parsed.connection()) {
             Some((ddl, connection)) => {
                 Box::pin(self.transaction.lock_for(ddl, parsed, connection)).await?
@@ -415,8 +418,8 @@ impl Definer<'_> {
 
     /// `TRUNCATE … RESTART IDENTITY`.
     async fn restart(&mut self, names: &[Name], cascades: bool) -> Result<ResultSet> {
+        let tables = Box::pin(self.transaction.lock_to_empty(names, cascades, self.parsed)).await?;
         let catalog = self.transaction.catalog().clone();
-        let tables = super::truncate::tables(&catalog, names, cascades, self.parsed)?;
         for sequence in catalog.named_sequences() {
             if tables.iter().any(|table| Some(table.id()) == sequence.object.owning_table()) {
                 let options = vec![SequenceOption::Restart(None)];

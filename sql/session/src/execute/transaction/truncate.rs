@@ -62,10 +62,28 @@ impl Transaction {
         tables.iter().try_for_each(|table| catalog.check(table, Access::Delete))
     }
 
-    /// Deletes all rows of tables, which may refer to each other.
-    pub(crate) async fn empty(&self, tables: &[&Arc<Table>]) -> Result<ResultSet> {
+    /// Locks the tables that a statement empties, and returns them. During a wait, they may change.
+    pub(crate) async fn lock_to_empty(
+        &self,
+        names: &[Name],
+        cascades: bool,
+        parsed: &Parsed,
+    ) -> Result<Vec<Arc<Table>>> {
+        let mut locked: Vec<Arc<Table>> = Vec::new();
+        loop {
+            let catalog = self.enter().await?.catalog().clone();
+            let named = tables(&catalog, names, cascades, parsed)?;
+            if named.iter().map(|table| table.id()).eq(locked.iter().map(|table| table.id())) {
+                return Ok(named.into_iter().cloned().collect());
+            }
+            self.lock_whole(&named).await?;
+            locked = named.into_iter().cloned().collect();
+        }
+    }
+
+    /// Below SERIALIZABLE, a deletion would miss the rows that others are inserting.
+    async fn lock_whole(&self, tables: &[&Arc<Table>]) -> Result<()> {
         self.check_emptying(tables).await?;
-        // Below SERIALIZABLE, a deletion would miss the rows that others are inserting.
         for table in tables.iter().rev().filter(|_| self.txn.is_of_port()) {
             let mode = TableMode::AccessExclusive;
             self.lock_table(table.name(), mode, true).await?;
@@ -73,6 +91,11 @@ impl Transaction {
                 self.txn.freeze_table(&table.range(), table.path().id(), mode).await?;
             }
         }
+        Ok(())
+    }
+
+    /// Deletes all rows of tables that it [has locked](Self::lock_to_empty). They may refer to each other.
+    pub(crate) async fn empty(&self, tables: &[Arc<Table>]) -> Result<ResultSet> {
         let undo = Undo::new(&self.txn);
         let deferring =
             Transaction { deferred: Some(Deferred::of_all_keys().into()), ..self.clone() };
