@@ -27,8 +27,11 @@ impl Planner {
         conditions: Vec<Condition>,
     ) -> Result<Arc<Node>> {
         if offset.is_none() && limit.is_none() {
-            let input = self.plan(input, conditions, Goal { order: keys, limit: None })?;
-            return self.sort(input, keys);
+            // A volatile condition stays in its place, and sees the rows in their order (G50).
+            let (above, below): (Vec<_>, _) = conditions.into_iter().partition(|of| of.is_volatile);
+            let input = self.plan(input, below, Goal { order: keys, limit: None })?;
+            let sorted = self.sort(input, keys)?;
+            return self.filter(sorted, &above);
         }
         // No condition passes a limit (O3).
         let below = if has_fault(plants::WRONG_PUSHDOWN) { conditions.clone() } else { Vec::new() };

@@ -236,7 +236,9 @@ impl Level {
                 || (named.proto.is_some() && binder.has_descriptors())
         };
         let is_table = |named: &Named| takes_any_table && path.len() > 1 && !has_members(named);
-        let is_meant = |named: &&Named| !named.needs_table && !is_table(named);
+        // In PostgreSQL's dialect, a name before a dot is never that of a column.
+        let may_be_column = path.len() == 1 || binder.environment.postgres.is_none();
+        let is_meant = |named: &&Named| may_be_column && !named.needs_table && !is_table(named);
         for names in [&self.aliases, &self.columns] {
             if let Some(found) = meaning(names.iter().filter(is_meant), &path[0], case)? {
                 return Ok(Some(Meaning::Value(found.clone().into(), 1)));

@@ -443,7 +443,7 @@ pub(super) fn column_name(expr: &ast::Expr) -> Option<(&str, bool)> {
         E::CompoundIdentifier(path) => strong(&path.last()?.value),
         E::QualifiedWildcard(name, _) => strong(&name.0.last()?.as_ident()?.value),
         E::Function(call) => strong(&call.name.0.last()?.as_ident()?.value)
-            .filter(|(name, _)| *name != "between_symmetric"),
+            .filter(|(name, _)| !matches!(*name, "between_symmetric" | "bittoint4" | "bittoint8")),
         E::Nested(inner) | E::Collate { expr: inner, .. } => column_name(inner),
         E::CompoundFieldAccess { root, access_chain } => {
             let last = access_chain
