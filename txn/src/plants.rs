@@ -103,14 +103,14 @@ proto::faults! {
         NOTES_SURVIVE_ROLLBACK "notes-survive-rollback" "F2",
     }
     Migrations {
-        /// At READ COMMITTED, a statement uses a row that has changed since its snapshot.
-        STATEMENT_NOT_REPEATED "statement-not-repeated" "G22",
-        /// A patient transaction never wounds another one, so a deadlock lasts.
-        STALLED_SPARED "stalled-spared" "G23",
-    }
-    Schedules {
         /// A grant to a patient transaction does not report `s_max`.
         GRANT_WITHOUT_TIME "grant-without-time" "G44",
+        /// At READ COMMITTED, a statement uses a row that has changed since its snapshot.
+        STATEMENT_NOT_REPEATED "statement-not-repeated" "G22",
+    }
+    Schedules {
+        /// A patient transaction never wounds another one, so a deadlock lasts.
+        STALLED_SPARED "stalled-spared" "G23",
         /// A statement keeps a snapshot from before a table lock has ended.
         LATE_SNAPSHOT "late-snapshot" "G45",
         /// An insert keeps its lock on a key that has a row.

@@ -12,15 +12,15 @@ use client::SimulatedUniverse;
 use futures::future::try_join_all;
 use gateway::Gateway;
 use parking_lot::Mutex;
-use proto::TxnId;
+use proto::{NodeId, TxnId};
 use sim::history::Violation;
 use sim::operator::Done;
 use sim::program::Port;
-use sql::Database;
+use sql::{Database, Databases};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 /// The pause before a call is repeated.
@@ -45,6 +45,8 @@ pub struct Cast<'p> {
     pub archive: Archive,
     pub done: Arc<Mutex<Done>>,
     processes: RefCell<BTreeMap<Actor, Process>>,
+    /// The living processes. They list each other's sessions, as servers do (G49).
+    peers: Arc<Mutex<BTreeMap<NodeId, Weak<Databases>>>>,
 }
 
 /// A front end with its own client, clock and schema lease.
@@ -88,6 +90,7 @@ impl<'p> Cast<'p> {
             archive: Archive::default(),
             done: Arc::default(),
             processes: RefCell::default(),
+            peers: Arc::default(),
         }
     }
 
@@ -199,9 +202,22 @@ impl<'p> Cast<'p> {
             Ok((if main.name() == name { main } else { main.databases().open(name).await? }, port))
         };
         let (database, port) = self.persist("a connection", connect).await?;
+        self.introduce(NodeId(port.number()), database.databases());
         let process =
             Process { gateway: Gateway::over(database.databases().clone()), database, port };
         Ok(self.processes.borrow_mut().entry(owner).or_insert(process).clone())
+    }
+
+    fn introduce(&self, node: NodeId, databases: &Arc<Databases>) {
+        let peers = self.peers.clone();
+        peers.lock().insert(node, Arc::downgrade(databases));
+        databases.number_sessions(node, 0);
+        databases.set_server_service(Arc::new(move |question| {
+            let answer = |(node, peer): (&NodeId, &Weak<Databases>)| {
+                Some((*node, Ok(peer.upgrade()?.answer_about_sessions(&question))))
+            };
+            Box::pin(std::future::ready(peers.lock().iter().filter_map(answer).collect()))
+        }));
     }
 
     /// Runs `work`, unless the task's death comes first. The actor then gets a new process.
@@ -215,6 +231,7 @@ impl<'p> Cast<'p> {
         let done = process.port.until_death(messages, death, work).await;
         if done.is_none() {
             self.processes.borrow_mut().remove(&task.actor);
+            self.peers.lock().remove(&NodeId(process.port.number()));
         }
         done
     }

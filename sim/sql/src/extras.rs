@@ -155,10 +155,7 @@ impl Plan {
                 Work::Chore(Chore::Invoice(pause))
             });
         }
-        // Known fault: `TRUNCATE` of a large table does not wait for a table lock.
-        if has_known_faults || !self.sizes.is_large(4 * 12, 4 * 12 * 100) {
-            self.scatter_chores(rng, 8, 3, |_| Chore::Archive(2 * pause));
-        }
+        self.scatter_chores(rng, 8, 3, |_| Chore::Archive(2 * pause));
         // Known fault: locks grow into ranges, which cover the rows of others.
         if rng.random_bool(0.6) && (has_known_faults || self.sizes.escalation_spans > PLOTS.into())
         {
@@ -245,14 +242,14 @@ mod tests {
     }
 
     #[test]
-    fn truncate_of_a_large_table_ignores_a_table_lock() {
+    fn truncate_of_a_large_table_waits_for_a_table_lock() {
         let archive = Work::Chore(Chore::Archive(Duration::from_millis(1_500)));
         let work = vec![
             (Actor::Clerk(0), 0, load(1)),
             (Actor::Clerk(0), 5, archive),
             (Actor::Clerk(1), 6, Work::Chore(Chore::Truncate)),
         ];
-        assert_eq!(broken(STAGING, work), Some(("table_locks", "G22".into())));
+        assert_eq!(broken(STAGING, work), None);
     }
 
     #[test]

@@ -112,12 +112,14 @@ fn the_checkers_catch_the_faults_of_migrations() {
     let _turn = TURN.lock();
     let faults = [
         (txn::plants::STATEMENT_NOT_REPEATED, "conservation"),
-        (txn::plants::STALLED_SPARED, "deadlock"),
+        (sql::plants::NO_VICTIM, "deadlock"),
+        (txn::plants::GRANT_WITHOUT_TIME, "grants"),
         (tables::plants::LAPSED_HOLDER_COMMITS, "holders"),
         (tables::plants::PAUSE_IGNORED, "indexes"),
         (tables::plants::OWN_ROWS_UNINDEXED, "indexes"),
     ];
-    assert_eq!(sim::plants::of(Suite::Migrations).count(), faults.len());
+    // The session's fault belongs to the schedules beside PostgreSQL.
+    assert_eq!(sim::plants::of(Suite::Migrations).count() + 1, faults.len());
     for (fault, checker) in faults {
         plant_fault(Some(fault));
         catch(fault.name(), Drill::Migrations, 200, &[checker]);

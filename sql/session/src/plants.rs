@@ -12,6 +12,8 @@ proto::faults! {
         TRUNCATE_SKIPPED "truncate-skipped" "",
     }
     Schedules {
+        /// No session fails in a deadlock.
+        NO_VICTIM "no-victim" "G49",
         /// An online change takes no table lock.
         ONLINE_UNLOCKED "online-unlocked" "G46",
         /// A table lock lets no waiter pass, although it waits for that one.

@@ -1,4 +1,4 @@
-//! The drill `migrations`: clients of the PostgreSQL port at READ COMMITTED (G22 to G31).
+//! The drill `migrations`: clients of the PostgreSQL port at READ COMMITTED (G22 to G31, G44 to G49).
 //!
 //! That level has no serial order, so no model can replay it. Instead, each transaction adds a row
 //! to `done`, and [`INVARIANTS`] compare all other rows and the catalog with that table.
@@ -64,6 +64,8 @@ pub enum Kind {
     Turn { is_local: bool, has_outage: bool },
     /// Creates an index, and may rewrite `accounts`. Its last statement may fail.
     Migration { rewrites: bool, fails: bool },
+    /// Takes the [locks](super::schedules) that this seed draws.
+    Schedule(u64),
     /// Only adds its row, at the level SERIALIZABLE.
     Serializable,
     /// Checks an invariant.
@@ -75,6 +77,7 @@ impl Kind {
     pub fn features(self) -> &'static [&'static str] {
         match self {
             Kind::Transfer { .. } | Kind::Claim => &["READ COMMITTED"],
+            Kind::Schedule(_) => &["READ COMMITTED", "LOCK TABLE"],
             Kind::Turn { .. } => &["READ COMMITTED", "advisory locks"],
             Kind::Migration { .. } => &["READ COMMITTED", "DDL in transactions"],
             Kind::Serializable | Kind::Check(_) => &[],
@@ -84,7 +87,7 @@ impl Kind {
 
 impl Request {
     pub fn draw(rng: &mut SmallRng, id: usize) -> Request {
-        let kind = match rng.random_range(0..20) {
+        let kind = match rng.random_range(0..28) {
             0..7 => Kind::Transfer {
                 source: rng.random_range(0..4),
                 target: rng.random_range(0..4),
@@ -94,6 +97,7 @@ impl Request {
             10..14 => Kind::Turn { is_local: rng.random(), has_outage: false },
             14..16 => Kind::Migration { rewrites: rng.random(), fails: rng.random_bool(0.3) },
             16..18 => Kind::Serializable,
+            18..26 => Kind::Schedule(rng.random()),
             _ => Kind::Check(rng.random_range(0..INVARIANTS.len())),
         };
         Request { id, kind, pause: Duration::from_millis(pick(rng, &[0, 10, 100])) }
@@ -119,7 +123,7 @@ impl Cast<'_> {
         };
         let work = pin!(self.survive(task, &process, self.persist(&subject, attempt)));
         let Either::Left((ended, _)) = select(work, pin!(self.pause(STUCK_AFTER))).await else {
-            return Err(Violation::new("deadlock", "G23", format!("{task}\nnever ends")));
+            return Err(Violation::new("deadlock", "G49", format!("{task}\nnever ends")));
         };
         let journal = &mut *self.journal.borrow_mut();
         match ended.transpose()?.flatten() {
@@ -190,6 +194,10 @@ impl Cast<'_> {
                     .await?;
                 if fails { own } else { "SELECT count(*) FROM accounts".into() }
             }
+            Kind::Schedule(seed) => {
+                self.take_locks(client, id, seed, pause).await?;
+                note("job", "NULL")
+            }
             Kind::Serializable | Kind::Check(_) => {
                 format!("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; {}", note("job", "NULL"))
             }
@@ -246,6 +254,7 @@ impl Cast<'_> {
             self.check(database, invariant).await?;
         }
         let stored = self.rows(database, &through("_BASE_TABLE")).await?;
+        self.journal.borrow().grants.check(&stored)?;
         let outcomes = &self.journal.borrow().outcomes;
         match outcomes
             .iter()

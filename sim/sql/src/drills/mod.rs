@@ -15,6 +15,7 @@ mod exercise;
 mod migrations;
 mod model;
 mod replica;
+mod schedules;
 mod statements;
 mod streams;
 mod upserts;
@@ -53,6 +54,7 @@ pub struct Journal {
     entries: Vec<Entry>,
     /// The id of each transaction of `migrations`, and whether it has committed.
     outcomes: Vec<(usize, bool)>,
+    grants: schedules::Grants,
     /// The number of its queries that have checked an invariant.
     checks: usize,
     /// The number of commits whose outcome was learned later.

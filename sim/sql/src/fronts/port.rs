@@ -36,7 +36,8 @@ pub async fn change_schema(
 
 impl Client {
     pub fn connect(database: &Arc<Database>, manners: Manners) -> Result<Client, Stop> {
-        let start = Start { process_id: 1, user: "postgres", is_admin: true, settings: &[] };
+        let process_id = database.databases().new_session_id();
+        let start = Start { process_id, user: "postgres", is_admin: true, settings: &[] };
         Ok(Client { connection: Connection::new(database.clone(), &start)?, manners })
     }
 

@@ -51,7 +51,7 @@ impl Databases {
     pub fn serve_as(&self, node: NodeId, slots: usize) -> Result<()> {
         let engine = self.engine.get()?;
         engine.admission.set_slots(slots);
-        self.sessions.number_as(node, engine.ambient.now());
+        self.number_sessions(node, engine.ambient.now());
         engine.activity.number_from(u64::from(node.0).saturating_mul(IDS_PER_NODE));
         Ok(())
     }

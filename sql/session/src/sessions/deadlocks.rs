@@ -49,7 +49,7 @@ impl Arbiter for Judge {
             let first = self
                 .recent(if may_fail { self.period() / SHARED_FRACTION } else { Duration::ZERO })
                 .await;
-            if may_fail && first.victims.contains(&own) {
+            if may_fail && first.victims.contains(&own) && !has_fault(plants::NO_VICTIM) {
                 let second = Look::take(&self.database).await.waits();
                 if Graph::of(&first.waits & &second).victims.contains(&own) {
                     return Verdict::Fail;

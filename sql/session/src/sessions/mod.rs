@@ -54,13 +54,6 @@ pub struct SessionList {
 }
 
 impl Sessions {
-    /// Gives the sessions the ids of a server. `start` keeps a restart from repeating the last ones.
-    pub fn number_as(&self, node: NodeId, start: i64) {
-        let registry = &mut *self.0.lock();
-        registry.base = access::session_base(node);
-        registry.last = start.rem_euclid(SESSION_IDS.into()) as i32;
-    }
-
     fn last_look(&self, database: Prefix) -> LastLook {
         let looks = &mut self.0.lock().looks;
         if looks.len() >= LOOKS_MAX {
@@ -111,6 +104,13 @@ impl Sessions {
 
 #[doc(hidden)]
 impl Databases {
+    /// Gives the sessions the ids of a server. `start` keeps a restart from repeating the last ones.
+    pub fn number_sessions(&self, node: NodeId, start: i64) {
+        let registry = &mut *self.sessions.0.lock();
+        registry.base = access::session_base(node);
+        registry.last = start.rem_euclid(SESSION_IDS.into()) as i32;
+    }
+
     /// An id that no other session of the universe has.
     pub fn new_session_id(&self) -> i32 {
         self.sessions.new_id()
