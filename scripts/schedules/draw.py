@@ -40,7 +40,7 @@ class Schedule:
     @property
     def tables(self) -> str:
         return ("CREATE TABLE p (id int PRIMARY KEY, code int UNIQUE, v int); "
-                f"CREATE TABLE c (id int PRIMARY KEY, {self.reference}, v int)")
+                f"CREATE TABLE c (id int PRIMARY KEY, {self.reference}, v int); CREATE INDEX ON c (v)")
 
 
 def change(random: Random, session: int, table: str) -> Step:

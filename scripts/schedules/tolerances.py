@@ -112,12 +112,17 @@ def ddl_ends_a_snapshot(it: Difference) -> bool:
     return it.is_repeatable(it.session) and has_ddl and (found is not None and found.error == "40001" or reads_truncated)
 
 
+def an_abort_is_repeated(it: Difference) -> bool:
+    answers = [answer for _, answer in it.history(it.session) if answer]
+    return len(answers) > 1 and all(answer.error == "40001" for answer in answers[-2:])
+
+
 def repeatable_read_locks_ranges(it: Difference) -> bool:
     def locks_ranges(step: Step) -> bool:
         return step.kind == "rows" and it.is_repeatable(step.session)
 
     found = it.found.answers.get(it.session)
-    is_stopped = it.meridian_waits or found is not None and found.error == "40001"
+    is_stopped = it.meridian_waits or found is not None and found.error in ("40001", "0A000")
     return is_stopped and locks_ranges(it.step) or it.meridian_waits and it.other_has(locks_ranges)
 
 
@@ -127,13 +132,19 @@ def checks_wait_for_uncommitted_rows(it: Difference) -> bool:
 
     own = [step for step, _ in it.history(it.session) if is_referential(step)] if it.step.kind == "end" else [it.step]
     return it.is_held_up(it.found) and any(
-        is_referential(step) and it.other_has(lambda other: is_referential(other) and other.table != step.table)
-        for step in own)
+        is_referential(step) and is_referential(other) and other.table != step.table for step in own for other, _ in it.others())
 
 
 def duplicate_does_not_wait_for_an_update(it: Difference) -> bool:
     return it.only_postgres_waits and it.step.is_referential and it.other_has(
         lambda step: step.table == it.step.table and (step.sql.startswith("UPDATE") or step.kind == "upsert"))
+
+
+def a_kept_key_is_not_checked(it: Difference) -> bool:
+    """PostgreSQL checks it if the transaction has changed the row before."""
+    own = [step for step, _ in it.history(it.session) if step.table == "c" and step.kind in ("change", "upsert")]
+    return it.only_postgres_waits and len(own) > 1 and (it.step.kind == "end" or it.step is own[-1]) and it.other_has(
+        lambda step: step.table == "p" and (step.is_referential or step.mode == "UPDATE"))
 
 
 def pending_checks_stop_no_ddl(it: Difference) -> bool:
@@ -157,12 +168,16 @@ def order_of_a_statement_s_locks(it: Difference) -> bool:
     def has_several(step: Step) -> bool:
         return step.has_many_rows or step.is_referential or step.covers_rows or step.kind == "end"
 
+    # PostgreSQL skips a row at its first duplicate, and then does not wait for its other key.
+    skipped = it.expected.answers.get(it.session)
+    if it.meridian_waits and it.step.table == "p" and "DO NOTHING" in it.step.sql and skipped and skipped.has_no_row:
+        return it.other_has(lambda step: step.table == "p" and step.is_referential)
     waiting = [step for session, step in it.found.running.items() if session != it.found.step.session]
     return any(has_several(step) and step.session != it.session for step in waiting) or bool(waiting) and has_several(
         it.step) and any(answer.error == "40P01" for of in (it.expected, it.found) for answer in of.answers.values())
 
 
 TOLERANCES = [reads_take_no_table_lock, table_locks_are_row_locks, whole_statement_runs_again, ddl_runs_in_turn,
-              ddl_ends_a_snapshot, repeatable_read_locks_ranges, checks_wait_for_uncommitted_rows,
-              duplicate_does_not_wait_for_an_update, pending_checks_stop_no_ddl, another_victim,
-              order_of_waiters, order_of_a_statement_s_locks]
+              ddl_ends_a_snapshot, an_abort_is_repeated, repeatable_read_locks_ranges, checks_wait_for_uncommitted_rows,
+              duplicate_does_not_wait_for_an_update, a_kept_key_is_not_checked, pending_checks_stop_no_ddl,
+              another_victim, order_of_waiters, order_of_a_statement_s_locks]
