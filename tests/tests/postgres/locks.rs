@@ -285,3 +285,14 @@ fn a_change_locks_no_index_entry_while_it_waits_for_the_row() {
     holder.rows("UPDATE t SET a = a + 1 WHERE id = 1; COMMIT");
     assert_eq!(answer(&mut waiter), "BEGIN; UPDATE 1; ready T");
 }
+
+#[test]
+fn an_update_that_changes_no_value_locks_its_row() {
+    let emulator = Emulator::start();
+    let [mut holder, mut other, _] = connect(&emulator);
+    holder.rows("BEGIN ISOLATION LEVEL REPEATABLE READ; UPDATE t SET a = a WHERE id = 1");
+    for sql in ["LOCK t IN SHARE MODE NOWAIT", "SELECT FROM t WHERE id = 1 FOR SHARE NOWAIT"] {
+        assert_eq!(other.run(&format!("BEGIN; {sql}")), "BEGIN; ERROR 55P03; ready E", "{sql}");
+        other.rows("ROLLBACK");
+    }
+}

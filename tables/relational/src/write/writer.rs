@@ -681,7 +681,10 @@ impl<'t> Writer<'t> {
         if let Some(updates) = &mut self.updates {
             updates.push(old.is_some());
         }
-        let changed = old.map_or(Columns::ALL, |old| table.columns_changed(old, new));
+        let mut changed = old.map_or(Columns::ALL, |old| table.columns_changed(old, new));
+        if changed == Columns::NONE && self.txn.is_eager() {
+            changed = table.columns_to_update(changed); // it still locks the row (G47)
+        }
         stamped::put(self.txn, table, table.path(), key, table.encode_row(new)?, changed);
         Ok(self.txn.check_size()?)
     }
