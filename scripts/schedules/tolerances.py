@@ -140,8 +140,10 @@ def duplicate_does_not_wait_for_an_update(it: Difference) -> bool:
         lambda step: step.table == it.step.table and (step.sql.startswith("UPDATE") or step.kind == "upsert"))
 
 
-def a_kept_key_is_not_checked(it: Difference) -> bool:
-    """PostgreSQL checks it if the transaction has changed the row before."""
+def updates_check_other_references(it: Difference) -> bool:
+    """PostgreSQL checks it if the transaction has changed the row before, but not for a new primary key."""
+    if it.meridian_waits and it.step.table == "c" and " SET id" in it.step.sql and it.step.is_referential:
+        return it.other_has(lambda step: step.table == "p" and step.kind == "rows" and step.mode == "UPDATE")
     own = [step for step, _ in it.history(it.session) if step.table == "c" and step.kind in ("change", "upsert")]
     return it.only_postgres_waits and len(own) > 1 and (it.step.kind == "end" or it.step is own[-1]) and it.other_has(
         lambda step: step.table == "p" and (step.is_referential or step.mode == "UPDATE"))
@@ -179,5 +181,5 @@ def order_of_a_statement_s_locks(it: Difference) -> bool:
 
 TOLERANCES = [reads_take_no_table_lock, table_locks_are_row_locks, whole_statement_runs_again, ddl_runs_in_turn,
               ddl_ends_a_snapshot, an_abort_is_repeated, repeatable_read_locks_ranges, checks_wait_for_uncommitted_rows,
-              duplicate_does_not_wait_for_an_update, a_kept_key_is_not_checked, pending_checks_stop_no_ddl,
+              duplicate_does_not_wait_for_an_update, updates_check_other_references, pending_checks_stop_no_ddl,
               another_victim, order_of_waiters, order_of_a_statement_s_locks]

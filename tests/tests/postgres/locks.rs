@@ -296,3 +296,26 @@ fn an_update_that_changes_no_value_locks_its_row() {
         other.rows("ROLLBACK");
     }
 }
+
+#[test]
+fn for_update_locks_more_than_the_columns_that_it_reads() {
+    let emulator = Emulator::start();
+    let [mut holder, mut other, _] = connect(&emulator);
+    for level in ["REPEATABLE READ", "SERIALIZABLE"] {
+        for (strength, shares_key) in [("UPDATE", false), ("NO KEY UPDATE", true)] {
+            holder.rows(&format!(
+                "BEGIN ISOLATION LEVEL {level}; SELECT id FROM t WHERE id = 1 FOR {strength}"
+            ));
+            let mut is_free = |mode| {
+                other.run(&format!("SELECT FROM t WHERE id = 1 FOR {mode} NOWAIT"))
+                    != "ERROR 55P03; ready I"
+            };
+            assert_eq!(
+                [is_free("SHARE"), is_free("KEY SHARE")],
+                [false, shares_key],
+                "{level}, {strength}"
+            );
+            holder.rows("ROLLBACK");
+        }
+    }
+}

@@ -96,6 +96,8 @@ pub struct Scan {
     pub lock: LockMode,
     /// Whether the query has `FOR SHARE`, which widens a shared lock to whole rows.
     pub is_for_share: bool,
+    /// What an exclusive lock claims, if that is more than the columns that are read (G47).
+    pub strength: Option<tables::catalog::claims::RowLock>,
     /// The columns that the statement changes, if the table is the target of a change.
     pub changes: Option<Columns>,
     /// The index of `FORCE_INDEX`.

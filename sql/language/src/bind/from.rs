@@ -342,8 +342,9 @@ impl Binder<'_> {
         let scan = Scan {
             table: table.clone(),
             columns,
-            lock: if self.lock == Lock::Update { LockMode::Exclusive } else { LockMode::Shared },
+            lock: if self.lock > Lock::Share { LockMode::Exclusive } else { LockMode::Shared },
             is_for_share: self.lock == Lock::Share,
+            strength: self.strength(),
             changes: None,
             forced: None,
             is_forced_loosely: false,

@@ -239,6 +239,7 @@ pub(crate) struct Binder<'b> {
 enum Lock {
     Read,
     Share,
+    NoKeyUpdate,
     Update,
 }
 

@@ -5,9 +5,11 @@ use super::scope::{Level, Locals, Named};
 use super::with::uses_in;
 use super::{Binder, Lock, Operand, Output, Relation, refusal, refuse_if};
 use crate::googlesql::parse::position;
+use crate::syntax::lock_clause::parts_of;
 use engine::tree::{Col, Expr, Rel, SortKey};
 use sqlparser::ast::{self, SetExpr};
 use tables::Result;
+use tables::catalog::claims::RowLock;
 use tables::postgres::SqlState;
 use tables::{Code, Error};
 
@@ -181,7 +183,8 @@ impl Binder<'_> {
         self.is_for_update |= updates;
         Ok(match clauses {
             [] => self.lock,
-            _ if updates => Lock::Update,
+            _ if clauses.iter().any(|clause| parts_of(clause).0 == RowLock::Update) => Lock::Update,
+            _ if updates => self.lock.max(Lock::NoKeyUpdate),
             _ => self.lock.max(Lock::Share),
         })
     }

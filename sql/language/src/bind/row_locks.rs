@@ -5,7 +5,7 @@
 //! `OF` names items of `FROM`, and the others lock nothing (G50).
 
 use super::from::Source;
-use super::{Binder, refusal};
+use super::{Binder, Lock, refusal};
 use crate::syntax::lock_clause::parts_of;
 use engine::tree::{Col, Expr, Rel, Scan, SortKey};
 use proto::request::LockMode;
@@ -13,6 +13,7 @@ use scalar::postgres::locks::LOCK_ROW;
 use scalar::{IfLocked, Type};
 use sqlparser::ast::{self, LockClause, NonBlock};
 use tables::Result;
+use tables::catalog::claims::RowLock;
 use tables::postgres::SqlState;
 
 fn is_locking(scan: &Scan) -> bool {
@@ -81,6 +82,14 @@ impl Binder<'_> {
         }
         let sorted = self.limited(rel, keys, None)?;
         self.limited(with_locks(sorted), Vec::new(), limit)
+    }
+
+    /// At the port, `FOR UPDATE` locks more than the columns that are read, at every level (G47).
+    pub(super) fn strength(&self) -> Option<RowLock> {
+        let is_of_port = self.environment.postgres.is_some_and(|options| options.is_of_port);
+        let strength =
+            if self.lock == Lock::Update { RowLock::Update } else { RowLock::NoKeyUpdate };
+        (is_of_port && self.lock > self.least_lock().max(Lock::Share)).then_some(strength)
     }
 
     /// Binds an item of `FROM` with the lock of the clauses that name it.

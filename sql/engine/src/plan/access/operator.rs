@@ -113,6 +113,9 @@ fn locked_columns(scan: &Scan, columns: &[ScanColumn]) -> Columns {
     match scan.lock {
         LockMode::Shared if scan.is_for_share => Columns::ALL,
         LockMode::Shared => scan.table.columns_to_read(&positions),
-        LockMode::Exclusive => scan.changes.unwrap_or_else(|| scan.table.columns_at(positions)),
+        LockMode::Exclusive => {
+            let asked = scan.strength.map(|strength| scan.table.row_lock(strength).claim.writes());
+            scan.changes.or(asked).unwrap_or_else(|| scan.table.columns_at(positions))
+        }
     }
 }
