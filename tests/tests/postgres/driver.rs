@@ -112,3 +112,32 @@ async fn a_level_that_cannot_rise_names_the_dead_server() {
     assert!(error.message().starts_with(cause), "{error}");
     assert!(error.hint().is_some_and(|hint| hint.starts_with("nothing was changed")), "{error}");
 }
+
+#[tokio::test]
+async fn an_array_of_arrays_has_a_binary_format() {
+    struct Raw(Vec<u8>);
+    impl tokio_postgres::types::FromSql<'_> for Raw {
+        fn from_sql(
+            _: &tokio_postgres::types::Type,
+            raw: &[u8],
+        ) -> Result<Raw, Box<dyn std::error::Error + Sync + Send>> {
+            Ok(Raw(raw.to_vec()))
+        }
+
+        fn accepts(_: &tokio_postgres::types::Type) -> bool {
+            true
+        }
+    }
+    let emulator = crate::Emulator::start();
+    let sql = r#"SELECT array_agg(ARRAY[a, NULL]) FROM unnest(ARRAY['}', '"']) a"#;
+    let Raw(found) = connect(emulator.port).await.query_one(sql, &[]).await.expect("a row").get(0);
+    let words = |words: &[i32]| Vec::from_iter(words.iter().flat_map(|word| word.to_be_bytes()));
+    let expected = [
+        words(&[2, 1, 25, 2, 1, 2, 1, 1]),
+        b"}".into(),
+        words(&[-1, 1]),
+        b"\"".into(),
+        words(&[-1]),
+    ];
+    assert_eq!(found, expected.concat());
+}

@@ -167,6 +167,9 @@ fn write(to: &mut Vec<u8>, value: &Datum, data_type: &Type) -> Result<()> {
             let length = base.map_or(8, |base| base.facts().length) as usize;
             to.extend(&int.to_be_bytes()[8 - length..]);
         }
+        (Datum::String(text), None) if text.starts_with("{{") && data_type.element().is_some() => {
+            write_matrix(to, text, data_type)?;
+        }
         (
             Datum::String(_),
             None | Some(B::RegClass | B::RegNamespace | B::RegProcedure | B::RegType | B::RegProc),
@@ -201,12 +204,6 @@ fn write(to: &mut Vec<u8>, value: &Datum, data_type: &Type) -> Result<()> {
             to.extend(span.micros().to_be_bytes());
             to.extend([span.days, span.months].map(i32::to_be_bytes).as_flattened());
         }
-        (Datum::Array(rows), None) if let Some(element) = part_type(data_type, 0).element() => {
-            let lengths = [rows.len(), super::text::width(rows)?];
-            let rows =
-                rows.iter().map(|row| if let Datum::Array(all) = row { &all[..] } else { &[] });
-            write_array(to, &Vec::from_iter(rows).concat(), &lengths, element, 1)?;
-        }
         (Datum::Array(elements), None) => {
             write_array(to, elements, &[elements.len()], part_type(data_type, 0), 1)?
         }
@@ -235,6 +232,31 @@ fn read_inet(rest: &mut &[u8], context: &Context<'_>) -> Result<Datum> {
     let address: core::net::IpAddr =
         if length == 4 { take::<4>(rest)?.into() } else { take::<16>(rest)?.into() };
     super::text::read(&format!("{address}/{bits}"), &BaseType::Inet.into(), context)
+}
+
+/// A result has an array of arrays as its text, with the type of one row.
+fn write_matrix(to: &mut Vec<u8>, text: &str, row_type: &Type) -> Result<()> {
+    let (mut cells, mut rows) = (Vec::new(), 0);
+    let (mut start, mut is_quoted, mut is_escaped) = (None, false, false);
+    for (at, byte) in text.bytes().enumerate() {
+        match byte {
+            _ if std::mem::take(&mut is_escaped) => {}
+            b'\\' => is_escaped = true,
+            b'"' => is_quoted = !is_quoted,
+            b'{' if !is_quoted => start = Some(at),
+            b'}' if !is_quoted && let Some(start) = start.take() => {
+                let row =
+                    super::text::read(&text[start..=at], row_type, &Context::new(None, 0, 0))?;
+                let Datum::Array(row) = row else {
+                    return Err(Error::internal("a row is no array"));
+                };
+                cells.extend(row.iter().cloned());
+                rows += 1;
+            }
+            _ => {}
+        }
+    }
+    write_array(to, &cells, &[rows, cells.len() / rows.max(1)], part_type(row_type, 0), 1)
 }
 
 fn write_array(

@@ -47,7 +47,6 @@ const ARRAY_OIDS: u32 = 1 << 28;
 /// The OID of a type.
 pub fn oid_of(data_type: &Type) -> u32 {
     let element = data_type.element().unwrap_or(data_type);
-    let element = element.element().unwrap_or(element);
     if let Some(of) = element.as_enum() {
         return FIRST_OID + of.id + if data_type.element().is_some() { ARRAY_OIDS } else { 0 };
     }

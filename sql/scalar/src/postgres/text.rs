@@ -230,7 +230,7 @@ fn matrix(rows: &[Datum], row_type: &Type, zone: Option<&Zone>) -> Result<String
 }
 
 /// The length that all rows of such an array must have.
-pub(super) fn width(rows: &[Datum]) -> Result<usize> {
+fn width(rows: &[Datum]) -> Result<usize> {
     let length = |row: &Datum| if let Datum::Array(all) = row { all.len() } else { 0 };
     if rows.iter().any(|row| length(row) == 0 || length(row) != length(&rows[0])) {
         return Err(SqlState::ArraySubscriptError

@@ -323,7 +323,7 @@ impl Dialect for Postgres {
         let element = data_type.element().unwrap_or(&data_type).base();
         let is_name = matches!(data_type.base(), Some(B::RegClass | B::RegNamespace))
             || data_type.base() == Some(B::RegType) && binder.has_enums()
-            || is_matrix(&data_type) && !is_of_port;
+            || is_matrix(&data_type);
         let data_type =
             data_type.element().filter(|_| is_matrix(&data_type)).unwrap_or(&data_type).clone();
         let is_special = matches!(
