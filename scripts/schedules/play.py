@@ -68,10 +68,18 @@ class Stage:
 
     def prepare(self, schedule: Schedule) -> None:
         if self.tables != schedule.tables:
-            self.watcher.run(f"DROP TABLE IF EXISTS c, p; {schedule.tables}")
+            # In a busy cluster, DDL can miss its pause.
+            while (answer := self.watcher.ask(f"DROP TABLE IF EXISTS c, p; {schedule.tables}")).error:
+                if answer.error != "40001":
+                    raise RuntimeError(f"the tables cannot be created: {answer}")
             for key in (2, 3) if self.spreads else ():
                 self.watcher.run(f"MOVE DIRECTORY p ({key}) TO GROUP {key}")
         self.watcher.run(f"DELETE FROM c; DELETE FROM p; {ROWS}")
+        # A participant frees its locks a moment after the commit's answer.
+        deadline = time.monotonic() + SETTLES_WITHIN
+        while self.spreads and (locks := self.watcher.run("SELECT * FROM spanner_sys.locks")):
+            if time.monotonic() > deadline:
+                raise Stuck(f"these locks stay: {locks}")
         self.tables = "" if any(step.kind == "ddl" for step in schedule.steps) else schedule.tables
 
     def look(self) -> dict[int, set[int]]:

@@ -319,3 +319,14 @@ fn for_update_locks_more_than_the_columns_that_it_reads() {
         }
     }
 }
+
+#[test]
+fn a_deadlock_through_the_turn_has_a_victim() {
+    let emulator = Emulator::start();
+    let [mut first, mut second, mut watcher] = connect(&emulator);
+    first.rows("BEGIN; CREATE TABLE u (a int)");
+    second.rows("SET deadlock_timeout = 20; BEGIN; LOCK t");
+    block(&mut first, &mut watcher, "LOCK t");
+    assert_eq!(second.run("CREATE INDEX ON t (a)"), "ERROR 40P01; ready E");
+    assert_eq!(answer(&mut first), "LOCK TABLE; ready T");
+}

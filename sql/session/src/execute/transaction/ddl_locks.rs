@@ -9,7 +9,6 @@
 
 use super::{Transaction, explained};
 use crate::execute::Database;
-use crate::execute::session::timeout::repeated_victim;
 use crate::postgres::State;
 use crate::query::parsed::Parsed;
 use language::postgres::ddl;
@@ -17,11 +16,13 @@ use language::postgres::parse::Ddl;
 use proto::locking::TableMode;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use tables::Result;
 use tables::catalog::Catalog;
 use tables::lease::Schema;
 use tables::migration::{Migration, Survey, TEMPORARY_IDS};
+use tables::postgres::SqlState;
+use tables::{Error, Result};
 use txn::client::{Conflict, Mark, ReadWrite};
 
 /// What a statement needs.
@@ -119,10 +120,21 @@ pub(crate) async fn try_turn(schema: &Schema, txn: &ReadWrite) -> Result<bool> {
 
 /// Waits until no transaction has DDL.
 pub(crate) async fn await_turn(database: &Database, connection: &State) -> Result<()> {
+    await_turn_with(database, connection, false).await
+}
+
+/// A session that `has_locks`, or an advisory one, would close the same cycle again, so as a victim it fails.
+async fn await_turn_with(database: &Database, connection: &State, has_locks: bool) -> Result<()> {
+    let was_victim = &AtomicBool::new(false);
     let wait = |txn: ReadWrite| async move {
+        if was_victim.load(Relaxed) && (has_locks || connection.advisory.has_any()) {
+            return Err(super::deadlock(false));
+        }
         connection.watch(&txn);
-        let taken = database.schema.take_turn(&txn).await;
-        taken.map_err(|error| repeated_victim(explained(&txn, error), Some(connection)))
+        let taken = database.schema.take_turn(&txn).await.map_err(|error| explained(&txn, error));
+        let is_victim = |error: &Error| error.state() == SqlState::DeadlockDetected;
+        was_victim.store(taken.as_ref().is_err_and(is_victim), Relaxed);
+        taken
     };
     database.client.run(wait).await.map(drop)
 }
@@ -158,7 +170,7 @@ impl Transaction {
                 return Ok(needs);
             }
             self.txn.free_since(since).await?;
-            Box::pin(await_turn(connection.own_database(), connection)).await?;
+            Box::pin(await_turn_with(connection.own_database(), connection, true)).await?;
             (since, held) = (self.txn.mark(), Held::default());
         }
     }
