@@ -330,3 +330,13 @@ fn a_deadlock_through_the_turn_has_a_victim() {
     assert_eq!(second.run("CREATE INDEX ON t (a)"), "ERROR 40P01; ready E");
     assert_eq!(answer(&mut first), "LOCK TABLE; ready T");
 }
+
+#[test]
+fn for_update_strengthens_the_lock_of_an_own_write() {
+    let emulator = Emulator::start();
+    let [mut holder, mut other, _] = connect(&emulator);
+    holder.rows("BEGIN; UPDATE t SET a = 1 WHERE id = 1; INSERT INTO t VALUES (3, 3)");
+    assert_eq!(holder.rows("SELECT a FROM t ORDER BY id FOR UPDATE"), ["1", "0", "3"]);
+    let share = "SELECT FROM t WHERE id = 1 FOR KEY SHARE NOWAIT";
+    assert_eq!(other.run(share), "ERROR 55P03; ready I");
+}

@@ -125,7 +125,8 @@ impl Transactional {
         }
         let strength = RowLock::ALL.get(calls[0][1].int()? as usize);
         let need = table.row_lock(*strength.ok_or_else(|| Error::internal("no such lock"))?);
-        let locking = txn.claiming(need);
+        // A row that the transaction has written may have a weaker lock.
+        let locking = txn.claiming(need).as_of(0);
         let locking = if if_locked == IfLocked::Wait { locking } else { locking.without_waiting() };
         match locking.get_many(&keys, need.claim.mode()).await {
             Err(_) if if_locked == IfLocked::Skip && txn.has_met(Conflict::Busy) => {
