@@ -162,6 +162,13 @@ impl Inner {
                         data and run `meridian admin compact`";
             all.push(Condition::warning("disk_reserve", message, hint));
         }
+        if self.node.space().is_starved && self.node.space().owed > 0 {
+            let mib = self.node.space().owed.div_ceil(1 << 20);
+            let message =
+                format!("{me} has no room for {mib} MiB of a large transaction, whose rows wait");
+            let hint = "enlarge the disk, or drop another table and run `meridian admin compact`";
+            all.push(Condition::warning("disk_reserve", message, hint));
+        }
         all
     }
 

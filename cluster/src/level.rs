@@ -30,7 +30,7 @@ const RAISE_TIMEOUT: Duration = Duration::from_secs(15);
 const SEARCH_PAUSE: Duration = Duration::from_millis(20);
 /// How long to wait for each reply from a node.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often this node reads the universe's level while a raise is in progress.
+/// The longest pause between two reads of the universe's level, while a raise is in progress.
 const ASK_EVERY: Duration = Duration::from_secs(2);
 
 /// A handle for raising the universe's level. It works on any node.
@@ -72,6 +72,7 @@ pub(crate) async fn keep_level(root: Arc<Root>) {
     let mut named = root.level.subscribe();
     let mut known = 1;
     loop {
+        let mut pause = ASK_EVERY / 256;
         while known < *named.borrow_and_update() {
             match root
                 .client
@@ -82,7 +83,10 @@ pub(crate) async fn keep_level(root: Arc<Root>) {
                     known = level;
                     root.node.may_write(level);
                 }
-                _ => tokio::time::sleep(ASK_EVERY).await,
+                _ => {
+                    tokio::time::sleep(pause).await;
+                    pause = ASK_EVERY.min(2 * pause);
+                }
             }
         }
         if named.changed().await.is_err() {

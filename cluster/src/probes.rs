@@ -53,6 +53,10 @@ impl Probes {
         let (peers, is_full) = (Mutex::new(peers), is_full.into());
         Probes { peers, keeps_clock, is_full, synced: 0.into(), probe_now: Mutex::default() }
     }
+
+    pub fn probe_all_now(&self) {
+        self.probe_now.lock().values().for_each(|pause| pause.notify_one());
+    }
 }
 
 /// Keeps one task for each other node.
@@ -168,7 +172,9 @@ impl Inner {
             let mut peers = self.probes.peers.lock();
             self.clock.clock.set_doubt(peers.doubt());
             let mut full = peers.full();
-            full.extend(self.probes.is_full.load(Ordering::Relaxed).then_some(self.node.id()));
+            full.extend(
+                self.probes.is_full.load(Ordering::Relaxed).then_some((self.node.id(), true)),
+            );
             self.node.set_full(full);
             (peers.take_writes(), peers.witness())
         };

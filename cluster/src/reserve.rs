@@ -38,13 +38,14 @@ impl Reserve {
         statvfs(&self.folder).map_or(u64::MAX, |stat| stat.f_bavail.saturating_mul(stat.f_frsize))
     }
 
-    /// Whether the free space is below the reserve. Deletes the ballast if half of that is used.
-    pub fn is_touched(&self) -> bool {
+    /// The free space. Deletes the ballast if half of the reserve is used.
+    pub fn look(&self) -> u64 {
         let free = self.free();
         if free < self.bytes / 2 && fs::remove_file(self.folder.join(BALLAST)).is_ok() {
             tracing::warn!("the disk is nearly full, so the file {BALLAST} was deleted");
+            return self.free();
         }
-        free < self.bytes
+        free
     }
 
     /// Creates the ballast, if it is missing and the disk has room.
@@ -66,10 +67,12 @@ pub(crate) async fn watch_disk(inner: Arc<Inner>) {
             if let Err(error) = reserve.fill() {
                 tracing::warn!(%error, "cannot create the file {BALLAST}");
             }
-            reserve.is_touched()
+            reserve.look()
         };
-        let Ok(is_full) = tokio::task::spawn_blocking(look).await else { return };
+        let Ok(free) = tokio::task::spawn_blocking(look).await else { return };
+        let is_full = inner.node.note_space(free, inner.reserve.bytes).is_full;
         if inner.probes.is_full.swap(is_full, Ordering::Relaxed) != is_full {
+            inner.probes.probe_all_now(); // a load fills some megabytes between two probes
             inner.conclude().await;
         }
         tokio::time::sleep(LOOK_EVERY).await;

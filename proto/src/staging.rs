@@ -15,8 +15,11 @@ use serde::{Deserialize, Serialize};
 
 /// The level of these entries, and of the terms that came with them.
 pub const LEVEL: u32 = 7;
-/// The first byte of a step. An older program reports it as newer (E5).
+/// The level of the steps that keep a record of each portion (Z21, Z22).
+pub const RECORDS_LEVEL: u32 = 8;
+/// The first byte of a step, without and with records. An older program reports it as newer (E5).
 const VERSION: u8 = 3;
+const RECORDS_VERSION: u8 = 4;
 
 /// Some changes of one transaction to one group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,6 +39,16 @@ pub struct Step {
     pub txn: TxnId,
     /// The change of its portions.
     pub action: Action,
+    /// Whether the attempt has a record of each portion. Its portions may then be written in any order.
+    #[serde(skip)]
+    pub has_records: bool,
+}
+
+impl Step {
+    /// The level that a universe needs for the entry.
+    pub fn level(&self) -> u32 {
+        if self.has_records { RECORDS_LEVEL } else { LEVEL }
+    }
 }
 
 /// The kinds of steps. A repeated one changes nothing.
@@ -50,7 +63,7 @@ pub enum Action {
         /// The encoded [`Portion`].
         portion: Bytes,
     },
-    /// Writes the portion with this number at the commit timestamp.
+    /// Writes the portion with this number at the commit timestamp. Without records, it must be the next.
     Unstage(u32, Portion),
     /// Drops the portions of an attempt that is neither prepared nor committed.
     Discard,
@@ -71,6 +84,7 @@ impl Logged {
     pub fn encode(&self) -> Vec<u8> {
         match self {
             Logged::Command(command) => codec::encode(command),
+            Logged::Step(step) if step.has_records => codec::encode_as(RECORDS_VERSION, step),
             Logged::Step(step) => codec::encode_as(VERSION, step),
         }
     }
@@ -82,6 +96,8 @@ impl Logged {
     pub fn decode(bytes: &[u8]) -> Result<Logged, CodecError> {
         match bytes.first() {
             Some(&VERSION) => codec::decode_as(VERSION, bytes).map(Logged::Step),
+            Some(&RECORDS_VERSION) => codec::decode_as(RECORDS_VERSION, bytes)
+                .map(|step| Logged::Step(Step { has_records: true, ..step })),
             _ => codec::decode(bytes).map(Logged::Command),
         }
     }

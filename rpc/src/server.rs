@@ -22,6 +22,7 @@ use proto::control::{ControlReply, ControlRequest};
 use proto::level::Encoded;
 use proto::operation::{Call, NodeOperation, Operation, Readiness};
 use proto::request::Reply;
+use proto::staging;
 use proto::{Error, NodeId};
 use std::collections::BTreeSet;
 use std::future::ready;
@@ -397,8 +398,9 @@ impl Service {
         let request = open_with(envelope, ours, decode)?;
         let universe = self.handler.level();
         let theirs = speaks(envelope);
-        // Level 7 changes what servers store. A table that needs it refuses an older client by itself.
-        let needed = if universe == proto::staging::LEVEL { universe - 1 } else { universe };
+        // Levels 7 and 8 change what servers store. A table that needs one refuses an older client by itself.
+        let is_of_servers = (staging::LEVEL..=staging::RECORDS_LEVEL).contains(&universe);
+        let needed = if is_of_servers { staging::LEVEL - 1 } else { universe };
         if theirs < needed && !self.is_foreign(envelope) {
             return Err(Status::failed_precondition(format!(
                 "this universe has data of level {universe}, and the caller reads up to {theirs}: upgrade \

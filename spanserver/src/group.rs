@@ -9,6 +9,7 @@ mod unreadable;
 #[cfg(test)]
 mod unreadable_tests;
 
+use crate::disks::Disks;
 use crate::levels::Levels;
 use crate::meta;
 use crate::pacer::Pacer;
@@ -33,7 +34,7 @@ use proto::{Ballot, Error, GroupId, NodeId, Slot};
 use rand::SeedableRng;
 use rest::Work;
 use safe_time::Questions;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use truetime::internal::SmallRng;
 use truetime::{Interval, Timestamp};
 use txn::server::staged::Changed;
@@ -211,10 +212,10 @@ impl Group {
         self.manager.set_sizes(sizes);
     }
 
-    /// Holds portions back while the disk or the log needs a pause (Z2, P17).
-    pub(crate) fn set_congested(&mut self, is_disk_busy: bool) {
+    /// Holds portions back while the disk or the log needs a pause (Z2, Z22, P17).
+    pub(crate) fn set_congested(&mut self, disks: &Disks) {
         let is_full = !self.manager.staged().is_empty() && self.is_log_full();
-        self.manager.set_congested(is_disk_busy || is_full);
+        self.manager.set_congested(disks.is_busy || is_full, disks.own.is_starved);
     }
 
     /// Ends a step, and returns its work (Z16).
@@ -286,13 +287,13 @@ impl Group {
         self.after_waiting(now, Work::ClientLeft(client), out, mine);
     }
 
-    /// Processes a client's request. `full` has the nodes whose disks are below their reserve.
+    /// Processes a client's request.
     pub(crate) fn request(
         &mut self,
         now: Interval,
         id: RequestId,
         call: Call,
-        full: &BTreeSet<NodeId>,
+        disks: &Disks,
         out: &mut Output,
         mine: &mut GroupOutput,
     ) {
@@ -302,7 +303,8 @@ impl Group {
             let reply = Reply { ballot: self.replica.promised(), body };
             return out.reply.push(Answer { id, result: Ok(reply), lease_end: None });
         }
-        let allowed = self.levels.check(operation).and_then(|()| self.check_space(operation, full));
+        let allowed =
+            self.levels.check(operation).and_then(|()| self.check_space(operation, disks));
         self.begin(now, Work::Call(id, call, allowed), out, mine);
     }
 
@@ -345,6 +347,9 @@ impl Group {
         };
         if let Some(error) = refusal {
             return out.reply.push(Answer { id, result: Err(error), lease_end: None });
+        }
+        if self.levels.universe >= staging::RECORDS_LEVEL {
+            self.manager.allow_records();
         }
         let mut fx = Effects::default();
         self.manager.call(now, id, (ballot, deadline), operation, &mut fx);
@@ -618,9 +623,11 @@ impl Group {
         if self.manager.serving().is_some() {
             self.manager.lease(end);
         } else if self.replica.opened() && now.before(end) && !self.replica.is_witness() {
-            if !self.manager.staged().is_empty() {
+            for staged in self.manager.staged().values() {
                 // The entries that prove this level may have left the log.
-                self.levels.universe = self.levels.universe.max(staging::LEVEL);
+                let level =
+                    if staged.has_records() { staging::RECORDS_LEVEL } else { staging::LEVEL };
+                self.levels.universe = self.levels.universe.max(level);
             }
             self.manager.lead(ballot, start, end);
         }
@@ -715,9 +722,9 @@ impl Group {
             paxos::Write::Install { base, keep_log } => {
                 let IncomingSnapshot { replicated, staged } = std::mem::take(&mut self.arriving);
                 meta::install_ops(self.id, &base, keep_log, &replicated, &mut mine.log);
-                mine.log.extend(
-                    staged.iter().map(|(txn, of)| meta::staged_op(self.id, *txn, Some(of))),
-                );
+                staged
+                    .iter()
+                    .for_each(|(txn, of)| meta::staged_ops(self.id, *txn, of, &mut mine.log));
                 self.manager.replaced(replicated);
                 self.manager.set_staged(staged);
                 self.descriptor = describe(self.id, base.configured_at, &base.configuration);

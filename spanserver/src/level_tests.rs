@@ -56,6 +56,7 @@ fn words_keep_their_bytes() {
     words.check::<(TxnId, Vec<Stamps>)>("Stamps");
     words.check::<(TxnId, OutcomeRecord)>("Outcome");
     words.check::<(TxnId, txn::server::staged::Staged)>("Staged");
+    words.check::<(TxnId, u32, txn::server::staged::PortionRecord)>("PortionRecord");
     words.check::<Holdings>("Holdings");
     words.check::<Retention>("Retention");
     words.check::<Timestamp>("Horizon");

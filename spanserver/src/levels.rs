@@ -14,7 +14,7 @@ use proto::codec::CodecError;
 use proto::level::{Encoded, NEWEST, may_write};
 use proto::operation::Operation;
 use proto::plant::has_fault;
-use proto::staging::{self, Logged};
+use proto::staging::Logged;
 use proto::{Command, Error};
 
 /// The levels of one server.
@@ -43,7 +43,7 @@ impl Levels {
         match logged {
             Logged::Command(Command::Retain(_)) => self.retain,
             Logged::Command(command) => command.level(),
-            Logged::Step(_) => staging::LEVEL,
+            Logged::Step(step) => step.level(),
         }
     }
 

@@ -37,6 +37,8 @@
 #![cfg_attr(target_family = "wasm", allow(dead_code))]
 
 mod beats;
+#[doc(hidden)]
+pub mod disks;
 mod envelope;
 pub mod group;
 #[doc(hidden)]

@@ -17,6 +17,7 @@
 //! | `o` | the outcome of a transaction |
 //! | `t` | the stamps of prepared transactions that have any (`proto::stamp`); from level 3 on |
 //! | `u` | the staged portions of a transaction (`txn::server::staged`); from level 7 on |
+//! | `n` | one unwritten portion; key: also its number; from level 8 on |
 //! | `v` | expiry of the votes that sleeping groups gave a node; key: the shard's first group |
 //! | `w` | how much another node has synced (Y2); key: that node |
 //! | `x` | the node that has seen a newer state of this disk (Y3); key: the root group |
@@ -33,7 +34,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use truetime::Timestamp;
-use txn::server::staged::{AllStaged, Changed, Staged};
+use txn::server::staged::{AllStaged, Changed, PortionRecord, Staged};
 use txn::server::{OutcomeRecord, Replicated, StateChange};
 
 const IDENTITY: u8 = b's';
@@ -45,14 +46,16 @@ const PREPARED: u8 = b'p';
 const OUTCOME: u8 = b'o';
 const STAMPS: u8 = b't';
 const STAGED: u8 = b'u';
+const PORTION: u8 = b'n';
 const HOLDINGS: u8 = b'k';
 const RETENTION: u8 = b'r';
 const HORIZON: u8 = b'g';
 const GRANTED: u8 = b'v';
 const SEEN: u8 = b'w';
 const WITNESS: u8 = b'x';
-const ALL: [u8; 12] = [
+const ALL: [u8; 13] = [
     STAGED,
+    PORTION,
     IDENTITY,
     HARD_STATE,
     BASE,
@@ -445,7 +448,7 @@ pub fn install_ops(
     ops.push(put(BASE, group, base));
     ops.push(put(CONFIGURATION, group, &(base.configured_at, &base.configuration)));
     ops.push(WriteOp::InstallStage { group });
-    let tables = [PREPARED, STAMPS, STAGED, OUTCOME, HOLDINGS, RETENTION];
+    let tables = [PREPARED, STAMPS, STAGED, PORTION, OUTCOME, HOLDINGS, RETENTION];
     ops.extend(tables.map(|kind| WriteOp::DropMeta { prefix: group_key(kind, group) }));
     ops.extend(replicated.holdings.iter().map(|holdings| put(HOLDINGS, group, holdings)));
     ops.extend(replicated.retention.iter().map(|kept| put(RETENTION, group, kept)));
@@ -478,14 +481,31 @@ pub(crate) fn changed_ops(
     changed: Changed,
     ops: &mut Vec<WriteOp>,
 ) {
-    ops.extend(changed.staged.map(|(txn, staged)| staged_op(group, txn, staged.as_ref())));
+    match changed.staged {
+        Some((txn, Some(staged))) => {
+            staged_ops(group, txn, &staged, ops);
+            ops.extend(changed.portion.map(|(at, of)| portion_op(group, txn, at, of.as_ref())));
+        }
+        Some((txn, None)) => {
+            ops.push(WriteOp::DeleteMeta { key: txn_key(STAGED, group, txn) });
+            ops.push(WriteOp::DropMeta { prefix: txn_key(PORTION, group, txn) });
+        }
+        None => {}
+    }
     apply_ops(group, applied, changed.changes, ops);
 }
 
-pub(crate) fn staged_op(group: GroupId, txn: TxnId, staged: Option<&Staged>) -> WriteOp {
+/// Stores the record of an attempt, and those that it has of its portions.
+pub(crate) fn staged_ops(group: GroupId, txn: TxnId, staged: &Staged, ops: &mut Vec<WriteOp>) {
     let key = txn_key(STAGED, group, txn);
-    match staged {
-        Some(staged) => WriteOp::PutMeta { key, value: codec::encode(&(txn, staged)) },
+    ops.push(WriteOp::PutMeta { key, value: codec::encode(&(txn, staged)) });
+    ops.extend(staged.records().iter().map(|(at, of)| portion_op(group, txn, *at, Some(of))));
+}
+
+fn portion_op(group: GroupId, txn: TxnId, number: u32, record: Option<&PortionRecord>) -> WriteOp {
+    let key = [&txn_key(PORTION, group, txn)[..], &number.to_be_bytes()].concat();
+    match record {
+        Some(record) => WriteOp::PutMeta { key, value: codec::encode(&(txn, number, record)) },
         None => WriteOp::DeleteMeta { key },
     }
 }
@@ -508,7 +528,13 @@ pub(crate) fn staged(
     group: GroupId,
 ) -> Result<AllStaged, StorageError> {
     let records = from.records(&group_key(STAGED, group))?;
-    records.iter().map(|(_, value)| decode("record of portions", group, value)).collect()
+    let all = records.iter().map(|(_, value)| decode("record of portions", group, value));
+    let mut all: AllStaged = all.collect::<Result<_, _>>()?;
+    for (_, value) in from.records(&group_key(PORTION, group))? {
+        let (txn, number, record) = decode("record of a portion", group, &value)?;
+        all.entry(txn).or_default().add_record(number, record);
+    }
+    Ok(all)
 }
 
 /// A commit may write a key twice. The last write counts, and an engine takes only one.

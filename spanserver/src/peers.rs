@@ -13,6 +13,7 @@
 //!
 //! A node of an earlier release sends no probes, and contradicts nobody.
 
+use crate::disks::Full;
 use crate::meta;
 use crate::plants;
 use crate::storage::{Engine, StorageError, WriteOp};
@@ -331,8 +332,11 @@ impl Peers {
     }
 
     /// The nodes whose disks are below their reserve.
-    pub fn full(&self) -> BTreeSet<NodeId> {
-        self.present().filter(|(_, peer)| peer.is_full).map(|(node, _)| node).collect()
+    pub fn full(&self) -> Full {
+        self.present()
+            .filter(|(_, peer)| peer.is_full)
+            .map(|(node, peer)| (node, peer.is_answering != Some(false)))
+            .collect()
     }
 
     /// The nodes that were last heard with an old copy of their disk.

@@ -89,7 +89,7 @@ impl Tablet<'_> {
     /// Writes the portions of committed transactions, as a leader would (Z10).
     fn unstage(&mut self) -> Result<(), StorageError> {
         for (txn, staged) in self.manager.staged().clone() {
-            for number in (staged.written..staged.count).filter(|_| staged.committed.is_some()) {
+            for number in staged.unwritten().filter(|_| staged.committed.is_some()) {
                 let stored =
                     self.engine.get(self.group, &staging::key_of(txn, number), Timestamp::MAX)?;
                 let portion = stored.and_then(|(_, bytes)| codec::decode(&bytes).ok());
@@ -102,6 +102,7 @@ impl Tablet<'_> {
                 self.apply(Logged::Step(Step {
                     txn,
                     action: Action::Unstage(number, portion.ok_or_else(lost)?),
+                    has_records: staged.has_records(),
                 }))?;
             }
         }

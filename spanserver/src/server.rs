@@ -15,6 +15,7 @@ pub use horizon::Horizons;
 pub use message::{Beat, BeatTaken, Message};
 
 use crate::beats::{Beats, Outcome};
+use crate::disks::Disks;
 use crate::envelope::{Envelope, Pace};
 use crate::group::{Group, GroupOutput, append};
 use crate::levels::Levels;
@@ -169,16 +170,16 @@ pub struct Server {
     clock: Option<(&'static str, Status)>,
     /// The locations of groups, including those without a replica here.
     places: Arc<Places>,
-    /// The nodes whose disks are below their reserve (Y19).
-    full: BTreeSet<NodeId>,
+    /// For each group with unwritten portions, their size (Z22).
+    owed: BTreeMap<GroupId, u64>,
     unrelayed: Unrelayed,
     certificate_key: Option<Tagger>,
     levels: Levels,
     next_batch: u64,
     sizes: Sizes,
-    /// Whether the disk delays writes (Z2).
+    /// The caller keeps this up to date.
     #[doc(hidden)]
-    pub is_disk_busy: bool,
+    pub disks: Disks,
 }
 
 impl Server {
@@ -228,13 +229,13 @@ impl Server {
             clock_mended: false,
             clock: None,
             places: Arc::default(),
-            full: BTreeSet::new(),
+            owed: BTreeMap::new(),
             unrelayed: Unrelayed::default(),
             certificate_key: settings.certificate_key.as_ref().map(Key::tagger),
             levels: settings.levels,
             next_batch: 1,
             sizes: Sizes::REAL,
-            is_disk_busy: false,
+            disks: Disks::default(),
         })
     }
 
@@ -283,10 +284,10 @@ impl Server {
         self.places = places;
     }
 
-    /// Sets the nodes whose disks are below their reserve (Y19).
+    /// The space that the unwritten portions of all groups will need (Z22).
     #[doc(hidden)]
-    pub fn set_full(&mut self, full: BTreeSet<NodeId>) {
-        self.full = full;
+    pub fn owed_bytes(&self) -> u64 {
+        self.owed.values().copied().fold(0, u64::saturating_add)
     }
 
     /// Shrinks the portions, before the first step of a simulation (Z18).
@@ -432,6 +433,10 @@ impl Server {
                 self.wakes.set(id, group.finish(now, &mut out, &mut mine));
                 self.beats.note(now, id, group.replica().asleep());
                 work = work.max(group.take_work());
+                match group.owed_bytes() {
+                    0 => self.owed.remove(&id),
+                    bytes => self.owed.insert(id, bytes),
+                };
                 stages |= !mine.apply.is_empty() && !group.manager().staged().is_empty();
                 scans.extend(group.take_scans().into_iter().map(|scan| (id, scan)));
             }
@@ -534,7 +539,7 @@ impl Server {
     fn awake(&mut self, id: GroupId) -> Option<&mut Group> {
         let group = self.groups.get_mut(&id)?;
         group.keep_pace(&self.pacer);
-        group.set_congested(self.is_disk_busy);
+        group.set_congested(&self.disks);
         self.beats.refresh(id, group);
         Some(group)
     }
@@ -568,7 +573,7 @@ impl Server {
         self.awake(to);
         match self.groups.get_mut(&to) {
             Some(group) => {
-                group.request(now, id, call, &self.full, out, touched.of(to));
+                group.request(now, id, call, &self.disks, out, touched.of(to));
             }
             None => {
                 let error = Error::StaleRoute { descriptor: None };

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use truetime::Timestamp;
-use txn::server::staged::{AllStaged, Staged};
+use txn::server::staged::{AllStaged, PortionRecord, Staged};
 use txn::server::{Holdings, OutcomeRecord, Replicated};
 
 /// Maximum number of meta records per part.
@@ -42,6 +42,8 @@ pub(crate) enum Piece {
     Stamps(TxnId, Vec<Stamps>),
     /// The record of staged portions, which are among the versions. Requires level 7.
     Staged(TxnId, Staged),
+    /// The record of one of them. It follows the former. Requires level 8.
+    Portion(TxnId, u32, PortionRecord),
 }
 
 /// The position in a snapshot at which a part starts. `Tables` holds an index into the meta
@@ -206,8 +208,11 @@ impl View {
         tables.extend(prepared.into_values().map(Piece::Prepared));
         tables.extend(stamps.into_iter().map(|(txn, stamps)| Piece::Stamps(txn, stamps)));
         tables.extend(outcomes.into_iter().map(|(txn, record)| Piece::Outcome(txn, record)));
-        tables
-            .extend(meta::staged(view, group)?.into_iter().map(|(txn, of)| Piece::Staged(txn, of)));
+        for (txn, staged) in meta::staged(view, group)? {
+            tables.push(Piece::Staged(txn, staged.head()));
+            let records = staged.records().iter();
+            tables.extend(records.map(|(number, of)| Piece::Portion(txn, *number, of.clone())));
+        }
         Ok(tables)
     }
 
@@ -294,6 +299,9 @@ impl IncomingSnapshot {
                 }
                 Piece::Staged(txn, staged) => {
                     self.staged.insert(txn, staged);
+                }
+                Piece::Portion(txn, number, record) => {
+                    self.staged.entry(txn).or_default().add_record(number, record);
                 }
                 Piece::Version(key, at, value) => {
                     ops.push(WriteOp::StageVersion { group, key, at, value });

@@ -90,6 +90,10 @@ proto::faults! {
         /// A commit whose caller has left keeps waiting for its locks, and then takes effect.
         ABANDONED_COMMIT_WAITS "abandoned-commit-waits" "X32",
     }
+    Recovery {
+        /// The reserve ignores the space that unwritten portions will need.
+        DEBT_IGNORED "debt-ignored" "Z22",
+    }
     Columns {
         /// A prepare record omits the locks on single columns.
         MASKED_READ_UNRESTORED "masked-read-unrestored" "X20",

@@ -70,7 +70,8 @@ pub(super) async fn start(
     if let Security::Tls(tls) = &config.security {
         tls.serve_as(me, extras.revoked.clone())?;
     }
-    let is_full = Reserve::of(&config.data, extras.disk_reserve).is_touched();
+    let reserve = Reserve::of(&config.data, extras.disk_reserve);
+    let is_full = reserve.look() < reserve.bytes;
     adopt::if_embedded(&config, versions.max).await?;
     let folder = Folder::lock(&config.data, me, versions.max)?;
     let time =

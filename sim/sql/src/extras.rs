@@ -21,6 +21,8 @@ pub const EXTRAS_STREAM: u64 = SETUP_STREAM + 2;
 const NEIGHBOURS: u8 = 2;
 /// The transactions of the neighbours, and those at READ COMMITTED, begin together so many times.
 const ROUNDS: u32 = 4;
+/// The rows and the width of a load that exceeds the reserve. Its portions in flight do not (Z22).
+const WIDE_LOAD: (i64, usize) = (60, RESERVE_BYTES as usize / 50);
 
 /// Most seeds have the real sizes. The others draw each one separately (Z18).
 pub fn sizes(rng: &mut SmallRng) -> Sizes {
@@ -129,10 +131,9 @@ impl Plan {
         if !rng.random_bool(if is_postgres { 0.8 } else { 0.3 }) {
             return;
         }
-        // Known fault: a staged commit above the reserve fills the disks.
-        let is_wide = has_known_faults && self.sizes.is_large(12, 0);
-        let width = if is_wide { RESERVE_BYTES as usize / 6 } else { 20 };
-        self.scatter_chores(rng, 0, 4, |rng| Chore::Load { batch: rng.random(), rows: 12, width });
+        let is_wide = self.sizes.is_large(12, 0) && self.seed.is_multiple_of(2);
+        let (rows, width) = if is_wide { WIDE_LOAD } else { (12, 20) };
+        self.scatter_chores(rng, 0, 4, |rng| Chore::Load { batch: rng.random(), rows, width });
         self.scatter_chores(rng, 1, 3, |_| Chore::Truncate);
         self.scatter_chores(rng, 2, 4, |_| Chore::Ticket);
         self.scatter_chores(rng, 3, 3, |rng| Chore::Mark(rng.random_range(1..100)));
@@ -253,9 +254,18 @@ mod tests {
     }
 
     #[test]
-    fn a_staged_commit_above_the_reserve_fills_the_disks() {
-        let full = (Actor::Chance, 0, Work::Fault(Mishap::FullDisks, 0));
-        let work = vec![full, (Actor::Clerk(0), 1, load(RESERVE_BYTES as usize / 6))];
-        assert_eq!(broken(STAGING, work), Some(("servers", "Y19".into())));
+    fn a_staged_commit_fills_no_disk_unless_its_debt_is_ignored() {
+        let (rows, width) = WIDE_LOAD;
+        let load = |batch| (Actor::Clerk(0), 1, Work::Chore(Chore::Load { batch, rows, width }));
+        let run = |seed| {
+            let full = (Actor::Chance, 0, Work::Fault(Mishap::FullDisks, seed));
+            broken(STAGING, vec![full, load(1), load(2)])
+        };
+        proto::plant::plant_in_thread(Some(txn::plants::DEBT_IGNORED));
+        let (seed, found) = (0..50).find_map(|seed| Some((seed, run(seed)?))).unwrap();
+        println!("seed {seed}");
+        assert_eq!(found, ("servers", "Z22".into()));
+        proto::plant::plant_in_thread(None);
+        assert_eq!(run(seed), None);
     }
 }

@@ -1,19 +1,25 @@
-//! Disks that writes fill, and disks that delay writes (Y19, Z2).
+//! Disks that writes fill, and disks that delay writes (Y19, Z2, Z22).
 //!
-//! Only rows take space: logs are truncated, and a snapshot replaces a tablet.
+//! Only rows and portions take space: logs are truncated, and a snapshot replaces a tablet. A real
+//! reserve holds what arrives between two looks at the disk. This one is small, so each write is reported.
 
 use crate::history::Violation;
 use crate::node::Action;
 use crate::world::World;
-use proto::NodeId;
+use proto::{Key, NodeId};
 use rand::Rng;
+use spanserver::Server;
+use spanserver::disks::{Full, Space};
 use spanserver::storage::WriteOp;
 use std::collections::{BTreeMap, BTreeSet};
+use truetime::Timestamp;
 use truetime::internal::SmallRng;
 
 /// The space that a node keeps free. As a real reserve does, it holds many commits without portions. The
 /// largest of them stores the catalog of a restored database.
 pub const RESERVE_BYTES: u64 = 256 << 10;
+/// A version of this size takes space once on each node, and only if it is newer than the shortage.
+const WIDE_BYTES: u64 = 1 << 10;
 /// As in a server.
 const LOOK_EVERY_NS: u64 = 100_000_000;
 
@@ -23,16 +29,24 @@ pub(crate) struct Disks {
     /// The free bytes.
     small: BTreeMap<NodeId, (u64, u64)>,
     busy: BTreeMap<NodeId, u64>,
+    /// The wide versions, each with the nodes that have its space.
+    wide: BTreeMap<(Key, Timestamp), BTreeSet<NodeId>>,
+    full: Full,
+    /// Whether the shortage has begun during a staged commit. Its portions may then have to wait.
+    has_robbed: bool,
 }
 
 impl Disks {
-    fn full(&self) -> BTreeSet<NodeId> {
-        let full = self.small.iter().filter(|(_, (free, _))| *free < RESERVE_BYTES);
-        full.map(|(node, _)| *node).collect()
+    pub fn is_any_full(&self) -> bool {
+        !self.full.is_empty()
     }
 
-    pub fn is_any_full(&self) -> bool {
-        !self.full().is_empty()
+    /// The space that a write takes.
+    fn charge(&mut self, node: NodeId, op: &WriteOp) -> u64 {
+        let WriteOp::PutVersion { key, at, value: Some(_), .. } = op else { return 0 };
+        let is_new = op.payload_bytes() < WIDE_BYTES
+            || self.wide.entry((key.clone(), *at)).or_default().insert(node);
+        if is_new { op.payload_bytes() } else { 0 }
     }
 }
 
@@ -43,6 +57,9 @@ impl World {
         let free = RESERVE_BYTES + rng.random_range(0..[300, 3_000, 4 * RESERVE_BYTES][size]);
         let until_ns = self.now_ns() + rng.random_range(1..=4) * self.options.outage_us * 1_000;
         self.note(|| format!("each disk has {free} bytes free"));
+        let nodes = self.node_ids();
+        self.disks.has_robbed = nodes.iter().any(|node| self.has_portions(*node));
+        self.disks.wide.values_mut().for_each(|charged| charged.extend(&nodes));
         self.disks.small =
             self.node_ids().into_iter().map(|node| (node, (free, until_ns))).collect();
         self.schedule(0, Action::LookAtDisks);
@@ -60,7 +77,7 @@ impl World {
         let now_ns = if self.faults.injecting { self.now_ns() } else { u64::MAX };
         self.disks.small.retain(|_, (_, until_ns)| *until_ns > now_ns);
         self.disks.busy.retain(|_, until_ns| *until_ns > now_ns);
-        self.node_ids().into_iter().for_each(|node| self.report_disks(node));
+        self.report_disks();
         self.strikes.full_disks += u64::from(self.disks.is_any_full());
         self.strikes.busy_disks += u64::from(!self.disks.busy.is_empty());
         self.queue.retain(|_, action| !matches!(action, Action::LookAtDisks));
@@ -69,26 +86,43 @@ impl World {
         }
     }
 
-    pub(crate) fn report_disks(&mut self, node: NodeId) {
-        let (full, is_busy) = (self.disks.full(), self.disks.busy.contains_key(&node));
+    pub(crate) fn report_disks(&mut self) {
+        let space = |(node, (free, _)): (&NodeId, &(u64, u64))| {
+            let owed = self.nodes.get(node).and_then(|of| of.server.as_ref());
+            (*node, Space::of(*free, owed.map_or(0, Server::owed_bytes), RESERVE_BYTES))
+        };
+        let spaces = BTreeMap::from_iter(self.disks.small.iter().map(space));
+        let full = spaces.iter().filter(|(_, space)| space.is_full);
+        self.disks.full = full.map(|(node, _)| (*node, true)).collect();
         // In a sick world, the probes report the full disks.
-        let is_sick = self.sickness.is_some();
-        if let Some(server) = self.node(node).server.as_mut().filter(|_| !is_sick) {
-            server.set_full(full);
-            server.is_disk_busy = is_busy;
+        for (node, host) in self.nodes.iter_mut().filter(|_| self.sickness.is_none()) {
+            let Some(server) = &mut host.server else { continue };
+            server.disks.full = self.disks.full.clone();
+            server.disks.own = spaces.get(node).copied().unwrap_or_default();
+            server.disks.is_busy = self.disks.busy.contains_key(node);
         }
     }
 
     /// A write that finds no space would end the process.
     pub(crate) fn take_space(&mut self, node: NodeId, ops: &[WriteOp]) -> Result<(), Violation> {
+        let bytes = ops.iter().map(|op| self.disks.charge(node, op)).sum();
         let Some((free, _)) = self.disks.small.get_mut(&node) else { return Ok(()) };
-        let rows = ops.iter().filter(|op| matches!(op, WriteOp::PutVersion { value: Some(_), .. }));
-        let Some(left) = free.checked_sub(rows.map(WriteOp::payload_bytes).sum()) else {
+        let Some(left) = free.checked_sub(bytes) else {
             let message =
                 format!("a write has filled the disk of {node}, which had its reserve free");
             return self.judge(Err(Violation::new("disks", "Y19", message)));
         };
         *free = left;
+        self.report_disks();
+        if left < RESERVE_BYTES / 4 && !self.disks.has_robbed && self.has_portions(node) {
+            let message = format!("{node} has accepted portions, and has no room for their rows");
+            return self.judge(Err(Violation::new("progress", "Z22", message)));
+        }
         Ok(())
+    }
+
+    fn has_portions(&self, node: NodeId) -> bool {
+        let mut groups = self.nodes[&node].server.iter().flat_map(Server::groups);
+        groups.any(|(_, group)| !group.manager().staged().is_empty())
     }
 }

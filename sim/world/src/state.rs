@@ -199,7 +199,7 @@ impl World {
             }
         }
         for (.., logged) in self.logged() {
-            if let Logged::Step(Step { txn, action: Action::Stage { portion, .. } }) = logged
+            if let Logged::Step(Step { txn, action: Action::Stage { portion, .. }, .. }) = logged
                 && let Some((at, writes)) = commits.get_mut(&txn)
             {
                 let Portion { mut rows, stamps, .. } = codec::decode(&portion).expect("a portion");

@@ -711,7 +711,7 @@ impl World {
             self.watch.restarted(now_ns, node, &server)?;
         }
         self.node(node).server = Some(server);
-        self.report_disks(node);
+        self.report_disks();
         self.note(|| format!("{node} starts"));
         self.collect(node);
         if !self.loads {

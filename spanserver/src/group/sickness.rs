@@ -5,16 +5,26 @@
 //! for. It goes on, and only the reads that meet the damage fail.
 
 use super::{Group, GroupOutput};
+use crate::disks::Disks;
 use crate::plants;
 use crate::server::Output;
 use crate::storage::WriteOp;
 use proto::directory::{is_of_streams, is_of_system};
-use proto::operation::Operation;
+use proto::operation::{Intent, Operation, Stage};
 use proto::plant::has_fault;
-use proto::{Error, NodeId, Slot};
-use std::collections::BTreeSet;
+use proto::{Error, NodeId, Slot, Value, retired};
 use truetime::Interval;
 use txn::server::{Effects, ReadTag};
+
+/// A commit is on the disk so many times: its entry and its rows, in the write-ahead log and in files.
+const COPIES: u64 = 4;
+/// A commit of this size passes even without room, because `DROP` needs some.
+const SHORT_BYTES: usize = 64 << 10;
+
+const TOO_LARGE: &str = "transaction of this size";
+const IN_BATCHES: &str =
+    "write or delete the rows in batches of a few thousand, or enlarge the disks";
+const MAKE_ROOM: &str = "drop a table, or delete rows in batches, and run `meridian admin compact`";
 
 impl Group {
     /// Takes the report that the tablet is damaged. It is repeated until the tablet is replaced.
@@ -62,13 +72,14 @@ impl Group {
         self.replica.is_log_full()
     }
 
-    /// Y19: refuses new data if the group has no majority without the nodes in `full`. P17: lets
-    /// changes of rows wait while the log is full.
-    pub(super) fn check_space(
-        &self,
-        operation: &Operation,
-        full: &BTreeSet<NodeId>,
-    ) -> Result<(), Error> {
+    /// The space that this replica's unwritten portions will need (Z22).
+    pub(crate) fn owed_bytes(&self) -> u64 {
+        if self.replica.is_removed() { 0 } else { self.manager.owed_bytes() }
+    }
+
+    /// Y19, Z22: refuses what the disks have no room for. P17: lets changes of rows wait while the log
+    /// is full.
+    pub(super) fn check_space(&self, operation: &Operation, disks: &Disks) -> Result<(), Error> {
         if self.is_log_full() && changes_rows(operation) {
             return Err(Error::ResourceExhausted(format!(
                 "the log of {} is full, because only one tablet has its rows",
@@ -76,17 +87,40 @@ impl Group {
             )));
         }
         let (_, configuration) = self.replica.configuration();
-        let has_room = full.is_empty() || configuration.is_quorum(|node| !full.contains(&node));
-        if has_room || !adds_data(operation) || has_fault(plants::RESERVE_IGNORED) {
-            return Ok(());
-        }
-        let nodes = Vec::from_iter(full.iter().map(ToString::to_string)).join(", ");
+        let Disks { full, own, .. } = disks;
+        let has_room = full.is_empty() || configuration.is_quorum(|of| !full.contains_key(&of));
+        let mut nodes = Vec::from_iter(full.keys().copied());
+        nodes.retain(|node| configuration.members.contains_key(node));
+        // Every replica with a tablet stores a portion, and then its rows.
+        let stores = |node: &NodeId| full[node] && !configuration.is_witness(*node);
+        let (refused, advice) = match operation {
+            _ if has_fault(plants::RESERVE_IGNORED) => return Ok(()),
+            Operation::Stage(Stage { intent: Intent::Store(_), .. })
+                if !has_room || nodes.iter().any(stores) =>
+            {
+                (TOO_LARGE, IN_BATCHES)
+            }
+            _ if !has_room && adds_data(operation) => ("new data", MAKE_ROOM),
+            _ if exceeds(operation, own.room) => {
+                nodes = vec![self.node];
+                (TOO_LARGE, IN_BATCHES)
+            }
+            _ => return Ok(()),
+        };
+        let nodes = Vec::from_iter(nodes.iter().map(ToString::to_string)).join(", ");
         Err(Error::FailedPrecondition(format!(
-            "the disks of {nodes} are nearly full, so {} accepts no new data; delete rows or drop \
-             a table, and run `meridian admin compact`",
+            "the disks of {nodes} are nearly full, so {} accepts no {refused}; {advice}",
             self.id
         )))
     }
+}
+
+/// Whether a long request could fill the room before the next look at the disk.
+fn exceeds(operation: &Operation, room: u64) -> bool {
+    let rows = operation.writes().into_iter().flat_map(|writes| &writes.rows);
+    let bytes: usize =
+        rows.map(|row| row.key.len() + row.value.as_ref().map_or(0, Value::len)).sum();
+    bytes > SHORT_BYTES && COPIES * bytes as u64 > room
 }
 
 /// Like [`adds_data`], but deletions count: they take room in the log too.
@@ -95,11 +129,13 @@ fn changes_rows(operation: &Operation) -> bool {
     matches!(operation, Operation::Copy(_)) || rows.any(|write| !is_of_system(&write.key))
 }
 
-/// Whether an operation stores rows of tables. Schemas and the records of change streams do not
-/// count, because `DROP` and `DELETE` write them.
+/// Whether an operation stores rows of tables. Schemas, markers and the records of change streams do
+/// not count, because `DROP` and `DELETE` write them. Nor does the move of an empty range.
 fn adds_data(operation: &Operation) -> bool {
     let rows = operation.writes().into_iter().flat_map(|writes| &writes.rows);
-    let mut stored = rows.filter(|write| write.value.is_some());
-    matches!(operation, Operation::Copy(_))
-        || stored.any(|write| !is_of_system(&write.key) && !is_of_streams(&write.key))
+    let mut stored = rows.filter(|write| write.value.is_some()).map(|write| &write.key);
+    matches!(operation, Operation::Copy(part) if !part.versions.is_empty())
+        || stored.any(|key| {
+            !is_of_system(key) && !is_of_streams(key) && retired::range_of(key).is_none()
+        })
 }

@@ -8,6 +8,7 @@ use super::station::{self, Station};
 use super::threads::{Plan, Threads};
 use super::verification::Verification;
 use super::{INBOX_MAX, Outbound, REQUESTS_MAX, Responder, housekeeper};
+use crate::disks::{Full, Space};
 use crate::server::{Message, Server};
 use crate::storage::{Engine, StorageError};
 use crate::{Envelope, Places, Settings};
@@ -68,7 +69,7 @@ pub(super) struct Configuration {
     universe_level: Option<u32>,
     lease_ms: Option<u64>,
     has_cluster_time: bool,
-    full: BTreeSet<NodeId>,
+    full: Full,
 }
 
 impl Configuration {
@@ -77,7 +78,7 @@ impl Configuration {
         self.folder_level.iter().for_each(|level| server.folder_names(*level));
         self.universe_level.iter().for_each(|level| server.may_write(*level));
         self.lease_ms.iter().for_each(|lease_ms| server.set_lease(*lease_ms));
-        server.set_full(self.full.clone());
+        server.disks.full = self.full.clone();
         server.set_cluster_time(self.has_cluster_time);
     }
 }
@@ -95,6 +96,7 @@ pub(super) struct Shared {
     pub configuration: Mutex<Configuration>,
     /// The groups whose logs are full (P17).
     pub full_logs: Mutex<BTreeSet<GroupId>>,
+    pub space: Mutex<Space>,
     pub verification: Mutex<Verification>,
     /// `None` once the node has stopped. It is locked while the storage is opened again.
     pub threads: Mutex<Option<Threads>>,
@@ -242,6 +244,7 @@ impl Node {
             long_writes: AtomicUsize::new(0),
             meters: Mutex::default(),
             configuration: Mutex::default(),
+            space: Mutex::default(),
             verification: Mutex::default(),
             threads: Mutex::default(),
             repaired: Mutex::default(),
@@ -330,10 +333,25 @@ impl Node {
 
     /// Sets the nodes whose disks are below their reserve (Y19).
     #[doc(hidden)]
-    pub fn set_full(&self, full: BTreeSet<NodeId>) {
+    pub fn set_full(&self, full: Full) {
         if self.shared.configuration.lock().full != full {
             self.change(|configuration| configuration.full = full);
         }
+    }
+
+    /// Takes the free bytes of the disk and its reserve, and judges them with what the node owes (Z22).
+    #[doc(hidden)]
+    pub fn note_space(&self, free: u64, reserve: u64) -> Space {
+        let owed = self.shared.stations.iter().map(|of| of.owed_bytes.load(Ordering::Relaxed));
+        let space = Space::of(free, owed.fold(0, u64::saturating_add), reserve);
+        *self.shared.space.lock() = space;
+        space
+    }
+
+    /// The last result of [`note_space`](Self::note_space).
+    #[doc(hidden)]
+    pub fn space(&self) -> Space {
+        *self.shared.space.lock()
     }
 
     /// The groups that this node leads, and whose writes wait for a second tablet (P17).

@@ -163,6 +163,10 @@ impl Shard {
         }
     }
 
+    pub fn server(&self) -> &Server {
+        &self.server
+    }
+
     pub fn has_failed(&self) -> bool {
         self.has_failed
     }
@@ -247,7 +251,8 @@ impl Shard {
         }
         if now.after(self.asks_disk_at) {
             self.asks_disk_at = now.earliest().plus(SLEEP_MAX);
-            self.server.is_disk_busy = self.engine.delays_writes();
+            self.server.disks.is_busy = self.engine.delays_writes();
+            self.server.disks.own = *self.shared.space.lock();
         }
         let sleep = if self.deferred.is_empty() && !now.after(self.wake_after) {
             self.wake_after.next().since(now.earliest()).min(SLEEP_MAX)

@@ -37,6 +37,8 @@ pub(super) struct Station {
     pub inbox: Mailbox<ShardEvent>,
     /// The longest step of the shard's thread, with its waits for a processor or the disk.
     pub longest_step_us: AtomicU64,
+    /// See [`Server::owed_bytes`](crate::Server::owed_bytes).
+    pub owed_bytes: AtomicU64,
     /// `None` while the node has no threads.
     shard: Mutex<Option<Shard>>,
     /// Whether a read has the shard.
@@ -68,6 +70,7 @@ impl Station {
             let began = Instant::now();
             shard.step(events);
             self.longest_step_us.fetch_max(micros(began.elapsed()), Ordering::Relaxed);
+            self.owed_bytes.store(shard.server().owed_bytes(), Ordering::Relaxed);
             let sleep = shard.plan_sleep();
             leave(place);
             self.inbox.wait(sleep);

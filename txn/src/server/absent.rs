@@ -76,8 +76,8 @@ impl Leader<'_> {
         if self.leading.ballot != tag.ballot {
             return;
         }
-        if self.leading.staging.end_read(txn, ticket) {
-            return self.portion_read(txn, found, out);
+        if let Some(number) = self.leading.staging.end_read(txn, ticket) {
+            return self.portion_read(txn, number, found, out);
         }
         let Some(then) = self.leading.waiting.remove(&(txn, ticket)) else { return }; // it was aborted
         if let Then::Read(read) = then {

@@ -27,6 +27,7 @@ pub mod locks;
 mod model;
 mod participant;
 mod pending;
+mod portion_records;
 mod reads;
 mod retention;
 mod roles;

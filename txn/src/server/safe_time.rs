@@ -43,7 +43,6 @@
 //! have a timestamp at or below T. In that case its prepare timestamp is also at or below T, so its
 //! prepare record is in slot n or earlier, and `t_tm` makes reads wait for the decision.
 
-use super::pending::meets;
 use super::scans::Wanted;
 use super::{Effects, Manager};
 use crate::plants;
@@ -240,7 +239,7 @@ impl Manager {
             self.pending.values().filter(|of| spans.iter().any(|span| of.overlaps(span)));
         let staged = self.staged.iter().filter(|(_, staged)| {
             let is_skipped = staged.committed.is_some() && has_fault(plants::READ_BEFORE_UNSTAGE);
-            !is_skipped && spans.iter().any(|span| meets(&staged.ranges, span))
+            !is_skipped && spans.iter().any(|span| staged.unwritten_in(span).next().is_some())
         });
         let staged = staged.filter_map(|(txn, _)| self.promised_from(*txn));
         conflicts.map(|pending| pending.from).chain(staged).min()

@@ -1,6 +1,9 @@
 //! The records of staged portions at every replica, and their changes (Z8 to Z10).
 
 use super::locks::escalation::{table_of, widen};
+use super::pending::meets;
+pub use super::portion_records::PortionRecord;
+use super::portion_records::Records;
 use super::{Effects, Manager, StateChange};
 use crate::plants;
 use proto::keys::Write;
@@ -31,8 +34,14 @@ pub struct Staged {
     pub ranges: Vec<KeyRange>,
     /// The commit timestamp. Once it is known, the coordinator may forget the attempt.
     pub committed: Option<Timestamp>,
-    /// The portions below this number are written.
+    /// How many portions are written. Without records, they are those below this number.
     pub written: u32,
+    /// The unwritten portions, unless the attempt began below level 8. Each is stored apart.
+    #[serde(skip)]
+    records: Records,
+    /// The size of the unwritten portions (Z22). Without records, a restart forgets it.
+    #[serde(skip)]
+    owed_bytes: u64,
 }
 
 impl Staged {
@@ -40,9 +49,53 @@ impl Staged {
         number < self.count && !self.missing.contains(&number)
     }
 
-    /// The first stored portion from a number on.
-    pub fn next_from(&self, number: u32) -> Option<u32> {
-        (number..self.count).find(|number| self.has(*number))
+    /// Whether each portion has a record. The last record goes with the attempt.
+    pub fn has_records(&self) -> bool {
+        !self.records.by_number.is_empty()
+    }
+
+    /// The records of the unwritten portions.
+    pub fn records(&self) -> &BTreeMap<u32, PortionRecord> {
+        &self.records.by_number
+    }
+
+    /// Adds the record of a stored portion.
+    pub fn add_record(&mut self, number: u32, record: PortionRecord) {
+        self.owed_bytes = self.owed_bytes.saturating_add(record.bytes);
+        self.records.insert(number, record);
+    }
+
+    /// The stored portions that are not written, in ascending order.
+    pub fn unwritten(&self) -> impl Iterator<Item = u32> {
+        let in_order = (self.written..self.count).take_while(|_| !self.has_records());
+        self.records().keys().copied().chain(in_order.filter(|number| self.has(*number)))
+    }
+
+    /// The unwritten portions that may have keys of a span. A number may repeat.
+    pub(super) fn unwritten_in<'a>(&'a self, span: &'a Span) -> impl Iterator<Item = u32> {
+        let are_all = !self.has_records() && meets(&self.ranges, span);
+        self.records.overlapping(span).chain(self.unwritten().take_while(move |_| are_all))
+    }
+
+    /// Notes that a portion is written. Returns `false` if that is not allowed now.
+    fn write(&mut self, number: u32) -> bool {
+        if let Some(record) = self.records.remove(number) {
+            self.owed_bytes = self.owed_bytes.saturating_sub(record.bytes);
+            self.written = if self.has_records() { self.written + 1 } else { self.count };
+        } else if !self.has_records() && self.unwritten().next() == Some(number) {
+            self.owed_bytes -= self.owed_bytes / u64::from(self.count - number);
+            self.written = number + 1;
+        } else {
+            return false;
+        }
+        true
+    }
+
+    /// The part that is stored as one record.
+    pub fn head(&self) -> Staged {
+        let Staged { count, committed, written, .. } = *self;
+        let (missing, ranges) = (self.missing.clone(), self.ranges.clone());
+        Staged { count, missing, ranges, committed, written, ..Staged::default() }
     }
 }
 
@@ -62,6 +115,8 @@ pub struct Changed {
     pub changes: Vec<StateChange>,
     /// The new record of an attempt's portions, or `None` if they are gone.
     pub staged: Option<(TxnId, Option<Staged>)>,
+    /// The new record of one of these portions, or `None` if it is written.
+    pub portion: Option<(u32, Option<PortionRecord>)>,
 }
 
 #[doc(hidden)]
@@ -71,6 +126,12 @@ impl Manager {
         &self.staged
     }
 
+    /// The space that the unwritten portions will need (Z22).
+    pub fn owed_bytes(&self) -> u64 {
+        let owed = self.staged.values().map(|staged| staged.owed_bytes);
+        if has_fault(plants::DEBT_IGNORED) { 0 } else { owed.fold(0, u64::saturating_add) }
+    }
+
     /// Sets the records of the tablet, after a start or a snapshot.
     pub fn set_staged(&mut self, staged: AllStaged) {
         self.staged = staged;
@@ -78,11 +139,20 @@ impl Manager {
 
     /// Like [`apply`](Self::apply), for any entry.
     pub fn apply_logged(&mut self, now: Interval, logged: Logged, out: &mut Effects) -> Changed {
+        let mut recorded = None;
         let (txn, changes) = match logged {
-            Logged::Step(step) => (step.txn, self.apply_step(now, step, out)),
+            Logged::Step(step) => {
+                if let Action::Stage { number, .. } | Action::Unstage(number, _) = step.action {
+                    recorded = step.has_records.then_some(number);
+                }
+                (step.txn, self.apply_step(now, step, out))
+            }
             Logged::Command(command) => {
                 let Some((txn, outcome)) = self.decision_on_portions(&command) else {
-                    return Changed { changes: self.apply(now, command, out), staged: None };
+                    return Changed {
+                        changes: self.apply(now, command, out),
+                        ..Changed::default()
+                    };
                 };
                 let mut changes = Vec::new();
                 match (outcome, self.staged.get_mut(&txn)) {
@@ -94,7 +164,9 @@ impl Manager {
             }
         };
         self.as_leader(|leader| leader.unstage(txn, out));
-        Changed { changes, staged: Some((txn, self.staged.get(&txn).cloned())) }
+        let staged = self.staged.get(&txn);
+        let portion = staged.zip(recorded).map(|(of, at)| (at, of.records().get(&at).cloned()));
+        Changed { changes, staged: Some((txn, staged.map(Staged::head))), portion }
     }
 
     fn decision_on_portions(&self, command: &Command) -> Option<(TxnId, Outcome)> {
@@ -114,13 +186,13 @@ impl Manager {
     }
 
     fn apply_step(&mut self, now: Interval, step: Step, out: &mut Effects) -> Vec<StateChange> {
-        let Step { txn, action } = step;
+        let Step { txn, action, has_records } = step;
         let is_open = self.promised_from(txn).is_none();
         match action {
             Action::Stage { number, ranges, portion } => {
                 let mut changes = Vec::new();
                 if is_open && !self.replicated.outcomes.contains_key(&txn) {
-                    changes = self.apply_stage(txn, number, ranges, portion);
+                    changes = self.apply_stage((txn, has_records), number, ranges, portion);
                 }
                 self.as_leader(|leader| leader.stored(txn, number, out));
                 changes
@@ -133,7 +205,7 @@ impl Manager {
 
     fn apply_stage(
         &mut self,
-        txn: TxnId,
+        (txn, has_records): (TxnId, bool),
         number: u32,
         ranges: Vec<KeyRange>,
         portion: Value,
@@ -145,7 +217,13 @@ impl Manager {
         staged.missing.remove(&number);
         staged.missing.extend(staged.count..number);
         staged.count = staged.count.max(number + 1);
-        ranges.into_iter().for_each(|range| cover(&mut staged.ranges, &Span::Range(range)));
+        ranges.iter().for_each(|range| cover(&mut staged.ranges, &Span::Range(range.clone())));
+        let bytes = portion.len() as u64;
+        if has_records {
+            staged.add_record(number, PortionRecord { ranges, bytes });
+        } else {
+            staged.owed_bytes += bytes;
+        }
         let mut changes = Vec::new();
         if has_fault(plants::STAGE_VISIBLE)
             && let Ok(Portion { rows, .. }) = codec::decode(&portion)
@@ -166,10 +244,8 @@ impl Manager {
         portion: Portion,
         out: &mut Effects,
     ) -> Vec<StateChange> {
-        let is_next = |staged: &&mut Staged| staged.next_from(staged.written) == Some(number);
-        let Some(staged) = self.staged.get_mut(&txn).filter(is_next) else { return Vec::new() };
-        let Some(at) = staged.committed else { return Vec::new() };
-        staged.written = number + 1;
+        let Some(staged) = self.staged.get_mut(&txn) else { return Vec::new() };
+        let Some(at) = staged.committed.filter(|_| staged.write(number)) else { return Vec::new() };
         let is_last = staged.written == staged.count;
         let Portion { mut rows, stamps, cleared } = portion;
         stamp::fill(&mut rows, &stamps, at);
@@ -179,12 +255,12 @@ impl Manager {
         }
         let mut changes = Vec::from_iter(cleared.into_iter().map(StateChange::Dropped));
         changes.extend(rows.into_iter().map(|write| StateChange::Version { write, at }));
-        self.as_leader(|leader| leader.leading.staging.written_at = now.latest());
+        self.as_leader(|leader| leader.leading.staging.written(now, txn, number));
         if is_last {
             changes.push(self.drop_portions(txn));
             self.as_leader(|leader| leader.unlock(now, txn, out));
-            self.serve_reads(now, out);
         }
+        self.serve_reads(now, out);
         changes
     }
 

@@ -25,7 +25,9 @@
 use super::locks::{Mode, Ticket};
 use super::roles::Role;
 use super::staged::{Staged, cover};
-use super::{Effects, Leader, Manager, Purpose, ReadJob, ReadTag, RequestId, Then, tickets_of};
+use super::{
+    Effects, Leader, Leading, Manager, Purpose, ReadJob, ReadTag, RequestId, Then, tickets_of,
+};
 use crate::plants;
 use crate::sizes::PORTIONS;
 use proto::claim::Claim;
@@ -61,26 +63,45 @@ pub(crate) struct Staging {
     /// The proposed portions, with the requests that wait for them.
     pub proposed: BTreeMap<(TxnId, u32), Vec<RequestId>>,
     discarding: BTreeSet<TxnId>,
-    /// For each committed attempt, the portions that are proposed, and the read of the next one.
-    unstaging: BTreeMap<TxnId, (u32, Option<Ticket>)>,
+    unstaging: BTreeMap<TxnId, Unstaging>,
     /// When the last portion was written.
     pub written_at: Timestamp,
     /// Whether a disk or the log needs a pause (Z2).
     pub is_congested: bool,
+    /// Whether the disk lacks the room to write portions (Z22).
+    is_starved: bool,
+    /// Whether the universe's level allows records of portions.
+    may_record: bool,
+}
+
+/// The portions of a committed attempt that are on their way.
+#[derive(Clone, Debug, Default)]
+struct Unstaging {
+    proposed: BTreeSet<u32>,
+    /// The read of the next one.
+    read: Option<(Ticket, u32)>,
 }
 
 impl Staging {
+    pub fn written(&mut self, now: Interval, txn: TxnId, number: u32) {
+        self.written_at = now.latest();
+        self.unstaging.entry(txn).or_default().proposed.remove(&number);
+    }
+
+    /// Whether the portions of a committed attempt wait for room. A `Clear` has one, and makes room.
+    pub fn pauses(&self, staged: &Staged) -> bool {
+        self.is_starved && staged.count > 1
+    }
+
     pub fn forget(&mut self, txn: TxnId) {
         self.discarding.remove(&txn);
         self.unstaging.remove(&txn);
     }
 
-    /// Whether a ticket is that of the read of a portion. The read then counts as finished.
-    pub fn end_read(&mut self, txn: TxnId, ticket: Ticket) -> bool {
-        self.unstaging
-            .get_mut(&txn)
-            .and_then(|(_, read)| read.take_if(|of| *of == ticket))
-            .is_some()
+    /// Ends the read of a portion, if the ticket is that of one. Returns the portion's number.
+    pub fn end_read(&mut self, txn: TxnId, ticket: Ticket) -> Option<u32> {
+        let read = self.unstaging.get_mut(&txn)?.read.take_if(|(of, _)| *of == ticket);
+        read.map(|(_, number)| number)
     }
 }
 
@@ -91,9 +112,16 @@ impl Manager {
         self.leading.as_mut().map(|of| std::mem::take(&mut of.staging.steps)).unwrap_or_default()
     }
 
-    /// Holds portions back, or lets them continue (Z2).
-    pub fn set_congested(&mut self, is_congested: bool) {
-        self.as_leader(|leader| leader.leading.staging.is_congested = is_congested);
+    /// Holds portions back, or lets them continue (Z2, Z22).
+    pub fn set_congested(&mut self, is_congested: bool, is_starved: bool) {
+        if let Some(Leading { staging, .. }) = &mut self.leading {
+            (staging.is_congested, staging.is_starved) = (is_congested, is_starved);
+        }
+    }
+
+    /// Lets this leader keep records of portions, for the attempts that begin from now on.
+    pub fn allow_records(&mut self) {
+        self.leading.iter_mut().for_each(|leading| leading.staging.may_record = true);
     }
 }
 
@@ -214,7 +242,11 @@ impl Leader<'_> {
                         .for_each(|span| cover(&mut ranges, &span));
                     let action =
                         Action::Stage { number, ranges, portion: codec::encode(&portion).into() };
-                    self.leading.staging.steps.push(Step { txn, action });
+                    let Leading { staging, roles, .. } = &mut *self.leading;
+                    let has_records = roles
+                        .active(txn)
+                        .is_some_and(|of| *of.has_records.get_or_insert(staging.may_record));
+                    staging.steps.push(Step { txn, action, has_records });
                 }
             }
         }
@@ -250,7 +282,8 @@ impl Leader<'_> {
                 self.unstage(txn, out);
             } else if !may_commit && self.leading.staging.discarding.insert(txn) {
                 assert!(!self.replicated.prepared.contains_key(&txn), "Z9: {txn} is prepared");
-                self.leading.staging.steps.push(Step { txn, action: Action::Discard });
+                let (action, has_records) = (Action::Discard, false);
+                self.leading.staging.steps.push(Step { txn, action, has_records });
             }
         }
     }
@@ -262,14 +295,15 @@ impl Leader<'_> {
             return;
         };
         let leading = &mut *self.leading;
-        let (proposed, read) =
-            leading.staging.unstaging.entry(txn).or_insert((staged.written, None));
-        let has_room = (proposed.saturating_sub(staged.written) as usize) < PORTIONS / 2;
-        let may_read =
-            has_room && read.is_none() && !leading.staging.is_congested && !self.reads.retiring;
-        let Some(number) = staged.next_from(*proposed).filter(|_| may_read) else { return };
+        let is_paused =
+            leading.staging.is_congested || leading.staging.pauses(staged) || self.reads.retiring;
+        let Unstaging { proposed, read } = leading.staging.unstaging.entry(txn).or_default();
+        if is_paused || read.is_some() || proposed.len() >= PORTIONS / 2 {
+            return;
+        }
+        let Some(number) = staged.unwritten().find(|next| !proposed.contains(next)) else { return };
         leading.ticket += 1;
-        (*proposed, *read) = (number, Some(leading.ticket));
+        *read = Some((leading.ticket, number));
         let tag = ReadTag {
             purpose: Purpose::Check(leading.ticket),
             txn: Some(txn),
@@ -283,18 +317,24 @@ impl Leader<'_> {
     }
 
     /// Proposes the rows of a portion. If the read has not found it, the next tick reads again.
-    pub(super) fn portion_read(&mut self, txn: TxnId, found: &Found, out: &mut Effects) {
+    pub(super) fn portion_read(
+        &mut self,
+        txn: TxnId,
+        number: u32,
+        found: &Found,
+        out: &mut Effects,
+    ) {
         let staging = &mut self.leading.staging;
         if let Found::Values(values) = found
             && let [Some((_, bytes))] = &values[..]
             && let Ok(portion) = codec::decode::<Portion>(bytes)
-            && let Some((proposed, _)) = staging.unstaging.get_mut(&txn)
+            && let Some(staged) = self.staged.get(&txn)
         {
-            let is_committed = |of: &Staged| of.committed.is_some();
-            assert!(self.staged.get(&txn).is_some_and(is_committed), "Z10: {txn} is undecided");
+            assert!(staged.committed.is_some(), "Z10: {txn} is undecided");
             *self.work += portion.rows.len();
-            staging.steps.push(Step { txn, action: Action::Unstage(*proposed, portion) });
-            *proposed += 1;
+            let (action, has_records) = (Action::Unstage(number, portion), staged.has_records());
+            staging.steps.push(Step { txn, action, has_records });
+            staging.unstaging.entry(txn).or_default().proposed.insert(number);
             self.unstage(txn, out);
         }
     }

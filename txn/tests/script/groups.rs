@@ -465,7 +465,7 @@ impl Runner {
             }
             (Logged::Command(Entry::Decide { txn, outcome }), _) => (*txn, *outcome),
             (Logged::Command(Entry::Abort { txn, .. }), _) => (*txn, Outcome::Aborted),
-            (Logged::Step(Step { txn, action: Action::Unstage(..) }), Some((_, at))) => {
+            (Logged::Step(Step { txn, action: Action::Unstage(..), .. }), Some((_, at))) => {
                 (*txn, Outcome::Committed(*at))
             }
             _ => return Ok(()),

@@ -153,7 +153,7 @@ pub fn command(command: &Command) -> String {
 pub fn entry(entry: &Logged) -> String {
     match entry {
         Logged::Command(logged) => command(logged),
-        Logged::Step(Step { txn, action }) => match action {
+        Logged::Step(Step { txn, action, .. }) => match action {
             Action::Stage { number, .. } => format!("stage portion {number} of {txn}"),
             Action::Unstage(number, portion) => {
                 let written = keys(portion.rows.iter().map(|w| &w.key));

@@ -108,7 +108,11 @@ fn an_old_row_of_a_lagging_replica_is_named_unless_a_later_entry_clears_it() {
     differs(&disks, &["n3 at slot #3", "key 'c'"]);
 
     let portion = Portion { cleared: vec![KeyRange::prefix(b"c")], ..Portion::default() };
-    let clear = Logged::Step(Step { txn: TxnId::default(), action: Action::Unstage(0, portion) });
+    let clear = Logged::Step(Step {
+        txn: TxnId::default(),
+        action: Action::Unstage(0, portion),
+        has_records: true,
+    });
     let entry = paxos::Entry {
         ballot: Ballot { round: 1, node: NodeId(1) },
         payload: paxos::Payload::Command(clear.encode().into()),

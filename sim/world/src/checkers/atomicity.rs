@@ -16,7 +16,7 @@ use proto::keys::Write;
 use proto::request::Outcome;
 use proto::staging::{self, Action, Step};
 use proto::{Command, GroupId, Slot, TxnId};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The log entries for one transaction.
 #[derive(Default)]
@@ -70,11 +70,12 @@ pub fn check(log: &[(GroupId, Slot, Command)]) -> Result<(), Violation> {
     all.iter().try_for_each(|(txn, logged)| logged.judge(*txn))
 }
 
-/// Z9, Z10: a group writes the portions of a transaction only after its commit, and skips none.
+/// Z9, Z10: a group writes the portions of a transaction only after its commit, and each once.
+/// Without records, it keeps their order.
 pub(crate) fn check_portions(
     log: impl Iterator<Item = (GroupId, Slot, staging::Logged)>,
 ) -> Result<(), Violation> {
-    let mut written: BTreeMap<(GroupId, TxnId), u32> = BTreeMap::new();
+    let mut written: BTreeMap<(GroupId, TxnId), BTreeSet<u32>> = BTreeMap::new();
     for (group, slot, logged) in log {
         match logged {
             staging::Logged::Command(
@@ -83,17 +84,18 @@ pub(crate) fn check_portions(
             ) => {
                 written.entry((group, txn)).or_default();
             }
-            staging::Logged::Step(Step { txn, action: Action::Unstage(number, _) }) => {
-                match written.get_mut(&(group, txn)) {
-                    Some(next) if *next == number => *next += 1,
-                    next => {
-                        return broken(
-                            "Z9",
-                            format!(
-                                "{group} {slot} writes portion {number} of {txn}, not {next:?}"
-                            ),
-                        );
-                    }
+            staging::Logged::Step(Step {
+                txn,
+                action: Action::Unstage(number, _),
+                has_records,
+            }) => {
+                let may_follow = |before: &mut BTreeSet<u32>| {
+                    (has_records || before.len() == number as usize) && before.insert(number)
+                };
+                if !written.get_mut(&(group, txn)).is_some_and(may_follow) {
+                    let before = written.get(&(group, txn));
+                    let what = format!("{group} {slot} writes portion {number} of {txn}");
+                    return broken("Z9", format!("{what}, after {before:?}"));
                 }
             }
             _ => {}

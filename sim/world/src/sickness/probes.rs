@@ -181,8 +181,8 @@ impl World {
         }
         let is_evicted = matches!(doubt, Some((Status::Broken, _)));
         self.node(node).clock.set_doubt(doubt);
-        full.extend(is_full.then_some(node));
-        self.node(node).server.iter_mut().for_each(|server| server.set_full(full.clone()));
+        full.extend(is_full.then_some((node, true)));
+        self.node(node).server.iter_mut().for_each(|server| server.disks.full = full.clone());
         if is_closed && !is_evicted { self.step_aside(node) } else { Ok(()) }
     }
 

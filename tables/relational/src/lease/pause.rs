@@ -184,7 +184,7 @@ impl SchemaHook for Commit {
     }
 
     fn allow_staging(&self) -> BoxFuture<'_, Result<(), proto::Error>> {
-        Box::pin(async move { self.schema.raise(proto::staging::LEVEL).await.map_err(of_kernel) })
+        Box::pin(async move { self.schema.allow_staging().await.map_err(of_kernel) })
     }
 }
 

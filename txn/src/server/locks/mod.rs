@@ -91,7 +91,7 @@ mod model;
 mod numbered;
 mod patience;
 mod report;
-mod spans;
+pub(super) mod spans;
 #[cfg(test)]
 mod tests;
 mod waits;

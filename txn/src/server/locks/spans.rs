@@ -21,7 +21,7 @@ use std::ops::Bound;
 
 /// A map from spans to values. Invariants: no range is empty, and each span occurs at most once.
 #[derive(Clone, Debug)]
-pub(super) struct SpanMap<V> {
+pub(in crate::server) struct SpanMap<V> {
     points: BTreeMap<Key, V>,
     root: Link<V>,
     /// The counter used to generate the next node's pseudo-random priority.
@@ -44,7 +44,7 @@ struct Node<V> {
 
 /// The span of an entry, as it is stored in a map.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Place<'a> {
+pub(in crate::server) enum Place<'a> {
     Key(&'a Key),
     Range(&'a KeyRange),
 }
