@@ -117,6 +117,13 @@ pub fn all_keys() -> KeyRange {
     KeyRange::prefix(&root_rows::key(root_rows::STAGED, b""))
 }
 
+/// Whether a key is among [`all_keys`].
+#[inline]
+pub fn is_portion(key: &[u8]) -> bool {
+    key.strip_prefix(&crate::layout::ROOT_PREFIX)
+        .is_some_and(|rest| rest.starts_with(root_rows::STAGED))
+}
+
 /// The keys of the portions of an attempt.
 pub fn keys_of(txn: TxnId) -> KeyRange {
     let id = [txn.client.to_be_bytes(), txn.seq.to_be_bytes()].concat();

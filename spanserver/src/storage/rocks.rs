@@ -74,7 +74,7 @@ mod zeros;
 
 use self::batch::Batch;
 use self::damage::Damaged;
-use self::garbage::Garbage;
+use self::garbage::{Condemned, Garbage};
 use self::keys::{bounds, timestamp, unseal};
 use self::log_starts::LogStarts;
 use self::mark::Mark;
@@ -130,9 +130,6 @@ const ADVICE: &str = "keep this folder; if a majority of the replicas is healthy
                       (`meridian admin replace-node`), otherwise run `meridian salvage` or restore \
                       a backup";
 
-/// Maximum number of rows that one call to [`Engine::sweep`] removes.
-const SWEPT_ROWS_MAX: usize = 1_024;
-
 /// An open data folder.
 ///
 /// Invariants:
@@ -153,6 +150,7 @@ pub struct Rocks {
     log_starts: Mutex<LogStarts>,
     tablets: RwLock<Tablets>,
     garbage: Mutex<Garbage>,
+    condemned: Condemned,
     /// The cursor for reads of keys from memory. A read that finds it locked creates its own.
     kept: Mutex<Option<Kept>>,
     space: Mutex<Space>,
@@ -562,22 +560,7 @@ impl Engine for Rocks {
     }
 
     fn sweep(&self) -> Result<bool, StorageError> {
-        if self.is_damaged() {
-            return Ok(false);
-        }
-        let Some(part) = self.garbage.lock().take() else { return Ok(false) };
-        // A pinned view may be older than the drop, and a crash must not undo the drop.
-        if self.pins.load(Ordering::Acquire) == 0
-            && let Some([first, last]) = garbage::own_files(&self.db, &part)?
-        {
-            self.make_durable(Durability::Synced)?;
-            self.space.lock().delete_files(&self.db, &first, &last)?;
-        }
-        // Do not hold the lock here: skipping deleted rows is slow, and writers need the lock.
-        let rest = garbage::sweep(&self.db, part, SWEPT_ROWS_MAX)?;
-        let mut garbage = self.garbage.lock();
-        garbage.add(rest);
-        Ok(!garbage.is_empty())
+        if self.is_damaged() { Ok(false) } else { self.sweep_step() }
     }
 
     fn keep_history_from(&self, horizon: Timestamp) -> Result<(), StorageError> {
@@ -598,6 +581,7 @@ impl Engine for Rocks {
     fn note_deletions(&self, newest_write: Timestamp) -> Result<(), StorageError> {
         self.written.lock().tidy();
         self.rows.cool();
+        self.garbage.lock().begin_round();
         self.space.lock().note(&self.db, newest_write)
     }
 

@@ -27,7 +27,7 @@ use contents::{Contents, Finds};
 use parking_lot::RwLock;
 use proto::keys::key_after;
 use proto::request::Versioned;
-use proto::{GroupId, Key, KeyRange};
+use proto::{GroupId, Key, KeyRange, staging};
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use truetime::Timestamp;
 
@@ -86,7 +86,9 @@ impl Sizes {
 
     #[inline]
     fn admits(&self, key: &[u8], value: &[u8]) -> bool {
-        self.limit > 0 && key.len() + value.len() <= 2 * self.span_bytes
+        self.limit > 0
+            && key.len() + value.len() <= 2 * self.span_bytes
+            && !staging::is_portion(key)
     }
 }
 
@@ -164,11 +166,13 @@ impl Cache {
         let mut contents = self.contents.write();
         self.epoch.fetch_add(1, Ordering::SeqCst);
         for op in ops {
-            if let WriteOp::InstallStage { group }
-            | WriteOp::DropTablet { group }
-            | WriteOp::DropRange { group, .. } = op
-            {
-                contents.forget(*group);
+            match op {
+                // The cache has no portions (Z24).
+                WriteOp::DropRange { range, .. } if staging::all_keys().covers(range) => {}
+                WriteOp::InstallStage { group }
+                | WriteOp::DropTablet { group }
+                | WriteOp::DropRange { group, .. } => contents.forget(*group),
+                _ => {}
             }
         }
     }

@@ -157,7 +157,7 @@ pub(super) fn file_of(db: &Db, error: &StorageError) -> Option<LiveFile> {
 /// opens such a folder if it tolerates all damage, so the rest is checked here.
 pub(super) fn is_tolerable(folder: &Path, error: &StorageError) -> Result<bool, StorageError> {
     let options = options::database(DBRecoveryMode::PointInTime, options::Checks::Lenient);
-    let families = existing_families(folder, &options, &options::cache())?;
+    let families = existing_families(folder, &options, &options::cache(), Default::default())?;
     let db = Db::open_cf_descriptors_read_only(&options, folder, families, false);
     let db = db.map_err(storage_error)?;
     let is_whole = |file: &LiveFile| {

@@ -251,10 +251,10 @@ fn rows(engine: &Rocks) -> usize {
 }
 
 #[test]
-fn an_old_tablet_is_swept_bit_by_bit() {
+fn an_old_tablet_is_swept_once_no_view_is_pinned() {
     let folder = tempfile::tempdir().unwrap();
     let engine = Rocks::open(folder.path()).unwrap();
-    let count = SWEPT_ROWS_MAX + 100;
+    let count = 100;
     let all: Vec<WriteOp> = (0..count as u32)
         .flat_map(|n| [put(&n.to_be_bytes(), 1, Some(b"1")), put(&n.to_be_bytes(), 5, Some(b"5"))])
         .collect();
@@ -263,14 +263,13 @@ fn an_old_tablet_is_swept_bit_by_bit() {
     engine
         .write(&[WriteOp::DropTablet { group: G }, put(b"k", 6, Some(b"6"))], Durability::Buffered)
         .unwrap();
-    for expected in [101, 1, 1] {
-        engine.sweep().unwrap();
-        assert_eq!(rows(&engine), expected);
-    }
+    assert!(!engine.sweep().unwrap());
     engine.settle(true);
     let VersionPage { versions, done } = view.read_versions(G, None, usize::MAX).unwrap();
     assert_eq!((versions.len(), done), (2 * count, true), "the view still sees all versions");
     drop(view);
+    engine.sweep().unwrap();
+    assert_eq!(rows(&engine), 1);
     engine.keep_history_from(Timestamp::from_micros(7)).unwrap();
     engine.settle(true);
     assert_eq!(engine.stored_versions(), 1);

@@ -1,20 +1,82 @@
-//! Incrementally removes the rows of tablet parts that were replaced or dropped.
+//! Removes the rows of tablet parts that were replaced or dropped (Z24).
+//!
+//! ```text
+//!   dropped ── the drop is synced, no view is pinned ── condemned ── no row is left ── forgotten
+//! ```
+//! Every compaction drops the condemned rows that it meets. [`Rocks::sweep_step`] deletes the files
+//! that have no others, and asks for compactions of the rest. Nothing is written for each row.
+//!
+//! A compaction filter ignores snapshots, and sees no deletions. It turns a version above the horizon
+//! into a deletion. Both kinds go as in [`super::space`].
 
-use super::keys::{TabletId, timestamp, versioned};
+use super::keys::{TabletId, timestamp};
 use super::parts::Part;
-use super::space::without_timestamp;
+use super::space::{TIMESTAMP_BYTES, without_timestamp};
 use super::tablets::Tablets;
-use super::{Cursor, Db, VERSIONS, beyond_repair, family, finish, storage_error};
-use crate::storage::StorageError;
+use super::{Cursor, Db, Rocks, VERSIONS, beyond_repair, family, finish, size, storage_error};
+use crate::storage::{Durability, StorageError};
+use parking_lot::Mutex;
 use proto::{Key, KeyRange};
-use rocksdb::{ReadOptions, WriteBatch};
-use std::collections::VecDeque;
+use rocksdb::ReadOptions;
+use rocksdb::compaction_filter::{CompactionFilter, Decision};
+use rocksdb::compaction_filter_factory::{CompactionFilterContext, CompactionFilterFactory};
+use std::collections::{BTreeMap, VecDeque};
+use std::ffi::CStr;
+use std::ops::Bound;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use truetime::Timestamp;
 
 /// Tablet parts with rows that must be removed. Their keys are never written again.
 #[derive(Default)]
 pub struct Garbage {
-    parts: VecDeque<Part>,
+    dropped: Vec<Part>,
+    condemned: VecDeque<Part>,
+    /// Condemned parts that are not worth a compaction before the next round.
+    postponed: Vec<Part>,
+}
+
+/// The stored keys of the condemned parts. A database's compactions share them.
+#[derive(Clone, Default)]
+pub(crate) struct Condemned(Arc<Mutex<Filter>>);
+
+/// The end of each range, by its start. A compaction keeps those of its beginning.
+#[derive(Clone, Default)]
+pub(crate) struct Filter(Arc<BTreeMap<Vec<u8>, Key>>);
+
+impl Condemned {
+    fn change(&self, change: impl FnOnce(&mut BTreeMap<Vec<u8>, Key>)) {
+        change(Arc::make_mut(&mut self.0.lock().0));
+    }
+}
+
+impl CompactionFilterFactory for Condemned {
+    type Filter = Filter;
+
+    fn create(&mut self, _: CompactionFilterContext) -> Filter {
+        self.0.lock().clone()
+    }
+
+    fn name(&self) -> &CStr {
+        c"garbage"
+    }
+}
+
+impl CompactionFilter for Filter {
+    fn filter(&mut self, _level: u32, key: &[u8], _value: &[u8]) -> Decision {
+        // With its timestamp, a live key just before a part could compare as inside it.
+        let key = &key[..key.len().saturating_sub(TIMESTAMP_BYTES)];
+        let before = self.0.range::<[u8], _>((Bound::Unbounded, Bound::Included(key))).next_back();
+        if before.is_some_and(|(_, end)| key < &end[..]) {
+            Decision::Remove
+        } else {
+            Decision::Keep
+        }
+    }
+
+    fn name(&self) -> &CStr {
+        c"garbage"
+    }
 }
 
 impl Garbage {
@@ -56,23 +118,61 @@ impl Garbage {
     }
 
     pub fn add(&mut self, parts: impl IntoIterator<Item = Part>) {
-        self.parts.extend(parts);
+        self.dropped.extend(parts);
     }
 
-    pub fn is_empty(&self) -> bool {
-        self.parts.is_empty()
+    /// Tries the postponed parts again.
+    pub fn begin_round(&mut self) {
+        self.condemned.extend(self.postponed.drain(..));
+    }
+}
+
+impl Rocks {
+    /// Removes some garbage. Returns whether more can be removed now.
+    pub(super) fn sweep_step(&self) -> Result<bool, StorageError> {
+        self.condemn()?;
+        let Some(part) = self.garbage.lock().condemned.pop_front() else { return Ok(false) };
+        if let Some([first, last]) = own_files(&self.db, &part)? {
+            self.space.lock().delete_files(&self.db, &first, &last)?;
+        }
+        let (start, end) = part.stored_range();
+        let first = first_row(&self.db, &part)?;
+        let is_compacted = first.as_ref().is_some_and(|first| {
+            let bytes = size::of(&self.db, std::slice::from_ref(&part));
+            // A failed compaction loses nothing, and may only lack room.
+            let compacted = self.space.lock().compact_garbage(&self.db, first, &end, bytes);
+            compacted
+                .inspect_err(|error| tracing::warn!(%error, "cannot remove dropped rows"))
+                .is_ok_and(|is_done| is_done)
+        });
+        let left = if is_compacted { first_row(&self.db, &part)? } else { first.clone() };
+        let mut garbage = self.garbage.lock();
+        match left {
+            None => self.condemned.change(|ranges| drop(ranges.remove(&start))),
+            Some(_) if left == first => garbage.postponed.push(part),
+            Some(_) => garbage.condemned.push_back(part),
+        }
+        Ok(!garbage.condemned.is_empty())
     }
 
-    /// Takes the next part from the queue. If sweeping does not finish the part, the caller must
-    /// requeue the remainder.
-    pub fn take(&mut self) -> Option<Part> {
-        self.parts.pop_front()
+    /// A pinned view may be older than a drop, and a crash must not undo one.
+    fn condemn(&self) -> Result<(), StorageError> {
+        let mut garbage = self.garbage.lock();
+        if garbage.dropped.is_empty() || self.pins.load(Ordering::Acquire) > 0 {
+            return Ok(());
+        }
+        let parts = std::mem::take(&mut garbage.dropped);
+        drop(garbage); // writers need it
+        self.make_durable(Durability::Synced)?;
+        self.condemned.change(|ranges| ranges.extend(parts.iter().map(Part::stored_range)));
+        self.garbage.lock().condemned.extend(parts);
+        Ok(())
     }
 }
 
 /// The first and the last key of the files that have only rows of a part. RocksDB can delete such
 /// files without reading them, except in level 0.
-pub fn own_files(db: &Db, part: &Part) -> Result<Option<[Vec<u8>; 2]>, StorageError> {
+fn own_files(db: &Db, part: &Part) -> Result<Option<[Vec<u8>; 2]>, StorageError> {
     let (start, end) = part.stored_range();
     let files = db.live_files().map_err(storage_error)?.into_iter();
     let files = files.filter(|file| file.column_family_name == VERSIONS && file.level > 0);
@@ -83,31 +183,12 @@ pub fn own_files(db: &Db, part: &Part) -> Result<Option<[Vec<u8>; 2]>, StorageEr
     Ok(own.map(|(_, last)| last).max().map(|last| [start, last]))
 }
 
-/// Removes up to `max` rows of an unused part; returns the rest.
-///
-/// Each row gets one deletion, at the timestamp of its newest version, which hides all versions.
-/// When the horizon is above that timestamp, compaction removes the deletion and the versions. (The
-/// `rocksdb` crate does not expose RocksDB's timestamped range deletion.)
-pub fn sweep(db: &Db, part: Part, max: usize) -> Result<Option<Part>, StorageError> {
-    let mut rest = None;
-    let mut batch = WriteBatch::default();
+/// The stored key of the first row that a part still has.
+fn first_row(db: &Db, part: &Part) -> Result<Option<Vec<u8>>, StorageError> {
     let mut cursor = newest_versions(db, part.bounds());
     cursor.seek_to_first();
-    while let Some((stored, value)) = cursor.item() {
-        if batch.len() == max {
-            let start = Key::copy_from_slice(&stored[TabletId::PREFIX_BYTES..]);
-            rest = Some(Part { range: KeyRange { start, ..part.range.clone() }, ..part });
-            break;
-        }
-        let (written, _) = versioned(part.tablet.group, value)?;
-        batch.delete_cf_with_ts(family(db, VERSIONS), stored, timestamp(written));
-        cursor.next();
-    }
     finish(&cursor, || format!("an old tablet of {}", part.tablet.group))?;
-    // This write needs no sync, because the rows are found again the next time the folder is
-    // opened.
-    db.write(batch).map_err(storage_error)?;
-    Ok(rest)
+    Ok(cursor.key().map(<[u8]>::to_vec))
 }
 
 /// A cursor over the newest version of each stored row, within the bounds in `options`.

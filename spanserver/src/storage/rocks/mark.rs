@@ -137,7 +137,7 @@ pub(super) fn manifest(folder: &Path) -> io::Result<(String, u64)> {
 /// The last sequence number that a recovery would reach.
 fn last_sequence(folder: &Path, checks: Checks) -> Result<u64, StorageError> {
     let options = options::database(DBRecoveryMode::PointInTime, checks);
-    let families = existing_families(folder, &options, &options::cache())?;
+    let families = existing_families(folder, &options, &options::cache(), Default::default())?;
     let db = Db::open_cf_descriptors_read_only(&options, folder, families, false);
     Ok(db.map_err(storage_error)?.latest_sequence_number())
 }

@@ -1,7 +1,7 @@
 //! Opens a folder: the checks for lost writes, and the repairs that need a closed database.
 
 use super::damage::{self, Damaged};
-use super::garbage::Garbage;
+use super::garbage::{Condemned, Garbage};
 use super::mark::{self, Mark};
 use super::options::{self, Checks};
 use super::tablets::Tablets;
@@ -17,6 +17,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use truetime::Timestamp;
+
+/// A database with its options, and the garbage that its compactions drop.
+type Opened = (Db, Options, Condemned);
 
 impl Rocks {
     /// Opens the database in a folder, and creates the folder if it does not exist. Discards incoming
@@ -76,16 +79,19 @@ impl Rocks {
         let mut options = options::database(DBRecoveryMode::PointInTime, Checks::Lenient);
         options.create_if_missing(false);
         options.set_track_and_verify_wals_in_manifest(false);
-        let families = existing_families(path, &options, &cache)?;
+        let families = existing_families(path, &options, &cache, Condemned::default())?;
         let db = Db::open_cf_descriptors(&options, path, families).map_err(storage_error)?;
         let lost = synced.saturating_sub(db.latest_sequence_number());
-        Ok((Rocks::of(path, &cache, (db, options), Damaged::default())?, lost))
+        Ok((
+            Rocks::of(path, &cache, (db, options, Condemned::default()), Damaged::default())?,
+            lost,
+        ))
     }
 
     fn of(
         path: &Path,
         cache: &Cache,
-        (mut db, options): (Db, Options),
+        (mut db, options, condemned): Opened,
         damaged: Damaged,
     ) -> Result<Rocks, StorageError> {
         // A recovery moves all that it finds into synced table files.
@@ -97,7 +103,7 @@ impl Rocks {
         let horizon = <[u8; 8]>::try_from(stored).map_or(0, u64::from_le_bytes);
         Ok(Rocks {
             garbage: Mutex::default(),
-
+            condemned,
             kept: Mutex::default(),
             space: Mutex::default(),
             zeros: Mutex::default(),
@@ -128,7 +134,7 @@ impl Rocks {
 }
 
 /// Opens the database, unless it has lost a synced write.
-fn recover(path: &Path, cache: &Cache, checks: Checks) -> Result<(Db, Options), StorageError> {
+fn recover(path: &Path, cache: &Cache, checks: Checks) -> Result<Opened, StorageError> {
     let is_torn = || torn_tail::is_only_damage(path).map_err(|e| world(path, &e));
     // Look for missing records before the database is opened, because opening replaces the
     // write-ahead log with the records that RocksDB has read.
@@ -161,11 +167,12 @@ pub(super) fn open_db(
     cache: &Cache,
     recovery: DBRecoveryMode,
     checks: Checks,
-) -> Result<(Db, Options), StorageError> {
+) -> Result<Opened, StorageError> {
     let options = options::database(recovery, checks);
-    let families = existing_families(path, &options, cache)?;
+    let condemned = Condemned::default();
+    let families = existing_families(path, &options, cache, condemned.clone())?;
     let db = Db::open_cf_descriptors(&options, path, families).map_err(storage_error)?;
-    Ok((db, options))
+    Ok((db, options, condemned))
 }
 
 /// Reads the tablets of all groups and discards incoming ones.
@@ -188,6 +195,7 @@ pub(super) fn existing_families(
     path: &Path,
     options: &Options,
     cache: &Cache,
+    condemned: Condemned,
 ) -> Result<Vec<ColumnFamilyDescriptor>, StorageError> {
     // Without a `CURRENT` file, the folder has no database yet, and listing its families would
     // fail.
@@ -198,5 +206,5 @@ pub(super) fn existing_families(
     if logs.is_empty() {
         logs.push(LOGS[0]);
     }
-    options::families(cache, &logs).map_err(storage_error)
+    options::families(cache, &logs, condemned).map_err(storage_error)
 }

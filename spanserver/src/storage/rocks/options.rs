@@ -4,6 +4,7 @@
 //! Memory: 32 MiB of memory tables, the [caches](CacheLimits), and the filters and indexes of
 //! at most 256 open files. Disk overhead: 64 MiB of write-ahead log and two small info logs.
 
+use super::garbage::Condemned;
 use super::{META, TABLETS, VERSIONS};
 use crate::plants;
 use crate::storage::CacheLimits;
@@ -73,7 +74,11 @@ pub fn cache() -> Cache {
 ///
 /// # Errors
 /// Fails if this RocksDB build lacks the timestamp comparator.
-pub fn families(cache: &Cache, logs: &[&str]) -> Result<Vec<ColumnFamilyDescriptor>, Error> {
+pub fn families(
+    cache: &Cache,
+    logs: &[&str],
+    condemned: Condemned,
+) -> Result<Vec<ColumnFamilyDescriptor>, Error> {
     let small = || family(Options::default(), cache, META_BUFFER_BYTES);
     let log = |name: &&str| {
         let mut options = log(cache);
@@ -95,6 +100,7 @@ pub fn families(cache: &Cache, logs: &[&str]) -> Result<Vec<ColumnFamilyDescript
     );
     let mut versions = versions(cache)?;
     versions.set_disable_auto_compactions(true);
+    versions.set_compaction_filter_factory(condemned);
     families.push(ColumnFamilyDescriptor::new(VERSIONS, versions));
     Ok(families)
 }

@@ -34,7 +34,7 @@ const ENTRY_BYTES: u64 = 64;
 const SMALL_FILES: usize = 32;
 const SMALL_BYTES: u64 = 8 << 20;
 /// The length of the timestamp at the end of a key in `versions`.
-const TIMESTAMP_BYTES: usize = 8;
+pub const TIMESTAMP_BYTES: usize = 8;
 
 /// A range of stored keys, including both ends.
 #[derive(Clone, Debug)]
@@ -75,6 +75,8 @@ pub struct Space {
     newest_write: Timestamp,
     /// Bytes that were rewritten for sparse deletions, and that the budget has not covered yet.
     debt_bytes: u64,
+    /// The same for small parts of garbage.
+    garbage_debt_bytes: u64,
     /// Bytes that were freed since the last [`tidy`](Self::tidy).
     freed_bytes: u64,
     /// Whether there may be small files to merge.
@@ -92,6 +94,7 @@ impl Space {
         self.newest_write = newest_write;
         self.may_merge = true;
         self.debt_bytes = self.debt_bytes.saturating_sub(SPARSE_BYTES_PER_ROUND);
+        self.garbage_debt_bytes = self.garbage_debt_bytes.saturating_sub(SPARSE_BYTES_PER_ROUND);
         self.update_notes(&files(db)?);
         Ok(())
     }
@@ -133,6 +136,29 @@ impl Space {
             self.tidy(db, true)?;
         }
         Ok(last.map(|last| [&last[..], &[0]].concat()))
+    }
+
+    /// Compacts one range at the start of some garbage. Returns `false` if that would cost much more
+    /// than it frees, and the budget of this round is used up.
+    pub fn compact_garbage(
+        &mut self,
+        db: &Db,
+        first: &[u8],
+        end: &[u8],
+        garbage_bytes: u64,
+    ) -> Result<bool, StorageError> {
+        if self.garbage_debt_bytes >= SPARSE_BYTES_PER_ROUND.max(garbage_bytes * WORTH_ONE_IN) {
+            return Ok(false);
+        }
+        let before = files(db)?;
+        let last = end_of_step(&before, first).filter(|last| &last[..] < end);
+        compact(db, family(db, VERSIONS), Some(first), Some(last.as_deref().unwrap_or(end)))?;
+        let old: BTreeSet<&String> = before.iter().map(|file| &file.name).collect();
+        let new = files(db)?.into_iter().filter(|file| !old.contains(&file.name));
+        let written: u64 = new.map(|file| file.bytes).sum();
+        self.garbage_debt_bytes += written.saturating_sub(garbage_bytes * WORTH_ONE_IN);
+        self.freed_bytes += garbage_bytes;
+        Ok(true)
     }
 
     /// Deletes the files that have only keys from `first` to `last`.

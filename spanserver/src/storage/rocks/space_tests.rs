@@ -139,16 +139,57 @@ fn a_full_compaction_also_removes_replaced_versions() {
 }
 
 #[test]
-fn the_files_of_a_dropped_range_go_without_deletions() {
-    for (end, is_pinned) in [(ROWS, false), (ROWS, true), (ROWS - 1, false)] {
+fn a_dropped_range_goes_without_a_write_for_each_row() {
+    for end in [ROWS, ROWS - 1] {
         let folder = tempfile::tempdir().unwrap();
         let (engine, _) = filled(folder.path());
+        engine.keep_history_from(at(11)).unwrap();
         engine.settle(true);
-        let _view = is_pinned.then(|| engine.pin().unwrap());
         let range = KeyRange { start: Key::new(), end: Key::copy_from_slice(&end.to_be_bytes()) };
         engine.write(&[WriteOp::DropRange { group: G, range }], Durability::Buffered).unwrap();
-        let has_more = engine.sweep().unwrap();
-        assert_eq!(has_more, is_pinned || end < ROWS);
-        assert_eq!(rows_at(&engine, 10), (ROWS - end) as usize);
+        let writes = engine.db.latest_sequence_number();
+        assert!(!engine.sweep().unwrap());
+        assert_eq!(engine.db.latest_sequence_number(), writes);
+        assert_eq!(engine.stored_versions() as u32, ROWS - end);
+        assert_eq!(rows_at(&engine, 11), (ROWS - end) as usize);
     }
+}
+
+/// With its timestamp, `a` would compare as inside the range, and `c` as outside.
+#[test]
+fn the_live_neighbours_of_a_dropped_range_survive() {
+    let folder = tempfile::tempdir().unwrap();
+    let engine = Rocks::open(folder.path()).unwrap();
+    let keys: [&[u8]; 6] = [b"a", b"a\0", b"b", b"c", b"c\0", b"c\0\0"];
+    for timestamp in [7, 255] {
+        engine
+            .write(&keys.map(|key| put(key, timestamp, Some(key))), Durability::Buffered)
+            .unwrap();
+    }
+    let range = KeyRange { start: Key::from_static(b"a\0"), end: Key::from_static(b"c\0") };
+    let ops = [WriteOp::DropRange { group: G, range }, put(b"b", 7, Some(b"back"))];
+    engine.write(&ops, Durability::Buffered).unwrap();
+    while engine.sweep().unwrap() {}
+    for timestamp in [7, 255] {
+        let page = engine.scan(G, &KeyRange::all(), at(timestamp), 9, usize::MAX).unwrap();
+        let values = Vec::from_iter(page.rows.iter().map(|row| row.value));
+        assert_eq!(values, [keys[0], b"back", keys[4], keys[5]]);
+    }
+    engine.keep_history_from(at(256)).unwrap();
+    engine.settle(true);
+    assert_eq!(engine.stored_versions(), 4);
+}
+
+#[test]
+fn dropped_portions_leave_the_cache_of_rows() {
+    let folder = tempfile::tempdir().unwrap();
+    let engine = Rocks::open(folder.path()).unwrap();
+    let portion = proto::staging::key_of(proto::TxnId::default(), 0);
+    let keys = [&b"row"[..], &portion];
+    engine.write(&keys.map(|key| put(key, 1, Some(b"1"))), Durability::Buffered).unwrap();
+    let found = || keys.map(|key| engine.get(G, key, Timestamp::MAX).unwrap().is_some());
+    assert_eq!(found(), [true, true]);
+    let range = proto::staging::all_keys();
+    engine.write(&[WriteOp::DropRange { group: G, range }], Durability::Buffered).unwrap();
+    assert_eq!((found(), engine.cache_stats().hits), ([true, false], 1));
 }
