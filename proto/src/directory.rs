@@ -77,6 +77,19 @@ pub fn is_of_streams(key: &[u8]) -> bool {
     key.get(prefix..).is_some_and(|rest| rest.starts_with(&STREAMS_TABLE.to_be_bytes()))
 }
 
+/// The first number of the chunks of a commit that has fixed its coordinator (Z25).
+#[doc(hidden)]
+pub fn first_chunk_of(coordinator: crate::GroupId) -> u64 {
+    (u64::from(coordinator.0) + 1) << 32
+}
+
+/// Whether a key is that of such a chunk. Its last part, an INT64, is the chunk's number.
+#[doc(hidden)]
+pub fn names_coordinator(key: &[u8]) -> bool {
+    let Some([TAG_INT64, number @ ..]) = key.last_chunk::<9>() else { return false };
+    is_of_streams(key) && u64::from_be_bytes(*number) >= 1 << 63 | 1 << 32
+}
+
 /// Returns the length of the key part at the start of `bytes`, including the tag. Returns `None` if
 /// the part is incomplete or its tag is unknown.
 #[inline]

@@ -381,6 +381,9 @@ impl ReadWrite {
         for (group, handover) in std::mem::take(&mut state.handovers) {
             parts.entry(group).or_default().handover = Some(handover);
         }
+        if let Some(group) = state.coordinator {
+            parts.entry(group).or_default();
+        }
         // If the answer to a read was lost, the group may hold locks that this client does not know
         // about. Send a rollback to release them before the time-out (X4).
         for group in std::mem::take(&mut state.asked) {
@@ -388,7 +391,7 @@ impl ReadWrite {
                 self.shared.inner.router.post(group, Operation::Rollback { txn: self.shared.txn });
             }
         }
-        let Some(group) = coordinator_of(&parts) else {
+        let Some(group) = state.coordinator.or_else(|| coordinator_of(&parts)) else {
             state.phase.advance(Phase::Closed);
             return Ok(None);
         };

@@ -134,4 +134,19 @@ impl ReadWrite {
         best.filter(|_| total <= LONG_BYTES || parts.len() == 1)
             .filter(|_| !(is_large && state.spilled.may_be_large))
     }
+
+    /// Fixes the coordinator of a long commit: the group with the smallest part, as in
+    /// `coordinator_of`. `more` has the keys and the sizes of the writes that will follow.
+    pub fn fix_coordinator(&self, more: &[(Key, usize)], now: Timestamp) -> GroupId {
+        let state = &mut *self.shared.state.lock();
+        let mut parts = BTreeMap::from_iter(state.locked.keys().map(|group| (*group, 0)));
+        let written = state.writes.iter();
+        let written =
+            written.map(|(key, of)| (stamp::key_at(key, &of.places, now), size(key, &of.value)));
+        for (key, bytes) in written.chain(more.iter().cloned()) {
+            *parts.entry(self.shared.inner.placement.group_of(&key)).or_default() += bytes;
+        }
+        let smallest = parts.into_iter().min_by_key(|(_, bytes)| *bytes);
+        *state.coordinator.get_or_insert(smallest.map_or(GroupId::ROOT, |(group, _)| group))
+    }
 }

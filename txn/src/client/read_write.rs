@@ -82,6 +82,8 @@ pub(super) struct State {
     pub spilled: Spilled,
     /// The number of staged portions in each group.
     pub portions: BTreeMap<GroupId, u32>,
+    /// The coordinator, if the writes depend on it (Z25).
+    pub coordinator: Option<GroupId>,
     pub locks_first: LocksFirst,
     pub bounds: Bounds,
     pub patience: Patience,

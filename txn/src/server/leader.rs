@@ -15,6 +15,7 @@ use crate::plants;
 use crate::sizes::Sizes;
 use proto::claim::{Change, Claim, Columns};
 use proto::command::Progress;
+use proto::directory::names_coordinator;
 use proto::keys::{Span, Write};
 use proto::operation::{Manner, Writes};
 use proto::peer::{PeerBody, PeerMessage};
@@ -429,17 +430,40 @@ pub(super) fn tickets_of(txn: TxnId) -> RangeInclusive<(TxnId, Ticket)> {
 
 /// Returns the locks that writes need, normally an exclusive lock per key. A key that contains the
 /// commit timestamp is not final yet, so it is locked in mode `unknown`. That lock covers every key
-/// that could result from a commit timestamp at or after `from`.
+/// that could result from a commit timestamp at or after `from`. Chunks that name their coordinator
+/// cannot collide, because a group gives each timestamp once (Z25).
 pub(super) fn written<'w>(
     writes: &'w [Write],
     stamps: &'w [Stamps],
     from: Timestamp,
     unknown: Mode,
 ) -> impl Iterator<Item = (Span, Mode)> + 'w {
-    let lock = move |span| match span {
+    let lock = move |(span, write): (Span, &Write)| match span {
         Span::Key(_) => (span, Mode::Exclusive),
         Span::Range(_) if has_fault(plants::APPEND_UNLOCKED) => (span, Mode::Shared),
+        Span::Range(_) if names_coordinator(&write.key) => (span, Mode::Append),
         Span::Range(_) => (span, unknown),
     };
-    stamp::spans(writes, stamps, from).map(lock)
+    stamp::spans(writes, stamps, from).zip(writes).map(lock)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proto::directory::{STREAMS_TABLE, TAG_INT64, TAG_TIMESTAMP, first_chunk_of};
+
+    #[test]
+    fn only_chunks_that_name_their_coordinator_share_their_lock() {
+        let mode = |table: u32, number: u64| {
+            let number = (1 << 63 | number).to_be_bytes();
+            let key = [&table.to_be_bytes()[..], &[TAG_TIMESTAMP], &[0; 8], &[TAG_INT64], &number];
+            let writes = [Write { key: key.concat().into(), value: Some(Key::new()) }];
+            let stamps = [Stamps { write: 0, places: vec![stamp::IN_KEY + 5] }];
+            written(&writes, &stamps, Timestamp::MIN, Mode::Exclusive).map(|(_, mode)| mode).next()
+        };
+        let first = first_chunk_of(GroupId::ROOT);
+        assert_eq!(mode(STREAMS_TABLE, first), Some(Mode::Append));
+        assert_eq!(mode(STREAMS_TABLE, first - 1), Some(Mode::Exclusive));
+        assert_eq!(mode(7, first), Some(Mode::Exclusive));
+    }
 }

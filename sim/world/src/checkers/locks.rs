@@ -49,7 +49,9 @@ pub(crate) fn check_claims<'p>(
     for (record, stamps) in prepared {
         check_recorded(held, record)?;
         let held = exclusive.get(&record.txn).map(Vec::as_slice).unwrap_or_default();
-        for written in stamp::spans(&record.writes, stamps, record.timestamp) {
+        let spans = stamp::spans(&record.writes, stamps, record.timestamp).zip(&record.writes);
+        // Z25: these chunks share their lock.
+        for (written, _) in spans.filter(|(_, of)| !proto::directory::names_coordinator(&of.key)) {
             if !held.iter().any(|span| span.overlaps(&written)) {
                 let message = format!("{} is prepared but does not hold {written:?}", record.txn);
                 return Err(Violation::new("locks", "X2/X10", message));

@@ -13,8 +13,8 @@ use std::time::Duration;
 use truetime::Timestamp;
 use txn::client::{Client, TimestampBound};
 
-/// The lane of large commits over several groups. They lock it exclusively (F7).
-const OF_LARGE_COMMITS: u32 = 0;
+/// The lane of large commits over several groups. The numbers of their chunks name their coordinators (Z25).
+pub(crate) const OF_LARGE_COMMITS: u32 = 0;
 /// The lane of a group without its own.
 pub(crate) const FIRST_ORDINARY: u32 = 1;
 /// The bytes of a key part for an INT64 or a TIMESTAMP.
@@ -60,7 +60,7 @@ impl Keys {
     }
 
     /// The key of a new chunk, and the place of its commit timestamp.
-    pub fn chunk(self, lane: u32, number: usize) -> (Key, u32) {
+    pub fn chunk(self, lane: u32, number: u64) -> (Key, u32) {
         let pending = Value::PENDING_COMMIT_TIMESTAMP;
         let key = self.with(&[Value::Int64(lane.into()), pending, Value::Int64(number as i64)]);
         let place = proto::stamp::IN_KEY + (key.len() - 2 * PART_BYTES + 1) as u32;
@@ -131,14 +131,8 @@ impl Lanes {
         (FIRST_ORDINARY..count).find(|lane| placement.group_of(&keys.from(*lane, now)) == group)
     }
 
-    /// Chooses the lane for a commit. The choice affects only its cost (F7).
-    pub(crate) async fn lane_for(
-        &self,
-        keys: Keys,
-        coordinator: Option<GroupId>,
-        now: Timestamp,
-    ) -> Result<u32> {
-        let Some(group) = coordinator else { return Ok(OF_LARGE_COMMITS) };
+    /// Chooses the lane for a commit that `group` coordinates. The choice affects only its cost (F7).
+    pub(crate) async fn lane_for(&self, keys: Keys, group: GroupId, now: Timestamp) -> Result<u32> {
         let (mut count, must_read) = {
             let mut all = self.counts.lock();
             let (count, read_at) =

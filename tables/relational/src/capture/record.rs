@@ -2,7 +2,7 @@
 
 use super::batch::{ChangeKind, ChangedColumn};
 use super::chunk::{Chunk, Record};
-use super::lanes::{Keys, Lanes};
+use super::lanes::{Keys, Lanes, OF_LARGE_COMMITS};
 use crate::catalog::Table;
 use crate::catalog::stream::{Capture, Watch};
 use crate::encoding::Prefix;
@@ -11,6 +11,7 @@ use crate::encoding::{pack, unpack};
 use crate::error::Result;
 use crate::spool::Spool;
 use crate::value::{Row, Value};
+use proto::directory::first_chunk_of;
 use proto::{Key, codec};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -122,9 +123,19 @@ pub(crate) async fn record(
     streams.values_mut().try_for_each(|records| records.close_last(txn))?;
     let now = lanes.client.now()?.latest();
     let coordinator = txn.coordinator_with(streams.values().map(|of| of.bytes).sum(), now);
+    let keys = |stream| Keys { prefix, stream };
+    let mut first = 0;
+    if coordinator.is_none() && !streams.is_empty() {
+        let end = |stream| keys(stream).from(OF_LARGE_COMMITS, now);
+        let chunks = Vec::from_iter(streams.iter().map(|(stream, of)| (end(*stream), of.bytes)));
+        first = first_chunk_of(txn.fix_coordinator(&chunks, now));
+    }
     for (stream, records) in streams {
-        let keys = Keys { prefix, stream };
-        records.buffer(txn, author, keys, lanes.lane_for(keys, coordinator, now).await?).await?;
+        let lane = match coordinator {
+            Some(group) => lanes.lane_for(keys(stream), group, now).await?,
+            None => OF_LARGE_COMMITS,
+        };
+        records.buffer(txn, author, keys(stream), (lane, first)).await?;
     }
     Ok(())
 }
@@ -256,7 +267,7 @@ impl Records {
         txn: &ReadWrite,
         author: &Author,
         keys: Keys,
-        lane: u32,
+        (lane, mut number): (u32, u64),
     ) -> Result<()> {
         let mut chunk = Chunk {
             transaction: (txn.id().client, txn.id().seq),
@@ -266,7 +277,7 @@ impl Records {
             total: self.count,
             records: Vec::new(),
         };
-        let (mut closed, mut number, mut bytes) = (self.closed.drain(txn)?, 0, 0);
+        let (mut closed, mut bytes) = (self.closed.drain(txn)?, 0);
         let mut put = |chunk: &mut Chunk| {
             let (key, place) = keys.chunk(lane, number);
             txn.put_stamped(key, codec::encode(chunk).into(), vec![place]);
