@@ -55,6 +55,8 @@ proto::faults! {
         CLEAR_BEFORE_HORIZON "clear-before-horizon" "Z12",
         /// Reads do not wait for the portions of a commit.
         READ_BEFORE_UNSTAGE "read-before-unstage" "Z10",
+        /// A request that has its locks does not wait for the portions of a commit.
+        GRANT_BEFORE_UNSTAGE "grant-before-unstage" "Z21",
         /// A leader loses a portion, and commits without it.
         PORTION_MISSING "portion-missing" "Z9",
         /// The rows of a portion are written before the commit.

@@ -50,6 +50,7 @@ scripts! { groups:
     silent_client
     stamps
     too_late_for_its_schema
+    unwritten
     wound_deciding
     wound_prepared
     wound_preparing

@@ -82,6 +82,7 @@ pub const CONTROLS: &[(Fault, Scenario, &str)] = &[
     (txn::plants::STAGE_VISIBLE, Scenario::Steady, "visibility"),
     (txn::plants::PORTION_MISSING, Scenario::Steady, "atomicity"),
     (txn::plants::READ_BEFORE_UNSTAGE, Scenario::Steady, "snapshot"),
+    (txn::plants::GRANT_BEFORE_UNSTAGE, Scenario::Steady, "history"),
     (txn::plants::CLEAR_BEFORE_HORIZON, Scenario::Steady, "pins"),
     (txn::plants::STAGE_AT_ONCE, Scenario::Steady, "progress"),
     (plants::SENT_BEFORE_SYNC, Scenario::Hashed, "durability"),

@@ -180,6 +180,9 @@ impl Group {
         if !self.has_tablet() {
             self.manager.refuse_reads(self.hint(), |_| true, &mut fx);
         }
+        if let Some(leader) = self.hint().filter(|_| self.manager.serving().is_none()) {
+            self.manager.refer_reads(leader, &mut fx);
+        }
         if self.replica.is_settled() {
             self.manager.settled();
         }

@@ -175,10 +175,9 @@ impl Leader<'_> {
     }
 
     pub(super) fn waits_for_locks(&self, txn: TxnId) -> bool {
-        self.leading
-            .waiting
-            .range(tickets_of(txn))
-            .any(|((_, ticket), _)| self.leading.locks.waits(*ticket))
+        let mut requests = self.leading.waiting.range(tickets_of(txn));
+        requests.any(|((_, ticket), _)| self.leading.locks.waits(*ticket))
+            || self.awaits_portions(txn)
     }
 
     /// Fails if an attempt took its locks under another leader (X3).

@@ -22,6 +22,7 @@ impl Manager {
         leader.withdraw_late(now, out);
         leader.decide_ready(now, out);
         leader.tend_portions(out);
+        leader.refuse_starved(out);
         leader.leading.locks.sweep(leader.sizes.portion_keys);
         self.serve_reads(now, out);
         self.as_leader(|leader| {

@@ -96,8 +96,9 @@ pub(crate) struct Leading {
     pub table_times: super::finer_locks::TableTimes,
     pub ticket: Ticket,
     pub staging: Staging,
-    /// The next step of each lock request. It runs after the locks are granted, and after the keys
-    /// that must have no rows were read. A read also waits here for its probe (X21).
+    /// The next step of each lock request. It runs after the locks are granted, the portions that it
+    /// overlaps are written (Z21), and the keys that must have no rows were read.
+    /// A read also waits here for its probe (X21).
     pub waiting: BTreeMap<(TxnId, Ticket), Then>,
     pub roles: Roles,
     /// The timestamps that this leader assigned to entries that are not applied yet, in log order.
@@ -229,9 +230,6 @@ impl Leader<'_> {
 
     /// Releases a transaction's locks and wakes the requests waiting for them.
     pub(super) fn unlock(&mut self, now: Interval, txn: TxnId, out: &mut Effects) {
-        if self.is_unstaging(txn) {
-            return; // Z10: the last portion unlocks
-        }
         let mut changes = Changes::default();
         self.leading.locks.release(txn, now.latest(), &mut changes);
         self.after_locks(now, changes, out);
@@ -300,6 +298,7 @@ impl Leader<'_> {
         let mut surplus = Vec::new();
         for (txn, ticket) in changes.granted {
             let Some(then) = self.leading.waiting.remove(&(txn, ticket)) else { continue };
+            let Some(then) = self.after_portions(txn, ticket, then) else { continue };
             let Some(then) = self.read_absent(txn, ticket, then, out) else { continue };
             if let Then::Read(read) = then {
                 let has_moved =

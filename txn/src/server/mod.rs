@@ -40,6 +40,7 @@ mod staging;
 pub mod tally;
 #[cfg(test)]
 mod tests;
+mod unwritten;
 mod usage;
 
 pub use apply::{OutcomeRecord, StateChange};
@@ -63,7 +64,7 @@ use proto::command::{PrepareRecord, Retention};
 use proto::keys::Span;
 use proto::peer::PeerMessage;
 use proto::plant::has_fault;
-use proto::request::{Age, ReplyBody};
+use proto::request::ReplyBody;
 use proto::stamp::Stamps;
 use proto::{Ballot, Command, Error, GroupId, TxnId};
 use reads::Reads;
@@ -248,14 +249,11 @@ impl Manager {
             locks.restore(*txn, record.age, spans, lease_start);
             roles.set(*txn, Role::Prepared);
         }
-        for (txn, staged) in &self.staged {
-            if self.promised_from(*txn).is_none() {
+        for (txn, staged) in self.staged.iter().filter(|(_, of)| of.committed.is_none()) {
+            if !self.replicated.prepared.contains_key(txn) {
                 // X3: its locks are gone, so further portions must not join these.
                 roles.set(*txn, Role::Ended { at: lease_start, read_at: None });
                 continue;
-            }
-            if !locks.knows(*txn) {
-                locks.restore(*txn, Age { start: Timestamp::MIN, first: *txn }, [], lease_start);
             }
             for range in &staged.ranges {
                 for part in self.holdings().parts_of(&Span::Range(range.clone())) {

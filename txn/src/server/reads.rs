@@ -92,9 +92,9 @@ pub(crate) struct LockedRead {
 /// A read that waits for its timestamp to become safe.
 #[derive(Clone, Debug)]
 pub(super) struct PendingRead {
-    id: RequestId,
+    pub id: RequestId,
     pub at: Timestamp,
-    what: Wanted,
+    pub what: Wanted,
     deadline: Timestamp,
 }
 

@@ -258,8 +258,8 @@ impl Manager {
         self.as_leader(|leader| leader.leading.staging.written(now, txn, number));
         if is_last {
             changes.push(self.drop_portions(txn));
-            self.as_leader(|leader| leader.unlock(now, txn, out));
         }
+        self.as_leader(|leader| leader.portion_written(now, (txn, number), out));
         self.serve_reads(now, out);
         changes
     }

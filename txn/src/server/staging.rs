@@ -2,7 +2,7 @@
 //!
 //! The leader locks each portion and logs it. After the decision, it reads the portions back and
 //! logs their rows. So an entry still has all that its replicas write, and applying it reads no
-//! disk. The locks stay until the last portion is written.
+//! disk. The locks end with the decision; `unwritten.rs` has the waits that replace them.
 //!
 //! ## Why a staged commit is atomic
 //! The claim: *a read at `t` sees all rows of the attempt if it has committed at `s ≤ t`, and none
@@ -12,15 +12,16 @@
 //! 2. The commit has all portions. A prepare or a commit names their number, and the leader admits it
 //!    only if exactly these are applied and no step of the attempt is proposed. From then on it stores
 //!    no new portion, and discards none until the attempt has aborted.
-//! 3. Each row is locked from its portion to the last `Unstage`, so no other write comes between. An
-//!    attempt that loses its locks is `Ended`, and cannot commit. A new leader ends the attempts that
-//!    are neither prepared nor committed, and locks the whole `Staged::ranges` of the others.
+//! 3. No other write comes between. Each row is locked from its portion to the decision. An attempt
+//!    that loses its locks is `Ended`, and cannot commit. A new leader ends the attempts that are
+//!    neither prepared nor committed, and locks the whole `Staged::ranges` of the prepared ones. After
+//!    the decision, each granted request waits for the portions that it overlaps.
 //! 4. No read sees a part. Until the commit or the prepare is applied, safe time is below its
-//!    timestamp (R1). From that entry to the last `Unstage`, `prepared_in` holds back the reads of
-//!    `Staged::ranges` at or above that timestamp. `Staged` is replicated, so each replica does so.
+//!    timestamp (R1). From that entry on, `prepared_in` holds back the reads of each unwritten portion
+//!    at or above that timestamp. `Staged` is replicated, so each replica does so.
 //! 5. The rows arrive. `Staged::committed` outlives the outcome's record, and each leader continues
-//!    at `Staged::written`. A replica ignores an `Unstage` that is not the next one, so two leaders
-//!    cannot write a portion twice.
+//!    with `Staged::unwritten`. A replica ignores the `Unstage` of any other portion, so two leaders
+//!    cannot write one twice. Portions share no key and all get `s`, so their order is free.
 
 use super::locks::{Mode, Ticket};
 use super::roles::Role;
@@ -52,7 +53,7 @@ pub(crate) struct Storing {
     pub absent: Vec<Key>,
     /// `None` if the request only locks.
     number: Option<u32>,
-    portion: Portion,
+    pub(super) portion: Portion,
 }
 
 /// The steps that a leader has begun.
@@ -64,6 +65,8 @@ pub(crate) struct Staging {
     pub proposed: BTreeMap<(TxnId, u32), Vec<RequestId>>,
     discarding: BTreeSet<TxnId>,
     unstaging: BTreeMap<TxnId, Unstaging>,
+    /// The granted requests that wait, each with the portions that it needs (Z21).
+    pub awaiting: BTreeMap<(TxnId, Ticket), BTreeSet<(TxnId, u32)>>,
     /// When the last portion was written.
     pub written_at: Timestamp,
     /// Whether a disk or the log needs a pause (Z2).
@@ -294,16 +297,18 @@ impl Leader<'_> {
         let Some(staged) = self.staged.get(&txn).filter(|of| of.committed.is_some()) else {
             return;
         };
-        let leading = &mut *self.leading;
-        let is_paused =
-            leading.staging.is_congested || leading.staging.pauses(staged) || self.reads.retiring;
-        let Unstaging { proposed, read } = leading.staging.unstaging.entry(txn).or_default();
+        let staging = &self.leading.staging;
+        let idle = Unstaging::default();
+        let Unstaging { proposed, read } = staging.unstaging.get(&txn).unwrap_or(&idle);
+        let is_paused = staging.is_congested || staging.pauses(staged) || self.reads.retiring;
         if is_paused || read.is_some() || proposed.len() >= PORTIONS / 2 {
             return;
         }
-        let Some(number) = staged.unwritten().find(|next| !proposed.contains(next)) else { return };
+        let next = || staged.unwritten().find(|next| !proposed.contains(next));
+        let Some(number) = self.most_wanted(txn, staged, proposed).or_else(next) else { return };
+        let leading = &mut *self.leading;
         leading.ticket += 1;
-        *read = Some((leading.ticket, number));
+        leading.staging.unstaging.entry(txn).or_default().read = Some((leading.ticket, number));
         let tag = ReadTag {
             purpose: Purpose::Check(leading.ticket),
             txn: Some(txn),

@@ -62,6 +62,7 @@ struct Asked {
 #[cfg_attr(feature = "plants", derive(Clone))]
 pub struct Runner {
     us: u64,
+    has_records: bool,
     groups: BTreeMap<GroupId, Led>,
     /// For each transaction and group, the ballot under which the transaction has read.
     held: BTreeMap<(TxnId, GroupId), Ballot>,
@@ -83,7 +84,8 @@ impl goldenscript::Runner for Runner {
         _: &goldenscript::Context,
     ) -> Result<String, Box<dyn Error>> {
         match command {
-            Command::Groups { n, locks_max, waiting_max, moves } => {
+            Command::Groups { n, locks_max, waiting_max, moves, records } => {
+                self.has_records = records.unwrap_or_default();
                 self.us = 100_000;
                 let mut config = Config::default();
                 config.locks_max = locks_max.unwrap_or(config.locks_max);
@@ -385,7 +387,7 @@ impl Runner {
             self.us = self.us.max(passed);
             self.apply(group)?;
         }
-        let now = self.now();
+        let (now, has_records) = (self.now(), self.has_records);
         let led = self.led(group)?;
         std::mem::swap(&mut led.leader, &mut led.follower);
         led.ballot.round += 1;
@@ -394,6 +396,9 @@ impl Runner {
         let lease_start = now.latest().max(bound.unwrap_or_default());
         let lease_end = lease_start.plus_micros(LEASE_US);
         led.leader.manager.lead(led.ballot, lease_start, lease_end);
+        if has_records {
+            led.leader.manager.allow_records();
+        }
         let ballot = led.ballot;
         writeln!(self.output, "{group} is led under {ballot}")?;
         Ok(())

@@ -16,6 +16,9 @@ pub enum Command {
         /// Whether g1 initially holds all keys and ranges can move to other groups.
         #[arg(key)]
         moves: Option<bool>,
+        /// Whether portions have records, as from level 8 on.
+        #[arg(key)]
+        records: Option<bool>,
     },
     /// `copy a..c from=g1 to=g2`: copies all versions, as the first step of a move.
     Copy {

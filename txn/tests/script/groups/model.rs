@@ -42,6 +42,8 @@ const IN_COORDINATOR: Client = Client {
     writes: &[(2, "b"), (2, "c")],
 };
 const WRITER: Client = Client { rounds: &[&["commit t2 g2 c"]], writes: &[(2, "c")] };
+const COPIER: Client =
+    Client { rounds: &[&["read t2 g2 exclusive=c"], &["commit t2 g2 c"]], writes: &[(2, "c")] };
 const READER: Client = Client { rounds: &[&["snapshot g2 b c by=t9"]], writes: &[] };
 /// The elder wounds a transaction that may be prepared.
 const WOUNDING: Cast = &[
@@ -80,6 +82,8 @@ struct Bounds {
     passes: u8,
     /// Failovers, lost messages, repeated requests, cancellations and long silences.
     mishaps: u8,
+    /// Whether portions have records.
+    has_records: bool,
 }
 
 #[derive(Clone)]
@@ -100,7 +104,6 @@ impl Hash for Groups {
     }
 }
 
-const OPENING: &str = "groups 2\n";
 const PASS: &str = "pass 10";
 const SILENCE: &str = "pass 11000";
 /// Lets all work end: it delivers everything, and outlasts each time-out.
@@ -112,7 +115,7 @@ impl Groups {
         let runner = Runner::default();
         let mut new =
             Groups { runner, cast, left, sent: BTreeMap::new(), has_ended: false, state: 0 };
-        new.run(OPENING);
+        new.run(&new.opening());
         new
     }
 
@@ -310,7 +313,7 @@ impl World for Groups {
     type Step = Step;
 
     fn opening(&self) -> String {
-        OPENING.into()
+        format!("groups 2 records={}\n", self.left.has_records)
     }
 
     fn steps(&self) -> Vec<Step> {
@@ -375,10 +378,10 @@ fn search(cast: Cast, bounds: Bounds, fault: Option<Fault>) -> Result<Searched, 
 }
 
 /// Returns the phases that the searches have reached.
-fn verify(searches: &[(&str, Cast, u8, u8)]) -> Vec<String> {
+fn verify(has_records: bool, searches: &[(&str, Cast, u8, u8)]) -> Vec<String> {
     let mut phases = BTreeSet::new();
     for &(name, cast, passes, mishaps) in searches {
-        let bounds = Bounds { passes, mishaps };
+        let bounds = Bounds { passes, mishaps, has_records };
         let searched = search(cast, bounds, None).unwrap();
         println!("managers, {name}, {bounds:?}: {} states", searched.states);
         phases.extend(searched.phases);
@@ -395,34 +398,41 @@ fn every_schedule_has_one_outcome() {
     let searches = [
         ("portions", &[IN_PARTICIPANT][..], 1, 1),
         ("portions and a snapshot", &[IN_PARTICIPANT, READER], 1, 0),
+        ("portions and a later reader", &[IN_COORDINATOR, COPIER], 2, 0),
         ("wounding", WOUNDING, 1, 0),
         ("validating", VALIDATING, 1, 0),
         ("dooming", DOOMING, 1, 0),
     ];
-    assert_eq!(verify(&searches).join(" "), PHASES);
+    assert_eq!(verify(true, &searches).join(" "), PHASES);
+    verify(false, &[("portions in their order", &[IN_COORDINATOR, WRITER], 1, 0)]);
 }
 
 #[test]
 fn portions_in_the_coordinator_within_wide_bounds() {
-    verify(&[("portions in the coordinator", &[IN_COORDINATOR, WRITER, READER], 1, 1)]);
+    verify(true, &[("portions in the coordinator", &[IN_COORDINATOR, WRITER, READER], 1, 1)]);
 }
 
 #[test]
 fn portions_in_a_participant_within_wide_bounds() {
-    verify(&[("portions in a participant", &[IN_PARTICIPANT, WRITER, READER], 1, 1)]);
+    verify(true, &[("portions in a participant", &[IN_PARTICIPANT, WRITER, READER], 1, 1)]);
 }
 
 #[test]
 fn conflicts_within_wide_bounds() {
-    verify(&[("wounding", WOUNDING, 1, 1), ("validating", VALIDATING, 1, 1)]);
+    verify(true, &[("wounding", WOUNDING, 1, 1), ("validating", VALIDATING, 1, 1)]);
 }
 
 #[test]
 fn the_planted_faults_are_caught_and_their_scripts_run() {
-    let bounds = Bounds { passes: 1, mishaps: 0 };
-    for (fault, rule) in [(plants::PORTION_MISSING, "Z9"), (plants::READ_BEFORE_UNSTAGE, "R1")] {
+    let bounds = Bounds { passes: 1, mishaps: 0, has_records: true };
+    let faults: [(Fault, Cast, &str); 3] = [
+        (plants::PORTION_MISSING, &[IN_COORDINATOR, READER], "Z9"),
+        (plants::READ_BEFORE_UNSTAGE, &[IN_COORDINATOR, READER], "R1"),
+        (plants::GRANT_BEFORE_UNSTAGE, &[IN_COORDINATOR, COPIER], "R1"),
+    ];
+    for (fault, cast, rule) in faults {
         let Failure { rule: broken, reason, script } =
-            search(&[IN_COORDINATOR, READER], bounds, Some(fault)).unwrap_err();
+            search(cast, bounds, Some(fault)).unwrap_err();
         println!("# {fault:?}: {reason}\n{script}");
         assert!(broken == rule, "{fault:?}: {reason}");
         goldenscript::generate(&mut Runner::default(), &format!("{script}---\n")).unwrap();
