@@ -212,8 +212,9 @@ impl Group {
         self.manager.set_sizes(sizes);
     }
 
-    /// Holds portions back while the disk or the log needs a pause (Z2, Z22, P17).
-    pub(crate) fn set_congested(&mut self, disks: &Disks) {
+    /// Holds portions back while the disk or the log needs a pause (Z2, Z22, P17), and limits locks (Z23).
+    pub(crate) fn set_limits(&mut self, disks: &Disks, are_locks_scarce: bool) {
+        self.manager.set_locks_scarce(are_locks_scarce);
         let is_full = !self.manager.staged().is_empty() && self.is_log_full();
         self.manager.set_congested(disks.is_busy || is_full, disks.own.is_starved);
     }

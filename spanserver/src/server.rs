@@ -170,8 +170,9 @@ pub struct Server {
     clock: Option<(&'static str, Status)>,
     /// The locations of groups, including those without a replica here.
     places: Arc<Places>,
-    /// For each group with unwritten portions, their size (Z22).
-    owed: BTreeMap<GroupId, u64>,
+    /// For each group with large work, the size of its unwritten portions and of its locks (Z22, Z23).
+    large: BTreeMap<GroupId, (u64, usize)>,
+    are_locks_scarce: bool,
     unrelayed: Unrelayed,
     certificate_key: Option<Tagger>,
     levels: Levels,
@@ -180,6 +181,9 @@ pub struct Server {
     /// The caller keeps this up to date.
     #[doc(hidden)]
     pub disks: Disks,
+    /// The memory for the locks of the node's other shards.
+    #[doc(hidden)]
+    pub other_lock_bytes: usize,
 }
 
 impl Server {
@@ -229,7 +233,9 @@ impl Server {
             clock_mended: false,
             clock: None,
             places: Arc::default(),
-            owed: BTreeMap::new(),
+            large: BTreeMap::new(),
+            are_locks_scarce: false,
+            other_lock_bytes: 0,
             unrelayed: Unrelayed::default(),
             certificate_key: settings.certificate_key.as_ref().map(Key::tagger),
             levels: settings.levels,
@@ -287,7 +293,13 @@ impl Server {
     /// The space that the unwritten portions of all groups will need (Z22).
     #[doc(hidden)]
     pub fn owed_bytes(&self) -> u64 {
-        self.owed.values().copied().fold(0, u64::saturating_add)
+        self.large.values().map(|(owed, _)| *owed).fold(0, u64::saturating_add)
+    }
+
+    /// The memory for the locks of large transactions in all groups (Z23).
+    #[doc(hidden)]
+    pub fn lock_bytes(&self) -> usize {
+        self.large.values().map(|(_, locks)| locks).sum()
     }
 
     /// Shrinks the portions, before the first step of a simulation (Z18).
@@ -369,6 +381,7 @@ impl Server {
         let (mut scans, mut work) = (Vec::new(), 0);
         let mut touched = Touched::default();
         self.set_pace(now);
+        self.are_locks_scarce = self.lock_bytes() + self.other_lock_bytes >= self.sizes.lock_bytes;
         if std::mem::take(&mut self.clock_mended) {
             self.beats.clock_mended();
             let longest_ms = self.pacer.longest_ms;
@@ -433,9 +446,9 @@ impl Server {
                 self.wakes.set(id, group.finish(now, &mut out, &mut mine));
                 self.beats.note(now, id, group.replica().asleep());
                 work = work.max(group.take_work());
-                match group.owed_bytes() {
-                    0 => self.owed.remove(&id),
-                    bytes => self.owed.insert(id, bytes),
+                match (group.owed_bytes(), group.manager().lock_bytes()) {
+                    (0, 0) => self.large.remove(&id),
+                    sizes => self.large.insert(id, sizes),
                 };
                 stages |= !mine.apply.is_empty() && !group.manager().staged().is_empty();
                 scans.extend(group.take_scans().into_iter().map(|scan| (id, scan)));
@@ -539,7 +552,7 @@ impl Server {
     fn awake(&mut self, id: GroupId) -> Option<&mut Group> {
         let group = self.groups.get_mut(&id)?;
         group.keep_pace(&self.pacer);
-        group.set_congested(&self.disks);
+        group.set_limits(&self.disks, self.are_locks_scarce);
         self.beats.refresh(id, group);
         Some(group)
     }

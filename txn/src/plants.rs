@@ -93,6 +93,8 @@ proto::faults! {
         ABANDONED_COMMIT_WAITS "abandoned-commit-waits" "X32",
     }
     Recovery {
+        /// A prepare record omits the ranges around many read locks.
+        HULL_OMITTED "hull-omitted" "Z23",
         /// The reserve ignores the space that unwritten portions will need.
         DEBT_IGNORED "debt-ignored" "Z22",
     }

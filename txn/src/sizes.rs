@@ -9,7 +9,9 @@ pub struct Sizes {
     pub portion_bytes: usize,
     /// Work is *large* above this many portions in one group.
     pub large_portions: usize,
-    /// So many locks of one table and claim grow into a range (Z5).
+    /// The memory for the locks of a server. Below it, they stay exact (Z23).
+    pub lock_bytes: usize,
+    /// Above it, so many locks of one table and claim grow into a range (Z5).
     pub escalation_spans: usize,
     /// The memory of a transaction's writes, beyond which they move to files (Z7).
     pub spill_bytes: usize,
@@ -26,6 +28,7 @@ impl Sizes {
         portion_keys: 1_024,
         portion_bytes: 1 << 20,
         large_portions: 8,
+        lock_bytes: 256 << 20,
         escalation_spans: 20_000,
         spill_bytes: 16 << 20,
         lifts_limits: false,

@@ -24,11 +24,6 @@ const SEEDS_PER_POSTGRES: u64 = 4;
 impl Plan {
     /// Draws the plan of a seed for `everything`.
     pub fn draw(seed: u64) -> Plan {
-        Plan::draw_with(seed, false)
-    }
-
-    /// With `has_known_faults`, the plan may have combinations that are known to fail.
-    pub fn draw_with(seed: u64, has_known_faults: bool) -> Plan {
         let rng = &mut stream(seed, SETUP_STREAM);
         let round_trip = Duration::from_millis(pick(rng, &[0, 0, 2, 2, 20, 80, 200, 400]));
         let dialect =
@@ -70,7 +65,7 @@ impl Plan {
             plan.add_administration(rng, &scripts);
             plan.add_faults(rng);
         }
-        plan.add_extras(has_known_faults);
+        plan.add_extras();
         plan.tasks.sort_by_key(|task| task.at);
         plan
     }

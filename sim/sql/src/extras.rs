@@ -1,8 +1,5 @@
 //! Draws the sizes and the clock of a plan, the work that the model does not judge, and the faults of
 //! disks and portions. They have a random stream of their own.
-//!
-//! Some combinations are known to fail. `docs/internals/testing.md` lists them, and a plan has them
-//! only on demand.
 
 use crate::chores::{Chore, PLOTS};
 use crate::drills::Request;
@@ -35,6 +32,7 @@ pub fn sizes(rng: &mut SmallRng) -> Sizes {
         portion_keys: pick(rng, &[1, 1, 2, 2, real.portion_keys]),
         portion_bytes: pick(rng, &[100, real.portion_bytes]),
         large_portions: pick(rng, &[1, 1, 2, real.large_portions]),
+        lock_bytes: 0,
         escalation_spans: pick(rng, &[spans, real.escalation_spans]),
         spill_bytes: pick(rng, &[spilled, real.spill_bytes]),
         lifts_limits: rng.random_bool(0.3),
@@ -42,7 +40,7 @@ pub fn sizes(rng: &mut SmallRng) -> Sizes {
 }
 
 impl Plan {
-    pub(super) fn add_extras(&mut self, has_known_faults: bool) {
+    pub(super) fn add_extras(&mut self) {
         let rng = &mut stream(self.seed, EXTRAS_STREAM);
         (self.sizes, self.has_cluster_time) = (sizes(rng), rng.random_bool(0.2));
         for task in &mut self.tasks {
@@ -54,7 +52,7 @@ impl Plan {
             return;
         }
         let first_chore = self.tasks.len();
-        self.add_chores(rng, has_known_faults);
+        self.add_chores(rng);
         if self.tasks.iter().any(|task| task.death.is_some()) {
             for task in &mut self.tasks[first_chore..] {
                 let death =
@@ -126,7 +124,7 @@ impl Plan {
         }
     }
 
-    fn add_chores(&mut self, rng: &mut SmallRng, has_known_faults: bool) {
+    fn add_chores(&mut self, rng: &mut SmallRng) {
         let is_postgres = self.dialect == Dialect::Postgres;
         if !rng.random_bool(if is_postgres { 0.8 } else { 0.3 }) {
             return;
@@ -138,13 +136,14 @@ impl Plan {
         self.scatter_chores(rng, 2, 4, |_| Chore::Ticket);
         self.scatter_chores(rng, 3, 3, |rng| Chore::Mark(rng.random_range(1..100)));
         if is_postgres {
-            self.add_read_committed(rng, has_known_faults);
+            self.add_read_committed(rng);
         }
     }
 
-    fn add_read_committed(&mut self, rng: &mut SmallRng, has_known_faults: bool) {
+    fn add_read_committed(&mut self, rng: &mut SmallRng) {
         let pause = Duration::from_millis(pick(rng, &[0, 10, 100]));
-        if rng.random_bool(0.6) {
+        let has_requests = rng.random_bool(0.6);
+        if has_requests {
             self.add_rounds(rng, [4, 5].map(Actor::Clerk), |rng, _, id| {
                 let mut draws = std::iter::repeat_with(|| Request::draw(rng, id));
                 let (usual, rare) = (draws.next(), draws.find(|of| of.kind.features().len() > 1));
@@ -157,15 +156,19 @@ impl Plan {
             });
         }
         self.scatter_chores(rng, 8, 3, |_| Chore::Archive(2 * pause));
-        // Known fault: locks grow into ranges, which cover the rows of others.
-        if rng.random_bool(0.6) && (has_known_faults || self.sizes.escalation_spans > PLOTS.into())
-        {
-            let plot = |rng: &mut SmallRng, own: u8, _| {
-                let mut id = || rng.random_range(0..PLOTS / NEIGHBOURS) * NEIGHBOURS + own;
-                Work::Chore(Chore::Plot(vec![id(), id(), id(), id()], pause))
-            };
-            self.add_rounds(rng, [0, 1].map(Actor::Neighbour), plot);
+        if rng.random_bool(0.6) || has_requests {
+            self.add_neighbours(rng, pause);
         }
+    }
+
+    /// Adds changes of different rows. Their locks must stay exact, so memory is not scarce (Z23).
+    pub(crate) fn add_neighbours(&mut self, rng: &mut SmallRng, pause: Duration) {
+        self.sizes.lock_bytes = Sizes::REAL.lock_bytes;
+        let plot = |rng: &mut SmallRng, own: u8, _| {
+            let mut id = || rng.random_range(0..PLOTS / NEIGHBOURS) * NEIGHBOURS + own;
+            Work::Chore(Chore::Plot(vec![id(), id(), id(), id()], pause))
+        };
+        self.add_rounds(rng, [0, 1].map(Actor::Neighbour), plot);
     }
 
     fn scatter_chores(
@@ -233,12 +236,14 @@ mod tests {
     }
 
     #[test]
-    fn neighbours_wait_if_their_locks_grow_into_ranges() {
+    fn neighbours_wait_only_if_memory_for_locks_is_scarce() {
         let plot = |own: u8| {
             let ids = vec![own, own + 10, own + 4, own + 6];
             (Actor::Neighbour(own), 1, Work::Chore(Chore::Plot(ids, Duration::from_millis(100))))
         };
         let sizes = Sizes { escalation_spans: 2, ..Sizes::REAL };
+        assert_eq!(broken(sizes, vec![plot(0), plot(1)]), None);
+        let sizes = Sizes { lock_bytes: 0, ..sizes };
         assert_eq!(broken(sizes, vec![plot(0), plot(1)]), Some(("neighbours", "G23".into())));
     }
 

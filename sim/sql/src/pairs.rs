@@ -162,7 +162,10 @@ fn conditions_of(plan: &Plan) -> impl Iterator<Item = &'static str> {
         (sizes.portion_keys < real.portion_keys, "few keys in a portion"),
         (sizes.portion_bytes < real.portion_bytes, "few bytes in a portion"),
         (sizes.large_portions < real.large_portions, "few portions"),
-        (sizes.escalation_spans < real.escalation_spans, "early escalation"),
+        (
+            sizes.escalation_spans < real.escalation_spans && sizes.lock_bytes == 0,
+            "early escalation",
+        ),
         (sizes.spill_bytes < real.spill_bytes, "early spills"),
         (sizes.lifts_limits, "lifted limits"),
     ];

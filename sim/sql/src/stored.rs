@@ -40,6 +40,8 @@ pub struct SizesByName {
     portion_keys: usize,
     portion_bytes: usize,
     large_portions: usize,
+    #[serde(default)]
+    lock_bytes: usize,
     escalation_spans: usize,
     spill_bytes: usize,
     lifts_limits: bool,

@@ -30,6 +30,7 @@ pub(crate) const SCALED: Sizes = Sizes {
     portion_keys: 12,
     portion_bytes: 4 << 10,
     large_portions: 2,
+    lock_bytes: 0,
     escalation_spans: 130,
     spill_bytes: 2 << 10,
     lifts_limits: true,
@@ -46,6 +47,7 @@ impl World {
             self.set_sizes(Sizes {
                 portion_keys,
                 large_portions: 1,
+                lock_bytes: if rng.random() { 0 } else { Sizes::REAL.lock_bytes },
                 escalation_spans,
                 spill_bytes,
                 ..SCALED

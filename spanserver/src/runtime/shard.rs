@@ -253,6 +253,9 @@ impl Shard {
             self.asks_disk_at = now.earliest().plus(SLEEP_MAX);
             self.server.disks.is_busy = self.engine.delays_writes();
             self.server.disks.own = *self.shared.space.lock();
+            let all = self.shared.stations.iter().map(|of| of.lock_bytes.load(Ordering::Relaxed));
+            self.server.other_lock_bytes =
+                all.sum::<usize>().saturating_sub(self.server.lock_bytes());
         }
         let sleep = if self.deferred.is_empty() && !now.after(self.wake_after) {
             self.wake_after.next().since(now.earliest()).min(SLEEP_MAX)

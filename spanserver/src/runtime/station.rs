@@ -18,7 +18,7 @@ use proto::operation::{Call, Operation, Selection};
 use proto::request::Found;
 use proto::request::ReadSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::thread::JoinHandle;
 use std::time::Instant;
 use txn::direct::DirectRead;
@@ -39,6 +39,8 @@ pub(super) struct Station {
     pub longest_step_us: AtomicU64,
     /// See [`Server::owed_bytes`](crate::Server::owed_bytes).
     pub owed_bytes: AtomicU64,
+    /// See [`Server::lock_bytes`](crate::Server::lock_bytes).
+    pub lock_bytes: AtomicUsize,
     /// `None` while the node has no threads.
     shard: Mutex<Option<Shard>>,
     /// Whether a read has the shard.
@@ -71,6 +73,7 @@ impl Station {
             shard.step(events);
             self.longest_step_us.fetch_max(micros(began.elapsed()), Ordering::Relaxed);
             self.owed_bytes.store(shard.server().owed_bytes(), Ordering::Relaxed);
+            self.lock_bytes.store(shard.server().lock_bytes(), Ordering::Relaxed);
             let sleep = shard.plan_sleep();
             leave(place);
             self.inbox.wait(sleep);

@@ -56,7 +56,7 @@ impl Default for Config {
             outcome_keep_ms: 300_000,
             retention_ms: 3_600_000,
             waiting_max: 10_000,
-            locks_max: 100_000,
+            locks_max: 10_000_000,
             origin: Origin::default(),
         }
     }

@@ -198,7 +198,7 @@ impl Leader<'_> {
         let read = if self.leading.unapplied.is_empty() {
             Vec::new()
         } else {
-            self.leading.locks.spans_besides(txn, &BTreeSet::new())
+            self.leading.locks.spans_around(txn, &BTreeSet::new())
         };
         let seen = read.iter().flat_map(|span| self.leading.unapplied_in(span));
         let seen = seen.map(|unapplied| unapplied.at).max().unwrap_or_default();

@@ -9,7 +9,7 @@ use proto::peer::PeerBody;
 use proto::{Command, Error, TxnId};
 use truetime::{Interval, Timestamp};
 
-/// How many portions of outcomes a tick looks at. Each costs less than a row.
+/// How many portions of outcomes, and of ended locks, a tick looks at. Each costs less than a row.
 const SEARCHED_PORTIONS: usize = 4;
 
 impl Manager {
@@ -23,7 +23,7 @@ impl Manager {
         leader.decide_ready(now, out);
         leader.tend_portions(out);
         leader.refuse_starved(out);
-        leader.leading.locks.sweep(leader.sizes.portion_keys);
+        leader.leading.locks.sweep(SEARCHED_PORTIONS * leader.sizes.portion_keys);
         self.serve_reads(now, out);
         self.as_leader(|leader| {
             leader.answer_reading(now, out);

@@ -93,6 +93,8 @@ pub(crate) struct Leading {
     /// No timestamp assigned so far is above this (L4).
     pub s_max: Timestamp,
     pub locks: LockTable,
+    /// Whether the locks of the server exceed their budget (Z23).
+    pub are_locks_scarce: bool,
     pub table_times: super::finer_locks::TableTimes,
     pub ticket: Ticket,
     pub staging: Staging,
@@ -201,9 +203,20 @@ impl Leader<'_> {
     ) -> Result<(), Error> {
         let (manner, holdings) = (then.manner(), self.holdings);
         let parts_of = |span: &Span| holdings.parts_of(span);
-        let escalation = Escalation { locks_max: self.config.locks_max, parts_of: &parts_of };
+        let escalation = Escalation {
+            locks_max: self.config.locks_max,
+            is_scarce: self.leading.are_locks_scarce,
+            parts_of: &parts_of,
+        };
         // The request of a commit is the last one, and a message limits its size.
         let escalation = then.before_commit().map(|_| escalation);
+        let stays_exact = |of: &Escalation<'_>| self.leading.locks.can_stay_exact(txn, &spans, of);
+        if manner == Manner::NoWait && !escalation.iter().all(stays_exact) {
+            return Err(Error::InvalidArgument(format!(
+                "{} has no memory for more locks with NOWAIT or SKIP LOCKED; lock fewer rows at once",
+                self.group
+            )));
+        }
         let keys = escalation.as_ref().map_or(0, |_| spans.len());
         self.leading.ticket += 1;
         let (ticket, locks) = (self.leading.ticket, &mut self.leading.locks);

@@ -175,6 +175,18 @@ impl Manager {
         self.sizes = sizes;
     }
 
+    /// The memory for the locks of large transactions (Z23).
+    #[doc(hidden)]
+    pub fn lock_bytes(&self) -> usize {
+        self.leading.as_ref().map_or(0, |leading| leading.locks.memory_bytes())
+    }
+
+    /// Says whether the locks of the server exceed their budget. Many locks then grow into ranges.
+    #[doc(hidden)]
+    pub fn set_locks_scarce(&mut self, are_scarce: bool) {
+        self.leading.iter_mut().for_each(|leading| leading.are_locks_scarce = are_scarce);
+    }
+
     /// The keys and records that were handled since the last call (Z16).
     #[doc(hidden)]
     pub fn take_work(&mut self) -> usize {

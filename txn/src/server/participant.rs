@@ -295,7 +295,7 @@ impl Leader<'_> {
         let Prepare { txn, age, coordinator, writes, handover, .. } = request;
         let Writes { rows: writes, stamps, .. } = writes;
         let written = writes.iter().map(|write| &write.key).collect();
-        let mut reads = self.leading.locks.spans_besides(txn, &written);
+        let mut reads = self.leading.locks.spans_around(txn, &written);
         if has_fault(plants::MASKED_READ_UNRESTORED) {
             reads.retain(|span| self.leading.locks.reads_rows(txn, span));
         }

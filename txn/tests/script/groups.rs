@@ -23,6 +23,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use truetime::{Interval, Timestamp};
 use txn::server::staged::Changed;
 use txn::server::{Config, Effects, Manager, Origin, ReadJob, Replicated, RequestId, StateChange};
+use txn::sizes::Sizes;
 
 /// The maximum clock error, in microseconds.
 const EPSILON_US: u64 = 4_000;
@@ -84,7 +85,7 @@ impl goldenscript::Runner for Runner {
         _: &goldenscript::Context,
     ) -> Result<String, Box<dyn Error>> {
         match command {
-            Command::Groups { n, locks_max, waiting_max, moves, records } => {
+            Command::Groups { n, locks_max, waiting_max, moves, records, listed_max } => {
                 self.has_records = records.unwrap_or_default();
                 self.us = 100_000;
                 let mut config = Config::default();
@@ -99,7 +100,11 @@ impl goldenscript::Runner for Runner {
                         tablet: Tablet::default(),
                     };
                     let ballot = Ballot { round: 0, node: NodeId(1) };
-                    let [leader, follower] = [replica(), replica()];
+                    let [mut leader, mut follower] = [replica(), replica()];
+                    let escalation_spans = listed_max.unwrap_or(Sizes::REAL.escalation_spans);
+                    for Replica { manager, .. } in [&mut leader, &mut follower] {
+                        manager.set_sizes(Sizes { escalation_spans, ..Sizes::REAL });
+                    }
                     let proposed = VecDeque::new();
                     let led = Led { leader, follower, ballot, proposed, chosen: 0 };
                     self.groups.insert(group, led);

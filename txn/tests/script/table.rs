@@ -75,7 +75,7 @@ impl goldenscript::Runner for Runner {
                     manner: manner.unwrap_or_default().0,
                     detail: Default::default(),
                     spans: requested.iter().map(claim).collect(),
-                    escalation: Some(Escalation { locks_max: 100_000, parts_of }),
+                    escalation: Some(Escalation { locks_max: 100_000, is_scarce: true, parts_of }),
                 };
                 if self.table.acquire(request, now, &mut changes) {
                     self.waiting.insert(self.ticket, txn.0);

@@ -178,9 +178,6 @@ pub struct Arguments {
     /// Give the servers and the clients the clock `cluster` (unstable).
     #[arg(long)]
     cluster_time: bool,
-    /// Let `everything` draw the combinations that are known to fail (unstable).
-    #[arg(long)]
-    known_faults: bool,
 }
 
 impl Arguments {
@@ -229,9 +226,7 @@ pub fn run(command: Command) -> Result<(), Exit> {
         Command::Keepers(arguments) => (vec![AnyScenario::Keepers], arguments),
         Command::Size(arguments) => (vec![AnyScenario::Size], arguments),
         Command::Sickness(arguments) => (vec![AnyScenario::Sickness], arguments),
-        Command::Everything(arguments) => {
-            (vec![AnyScenario::Everything(arguments.known_faults)], arguments)
-        }
+        Command::Everything(arguments) => (vec![AnyScenario::Everything], arguments),
         Command::ListPlants => {
             plants::list();
             return Ok(());
@@ -324,7 +319,7 @@ fn many(scenarios: &[AnyScenario], arguments: &Arguments) -> Result<(), Exit> {
         let pairs = Mutex::default();
         let run = |seed| arguments.with_clock(|| scenario.run(seed, false, &pairs));
         let summary = run::many_of(&run, seeds.clone(), threads, VIOLATIONS_MAX, &on_progress);
-        let has_pairs = matches!(scenario, AnyScenario::Everything(_));
+        let has_pairs = matches!(scenario, AnyScenario::Everything);
         let pairs = if has_pairs { pairs.lock().counts() } else { Vec::new() };
         let seconds = began.elapsed().as_secs_f64();
         let done = ScenarioResult { scenario: *scenario, summary, seconds, pairs };

@@ -162,8 +162,7 @@ pub fn violation(
 ) {
     let plant = arguments.plant.map(|fault| format!(" --plant {}", fault.name()));
     let clock = if arguments.cluster_time { " --cluster-time" } else { "" };
-    let known = if arguments.known_faults { " --known-faults" } else { "" };
-    let (name, flags) = (scenario.name(), plant.unwrap_or_default() + clock + known);
+    let (name, flags) = (scenario.name(), plant.unwrap_or_default() + clock);
     verdict(seed, violation);
     println!("  options   {}", scenario.options(seed));
     println!("  again     meridian sim {name} --seed {seed} --trace{flags}");

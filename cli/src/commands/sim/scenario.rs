@@ -15,8 +15,8 @@ pub enum AnyScenario {
     Keys(Scenario),
     /// A scenario whose clients run a few statements of SQL.
     Drill(Drill),
-    /// The scenario with all features and all faults, and whether it has those that are known to fail.
-    Everything(bool),
+    /// The scenario with all features and all faults.
+    Everything,
     /// Servers that are partly wrong.
     Sickness,
     /// Cluster time without Paxos.
@@ -35,7 +35,7 @@ impl AnyScenario {
                 AnyScenario::Sickness,
                 AnyScenario::Keepers,
                 AnyScenario::Size,
-                AnyScenario::Everything(false),
+                AnyScenario::Everything,
             ])
             .collect()
     }
@@ -44,7 +44,7 @@ impl AnyScenario {
         match self {
             AnyScenario::Keys(scenario) => scenario.name(),
             AnyScenario::Drill(drill) => drill.name(),
-            AnyScenario::Everything(_) => "everything",
+            AnyScenario::Everything => "everything",
             AnyScenario::Sickness => "sickness",
             AnyScenario::Size => "size",
             AnyScenario::Keepers => "keepers",
@@ -56,7 +56,7 @@ impl AnyScenario {
         match self {
             AnyScenario::Keys(scenario) => sim::scenario::options(scenario, seed).to_string(),
             AnyScenario::Drill(drill) => Plan::of_drill(drill, seed).summary(),
-            AnyScenario::Everything(known) => Plan::draw_with(seed, known).summary(),
+            AnyScenario::Everything => Plan::draw(seed).summary(),
             AnyScenario::Keepers => "six servers and two clients".into(),
             AnyScenario::Size => format!("{:?}", of_size(seed)),
             AnyScenario::Sickness => format!("ailment {:?}", sickness::Ailment::of(seed)),
@@ -75,9 +75,7 @@ impl AnyScenario {
             AnyScenario::Drill(drill) => {
                 simplest(Plan::of_drill(drill, seed), trace, meridian_sim_sql::run)
             }
-            AnyScenario::Everything(known) => {
-                simplest(Plan::draw_with(seed, known), trace, meridian_sim_sql::run)
-            }
+            AnyScenario::Everything => simplest(Plan::draw(seed), trace, meridian_sim_sql::run),
             AnyScenario::Size | AnyScenario::Keepers | AnyScenario::Sickness => {
                 Some((self.options(seed), self.run(seed, trace, &Mutex::default()).err()?))
             }
@@ -89,9 +87,8 @@ impl AnyScenario {
         match self {
             AnyScenario::Keys(scenario) => sim::run::one(scenario, seed, trace),
             AnyScenario::Drill(drill) => meridian_sim_sql::run(&Plan::of_drill(drill, seed), trace),
-            AnyScenario::Everything(known) => {
-                let (report, met) =
-                    meridian_sim_sql::run_counting(&Plan::draw_with(seed, known), trace)?;
+            AnyScenario::Everything => {
+                let (report, met) = meridian_sim_sql::run_counting(&Plan::draw(seed), trace)?;
                 pairs.lock().add(met);
                 Ok(report)
             }

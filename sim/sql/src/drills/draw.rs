@@ -56,6 +56,7 @@ impl Plan {
         }
         if drill == Drill::Migrations {
             plan.add_deaths(rng);
+            plan.add_neighbours(rng, ROUND_TRIP * 20);
         }
         plan.tasks.sort_by_key(|task| task.at);
         plan

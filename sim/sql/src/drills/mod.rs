@@ -24,6 +24,7 @@ pub use exercise::Exercise;
 pub use migrations::{Request, SCHEMA as MIGRATIONS};
 
 use crate::cast::Cast;
+use crate::chores::{PLOTS, PLOTS_TABLE, first_rows};
 use crate::fronts::Stop;
 use model::Entry;
 use replica::Replica;
@@ -94,6 +95,10 @@ impl Drill {
         let mut session = database.session();
         for sql in schema {
             session.execute(sql).await?;
+        }
+        if self == Drill::Migrations {
+            session.execute(PLOTS_TABLE).await?;
+            session.execute(&first_rows("plots", PLOTS)).await?;
         }
         Ok(database.clone())
     }

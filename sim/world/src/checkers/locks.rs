@@ -64,10 +64,15 @@ pub(crate) fn check_claims<'p>(
 /// A new leader restores only what the record lists. So it must list each read of columns (X20).
 fn check_recorded(held: &[Held], record: &PrepareRecord) -> Result<(), Violation> {
     let is_written = |span: &Span| matches!(span, Span::Key(key) if record.writes.iter().any(|write| write.key == key));
+    let lists = |read: &Span, held: &Span| match (read, held) {
+        (Span::Range(hull), Span::Range(range)) => hull.covers(range),
+        (Span::Range(hull), Span::Key(key)) => hull.contains(key),
+        (Span::Key(_), _) => read == held,
+    };
     let mut own = held.iter().filter(|one| one.txn == record.txn && one.claim.path().is_some());
     let forgotten = own.find(|one| {
         Mode::of(&one.claim) == Mode::Shared
-            && !record.reads.contains(&one.span)
+            && !record.reads.iter().any(|read| lists(read, &one.span))
             && !is_written(&one.span)
     });
     let Some(Held { txn, span, .. }) = forgotten else { return Ok(()) };

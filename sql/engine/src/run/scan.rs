@@ -33,8 +33,8 @@ const SPANS_MAX: usize = 1_024;
 const KEY_BYTES: usize = 24;
 /// A request counts as the work of this many rows.
 const REQUEST_ROWS: usize = 64;
-/// After a statement has locked this many spans of a table, it locks the whole table. A server
-/// below level 7 lacks Z5, and refuses more than 100,000 locks.
+/// After a statement has locked this many spans of a table, it locks the whole table if the
+/// servers are below level 7. They lack Z5, and refuse more than 100,000 locks.
 const LOCKS_TO_ESCALATE: usize = 20_000;
 /// The pages of a long scan at a snapshot hold this many batches.
 const BATCHES_PER_PAGE: usize = 4;
@@ -455,7 +455,7 @@ impl<'r> Source<'r> {
             *count += spans;
             (*count - spans..*count).contains(&LOCKS_TO_ESCALATE)
         };
-        if escalates {
+        if escalates && host.limits_locks() {
             for path in [self.path(), table.path()] {
                 host.lock(&path.range(), self.scan.need_of_keys(path)).await?;
             }

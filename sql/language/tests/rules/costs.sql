@@ -207,7 +207,7 @@ SELECT t0.s FROM a AS t0 «63| JOIN a AS t# ON t#.id = t0.id» WHERE t0.id = 7;
 answer=10 rows<=640 requests<=64 locked<=20
 SELECT t0.s FROM a AS t0 «63| LEFT JOIN a AS t# ON t#.id = t0.y» WHERE t0.id < 10;
 
--- Beyond 20,000 keys, a statement locks the whole table.
+-- Many keys need few requests.
 answer=1000 rows<=1000 requests<=100
 SELECT s FROM a WHERE id IN (0«99999|,#»);
 

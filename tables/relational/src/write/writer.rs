@@ -415,8 +415,8 @@ impl<'t> Writer<'t> {
             Box::pin(ahead.read()).await?;
         }
         let keys = keys_of(&rows);
-        let is_vacant = self.locks_range_anyway(table, &keys, true)
-            && Box::pin(self.is_vacant(table, &keys)).await?;
+        let is_vacant =
+            self.fill_their_range(table, &keys) && Box::pin(self.is_vacant(table, &keys)).await?;
         let mut found =
             if is_vacant { Vec::new() } else { stamped::read_new(self.txn, table, &keys).await? };
         if found.iter().any(Option::is_some) && self.has_cascades() {

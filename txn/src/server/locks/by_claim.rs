@@ -5,43 +5,48 @@
 
 use proto::claim::Claim;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-/// Groups of members with equal claims. No group is empty.
+/// Groups of members with equal claims. No group is empty. Clones share their memory until one
+/// changes, so the keys of one request need only a pointer each (Z23).
 #[derive(Clone, Debug)]
-pub(super) struct ByClaim<K, V>(Vec<(Claim, BTreeMap<K, V>)>);
+pub(super) struct ByClaim<K, V>(Arc<Vec<(Claim, BTreeMap<K, V>)>>);
 
 impl<K, V> Default for ByClaim<K, V> {
     fn default() -> Self {
-        ByClaim(Vec::new())
+        ByClaim(Arc::default())
     }
 }
 
-impl<K: Ord, V> ByClaim<K, V> {
+impl<K: Ord + Clone, V: Clone> ByClaim<K, V> {
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     pub fn insert(&mut self, claim: Claim, member: K, value: V) {
-        if let Some((_, group)) = self.0.iter_mut().find(|(own, _)| *own == claim) {
+        let groups = Arc::make_mut(&mut self.0);
+        if let Some((_, group)) = groups.iter_mut().find(|(own, _)| *own == claim) {
             group.insert(member, value);
         } else {
-            self.0.reserve_exact(1); // most spans never have a second claim
-            self.0.push((claim, BTreeMap::from([(member, value)])));
+            groups.reserve_exact(1); // most spans never have a second claim
+            groups.push((claim, BTreeMap::from([(member, value)])));
         }
     }
 
     pub fn remove(&mut self, claim: &Claim, member: &K) {
         if let Some(index) = self.0.iter().position(|(own, _)| own == claim) {
-            self.0[index].1.remove(member);
-            if self.0[index].1.is_empty() {
-                self.0.remove(index);
+            let groups = Arc::make_mut(&mut self.0);
+            groups[index].1.remove(member);
+            if groups[index].1.is_empty() {
+                groups.remove(index);
             }
         }
     }
 
     /// Removes a member from all groups.
     pub fn remove_all(&mut self, member: &K) {
-        self.0.retain_mut(|(_, group)| group.remove(member).is_none() || !group.is_empty());
+        Arc::make_mut(&mut self.0)
+            .retain_mut(|(_, group)| group.remove(member).is_none() || !group.is_empty());
     }
 
     pub fn groups(&self) -> impl Iterator<Item = (&Claim, &BTreeMap<K, V>)> {

@@ -1,4 +1,4 @@
-//! Lets the locks of a large transaction grow into ranges (Z5).
+//! Lets the locks of a large transaction grow into ranges, once memory is scarce (Z5, Z23).
 //!
 //! ```text
 //!   held        ·  · ·   ·           many keys of one table, with one claim
@@ -10,7 +10,9 @@
 //! and the spans then need no entries. Earlier locks stay, because their number is bounded.
 
 use super::LockTable;
+use super::reaches::{Reach, Reaches, SPANS_BYTES_MAX};
 use crate::plants;
+use crate::sizes::Sizes;
 use proto::claim::Claim;
 use proto::keys::{Span, key_after};
 use proto::layout::ROOT_PREFIX;
@@ -20,10 +22,8 @@ use proto::{Key, KeyRange, TxnId};
 use std::collections::BTreeMap;
 use truetime::Timestamp;
 
-/// All further locks escalate once the spans have this size. A prepare record lists them (Z3).
-const SPANS_BYTES_MAX: usize = 4 << 20;
-/// The locks are not counted while they are below this fraction of a limit.
-const COUNTED_FROM: usize = 16;
+/// While memory is scarce, the locks of all tables escalate at this multiple of the limit for one.
+const TABLES: usize = 5;
 /// How many of a transaction's last locks a new range is compared with.
 const NEIGHBOURS_MAX: usize = 32;
 
@@ -31,41 +31,10 @@ const NEIGHBOURS_MAX: usize = 32;
 pub struct Escalation<'a> {
     /// Beyond so many locks of a transaction, those of every table escalate.
     pub locks_max: usize,
+    /// Whether the locks of the server exceed their budget. Otherwise only `locks_max` counts.
+    pub is_scarce: bool,
     /// The parts of a range that the group holds.
     pub parts_of: &'a dyn Fn(&Span) -> Vec<Span>,
-}
-
-/// The locks of a transaction, for each claim and table.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Reaches {
-    all: BTreeMap<(Claim, Key), Reach>,
-    /// How many of the owner's spans are in `all`.
-    counted: usize,
-    has_escalated: bool,
-}
-
-#[derive(Clone, Debug, Default)]
-struct Reach {
-    spans: usize,
-    hull: Option<KeyRange>,
-    /// The range that was last requested in their place.
-    escalated: Option<KeyRange>,
-}
-
-impl Reaches {
-    /// Notes that the owner's span at this position is gone.
-    pub fn forget_from(&mut self, position: usize) {
-        if position < self.counted {
-            *self = Reaches::default();
-        }
-    }
-}
-
-impl Reach {
-    fn add(&mut self, span: &Span) {
-        self.spans += 1;
-        widen(self.hull.get_or_insert_with(|| range_of(span)), span);
-    }
 }
 
 /// The keys of a span.
@@ -97,7 +66,7 @@ pub(crate) fn table_of(key: &Key) -> Key {
 }
 
 /// A shorter start, for keys that SQL has not written. It still keeps databases apart (U11).
-fn family_of(key: &Key) -> Key {
+pub(super) fn family_of(key: &Key) -> Key {
     let is_prefix = key.starts_with(&[0x80]) || key.starts_with(&ROOT_PREFIX);
     key.slice(..key.len().min(if is_prefix { 4 } else { 1 }))
 }
@@ -120,7 +89,7 @@ impl LockTable {
         escalation: &Escalation<'_>,
         now: Timestamp,
     ) -> usize {
-        let ranges = self.ranges_for(txn, spans, detail, escalation.locks_max);
+        let ranges = self.ranges_for(txn, spans, detail, escalation);
         let own = spans.len();
         for (range, claim) in ranges {
             for part in (escalation.parts_of)(&range) {
@@ -139,29 +108,34 @@ impl LockTable {
         txn: TxnId,
         spans: &mut Vec<(Span, Claim)>,
         detail: Detail,
-        total_max: usize,
+        Escalation { locks_max, is_scarce, .. }: &Escalation<'_>,
     ) -> Vec<(Span, Claim)> {
         let Some(owner) = self.owners.get(&txn) else { return Vec::new() };
-        let (held, threshold) = (owner.held.len(), self.sizes.escalation_spans);
+        let (held, Sizes { escalation_spans, portion_keys, .. }) = (owner.held.len(), self.sizes);
         let bytes = owner.bytes + spans.iter().map(|(span, _)| bytes_of(span)).sum::<usize>();
-        if held + spans.len() <= threshold.min(total_max) / COUNTED_FROM && bytes <= SPANS_BYTES_MAX
-        {
+        let is_full = |more: usize| {
+            let are_many = held + more > TABLES * escalation_spans || bytes > SPANS_BYTES_MAX;
+            held + more > *locks_max || *is_scarce && are_many
+        };
+        let has_escalated = owner.reaches.as_ref().is_some_and(|of| of.has_escalated);
+        let may_escalate = *is_scarce && held + spans.len() >= escalation_spans;
+        if !has_escalated && !may_escalate && !is_full(spans.len()) {
             return Vec::new();
         }
         spans.retain(|(span, claim)| !self.keeps(txn, span, claim, detail));
-        let is_full = held + spans.len() > total_max || bytes > SPANS_BYTES_MAX;
-        let has_too_many = |reaches: &Reaches| reaches.all.len() > self.sizes.portion_keys;
-        let name = if is_full && has_too_many(&owner.reaches) { family_of } else { table_of };
+        let is_full = is_full(spans.len());
+        self.summarise(txn);
+        let Some(reaches) = &mut self.owner(txn).reaches else { return Vec::new() };
         let mut wanted: BTreeMap<(Claim, Key), Reach> = BTreeMap::new();
         for (span, claim) in spans.iter() {
-            wanted.entry((*claim, name(span.start()))).or_default().add(span);
+            wanted.entry(reaches.name(span, *claim, portion_keys)).or_default().add(span);
         }
-        let Some(reaches) = self.count_reaches(txn) else { return Vec::new() };
         let mut ranges = Vec::new();
         for ((claim, table), Reach { spans, hull, .. }) in wanted {
             let reach = reaches.all.entry((claim, table)).or_default();
-            let escalates =
-                is_full || reach.escalated.is_some() || reach.spans + spans >= threshold;
+            let escalates = is_full
+                || reach.escalated.is_some()
+                || *is_scarce && reach.spans + spans >= escalation_spans;
             let Some(mut hull) = hull.filter(|_| escalates) else { continue };
             for earlier in reach.hull.iter().chain(&reach.escalated) {
                 widen(&mut hull, &Span::Range(earlier.clone()));
@@ -176,24 +150,32 @@ impl LockTable {
         ranges
     }
 
-    /// Counts the locks that a transaction has got since the last call.
-    fn count_reaches(&mut self, txn: TxnId) -> Option<&mut Reaches> {
-        let owner = self.owners.get_mut(&txn)?;
-        let from = std::mem::replace(&mut owner.reaches.counted, owner.held.len());
-        for span in &owner.held[from..] {
-            for (claim, _) in self.held.get(span).into_iter().flat_map(|of| of.claims_of(txn)) {
-                owner.reaches.all.entry((claim, table_of(span.start()))).or_default().add(span);
-            }
-        }
-        Some(&mut owner.reaches)
+    /// Whether the memory allows a request that may not wait. A range could meet the locks of others,
+    /// so its locks never escalate.
+    pub(in crate::server) fn can_stay_exact(
+        &self,
+        txn: TxnId,
+        spans: &[(Span, Claim)],
+        Escalation { locks_max, is_scarce, .. }: &Escalation<'_>,
+    ) -> bool {
+        let Some(owner) = self.owners.get(&txn) else { return true };
+        let is_crowded = |span: &Span, claim: Claim| {
+            let name = |of: &Reaches| of.name(span, claim, self.sizes.portion_keys);
+            let reach = owner.reaches.as_ref().and_then(|of| of.all.get(&name(of)));
+            *is_scarce && reach.is_some_and(|of| of.spans >= self.sizes.escalation_spans)
+        };
+        spans.iter().all(|(span, claim)| {
+            owner.held.len() < *locks_max && !is_crowded(span, *claim)
+                || self.holds(txn, span, claim)
+        })
     }
 
     /// Finds a range of an escalated transaction that a new one continues. Returns its position
     /// among the owner's spans, and both ranges as one.
     pub(super) fn continued(&self, txn: TxnId, span: &Span, claim: Claim) -> Option<(usize, Span)> {
         let Span::Range(new) = span else { return None };
-        let owner =
-            self.owners.get(&txn).filter(|of| of.reaches.has_escalated && !of.grants.has(span))?;
+        let owner = self.owners.get(&txn).filter(|of| !of.grants.has(span))?;
+        owner.reaches.as_ref().filter(|of| of.has_escalated)?;
         let meets = |one: &KeyRange, next: &KeyRange| !one.end.is_empty() && one.end == next.start;
         let mut last = owner.held.iter().enumerate().rev().take(NEIGHBOURS_MAX);
         let (position, old) = last.find(|(_, held)| {

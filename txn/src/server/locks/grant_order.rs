@@ -1,5 +1,6 @@
 //! Grant order: decides which requests get a lock, wait, or are retried.
 
+use super::by_claim::ByClaim;
 use super::escalation::bytes_of;
 use super::{Changes, LockTable, Owner, Rank, Seniority, Ticket, Waiting};
 use crate::plants;
@@ -99,19 +100,11 @@ impl LockTable {
         turn: &mut Turn<'_>,
     ) -> Availability {
         let txn = rank.who.txn();
-        if is_empty(span) {
+        if is_empty(span) || self.holds(txn, span, &claim) {
             return Availability::Held;
         }
-        let mut conflicting = Vec::new();
-        for (place, holders) in self.held.overlapping(span) {
-            if place.covers(span) && holders.claims_of(txn).any(|(own, _)| own.covers(&claim)) {
-                return Availability::Held;
-            }
-            let others = holders.conflicting(claim).flat_map(|group| group.keys());
-            conflicting.extend(others.filter(|other| **other != txn).copied());
-        }
         let mut blocked = false;
-        for other in conflicting {
+        for other in self.blockers(Some(txn), span, claim) {
             let Some(owner) = self.owners.get(&other) else { continue }; // it was just wounded
             let senior = rank.who < owner.who && !self.spares(txn, owner);
             let yields = owner.is_idle && !has_fault(plants::IDLE_KEEPS_LOCKS);
@@ -143,17 +136,15 @@ impl LockTable {
 
     /// Whether the transaction already holds the entire span with this claim or a stronger one.
     pub(in crate::server) fn holds(&self, txn: TxnId, span: &Span, claim: &Claim) -> bool {
-        self.held.overlapping(span).any(|(place, holders)| {
-            place.covers(span) && holders.claims_of(txn).any(|(own, _)| own.covers(claim))
-        })
+        let mut own = self.held.covering(span).flat_map(|(_, holders)| holders.claims_of(txn));
+        own.any(|(own, _)| own.covers(claim))
     }
 
     /// Like [`holds`](Self::holds), with a lock that no release frees before that of this request.
     pub(super) fn keeps(&self, txn: TxnId, span: &Span, claim: &Claim, request: Detail) -> bool {
         let Some(Owner { grants, .. }) = self.owners.get(&txn) else { return false };
-        self.held.overlapping(span).any(|(place, holders)| {
-            place.covers(span)
-                && holders.claims_of(txn).any(|(own, _)| own.covers(claim))
+        self.held.covering(span).any(|(place, holders)| {
+            holders.claims_of(txn).any(|(own, _)| own.covers(claim))
                 && grants.lasts_for(|| place.span(), claim, request)
         })
     }
@@ -176,20 +167,37 @@ impl LockTable {
         if let Some((position, both)) = self.continued(txn, &span, claim) {
             self.held.get_or_default(&both).insert(claim, txn, since);
             let old = std::mem::replace(&mut self.owner(txn).held[position], both);
-            return self.let_go(txn, &old);
+            self.let_go(txn, &old);
+            return self.count_reach(txn, &span, claim);
         }
-        let holders = self.held.get_or_default(&span);
-        let is_new = holders.claims_of(txn).next().is_none();
-        let united = holders.claims_of(txn).find_map(|(own, _)| Some((own, own.union(&claim)?)));
-        if let Some((own, _)) = &united {
-            holders.remove(own, &txn);
+        let (sole, mut is_first) = (&mut self.sole, false);
+        let holders = self.held.get_or(&span, || {
+            is_first = true;
+            let known = sole.take().filter(|of| of.iter().eq([(&txn, claim, &since)]));
+            let new = || {
+                let mut holders = ByClaim::default();
+                holders.insert(claim, txn, since);
+                holders
+            };
+            sole.insert(known.unwrap_or_else(new)).clone()
+        });
+        let (mut is_new, mut claim) = (is_first, claim);
+        if !is_first {
+            is_new = holders.claims_of(txn).next().is_none();
+            let united =
+                holders.claims_of(txn).find_map(|(own, _)| Some((own, own.union(&claim)?)));
+            if let Some((own, union)) = united {
+                holders.remove(&own, &txn);
+                claim = union;
+            }
+            holders.insert(claim, txn, since);
         }
-        holders.insert(united.map_or(claim, |(_, union)| union), txn, since);
         if is_new {
             let owner = self.owner(txn);
             owner.bytes += bytes_of(&span);
-            owner.held.push(span);
+            owner.held.push(span.clone());
         }
+        self.count_reach(txn, &span, claim);
     }
 
     pub(super) fn owner(&mut self, txn: TxnId) -> &mut Owner {
@@ -205,12 +213,13 @@ impl LockTable {
     pub(super) fn remove(&mut self, txn: TxnId, turn: &mut Turn<'_>) {
         let Some(owner) = self.owners.remove(&txn) else { return };
         self.attempts.remove(&owner.who);
+        self.large.remove(&txn);
         self.freed_tables.extend(owner.tables);
         for ticket in owner.tickets {
             self.stop_waiting(ticket, turn);
         }
         if owner.held.len() > self.sizes.portion_keys && !has_fault(plants::WALKS_ALL) {
-            self.ended.insert(txn, owner.held);
+            self.ended.insert(txn, (owner.held, owner.grants));
             return turn.freed.push(Span::Range(KeyRange::all()));
         }
         for span in owner.held {
@@ -223,9 +232,12 @@ impl LockTable {
     pub(in crate::server) fn sweep(&mut self, count: usize) {
         for _ in 0..count {
             let Some(mut first) = self.ended.first_entry() else { return };
-            match (*first.key(), first.get_mut().pop()) {
-                (txn, Some(span)) => self.let_go(txn, &span),
-                (_, None) => drop(first.remove()),
+            let (txn, (held, grants)) = (*first.key(), first.get_mut());
+            let has_grants = grants.shrink();
+            match held.pop() {
+                Some(span) => self.let_go(txn, &span),
+                None if has_grants => {}
+                None => drop(first.remove()),
             }
         }
     }
@@ -246,9 +258,10 @@ impl LockTable {
     pub(super) fn let_go(&mut self, txn: TxnId, span: &Span) {
         self.work += 1;
         let Some(holders) = self.held.get_mut(span) else { return };
-        holders.remove_all(&txn);
-        if holders.is_empty() {
+        if holders.iter().all(|(holder, ..)| *holder == txn) {
             self.held.remove(span);
+        } else {
+            holders.remove_all(&txn);
         }
     }
 
@@ -294,11 +307,8 @@ impl LockTable {
             let stays = group.contains_key(&rank);
             let after = (Bound::Excluded(rank), Bound::Unbounded);
             let mut later = group.range(after).map(|(next, ())| *next);
-            if stays
-                && !self
-                    .blockers(&span, claim)
-                    .any(|other| other != rank.who.txn() && self.knows(other))
-            {
+            let is_unheld = || self.blockers(Some(rank.who.txn()), &span, claim).is_empty();
+            if stays && is_unheld() {
                 // Only a queue blocks it, and a patient junior may not stand in that one.
                 turn.due.extend(later.clone().find(|next| self.is_patient(next.who.txn())));
             }

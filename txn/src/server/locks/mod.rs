@@ -90,6 +90,7 @@ mod grant_order;
 mod model;
 mod numbered;
 mod patience;
+mod reaches;
 mod report;
 pub(super) mod spans;
 #[cfg(test)]
@@ -102,7 +103,6 @@ pub use {escalation::Escalation, report::Held};
 
 use crate::sizes::Sizes;
 use by_claim::ByClaim;
-use escalation::Reaches;
 use grant_order::Turn;
 use numbered::Grants;
 use proto::claim::{Claim, Columns};
@@ -111,6 +111,7 @@ use proto::locking::Detail;
 use proto::operation::Manner;
 use proto::request::{Age, LockMode};
 use proto::{Key, KeyRange, TxnId};
+use reaches::Reaches;
 use spans::SpanMap;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -237,7 +238,8 @@ struct Owner {
     held: Vec<Span>,
     /// Their size.
     bytes: usize,
-    reaches: Reaches,
+    /// `None` while it has few locks.
+    reaches: Option<Reaches>,
     /// This transaction's waiting tickets.
     tickets: BTreeSet<Ticket>,
     grants: Grants,
@@ -313,7 +315,11 @@ pub struct LockTable {
     #[doc(hidden)]
     pub sizes: Sizes,
     /// The locks of large transactions that have ended. They block nothing, and go in portions (Z4).
-    ended: BTreeMap<TxnId, Vec<Span>>,
+    ended: BTreeMap<TxnId, (Vec<Span>, Grants)>,
+    /// The owners that have reaches.
+    large: BTreeSet<TxnId>,
+    /// The holders of the last span that had none. The next such span may share them.
+    sole: Option<ByClaim<TxnId, Timestamp>>,
     /// The spans that were locked or freed since the manager last took this count (Z16).
     pub(super) work: usize,
     /// The tables whose locks have ended since the leader last took them (G45).
@@ -364,7 +370,7 @@ impl LockTable {
 
     #[cfg(feature = "plants")]
     pub(super) fn forget_statistics(&mut self) {
-        (self.waits, self.tries, self.work) = Default::default();
+        (self.waits, self.tries, self.work, self.sole) = Default::default();
     }
 
     /// Like [`request`](Self::request), for any claims and manner. Returns `false` if the request
@@ -378,7 +384,7 @@ impl LockTable {
     ) -> bool {
         let Request { ticket, txn, manner, detail, .. } = request;
         let mut own = request.spans.len();
-        if let Some(escalation) = &request.escalation {
+        if let Some(escalation) = request.escalation.as_ref().filter(|_| manner != Manner::NoWait) {
             own = self.escalate(txn, &mut request.spans, detail, escalation, now);
         }
         if manner == Manner::NoWait && !self.is_free(txn, &request.spans) {
@@ -432,7 +438,7 @@ impl LockTable {
                 self.wound(other.txn(), turn);
             }
         }
-        for span in self.ended.remove(&txn).unwrap_or_default() {
+        for span in self.ended.remove(&txn).unwrap_or_default().0 {
             self.let_go(txn, &span); // they must not count again
         }
         self.attempts.insert(who);
@@ -637,9 +643,9 @@ impl LockTable {
             let seniors = self.waiting.values().filter(|waiting| {
                 waiting.rank.who < owner.who && !self.spares(waiting.rank.who.txn(), owner)
             });
-            return seniors.filter_map(|waiting| waiting.rest.last()).any(|(span, claim)| {
-                let mut own = self.held.overlapping(span).flat_map(|(_, of)| of.claims_of(txn));
-                own.any(|(own, _)| own.conflicts(claim))
+            let mut wanted = seniors.filter_map(|of| Some((of.rank.who.txn(), of.rest.last()?)));
+            return wanted.any(|(senior, (span, claim))| {
+                self.blockers(Some(senior), span, *claim).contains(&txn)
             });
         }
         owner.held.iter().any(|span| {

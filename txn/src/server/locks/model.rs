@@ -142,7 +142,11 @@ impl Locks {
     fn lock(&mut self, txn: TxnId, lock: (Span, Claim), manner: Manner, aim: Aim) {
         (self.ticket, self.left.requests) = (self.ticket + 1, self.left.requests - 1);
         let age = Age { start: Timestamp::from_micros(txn.client), first: txn };
-        let escalation = Some(Escalation { locks_max: 100, parts_of: &|span| vec![span.clone()] });
+        let escalation = Some(Escalation {
+            locks_max: 100,
+            is_scarce: true,
+            parts_of: &|span| vec![span.clone()],
+        });
         let (spans, mut detail) = (vec![lock.clone()], Detail::default());
         if self.is_numbered {
             detail = Detail { number: self.ticket as u32, aim, snapshot: None };

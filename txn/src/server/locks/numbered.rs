@@ -15,13 +15,14 @@ use crate::plants;
 use proto::claim::Claim;
 use proto::locking::{Aim, Detail, Part, Release};
 use proto::plant::has_fault;
-use proto::{Span, TxnId};
-use std::collections::BTreeMap;
+use proto::{Key, KeyRange, Span, TxnId};
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 use truetime::Timestamp;
 
 /// The claim of one request on one span.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 struct Grant {
     number: u32,
     aim: Aim,
@@ -31,7 +32,9 @@ struct Grant {
 /// The grants of one attempt. A span without an entry stays locked until the attempt ends.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Grants {
-    by_span: BTreeMap<Span, Vec<Grant>>,
+    /// The spans of one request share their list (Z23).
+    by_span: BTreeMap<Span, Arc<[Grant]>>,
+    last: Arc<[Grant]>,
     by_number: BTreeMap<u32, Vec<Span>>,
 }
 
@@ -49,6 +52,27 @@ impl Grants {
 
     pub fn is_empty(&self) -> bool {
         self.by_span.is_empty()
+    }
+
+    pub fn len(&self) -> usize {
+        self.by_span.len()
+    }
+
+    /// Frees the memory of one grant of an ended attempt. Returns whether it had one.
+    pub fn shrink(&mut self) -> bool {
+        let has_span = self.by_span.pop_last().is_some();
+        let Some(mut last) = self.by_number.last_entry() else { return has_span };
+        if last.get_mut().pop().is_none() {
+            last.remove();
+        }
+        true
+    }
+
+    fn set(&mut self, span: &Span, grants: &[Grant]) {
+        if *self.last != *grants {
+            self.last = grants.into();
+        }
+        self.by_span.insert(span.clone(), self.last.clone());
     }
 
     pub fn has(&self, span: &Span) -> bool {
@@ -69,9 +93,11 @@ impl Grants {
         let mut taken = Vec::new();
         let unused = self.by_number.extract_if(numbers, |number, spans| {
             for span in spans.extract_if(.., |span| is_meant(span)) {
-                let grants = self.by_span.get_mut(&span).into_iter();
-                let own = grants.flat_map(|of| of.extract_if(.., |grant| grant.number == *number));
-                taken.extend(own.map(|grant| (span.clone(), grant)));
+                let Some(grants) = self.by_span.get_mut(&span) else { continue };
+                let is_own = |grant: &&Grant| grant.number == *number;
+                taken.extend(grants.iter().filter(is_own).map(|grant| (span.clone(), *grant)));
+                let left = Vec::from_iter(grants.iter().filter(|of| !is_own(of)).copied());
+                *grants = if left.is_empty() { Arc::default() } else { left.into() };
             }
             spans.is_empty()
         });
@@ -91,6 +117,11 @@ impl LockTable {
     ) {
         let Detail { number, aim, .. } = request;
         let owner = self.owner(txn);
+        let span = match span {
+            // The key may be a slice of a whole message.
+            Span::Key(key) if owner.reaches.is_some() => Span::Key(Key::copy_from_slice(&key)),
+            span => span,
+        };
         if owner.is_passing {
             turn.freed.push(span.clone()); // the senior must now deal with a holder
         }
@@ -98,13 +129,17 @@ impl LockTable {
             owner.tables.insert(table_of(span.start()));
         }
         if number > 0 || owner.grants.has(&span) {
-            let lasting = self.own_claims(txn, &span);
-            let lasting =
-                Vec::from_iter(lasting.map(|claim| Grant { number: 0, aim: Aim::Rows, claim }));
-            let Grants { by_span, by_number } = &mut self.owner(txn).grants;
-            by_span.entry(span.clone()).or_insert(lasting).push(Grant { number, aim, claim });
+            let lasting = || {
+                let claims = self.own_claims(txn, &span);
+                Vec::from_iter(claims.map(|claim| Grant { number: 0, aim: Aim::Rows, claim }))
+            };
+            let known = self.owners[&txn].grants.by_span.get(&span);
+            let mut all = known.map_or_else(lasting, |known| known.to_vec());
+            all.push(Grant { number, aim, claim });
+            let grants = &mut self.owner(txn).grants;
+            grants.set(&span, &all);
             if number > 0 {
-                by_number.entry(number).or_default().push(span.clone());
+                grants.by_number.entry(number).or_default().push(span.clone());
             }
         }
         self.hold(txn, span, claim, turn.now);
@@ -158,11 +193,7 @@ impl LockTable {
         part: &Part,
         turn: &mut Turn<'_>,
     ) -> Vec<(Span, Claim)> {
-        let keys = if let Part::Keys(keys) = part {
-            Some(std::collections::BTreeSet::from_iter(keys))
-        } else {
-            None
-        };
+        let keys = if let Part::Keys(keys) = part { Some(BTreeSet::from_iter(keys)) } else { None };
         let is_meant = |span: &Span| {
             keys.as_ref().is_none_or(|keys| matches!(span, Span::Key(key) if keys.contains(key)))
         };
@@ -171,10 +202,15 @@ impl LockTable {
             if grant.aim == Aim::Table {
                 self.freed_tables.insert(table_of(span.start()));
             }
-            self.unite_again(txn, &span);
-            turn.freed.push(span.clone());
             taken.push((span, grant.claim));
         }
+        let spans = BTreeSet::from_iter(taken.iter().map(|(span, _)| span));
+        if spans.len() > self.sizes.portion_keys {
+            turn.freed.push(Span::Range(KeyRange::all()));
+        } else {
+            turn.freed.extend(spans.iter().copied().cloned());
+        }
+        self.unite_again(txn, spans);
         for Rank { ticket, .. } in self.ranks_of(txn).into_iter().filter(|_| keys.is_none()) {
             let Waiting { rest, own, detail, .. } = &self.waiting[&ticket];
             if numbers.contains(&detail.number) {
@@ -185,21 +221,27 @@ impl LockTable {
         taken
     }
 
-    /// Replaces the attempt's claims on a span by those of its remaining grants.
-    fn unite_again(&mut self, txn: TxnId, span: &Span) {
-        let own = self.held.get(span).and_then(|holders| holders.claims_of(txn).next());
-        let Some(since) = own.map(|(_, since)| *since) else { return };
-        self.let_go(txn, span);
-        let owner = self.owner(txn);
-        if let Some(position) = owner.held.iter().rposition(|held| held == span) {
-            owner.held.remove(position);
-            owner.bytes = owner.bytes.saturating_sub(bytes_of(span));
-            owner.reaches.forget_from(position);
+    /// Replaces the attempt's claims on some spans by those of its remaining grants.
+    fn unite_again(&mut self, txn: TxnId, mut spans: BTreeSet<&Span>) {
+        // They are mostly the newest ones.
+        let (held, mut freed, mut kept) = (&mut self.owner(txn).held, Vec::new(), Vec::new());
+        while !spans.is_empty()
+            && let Some(span) = held.pop()
+        {
+            if spans.remove(&span) { freed.push(span) } else { kept.push(span) }
         }
-        let left = owner.grants.by_span.get(span).cloned().unwrap_or_default();
-        if left.is_empty() {
-            owner.grants.forget(span);
+        held.extend(kept.into_iter().rev());
+        for span in freed.into_iter().rev() {
+            let own = self.held.get(&span).and_then(|holders| holders.claims_of(txn).next());
+            let since = own.map(|(_, since)| *since).unwrap_or_default();
+            self.let_go(txn, &span);
+            let owner = self.owner(txn);
+            owner.bytes = owner.bytes.saturating_sub(bytes_of(&span));
+            let left = owner.grants.by_span.remove(&span).unwrap_or_default();
+            if !left.is_empty() {
+                owner.grants.by_span.insert(span.clone(), left.clone());
+            }
+            left.iter().for_each(|grant| self.hold(txn, span.clone(), grant.claim, since));
         }
-        left.into_iter().for_each(|grant| self.hold(txn, span.clone(), grant.claim, since));
     }
 }

@@ -47,16 +47,6 @@ impl LockTable {
             && self.owners.get(&senior).is_some_and(|owner| owner.is_sparing)
     }
 
-    /// The transactions with a lock that conflicts with a claim.
-    pub(super) fn blockers<'a>(
-        &'a self,
-        span: &'a Span,
-        claim: Claim,
-    ) -> impl Iterator<Item = TxnId> {
-        let groups = self.held.overlapping(span).flat_map(move |(_, of)| of.conflicting(claim));
-        groups.flat_map(|group| group.keys().copied())
-    }
-
     /// The spans that a transaction waits for.
     fn awaited(&self, txn: TxnId) -> impl Iterator<Item = &(Span, Claim)> {
         let tickets = self.owners.get(&txn).into_iter().flat_map(|owner| &owner.tickets);
@@ -70,7 +60,8 @@ impl LockTable {
 
     /// Whether one transaction waits for a lock of another one.
     fn waits_for(&self, waiter: TxnId, holder: TxnId) -> bool {
-        self.awaited(waiter).any(|(span, claim)| self.blockers(span, *claim).any(|of| of == holder))
+        self.awaited(waiter)
+            .any(|(span, claim)| self.blockers(Some(waiter), span, *claim).contains(&holder))
     }
 
     /// Whether a transaction need not queue behind a senior.
@@ -108,14 +99,18 @@ impl LockTable {
         let Some(owner) = self.owners.get(&rank.who.txn()).filter(|of| of.is_sparing) else {
             return Vec::new();
         };
-        let others = self.blockers(span, Claim::EXCLUSIVE).chain(owner.passing.iter().copied());
+        let others = self
+            .blockers(None, span, Claim::EXCLUSIVE)
+            .into_iter()
+            .chain(owner.passing.iter().copied());
         others.flat_map(|txn| self.ranks_of(txn)).filter(|later| *later > rank).collect()
     }
 
     /// Whether no other transaction that is in use holds one of these locks (G25).
     pub(super) fn is_free(&self, txn: TxnId, spans: &[(Span, Claim)]) -> bool {
-        let mut blockers = spans.iter().flat_map(|(span, claim)| self.blockers(span, *claim));
-        blockers.all(|other| other == txn || self.owners.get(&other).is_none_or(|of| of.is_idle))
+        let mut blockers =
+            spans.iter().flat_map(|(span, claim)| self.blockers(Some(txn), span, *claim));
+        blockers.all(|other| self.owners[&other].is_idle)
     }
 
     /// Sets or removes the mark. A senior that already waits wounds the transaction at once.

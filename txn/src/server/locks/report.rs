@@ -225,8 +225,7 @@ impl LockTable {
             .collect();
         let report = |(place, (rank, claim)): (usize, (Rank, Claim))| {
             let txn = rank.who.txn();
-            let holders =
-                self.blockers(span, claim).filter(|other| *other != txn && self.knows(*other));
+            let holders = self.blockers(Some(txn), span, claim).into_iter();
             let is_early = place < WAITERS_MAX;
             let mut blocked_by =
                 BTreeSet::from_iter(holders.take(if is_early { max } else { BLOCKERS_MAX }));

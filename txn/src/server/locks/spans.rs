@@ -124,8 +124,13 @@ impl<V> SpanMap<V> {
     where
         V: Default,
     {
+        self.get_or(span, V::default)
+    }
+
+    /// Returns the value for `span`, inserting a new one if there is none.
+    pub fn get_or(&mut self, span: &Span, new: impl FnOnce() -> V) -> &mut V {
         let range = match span {
-            Span::Key(key) => return self.points.entry(key.clone()).or_default(),
+            Span::Key(key) => return self.points.entry(key.clone()).or_insert_with(new),
             Span::Range(range) => range,
         };
         assert!(!range.is_empty(), "an empty range cannot be locked");
@@ -133,7 +138,7 @@ impl<V> SpanMap<V> {
             self.drawn += 1;
             let node = Node {
                 range: range.clone(),
-                value: V::default(),
+                value: new(),
                 priority: scramble(self.drawn),
                 farthest: range.end.clone(),
                 left: None,
@@ -154,6 +159,13 @@ impl<V> SpanMap<V> {
     /// All entries that overlap the span: first the keys, then the ranges, both in ascending order.
     pub fn overlapping<'a>(&'a self, span: &'a Span) -> impl Iterator<Item = (Place<'a>, &'a V)> {
         self.first_overlapping(span, usize::MAX)
+    }
+
+    /// The entries that contain all keys of the span. The keys inside a range cost nothing.
+    pub fn covering<'a>(&'a self, span: &'a Span) -> impl Iterator<Item = (Place<'a>, &'a V)> {
+        let point = if let Span::Key(key) = span { self.points.get_key_value(key) } else { None };
+        let ranges = Ranges::new(&self.root, span).filter(|(place, _)| place.covers(span));
+        point.map(|(key, value)| (Place::Key(key), value)).into_iter().chain(ranges)
     }
 
     /// Like [`overlapping`](Self::overlapping), with at most `max` keys and at most `max` ranges.

@@ -522,7 +522,11 @@ fn the_locks_of_a_large_transaction_stay_few() {
     for n in 0..500 {
         let spans = [key("left", 2 * n), key("rear", 2_000 - 2 * n)];
         let spans = spans.map(|span| (span, Claim::SHARED)).to_vec();
-        let escalation = Some(Escalation { locks_max: 100, parts_of: &|span| vec![span.clone()] });
+        let escalation = Some(Escalation {
+            locks_max: 100,
+            is_scarce: true,
+            parts_of: &|span| vec![span.clone()],
+        });
         let request = Request { escalation, ..plain(n, who, spans) };
         table.acquire(request, Timestamp::MIN, &mut Changes::default());
     }

@@ -19,6 +19,9 @@ pub enum Command {
         /// Whether portions have records, as from level 8 on.
         #[arg(key)]
         records: Option<bool>,
+        /// A prepare record lists at most so many locks.
+        #[arg(key)]
+        listed_max: Option<usize>,
     },
     /// `copy a..c from=g1 to=g2`: copies all versions, as the first step of a move.
     Copy {

@@ -76,6 +76,18 @@ const VALIDATING: Cast = &[
     WRITER,
 ];
 
+/// A prepare record has only a range around the locks, and another transaction changes a row in it.
+const SUMMARISING: Cast = &[
+    Client {
+        rounds: &[
+            &["read t1 g2 shared=c shared=d"],
+            &["prepare t1 g2 b coordinator=g1", "commit t1 g1 a with=g2"],
+        ],
+        writes: &[(1, "a"), (2, "b")],
+    },
+    WRITER,
+];
+
 #[derive(Clone, Copy, Debug, Hash)]
 struct Bounds {
     /// How often the clock advances by more than a commit wait.
@@ -313,7 +325,7 @@ impl World for Groups {
     type Step = Step;
 
     fn opening(&self) -> String {
-        format!("groups 2 records={}\n", self.left.has_records)
+        format!("groups 2 records={} listed_max=2\n", self.left.has_records)
     }
 
     fn steps(&self) -> Vec<Step> {
@@ -420,6 +432,13 @@ fn portions_in_a_participant_within_wide_bounds() {
 #[test]
 fn conflicts_within_wide_bounds() {
     verify(true, &[("wounding", WOUNDING, 1, 1), ("validating", VALIDATING, 1, 1)]);
+}
+
+#[test]
+fn hulls_within_wide_bounds() {
+    verify(true, &[("summarising", SUMMARISING, 1, 1)]);
+    let bounds = Bounds { passes: 1, mishaps: 1, has_records: true };
+    assert!(search(SUMMARISING, bounds, Some(plants::HULL_OMITTED)).unwrap_err().rule == "R1");
 }
 
 #[test]

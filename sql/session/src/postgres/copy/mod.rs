@@ -30,8 +30,6 @@ const SIGNATURE: &[u8] = b"PGCOPY\n\xff\r\n\0";
 /// Rows are written when so many wait, or when so many bytes of input have arrived for them.
 const PART_ROWS: usize = 4_096;
 const PART_BYTES: usize = 4 << 20;
-/// The same inside a transaction. With so many rows, it locks their range instead of each key (Z6).
-const RANGE_ROWS: usize = txn::sizes::Sizes::REAL.escalation_spans;
 
 fn malformed(message: impl Into<String>) -> Error {
     SqlState::BadCopyFileFormat.error(message)
@@ -94,7 +92,6 @@ impl Connection {
         check_named(options, &to.names)?;
         let is_binary = options.format == CopyFormat::Binary;
         call.client.send(Reply::CopyIn { is_binary, columns: to.names.len() });
-        let part_rows = if self.session.in_transaction() { RANGE_ROWS } else { PART_ROWS };
         let (mut decoder, mut rows, mut count, mut bytes) =
             (Decoder::new(options, &to.names), Vec::new(), 0, 0);
         loop {
@@ -103,12 +100,12 @@ impl Connection {
             decoder.push(data.as_deref());
             while self
                 .reading(|context| -> Result<bool> {
-                    while rows.len() < part_rows
+                    while rows.len() < PART_ROWS
                         && let Some(fields) = decoder.next()?
                     {
                         rows.push(to.row(fields, is_binary, context)?);
                     }
-                    Ok(rows.len() == part_rows
+                    Ok(rows.len() == PART_ROWS
                         || !rows.is_empty() && (data.is_none() || bytes >= PART_BYTES))
                 })
                 .map_err(|error| {

@@ -60,7 +60,7 @@ impl Writer<'_> {
             && table.path().range() == encoder.0.path().range();
         if is_same && self.takes_bytes(table) {
             self.catalog.check(table, Access::Insert(&Vec::from_iter(0..table.columns().len())))?;
-            if self.are_new(table, rows, true, true).await?
+            if self.are_new(table, rows, true).await?
                 && self.find_orphan(table, rows).await?.is_none()
             {
                 return self.put_encoded(table, rows);

@@ -59,9 +59,8 @@ impl Writer<'_> {
             .iter()
             .map(|row| Ok((table.encode_key(row)?, *row)))
             .collect::<Result<Vec<(Key, &Row)>>>()?;
-        let ascended = rows.is_sorted_by_key(|(key, _)| key);
         rows.sort_unstable_by(|one, other| one.0.cmp(&other.0));
-        if !self.are_new(table, &rows, is_sorted, ascended).await? {
+        if !self.are_new(table, &rows, is_sorted).await? {
             return Ok(false);
         }
         self.check_parents(table, &rows).await?;
@@ -80,35 +79,27 @@ impl Writer<'_> {
         table: &Table,
         rows: &[(Key, R)],
         is_sorted: bool,
-        ascended: bool,
     ) -> Result<bool> {
         let keys = keys_of(rows);
         if !keys.is_sorted_by(|one, next| one < next) {
             return Ok(false);
         }
-        let is_vacant = (is_sorted || self.locks_range_anyway(table, &keys, ascended))
+        let is_vacant = (is_sorted || self.fill_their_range(table, &keys))
             && self.is_vacant(table, &keys).await?;
         Ok(is_vacant
             || stamped::read_new(self.txn, table, &keys).await?.iter().all(Option::is_none))
     }
 
-    /// Whether many distinct keys ascend, and a lock on their range would block nobody else: the
-    /// transaction is about to lock ranges, or no key fits between them (Z6).
-    /// `ascended` says that they came in this order, as those of a load do.
-    pub(super) fn locks_range_anyway(&self, table: &Table, keys: &[Key], ascended: bool) -> bool {
-        let (txn, sizes) = (self.txn, self.txn.sizes());
-        let escalates = || {
-            let range = KeyRange { start: keys[0].clone(), end: key_after(&keys[keys.len() - 1]) };
-            keys.len() >= sizes.escalation_spans && txn.pieces_of(&range).len() == 1
-        };
-        keys.len() > sizes.portion_keys / LOAD_FRACTION
+    /// Whether many distinct keys ascend, and a lock on their range would block nobody else, because
+    /// no key fits between them (Z6).
+    pub(super) fn fill_their_range(&self, table: &Table, keys: &[Key]) -> bool {
+        let txn = self.txn;
+        keys.len() > txn.sizes().portion_keys / LOAD_FRACTION
             && txn.may_spill()
             && !txn.has_unknown_keys()
             && txn.snapshot_timestamp().is_none()
             && keys.is_sorted()
-            && (ascended && txn.visible_writes() >= sizes.escalation_spans
-                || escalates()
-                || are_consecutive(table, keys))
+            && are_consecutive(table, keys)
     }
 
     /// Whether the range of the keys certainly has no row of their table.
