@@ -9,7 +9,7 @@ pub(crate) mod search;
 
 use super::Transaction;
 use super::locate::name_column;
-use super::returning::Returned;
+use super::returning::{Collected, Returned};
 use crate::parser::Dml;
 use crate::parser::assertion::ASSERT_ROWS;
 use crate::parser::dml::is_default;
@@ -64,8 +64,6 @@ pub(crate) struct Change<'c> {
     profile: OnceLock<Profile>,
     /// Counts the found rows and the statement's writes that are in memory.
     held: Share,
-    /// Counts the rows for `THEN RETURN`.
-    returned: Share,
     moment: stored::Writing,
     index_mutations: AtomicUsize,
 }
@@ -109,7 +107,6 @@ impl<'c> Change<'c> {
             steps: &[],
             profile: OnceLock::new(),
             held,
-            returned: engine.memory.share(),
             moment: stored::Writing {
                 now: engine.ambient.now(),
                 connection: parsed.connection().cloned(),
@@ -220,9 +217,10 @@ impl<'c> Change<'c> {
         }
     }
 
-    /// Computes the expressions of a program for each row.
+    /// Computes the expressions of a program for each row. All calls see the same current time.
     pub(super) async fn over_rows(&self, program: &Program, rows: &[Row]) -> Result<Vec<Row>> {
-        let run = program.start(self.context(false), stored::given(program, rows)?).await?;
+        let given = stored::given(program, rows)?;
+        let run = program.start_at(self.context(false), given, self.moment.now).await?;
         pages(run).try_concat().await
     }
 
@@ -235,17 +233,16 @@ impl<'c> Change<'c> {
         Found::begin(self, Box::pin(pages(run))).await
     }
 
-    /// Ends a part of the rows. Adds the rows that the writer has recorded to `written`.
+    /// Ends a part of the rows. `arrange` gets those that the writer has recorded, on their way to the result.
     async fn end_part(
         &self,
         writer: &mut Writer<'_>,
-        written: Option<&mut Vec<Row>>,
+        returned: &mut Option<Collected>,
+        arrange: impl FnOnce(Vec<Row>) -> Vec<Row>,
     ) -> Result<()> {
-        if let Some(written) = written {
-            let rows = writer.take_written();
-            writer.record();
-            self.returned.hold_for_change(&rows)?;
-            written.extend(rows);
+        if let Some(returned) = returned {
+            let (written, updates) = writer.take_recorded();
+            returned.add(self, arrange(written), updates).await?;
         }
         writer.relieve().await
     }
@@ -280,7 +277,7 @@ impl<'c> Change<'c> {
             self.fit(table, &columns, rows)?;
             self.fill_defaults(table, &mut columns, given, rows, &writer).await?;
         }
-        let (mut places, mut written, mut count, mut given) = (Vec::new(), Vec::new(), 0, 0);
+        let (mut returned, mut count) = (returned.map(|clause| clause.collect(self)), 0);
         let (first_write, part_rows) = (
             self.txn.visible_writes(),
             if resolution.is_some() { usize::MAX } else { self.txn.sizes().portion_keys },
@@ -289,10 +286,9 @@ impl<'c> Change<'c> {
             if let InsertSource::Query(_) = insert.source {
                 self.fit(table, &columns, &mut rows)?;
             }
-            let earlier = given;
-            given += rows.len();
+            let mut places = Vec::new();
             if let Some(resolution) = &resolution {
-                let part = Box::pin(resolution.write(
+                places = Box::pin(resolution.write(
                     self,
                     &mut writer,
                     table,
@@ -301,25 +297,22 @@ impl<'c> Change<'c> {
                     first_write,
                 ))
                 .await?;
-                count += part.len() as u64;
-                places.extend(
-                    part.into_iter().filter(|_| returned.is_some()).map(|place| earlier + place),
-                );
+                count += places.len() as u64;
             } else {
                 count += writer.insert(table, &columns, rows, insert.kind).await?;
             }
-            self.end_part(&mut writer, returned.is_some().then_some(&mut written)).await?;
+            let arrange = |written: Vec<Row>| {
+                if self.parsed.postgres.is_none() || places.is_empty() {
+                    return written;
+                }
+                // Clients pair the returned rows with the given ones by their positions.
+                BTreeMap::from_iter(places.into_iter().zip(written)).into_values().collect()
+            };
+            self.end_part(&mut writer, &mut returned, arrange).await?;
         }
-        if self.parsed.postgres.is_some() && !places.is_empty() {
-            // Clients pair the returned rows with the given ones by their positions.
-            written = BTreeMap::from_iter(places.into_iter().zip(written)).into_values().collect();
-        }
-        let updates = writer.take_updates();
         writer.finish().await?;
         match returned {
-            Some(returned) => {
-                returned.with_updates(updates).result(self, Command::Insert, written).await
-            }
+            Some(returned) => returned.result(self, Command::Insert).await,
             None => Ok(ResultSet::changed(Command::Insert, count)),
         }
     }
@@ -387,32 +380,27 @@ impl<'c> Change<'c> {
                 "a large change of keys cannot return columns of other tables",
             ));
         }
-        let (mut written, mut partners, mut count) = (Vec::new(), Vec::new(), 0);
+        let (mut returned, mut count) = (returned.map(|clause| clause.collect(self)), 0);
         while let Some(mut rows) = found.next(part_rows).await? {
-            if joined > 0 {
-                let others =
-                    Vec::from_iter(rows.iter_mut().map(|row| row.split_off(row.len() - joined)));
-                self.returned.hold_for_change(&others)?;
-                partners.extend(others);
-            }
+            let partners = rows.iter_mut().filter(|_| joined > 0);
+            let partners = Vec::from_iter(partners.map(|row| row.split_off(row.len() - joined)));
             if rows.is_empty() && self.parsed.postgres.is_none() {
                 self.check_constants(table, &set, &values, &search)?;
             }
-            if defers && returned.is_some() {
-                self.returned.hold_for_change(&rows)?;
-            }
             count += rows.len() as u64;
             self.replace(&mut writer, table, &set, &reset, rows).await?;
-            self.end_part(&mut writer, returned.is_some().then_some(&mut written)).await?;
+            let join = |mut written: Vec<Row>| {
+                written.iter_mut().zip(partners).for_each(|(row, others)| row.extend(others));
+                written
+            };
+            self.end_part(&mut writer, &mut returned, join).await?;
         }
-        if defers {
-            Box::pin(writer.finish_moves(table)).await?;
-            written.extend(writer.take_written());
+        while defers && Box::pin(writer.finish_some_moves(table)).await? {
+            self.end_part(&mut writer, &mut returned, |written| written).await?;
         }
         writer.finish().await?;
-        written.iter_mut().zip(partners).for_each(|(row, others)| row.extend(others));
         match returned {
-            Some(returned) => returned.result(self, Command::Update, written).await,
+            Some(returned) => returned.result(self, Command::Update).await,
             None => Ok(ResultSet::changed(Command::Update, count)),
         }
     }
@@ -478,21 +466,21 @@ impl<'c> Change<'c> {
             Returned::new(self.statement(), table, alias, delete.returning.as_ref(), "DELETE")?;
         let width = table.columns().len();
         let mut found = self.found(&search).await?;
-        // With `THEN RETURN`, the rows have all columns.
-        let result = match returned {
-            Some(returned) => {
-                Some(returned.result(self, Command::Delete, found.all().await?.to_vec()).await?)
-            }
-            None => None,
-        };
+        let (mut returned, mut count) = (returned.map(|clause| clause.collect(self)), 0);
         let mut writer = self.writer();
-        let mut count = 0;
         while let Some(rows) = found.next(self.txn.sizes().portion_keys).await? {
+            // With `THEN RETURN`, the rows have all columns.
+            if let Some(returned) = &mut returned {
+                returned.add(self, rows.clone(), Vec::new()).await?;
+            }
             let rows = rows.into_iter().map(|values| widened(values, &needed, width)).collect();
             count += writer.delete_found(table, rows).await?;
         }
         writer.finish().await?;
-        Ok(result.unwrap_or_else(|| ResultSet::changed(Command::Delete, count)))
+        match returned {
+            Some(returned) => returned.result(self, Command::Delete).await,
+            None => Ok(ResultSet::changed(Command::Delete, count)),
+        }
     }
 }
 

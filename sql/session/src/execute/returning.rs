@@ -4,8 +4,10 @@ use super::dml::search::Statement;
 use super::dml::{Change, short_name};
 use crate::parser::dml::Returning;
 use crate::query::cache::Part;
+use crate::query::kept::Kept;
+use crate::query::memory::Share;
 use crate::query::program::Program;
-use crate::query::result::{Command, ResultSet, RowStream};
+use crate::query::result::{Command, ResultSet};
 use language::bind::{self, Environment, Given};
 use sqlparser::ast::SelectItem;
 use std::sync::Arc;
@@ -22,8 +24,6 @@ pub(crate) struct Returned {
     /// The name and value of the extra column that `WITH ACTION` adds. The value is, for example,
     /// `INSERT`.
     action: Option<(String, &'static str)>,
-    /// For each row in an `INSERT`, whether to report its action as `UPDATE` instead.
-    updates: Vec<bool>,
 }
 
 impl Returned {
@@ -55,12 +55,7 @@ impl Returned {
             );
         }
         let action = clause.action.clone().map(|name| (name, action));
-        Ok(Some(Returned { program, joined, action, updates: Vec::new() }))
-    }
-
-    /// Records which rows an `INSERT` updated.
-    pub(crate) fn with_updates(self, updates: Vec<bool>) -> Returned {
-        Returned { updates, ..self }
+        Ok(Some(Returned { program, joined, action }))
     }
 
     /// The result columns.
@@ -70,27 +65,70 @@ impl Returned {
         own.chain(action.map(|(name, _)| Field::new(name, Type::String(None)))).collect()
     }
 
-    /// Builds the statement's result from `rows`, the rows that it changed.
+    /// Begins to collect the result.
+    pub(crate) fn collect(self, change: &Change<'_>) -> Collected {
+        let (held, results) = (change.engine.memory.share(), Kept::new(change.engine));
+        Collected { clause: self, rows: Vec::new(), updates: Vec::new(), held, results, count: 0 }
+    }
+}
+
+/// The result of a clause so far.
+pub(crate) struct Collected {
+    clause: Returned,
+    /// The changed rows that are not evaluated yet, which `held` counts.
+    rows: Vec<Row>,
+    /// For each of those of an `INSERT`, whether to report its action as `UPDATE` instead.
+    updates: Vec<bool>,
+    held: Share,
+    results: Kept,
+    count: u64,
+}
+
+impl Collected {
+    /// Adds changed rows. Many are evaluated at once, and few only at the end of the statement.
     ///
     /// # Errors
-    /// Fails if an expression cannot be evaluated.
-    pub(crate) async fn result(
-        self,
+    /// An expression cannot be evaluated, or there is no room.
+    pub(crate) async fn add(
+        &mut self,
         change: &Change<'_>,
-        command: Command,
         rows: Vec<Row>,
-    ) -> Result<ResultSet> {
-        let affected = rows.len() as u64;
-        let mut values = change.over_rows(&self.program, &rows).await?;
-        if let Some((_, action)) = &self.action {
+        updates: Vec<bool>,
+    ) -> Result<()> {
+        self.held.hold_for_change(&rows)?;
+        self.count += rows.len() as u64;
+        self.rows.extend(rows);
+        self.updates.extend(updates);
+        if self.held.is_large() { Box::pin(self.evaluate(change)).await } else { Ok(()) }
+    }
+
+    async fn evaluate(&mut self, change: &Change<'_>) -> Result<()> {
+        let (rows, updates) = (std::mem::take(&mut self.rows), std::mem::take(&mut self.updates));
+        let mut values = change.over_rows(&self.clause.program, &rows).await?;
+        if let Some((_, action)) = &self.clause.action {
             for (index, row) in values.iter_mut().enumerate() {
-                let is_update = self.updates.get(index) == Some(&true);
+                let is_update = updates.get(index) == Some(&true);
                 row.push(Value::from(if is_update { "UPDATE" } else { *action }));
             }
         }
-        let mut result = ResultSet::of_query(command, self.columns(), RowStream::Ready(values));
-        result.affected = Some(affected);
-        Ok(result.of_program(&self.program))
+        self.held.clear();
+        self.results.extend(values)
+    }
+
+    /// Builds the statement's result.
+    ///
+    /// # Errors
+    /// As for [`add`](Self::add).
+    pub(crate) async fn result(
+        mut self,
+        change: &Change<'_>,
+        command: Command,
+    ) -> Result<ResultSet> {
+        self.evaluate(change).await?;
+        let mut result =
+            ResultSet::of_query(command, self.clause.columns(), self.results.finish()?);
+        result.affected = Some(self.count);
+        Ok(result.of_program(&self.clause.program))
     }
 }
 

@@ -82,9 +82,13 @@ impl Ambient {
 
     /// The inputs of a run that starts now.
     pub(crate) fn inputs(&self, params: &Params) -> Inputs {
+        self.inputs_at(params, self.now())
+    }
+
+    pub(crate) fn inputs_at(&self, params: &Params, now: i64) -> Inputs {
         Inputs {
             parameters: params.values().map(Into::into).collect(),
-            now: self.now(),
+            now,
             seed: self.secret.wrapping_add(self.runs.fetch_add(1, Relaxed).into()),
             failed_casts: self.failed_casts.get().cloned(),
             ..Inputs::default()

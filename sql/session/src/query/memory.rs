@@ -114,11 +114,19 @@ impl Share {
         self.all.used() > self.all.limit.load(Relaxed) / 3 * 2
     }
 
+    /// Whether the share has more than the memory of one sort.
+    pub(crate) fn is_large(&self) -> bool {
+        self.reserved() > self.run_bytes()
+    }
+
+    fn run_bytes(&self) -> usize {
+        RUN_BYTES_MAX.min(self.all.limit.load(Relaxed) / RUN_DIVISOR)
+    }
+
     /// The files for spilled rows, and the memory of one sort of them.
     pub(crate) fn files(&self, is_simulated: bool) -> Option<(TemporaryFiles, usize)> {
         let (limit, used) = (self.all.disk_limit.load(Relaxed), self.all.disk_used.clone());
-        let run_bytes = RUN_BYTES_MAX.min(self.all.limit.load(Relaxed) / RUN_DIVISOR);
-        (limit > 0).then_some((TemporaryFiles { limit, used, is_simulated }, run_bytes))
+        (limit > 0).then_some((TemporaryFiles { limit, used, is_simulated }, self.run_bytes()))
     }
 
     /// Lets a transaction exceed one commit, and gives it files for its writes (Z7).

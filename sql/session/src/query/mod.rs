@@ -20,6 +20,7 @@ pub(crate) mod engine;
 pub(crate) mod explain;
 pub(crate) mod failures;
 pub(crate) mod host;
+pub(crate) mod kept;
 pub(crate) mod lines;
 pub(crate) mod memory;
 pub(crate) mod parsed;

@@ -122,6 +122,17 @@ impl Program {
         context: StatementContext<'_>,
         given: Vec<Vec<Datum>>,
     ) -> Result<Arc<Run>> {
+        let now = context.engine.ambient.now();
+        self.start_at(context, given, now).await
+    }
+
+    /// Like [`start`](Self::start), with the current time.
+    pub(crate) async fn start_at(
+        &self,
+        context: StatementContext<'_>,
+        given: Vec<Vec<Datum>>,
+        now: i64,
+    ) -> Result<Arc<Run>> {
         if context.is_measured {
             self.privileges.check_counts(context.catalog, self.plan.tables())?;
         }
@@ -129,7 +140,7 @@ impl Program {
             Some(others) => others.choose(&self.plan, &context).await?,
             None => self.plan.clone(),
         };
-        self.start_plan(plan, context, given).await
+        self.start_plan(plan, context, given, now).await
     }
 
     /// Prepares a run for `EXPLAIN`. Estimates come from samples of all rows, so a role from which
@@ -137,7 +148,8 @@ impl Program {
     pub(crate) async fn start_explained(&self, context: StatementContext<'_>) -> Result<Arc<Run>> {
         let hides_rows = self.privileges.check_counts(context.catalog, self.plan.tables()).is_err();
         if hides_rows && !context.is_measured {
-            return self.start_plan(self.plan.clone(), context, Vec::new()).await;
+            let now = context.engine.ambient.now();
+            return self.start_plan(self.plan.clone(), context, Vec::new(), now).await;
         }
         self.start(context, Vec::new()).await
     }
@@ -147,6 +159,7 @@ impl Program {
         plan: Arc<Plan>,
         context: StatementContext<'_>,
         given: Vec<Vec<Datum>>,
+        now: i64,
     ) -> Result<Arc<Run>> {
         let StatementContext { engine, catalog, params, connection, is_measured, .. } = context;
         if let Some(table) = plan
@@ -159,7 +172,7 @@ impl Program {
                 table.name()
             )));
         }
-        let (mut system, inputs) = (Vec::new(), engine.ambient.inputs(params));
+        let (mut system, inputs) = (Vec::new(), engine.ambient.inputs_at(params, now));
         if !self.system.is_empty() {
             system = Box::pin(system::load(
                 &self.system,

@@ -59,6 +59,31 @@ async fn spilling_changes_neither_rows_nor_their_order() {
 }
 
 #[tokio::test]
+async fn returned_rows_spill_and_keep_their_order() {
+    let (_, database) = database().await;
+    let (memory, mut s) = (database.databases().query_memory().clone(), database.session());
+    run_script(&mut s, "CREATE TABLE t (id INT64, v STRING(MAX)) PRIMARY KEY (id)").await;
+    let changes = [
+        "INSERT t SELECT i, REPEAT('x', 300) FROM generate_series(1, 20000) AS i",
+        "UPDATE t SET v = CONCAT(v, 'y') WHERE TRUE",
+        "DELETE t WHERE TRUE",
+    ];
+    let mut answers = Vec::new();
+    for bytes in [1 << 30, 16 << 20] {
+        memory.set_limit(bytes);
+        for change in changes {
+            let returning =
+                "THEN RETURN WITH ACTION id, v, v, v, NUMERIC '1.5', [1.5, NULL], JSON '[1]'";
+            answers.push(result_text(&mut s, &format!("{change} {returning}")).await);
+        }
+    }
+    for (unlimited, spilled) in answers[..3].iter().zip(&answers[3..]) {
+        assert!(unlimited.len() > 16 << 20 && spilled == unlimited, "{spilled:.200}");
+    }
+    assert_eq!(memory.disk_used(), 0);
+}
+
+#[tokio::test]
 async fn without_a_disk_writes_count_until_their_transaction_ends() {
     let (_, database) = database().await;
     let mut s = database.session();

@@ -22,7 +22,7 @@ use crate::catalog::formula::NoFormulas;
 use crate::catalog::{Access, Catalog, Rules, Table};
 use crate::error::{Code, Error, ErrorKind, Result, Subject};
 use crate::lease::Schema;
-use crate::spool::Spool;
+use crate::spool::{Drain, Spool};
 use crate::value::{Row, Value};
 use checks::Suspects;
 use keys::{check_kept, decides_key};
@@ -77,6 +77,8 @@ pub struct Writer<'t> {
     checks_shared_stamps: bool,
     /// The rows that get their new keys later, or `None` if they get them at once.
     moved: Option<Spool<proto::Value>>,
+    /// Those of them that are left, once they have begun to arrive.
+    arriving: Option<Box<Drain<proto::Value>>>,
     /// See [`counting`](Self::counting).
     index_mutations: Option<&'t AtomicUsize>,
 }
@@ -108,6 +110,7 @@ impl<'t> Writer<'t> {
             inserted_keys: None,
             checks_shared_stamps: false,
             moved: None,
+            arriving: None,
             index_mutations: None,
         }
     }
@@ -115,6 +118,12 @@ impl<'t> Writer<'t> {
     /// Starts recording written rows for [`take_written`](Self::take_written).
     pub fn record(&mut self) {
         self.written = Some(Vec::new());
+    }
+
+    /// Takes the rows and the updates that were recorded so far, and goes on recording.
+    pub fn take_recorded(&mut self) -> (Vec<Row>, Vec<bool>) {
+        let written = self.written.as_mut().map(std::mem::take).unwrap_or_default();
+        (written, self.updates.as_mut().map(std::mem::take).unwrap_or_default())
     }
 
     /// Takes the recorded rows.

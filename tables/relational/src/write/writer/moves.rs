@@ -64,27 +64,26 @@ impl Writer<'_> {
         }
     }
 
-    /// Makes the new rows of [`rekey`](Self::rekey) wait for [`finish_moves`](Self::finish_moves).
+    /// Makes the new rows of [`rekey`](Self::rekey) wait for [`finish_some_moves`](Self::finish_some_moves).
     pub fn defer_moves(&mut self) {
         self.moved.get_or_insert_default();
     }
 
-    /// Writes the rows that have waited.
+    /// Writes a portion of the rows that have waited. Returns `false` if none was left.
     ///
     /// # Errors
     /// As for [`rekey`](Self::rekey).
-    pub async fn finish_moves(&mut self, table: &Arc<Table>) -> Result<()> {
-        let mut moved = self.moved.take().unwrap_or_default().drain(self.txn)?;
-        while let Some(portion) = moved.portion().await? {
-            let rows = portion
-                .into_iter()
-                .map(|(key, row)| Ok((key, unpack(&row, table.columns().len())?)));
-            let rows = rows.collect::<Result<Vec<Keyed>>>()?;
-            check_distinct(table, &rows)?;
-            self.arrive(table, rows).await?;
-            self.relieve().await?;
+    pub async fn finish_some_moves(&mut self, table: &Arc<Table>) -> Result<bool> {
+        if let Some(mut moved) = self.moved.take() {
+            self.arriving = Some(Box::new(moved.drain(self.txn)?));
         }
-        Ok(())
+        let Some(arriving) = &mut self.arriving else { return Ok(false) };
+        let Some(portion) = arriving.portion().await? else { return Ok(false) };
+        let rows =
+            portion.into_iter().map(|(key, row)| Ok((key, unpack(&row, table.columns().len())?)));
+        let rows = rows.collect::<Result<Vec<Keyed>>>()?;
+        check_distinct(table, &rows)?;
+        self.arrive(table, rows).await.map(|()| true)
     }
 
     async fn arrive(&mut self, table: &Arc<Table>, new: Vec<Keyed>) -> Result<()> {
