@@ -285,6 +285,14 @@ groups:
           description: >-
             Groups may refuse new data. Enlarge the disk, or drop data and run `meridian admin compact`.
 
+      - alert: MeridianJob
+        expr: meridian_condition{kind="job"} == 1
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} knows a job that cannot go on"
+          description: >-
+            `meridian admin status` and `SHOW JOBS` have the cause. Remove it, and the job continues.
+
       - alert: MeridianCertificate
         expr: meridian_condition{kind="certificate"} == 1
         labels: {severity: ticket}

@@ -8,13 +8,14 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
 /// The values of [`Condition::kind`].
-const KINDS: [&str; 14] = [
+const KINDS: [&str; 15] = [
     "backup",
     "certificate",
     "clock",
     "closed_port",
     "damage",
     "disk_reserve",
+    "job",
     "log",
     "old_disk",
     "overload",

@@ -80,6 +80,11 @@ impl Program for Parts {
             let hint = "find long statements with SHOW QUERIES, and end them with CANCEL QUERY";
             all.push(Condition::warning("overload", message, hint).note_if(true));
         }
+        for obstacle in self.recorder.databases().stored().obstacles() {
+            let hint =
+                "remove the cause; the work then continues by itself, and SHOW JOBS has its state";
+            all.push(Condition::warning("job", obstacle, hint));
+        }
         if server.has_dropped_lines() {
             let message = format!("{node} has dropped lines of its log");
             let hint = "check the program that reads its standard error";

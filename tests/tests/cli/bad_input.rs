@@ -293,9 +293,8 @@ fn an_index_is_completed_after_the_disk_was_full() {
     sql("CREATE TABLE t (id INT64 NOT NULL, pad STRING(MAX)) PRIMARY KEY (id);").ok();
     let file = universe.file("pad.csv", &padded(10_000));
     run(command(&["import", "--table", "t"]).arg(&file)).ok();
-    // The next process moves the imported rows from RocksDB's write-ahead log to table files.
-    // Afterwards, only the index needs space.
-    sql("SELECT 1;").ok();
+    // Afterwards, no flush and no compaction is due, so only the index needs space.
+    run(&mut command(&["admin", "compact"])).ok();
 
     let ballast = fill_disk(&disk);
     let ended = sql("CREATE INDEX ByPad ON t (id DESC) STORING (pad);");

@@ -341,4 +341,6 @@ fn below_the_reserve_a_new_index_fails_instead_of_waiting() {
     cluster.reports(1, "disk_reserve", "below its reserve");
     let index = "CREATE INDEX late ON orders (item, id DESC)";
     cluster.command(&["sql", "-e", index]).fails(&["nearly full", "SHOW JOBS"]);
+    assert!(insist(&cluster, "SHOW JOBS").contains("waits: the disks of n1 are nearly full"));
+    cluster.reports(1, "job", "the fill job of `late` waits");
 }

@@ -107,14 +107,14 @@ pub(crate) async fn databases(database: &Database) -> Result<ResultSet> {
 pub(crate) async fn jobs(schema: &Arc<Schema>) -> Result<ResultSet> {
     let mut rows = Vec::new();
     for job in jobs::list(schema).await? {
-        let has_begun = job.began > Timestamp::MIN;
+        let (has_begun, trouble) = (job.began > Timestamp::MIN, job.trouble());
         rows.push(vec![
             Value::from(job.id),
             Value::from(job.kind.to_string()),
             Value::from(job.name),
             Value::from(has_begun.then(|| job.rows.to_string())),
             Value::from(has_begun.then(|| timestamp_text(job.began))),
-            Value::from(job.error),
+            Value::from(trouble),
         ]);
     }
     Ok(ResultSet::texts(Command::Show, &["id", "job", "element", "rows", "began", "error"], rows))

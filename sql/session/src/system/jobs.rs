@@ -21,10 +21,10 @@ fn rows<'a>(schema: &'a Arc<Schema>, _: &'a Catalog) -> BoxFuture<'a, Result<Vec
         let row = |job: jobs::Progress| {
             vec![
                 job.kind.to_string().to_uppercase().into(),
-                job.name.into(),
+                job.name.clone().into(),
                 int(job.rows),
                 job.began.into(),
-                job.error.into(),
+                job.trouble().into(),
             ]
         };
         Ok(jobs::list(schema).await?.into_iter().map(row).collect())

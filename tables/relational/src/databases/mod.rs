@@ -72,6 +72,8 @@ pub struct Databases {
     prefixes: u32,
     /// How long an incomplete copy is kept if the copying process stops.
     copy_lease: Duration,
+    /// See [`obstacles`](Self::obstacles).
+    obstacles: Mutex<Vec<String>>,
     /// Receives a line for each repair of a catalog.
     log: fn(&str),
 }
@@ -82,7 +84,15 @@ impl Databases {
         let settings = Settings { raise: remembered(settings.raise), ..settings };
         let loaded = Mutex::default();
         let copy_lease = copy::LEASE;
-        Databases { client, settings, loaded, prefixes: PREFIXES, copy_lease, log: |_| {} }
+        Databases {
+            client,
+            settings,
+            loaded,
+            prefixes: PREFIXES,
+            copy_lease,
+            obstacles: Mutex::default(),
+            log: |_| {},
+        }
     }
 
     /// Sets the function that receives a line for each repair of a damaged catalog.

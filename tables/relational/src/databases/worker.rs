@@ -41,14 +41,19 @@ struct Failures<'r> {
     before: BTreeMap<String, u32>,
     /// The counts of the tasks that have failed in this search.
     now: BTreeMap<String, u32>,
+    /// The errors of this search that last.
+    lasting: Vec<String>,
 }
 
 impl Failures<'_> {
     /// Records a failure. A task that keeps failing is reported once an hour.
     fn add(&mut self, task: &str, error: &Error) {
-        let count = self.before.get(task).map_or(1, |count| (count + 1) % LOOKS_PER_EXPIRY);
-        if count == FAILURES_BEFORE_REPORT {
+        let count = self.before.get(task).map_or(1, |count| count.saturating_add(1));
+        if count % LOOKS_PER_EXPIRY == FAILURES_BEFORE_REPORT {
             (self.report)(task, error);
+        }
+        if count >= FAILURES_BEFORE_REPORT {
+            self.lasting.push(format!("the servers cannot {task}: {}", error.message()));
         }
         self.now.insert(task.to_owned(), count);
     }
@@ -79,7 +84,8 @@ impl Databases {
     /// one such worker continuously. The next search retries a task that has failed.
     pub async fn work(&self, report: Report<'_>) {
         let mut seen = BTreeMap::new();
-        let mut failures = Failures { report, before: BTreeMap::new(), now: BTreeMap::new() };
+        let mut failures =
+            Failures { report, before: BTreeMap::new(), now: BTreeMap::new(), lasting: Vec::new() };
         let mut is_idle = false;
         for look in (0..LOOKS_PER_EXPIRY).cycle() {
             if is_idle && !look.is_multiple_of(IDLE_STRIDE) {
@@ -96,9 +102,12 @@ impl Databases {
             if let Err(error) = self.clear_retired().await {
                 failures.add("remove the rows of dropped tables", &error);
             }
-            if let Err(error) = claim::expire(&self.client).await {
+            let jobs = claim::expire(&self.client).await.unwrap_or_else(|error| {
                 failures.add("delete the records of old jobs", &error);
-            }
+                Vec::new()
+            });
+            let others = std::mem::take(&mut failures.lasting);
+            *self.obstacles.lock() = if jobs.is_empty() { others } else { jobs };
             is_idle = failures.now.is_empty()
                 && seen.values().all(|seen| !seen.has_work)
                 && self.client.router().nodes().len() == 1;
@@ -116,6 +125,11 @@ impl Databases {
             }
             self.client.pause(LOOK_EVERY).await;
         }
+    }
+
+    /// The work that could not go on at the last search of [`work`](Self::work), with the reasons.
+    pub fn obstacles(&self) -> Vec<String> {
+        self.obstacles.lock().clone()
     }
 
     /// Applies the row deletion policies of all databases. An error in one database does not affect

@@ -28,6 +28,8 @@ const CLAIMED: Duration = Duration::from_secs(10);
 const NOTED: Duration = Duration::from_secs(1);
 /// How long a failed job's record is kept.
 const KEPT: Duration = Duration::from_secs(3_600);
+/// Workers repeat an obstacle that lasts. An older one belongs to a job that is gone.
+const REPEATED_WITHIN: Duration = Duration::from_secs(60);
 /// The error message for a cancelled job.
 const CANCELLED: &str = "cancelled";
 
@@ -45,6 +47,7 @@ impl Progress {
             until: Timestamp::MIN,
             next: None,
             error: None,
+            obstacle: None,
             unknown: Unknown::new(),
         }
     }
@@ -100,15 +103,22 @@ async fn record(schema: &Schema, key: &Key) -> Result<Option<Progress>> {
     row.map(|row| decode(&row)).transpose()
 }
 
-/// Deletes the records of jobs that failed, or were abandoned, more than [`KEPT`] ago.
-pub(crate) fn expire(client: &Client) -> BoxFuture<'_, Result<()>> {
+/// Deletes the records of jobs that failed, or were abandoned, more than [`KEPT`] ago. Returns
+/// a sentence for each job that cannot go on.
+pub(crate) fn expire(client: &Client) -> BoxFuture<'_, Result<Vec<String>>> {
     Box::pin(async move {
         let range = KeyRange::prefix(&root_rows::key(root_rows::JOB, b""));
         let snapshot = client.snapshot(TimestampBound::Strong)?;
-        let now = snapshot.timestamp();
+        let (now, mut obstacles) = (snapshot.timestamp(), Vec::new());
         for row in snapshot.scan_all(&range).await? {
             // Skip rows that are not job records. They mark dropped databases for deletion.
-            let Ok(Progress { error, until, .. }) = decode(&row.value) else { continue };
+            let Ok(Progress { kind, name, error, until, obstacle, .. }) = decode(&row.value) else {
+                continue;
+            };
+            let obstacle =
+                obstacle.filter(|_| error.is_none() && now < after(until, REPEATED_WITHIN));
+            obstacles
+                .extend(obstacle.map(|why| format!("the {kind} job of `{name}` waits: {why}")));
             let kept_until = if error.is_some() { until } else { after(until, KEPT) };
             if kept_until < now {
                 let key = &row.key;
@@ -119,8 +129,24 @@ pub(crate) fn expire(client: &Client) -> BoxFuture<'_, Result<()>> {
                 client.run(delete).await?;
             }
         }
-        Ok(())
+        Ok(obstacles)
     })
+}
+
+/// Records why a job cannot go on. Its next progress removes that.
+pub(super) async fn note_obstacle(schema: &Schema, job: &Job, error: &Error) -> Result<()> {
+    let (key, client) = (&key(schema, job), schema.client());
+    let note = |txn: ReadWrite| async move {
+        let (found, now) = (txn.get(key).await?, client.now()?.earliest());
+        let found = found.map(|row| decode(&row)).transpose()?;
+        let found = found.unwrap_or_else(|| Progress { began: now, ..Progress::new(job) });
+        if found.error.is_none() {
+            let (until, obstacle) = (found.until.max(now), Some(error.message().to_owned()));
+            txn.put(key.clone(), encode(&Progress { until, obstacle, ..found }));
+        }
+        Ok::<_, Error>(())
+    };
+    if may_write(schema, job) { client.run(note).await.map(drop) } else { Ok(()) }
 }
 
 /// Checks the outcome of a job that the catalog no longer needs. Returns an error if the job failed
@@ -242,6 +268,7 @@ impl Claim {
     /// `Aborted` if the job was cancelled, or another worker has claimed it.
     pub async fn advance(&mut self, rows: usize, next: Option<Key>) -> Result<()> {
         self.progress.rows += rows as u64;
+        self.progress.obstacle.take_if(|_| rows > 0);
         self.progress.next = next.map(hex::encode).or(self.progress.next.take());
         self.schema.running().note(&self.key, &self.progress);
         let now = self.schema.client().now()?.latest();

@@ -17,7 +17,11 @@ pub async fn list(schema: &Arc<Schema>) -> Result<Vec<Progress>> {
     schema.newest().await;
     let mut jobs = Vec::new();
     for job in needed(&schema.last()) {
-        jobs.push(claim::progress(schema, &job).await);
+        let mut progress = claim::progress(schema, &job).await;
+        if let Err(error) = job.table.check_writable() {
+            progress.obstacle = Some(error.message().to_owned());
+        }
+        jobs.push(progress);
     }
     let range = KeyRange::prefix(&claim::prefix(schema));
     let rows = schema.client().snapshot(TimestampBound::Strong)?.scan_all(&range).await?;

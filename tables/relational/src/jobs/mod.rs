@@ -62,6 +62,8 @@ const LOOK_AGAIN: Duration = Duration::from_millis(200);
 
 /// A worker gives up after this many refusals in a row, as with a full disk or damaged rows.
 const REFUSALS_MAX: u32 = 25;
+/// After so many, it records the reason.
+const REFUSALS_PER_NOTE: u32 = 5;
 
 /// Work that the schema requires on a table, an index, a column or a constraint.
 #[derive(Clone, Debug)]
@@ -218,9 +220,17 @@ impl Schema {
                     Err(error) if error.kind() == ErrorKind::Aborted => refusals = 0,
                     Err(error) if error.kind() == ErrorKind::TransactionState => {
                         refusals += 1;
+                        if refusals % REFUSALS_PER_NOTE == 0 {
+                            // The statement or the next worker still reports the error.
+                            let _ = Box::pin(claim::note_obstacle(self, &job, &error)).await;
+                        }
                         if refusals == REFUSALS_MAX {
                             return Err(error.with_hint("the job continues later; see SHOW JOBS"));
                         }
+                    }
+                    Err(error) if !is_violation(&error) => {
+                        let _ = Box::pin(claim::note_obstacle(self, &job, &error)).await;
+                        return Err(error);
                     }
                     done => return done,
                 }
