@@ -127,18 +127,37 @@ fn read(
     let found = group.map(|group| salvage.read(group, &keys)).transpose();
     let (lost, why) = match found.map_err(|error| BackupError::Catalog(error.to_string()))? {
         Some(Stretch::Rows(page)) => {
+            for retired in page.rows.iter().filter_map(|row| proto::retired::range_of(row.key)) {
+                let (rows, keys) = (HumanCount(count(salvage, &retired)), described(&retired));
+                println!("omitted: {rows} rows of a dropped or truncated table or index, {keys}");
+            }
             return Ok(Page { resume: page.resume.or_else(|| resume(&keys.end)), ..page });
         }
         Some(Stretch::Unreadable(lost)) => (lost, "they are damaged in every folder"),
         None => (keys, "no folder has their group"),
     };
-    let end = if lost.end.is_empty() {
-        "the end".to_owned()
-    } else {
-        lost.end.escape_ascii().to_string()
-    };
-    println!("missing: the keys from {} to {end}: {why}", lost.start.escape_ascii());
+    println!("missing: {}: {why}", described(&lost));
     let page = Page { resume: resume(&lost.end), ..Page::default() };
     missing.push(lost);
     Ok(page)
+}
+
+fn described(KeyRange { start, end }: &KeyRange) -> String {
+    let end = if end.is_empty() { "the end".to_owned() } else { end.escape_ascii().to_string() };
+    format!("the keys from {} to {end}", start.escape_ascii())
+}
+
+/// The rows of a range, up to the first damage in each group.
+fn count(salvage: &Salvage<'_>, range: &KeyRange) -> u64 {
+    let mut rows = 0;
+    for (keys, group) in &salvage.ranges {
+        let mut next = keys.common(range).zip(*group);
+        while let Some((rest, group)) = next.take()
+            && let Ok(Stretch::Rows(page)) = salvage.read(group, &rest)
+        {
+            rows += page.rows.len() as u64;
+            next = page.resume.map(|start| (KeyRange { start, ..rest }, group));
+        }
+    }
+    rows
 }

@@ -73,6 +73,15 @@ fn salvage_reports_lost_rows_and_its_restore_mends_the_indexes() {
 }
 
 #[test]
+fn salvage_reports_the_rows_of_a_dropped_table() {
+    let universe = Universe::with(1, &format!("{FILL}; DROP TABLE t"));
+    let mut salvage = meridian();
+    salvage.args(["salvage", "--data", "data", "--to", "saved"]).current_dir(universe.beside(""));
+    let printed = run(&mut salvage).ok();
+    assert!(printed.contains("omitted: 20,000 rows of a dropped"), "{printed}");
+}
+
+#[test]
 fn salvage_reports_a_log_that_has_lost_its_end() {
     let universe = Universe::with(1, "CREATE TABLE t (id INT64) PRIMARY KEY (id)");
     let command =
