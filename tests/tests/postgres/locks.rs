@@ -335,8 +335,13 @@ fn a_deadlock_through_the_turn_has_a_victim() {
 fn for_update_strengthens_the_lock_of_an_own_write() {
     let emulator = Emulator::start();
     let [mut holder, mut other, _] = connect(&emulator);
-    holder.rows("BEGIN; UPDATE t SET a = 1 WHERE id = 1; INSERT INTO t VALUES (3, 3)");
-    assert_eq!(holder.rows("SELECT a FROM t ORDER BY id FOR UPDATE"), ["1", "0", "3"]);
-    let share = "SELECT FROM t WHERE id = 1 FOR KEY SHARE NOWAIT";
-    assert_eq!(other.run(share), "ERROR 55P03; ready I");
+    for level in ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"] {
+        holder.rows(&format!("BEGIN ISOLATION LEVEL {level}"));
+        holder.rows("UPDATE t SET a = 1 WHERE id = 1; INSERT INTO t VALUES (3, 3)");
+        let query = "SELECT a FROM t WHERE id IN (1, 2, 3) ORDER BY id FOR UPDATE";
+        assert_eq!(holder.rows(query), ["1", "0", "3"]);
+        let share = "SELECT FROM t WHERE id = 1 FOR KEY SHARE NOWAIT";
+        assert_eq!(other.run(share), "ERROR 55P03; ready I", "{level}");
+        holder.rows("ROLLBACK");
+    }
 }

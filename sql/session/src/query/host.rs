@@ -103,11 +103,26 @@ impl Transactional {
             reader => Cow::Borrowed(reader),
         }
     }
+
+    /// Locks the rows that the transaction has written. A read serves them from its buffer, although
+    /// their writes may have a weaker lock than the query asks for (G25).
+    async fn strengthen(&self, keys: &[Key], need: Need) -> Result<()> {
+        let Reader::ReadWrite(txn, _) = &self.reader else { return Ok(()) };
+        let own = keys.iter().filter(|key| txn.is_of_port() && txn.written(key).is_some());
+        let own = Vec::from_iter(own.cloned());
+        if !own.is_empty() {
+            txn.claiming(need).as_of(0).get_many(&own, need.claim.mode()).await?;
+        }
+        Ok(())
+    }
 }
 
 impl Host for Transactional {
     fn get<'a>(&'a self, keys: &'a [Key], need: Need) -> BoxFuture<'a, Result<Vec<Option<Value>>>> {
         Box::pin(async move {
+            if need.is_asked_for() {
+                self.strengthen(keys, need).await?;
+            }
             let values = self.reader(need).get_many(keys).await?;
             if values.iter().flatten().map(Value::len).sum::<usize>() > SHORT_READ_BYTES {
                 leave_connection().await;
