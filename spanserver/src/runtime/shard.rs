@@ -411,7 +411,8 @@ impl Shard {
     /// Whether writing these versions would be slow, or would have to wait for a large log write.
     fn is_long(&self, apply: &[WriteOp]) -> bool {
         let waits = || self.shared.long_writes.load(Ordering::Relaxed) > 0;
-        !apply.is_empty() && (bytes(apply) >= LONG_BYTES as u64 || waits())
+        let are_many = Sizes::REAL.is_large(apply.len(), 0);
+        !apply.is_empty() && (are_many || bytes(apply) >= LONG_BYTES as u64 || waits())
     }
 
     fn write_versions(&self, out: &mut Output) {

@@ -2,7 +2,7 @@
 
 use crate::catalog::formula::Text;
 use crate::catalog::work::Kind;
-use crate::catalog::{Catalog, Table};
+use crate::catalog::{Catalog, Table, TableIndex};
 use crate::error::{Error, Result};
 use crate::jobs::{Job, check_rows, check_value};
 use crate::lease::Schema;
@@ -48,6 +48,10 @@ fn values(page: Vec<(Key, Row)>) -> Vec<Row> {
     page.into_iter().map(|(_, row)| row).collect()
 }
 
+fn own_range(index: &TableIndex) -> Option<KeyRange> {
+    index.definition().interleaved_in.is_none().then(|| index.path().range())
+}
+
 fn missing() -> Error {
     Error::internal("the element of a job does not exist")
 }
@@ -63,6 +67,15 @@ impl Rows<'_> {
             next: Some(proto::keys::key_after(&table.range().start)),
             page_rows: self.txn.sizes().portion_keys as u32,
         }
+    }
+
+    /// Locks the ranges of new keys, once a second page follows. No other transaction may write them, so
+    /// one lock can replace those of all rows (Z23).
+    async fn lock_new(&self, ranges: &mut Vec<KeyRange>, scan: &Scan<'_>) -> Result<()> {
+        while let Some(range) = ranges.pop_if(|_| scan.next.is_some()) {
+            self.txn.lock(&range, LockMode::Exclusive).await?;
+        }
+        Ok(())
     }
 
     pub async fn run(&self, job: &Job) -> Result<()> {
@@ -81,7 +94,11 @@ impl Rows<'_> {
             Writer::new(self.txn, self.catalog).with(self.schema),
             Timestamp::MIN,
         );
+        let filled = table.indexes().iter().filter(|of| Some(of.definition().id) == job.element);
+        let mut fresh =
+            Vec::from_iter(filled.filter(|_| job.kind == Kind::Fill).filter_map(own_range));
         while let Some(page) = scan.page().await? {
+            self.lock_new(&mut fresh, &scan).await?;
             match job.kind {
                 Kind::Fill => writer.fill(table, index()?, &page)?,
                 Kind::Clear => writer.unindex(table, &[index()?], &page)?,
@@ -127,7 +144,12 @@ impl Rows<'_> {
             Vec::from_iter((0..old.indexes().len()).filter(|_| old.path().id() == new.path().id()));
         let (mut scan, mut writer) =
             (self.scan(old), Writer::new(self.txn, self.catalog).with(self.schema));
+        let mut fresh = Vec::from_iter(new.indexes().iter().filter_map(own_range));
+        fresh.extend(
+            (new.path().id() != old.path().id() && new.interleave().is_none()).then(|| new.range()),
+        );
         while let Some(page) = scan.page().await? {
+            self.lock_new(&mut fresh, &scan).await?;
             writer.unindex(old, &in_place, &page)?;
             let before = values(page);
             let copy = |row: &Row| {

@@ -34,8 +34,9 @@ use txn::client::{ReadWrite, TimestampBound};
 /// The memory for the entries that are sorted together, and what each takes besides its bytes.
 const CHUNK_BYTES: usize = 64 << 20;
 const ENTRY_BYTES: usize = 96;
-/// While no client writes, a batch has up to this many pages of entries, and this many bytes.
-const BATCH_PAGES: usize = 96;
+/// While no client writes, a batch has up to this many pages of entries, and this many bytes. A
+/// server handles it in one step (Z1).
+const BATCH_PAGES: usize = 20;
 const BATCH_BYTES: usize = 2 << 20;
 
 type Entry = (Key, Value);
