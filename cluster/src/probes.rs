@@ -8,6 +8,7 @@ use rpc::Target;
 use rpc::question::Line;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use spanserver::disks::Shortage;
 use spanserver::peers::{PROBE_EVERY, PROBE_WITHIN, Peers, Probe, Vitals};
 use spanserver::storage::Durability;
 use std::collections::{BTreeMap, BTreeSet};
@@ -112,6 +113,7 @@ impl Inner {
             keeps_clock: simulated
                 .map_or(*keeps_clock, |of| !of.with_check(&Default::default()).evict),
             is_full: is_full.load(Ordering::Relaxed),
+            is_starved: self.node.space().is_starved,
         }
     }
 
@@ -171,9 +173,12 @@ impl Inner {
         let (writes, witness) = {
             let mut peers = self.probes.peers.lock();
             self.clock.clock.set_doubt(peers.doubt());
-            let mut full = peers.full();
+            let (mut full, own) = (
+                peers.full(),
+                Shortage { answers: true, is_starved: self.node.space().is_starved },
+            );
             full.extend(
-                self.probes.is_full.load(Ordering::Relaxed).then_some((self.node.id(), true)),
+                self.probes.is_full.load(Ordering::Relaxed).then_some((self.node.id(), own)),
             );
             self.node.set_full(full);
             (peers.take_writes(), peers.witness())

@@ -62,16 +62,17 @@ impl Reserve {
 /// Watches the free space.
 pub(crate) async fn watch_disk(inner: Arc<Inner>) {
     loop {
-        let reserve = inner.reserve.clone();
+        let (reserve, server) = (inner.reserve.clone(), inner.clone());
         let look = move || {
             if let Err(error) = reserve.fill() {
                 tracing::warn!(%error, "cannot create the file {BALLAST}");
             }
-            reserve.look()
+            let before = server.node.space();
+            (before, server.node.note_space(reserve.look(), reserve.bytes))
         };
-        let Ok(free) = tokio::task::spawn_blocking(look).await else { return };
-        let is_full = inner.node.note_space(free, inner.reserve.bytes).is_full;
-        if inner.probes.is_full.swap(is_full, Ordering::Relaxed) != is_full {
+        let Ok((before, now)) = tokio::task::spawn_blocking(look).await else { return };
+        let was_full = inner.probes.is_full.swap(now.is_full, Ordering::Relaxed);
+        if (was_full, before.is_starved) != (now.is_full, now.is_starved) {
             inner.probes.probe_all_now(); // a load fills some megabytes between two probes
             inner.conclude().await;
         }

@@ -3,8 +3,17 @@
 use proto::NodeId;
 use std::collections::BTreeMap;
 
-/// The nodes whose disks are below their reserve, each with whether it answers.
-pub type Full = BTreeMap<NodeId, bool>;
+/// The nodes whose disks are below their reserve.
+pub type Full = BTreeMap<NodeId, Shortage>;
+
+/// The state of such a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Shortage {
+    /// Whether it answers.
+    pub answers: bool,
+    /// See [`Space::is_starved`].
+    pub is_starved: bool,
+}
 
 /// The state of the disks.
 #[derive(Clone, Debug, Default)]
@@ -15,6 +24,15 @@ pub struct Disks {
     pub own: Space,
     /// Whether this node's disk delays writes (Z2).
     pub is_busy: bool,
+    /// The size of the long requests that this server has lately admitted. They may not be written yet.
+    pub(crate) admitted: u64,
+}
+
+impl Disks {
+    /// Takes a look at this node's disk. They come ten times a second.
+    pub fn see(&mut self, own: Space) {
+        (self.own, self.admitted) = (own, self.admitted / 8 * 7);
+    }
 }
 
 /// The free space of one node.
@@ -22,7 +40,7 @@ pub struct Disks {
 pub struct Space {
     /// The size of the unwritten portions.
     pub owed: u64,
-    /// The free bytes, less those that they are about to take.
+    /// The free bytes, less those that they are about to take, and less some for flushes.
     pub room: u64,
     /// Whether the free bytes are fewer than the reserve and the portions need.
     pub is_full: bool,
@@ -33,10 +51,10 @@ pub struct Space {
 impl Space {
     /// Judges a disk.
     pub fn of(free: u64, owed: u64, reserve: u64) -> Space {
-        let is_starved = free < owed.max(reserve / 4);
+        let is_starved = free < owed.saturating_add(reserve / 4);
         Space {
             owed,
-            room: if is_starved { free } else { free - owed },
+            room: if is_starved { free } else { free - owed }.saturating_sub(reserve / 8),
             is_full: free < reserve.saturating_add(owed),
             is_starved,
         }

@@ -216,7 +216,7 @@ impl Group {
     pub(crate) fn set_limits(&mut self, disks: &Disks, are_locks_scarce: bool) {
         self.manager.set_locks_scarce(are_locks_scarce);
         let is_full = !self.manager.staged().is_empty() && self.is_log_full();
-        self.manager.set_congested(disks.is_busy || is_full, disks.own.is_starved);
+        self.manager.set_congested(disks.is_busy || is_full, self.starved(disks));
     }
 
     /// Ends a step, and returns its work (Z16).
@@ -294,7 +294,7 @@ impl Group {
         now: Interval,
         id: RequestId,
         call: Call,
-        disks: &Disks,
+        disks: &mut Disks,
         out: &mut Output,
         mine: &mut GroupOutput,
     ) {

@@ -13,7 +13,7 @@
 //!
 //! A node of an earlier release sends no probes, and contradicts nobody.
 
-use crate::disks::Full;
+use crate::disks::{Full, Shortage};
 use crate::meta;
 use crate::plants;
 use crate::storage::{Engine, StorageError, WriteOp};
@@ -68,6 +68,9 @@ pub struct Vitals {
     pub keeps_clock: bool,
     /// Whether the free space of the disk is below the reserve.
     pub is_full: bool,
+    /// Whether it has no room for the rows of its portions (Z22). Earlier releases do not say.
+    #[serde(default)]
+    pub is_starved: bool,
 }
 
 /// A call between two nodes, and also its answer.
@@ -116,6 +119,7 @@ struct Peer {
     unanswered: u32,
     says_closed: bool,
     is_full: bool,
+    is_starved: bool,
     is_rolled_back: bool,
 }
 
@@ -261,7 +265,7 @@ impl Peers {
         if peer.seen.replace(seen) != Some(seen) {
             self.writes.push(meta::seen_op(from, seen));
         }
-        peer.is_full = probe.vitals.is_full;
+        (peer.is_full, peer.is_starved) = (probe.vitals.is_full, probe.vitals.is_starved);
         Some(peer)
     }
 
@@ -335,7 +339,15 @@ impl Peers {
     pub fn full(&self) -> Full {
         self.present()
             .filter(|(_, peer)| peer.is_full)
-            .map(|(node, peer)| (node, peer.is_answering != Some(false)))
+            .map(|(node, peer)| {
+                (
+                    node,
+                    Shortage {
+                        answers: peer.is_answering != Some(false),
+                        is_starved: peer.is_starved,
+                    },
+                )
+            })
             .collect()
     }
 

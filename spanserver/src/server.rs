@@ -586,7 +586,7 @@ impl Server {
         self.awake(to);
         match self.groups.get_mut(&to) {
             Some(group) => {
-                group.request(now, id, call, &self.disks, out, touched.of(to));
+                group.request(now, id, call, &mut self.disks, out, touched.of(to));
             }
             None => {
                 let error = Error::StaleRoute { descriptor: None };

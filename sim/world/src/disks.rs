@@ -9,7 +9,7 @@ use crate::world::World;
 use proto::{Key, NodeId};
 use rand::Rng;
 use spanserver::Server;
-use spanserver::disks::{Full, Space};
+use spanserver::disks::{Full, Shortage, Space};
 use spanserver::storage::WriteOp;
 use std::collections::{BTreeMap, BTreeSet};
 use truetime::Timestamp;
@@ -93,12 +93,14 @@ impl World {
         };
         let spaces = BTreeMap::from_iter(self.disks.small.iter().map(space));
         let full = spaces.iter().filter(|(_, space)| space.is_full);
-        self.disks.full = full.map(|(node, _)| (*node, true)).collect();
+        self.disks.full = full
+            .map(|(node, of)| (*node, Shortage { answers: true, is_starved: of.is_starved }))
+            .collect();
         // In a sick world, the probes report the full disks.
         for (node, host) in self.nodes.iter_mut().filter(|_| self.sickness.is_none()) {
             let Some(server) = &mut host.server else { continue };
             server.disks.full = self.disks.full.clone();
-            server.disks.own = spaces.get(node).copied().unwrap_or_default();
+            server.disks.see(spaces.get(node).copied().unwrap_or_default());
             server.disks.is_busy = self.disks.busy.contains_key(node);
         }
     }

@@ -5,11 +5,12 @@
 //! for. It goes on, and only the reads that meet the damage fail.
 
 use super::{Group, GroupOutput};
-use crate::disks::Disks;
+use crate::disks::{Disks, Shortage};
 use crate::plants;
 use crate::server::Output;
 use crate::storage::WriteOp;
 use proto::directory::{is_of_streams, is_of_system};
+use proto::keys::Write;
 use proto::operation::{Intent, Operation, Stage};
 use proto::plant::has_fault;
 use proto::{Error, NodeId, Slot, Value, retired};
@@ -19,11 +20,14 @@ use txn::server::{Effects, ReadTag};
 /// A commit is on the disk so many times: its entry and its rows, in the write-ahead log and in files.
 const COPIES: u64 = 4;
 /// A commit of this size passes even without room, because `DROP` needs some.
-const SHORT_BYTES: usize = 64 << 10;
+const SHORT_BYTES: u64 = 64 << 10;
+/// The leaders on other servers are assumed to admit as much as this one.
+const LEADERS: u64 = 3;
 
 const TOO_LARGE: &str = "transaction of this size";
 const IN_BATCHES: &str =
-    "write or delete the rows in batches of a few thousand, or enlarge the disks";
+    "write or delete the rows in batches of a few thousand, drop a table, or enlarge the disks";
+const DROP_STREAM: &str = "drop the change stream or a table, and run `meridian admin compact`";
 const MAKE_ROOM: &str = "drop a table, or delete rows in batches, and run `meridian admin compact`";
 
 impl Group {
@@ -77,9 +81,29 @@ impl Group {
         if self.replica.is_removed() { 0 } else { self.manager.owed_bytes() }
     }
 
+    /// A replica that has no room for the rows of its portions (Z22).
+    pub(super) fn starved(&self, disks: &Disks) -> Option<NodeId> {
+        let is_starved =
+            |(node, of): &(&NodeId, &Shortage)| of.is_starved && self.stores(**node, of);
+        let own = disks.own.is_starved.then_some(self.node);
+        own.or_else(|| disks.full.iter().find(is_starved).map(|(node, _)| *node))
+    }
+
+    /// Whether a node stores each portion of this group, and then its rows.
+    fn stores(&self, node: NodeId, shortage: &Shortage) -> bool {
+        let (_, configuration) = self.replica.configuration();
+        shortage.answers
+            && configuration.members.contains_key(&node)
+            && !configuration.is_witness(node)
+    }
+
     /// Y19, Z22: refuses what the disks have no room for. P17: lets changes of rows wait while the log
     /// is full.
-    pub(super) fn check_space(&self, operation: &Operation, disks: &Disks) -> Result<(), Error> {
+    pub(super) fn check_space(
+        &self,
+        operation: &Operation,
+        disks: &mut Disks,
+    ) -> Result<(), Error> {
         if self.is_log_full() && changes_rows(operation) {
             return Err(Error::ResourceExhausted(format!(
                 "the log of {} is full, because only one tablet has its rows",
@@ -87,12 +111,16 @@ impl Group {
             )));
         }
         let (_, configuration) = self.replica.configuration();
-        let Disks { full, own, .. } = disks;
+        let Disks { full, own, admitted, .. } = disks;
         let has_room = full.is_empty() || configuration.is_quorum(|of| !full.contains_key(&of));
         let mut nodes = Vec::from_iter(full.keys().copied());
         nodes.retain(|node| configuration.members.contains_key(node));
-        // Every replica with a tablet stores a portion, and then its rows.
-        let stores = |node: &NodeId| full[node] && !configuration.is_witness(*node);
+        let stores = |node: &NodeId| self.stores(*node, &full[node]);
+        let bytes =
+            Some(size(operation, |_| true)).filter(|bytes| *bytes > SHORT_BYTES).unwrap_or(0);
+        // A deletion writes the old values into a change stream.
+        let recorded_max = if own.is_starved { 0 } else { SHORT_BYTES };
+        let records = || size(operation, |row| is_of_streams(&row.key) && row.value.is_some());
         let (refused, advice) = match operation {
             _ if has_fault(plants::RESERVE_IGNORED) => return Ok(()),
             Operation::Stage(Stage { intent: Intent::Store(_), .. })
@@ -101,11 +129,18 @@ impl Group {
                 (TOO_LARGE, IN_BATCHES)
             }
             _ if !has_room && adds_data(operation) => ("new data", MAKE_ROOM),
-            _ if exceeds(operation, own.room) => {
+            _ if !has_room && records() > recorded_max => ("change records", DROP_STREAM),
+            _ if COPIES * bytes > own.room => {
                 nodes = vec![self.node];
                 (TOO_LARGE, IN_BATCHES)
             }
-            _ => return Ok(()),
+            _ if bytes > 0 && COPIES * (bytes + LEADERS * *admitted) > own.room => {
+                return Err(Error::ResourceExhausted(format!("the disk of {} is busy", self.node)));
+            }
+            _ => {
+                *admitted += bytes;
+                return Ok(());
+            }
         };
         let nodes = Vec::from_iter(nodes.iter().map(ToString::to_string)).join(", ");
         Err(Error::FailedPrecondition(format!(
@@ -115,12 +150,10 @@ impl Group {
     }
 }
 
-/// Whether a long request could fill the room before the next look at the disk.
-fn exceeds(operation: &Operation, room: u64) -> bool {
-    let rows = operation.writes().into_iter().flat_map(|writes| &writes.rows);
-    let bytes: usize =
-        rows.map(|row| row.key.len() + row.value.as_ref().map_or(0, Value::len)).sum();
-    bytes > SHORT_BYTES && COPIES * bytes as u64 > room
+/// The bytes of some of an operation's writes.
+fn size(operation: &Operation, counts: impl Fn(&&Write) -> bool) -> u64 {
+    let rows = operation.writes().into_iter().flat_map(|writes| &writes.rows).filter(counts);
+    rows.map(|row| (row.key.len() + row.value.as_ref().map_or(0, Value::len)) as u64).sum()
 }
 
 /// Like [`adds_data`], but deletions count: they take room in the log too.

@@ -24,7 +24,13 @@ impl Node {
     fn vitals(&self, now_us: u64) -> Vitals {
         let at = |us| Timestamp::from_micros(self.ahead_us + us);
         let clock = Some(Interval::new(at(now_us - 5), at(now_us + 5)));
-        Vitals { synced: self.disk.synced(), clock, keeps_clock: self.keeps_clock, is_full: false }
+        Vitals {
+            synced: self.disk.synced(),
+            clock,
+            keeps_clock: self.keeps_clock,
+            is_full: false,
+            is_starved: false,
+        }
     }
 
     /// Calls a node. The call and its answer take these times.

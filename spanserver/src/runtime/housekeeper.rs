@@ -83,6 +83,8 @@ impl Housekeeper<'_> {
             if marked.elapsed() >= MARK_EVERY {
                 mark_syncs(self.engine);
                 self.engine.rest();
+                let owed = self.shared.space.lock().owed;
+                self.engine.mind_room(owed);
                 self.follow_damage();
                 marked = Instant::now();
             }

@@ -345,6 +345,7 @@ impl Node {
         let owed = self.shared.stations.iter().map(|of| of.owed_bytes.load(Ordering::Relaxed));
         let space = Space::of(free, owed.fold(0, u64::saturating_add), reserve);
         *self.shared.space.lock() = space;
+        self.engine().inspect(|engine| engine.mind_room(space.owed));
         space
     }
 

@@ -252,7 +252,7 @@ impl Shard {
         if now.after(self.asks_disk_at) {
             self.asks_disk_at = now.earliest().plus(SLEEP_MAX);
             self.server.disks.is_busy = self.engine.delays_writes();
-            self.server.disks.own = *self.shared.space.lock();
+            self.server.disks.see(*self.shared.space.lock());
             let all = self.shared.stations.iter().map(|of| of.lock_bytes.load(Ordering::Relaxed));
             self.server.other_lock_bytes =
                 all.sum::<usize>().saturating_sub(self.server.lock_bytes());

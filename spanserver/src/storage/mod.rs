@@ -598,6 +598,10 @@ pub trait Engine: Send + Sync {
     #[doc(hidden)]
     fn follow_writes(&self, _now: Timestamp) {}
 
+    /// Adapts the background work to the free space, less `owed` bytes (Z22). Call it often.
+    #[doc(hidden)]
+    fn mind_room(&self, _owed: u64) {}
+
     /// Removes some rows from replaced tablets and dropped ranges. Returns whether more may be
     /// left.
     ///

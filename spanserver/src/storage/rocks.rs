@@ -61,6 +61,7 @@ mod parts;
 mod pin;
 mod points;
 mod reach;
+mod room;
 mod scan;
 mod size;
 mod space;
@@ -154,6 +155,7 @@ pub struct Rocks {
     /// The cursor for reads of keys from memory. A read that finds it locked creates its own.
     kept: Mutex<Option<Kept>>,
     space: Mutex<Space>,
+    mode: Mutex<room::Mode>,
     zeros: Mutex<Zeros>,
     written: Mutex<Written>,
     damaged: Mutex<Damaged>,
@@ -284,11 +286,6 @@ impl Rocks {
         !self.damaged.lock().is_empty()
     }
 
-    fn set_compaction(&self, is_on: bool) -> Result<(), StorageError> {
-        let option = ("disable_auto_compactions", if is_on { "false" } else { "true" });
-        self.db.set_options_cf(family(&self.db, VERSIONS), &[option]).map_err(storage_error)
-    }
-
     /// Reads the changes of a range at the keys that were written, if these are known.
     fn written_history(
         &self,
@@ -378,8 +375,10 @@ impl Engine for Rocks {
             return true;
         }
         tracing::error!(file = &file.name[1..], "a file of rows is damaged");
-        let _ = self.set_compaction(false); // fails if a compaction has stopped all writes
-        damaged.write(&self.path).is_ok()
+        let is_noted = damaged.write(&self.path).is_ok();
+        drop((damaged, tablets));
+        self.mind_room(0);
+        is_noted
     }
 
     fn damage(&self) -> Damage {
@@ -559,6 +558,14 @@ impl Engine for Rocks {
         is_set("rocksdb.actual-delayed-write-rate") || is_set("rocksdb.is-write-stopped")
     }
 
+    fn mind_room(&self, owed: u64) {
+        // It fails if the disk is full, or if a compaction has stopped all writes.
+        if let Err(error) = self.fit_compactions(room::free_bytes(&self.path).saturating_sub(owed))
+        {
+            tracing::warn!(%error, "cannot record the options of compactions");
+        }
+    }
+
     fn sweep(&self) -> Result<bool, StorageError> {
         if self.is_damaged() { Ok(false) } else { self.sweep_step() }
     }
@@ -602,6 +609,7 @@ impl Engine for Rocks {
         // A kept cursor would keep the replaced files on disk.
         let mut kept = self.kept.lock();
         kept.take();
+        self.weigh_condemned(None);
         self.space.lock().compact_from(&self.db, from)
     }
 

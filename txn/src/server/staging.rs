@@ -36,7 +36,7 @@ use proto::operation::{Intent, Manner, Stage, Writes};
 use proto::plant::has_fault;
 use proto::request::{Found, ReadSet, ReplyBody};
 use proto::staging::{self, Action, Portion, Step};
-use proto::{Command, Error, GroupId, Key, Span, TxnId, codec, stamp};
+use proto::{Command, Error, GroupId, Key, NodeId, Span, TxnId, codec, stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use truetime::{Interval, Timestamp};
 
@@ -71,8 +71,8 @@ pub(crate) struct Staging {
     pub written_at: Timestamp,
     /// Whether a disk or the log needs a pause (Z2).
     pub is_congested: bool,
-    /// Whether the disk lacks the room to write portions (Z22).
-    is_starved: bool,
+    /// A replica that lacks the room to write portions (Z22).
+    pub starved: Option<NodeId>,
     /// Whether the universe's level allows records of portions.
     may_record: bool,
 }
@@ -93,7 +93,7 @@ impl Staging {
 
     /// Whether the portions of a committed attempt wait for room. A `Clear` has one, and makes room.
     pub fn pauses(&self, staged: &Staged) -> bool {
-        self.is_starved && staged.count > 1
+        self.starved.is_some() && staged.count > 1
     }
 
     pub fn forget(&mut self, txn: TxnId) {
@@ -116,9 +116,9 @@ impl Manager {
     }
 
     /// Holds portions back, or lets them continue (Z2, Z22).
-    pub fn set_congested(&mut self, is_congested: bool, is_starved: bool) {
+    pub fn set_congested(&mut self, is_congested: bool, starved: Option<NodeId>) {
         if let Some(Leading { staging, .. }) = &mut self.leading {
-            (staging.is_congested, staging.is_starved) = (is_congested, is_starved);
+            (staging.is_congested, staging.starved) = (is_congested, starved);
         }
     }
 

@@ -152,7 +152,8 @@ impl Leader<'_> {
     /// Fails the waits for portions that the disk has no room for (Z22). A commit has its own time-out.
     pub(super) fn refuse_starved(&mut self, out: &mut Effects) {
         let leading = &mut *self.leading;
-        for (txn, staged) in committed(self.staged).filter(|(_, of)| leading.staging.pauses(of)) {
+        let paused = committed(self.staged).filter(|(_, of)| leading.staging.pauses(of));
+        for ((txn, staged), node) in paused.filter_map(|of| Some((of, leading.staging.starved?))) {
             let reads = self.reads.pending.extract_if(.., |read| !read.needs(staged, 1).is_empty());
             let mut refused = Vec::from_iter(reads.map(|read| read.id));
             for (request, needed) in &leading.staging.awaiting {
@@ -163,9 +164,8 @@ impl Leader<'_> {
                 }
             }
             let error = Error::FailedPrecondition(format!(
-                "these rows belong to a large commit, and the leader of {} has no room to write \
-                 them; enlarge its disk, or drop another table and run `meridian admin compact`",
-                self.group
+                "these rows belong to a large commit, and {node} has no room to write them; enlarge \
+                 its disk, stop it, or drop another table and run `meridian admin compact`"
             ));
             out.reply.extend(refused.into_iter().map(|id| (id, Err(error.clone()))));
         }

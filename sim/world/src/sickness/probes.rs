@@ -90,6 +90,7 @@ impl World {
             clock,
             keeps_clock: self.patient(node).keeps_clock,
             is_full: self.patient(node).is_full,
+            is_starved: false,
         }
     }
 
@@ -181,7 +182,12 @@ impl World {
         }
         let is_evicted = matches!(doubt, Some((Status::Broken, _)));
         self.node(node).clock.set_doubt(doubt);
-        full.extend(is_full.then_some((node, true)));
+        full.extend(
+            is_full.then_some((
+                node,
+                spanserver::disks::Shortage { answers: true, is_starved: false },
+            )),
+        );
         self.node(node).server.iter_mut().for_each(|server| server.disks.full = full.clone());
         if is_closed && !is_evicted { self.step_aside(node) } else { Ok(()) }
     }

@@ -132,9 +132,8 @@ impl Rocks {
     pub(super) fn sweep_step(&self) -> Result<bool, StorageError> {
         self.condemn()?;
         let Some(part) = self.garbage.lock().condemned.pop_front() else { return Ok(false) };
-        if let Some([first, last]) = own_files(&self.db, &part)? {
-            self.space.lock().delete_files(&self.db, &first, &last)?;
-        }
+        self.delete_own_files(&part)?;
+        self.weigh_condemned(Some(&part));
         let (start, end) = part.stored_range();
         let first = first_row(&self.db, &part)?;
         let is_compacted = first.as_ref().is_some_and(|first| {
@@ -146,6 +145,9 @@ impl Rocks {
                 .is_ok_and(|is_done| is_done)
         });
         let left = if is_compacted { first_row(&self.db, &part)? } else { first.clone() };
+        if left.is_none() {
+            self.weigh_condemned(None);
+        }
         let mut garbage = self.garbage.lock();
         match left {
             None => self.condemned.change(|ranges| drop(ranges.remove(&start))),
@@ -153,6 +155,20 @@ impl Rocks {
             Some(_) => garbage.condemned.push_back(part),
         }
         Ok(!garbage.condemned.is_empty())
+    }
+
+    fn delete_own_files(&self, part: &Part) -> Result<(), StorageError> {
+        let Some([first, last]) = own_files(&self.db, part)? else { return Ok(()) };
+        self.space.lock().delete_files(&self.db, &first, &last)
+    }
+
+    /// Notes the size of the queued parts and of one more.
+    pub(super) fn weigh_condemned(&self, more: Option<&Part>) {
+        let garbage = self.garbage.lock();
+        let parts = garbage.condemned.iter().chain(&garbage.postponed).chain(more);
+        let parts = Vec::from_iter(parts.cloned());
+        drop(garbage);
+        self.space.lock().condemned_bytes = size::in_files(&self.db, &parts);
     }
 
     /// A pinned view may be older than a drop, and a crash must not undo one.
@@ -165,8 +181,9 @@ impl Rocks {
         drop(garbage); // writers need it
         self.make_durable(Durability::Synced)?;
         self.condemned.change(|ranges| ranges.extend(parts.iter().map(Part::stored_range)));
-        self.garbage.lock().condemned.extend(parts);
-        Ok(())
+        self.garbage.lock().condemned.extend(parts.iter().cloned());
+        // That needs no room, so it precedes all compactions.
+        parts.iter().try_for_each(|part| self.delete_own_files(part))
     }
 }
 

@@ -58,9 +58,7 @@ impl Rocks {
             }
         }
         *rocks.garbage.lock() = garbage.unwrap_or_default();
-        if !rocks.is_damaged() {
-            rocks.set_compaction(true)?;
-        }
+        rocks.mind_room(0);
         Ok(rocks)
     }
 
@@ -106,6 +104,7 @@ impl Rocks {
             condemned,
             kept: Mutex::default(),
             space: Mutex::default(),
+            mode: Mutex::default(),
             zeros: Mutex::default(),
             written: Mutex::default(),
             damaged: Mutex::new(damaged),

@@ -16,6 +16,7 @@
 //! Ingested files (I1) are small, and go to the bottom level, where RocksDB never merges them. Too
 //! many would not stay open, so further steps merge neighbours.
 
+use super::room::{REQUESTED_MARGIN_BYTES, free_bytes, from_level_0};
 use super::{Db, META, TABLETS, VERSIONS, family, log_family, storage_error};
 use crate::storage::StorageError;
 use rocksdb::{BottommostLevelCompaction, ColumnFamily, CompactOptions, LiveFile, properties};
@@ -38,24 +39,24 @@ pub const TIMESTAMP_BYTES: usize = 8;
 
 /// A range of stored keys, including both ends.
 #[derive(Clone, Debug)]
-struct Span {
-    first: Vec<u8>,
-    last: Vec<u8>,
+pub(super) struct Span {
+    pub first: Vec<u8>,
+    pub last: Vec<u8>,
 }
 
 impl Span {
-    fn overlaps(&self, other: &Span) -> bool {
+    pub fn overlaps(&self, other: &Span) -> bool {
         self.first <= other.last && other.first <= self.last
     }
 }
 
 /// A table file of `versions`.
 #[derive(Clone, Debug)]
-struct File {
+pub(super) struct File {
     name: String,
-    level: i32,
-    span: Span,
-    bytes: u64,
+    pub level: i32,
+    pub span: Span,
+    pub bytes: u64,
     entries: u64,
     deletions: u64,
 }
@@ -81,6 +82,10 @@ pub struct Space {
     freed_bytes: u64,
     /// Whether there may be small files to merge.
     may_merge: bool,
+    /// The size of the condemned rows, which no compaction writes again.
+    pub condemned_bytes: u64,
+    /// Why the full compaction in progress has left out a range.
+    skipped: Option<StorageError>,
 }
 
 impl Space {
@@ -113,7 +118,7 @@ impl Space {
         if std::mem::take(&mut self.may_merge) {
             let before = files(db)?;
             if let Some(Span { first, last }) = small_neighbours(&before) {
-                compact(db, family(db, VERSIONS), Some(&first), Some(&last))?;
+                self.compact_rows(db, &first, Some(&last))?;
                 self.may_merge = files(db)?.len() < before.len();
                 return Ok(true);
             }
@@ -130,10 +135,16 @@ impl Space {
     /// Compacts one range that begins at the stored key `from`, whatever it contains. Returns the
     /// key at which to continue, or `None` after the last range.
     pub fn compact_from(&mut self, db: &Db, from: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {
-        let last = end_of_step(&files(db)?, from);
-        compact(db, family(db, VERSIONS), Some(from), last.as_deref())?;
+        let last = end_of_step(&files(db)?, from, step_bytes(db));
+        self.skipped.take_if(|_| from.is_empty());
+        match self.compact_rows(db, from, last.as_deref()) {
+            // A later range may make room.
+            Err(error @ StorageError::Full(_)) => self.skipped = Some(error),
+            compacted => compacted?,
+        }
         if last.is_none() {
             self.tidy(db, true)?;
+            self.skipped.take().map_or(Ok(()), Err)?;
         }
         Ok(last.map(|last| [&last[..], &[0]].concat()))
     }
@@ -151,8 +162,8 @@ impl Space {
             return Ok(false);
         }
         let before = files(db)?;
-        let last = end_of_step(&before, first).filter(|last| &last[..] < end);
-        compact(db, family(db, VERSIONS), Some(first), Some(last.as_deref().unwrap_or(end)))?;
+        let last = end_of_step(&before, first, step_bytes(db)).filter(|last| &last[..] < end);
+        self.compact_rows(db, first, Some(last.as_deref().unwrap_or(end)))?;
         let old: BTreeSet<&String> = before.iter().map(|file| &file.name).collect();
         let new = files(db)?.into_iter().filter(|file| !old.contains(&file.name));
         let written: u64 = new.map(|file| file.bytes).sum();
@@ -168,6 +179,27 @@ impl Space {
         db.delete_file_in_range_cf(family(db, VERSIONS), first, last).map_err(storage_error)?;
         self.freed_bytes += before.saturating_sub(bytes()?);
         Ok(())
+    }
+
+    /// Compacts a range of `versions`, unless the new files would probably fill the disk (Z22).
+    fn compact_rows(&self, db: &Db, first: &[u8], last: Option<&[u8]>) -> Result<(), StorageError> {
+        let all = files(db)?;
+        let is_within = |file: &&File| {
+            &file.span.last[..] >= first && last.is_none_or(|last| &file.span.first[..] <= last)
+        };
+        let within = Vec::from_iter(all.iter().filter(is_within));
+        let has_top = within.iter().any(|file| file.level == 0);
+        let top = if has_top { kept_bytes(&from_level_0(&all)) } else { 0 };
+        let needed = top.max(kept_bytes(&within)).saturating_sub(self.condemned_bytes);
+        let (needed, free) = (needed + REQUESTED_MARGIN_BYTES, free_bytes(db.path()));
+        if needed > free && needed > REQUESTED_MARGIN_BYTES {
+            let [needed, free] = [needed, free].map(|bytes| bytes >> 20);
+            return Err(StorageError::Full(format!(
+                "some files were not compacted, because that needs {needed} MiB and {free} are free; \
+                 drop more data, or enlarge the disk"
+            )));
+        }
+        compact(db, family(db, VERSIONS), Some(first), last)
     }
 
     /// Flushes all families, so that RocksDB can delete the write-ahead log. With `compacts`, also
@@ -231,9 +263,8 @@ impl Space {
         horizon: Timestamp,
     ) -> Result<(), StorageError> {
         let Span { first, last } = &file.span;
-        let end = end_of_step(before, first).filter(|end| end < last);
-        let compacted =
-            compact(db, family(db, VERSIONS), Some(first), Some(end.as_ref().unwrap_or(last)));
+        let end = end_of_step(before, first, step_bytes(db)).filter(|end| end < last);
+        let compacted = self.compact_rows(db, first, Some(end.as_ref().unwrap_or(last)));
         let after = files(db)?;
         self.follow_compactions(&after);
         let old: BTreeSet<&String> = before.iter().map(|file| &file.name).collect();
@@ -265,8 +296,21 @@ fn small_neighbours(files: &[File]) -> Option<Span> {
     Some(Span { first: row[0].span.first.clone(), last: row[SMALL_FILES - 1].span.last.clone() })
 }
 
+/// The size of the files after their compaction, if each deletion removes one row.
+fn kept_bytes(files: &[&File]) -> u64 {
+    let sum = |of: fn(&File) -> u64| files.iter().map(|file| u128::from(of(file))).sum::<u128>();
+    let deletions = sum(|file| file.deletions);
+    let rows = sum(|file| file.entries).saturating_sub(deletions);
+    (sum(|file| file.bytes) * rows.saturating_sub(deletions) / rows.max(1)) as u64
+}
+
+/// Steps shrink with the free space.
+fn step_bytes(db: &Db) -> u64 {
+    STEP_BYTES.min(free_bytes(db.path()) / 8)
+}
+
 /// The last key of a step that begins at `from`, or `None` if the step reaches the end.
-fn end_of_step(files: &[File], from: &[u8]) -> Option<Vec<u8>> {
+fn end_of_step(files: &[File], from: &[u8], step_bytes: u64) -> Option<Vec<u8>> {
     let bottom = files.iter().map(|file| file.level).max()?;
     let is_ahead = |file: &&File| file.level == bottom && &file.span.last[..] >= from;
     let mut ahead: Vec<&File> = files.iter().filter(is_ahead).collect();
@@ -274,7 +318,7 @@ fn end_of_step(files: &[File], from: &[u8]) -> Option<Vec<u8>> {
     let mut bytes = 0;
     let last = ahead.into_iter().find(|file| {
         bytes += file.bytes;
-        bytes >= STEP_BYTES
+        bytes >= step_bytes
     });
     last.map(|file| file.span.last.clone())
 }
@@ -286,7 +330,7 @@ pub fn without_timestamp(mut key: Vec<u8>) -> Vec<u8> {
 }
 
 /// The files of `versions`.
-fn files(db: &Db) -> Result<Vec<File>, StorageError> {
+pub(super) fn files(db: &Db) -> Result<Vec<File>, StorageError> {
     let describe = |file: LiveFile| {
         let first = without_timestamp(file.start_key?);
         let last = without_timestamp(file.end_key?);
@@ -373,8 +417,8 @@ mod tests {
         let mut files =
             [[7, 8], [1, 2], [5, 6], [3, 4]].map(|keys| file("", 6, keys, 1, 0)).to_vec();
         files.push(file("", 0, [0, 3], 1, 0));
-        assert_eq!(end_of_step(&files, &[]), Some(vec![4]));
-        assert_eq!(end_of_step(&files, &[4, 0]), Some(vec![8]));
-        assert_eq!(end_of_step(&files, &[7]), None);
+        assert_eq!(end_of_step(&files, &[], STEP_BYTES), Some(vec![4]));
+        assert_eq!(end_of_step(&files, &[4, 0], STEP_BYTES), Some(vec![8]));
+        assert_eq!(end_of_step(&files, &[7], STEP_BYTES), None);
     }
 }
