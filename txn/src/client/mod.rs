@@ -77,7 +77,7 @@ pub use token::SessionToken;
 pub use {batch::turn, bounds::CommitLease, bounds::SchemaHook};
 pub(crate) use {commit::Attempt, options::Limits};
 #[doc(hidden)]
-pub use {notes::TakenNotes, observed::Observed};
+pub use {notes::TakenNotes, observed::Observed, observed::Observer};
 #[doc(hidden)]
 pub use {patience::Arbiter, patience::Conflict, patience::Verdict, releases::Mark};
 
@@ -197,7 +197,7 @@ pub(crate) struct Inner {
     pub(crate) sizes: Sizes,
     seq: AtomicU64,
     rng: Mutex<SmallRng>,
-    observer: OnceLock<fn(&ReadWrite)>,
+    observer: OnceLock<Observer>,
 }
 
 impl Inner {

@@ -5,6 +5,16 @@ use super::read_write::Shared;
 use super::{Client, ReadWrite};
 use proto::TxnId;
 use std::sync::{Arc, Weak};
+use truetime::Timestamp;
+
+/// The functions that the layer above gives to [`Client::observe_attempts`].
+#[derive(Clone, Copy)]
+pub struct Observer {
+    /// The start of a new transaction's age, if it must be older than it is (X2).
+    pub start: fn() -> Option<Timestamp>,
+    /// Is called with each new attempt.
+    pub begun: fn(&ReadWrite),
+}
 
 /// An attempt. Unlike a [`ReadWrite`], this value does not keep its locks.
 #[derive(Clone)]
@@ -35,8 +45,8 @@ impl ReadWrite {
 
 #[doc(hidden)]
 impl Client {
-    /// Calls `observer` with each new attempt. Only the first call has an effect.
-    pub fn observe_attempts(&self, observer: fn(&ReadWrite)) {
+    /// Tells `observer` of each new attempt. Only the first call has an effect.
+    pub fn observe_attempts(&self, observer: Observer) {
         self.inner.observer.get_or_init(|| observer);
     }
 }

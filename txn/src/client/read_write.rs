@@ -172,12 +172,14 @@ impl ReadWrite {
     ) -> ReadWrite {
         let txn = inner.next_txn();
         let is_first = age.is_none();
-        let age = age.unwrap_or(Age { start: now, first: txn });
+        let observer = inner.observer.get().copied();
+        let start = || observer.and_then(|observer| (observer.start)()).unwrap_or(now);
+        let age = age.unwrap_or_else(|| Age { start: start(), first: txn });
         let state = Mutex::new(State { spilled: Spilled::new(inner.sizes), ..State::default() });
         let batches = Batches::default();
         let shared = Shared { inner, txn, age, options, limits, is_first, state, batches };
         let attempt = ReadWrite::of(Arc::new(shared));
-        attempt.shared.inner.observer.get().inspect(|observer| observer(&attempt));
+        observer.inspect(|observer| (observer.begun)(&attempt));
         attempt
     }
 

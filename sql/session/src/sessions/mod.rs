@@ -11,6 +11,7 @@ pub(crate) mod deadlocks;
 mod presence;
 pub(crate) mod waits;
 
+pub(crate) use presence::Outranking;
 pub use presence::{Awaited, Doing, Interface, Presence, SessionEntry};
 
 use crate::execute::users::convert;

@@ -12,11 +12,12 @@ use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 use tables::lease::AdvisoryLocks;
 use tables::postgres::SqlState;
 use tables::{Code, Error, Result};
 use truetime::Timestamp;
-use txn::client::{Observed, ReadWrite};
+use txn::client::{Observed, Observer, ReadWrite};
 
 /// The list has this many characters of a statement.
 const TEXT_MAX: usize = 1_000;
@@ -132,6 +133,8 @@ struct Known {
     secret: Option<CancelKey>,
     attempts: Vec<Observed>,
     advisory: Weak<AdvisoryLocks>,
+    /// See [`Presence::outrank`].
+    start: Option<Timestamp>,
 }
 
 #[doc(hidden)]
@@ -144,9 +147,10 @@ impl Database {
 
 impl Presence {
     pub(crate) fn new(database: &Database, interface: Interface, id: i32) -> Arc<Presence> {
-        database.client.observe_attempts(|attempt| {
-            // An attempt outside a session is nobody's.
-            let _ = RUNNING.try_with(|presence| presence.add_attempt(attempt));
+        // An attempt outside a session is nobody's.
+        database.client.observe_attempts(Observer {
+            start: || RUNNING.try_with(|presence| presence.known.lock().start).ok()?,
+            begun: |attempt| _ = RUNNING.try_with(|presence| presence.add_attempt(attempt)),
         });
         let (account, now) = (database.user.as_ref(), database.engine.ambient.now());
         let entry = SessionEntry {
@@ -169,7 +173,8 @@ impl Presence {
             advisory: Vec::new(),
             awaited: None,
         };
-        let known = Known { entry, secret: None, attempts: Vec::new(), advisory: Weak::new() };
+        let (attempts, advisory) = (Vec::new(), Weak::new());
+        let known = Known { entry, secret: None, attempts, advisory, start: None };
         Arc::new_cyclic(|own| Presence {
             databases: database.databases.clone(),
             engine: database.engine.clone(),
@@ -230,6 +235,14 @@ impl Presence {
         attempts.retain(|earlier| earlier.id().is_some());
         entry.judged.retain(|id| attempts.iter().any(|attempt| attempt.id() == Some(*id)));
         attempts.push(attempt.observed());
+    }
+
+    /// Makes the session's new transactions older than `holder`, until the result is dropped.
+    ///
+    /// `holder` waits for them outside the lock tables. They must therefore wound whoever waits for it.
+    pub(crate) fn outrank(self: &Arc<Self>, holder: &ReadWrite) -> Outranking {
+        self.known.lock().start = Some(holder.age().start.minus(Duration::from_micros(1)));
+        Outranking(self.clone())
     }
 
     pub(crate) fn id(&self) -> i32 {
@@ -327,6 +340,15 @@ impl Presence {
 impl Drop for Presence {
     fn drop(&mut self) {
         self.databases.sessions.remove(self.id, self.number);
+    }
+}
+
+/// See [`Presence::outrank`].
+pub(crate) struct Outranking(Arc<Presence>);
+
+impl Drop for Outranking {
+    fn drop(&mut self) {
+        self.0.known.lock().start = None;
     }
 }
 

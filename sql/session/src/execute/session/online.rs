@@ -8,6 +8,7 @@ use super::{KeepAlive, Session};
 use crate::execute::transaction::ddl_locks::{Held, await_turn, try_turn};
 use crate::execute::transaction::explained;
 use crate::postgres::State;
+use crate::sessions::Outranking;
 use proto::plant::has_fault;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,11 +25,13 @@ const ABORTS_MAX: usize = 100;
 
 /// Keeps table locks until it is dropped or released.
 #[derive(Default)]
-pub(super) struct TableLocks(parking_lot::Mutex<Option<(ReadWrite, KeepAlive)>>);
+pub(super) struct TableLocks(
+    parking_lot::Mutex<Option<(ReadWrite, KeepAlive, Option<Outranking>)>>,
+);
 
 impl TableLocks {
     pub fn release(&self) {
-        self.0.lock().take().iter().for_each(|(txn, _)| txn.give_up_locks());
+        self.0.lock().take().iter().for_each(|(txn, ..)| txn.give_up_locks());
     }
 }
 
@@ -53,7 +56,12 @@ impl Session {
             let (mut patience, mut aborts) = (is_concurrent.then_some(FIRST_TRY), 0);
             loop {
                 match self.try_online(connection, wanted, &mut patience).await {
-                    Ok(Some(locks)) => return Ok(locks),
+                    Ok(Some(locks)) => {
+                        if let Some((holder, _, outranking)) = &mut *locks.0.lock() {
+                            *outranking = Some(connection.presence.outrank(holder));
+                        }
+                        return Ok(locks);
+                    }
                     Ok(None) => {}
                     Err(error) if error.is_aborted() && aborts < ABORTS_MAX => aborts += 1,
                     Err(error) => return Err(error),
@@ -71,7 +79,7 @@ impl Session {
         patience: &mut Option<Duration>,
     ) -> Result<Option<TableLocks>> {
         let (database, txn) = (&self.database, self.database.client.begin()?);
-        let locks = TableLocks(Some((txn.clone(), KeepAlive::start(txn.clone()))).into());
+        let locks = TableLocks(Some((txn.clone(), KeepAlive::start(txn.clone()), None)).into());
         let own_limit = patience.filter(|own| connection.lock_timeout().is_none_or(|of| *own < of));
         connection.watch(&txn);
         txn.be_patient();
