@@ -15,7 +15,7 @@ mod stream;
 mod tests;
 
 use model::{Key, Parts, Schema, Statement, Tables};
-use records::{Attempt, Audit, Ending, Mode, Records, SchemaChange, Window};
+use records::{Answer, Attempt, Audit, Ending, Mode, Records, SchemaChange, Window};
 use replay::{Replay, compare};
 use sim::history::Violation;
 use std::collections::{BTreeMap, BTreeSet};
@@ -104,12 +104,23 @@ impl<'r> Judge<'r> {
     fn commit(&mut self, at: u64, attempt: &Attempt) -> Result<(), Violation> {
         let schema = self.schema_at(at, &attempt.window);
         let answers = if attempt.mode == Mode::Import { &[] } else { &attempt.answers[..] };
-        let replay = any(self.views(attempt, at), |view| {
-            let states = [self.tables_at(view), self.tables_at(at)];
-            let replay = Replay::run(&attempt.statements, answers, states, &schema)?;
-            replay
-                .lost_update
-                .map_or(Ok(replay), |key| Err(format!("{key:?} has changed since the snapshot")))
+        let run = |statements: &[Statement], answers: &[Answer]| {
+            any(self.views(attempt, at), |view| {
+                let states = [self.tables_at(view), self.tables_at(at)];
+                let replay = Replay::run(statements, answers, states, &schema)?;
+                let lost = |key| Err(format!("{key:?} has changed since the snapshot"));
+                replay.lost_update.map_or(Ok(replay), lost)
+            })
+        };
+        let replay = run(&attempt.statements, answers).or_else(|failure| {
+            // A failed statement frees its locks (G48), so an earlier state may explain its error.
+            if attempt.mode != Mode::RepeatableRead || self.check_errors(attempt).is_err() {
+                return Err(failure);
+            }
+            let has_failed = |index: usize| answers.get(index).is_some_and(Result::is_err);
+            let others = attempt.statements.iter().enumerate().filter(|(at, _)| !has_failed(*at));
+            let statements = Vec::from_iter(others.map(|(_, statement)| statement.clone()));
+            run(&statements, &Vec::from_iter(answers.iter().filter(|of| of.is_ok()).cloned()))
         });
         let Replay { newest, deleted, written, .. } =
             replay.map_err(|text| blame("model", "X1", attempt, &text))?;
