@@ -70,19 +70,28 @@ pub fn check(log: &[(GroupId, Slot, Command)]) -> Result<(), Violation> {
     all.iter().try_for_each(|(txn, logged)| logged.judge(*txn))
 }
 
-/// Z9, Z10: a group writes the portions of a transaction only after its commit, and each once.
-/// Without records, it keeps their order.
+/// Z9, Z10: a commit lacks no portion before its last. A group writes the portions only after the
+/// commit, and each once. Without records, it keeps their order.
 pub(crate) fn check_portions(
     log: impl Iterator<Item = (GroupId, Slot, staging::Logged)>,
 ) -> Result<(), Violation> {
-    let mut written: BTreeMap<(GroupId, TxnId), BTreeSet<u32>> = BTreeMap::new();
+    let mut staged: BTreeMap<(GroupId, TxnId), BTreeSet<u32>> = BTreeMap::new();
+    let mut written = staged.clone();
     for (group, slot, logged) in log {
         match logged {
             staging::Logged::Command(
                 Command::Commit(CommitRecord { txn, .. })
                 | Command::Decide { txn, outcome: Outcome::Committed(_) },
             ) => {
+                let numbers = staged.remove(&(group, txn)).unwrap_or_default();
+                if numbers.last().is_some_and(|last| *last as usize >= numbers.len()) {
+                    let what = format!("{group} {slot} commits {txn}");
+                    return broken("Z9", format!("{what} with the portions {numbers:?}"));
+                }
                 written.entry((group, txn)).or_default();
+            }
+            staging::Logged::Step(Step { txn, action: Action::Stage { number, .. }, .. }) => {
+                staged.entry((group, txn)).or_default().insert(number);
             }
             staging::Logged::Step(Step {
                 txn,

@@ -52,6 +52,11 @@ impl Bulk {
         [&self.small.opening()[0].0[..], b"/", rest.as_bytes()].concat().into()
     }
 
+    /// The key that a rewrite writes at this position.
+    fn row(&self, position: usize) -> Key {
+        self.key(&format!("row{:04}", position * 7 % ROWS))
+    }
+
     /// Leaves so many outcomes that a step cannot handle them all (Z4).
     async fn leave_outcomes(&self, client: &Client) -> Result<(), Error> {
         for _ in 0..OUTCOMES {
@@ -63,15 +68,29 @@ impl Bulk {
     }
 
     async fn rewrite(&self, client: &Client) -> Result<(), Error> {
-        let (txn, prefix) = (client.begin()?, self.key("row"));
+        let txn = client.begin()?;
         for row in 0..ROWS {
-            let key = [&prefix[..], format!("{:04}", row * 7 % ROWS).as_bytes()].concat();
-            txn.put_stamped(key.into(), Value::from_static(&[0; 8]), vec![0]);
+            txn.put_stamped(self.row(row), Value::from_static(&[0; 8]), vec![0]);
             txn.spill().await?;
         }
         let at = txn.commit().await?.timestamp;
         *self.rewritten.lock() = Some(at);
-        self.read_all(client).await
+        let (some, all) = join(self.lock_some(client, at), self.read_all(client)).await;
+        all.and(some)
+    }
+
+    /// Locks and reads rows of six portions, after their commit at `at` (Z21).
+    async fn lock_some(&self, client: &Client, at: Timestamp) -> Result<(), Error> {
+        let txn = client.begin()?;
+        let keys = Vec::from_iter((ROWS / 7..ROWS).step_by(ROWS / 6).map(|at| self.row(at)));
+        let rows = txn.get_many(&keys, LockMode::Shared).await?;
+        txn.commit().await?;
+        let stamp = |value: Option<Value>| Some(u64::from_le_bytes(value?[..].try_into().ok()?));
+        let oldest = rows.into_iter().map(stamp).min().flatten();
+        if oldest < Some(at.micros()) {
+            self.report("history", "Z21", format!("a lock after {at} finds a row of {oldest:?}"));
+        }
+        Ok(())
     }
 
     async fn read_all(&self, client: &Client) -> Result<(), Error> {
