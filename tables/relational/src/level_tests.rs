@@ -33,6 +33,9 @@ const POSTGRES: &str = include_str!("../../../tests/levels/6/head.txt");
 /// A head with a pause.
 const PAUSED: &str = include_str!("../../../tests/levels/7/head.txt");
 
+/// A job that cannot go on.
+const HINDERED: &str = include_str!("../../../tests/levels/8/rows.txt");
+
 /// The files that define the stored types.
 const TYPES: [&str; 18] = [
     include_str!("catalog/bundle.rs"),
@@ -91,9 +94,7 @@ fn rewritten(key: &[u8], row: &[u8]) -> Vec<u8> {
 
 #[test]
 fn stored_rows_keep_their_bytes() {
-    for line in
-        CATALOGS.lines().chain(BATCHES.lines()).chain(POSTGRES.lines()).chain(PAUSED.lines())
-    {
+    for line in [CATALOGS, BATCHES, POSTGRES, PAUSED, HINDERED].into_iter().flat_map(str::lines) {
         let (key, row) = line.split_once(' ').expect("a key and a row");
         let key = hex::decode(key).expect("hexadecimal digits");
         assert_eq!(String::from_utf8_lossy(&rewritten(&key, row.as_bytes())), row);
@@ -182,7 +183,8 @@ fn without_fixture(sources: &[&str], rows: &str) -> Vec<String> {
 #[test]
 fn every_stored_field_and_variant_has_a_fixture() {
     let levels = [LEVEL_5, LEVEL_6, LEVEL_7, LEVEL_8].concat();
-    let rows = [CATALOGS, BATCHES, &levels, HEADS[0], HEADS[1], POSTGRES, PAUSED].concat();
+    let rows =
+        [CATALOGS, BATCHES, &levels, HEADS[0], HEADS[1], POSTGRES, PAUSED, HINDERED].concat();
     assert_eq!(without_fixture(&TYPES, &rows), [""; 0]);
     let renamed = TYPES[1].replace("pub hidden:", "pub invisible:");
     assert_eq!(without_fixture(&[&renamed], &rows), ["invisible"]);

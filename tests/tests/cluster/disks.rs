@@ -176,7 +176,7 @@ fn a_disk_is_full() {
     while cluster.goes_on(3) {
         let mut write = meridian();
         write.args(["bench", "write", "--connect", &cluster.addresses()]);
-        write.args(["--writers", "1", "--seconds", "1", "--value-bytes", "100000"]);
+        write.args(["--writers", "1", "--seconds", "1", "--value-bytes", "50000"]);
         let mut write = write.stdout(Stdio::null()).spawn().expect("it starts");
         while cluster.goes_on(3) && write.try_wait().expect("it is there").is_none() {
             sleep(LOOK_EVERY);
