@@ -14,7 +14,7 @@ mod stream;
 #[cfg(test)]
 mod tests;
 
-use model::{Key, Parts, Schema, Statement, Tables};
+use model::{Key, Part, Parts, Schema, Statement, Tables};
 use records::{Answer, Attempt, Audit, Ending, Mode, Records, SchemaChange, Window};
 use replay::{Replay, compare};
 use sim::history::Violation;
@@ -102,12 +102,18 @@ impl<'r> Judge<'r> {
     }
 
     fn commit(&mut self, at: u64, attempt: &Attempt) -> Result<(), Violation> {
-        let schema = self.schema_at(at, &attempt.window);
         let answers = if attempt.mode == Mode::Import { &[] } else { &attempt.answers[..] };
         let run = |statements: &[Statement], answers: &[Answer]| {
             any(self.views(attempt, at), |view| {
                 let states = [self.tables_at(view), self.tables_at(at)];
-                let replay = Replay::run(statements, answers, states, &schema)?;
+                let replay = any([at, view], |defined| {
+                    // Like its rows, the definition of a view may be that of the snapshot.
+                    let mut schema = self.schema_at(at, &attempt.window);
+                    let then = self.schema_at(defined, &attempt.window).in_force;
+                    schema.in_force.remove(&Part::View);
+                    schema.in_force.extend(then.get(&Part::View));
+                    Replay::run(statements, answers, states, &schema)
+                })?;
                 let lost = |key| Err(format!("{key:?} has changed since the snapshot"));
                 replay.lost_update.map_or(Ok(replay), lost)
             })
