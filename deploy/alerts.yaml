@@ -249,8 +249,8 @@ groups:
         annotations:
           summary: "Cluster time at {{ $labels.instance }} is over a second from the wall clocks"
           description: >-
-            Transactions stay right. Check the hosts' clocks, which cluster time approaches by 8 s
-            a day. No rows expire while it is a minute ahead.
+            Transactions stay right. Check the hosts' clocks, and run `meridian admin status`, which
+            names the way back.
 
       - alert: MeridianOldDisk
         expr: meridian_condition{kind="old_disk"} == 1

@@ -246,7 +246,8 @@ impl Scheduler {
     }
 
     fn expire(&self, schedule: &Schedule, store: &dyn Store) -> Result<()> {
-        let keep_from = self.client.now()?.earliest().minus(Duration::from_secs(schedule.keep_s));
+        let now = self.client.expiry_time(self.client.now()?.earliest());
+        let keep_from = now.minus(Duration::from_secs(schedule.keep_s));
         expire(store, Path::new(&schedule.target), &self.universe, keep_from)
     }
 

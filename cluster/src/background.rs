@@ -10,7 +10,7 @@ use rpc::links::Links;
 use spanserver::Places;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Interval between attempts to write a new universe's first map to the root group.
 const ROWS_EVERY: Duration = Duration::from_millis(20);
@@ -63,5 +63,32 @@ pub(crate) async fn write_first_map(root: Arc<Root>, map: Arc<UniverseMap>) {
     }
     if let Err(error) = root.reload().await {
         tracing::debug!(%error, "cannot read the first map yet");
+    }
+}
+
+/// Logs why the clock has no bound: when it loses one, and then once a minute (T22).
+pub(crate) async fn log_bound(inner: Arc<Inner>) {
+    /// A start with cluster time has no bound at first.
+    const FIRST_AFTER: Duration = Duration::from_secs(8);
+    const AGAIN_AFTER: Duration = Duration::from_secs(60);
+    let (mut next, mut has_warned) = (Instant::now() + FIRST_AFTER, false);
+    loop {
+        match inner.clock.clock.now() {
+            Ok(_) => {
+                if std::mem::take(&mut has_warned) {
+                    tracing::info!("the clock has a bound again");
+                }
+                next = Instant::now();
+            }
+            Err(error) if Instant::now() >= next => {
+                tracing::warn!(
+                    "the clock has no bound, so the server serves nothing: {}",
+                    error.reason
+                );
+                (next, has_warned) = (Instant::now() + AGAIN_AFTER, true);
+            }
+            Err(_) => {}
+        }
+        tokio::time::sleep(health::MEASURE_EVERY).await;
     }
 }

@@ -64,10 +64,9 @@ impl Inner {
         let mut all = self.peer_conditions();
         all.extend(self.disk_conditions());
         all.extend(self.certificate_condition());
-        all.extend(self.root.time.as_ref().and_then(|time| time.condition()));
-        all.extend(
-            self.root.time.as_ref().and_then(|time| time.list_condition(&self.map_cache.get())),
-        );
+        if let Some(time) = &self.root.time {
+            all.extend(time.conditions(self.node.id(), &self.map_cache.get()));
+        }
         all.extend(self.program.get().into_iter().flat_map(|program| program.conditions()));
         all
     }

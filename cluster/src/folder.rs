@@ -170,9 +170,12 @@ impl Folder {
     pub fn time(&self) -> Result<Stored, StartError> {
         let stored = read(&self.path, TIME)?
             .map_or(Ok(Stored::default()), |bytes| serde_json::from_slice(&bytes));
-        stored.map_err(|error| {
-            damaged(&self.path, format!("{TIME}: {error}; remove it while the other servers run"))
-        })
+        let reason = match stored {
+            Ok(stored) if !stored.is_absurd() => return Ok(stored),
+            Ok(_) => "a number is near overflow".to_owned(),
+            Err(error) => error.to_string(),
+        };
+        Err(damaged(&self.path, format!("{TIME}: {reason}; remove it while the other servers run")))
     }
 
     /// The last saved copy of the map. A damaged copy is ignored, since the map can be fetched

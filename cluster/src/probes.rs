@@ -109,7 +109,10 @@ impl Inner {
         let simulated = self.clock.simulated.as_ref();
         Vitals {
             synced: synced.load(Ordering::Relaxed),
-            clock: self.clock.clock.read_own().ok().map(|reading| reading.interval),
+            clock: match &self.root.time {
+                Some(time) => time.interval(),
+                None => self.clock.clock.read_own().ok().map(|reading| reading.interval),
+            },
             keeps_clock: simulated
                 .map_or(*keeps_clock, |of| !of.with_check(&Default::default()).evict),
             is_full: is_full.load(Ordering::Relaxed),

@@ -143,6 +143,10 @@ impl Root {
         }
         self.check_leader().await?;
         let map = self.reload().await?;
+        if self.time.is_some() && map.version == truetime::Timestamp::MIN {
+            // The first map comes with the level, which the node must learn.
+            return Err(Error::NotLeader { hint: None });
+        }
         let kinds = [
             (self.node.id(), self.time.is_some()),
             (request.info.node, request.info.clock == PROVIDER),

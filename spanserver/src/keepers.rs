@@ -9,11 +9,30 @@ use truetime::Timestamp;
 use truetime::cluster::Keepers;
 use txn::client::{Client, ReadWrite, TimestampBound};
 
-fn decode(row: Option<proto::Value>) -> Result<Keepers, Error> {
-    let keepers = row.map_or(Ok(Keepers::default()), |row| codec::decode(&row));
-    keepers.map_err(|error| {
-        Error::FailedPrecondition(format!("the list of keepers is unreadable: {error}"))
-    })
+/// The row of a list. Without sides, it has the form of level 7.
+pub fn encode(keepers: &Keepers) -> Vec<u8> {
+    let Keepers { number, members, before, sides, sides_before } = keepers;
+    if sides.is_empty() && sides_before.is_empty() {
+        return codec::encode(&(number, members, before));
+    }
+    codec::encode(&(number, members, before, sides, sides_before))
+}
+
+/// The list in a row, or the default if there is none.
+///
+/// # Errors
+/// The row is damaged.
+pub fn decode(row: Option<proto::Value>) -> Result<Keepers, Error> {
+    let Some(row) = row else { return Ok(Keepers::default()) };
+    let without_sides = |_| {
+        let (number, members, before) = codec::decode(&row)?;
+        Ok((number, members, before, Vec::new(), Vec::new()))
+    };
+    let (number, members, before, sides, sides_before) =
+        codec::decode(&row).or_else(without_sides).map_err(|error: codec::CodecError| {
+            Error::FailedPrecondition(format!("the list of keepers is unreadable: {error}"))
+        })?;
+    Ok(Keepers { number, members, before, sides, sides_before })
 }
 
 /// Commits `next`, unless the row already has a list after the `known` one. Returns that later
@@ -30,7 +49,7 @@ pub async fn advance(
     if let Some(next) = next {
         let write = |txn: ReadWrite| async move {
             if decode(txn.get(key).await?)?.number <= known {
-                txn.put(key.clone(), codec::encode(next).into());
+                txn.put(key.clone(), encode(next).into());
             }
             Ok::<(), Error>(())
         };

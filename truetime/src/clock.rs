@@ -90,9 +90,9 @@ pub trait Clock: Send + Sync {
         Sources::default()
     }
 
-    /// How many microseconds the time is ahead of the wall clocks, if ε does not cover that (T14).
+    /// With cluster time, nothing may expire by a later time than this (T19). Other clocks have none.
     #[doc(hidden)]
-    fn ahead_of_utc_us(&self) -> Option<i64> {
+    fn expiry_limit(&self) -> Option<crate::Timestamp> {
         None
     }
 }

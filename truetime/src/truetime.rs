@@ -159,10 +159,10 @@ impl TrueTime {
         self.inner.clock.sources()
     }
 
-    /// See [`Clock::ahead_of_utc_us`].
+    /// See [`Clock::expiry_limit`].
     #[doc(hidden)]
-    pub fn ahead_of_utc_us(&self) -> Option<i64> {
-        self.inner.clock.ahead_of_utc_us()
+    pub fn expiry_limit(&self) -> Option<Timestamp> {
+        self.inner.clock.expiry_limit()
     }
 }
 

@@ -45,8 +45,8 @@ impl ClusterClock {
 }
 
 impl ClientClock for ClusterClock {
-    fn ahead_of_utc_us(&self) -> Option<i64> {
-        self.clock.ahead_of_utc_us()
+    fn expiry_limit(&self) -> Option<truetime::Timestamp> {
+        self.clock.expiry_limit()
     }
 
     fn now(&self) -> Result<Interval, Error> {

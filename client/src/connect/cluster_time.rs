@@ -69,8 +69,8 @@ impl Clock for Provider {
         self.0.clock.sources()
     }
 
-    fn ahead_of_utc_us(&self) -> Option<i64> {
-        self.0.clock.ahead_of_utc_us()
+    fn expiry_limit(&self) -> Option<truetime::Timestamp> {
+        self.0.clock.expiry_limit()
     }
 }
 

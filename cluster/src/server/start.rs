@@ -1,7 +1,9 @@
 //! Starts a server: finds its universe, opens its storage, and starts its tasks.
 
 use super::{Inner, Server};
-use crate::background::{drain_while_marked, measure_health, update_locations, write_first_map};
+use crate::background::{
+    drain_while_marked, log_bound, measure_health, update_locations, write_first_map,
+};
 use crate::catch_up::{follow_connection, follow_voters};
 use crate::config::{Config, Init};
 use crate::driver;
@@ -21,7 +23,7 @@ use crate::probes::{Probes, old_disk, probe_all};
 use crate::program::Extras;
 use crate::reserve::{Reserve, watch_disk};
 use crate::root::Root;
-use crate::time::Time;
+use crate::time::{Provider, Time};
 use crate::transport::NodeTransport;
 use crate::{adopt, audit, users};
 use access::{AccessLog, Guard};
@@ -42,7 +44,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tokio::net::TcpListener;
 use tokio::sync::{oneshot, watch};
-use truetime::cluster::{LEVEL, PROVIDER};
+use truetime::cluster::{LEVEL, PROVIDER, RANGE_LEVEL};
 use truetime::key::Key;
 use truetime::providers::{Opened, SharedHostTime, boot_id};
 use truetime::spec::ClockSpec;
@@ -77,16 +79,17 @@ pub(super) async fn start(
     let time =
         extras.cluster_time.map(|spec| Time::open(spec, &folder).map(Arc::new)).transpose()?;
     let (host, clock) = match &time {
-        Some(time) => {
-            (None, Opened { clock: truetime::TrueTime::new(time.clock.clone()), simulated: None })
-        }
+        Some(time) => (
+            None,
+            Opened { clock: truetime::TrueTime::new(Provider(time.clone())), simulated: None },
+        ),
         None => open_clock(&config.clock)?,
     };
     let (listener, address, pages) = open_ports(&config).await?;
     // Cluster time gets its bound from the probes, which start later.
     if time.is_none() {
         wait_for_bound(&clock, &config.clock).await?;
-        crate::time::check_leaving(&folder, &clock.clock)?;
+        crate::time::leave(&folder, &clock.clock).await?;
     }
     let advertised = config.advertise.clone().unwrap_or_else(|| address.to_string());
     let boot = boot_id().map_err(StartError::io("reading the id of this boot"))?;
@@ -271,6 +274,7 @@ impl Start {
             self.folder.identity.level = LEVEL;
             self.folder.write_identity()?;
         }
+        time.begin(self.folder.identity.level);
         if time.overview().keepers.is_empty() {
             let newest = spanserver::keepers::newest_timestamp(engine)?;
             time.clock.with(|state, local_ns| state.start_above(newest, local_ns));
@@ -323,6 +327,9 @@ impl Start {
         .map_err(|error| StartError::Invalid(error.to_string()))?;
         self.folder.save_key(&key)?;
         spanserver::found(&engine, (0..=init.groups).map(GroupId), &[self.me])?;
+        if self.time.is_some() {
+            self.folder.identity.level = RANGE_LEVEL.min(self.versions.max);
+        }
         // Write the universe into `node.toml` last. Until then the folder belongs to no universe,
         // and a restart repeats all steps.
         self.folder.set_universe(&founding, true)?;
@@ -467,6 +474,7 @@ impl Start {
             tokio::spawn(update_locations(inner.clone(), links.clone())),
             tokio::spawn(inner.map_cache.clone().save_changes()),
             tokio::spawn(measure_health(inner.clone())),
+            tokio::spawn(log_bound(inner.clone())),
             tokio::spawn(probe_all(inner.clone())),
             tokio::spawn(watch_disk(inner.clone())),
             tokio::spawn(follow_voters(inner.clone())),

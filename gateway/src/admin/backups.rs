@@ -475,7 +475,7 @@ impl Gateway {
         if !databases.iter().any(|name| name == REGISTRY) {
             return Ok(()); // this task does not create the registry
         }
-        let now = self.registry.now().await?;
+        let now = self.registry.databases().client().expiry_time(self.registry.now().await?);
         let rows = self.registry.list("projects/").await?;
         let (backups, others): (Vec<Resource>, Vec<Resource>) =
             rows.into_iter().partition(|row| instance_of_backup(&row.name).is_ok());

@@ -281,7 +281,7 @@ impl World {
 
     fn step_clock(&mut self, node: NodeId) {
         self.faults.count(Fault::ClockStep);
-        self.keepers.iter().for_each(|hosted| hosted.fleet().step_wall_in_world(node));
+        self.keepers.iter().for_each(|hosted| hosted.fleet().step_wall(node));
         let bound = (self.options.epsilon_us * 1_000) as i64;
         let offset_ns = self.faults.rng.random_range(-bound..=bound);
         let drift = Drift::Constant { offset_ns };
@@ -428,6 +428,7 @@ impl World {
     pub fn heal(&mut self) -> Result<(), Violation> {
         self.faults.injecting = false;
         self.network.heal();
+        self.keepers.iter().for_each(|hosted| hosted.fleet().set_walls(0));
         for node in self.node_ids() {
             self.node(node).pending_fault = None;
             self.node(node).slow_until_ns = 0;

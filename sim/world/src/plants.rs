@@ -28,6 +28,22 @@ proto::faults! {
         CLIENT_OUTLASTS "client-outlasts" "T13",
         /// A client widens its interval as for another clock.
         CLIENT_TOO_NARROW "client-too-narrow" "T13",
+        /// A majority of either side of a joint list gives a bound.
+        ONE_SIDE_SUFFICES "one-side-suffices" "T15",
+        /// A list changes by one keeper at a time.
+        NO_JOINT_LIST "no-joint-list" "T15",
+        /// A keeper heeds only its own wall clock and `after`.
+        ONE_WALL_DECIDES "one-wall-decides" "T17",
+        /// A keeper jumps to the wall range while its answers still count.
+        LOUD_JUMP "loud-jump" "T18",
+        /// A cold start follows the wall clocks into any year.
+        ANY_YEAR "any-year" "T18",
+        /// Expiry follows the universe's time alone.
+        EXPIRY_BY_TIME "expiry-by-time" "T19",
+        /// The wall clocks always pull with a fifth.
+        WEAK_PULL "weak-pull" "T20",
+        /// A machine keeps its answers after a gain of its wall clock.
+        PAUSE_UNNOTICED "pause-unnoticed" "T22",
     }
     Terms {
         /// The log writer sends the messages of a batch before its sync.

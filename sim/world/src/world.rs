@@ -509,6 +509,7 @@ impl World {
             }
             Action::Resume { node, life, effects } if self.alive(node, life) => {
                 self.note(|| format!("{node} goes on"));
+                self.resume_in_fleet(node);
                 let waiting = self.node(node).stalled.take().unwrap_or_default();
                 waiting.into_iter().for_each(|action| self.schedule(0, action));
                 self.carry_out(node, effects)

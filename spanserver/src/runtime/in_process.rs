@@ -88,8 +88,8 @@ impl TokioClock {
 }
 
 impl ClientClock for TokioClock {
-    fn ahead_of_utc_us(&self) -> Option<i64> {
-        self.clock.ahead_of_utc_us()
+    fn expiry_limit(&self) -> Option<truetime::Timestamp> {
+        self.clock.expiry_limit()
     }
 
     fn now(&self) -> Result<Interval, Error> {

@@ -113,7 +113,8 @@ impl Drop for EndOnPanic {
 
 /// Terminates the process after a disk error, because a process that cannot write must not reply
 /// (P1). Does not retry or clean up; the next start recovers from disk.
-fn fatal(description: &str, error: &StorageError) -> ! {
+#[doc(hidden)]
+pub fn fatal(description: &str, error: &StorageError) -> ! {
     let hint = match error {
         StorageError::Corruption(_) => {
             "check the disk, and delete none of the folder's files; replace the node, or run \

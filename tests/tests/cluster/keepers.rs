@@ -1,4 +1,4 @@
-//! Servers with `--clock cluster`, whose wall clocks disagree (T7 to T14).
+//! Servers with `--clock cluster`, whose wall clocks disagree (T7 to T22).
 
 use crate::namespaces::Net;
 use crate::nodes::{Cluster, Plan};
@@ -9,7 +9,7 @@ use proto::NodeId;
 use proto::control::ControlRequest;
 use serde_json::{Value, json};
 
-/// Waits until the cluster is healthy, and these servers keep its time.
+/// Waits until these servers keep the time, and only its distance from the wall clocks may be amiss.
 #[track_caller]
 fn kept_by(cluster: &Cluster, keepers: [u32; 3]) {
     cluster.until("the keepers answer", |cluster| {
@@ -18,7 +18,10 @@ fn kept_by(cluster: &Cluster, keepers: [u32; 3]) {
         let status: Value = said.stdout.parse().map_err(|_| said.stderr)?;
         let is_kept =
             ["keepers", "answering"].iter().all(|list| status["time"][list] == json!(keepers));
-        (is_kept && status["healthy"] == true)
+        let is_mild = |warning: &Value| {
+            warning["severity"] == "note" || warning["what"].to_string().contains("wall clocks")
+        };
+        (is_kept && status["warnings"].as_array().is_some_and(|all| all.iter().all(is_mild)))
             .then_some(())
             .ok_or(format!("{} {}", status["time"], status["warnings"]))
     });
@@ -54,11 +57,16 @@ fn a_universe_changes_to_cluster_time_and_no_timestamp_goes_back() {
         SELECT STRING_AGG(CAST(id AS STRING), '<' ORDER BY stamp) FROM t WHERE stamp < CURRENT_TIMESTAMP();");
     assert_eq!(order.lines().last(), Some("1<2"));
     kept_by(&cluster, [1, 2, 3]);
-    let status = cluster.command(&["admin", "status"]).ok();
+    let status = cluster.command(&["admin", "status", "--check"]);
+    let says = |words| status.stdout.contains(words);
     assert!(
-        status.contains("kept by n1, n2, n3") && status.contains("over a second ahead of"),
-        "{status}"
+        status.code == Some(1) && says("kept by n1, n2, n3") && says("over a minute ahead of"),
+        "{status:?}"
     );
+    for node in 1..=3 {
+        cluster.tell(node, ControlRequest::Clock("offset=3600s".into()));
+        cluster.ask(node, ControlRequest::Now).expect("a step of a wall clock fails no request");
+    }
     cluster
         .command(&["sql", "--clock", "local", "-e", "SELECT 1"])
         .fails(&["cannot bring its own clock"]);
@@ -123,4 +131,40 @@ fn hosts_a_minute_apart_keep_their_order_under_faults() {
     fault.was_outage();
     judge(&mut cluster, load, &fault);
     drop(cluster);
+}
+
+#[test]
+fn a_start_in_another_year_waits_for_its_confirmation() {
+    let mut cluster = Cluster::start(Plan {
+        nodes: 1,
+        replicas: 1,
+        groups: 1,
+        clock: "cluster",
+        ..Plan::default()
+    });
+    cluster.stop();
+    let file = cluster.member(1).data.join("time.json");
+    let mut stored: Value = std::fs::read_to_string(&file).unwrap().parse().unwrap();
+    let mut restart = |ceiling_ns: u64| {
+        stored["ceiling_ns"] = json!(ceiling_ns);
+        std::fs::write(&file, stored.to_string()).unwrap();
+        cluster.run(1);
+        (ceiling_ns == u64::MAX).then(|| cluster.ended(1))
+    };
+    assert!(!restart(u64::MAX).unwrap().success());
+    restart(1_600_000_000_000_000_000);
+    assert!(cluster.logged(1).contains("near overflow"));
+    let mut hint = String::new();
+    cluster.until("n1 names the way out", |cluster| {
+        let reason = cluster.report(1)?.clock;
+        let rest = reason
+            .split_once("has stopped at 2020-09-13")
+            .and_then(|(_, rest)| rest.split_once("--clock "));
+        hint = rest.ok_or(reason.clone())?.1.to_owned();
+        Ok(())
+    });
+    cluster.stop();
+    cluster.member(1).clock = hint;
+    cluster.run(1);
+    cluster.until("n1 has a bound", |cluster| cluster.ask(1, ControlRequest::Now).map(drop));
 }

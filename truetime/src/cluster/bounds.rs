@@ -1,5 +1,6 @@
 //! Answers as ranges that widen and expire (T9).
 
+use super::quorum::Quorums;
 use super::{MS, PROVIDER};
 use crate::{ClockError, Interval, Reading, Status, Synchronization};
 
@@ -50,13 +51,11 @@ impl Range {
         }
     }
 
-    /// From the time that `count` of the clocks have passed, to the time that as many have not.
-    pub fn of_some(mut clocks: Vec<Range>, count: usize) -> Option<Range> {
-        let expiry_ns = clocks.iter().map(|range| range.expiry_ns).min()?;
-        clocks.sort_by_key(|range| -range.low);
-        let low = clocks.get(count - 1)?.low;
-        clocks.sort_by_key(|range| range.high);
-        Some(Range { low, high: clocks[count - 1].high, expiry_ns })
+    /// From the time that a quorum of the clocks has passed, to the time that a quorum has not.
+    pub fn of_quorum(clocks: &[(u32, Range)], quorums: &Quorums) -> Option<Range> {
+        let ends = clocks.iter().map(|(node, range)| (*node, [range.low, range.high]));
+        let [low, high] = quorums.span(&Vec::from_iter(ends))?;
+        Some(Range { low, high, expiry_ns: clocks.iter().map(|(_, range)| range.expiry_ns).min()? })
     }
 }
 

@@ -1,15 +1,17 @@
-//! The list of keepers changes by one keeper at a time (T12).
+//! The list of keepers changes through a joint list: old, then old and new, then new (T12, T15).
+//! Below [`RANGE_LEVEL`], it changes by one keeper at a time.
 //!
 //! ```text
-//!   a majority names list n for 4.1 s ──▶ the root group commits n+1 ──▶ commit wait ──▶ probes spread it
+//!   a quorum names list n for 4.1 s ──▶ the root group commits n+1 ──▶ commit wait ──▶ probes spread it
 //! ```
 //!
-//! Majorities of neighbouring lists meet. The first wait ends all readings of list n−1, so the
-//! commit's timestamp exceeds them. The commit wait carries a majority of list n past that
-//! timestamp, and this majority meets every majority of list n+1.
+//! Quorums of neighbouring lists meet. The first wait ends all readings of list n−1, so the
+//! commit's timestamp exceeds them. The commit wait carries a quorum of list n past that
+//! timestamp, and this quorum meets every quorum of list n+1.
 
 use super::bounds::saturated;
-use super::{Flaw, SILENCE_NS, ServerTime};
+use super::quorum::Quorums;
+use super::{Flaw, NUMBER_MAX, Peer, RANGE_LEVEL, SILENCE_NS, ServerTime};
 use crate::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,14 +21,36 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct Keepers {
     /// One more than that of the list before.
     pub number: u64,
-    /// The numbers and the addresses of the servers.
+    /// The numbers and the addresses of the servers, of both sides.
     pub members: BTreeMap<u32, String>,
     /// The members of the list before.
     pub before: BTreeSet<u32>,
+    /// The old and the new side of a joint list. Other lists have none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sides: Vec<BTreeSet<u32>>,
+    /// The sides of the list before.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sides_before: Vec<BTreeSet<u32>>,
 }
 
-pub(super) fn majority(keepers: usize) -> usize {
-    keepers / 2 + 1
+impl Keepers {
+    fn nodes(&self) -> BTreeSet<u32> {
+        self.members.keys().copied().collect()
+    }
+
+    pub(super) fn quorums(&self) -> Quorums {
+        Quorums::of(if self.sides.is_empty() { vec![self.nodes()] } else { self.sides.clone() })
+    }
+
+    pub(super) fn quorums_before(&self) -> Quorums {
+        let sides = &self.sides_before;
+        Quorums::of(if sides.is_empty() { vec![self.before.clone()] } else { sides.clone() })
+    }
+
+    /// Whether the keepers with a property are a majority of each side.
+    pub fn is_quorum(&self, has: impl Fn(u32) -> bool) -> bool {
+        self.quorums().holds(has)
+    }
 }
 
 impl ServerTime {
@@ -35,12 +59,10 @@ impl ServerTime {
         &self.wanted.keepers
     }
 
-    pub(super) fn majority(&self) -> usize {
-        majority(self.keepers().members.len())
-    }
-
     pub(super) fn learn(&mut self, keepers: &Keepers) {
-        if keepers.number > self.keepers().number && !keepers.members.is_empty() {
+        let is_newer =
+            (self.keepers().number.saturating_add(1)..=NUMBER_MAX).contains(&keepers.number);
+        if is_newer && !keepers.members.is_empty() {
             self.wanted.keepers.clone_from(keepers);
         }
     }
@@ -59,12 +81,10 @@ impl ServerTime {
             && *first == self.node
         {
             // The root group may still have a list from an earlier use of this clock.
-            let number = 1 + ceiling_ns.max(saturated(self.wall_ns(local_ns))) / 1_000;
-            self.wanted.keepers = Keepers {
-                number,
-                members: [(self.node, address.clone())].into(),
-                before: BTreeSet::new(),
-            };
+            let wall = self.heard(self.node, local_ns).map_or(0, |own| own.wall_ns(local_ns));
+            let number = 1 + ceiling_ns.max(saturated(wall)) / 1_000;
+            let members = [(self.node, address.clone())].into();
+            self.wanted.keepers = Keepers { number, members, ..Keepers::default() };
             self.wanted.ceiling_ns = ceiling_ns;
         }
     }
@@ -72,32 +92,37 @@ impl ServerTime {
     /// Whether all readings of earlier lists have ended. A server that the list lacks may then go.
     pub fn is_settled(&self, local_ns: u64) -> bool {
         let Keepers { number, before, .. } = self.keepers();
-        let reports = self.heard_keepers(local_ns).map(|(_, peer)| &peer.report);
-        let naming = reports.filter(|report| {
-            report.keepers.number == *number && (report.named_ns >= SILENCE_NS || before.is_empty())
-        });
-        naming.count() >= self.majority() || self.trial.has(Flaw::NoWait)
+        let names_it = |node| {
+            self.heard(node, local_ns).is_some_and(|Peer { report, .. }| {
+                report.keepers.number == *number
+                    && (report.named_ns >= SILENCE_NS || before.is_empty())
+            })
+        };
+        self.keepers().is_quorum(names_it) || self.trial.has(Flaw::NoWait)
     }
 
-    /// The list that is one step nearer to the root group's voters, if such a step can begin now.
-    pub fn next_list(&self, voters: &BTreeSet<u32>, local_ns: u64) -> Option<Keepers> {
-        let before = BTreeSet::from_iter(self.keepers().members.keys().copied());
-        let runs = |node: &&u32| self.clock_of(**node, local_ns).is_some();
-        let dead = before.difference(voters).find(|node| !runs(node));
-        let new = voters.difference(&before).find(runs);
-        let spare = before.difference(voters).next().filter(|_| before.len() > voters.len());
-        let after = &before ^ &BTreeSet::from([*dead.or(spare).or(new)?]);
-        let member = |node: &u32| {
-            Some((*node, self.servers.get(node).or(self.keepers().members.get(node))?.clone()))
+    /// The list that is one step nearer to the root group's voters and their addresses, if such a
+    /// step can begin now. `level` is that of the universe.
+    pub fn next_list(&self, voters: &BTreeSet<u32>, level: u32, local_ns: u64) -> Option<Keepers> {
+        let present = self.keepers();
+        let runs = |node: u32| self.clock_of(node, local_ns).is_some();
+        let is_joint = level >= RANGE_LEVEL && !self.trial.has(Flaw::NoJoint);
+        let mut sides = match &present.sides[..] {
+            [old, new] => vec![leave_joint(old, new, voters, runs).clone()],
+            _ if is_joint => enter_joint(present.nodes(), voters, runs),
+            _ => vec![change_one(present.nodes(), voters, runs)],
         };
-        let members = after.iter().map(member).collect::<Option<_>>()?;
-        let may_begin =
-            self.is_settled(local_ns) && after.iter().filter(runs).count() >= majority(after.len());
-        may_begin.then_some(Keepers {
-            number: self.keepers().number.checked_add(1)?,
-            members,
-            before,
-        })
+        let member = |node: &u32| {
+            Some((*node, self.servers.get(node).or(present.members.get(node))?.clone()))
+        };
+        let members = sides.iter().flatten().map(member).collect::<Option<_>>()?;
+        if sides.len() == 1 {
+            sides.clear();
+        }
+        let (before, sides_before) = (present.nodes(), present.sides.clone());
+        let next = Keepers { number: present.number + 1, members, before, sides, sides_before };
+        let differs = next.members != present.members || next.sides != present.sides;
+        (differs && self.is_settled(local_ns) && next.is_quorum(runs)).then_some(next)
     }
 
     /// Takes a list that the root group has committed by `at`, if that time has passed.
@@ -106,4 +131,38 @@ impl ServerTime {
             self.learn(keepers);
         }
     }
+}
+
+/// The sides of the next list. A new keeper runs before it is added.
+fn enter_joint(
+    old: BTreeSet<u32>,
+    voters: &BTreeSet<u32>,
+    runs: impl Fn(u32) -> bool,
+) -> Vec<BTreeSet<u32>> {
+    let may_join = old != *voters && voters.difference(&old).all(|node| runs(*node));
+    if may_join { vec![old, voters.clone()] } else { vec![old] }
+}
+
+/// The side that remains. It is the old one only if the voters have returned to it, or if it has
+/// more of them running.
+fn leave_joint<'s>(
+    old: &'s BTreeSet<u32>,
+    new: &'s BTreeSet<u32>,
+    voters: &BTreeSet<u32>,
+    runs: impl Fn(u32) -> bool,
+) -> &'s BTreeSet<u32> {
+    let running = |side: &BTreeSet<u32>| side.intersection(voters).filter(|of| runs(**of)).count();
+    if old == voters || new != voters && running(old) > running(new) { old } else { new }
+}
+
+/// The members with one fewer or one more. A dead keeper goes before its successor comes.
+fn change_one(
+    old: BTreeSet<u32>,
+    voters: &BTreeSet<u32>,
+    runs: impl Fn(u32) -> bool,
+) -> BTreeSet<u32> {
+    let dead = old.difference(voters).find(|node| !runs(**node));
+    let spare = old.difference(voters).next().filter(|_| old.len() > voters.len());
+    let new = voters.difference(&old).find(|node| runs(**node));
+    &old ^ &BTreeSet::from_iter(dead.or(spare).or(new).copied())
 }

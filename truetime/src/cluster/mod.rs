@@ -1,4 +1,4 @@
-//! Cluster time: TrueTime without a time source (T7 to T14).
+//! Cluster time: TrueTime without a time source (T7 to T22).
 //!
 //! Commit wait and leases need only T7: if one reading ends before another begins, the first
 //! `earliest` is at most the second `latest`. A few servers are *keepers*, and their clocks never
@@ -12,7 +12,7 @@
 //! ```
 //!
 //! - [`ServerTime`] is the state machine of a server. `server` takes and gives answers, `steering`
-//!   runs the server's own clock, and `list` changes the [`Keepers`].
+//!   runs the server's own clock, `walls` heeds the wall clocks, and `list` changes the [`Keepers`].
 //! - [`ClientTime`] is that of a client.
 //! - Both give [`Bounds`], which any thread can read.
 //!
@@ -23,9 +23,11 @@ mod client;
 mod list;
 #[cfg(all(test, feature = "plants"))]
 mod model;
+mod quorum;
 mod server;
 mod steering;
 mod trial;
+mod walls;
 
 pub use bounds::Bounds;
 pub use client::ClientTime;
@@ -33,12 +35,19 @@ pub use list::Keepers;
 pub use server::{Overview, Report, ServerTime, Stored};
 pub use trial::{Flaw, Trial};
 
+use server::Peer;
 use std::time::Duration;
 
 /// The name in `--clock`.
 pub const PROVIDER: &str = "cluster";
 /// The level of the programs that know this clock.
 pub const LEVEL: u32 = 7;
+/// The level of joint lists and of the wall range (T15 to T19).
+pub const RANGE_LEVEL: u32 = 8;
+/// A higher time in nanoseconds, or a higher number of a list, is refused. That is the year 2262.
+pub const NUMBER_MAX: u64 = i64::MAX as u64;
+/// After this time, no machine uses an earlier answer (T10).
+pub const SILENCE: Duration = Duration::from_nanos(SILENCE_NS);
 /// How often a server asks each other server, and a client asks one.
 pub const ASK_EVERY: Duration = Duration::from_millis(500);
 /// A client asks all servers if its own has not answered within this time.

@@ -1,12 +1,13 @@
-//! Tries every schedule of three wild keepers, and checks T7.
+//! Tries every schedule of three wild servers, and checks T7. Their time may jump, and their list change.
 //!
 //! The same world runs the scripts in `tests/scripts/time/`, and a failure is printed as one.
 
 #[path = "../../../tests/tests/support/search.rs"]
 mod search;
 
-use super::{DRIFT_PPM, Flaw, Keepers, MS, SILENCE_NS, ServerTime, Stored, Trial};
+use super::{DRIFT_PPM, Flaw, Keepers, MS, RANGE_LEVEL, SILENCE_NS, ServerTime, Stored, Trial};
 use search::{Broken, Failure, Searched, World};
+use std::collections::BTreeSet;
 use std::error::Error;
 use std::fmt::{self, Write as _};
 use std::hash::{Hash, Hasher};
@@ -34,6 +35,14 @@ enum Command {
     },
     /// All wall clocks step by so many seconds.
     Wall(i64),
+    /// The list has these keepers, as digits, instead of all three. Only before the first step.
+    Found(u32),
+    /// A leader commits the next list towards these voters, or learns one whose commit wait has ended.
+    Lead {
+        node: u32,
+        #[arg(key)]
+        voters: u32,
+    },
 }
 
 impl fmt::Display for Command {
@@ -43,16 +52,24 @@ impl fmt::Display for Command {
             Command::Step { cut: Some(node) } => write!(f, "step cut={node}"),
             Command::Restart { node, run } => write!(f, "restart {node} run={run}"),
             Command::Wall(seconds) => write!(f, "wall '{seconds}'"),
+            Command::Found(keepers) => write!(f, "found {keepers}"),
+            Command::Lead { node, voters } => write!(f, "lead {node} voters={voters}"),
         }
     }
 }
 
 /// How often each command may still happen.
-#[derive(Clone, Copy, Default, Hash)]
+#[derive(Clone, Copy, Debug, Default, Hash)]
 struct Bounds {
     steps: u8,
     restarts: u8,
     walls: u8,
+    /// The first keepers and the voters, as digits, if the list changes.
+    change: Option<(u32, u32)>,
+}
+
+fn digits(nodes: u32) -> BTreeSet<u32> {
+    nodes.to_string().chars().filter_map(|digit| digit.to_digit(10)).collect()
 }
 
 #[derive(Clone)]
@@ -62,6 +79,8 @@ struct Cluster {
     now_ns: u64,
     wall_ns: u64,
     left: Bounds,
+    /// The root group's row, with its commit timestamp.
+    row: (Keepers, crate::Timestamp),
     /// The highest `earliest` of all readings so far, and how a later one has broken T7.
     passed_us: u64,
     wrong: Option<Broken>,
@@ -70,18 +89,27 @@ struct Cluster {
 impl Hash for Cluster {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         (self.left, self.wall_ns, self.passed_us, &self.wrong).hash(hasher);
-        format!("{:?}", self.keepers).hash(hasher);
+        format!("{:?}", (&self.keepers, &self.row)).hash(hasher);
     }
 }
 
+fn server(node: u32, run: u32, disk: Stored, trial: Trial, local_ns: u64) -> ServerTime {
+    let mut time = ServerTime::new(node, run, disk, trial, local_ns);
+    time.level = RANGE_LEVEL;
+    time.set_servers((1..=3).map(|node| (node, String::new())).collect());
+    time
+}
+
 impl Cluster {
-    /// Three keepers that have just started.
+    /// Three servers that have just started.
     fn new(flaw: Option<Flaw>, left: Bounds) -> Cluster {
-        let members = (1..=3).map(|node| (node, String::new())).collect();
+        let first = digits(left.change.map_or(123, |(first, _)| first));
+        let members = first.iter().map(|node| (*node, String::new())).collect();
         let keepers = Keepers { number: 1, members, ..Keepers::default() };
+        let row = (keepers.clone(), crate::Timestamp::MIN);
         let disk = Stored { ceiling_ns: 0, keepers };
-        let trial = Trial { flaw, is_wild: true };
-        let start = |node| ServerTime::new(node, node + 1, disk.clone(), trial, 0);
+        let trial = Trial { flaw, is_wild: true, is_hasty: true };
+        let start = |node| server(node, node + 1, disk.clone(), trial, 0);
         let (keepers, disks) = ((1..=3).map(start).collect(), vec![disk; 3]);
         let mut cluster = Cluster {
             keepers,
@@ -89,6 +117,7 @@ impl Cluster {
             now_ns: 0,
             wall_ns: WALL_NS,
             left,
+            row,
             passed_us: 0,
             wrong: None,
         };
@@ -109,11 +138,27 @@ impl Cluster {
             Command::Restart { node, run } => {
                 let index = node as usize - 1;
                 let (disk, trial) = (self.disks[index].clone(), self.keepers[index].trial);
-                self.keepers[index] = ServerTime::new(node, run, disk, trial, self.local_ns(index));
+                self.keepers[index] = server(node, run, disk, trial, self.local_ns(index));
             }
             Command::Wall(seconds) => {
                 self.wall_ns = self.wall_ns.saturating_add_signed(seconds * 1_000 * MS as i64);
             }
+            Command::Found(first) => {
+                let left = Bounds { change: Some((first, 0)), ..self.left };
+                *self = Cluster::new(self.keepers[0].trial.flaw, left);
+            }
+            Command::Lead { node, voters } => self.lead(node as usize - 1, voters),
+        }
+    }
+
+    fn lead(&mut self, index: usize, voters: u32) {
+        let (now, reading) = (self.local_ns(index), self.readings()[index]);
+        let (leader, (row, at)) = (&mut self.keepers[index], &self.row);
+        leader.committed(row, *at, now);
+        let next = leader.next_list(&digits(voters), RANGE_LEVEL, now);
+        if let (Some(next), Some(reading)) = (next.filter(|next| next.number > row.number), reading)
+        {
+            self.row = (next, reading.latest());
         }
     }
 
@@ -199,11 +244,11 @@ impl World for Cluster {
     type Step = Command;
 
     fn opening(&self) -> String {
-        String::new()
+        self.left.change.map_or(String::new(), |(first, _)| format!("found {first}\n"))
     }
 
     fn steps(&self) -> Vec<Command> {
-        let Bounds { steps, restarts, walls } = self.left;
+        let Bounds { steps, restarts, walls, change } = self.left;
         if steps == 0 {
             return Vec::new();
         }
@@ -213,15 +258,23 @@ impl World for Cluster {
             |keeper: &ServerTime| Command::Restart { node: keeper.node, run: keeper.run + 5 };
         all.extend(self.keepers.iter().filter(|_| restarts > 0).map(restart));
         all.extend([-3_600, 3_600].into_iter().filter(|_| walls > 0).map(Command::Wall));
+        for (node, (_, voters)) in (1..=3).zip(change.into_iter().cycle()) {
+            let (mut next, index) = (self.clone(), node as usize - 1);
+            next.lead(index, voters);
+            let has_effect =
+                next.row != self.row || next.keepers[index].wanted != self.keepers[index].wanted;
+            all.extend(has_effect.then_some(Command::Lead { node, voters }));
+        }
         all
     }
 
     fn take(&mut self, command: &Command) {
-        *match command {
-            Command::Step { .. } => &mut self.left.steps,
-            Command::Restart { .. } => &mut self.left.restarts,
-            Command::Wall(_) => &mut self.left.walls,
-        } -= 1;
+        match command {
+            Command::Step { .. } => self.left.steps -= 1,
+            Command::Restart { .. } => self.left.restarts -= 1,
+            Command::Wall(_) => self.left.walls -= 1,
+            Command::Found(_) | Command::Lead { .. } => {}
+        }
         self.perform(command);
     }
 
@@ -231,6 +284,9 @@ impl World for Cluster {
 
     fn phases(&self) -> Vec<String> {
         let phase = |(index, keeper): (usize, &ServerTime)| match keeper.course {
+            Some(_) if !keeper.keepers().sides.is_empty() => "joint",
+            Some(_) if !keeper.keepers().sides_before.is_empty() => "changed",
+            None if keeper.distance.jumps_since_ns.is_some() => "jumping",
             Some(_) if keeper.silent_until_ns == 0 => "running",
             Some(_) => "resumed",
             None if self.local_ns(index) < keeper.silent_until_ns => "silent",
@@ -244,28 +300,42 @@ fn search(flaw: Option<Flaw>, bounds: Bounds) -> Result<Searched, Failure> {
     search::search(vec![Cluster::new(flaw, bounds)], || {})
 }
 
-fn verify(bounds: Bounds) {
+fn verify(bounds: Bounds, phases: &[&str]) {
     let searched = search(None, bounds).unwrap();
-    println!("cluster time, {} steps: {} states", bounds.steps, searched.states);
-    assert_eq!(Vec::from_iter(searched.phases), ["rested", "resumed", "running", "silent"]);
+    println!("cluster time, {bounds:?}: {} states", searched.states);
+    let missing = phases.iter().find(|phase| !searched.phases.iter().any(|found| found == *phase));
+    assert_eq!(missing, None);
 }
 
-const SMALL: Bounds = Bounds { steps: 3, restarts: 2, walls: 1 };
+const SMALL: Bounds = Bounds { steps: 3, restarts: 2, walls: 1, change: None };
+const JOINT: Bounds = Bounds { steps: 5, restarts: 0, walls: 0, change: Some((1, 23)) };
+const PHASES: [&str; 5] = ["jumping", "rested", "resumed", "running", "silent"];
 
 #[test]
 fn every_schedule_keeps_the_order_of_readings() {
-    verify(SMALL);
+    verify(SMALL, &PHASES);
+    verify(JOINT, &["joint"]);
 }
 
 #[test]
 fn every_schedule_keeps_the_order_of_readings_within_wide_bounds() {
-    verify(Bounds { steps: 5, ..SMALL });
+    verify(Bounds { steps: 5, ..SMALL }, &PHASES);
+    verify(Bounds { restarts: 1, walls: 1, ..JOINT }, &["joint", "jumping"]);
+    for change in [(1, 23), (123, 1)].map(Some) {
+        verify(Bounds { steps: 7, change, ..JOINT }, &["joint", "changed"]);
+    }
 }
 
 #[test]
 fn the_planted_faults_are_caught_and_their_scripts_run() {
-    for flaw in [Flaw::Minority, Flaw::NoCeiling] {
-        let Failure { rule: broken, reason, script } = search(Some(flaw), SMALL).unwrap_err();
+    let flaws = [
+        (Flaw::Minority, SMALL),
+        (Flaw::NoCeiling, SMALL),
+        (Flaw::LoudJump, SMALL),
+        (Flaw::OneSide, JOINT),
+    ];
+    for (flaw, bounds) in flaws {
+        let Failure { rule: broken, reason, script } = search(Some(flaw), bounds).unwrap_err();
         println!("# {flaw:?}: {reason}\n{script}");
         let run = |flaw| {
             goldenscript::generate(&mut Cluster::new(flaw, SMALL), &format!("{script}---\n"))

@@ -1,15 +1,18 @@
 //! A server's questions and answers (T8, T9), and what it stores.
 
 use super::bounds::{Answers, Bounds, Range};
-use super::list::{Keepers, majority};
+use super::list::Keepers;
+use super::quorum::Quorums;
 use super::steering::{Course, REACH_NS};
-use super::{CLIENT_LIFE_NS, Flaw, LIFE_NS, MS, RATES_PPM, Trial, WIDENING_PPM};
+use super::walls::Distance;
+use super::{CLIENT_LIFE_NS, Flaw, LEVEL, LIFE_NS, MS, NUMBER_MAX, RATES_PPM, Trial, WIDENING_PPM};
 use crate::{ClockError, Interval, Status, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long a report describes its server.
 const RECENT_NS: u64 = 1_500 * MS;
+const DAY_US: u64 = 86_400_000_000;
 /// How long two oscillators must keep pace again before their servers trust each other.
 const DISTRUST_NS: u64 = 2 * LIFE_NS;
 
@@ -20,6 +23,13 @@ pub struct Stored {
     pub ceiling_ns: u64,
     /// The list that the server names (T12).
     pub keepers: Keepers,
+}
+
+impl Stored {
+    /// Whether a number is so high that only damage explains it.
+    pub fn is_absurd(&self) -> bool {
+        self.ceiling_ns.max(self.keepers.number) > NUMBER_MAX
+    }
 }
 
 /// A server's part of a probe, or of the answer to one.
@@ -39,6 +49,20 @@ pub struct Report {
     oscillator_ns: u64,
     /// Readings of the oscillator can be compared only within one run.
     run: u32,
+    /// Its `--clock cluster:after`, from [`RANGE_LEVEL`](super::RANGE_LEVEL) on (T17).
+    #[serde(default)]
+    pub(super) after_ns: u64,
+    /// Whether it is silent for a jump to the wall range (T18).
+    #[serde(default)]
+    pub(super) is_jumping: bool,
+}
+
+impl Report {
+    /// Whether a number is near overflow. A ceiling that is merely years ahead may be right.
+    pub fn is_absurd(&self) -> bool {
+        let times = [self.ceiling_ns, self.time_ns.unwrap_or(0), self.after_ns];
+        times.into_iter().chain([self.keepers.number]).any(|number| number > NUMBER_MAX)
+    }
 }
 
 /// What a server knows about another one, or about itself.
@@ -52,16 +76,27 @@ pub(super) struct Peer {
     distrusted_until_ns: u64,
 }
 
+impl Peer {
+    /// Where its wall clock stands.
+    pub fn wall_ns(&self, local_ns: u64) -> i128 {
+        let passed = i128::from(local_ns) - i128::from(self.trip[0].midpoint(self.trip[1]));
+        i128::from(self.report.wall_ns) + passed
+    }
+}
+
 /// A server's view, for the status and the metrics.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Overview {
-    /// The present list.
+    /// The present list, with both sides.
     pub keepers: BTreeSet<u32>,
+    /// Whether the list is joint, so that the failure of a keeper on its old side may stop the time.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_joint: bool,
     /// The keepers that give this server answers.
     pub answering: BTreeSet<u32>,
-    /// The universe's time minus the median of the keepers' wall clocks, if there is a bound (T14).
+    /// How far the universe's time is ahead of the wall range, if both are known (T17).
     pub ahead_us: Option<i64>,
-    /// The last round trip to the nearest majority.
+    /// The last round trip to the nearest quorum.
     pub round_trip_us: Option<u64>,
 }
 
@@ -71,6 +106,10 @@ pub struct Overview {
 pub struct ServerTime {
     pub(super) node: u32,
     pub(super) run: u32,
+    /// The level of the server's folder.
+    pub level: u32,
+    after_ns: u64,
+    pub(super) distance: Distance,
     /// The state to store.
     pub(super) wanted: Stored,
     /// The least that the disk holds.
@@ -105,6 +144,9 @@ impl ServerTime {
         let mut time = ServerTime {
             node,
             run,
+            level: LEVEL,
+            after_ns: 0,
+            distance: Distance::default(),
             wanted: stored.clone(),
             stored,
             named_since_ns: local_ns,
@@ -118,6 +160,7 @@ impl ServerTime {
             answers,
             trial,
         };
+        time.distance.last_ns = time.stored.ceiling_ns;
         if has_answered {
             time.fall_silent(local_ns);
         }
@@ -131,6 +174,25 @@ impl ServerTime {
         self.peers.clear();
         self.answers.clear();
         self.fall_silent(local_ns);
+    }
+
+    /// Forgets all answers and open questions, because the oscillator may have stood still (T22).
+    /// The own clock runs on, or a step of all wall clocks would stop the universe.
+    pub fn paused(&mut self, local_ns: u64) {
+        if !self.trial.has(Flaw::PauseIgnored) {
+            self.awake_since_ns = local_ns;
+            self.answers.clear();
+            self.answered(self.node, local_ns, self.report(local_ns), local_ns);
+        }
+    }
+
+    /// Takes `--clock cluster:after`. Set the [`level`](Self::level) first.
+    pub fn start_after(&mut self, at: Timestamp, local_ns: u64) {
+        if !self.has_ranges() {
+            self.start_above(at, local_ns);
+        } else if at > Timestamp::MIN {
+            self.after_ns = at.micros().saturating_mul(1_000).saturating_add(MS);
+        }
     }
 
     /// Keeps a cold start above a timestamp that another clock has given. Call it before a tick.
@@ -167,21 +229,25 @@ impl ServerTime {
             is_rested,
             can_start: is_rested
                 && self.course.is_none()
-                && self.heard_keepers(local_ns).count() >= self.majority(),
+                && self.keepers().is_quorum(|node| self.heard(node, local_ns).is_some()),
             wall_ns: super::bounds::saturated(i128::from(local_ns) + self.wall_offset_ns),
             oscillator_ns: local_ns,
             run: self.run,
+            after_ns: self.after_ns,
+            is_jumping: self.distance.jumps_since_ns.is_some(),
         }
     }
 
     /// Takes the report in another server's probe. Its age is unknown, so only its list counts.
     pub fn called(&mut self, report: &Report) {
-        self.learn(&report.keepers);
+        if !report.is_absurd() {
+            self.learn(&report.keepers);
+        }
     }
 
     /// Takes the answer to a probe that left at `asked_ns`.
     pub fn answered(&mut self, from: u32, asked_ns: u64, report: Report, local_ns: u64) {
-        if asked_ns < self.awake_since_ns {
+        if asked_ns < self.awake_since_ns || report.is_absurd() {
             return;
         }
         self.learn(&report.keepers);
@@ -222,7 +288,7 @@ impl ServerTime {
     }
 
     pub(super) fn is_evicted(&self, local_ns: u64) -> bool {
-        self.distrusted(local_ns).count() >= self.majority()
+        self.keepers().is_quorum(|node| self.distrusted(local_ns).any(|other| *other == node))
     }
 
     /// A server that has answered lately, with an oscillator that keeps pace.
@@ -248,18 +314,13 @@ impl ServerTime {
         Some(answers.best(local_ns)?.at(local_ns, self.widening_ppm()))
     }
 
-    /// The lower median of the keepers' wall clocks. The only keeper of a first list asks all servers.
-    pub(super) fn wall_ns(&self, local_ns: u64) -> i128 {
-        let offset = |peer: &Peer| {
-            i128::from(peer.report.wall_ns) - i128::from(peer.trip[0].midpoint(peer.trip[1]))
-        };
-        let Keepers { members, before, .. } = self.keepers();
-        let asked = if members.len() == 1 && before.is_empty() { &self.servers } else { members };
-        let mut offsets =
-            Vec::from_iter(asked.keys().filter_map(|node| self.heard(*node, local_ns)).map(offset));
-        offsets.sort_unstable();
-        i128::from(local_ns)
-            + offsets.get(offsets.len().saturating_sub(1) / 2).unwrap_or(&self.wall_offset_ns)
+    /// Whether a server's last report had a time. Its answer may be void.
+    pub(super) fn says_it_runs(&self, node: u32, local_ns: u64) -> bool {
+        self.heard(node, local_ns).is_some_and(|peer| peer.report.time_ns.is_some())
+    }
+
+    pub(super) fn some_keeper_runs(&self, local_ns: u64) -> bool {
+        self.keepers().members.keys().any(|node| self.says_it_runs(*node, local_ns))
     }
 
     fn widening_ppm(&self) -> u64 {
@@ -270,17 +331,22 @@ impl ServerTime {
         if self.trial.has(Flaw::AnyList) { 0 } else { list }
     }
 
-    /// The range that a majority of one list gives.
-    fn by_list<'k>(
-        &self,
-        list: u64,
-        members: impl ExactSizeIterator<Item = &'k u32>,
-        at_ns: u64,
-    ) -> Option<Range> {
-        let count = if self.trial.has(Flaw::Minority) { 1 } else { majority(members.len()) };
-        let clocks = members
-            .filter_map(|node| self.answers.get(&(self.filed_under(list), *node))?.best(at_ns));
-        Range::of_some(clocks.collect(), count)
+    /// The range that a quorum of one list gives.
+    fn by_list(&self, list: u64, quorums: &Quorums, at_ns: u64) -> Option<Range> {
+        let list = self.filed_under(list);
+        let answers = self.answers.range((list, 0)..=(list, u32::MAX));
+        let members =
+            answers.filter(|((_, node), _)| quorums.sides.iter().any(|of| of.contains(node)));
+        let clocks = members.filter_map(|((_, node), answers)| Some((*node, answers.best(at_ns)?)));
+        Range::of_quorum(&Vec::from_iter(clocks), quorums)
+    }
+
+    fn with_flaws(&self, mut quorums: Quorums) -> Quorums {
+        if self.trial.has(Flaw::Minority) {
+            quorums.sides = quorums.sides.iter().flatten().map(|node| [*node].into()).collect();
+        }
+        quorums.one_suffices = self.trial.has(Flaw::Minority) || self.trial.has(Flaw::OneSide);
+        quorums
     }
 
     /// The bounds from now on.
@@ -288,11 +354,13 @@ impl ServerTime {
         if self.is_evicted(local_ns) {
             return Bounds::none(Status::Broken, self.lack(local_ns));
         }
-        let Keepers { number, members, before } = self.keepers();
+        let keepers = self.keepers();
+        let [present, before] =
+            [keepers.quorums(), keepers.quorums_before()].map(|of| self.with_flaws(of));
         let best = |at_ns| {
             let lists = [
-                self.by_list(*number, members.keys(), at_ns),
-                self.by_list(number.saturating_sub(1), before.iter(), at_ns),
+                self.by_list(keepers.number, &present, at_ns),
+                self.by_list(keepers.number.saturating_sub(1), &before, at_ns),
             ];
             lists.into_iter().flatten().reduce(Range::intersect)
         };
@@ -312,6 +380,16 @@ impl ServerTime {
             return format!(
                 "its oscillator differs by over {} µs/s from that of {distrusted}",
                 RATES_PPM - 1
+            );
+        }
+        if let Some([stored, wall]) = self.doubted_start(local_ns) {
+            return format!(
+                "the wall clocks say {}, but the universe's time has stopped at {}; correct the \
+                 clocks, or confirm the date: restart most keepers with --clock cluster:after={}",
+                date(wall),
+                date(stored),
+                // The message must be the same on all servers, and for a while.
+                wall.micros() / DAY_US * DAY_US
             );
         }
         let silent = members.keys().filter(|node| self.clock_of(**node, local_ns).is_none());
@@ -362,10 +440,8 @@ impl ServerTime {
     pub fn overview(&self, local_ns: u64) -> Overview {
         let answering =
             || self.heard_keepers(local_ns).filter(|(_, peer)| peer.report.time_ns.is_some());
-        let mut trips = Vec::from_iter(
-            answering().map(|(_, peer)| peer.trip[1].saturating_sub(peer.trip[0]) / 1_000),
-        );
-        trips.sort_unstable();
+        let trips = answering()
+            .map(|(node, peer)| (node, i128::from(peer.trip[0]) - i128::from(peer.trip[1])));
         let middle_us = self
             .bounds(local_ns)
             .lasting(local_ns, 0)
@@ -373,11 +449,20 @@ impl ServerTime {
             .map(|now| now.earliest().micros() + now.epsilon_us());
         Overview {
             keepers: self.keepers().members.keys().copied().collect(),
+            is_joint: !self.keepers().sides.is_empty(),
             answering: answering().map(|(node, _)| node).collect(),
-            ahead_us: middle_us.map(|us| (i128::from(us) - self.wall_ns(local_ns) / 1_000) as i64),
-            round_trip_us: trips.get(self.majority() - 1).copied(),
+            ahead_us: middle_us
+                .and_then(|us| self.lead(i128::from(us) * 1_000, local_ns))
+                .map(|lead| (lead / 1_000) as i64),
+            round_trip_us: self.keepers().quorums().reached(trips).map(|of| (-of / 1_000) as u64),
         }
     }
+}
+
+fn date(at: Timestamp) -> chrono::NaiveDate {
+    chrono::DateTime::from_timestamp_micros(at.micros().cast_signed())
+        .unwrap_or_default()
+        .date_naive()
 }
 
 fn names<'n>(nodes: impl Iterator<Item = &'n u32>) -> String {

@@ -1,10 +1,12 @@
-//! A server's own clock: how it steers (T8), jumps (T10) and resumes (T11).
+//! A server's own clock: how it steers (T8, T20), jumps (T10, T18) and resumes (T11).
 //!
 //! T7 needs only three facts from this file. The clock steers by at most `SLEW_PPM`. It starts only
 //! after a silence, and never below the ceiling. All else makes the keepers agree, so that ε is small.
 
 use super::bounds::saturated;
+use super::walls::Jump;
 use super::{Flaw, LIFE_NS, MS, SILENCE_NS, SLEW_PPM, ServerTime};
+use std::collections::BTreeMap;
 
 /// How far beyond an answer a reader's `earliest` can get.
 pub(super) const REACH_NS: u64 = LIFE_NS + LIFE_NS / 100;
@@ -16,6 +18,8 @@ const FAR_NS: i128 = 5 * MS as i128;
 const WILDLY_FAR_NS: i128 = 900 * MS as i128;
 /// While no keeper is spare, a silence stops the universe. Steering over this distance costs less.
 const GRACE_NS: i128 = 50 * MS as i128;
+/// The wall clocks pull with the full rate only while the keepers are this close (T20).
+const CLOSE_NS: i128 = MS as i128 / 2;
 const SECOND_NS: i128 = 1_000 * MS as i128;
 /// The fastest steering, in nanoseconds per second.
 const SLEW_MAX: i128 = SLEW_PPM as i128 * 1_000;
@@ -39,9 +43,11 @@ impl Course {
 /// Where the running keepers stand.
 struct Standing {
     median: i128,
-    /// The time of a majority that agrees, or else the latest one.
+    /// The time of a quorum that agrees, or else the latest one.
     aim: i128,
-    has_majority: bool,
+    has_quorum: bool,
+    /// Whether this clock is near the answers of them all.
+    is_close: bool,
     /// A clock within this distance agrees.
     tolerance: i128,
     /// How much farther this clock may be before it jumps.
@@ -60,18 +66,20 @@ impl ServerTime {
             return self.fall_silent(local_ns);
         }
         let own = self.course.map(|course| i128::from(course.at(local_ns)));
-        let next = match (own, self.standing(own, local_ns)) {
-            (Some(own), Some(all)) if (all.aim - own).abs() > all.tolerance + all.grace => {
-                return self.fall_silent(local_ns);
-            }
-            (Some(own), all) => {
-                Some((own, self.slew(own, all.map_or(own, |all| all.median), local_ns)))
-            }
-            (None, _) if local_ns < self.silent_until_ns => None,
-            (None, Some(all)) => self.resumption(&all, local_ns).map(|time| (time, 0)),
-            (None, None) => self.cold_start(local_ns).map(|time| (time, 0)),
+        let all = self.standing(own, local_ns);
+        if let Some(time) = own.or(all.as_ref().map(|all| all.aim)) {
+            self.note_time(time, local_ns);
+        }
+        let next = match own {
+            Some(own) => self.continuation(own, all, local_ns),
+            None if local_ns < self.silent_until_ns => None,
+            None => self.beginning(all, local_ns).map(|time| (time, 0)),
         };
         let Some((time, slew)) = next else { return };
+        if own.is_none() {
+            self.note_time(time, local_ns);
+            self.end_jump();
+        }
         self.course = Some(Course { since_ns: local_ns, time_ns: saturated(time), slew });
         let ceiling_ns = saturated(time).saturating_add(REACH_NS + RESERVE_NS);
         if self.wanted.ceiling_ns < ceiling_ns - RESERVE_NS / 2 {
@@ -79,40 +87,79 @@ impl ServerTime {
         }
     }
 
+    /// The time and the slew of a running clock, unless it falls silent.
+    fn continuation(
+        &mut self,
+        own: i128,
+        all: Option<Standing>,
+        local_ns: u64,
+    ) -> Option<(i128, i128)> {
+        let is_far = |all: &Standing| (all.aim - own).abs() > all.tolerance + all.grace;
+        match self.due_jump(own, local_ns) {
+            _ if all.as_ref().is_some_and(is_far) => {}
+            Some(target) if self.trial.has(Flaw::LoudJump) => return Some((target, 0)),
+            Some(_) => self.distance.jumps_since_ns = Some(local_ns),
+            None => return Some((own, self.slew(own, all, local_ns))),
+        }
+        self.fall_silent(local_ns);
+        None
+    }
+
+    /// The time at which a rested clock starts, unless it must wait.
+    fn beginning(&mut self, all: Option<Standing>, local_ns: u64) -> Option<i128> {
+        let Some(all) = all else { return self.cold_start(local_ns) };
+        match self.pending_jump(all.aim, local_ns) {
+            Jump::To(target) => not_below(self.wanted.ceiling_ns, target),
+            Jump::Wait => None,
+            Jump::None => self.resumption(&all, local_ns),
+        }
+    }
+
     /// Returns `None` if no keeper runs.
     fn standing(&self, own: Option<i128>, local_ns: u64) -> Option<Standing> {
         let clock = |node: &u32| {
-            if *node == self.node {
-                own.map(|time| [time; 2])
-            } else {
-                self.clock_of(*node, local_ns)
-            }
+            let is_own = *node == self.node;
+            let ends =
+                if is_own { own.map(|time| [time; 2]) } else { self.clock_of(*node, local_ns) };
+            Some((*node, ends?))
         };
-        let clocks = Vec::from_iter(self.keepers().members.keys().filter_map(clock));
-        let blur = clocks.iter().map(|[low, high]| (high - low).max(0) / 2).max()?;
+        let clocks = BTreeMap::from_iter(self.keepers().members.keys().filter_map(clock));
+        let blur = clocks.values().map(|[low, high]| (high - low).max(0) / 2).max()?;
         let tolerance = blur + if self.trial.runs_wild() { WILDLY_FAR_NS } else { FAR_NS };
-        let mut times = Vec::from_iter(clocks.iter().map(|[low, high]| low.midpoint(*high)));
+        let middle = |[low, high]: &[i128; 2]| low.midpoint(*high);
+        let mut times = Vec::from_iter(clocks.values().map(middle));
         times.sort_unstable();
         let [lower, upper, latest] =
             [(times.len() - 1) / 2, times.len() / 2, times.len() - 1].map(|place| times[place]);
-        let has_majority = times.iter().filter(|time| (**time - upper).abs() <= tolerance).count()
-            >= self.majority();
-        let is_needed = times.len() == self.majority() && !self.trial.runs_wild();
+        let quorums = self.keepers().quorums();
+        let agrees = |ends: &[i128; 2]| (middle(ends) - upper).abs() <= tolerance;
+        let has_quorum = quorums.holds(|node| clocks.get(&node).is_some_and(agrees));
+        let runs_without =
+            |spare| quorums.holds(|node| Some(node) != spare && clocks.contains_key(&node));
+        let is_needed = runs_without(None) && !runs_without(Some(self.node));
+        let is_near = |[low, high]: &[i128; 2]| {
+            own.is_some_and(|own| (low - CLOSE_NS..=high + CLOSE_NS).contains(&own))
+        };
         Some(Standing {
-            grace: if is_needed { GRACE_NS } else { 0 },
+            grace: if is_needed && !self.trial.runs_wild() { GRACE_NS } else { 0 },
             median: lower.midpoint(upper),
-            aim: if has_majority { upper } else { latest },
-            has_majority,
+            aim: if has_quorum { upper } else { latest },
+            has_quorum,
+            is_close: clocks.values().all(is_near),
             tolerance,
         })
     }
 
-    /// The rate that would reach the median in a second. The wall clocks pull a fifth as hard.
-    fn slew(&self, own: i128, median: i128, local_ns: u64) -> i128 {
+    /// The rate that would reach the median and the wall range in a second. While the keepers
+    /// differ, the range pulls a fifth as hard, so that a slow oscillator can follow.
+    fn slew(&self, own: i128, all: Option<Standing>, local_ns: u64) -> i128 {
         if self.trial.runs_wild() {
             return if self.run & 1 == 0 { SLEW_MAX } else { -SLEW_MAX };
         }
-        let pull = (self.wall_ns(local_ns) - own).clamp(-SLEW_MAX / 5, SLEW_MAX / 5);
+        let (median, is_close) = all.map_or((own, false), |all| (all.median, all.is_close));
+        let most =
+            if is_close && !self.trial.has(Flaw::WeakPull) { SLEW_MAX } else { SLEW_MAX / 5 };
+        let pull = -self.lead(own, local_ns).unwrap_or(0).clamp(-most, most);
         (median - own + pull).clamp(-SLEW_MAX, SLEW_MAX)
     }
 
@@ -132,22 +179,23 @@ impl ServerTime {
             0
         };
         let time = not_below(self.wanted.ceiling_ns, all.aim - lag)?;
-        (time <= all.aim || !all.has_majority && self.keepers().members.contains_key(&self.node))
+        (time <= all.aim || !all.has_quorum && self.keepers().members.contains_key(&self.node))
             .then_some(time)
     }
 
     /// The time at which this keeper starts while none runs, if it is the one to do so.
     fn cold_start(&self, local_ns: u64) -> Option<i128> {
-        let reports = || self.heard_keepers(local_ns).map(|(node, peer)| (node, &peer.report));
-        let (first, _) = reports().find(|(_, report)| report.can_start)?;
+        let (first, _) = self.heard_keepers(local_ns).find(|(_, peer)| peer.report.can_start)?;
+        let is_rested = |node| self.heard(node, local_ns).is_some_and(|peer| peer.report.is_rested);
         if first != self.node
-            || reports().filter(|(_, report)| report.is_rested).count() < self.majority()
+            || !self.keepers().is_quorum(is_rested)
+            || self.some_keeper_runs(local_ns)
+            || self.doubted_start(local_ns).is_some()
         {
             return None;
         }
-        let ceiling_ns =
-            reports().map(|(_, report)| report.ceiling_ns).fold(self.wanted.ceiling_ns, u64::max);
-        not_below(ceiling_ns, self.wall_ns(local_ns))
+        let (least_ns, wall) = self.starting_times(local_ns)?;
+        not_below(least_ns, wall)
     }
 }
 

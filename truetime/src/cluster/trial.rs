@@ -2,7 +2,7 @@
 //!
 //! Without the feature `plants`, a trial has no effect.
 
-/// A rule that is left out. Each one breaks T7.
+/// A rule that is left out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flaw {
     /// T9: the widening leaves out the steering.
@@ -21,6 +21,22 @@ pub enum Flaw {
     FreshClient,
     /// T13: a client widens by 700 microseconds a second.
     NarrowClient,
+    /// T15: a majority of either side is enough.
+    OneSide,
+    /// T15: a list changes by one keeper at a time.
+    NoJoint,
+    /// T17: a keeper heeds only its own wall clock and `after`.
+    OwnWall,
+    /// T18: a keeper jumps to the wall range without a silence.
+    LoudJump,
+    /// T18: a cold start has no limit.
+    AnyYear,
+    /// T19: expiry follows the universe's time.
+    TimeExpires,
+    /// T20: the wall clocks always pull with a fifth.
+    WeakPull,
+    /// T22: a machine keeps its answers after a gain of its wall clock.
+    PauseIgnored,
 }
 
 /// The default is that of a real machine.
@@ -30,11 +46,17 @@ pub struct Trial {
     pub flaw: Option<Flaw>,
     /// Whether a keeper steers and resumes as badly as the rules permit. T7 must still hold.
     pub is_wild: bool,
+    /// Whether a keeper jumps as soon as it sees a lag. A wild one does so too.
+    pub is_hasty: bool,
 }
 
 impl Trial {
     pub(super) fn has(self, flaw: Flaw) -> bool {
         cfg!(feature = "plants") && self.flaw == Some(flaw)
+    }
+
+    pub(super) fn hastens(self) -> bool {
+        cfg!(feature = "plants") && (self.is_hasty || self.is_wild)
     }
 
     pub(super) fn runs_wild(self) -> bool {

@@ -1,5 +1,5 @@
-//! Detects when the machine was interrupted, that is, suspended, paused, restored from a snapshot,
-//! or migrated.
+//! Detects when the machine was interrupted, that is, suspended, restored from a snapshot, or
+//! migrated.
 //!
 //! Between synchronizations, the clock advances its last bound by the time measured on the local
 //! oscillator (T3). An interruption makes the result wrong: a hypervisor can stop a virtual machine
@@ -11,10 +11,10 @@
 //! | interruption | detected by |
 //! |---|---|
 //! | suspension of the host | `CLOCK_BOOTTIME` counted that time, `CLOCK_MONOTONIC` did not |
-//! | pause, restore or migration of a guest | the marker of the [VM clock](super::vm_clock) |
+//! | restore or migration of a guest | the marker of the [VM clock](super::vm_clock) |
 //!
-//! A virtual machine without a VM clock device cannot detect that it was paused, restored or
-//! migrated.
+//! A virtual machine without a VM clock device cannot detect that it was restored or migrated. A
+//! mere pause may change no marker (T22).
 
 use super::host;
 use super::vm_clock::{Hypervisor, VmClock};

@@ -111,9 +111,9 @@ pub trait ClientClock: Send + Sync {
     fn now(&self) -> Result<Interval, Error>;
     /// Completes after `duration`.
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()>;
-    /// How many microseconds the time is ahead of the wall clocks, if it is cluster time (T14).
+    /// With cluster time, nothing may expire by a later time than this (T19). Other clocks have none.
     #[doc(hidden)]
-    fn ahead_of_utc_us(&self) -> Option<i64> {
+    fn expiry_limit(&self) -> Option<Timestamp> {
         None
     }
 }
@@ -296,10 +296,16 @@ impl Client {
         self.inner.passed(at).await
     }
 
-    /// See [`ClientClock::ahead_of_utc_us`].
+    /// Whether the universe keeps its own time, which may be far from UTC (T14).
     #[doc(hidden)]
-    pub fn ahead_of_utc_us(&self) -> Option<i64> {
-        self.inner.clock.ahead_of_utc_us()
+    pub fn has_cluster_time(&self) -> bool {
+        self.inner.clock.expiry_limit().is_some()
+    }
+
+    /// The time by which rows, change records and backups expire, if it is `now` (T19).
+    #[doc(hidden)]
+    pub fn expiry_time(&self, now: Timestamp) -> Timestamp {
+        self.inner.clock.expiry_limit().map_or(now, |limit| limit.min(now))
     }
 
     /// With cluster time, makes a restore begin above the timestamps in its rows (T12).
@@ -309,7 +315,7 @@ impl Client {
     #[doc(hidden)]
     pub async fn await_backup_time(&self, at: Timestamp) -> Result<(), Error> {
         const WAIT_S_MAX: u64 = 10;
-        if self.ahead_of_utc_us().is_none() {
+        if !self.has_cluster_time() {
             return Ok(());
         }
         match at.since(self.now()?.earliest()).as_secs() {

@@ -338,7 +338,7 @@ pub async fn replace(
 fn keepers_lag(cluster: &ClusterState) -> bool {
     let both = cluster.time.as_ref().zip(cluster.map.groups.get(&GroupId::ROOT));
     both.is_some_and(|(time, root)| {
-        time.keepers.iter().ne(root.members.voters.iter().map(|node| &node.0))
+        time.is_joint || time.keepers.iter().ne(root.members.voters.iter().map(|node| &node.0))
     })
 }
 

@@ -1,7 +1,7 @@
 //! The scenario `keepers`: cluster time without Paxos, so that a run can have minutes of faults.
 //!
 //! An oracle stands for the root group. It changes the list as early as T12 permits. In every
-//! second run, the keepers steer as badly as T9 permits.
+//! second run, the keepers steer as badly as T9 permits. Some runs begin at an earlier level.
 
 use super::fleet::{Event, Fleet, SECOND, Wait};
 use crate::surroundings::Party;
@@ -10,10 +10,10 @@ use rand::Rng;
 use rand::seq::{IndexedRandom, IteratorRandom};
 use std::collections::{BTreeMap, BTreeSet};
 use truetime::Timestamp;
-use truetime::cluster::{Flaw, Keepers, Stored, Trial};
+use truetime::cluster::{Flaw, Keepers, LEVEL, RANGE_LEVEL, Stored, Trial};
 use truetime::internal::SmallRng;
 
-const MS: u64 = SECOND / 1_000;
+pub(super) const MS: u64 = SECOND / 1_000;
 const START_NS: u64 = 1_700_000_000 * SECOND;
 const FAULTS_NS: u64 = 70 * SECOND;
 /// After the faults, the list may need eight changes.
@@ -38,6 +38,12 @@ pub(super) enum Fault {
     /// A server returns with an empty disk and a new number.
     LostDisk,
     OldDisk,
+    /// The link between two keepers fails.
+    CutLink,
+    /// A machine stands still with all its clocks.
+    Pause,
+    /// A keeper and a server that may join the list fail for good.
+    LostZone,
 }
 
 #[rustfmt::skip]
@@ -46,15 +52,17 @@ const FAULTS: [Fault; 13] = {
     [Voters, Voters, Reboot, PowerCut, PowerCut, Stop, Suspension, Partition, OneWay, SlowDisk, WallStep, LostDisk, OldDisk]
 };
 
-enum Step {
+pub(super) enum Step {
     Machine(Party, Event),
     Boot(NodeId),
+    /// A time daemon advances a wall clock.
+    Correct(Party, u64),
 }
 
 /// The times at which the faults of a machine end.
 #[derive(Clone, Copy, Default)]
-struct Until {
-    stopped: u64,
+pub(super) struct Until {
+    pub stopped: u64,
     parted: u64,
     unable_to_call: u64,
     disk_stalled: u64,
@@ -67,10 +75,14 @@ pub(super) struct Alone {
     pub events: u64,
     pub changes: u64,
     queue: BTreeMap<(u64, u64), Step>,
-    trip_ns: u64,
+    pub trip_ns: u64,
+    /// Two keepers that do not reach each other.
+    pub cut_link: BTreeSet<Party>,
+    /// Whether a machine gets a random date when it boots.
+    pub draws_dates: bool,
     until: BTreeMap<Party, Until>,
     /// The root group's voters, and its row with the timestamp.
-    voters: BTreeSet<u32>,
+    pub voters: BTreeSet<u32>,
     row: (Keepers, Timestamp),
     is_faulty: bool,
     /// An earlier state of each disk.
@@ -85,7 +97,7 @@ impl Alone {
         let trip_ns = *[MS * 2 / 5, MS * 2 / 5, MS / 20, 80 * MS, 400 * MS]
             .choose(&mut rng)
             .expect("not empty");
-        let trial = Trial { flaw, is_wild: rng.random() };
+        let trial = Trial { flaw, is_wild: rng.random(), is_hasty: rng.random() };
         let (faults, queue, until, row, copies) = Default::default();
         let mut alone = Alone {
             fleet: Fleet::new(START_NS, rng, trial),
@@ -94,6 +106,8 @@ impl Alone {
             changes: 0,
             queue,
             trip_ns,
+            cut_link: BTreeSet::new(),
+            draws_dates: true,
             until,
             voters: [1, 2, 3].into(),
             row,
@@ -123,9 +137,13 @@ impl Alone {
     /// Runs the faults, and then checks that the clock recovers.
     pub fn run(&mut self) -> Result<(), Finding> {
         let kinds = if self.fleet.rng.random_ratio(1, 3) { &FAULTS[..1] } else { &FAULTS };
+        self.fleet.level = if self.fleet.rng.random_ratio(1, 3) { LEVEL } else { RANGE_LEVEL };
         self.run_for(8 * SECOND)?;
         self.is_faulty = true;
         while self.elapsed_ns() < FAULTS_NS {
+            if self.fleet.rng.random_ratio(1, 20) {
+                self.fleet.level = RANGE_LEVEL;
+            }
             let fault = *kinds.choose(&mut self.fleet.rng).expect("not empty");
             self.inject(fault)?;
             let pause_ns = self.fleet.rng.random_range(SECOND..9 * SECOND);
@@ -135,8 +153,15 @@ impl Alone {
         self.recover()
     }
 
+    /// Founds three keepers that agree, on hosts with right wall clocks.
+    pub fn found_calmly(&mut self) -> Result<(), Finding> {
+        (self.draws_dates, self.fleet.trial.is_hasty) = (false, false);
+        self.fleet.calm();
+        self.recover()
+    }
+
     /// Runs until all is well for five seconds.
-    fn recover(&mut self) -> Result<(), Finding> {
+    pub fn recover(&mut self) -> Result<(), Finding> {
         self.is_faulty = false;
         let (late_ns, mut well) = (self.fleet.now_ns + RECOVERY_NS, 0);
         while well < 5 {
@@ -154,7 +179,8 @@ impl Alone {
 
     fn trouble(&mut self) -> Option<String> {
         let (keepers, now_ns) = (self.fleet.keepers(), self.fleet.now_ns);
-        if !keepers.members.keys().eq(&self.voters) || self.row.0.number > keepers.number {
+        let has_voters = keepers.members.keys().eq(&self.voters) && keepers.sides.is_empty();
+        if !has_voters || self.row.0.number > keepers.number {
             return Some(format!("the voters are {:?}, but the list is {keepers:?}", self.voters));
         }
         if self.until.values().any(|until| {
@@ -172,20 +198,20 @@ impl Alone {
         self.fleet.trouble()
     }
 
-    fn schedule(&mut self, after_ns: u64, step: Step) {
+    pub fn schedule(&mut self, after_ns: u64, step: Step) {
         self.events += 1;
         self.queue.insert((self.fleet.now_ns + after_ns, self.events), step);
     }
 
-    fn until(&mut self, party: Party) -> &mut Until {
+    pub fn until(&mut self, party: Party) -> &mut Until {
         self.until.entry(party).or_default()
     }
 
-    fn is_awake(&mut self, party: Party) -> bool {
+    pub fn is_awake(&mut self, party: Party) -> bool {
         self.until(party).stopped <= self.fleet.now_ns
     }
 
-    fn run_for(&mut self, time_ns: u64) -> Result<(), Finding> {
+    pub fn run_for(&mut self, time_ns: u64) -> Result<(), Finding> {
         for _ in 0..time_ns / LOOK_EVERY_NS {
             let end_ns = self.fleet.now_ns + LOOK_EVERY_NS;
             self.send();
@@ -219,8 +245,14 @@ impl Alone {
                 let hardware = self.fleet.draw_hardware();
                 let machine = self.fleet.machine(Party::Server(node));
                 (machine.hardware, machine.slept_ns) = (hardware, 0);
-                self.fleet.step_wall(node);
+                if self.draws_dates {
+                    self.fleet.step_wall(node);
+                }
                 self.fleet.start(node);
+            }
+            Step::Correct(party, by_ns) => {
+                let error_ns = self.fleet.machine(party).wall_step_ns + by_ns.cast_signed();
+                self.fleet.set_wall(party, error_ns);
             }
         }
     }
@@ -231,6 +263,7 @@ impl Alone {
             let after_ns = match wait {
                 Wait::Time(ns) => ns,
                 Wait::Disk => MS + self.until(to).disk_stalled.saturating_sub(now_ns),
+                Wait::Network(from) if self.cut_link == [from, to].into() => continue,
                 Wait::Network(from)
                     if (self.until(from).parted > now_ns) != (self.until(to).parted > now_ns) =>
                 {
@@ -261,7 +294,7 @@ impl Alone {
         let ((row, at), was_named) = (&self.row, self.fleet.keepers().number >= self.row.0.number);
         let (known, next) = self.fleet.with(leader, |time, local_ns| {
             time.committed(row, *at, local_ns);
-            (time.keepers().number, time.next_list(&self.voters, local_ns))
+            (time.keepers().number, time.next_list(&self.voters, time.level, local_ns))
         })?;
         if let Some(next) = next.filter(|next| next.number > row.number) {
             (self.row, self.changes) = ((next, now.interval.latest()), self.changes + 1);
@@ -275,7 +308,7 @@ impl Alone {
         Some(())
     }
 
-    fn part(&mut self, side: &[Party]) {
+    pub fn part(&mut self, side: &[Party]) {
         let end_ns = self.fleet.now_ns + self.fleet.rng.random_range(2 * SECOND..12 * SECOND);
         self.until.values_mut().for_each(|until| until.parted = 0);
         side.iter().for_each(|party| self.until(*party).parted = end_ns);
@@ -291,7 +324,7 @@ impl Alone {
         }
     }
 
-    fn inject(&mut self, fault: Fault) -> Result<(), Finding> {
+    pub fn inject(&mut self, fault: Fault) -> Result<(), Finding> {
         let (all, keepers) = (
             Vec::from_iter(self.fleet.servers.keys().copied()),
             self.fleet.keepers().members.clone(),
@@ -330,6 +363,14 @@ impl Alone {
             }
             Fault::OneWay => self.until(party).unable_to_call = end_ns,
             Fault::SlowDisk => self.until(party).disk_stalled = end_ns,
+            Fault::CutLink => {
+                self.cut_link = keepers
+                    .choose_multiple(&mut self.fleet.rng, 2)
+                    .copied()
+                    .map(Party::Server)
+                    .collect()
+            }
+            Fault::Pause | Fault::LostZone => unreachable!("only an episode has this fault"),
             Fault::WallStep => self.fleet.step_wall(node),
             // Only salvage repairs a lost majority, and only peers can expose an old disk (Y2).
             Fault::LostDisk | Fault::OldDisk if self.trouble().is_some() => return Ok(()),
@@ -362,10 +403,7 @@ mod tests {
         println!("seed {seed}");
         let mut alone =
             Alone { trip_ns: MS * 2 / 5, ..Alone::new(SmallRng::seed_from_u64(seed), None) };
-        alone.queue.clear();
-        alone.fleet.calm();
-        (1..=SERVERS).for_each(|node| alone.fleet.start(NodeId(node)));
-        alone.recover().unwrap();
+        alone.found_calmly().unwrap();
         alone
     }
 

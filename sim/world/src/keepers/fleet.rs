@@ -8,14 +8,20 @@ use proto::NodeId;
 use rand::Rng;
 use std::collections::{BTreeMap, BTreeSet};
 use truetime::cluster::{
-    ASK_ALL_AFTER, ASK_EVERY, Bounds, ClientTime, DRIFT_PPM, Keepers, Report, ServerTime, Stored,
-    TICK_EVERY, Trial,
+    ASK_ALL_AFTER, ASK_EVERY, Bounds, ClientTime, DRIFT_PPM, Keepers, RANGE_LEVEL, Report,
+    ServerTime, Stored, TICK_EVERY, Trial,
 };
 use truetime::internal::SmallRng;
 use truetime::{ClockError, Interval, Reading, Status, Timestamp};
 
 pub(crate) const SECOND: u64 = 1_000_000_000;
-const HOUR: i64 = 3_600 * SECOND as i64;
+pub(super) const HOUR: i64 = 3_600 * SECOND as i64;
+/// A provider notices such a gain of the wall clock (T22).
+const GAIN_NS: i64 = SECOND as i64 / 100;
+/// The answers from before a pause count this long after it.
+const STALE_NS: u64 = 4_200_000_000;
+/// After a pause, servers may distrust each other's oscillators for this long.
+const DISTRUSTED_NS: u64 = 30 * SECOND;
 
 /// Gives a machine's oscillator and its wall clock at an absolute time.
 pub type Hardware = Box<dyn Fn(u64) -> [u64; 2] + Send + Sync>;
@@ -28,7 +34,7 @@ pub(crate) struct Question(Party, u32, u64);
 pub(crate) enum Event {
     Tick,
     Ask,
-    /// A client asks the other servers too, unless it has an answer.
+    /// A server asks at once. A client asks the other servers too, unless it has an answer.
     AskAll,
     /// A server's question has its report.
     Asked(Question, Option<Report>),
@@ -51,6 +57,12 @@ pub(crate) struct Machine {
     /// The time for which the oscillator has stood still.
     pub slept_ns: u64,
     pub wall_step_ns: i64,
+    /// Whether its process has yet to notice a gain of the wall clock.
+    has_gained: bool,
+    /// The last reading of the oscillator by its process.
+    used_ns: u64,
+    /// T22 admits stale readings until this time.
+    excused_until_ns: u64,
     /// Counts the crashes and the suspensions.
     life: u32,
     bounds: Bounds,
@@ -61,6 +73,8 @@ pub(crate) struct Server {
     /// `None` while the process is down.
     pub time: Option<ServerTime>,
     pub disk: Stored,
+    /// Its `--clock cluster:after`.
+    pub after: Timestamp,
     writing: Option<Stored>,
     writes: u64,
 }
@@ -81,7 +95,11 @@ pub(crate) struct Fleet {
     /// The events that the owner must still schedule.
     pub out: Vec<(Wait, Party, Event)>,
     pub rng: SmallRng,
-    trial: Trial,
+    pub trial: Trial,
+    /// The level of the universe and of all folders.
+    pub level: u32,
+    /// An oscillator may count as wrong until this time.
+    distrusted_until_ns: u64,
     /// The highest `earliest` so far, which stands for true time (T14).
     pub highest: Timestamp,
     /// The first reading that has broken T7.
@@ -103,6 +121,8 @@ impl Fleet {
             out,
             rng,
             trial,
+            level: RANGE_LEVEL,
+            distrusted_until_ns: 0,
             highest: Timestamp::MIN,
             breach: None,
         }
@@ -118,24 +138,99 @@ impl Fleet {
         })
     }
 
-    /// Sets a wall clock wrong by up to an hour.
-    pub fn step_wall(&mut self, node: NodeId) {
-        self.machine(Party::Server(node)).wall_step_ns = self.rng.random_range(-HOUR..=HOUR);
+    /// Sets the error of a wall clock.
+    pub fn set_wall(&mut self, party: Party, error_ns: i64) {
+        let machine = self.machine(party);
+        machine.has_gained |= error_ns - machine.wall_step_ns >= GAIN_NS;
+        machine.wall_step_ns = error_ns;
     }
 
-    /// The same, but at most two minutes ahead. A cold start follows the wall clocks, and a world's
-    /// checkers ask for outcomes that groups keep for five minutes (X9).
-    pub fn step_wall_in_world(&mut self, node: NodeId) {
-        self.step_wall(node);
-        let step_ns = &mut self.machine(Party::Server(node)).wall_step_ns;
-        *step_ns = (*step_ns / 30).min(*step_ns);
+    /// Gives all servers' wall clocks one error.
+    pub fn set_walls(&mut self, error_ns: i64) {
+        let all = Vec::from_iter(self.servers.keys().copied());
+        all.into_iter().for_each(|node| self.set_wall(Party::Server(node), error_ns));
+    }
+
+    /// Sets a wall clock wrong by up to an hour. Sometimes all step together, so that the time jumps.
+    pub fn step_wall(&mut self, node: NodeId) {
+        let error_ns = self.rng.random_range(-HOUR..=HOUR);
+        if self.rng.random_ratio(1, 4) {
+            return self.set_walls(error_ns);
+        }
+        self.set_wall(Party::Server(node), error_ns);
+    }
+
+    /// Whether the answers of a server may count.
+    pub fn may_keep_time(&self, node: NodeId) -> bool {
+        let has =
+            |list: &Keepers| list.members.contains_key(&node.0) || list.before.contains(&node.0);
+        self.servers.values().any(|server| {
+            has(&server.disk.keepers)
+                || server.time.as_ref().is_some_and(|time| has(time.keepers()))
+        })
+    }
+
+    /// Lets all clocks of a machine stand still for a time that ends at `end_ns`. Its wall clock is
+    /// right again at once if it `is_stepped`. Excuses only the readings that T22 admits.
+    pub fn pause(&mut self, party: Party, for_ns: u64, end_ns: u64, is_stepped: bool) {
+        let is_keeper = matches!(party, Party::Server(node) if self.may_keep_time(node));
+        for (other, machine) in &mut self.machines {
+            let may_ask_it = matches!((party, other), (Party::Server(_), Party::Client(_)));
+            if is_keeper || !is_stepped && (*other == party || may_ask_it) {
+                machine.excused_until_ns = machine.excused_until_ns.max(end_ns + STALE_NS);
+            }
+        }
+        self.distrusted_until_ns = self.distrusted_until_ns.max(end_ns + DISTRUSTED_NS);
+        let machine = self.machine(party);
+        machine.slept_ns += for_ns;
+        let error_ns = machine.wall_step_ns;
+        machine.wall_step_ns -= for_ns.cast_signed();
+        if is_stepped {
+            self.set_wall(party, error_ns);
+        }
+    }
+
+    /// Lets a process that has just been stopped find that its machine was paused, and its wall
+    /// clock stepped.
+    pub fn resume_paused(&mut self, party: Party) {
+        let for_ns = self.local_ns(party).saturating_sub(self.machines[&party].used_ns);
+        if for_ns >= GAIN_NS.cast_unsigned() {
+            self.pause(party, for_ns, self.now_ns, true);
+        }
+    }
+
+    /// Does what a provider does before each call: after a gain, it drops its answers and asks.
+    fn notice_gain(&mut self, party: Party) {
+        let local_ns = self.local_ns(party);
+        let machine = self.machine(party);
+        machine.used_ns = local_ns;
+        if !std::mem::take(&mut machine.has_gained) {
+            return;
+        }
+        if let Party::Server(node) = party {
+            self.with(node, ServerTime::paused);
+        } else if let Some(client) = self.clients.get_mut(&party) {
+            client.time.interrupted(local_ns);
+            client.source = None;
+            self.machine(party).bounds = down();
+        }
+        self.out.push((Wait::Time(0), party, Event::AskAll));
     }
 
     /// Adds a client, or a server that is down.
     pub fn add(&mut self, party: Party, hardware: Hardware) {
         self.machines.insert(
             party,
-            Machine { hardware, slept_ns: 0, wall_step_ns: 0, life: 0, bounds: down() },
+            Machine {
+                hardware,
+                slept_ns: 0,
+                wall_step_ns: 0,
+                has_gained: false,
+                used_ns: 0,
+                excused_until_ns: 0,
+                life: 0,
+                bounds: down(),
+            },
         );
         self.out.push((
             Wait::Time(self.rng.random_range(0..ASK_EVERY.as_nanos() as u64)),
@@ -191,7 +286,10 @@ impl Fleet {
         let (local_ns, run) = (self.local_ns(Party::Server(node)), self.rng.random());
         let server = self.servers.entry(node).or_default();
         server.time.get_or_insert_with(|| {
-            ServerTime::new(node.0, run, server.disk.clone(), self.trial, local_ns)
+            let mut time = ServerTime::new(node.0, run, server.disk.clone(), self.trial, local_ns);
+            time.level = self.level;
+            time.start_after(server.after, local_ns);
+            time
         });
         self.tick(node);
     }
@@ -229,6 +327,7 @@ impl Fleet {
         call: impl FnOnce(&mut ServerTime, u64) -> T,
     ) -> Option<T> {
         let party = Party::Server(node);
+        self.notice_gain(party);
         let local_ns = self.local_ns(party);
         let server = self.servers.get_mut(&node)?;
         let time = server.time.as_mut()?;
@@ -248,7 +347,9 @@ impl Fleet {
         let wall_ns =
             (machine.hardware)(self.now_ns)[1].saturating_add_signed(machine.wall_step_ns);
         let servers = self.servers.keys().map(|node| (node.0, String::new())).collect();
+        let level = self.level;
         self.with(node, |time, local_ns| {
+            time.level = level;
             time.set_servers(servers);
             time.tick(wall_ns, local_ns);
         });
@@ -256,6 +357,7 @@ impl Fleet {
 
     pub fn handle(&mut self, party: Party, event: Event) {
         let Some(life) = self.machines.get(&party).map(|machine| machine.life) else { return };
+        self.notice_gain(party);
         let question = Question(party, life, self.local_ns(party));
         if let Event::Ask = event {
             let pause_ns = ASK_EVERY.as_nanos() as u64 + self.rng.random_range(0..SECOND / 500);
@@ -276,7 +378,7 @@ impl Fleet {
                 self.out.push((Wait::Time(TICK_EVERY.as_nanos() as u64), party, Event::Tick));
                 self.tick(node);
             }
-            (Event::Ask, Some(time)) => {
+            (Event::Ask | Event::AskAll, Some(time)) => {
                 let report = time.report(local_ns);
                 self.ask(own, Some(&report), |other| other != node);
             }
@@ -342,15 +444,20 @@ impl Fleet {
 
     /// Reads a machine's clock, and checks T7. Right oscillators never make a clock broken either.
     pub fn read(&mut self, party: Party) -> Result<Reading, ClockError> {
+        self.notice_gain(party);
         let reading = self.machines[&party].bounds.read(self.local_ns(party));
+        let is_excused = self.now_ns < self.machines[&party].excused_until_ns;
         match &reading {
+            Ok(Reading { interval, .. }) if interval.before(self.highest) && is_excused => {}
             Ok(Reading { interval, .. }) if interval.before(self.highest) => {
                 self.breach.get_or_insert_with(|| {
                     format!("{party} reads {interval}, but {} has passed", self.highest)
                 });
             }
             Ok(Reading { interval, .. }) => self.highest = self.highest.max(interval.earliest()),
-            Err(error) if error.status == Status::Broken => {
+            Err(error)
+                if error.status == Status::Broken && self.now_ns >= self.distrusted_until_ns =>
+            {
                 _ = self.breach.get_or_insert_with(|| format!("{party}: {error}"))
             }
             Err(_) => {}
@@ -369,7 +476,7 @@ impl Fleet {
         let running = BTreeSet::from_iter(
             self.servers.iter().filter(|(_, server)| server.time.is_some()).map(|(node, _)| node.0),
         );
-        let mut parties = Vec::from_iter(self.clients.keys().copied());
+        let mut parties = Vec::new();
         for node in running.iter().copied().map(NodeId) {
             let view = self.with(node, |time, local_ns| time.overview(local_ns))?;
             if let Some(silent) = (&view.keepers & &running).difference(&view.answering).next() {
@@ -377,6 +484,7 @@ impl Fleet {
             }
             parties.push(Party::Server(node));
         }
+        parties.extend(self.clients.keys());
         parties.into_iter().find_map(|party| Some(format!("{party}: {}", self.read(party).err()?)))
     }
 }

@@ -7,7 +7,7 @@ use crate::surroundings::Party;
 use crate::world::{World, stream};
 use parking_lot::{Mutex, MutexGuard};
 use proto::{Key, NodeId, root_rows};
-use std::collections::BTreeSet;
+use rand::Rng;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use truetime::cluster::{Keepers, Trial};
@@ -68,17 +68,14 @@ impl Hosted {
         FleetClock { fleet: self.fleet.clone(), absolute_ns: self.absolute_ns.clone(), party }
     }
 
-    /// Whether each list that may be in force has a majority among these nodes.
+    /// Whether each list that may be in force has a quorum among these nodes.
     pub fn has_majority(&self, is_well: impl Fn(NodeId) -> bool) -> bool {
         let (fleet, proposed) = (self.fleet(), self.proposed.lock());
         let mut lists = proposed
             .iter()
             .filter(|list| list.number > fleet.keepers().number)
             .chain([fleet.keepers()]);
-        lists.all(|list| {
-            2 * list.members.keys().filter(|node| is_well(NodeId(**node))).count()
-                > list.members.len()
-        })
+        lists.all(|list| list.is_quorum(|node| is_well(NodeId(node))))
     }
 }
 
@@ -95,8 +92,9 @@ impl World {
         let mut fleet = Fleet::new(
             self.now_ns(),
             stream(self.seed, 66),
-            Trial { flaw: super::planted(), is_wild: false },
+            Trial { flaw: super::planted(), is_wild: false, is_hasty: self.surroundings.is_none() },
         );
+        fleet.level = self.options.level;
         let parties = Vec::from_iter(machines.iter().map(|(party, _)| *party));
         for (party, hardware) in machines {
             let hardware = hardware.unwrap_or_else(|| fleet.draw_hardware());
@@ -112,7 +110,7 @@ impl World {
         let keepers = Keepers {
             number: 1,
             members: voters.iter().map(|node| (node.0, String::new())).collect(),
-            before: BTreeSet::new(),
+            ..Keepers::default()
         };
         fleet.servers.values_mut().for_each(|server| server.disk.keepers = keepers.clone());
         self.node_ids().into_iter().for_each(|node| fleet.start(node));
@@ -213,6 +211,20 @@ impl World {
         }
     }
 
+    /// Turns some stops of a process into pauses of its machine. A paused keeper could make all
+    /// reads stale (T22), so the scenario `keepers` has that fault instead.
+    pub(crate) fn resume_in_fleet(&mut self, node: NodeId) {
+        let Some(hosted) = self.keepers.as_ref().filter(|_| self.surroundings.is_none()) else {
+            return;
+        };
+        let mut fleet = hosted.fleet();
+        let is_proposed =
+            hosted.proposed.lock().iter().any(|list| list.members.contains_key(&node.0));
+        if !is_proposed && !fleet.may_keep_time(node) && fleet.rng.random() {
+            fleet.resume_paused(Party::Server(node));
+        }
+    }
+
     /// Ends a node's process. The timers of its machine must survive a pause.
     pub(crate) fn crash_in_fleet(&mut self, node: NodeId) {
         let Some(hosted) = &self.keepers else { return };
@@ -239,8 +251,9 @@ impl World {
             .iter()
             .map(|node| node.0)
             .collect();
-        let next =
-            hosted.fleet().with(leader, |time, local_ns| time.next_list(&voters, local_ns))??;
+        let next = hosted
+            .fleet()
+            .with(leader, |time, local_ns| time.next_list(&voters, time.level, local_ns))??;
         hosted.proposed.lock().push(next.clone());
         let port = self.port_with(self.node_ids(), self.nodes[&leader].clock.clone());
         let config = ClientConfig { operation_ms: 3_000, ..ClientConfig::of_cluster() };

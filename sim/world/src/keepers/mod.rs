@@ -2,9 +2,10 @@
 //!
 //! - `fleet` has the production state machines of all servers and clients. It checks T7 at every reading.
 //! - `hosted` gives the fleet a world's network, disks and faults.
-//! - `alone` is the scenario `keepers`, which needs no world.
+//! - `alone` is the scenario `keepers`, which needs no world. Every second seed plays one of `episodes`.
 
 mod alone;
+mod episodes;
 mod fleet;
 mod hosted;
 
@@ -56,6 +57,14 @@ fn planted() -> Option<Flaw> {
         (plants::LISTS_WITHOUT_WAIT, Flaw::NoWait),
         (plants::CLIENT_OUTLASTS, Flaw::FreshClient),
         (plants::CLIENT_TOO_NARROW, Flaw::NarrowClient),
+        (plants::ONE_SIDE_SUFFICES, Flaw::OneSide),
+        (plants::NO_JOINT_LIST, Flaw::NoJoint),
+        (plants::ONE_WALL_DECIDES, Flaw::OwnWall),
+        (plants::LOUD_JUMP, Flaw::LoudJump),
+        (plants::ANY_YEAR, Flaw::AnyYear),
+        (plants::EXPIRY_BY_TIME, Flaw::TimeExpires),
+        (plants::WEAK_PULL, Flaw::WeakPull),
+        (plants::PAUSE_UNNOTICED, Flaw::PauseIgnored),
     ];
     all.into_iter().find(|(fault, _)| has_fault(*fault)).map(|(_, flaw)| flaw)
 }
@@ -63,10 +72,10 @@ fn planted() -> Option<Flaw> {
 /// Runs one seed of the scenario `keepers`. Its commits are the changes of the list.
 ///
 /// # Errors
-/// A reading has broken T7, or the clock has not recovered.
+/// A reading has broken T7, the time has left its limits, or the clock has not recovered.
 pub fn one(seed: u64, trace: bool) -> Result<Report, Violation> {
     let mut run = alone::Alone::new(world::stream(seed, 1), planted());
-    let verdict = run.run();
+    let verdict = if seed.is_multiple_of(2) { run.run() } else { run.play(seed / 2) };
     let mut tally =
         Tally { events: run.events, simulated_us: run.elapsed_ns() / 1_000, ..Tally::default() };
     for (at_ns, fault, node) in run.faults {
@@ -77,11 +86,11 @@ pub fn one(seed: u64, trace: bool) -> Result<Report, Violation> {
         let counted = match fault {
             F::Voters => continue,
             F::Reboot | F::PowerCut | F::OldDisk => Fault::Crash,
-            F::Stop | F::Suspension => Fault::Pause,
-            F::Partition | F::OneWay => Fault::Cut,
+            F::Stop | F::Suspension | F::Pause => Fault::Pause,
+            F::Partition | F::OneWay | F::CutLink => Fault::Cut,
             F::SlowDisk => Fault::SlowDisk,
             F::WallStep => Fault::ClockStep,
-            F::LostDisk => Fault::Gone,
+            F::LostDisk | F::LostZone => Fault::Gone,
         };
         tally.faults.add(counted, 1);
     }

@@ -43,7 +43,7 @@ impl SharedEngine {
 
     pub(crate) fn of(client: &Client) -> SharedEngine {
         let time =
-            client.ahead_of_utc_us().map_or(Time::Machine, |_| Time::Cluster(client.clone()));
+            if client.has_cluster_time() { Time::Cluster(client.clone()) } else { Time::Machine };
         SharedEngine { time, ..SharedEngine::default() }
     }
 

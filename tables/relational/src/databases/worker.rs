@@ -159,7 +159,8 @@ impl Databases {
             self.schema(named).await?.expire().await?;
         }
         if timeline.last().objects.streams().next().is_some() {
-            self.schema(named).await?.trim_streams(self.client.now()?.earliest()).await?;
+            let now = self.client.expiry_time(self.client.now()?.earliest());
+            self.schema(named).await?.trim_streams(now).await?;
         }
         Ok(())
     }

@@ -18,8 +18,6 @@ use txn::client::{ReadWrite, TimestampBound};
 /// counting the rows that `ON DELETE CASCADE` deletes with them.
 const PAGE_ROWS: u32 = 512;
 const DAY_US: i64 = 86_400_000_000;
-/// No row expires while cluster time is farther ahead of the wall clocks (T14).
-const AHEAD_US_MAX: i64 = 60_000_000;
 
 impl Schema {
     /// Deletes all rows that have expired under their table's row deletion policy, and returns how
@@ -47,10 +45,11 @@ async fn expire(schema: &Arc<Schema>, table: &Arc<Table>, policy: Deletion) -> R
     let mut next = Some(table.range().start);
     while let Some(from) = next.take() {
         let snapshot = schema.client().snapshot(TimestampBound::Strong)?;
-        if schema.client().ahead_of_utc_us() > Some(AHEAD_US_MAX) {
+        let now = schema.client().expiry_time(snapshot.timestamp());
+        if now == Timestamp::MIN {
             break;
         }
-        let before = limit(snapshot.timestamp(), policy);
+        let before = limit(now, policy);
         let page = pages::at(&snapshot, table.path(), &from, PAGE_ROWS).await?;
         let mut keys: Vec<Key> = Vec::new();
         for row in page.rows {
