@@ -242,6 +242,15 @@ groups:
             Run `meridian admin status`. Start or replace the silent keeper, or repair its links.
             Without a majority of the keepers, no node serves.
 
+      - alert: MeridianSmallRootGroup
+        expr: meridian_condition{kind="root"} == 1
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The root group survives fewer failures than a placement"
+          description: >-
+            Run `meridian admin status`. Add servers, or raise the universe's level.
+
       - alert: MeridianFarFromUtc
         expr: meridian_condition{kind="utc"} == 1
         for: 15m

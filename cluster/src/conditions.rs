@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime};
 
 /// The values of [`Condition::kind`].
-const KINDS: [&str; 15] = [
+const KINDS: [&str; 16] = [
     "backup",
     "certificate",
     "clock",
@@ -20,6 +20,7 @@ const KINDS: [&str; 15] = [
     "old_disk",
     "overload",
     "restore",
+    "root",
     "threads",
     "keepers",
     "utc",
@@ -64,6 +65,7 @@ impl Inner {
         let mut all = self.peer_conditions();
         all.extend(self.disk_conditions());
         all.extend(self.certificate_condition());
+        all.extend(crate::driver::root_condition(&self.root));
         if let Some(time) = &self.root.time {
             all.extend(time.conditions(self.node.id(), &self.map_cache.get()));
         }

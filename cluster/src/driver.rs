@@ -1,11 +1,12 @@
 //! Executes plans from `placement` while this node is the root group leader.
 
+use crate::conditions::Condition;
 use crate::operations;
 use crate::pace;
 use crate::root::{ALIVE_FOR, LeaderState, Root};
 use crate::rows;
 use futures::future::join_all;
-use placement::{Action, Group, Node, Situation, Step, plan_with};
+use placement::{Action, Group, Node, Situation, Step, Wishes, plan_with};
 use proto::control::ControlReply;
 use proto::operation::{Operation, Question};
 use proto::request::Members;
@@ -14,6 +15,7 @@ use proto::{Error, GroupId, Key, NodeId, Slot};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use truetime::cluster::RANGE_LEVEL;
 
 /// The intervals between plans while active and while idle. The driver is active for `ACTIVE_FOR`
 /// after a step starts or the map changes.
@@ -86,7 +88,7 @@ pub(crate) async fn run(root: Arc<Root>) {
             last_event = Instant::now();
         }
         let situation = situation(&root).await;
-        let steps = plan_with(&situation, &root.leader_zones.lock());
+        let steps = with_wishes(&root, |wishes| plan_with(&situation, wishes));
         let steps = steps.into_iter().filter(|step| !would_disturb(keepers.as_ref(), step));
         for step in steps.filter(|step| !would_return(&root, &situation, step)) {
             if would_abort_large_work(&root, &situation, &step).await {
@@ -96,6 +98,46 @@ pub(crate) async fn run(root: Arc<Root>) {
             start(&root, step);
         }
     }
+}
+
+/// The voters that the placements in use ask of the root group (T16). Only its leader knows them.
+fn root_voters(root: &Root) -> u32 {
+    let placements = root.placement_options.lock().clone();
+    let in_use = placements.assigned.iter().filter_map(|of| placements.options.get(&of.placement));
+    placement::root_voters(in_use)
+}
+
+fn with_wishes<T>(root: &Root, call: impl FnOnce(Wishes<'_>) -> T) -> T {
+    let root_voters = if root.level.get() >= RANGE_LEVEL { root_voters(root) } else { 0 };
+    call(Wishes { leader_zones: &root.leader_zones.lock(), root_voters })
+}
+
+/// At the root group's leader, warns if fewer failures stop that group or the time than a placement (T16).
+pub(crate) fn root_condition(root: &Root) -> Option<Condition> {
+    root.state.lock().leads_since?;
+    let (map, wanted) = (root.map_cache.get(), root_voters(root));
+    let is_present =
+        |node: &&NodeId| map.nodes.get(node).is_some_and(|of| of.state != NodeState::Removed);
+    let voters = map.groups.get(&GroupId::ROOT)?.members.voters.iter().filter(is_present).count();
+    let keepers = root.time.as_ref().map_or(voters, |time| time.overview().keepers.len());
+    let (what, count) = if keepers < voters {
+        ("keepers of time", keepers)
+    } else {
+        ("voters of the root group", voters)
+    };
+    if wanted <= map.founding.replicas || count >= wanted as usize {
+        return None;
+    }
+    let message = format!(
+        "the {what} are {count}, but a placement in use needs {wanted}; without their majority, no database is served"
+    );
+    let is_off = root.level.get() < RANGE_LEVEL;
+    let hint = if is_off {
+        format!("they follow from level {RANGE_LEVEL} on: run `meridian admin raise-level`")
+    } else {
+        "they follow while enough servers run; `meridian admin why 0` shows the reason".to_owned()
+    };
+    Some(Condition::warning("root", message, hint).note_if(is_off))
 }
 
 /// Explains a group's placement in text form.
@@ -110,7 +152,7 @@ pub(crate) async fn why(root: &Root, group: GroupId) -> Result<ControlReply, Err
         root.check_leader().await?;
     }
     let situation = situation(root).await;
-    let mut lines = placement::why_with(&situation, &root.leader_zones.lock(), group);
+    let mut lines = with_wishes(root, |wishes| placement::why_with(&situation, wishes, group));
     lines.extend(root.operations.lock().describe(group));
     Ok(ControlReply::Why(lines))
 }

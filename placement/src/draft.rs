@@ -22,10 +22,11 @@ pub(crate) struct Draft<'a> {
     pub changes: usize,
     /// Number of nodes that can take replicas.
     pub fit: usize,
+    root_voters: u32,
 }
 
 impl<'a> Draft<'a> {
-    pub fn new(s: &'a Situation) -> Draft<'a> {
+    pub fn new(s: &'a Situation, root_voters: u32) -> Draft<'a> {
         let mut draft = Draft {
             s,
             steps: Vec::new(),
@@ -33,6 +34,7 @@ impl<'a> Draft<'a> {
             replicas: BTreeMap::new(),
             busy: BTreeSet::new(),
             changes: 0,
+            root_voters,
             fit: s.nodes.keys().filter(|node| s.is_fit(**node)).count(),
         };
         for (id, group) in &s.groups {
@@ -44,6 +46,11 @@ impl<'a> Draft<'a> {
             }
         }
         draft
+    }
+
+    /// The number of voters that a group without placement options should have.
+    pub fn default_voters(&self, group: GroupId) -> u32 {
+        self.s.replicas.max(if group == GroupId::ROOT { self.root_voters } else { 1 }).max(1)
     }
 
     pub fn note(&mut self, group: GroupId, message: impl Into<String>) {

@@ -58,12 +58,13 @@ mod draft;
 mod why;
 
 pub use situation::{Fragment, Group, Limits, Node, Sample, Situation};
+#[doc(hidden)]
+pub use situation::{Wishes, root_voters};
 pub use step::{Action, Cause, Step};
 pub use tail::expected;
 pub use why::{why, why_with};
 
 use draft::Draft;
-use proto::KeyRange;
 use proto::universe::NodeState;
 use std::collections::BTreeSet;
 use usage::Usage;
@@ -71,26 +72,25 @@ use usage::Usage;
 /// Returns the next steps. The list is empty if no step is necessary or possible, or if placement
 /// is paused.
 pub fn plan(situation: &Situation) -> Vec<Step> {
-    plan_with(situation, &[])
+    plan_with(situation, Wishes::default())
 }
 
-/// Like [`plan`]. `leader_zones` names a zone for the leaders of some keys. If a group has keys of
-/// several entries, the first entry applies. The group's placement options take precedence.
+/// Like [`plan`], with what a [`Situation`] cannot say.
 #[doc(hidden)]
-pub fn plan_with(situation: &Situation, leader_zones: &[(KeyRange, String)]) -> Vec<Step> {
-    if situation.paused { Vec::new() } else { draw(situation, leader_zones).steps }
+pub fn plan_with(situation: &Situation, wishes: Wishes<'_>) -> Vec<Step> {
+    if situation.paused { Vec::new() } else { draw(situation, wishes).steps }
 }
 
 /// Computes the plan, even if placement is paused. The result includes notes on the steps that are
 /// impossible.
-fn draw<'s>(situation: &'s Situation, leader_zones: &[(KeyRange, String)]) -> Draft<'s> {
-    let mut draft = Draft::new(situation);
+fn draw<'s>(situation: &'s Situation, wishes: Wishes<'_>) -> Draft<'s> {
+    let mut draft = Draft::new(situation, wishes.root_voters);
     let fragments = ranges::join(&situation.fragments);
     let fine = replicas::heal(&mut draft);
     spread::replicas(&mut draft, &fine);
     let mut usage = Usage::new(situation, fine, &fragments);
     let before = draft.steps.len();
-    leaders::lead(&mut draft, &usage, &leaders::default_zones(situation, leader_zones));
+    leaders::lead(&mut draft, &usage, &leaders::default_zones(situation, wishes.leader_zones));
     let leaders_rest = draft.steps.len() == before;
     ranges::arrange(&mut draft, &mut usage, fragments, leaders_rest);
     retire(&mut draft);

@@ -91,7 +91,7 @@ fn survives(s: &Situation, members: &Members) -> bool {
 pub(crate) fn aim(draft: &Draft<'_>, id: GroupId, group: &Group) -> WantedMembers {
     let mut search = Search { draft, id, group, chosen: BTreeMap::new() };
     let mut open = Vec::new();
-    for place in places(draft, group) {
+    for place in places(draft, id, group) {
         match search.stays(&place) {
             Some(node) => _ = search.chosen.insert(node, place.kind),
             None => open.push(place),
@@ -142,7 +142,7 @@ pub(crate) fn aim(draft: &Draft<'_>, id: GroupId, group: &Group) -> WantedMember
 }
 
 /// Returns a group's slots.
-fn places<'a>(draft: &Draft<'a>, group: &Group) -> Vec<Place<'a>> {
+fn places<'a>(draft: &Draft<'a>, id: GroupId, group: &Group) -> Vec<Place<'a>> {
     let s = draft.s;
     let Some(options) = s.options_of(group) else {
         let voters = &group.members.voters;
@@ -151,7 +151,7 @@ fn places<'a>(draft: &Draft<'a>, group: &Group) -> Vec<Place<'a>> {
         // permanently lost and cannot both be replaced, the group continues with three. A
         // three-voter group never shrinks to one.
         let least = (staying + 1 - staying % 2).max(voters.len().min(3));
-        let desired = (s.replicas as usize).max(1);
+        let desired = draft.default_voters(id) as usize;
         let count = odd(desired.min(draft.fit.max(1))).max(least.min(voters.len()).min(desired));
         return vec![Place { kind: Kind::Full, zone: None }; count];
     };

@@ -227,6 +227,23 @@ impl Default for Situation {
     }
 }
 
+/// The input that a [`Situation`] has no field for.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Wishes<'w> {
+    /// A zone for the leaders of some keys. If a group has keys of several entries, the first entry
+    /// applies. The group's placement options take precedence.
+    pub leader_zones: &'w [(KeyRange, String)],
+    /// The root group gets this many voters, if that is above the default. See [`root_voters`].
+    pub root_voters: u32,
+}
+
+/// The voters with which the root group survives as many failures as these placements (T16).
+pub fn root_voters<'p>(in_use: impl Iterator<Item = &'p PlacementOptions>) -> u32 {
+    const VOTERS_MAX: u32 = 7;
+    let widest = in_use.map(PlacementOptions::voters).max().unwrap_or(1).clamp(1, VOTERS_MAX);
+    widest - (1 - widest % 2)
+}
+
 impl Situation {
     /// Returns whether a node can host replicas and lead groups.
     pub(crate) fn is_fit(&self, node: NodeId) -> bool {

@@ -1,33 +1,34 @@
 //! Explains a group's state to the user.
 
-use crate::situation::{Group, Situation};
+use crate::draft::Draft;
+use crate::situation::{Group, Situation, Wishes};
 use crate::step::Step;
 use crate::{draw, leaders, ranges};
-use proto::{GroupId, KeyRange, NodeId};
+use proto::{GroupId, NodeId};
 use std::collections::BTreeSet;
 
 /// Returns a few sentences about a group: its intended and actual members, anything that blocks a
 /// change, and the planned steps.
 pub fn why(situation: &Situation, id: GroupId) -> Vec<String> {
-    why_with(situation, &[], id)
+    why_with(situation, Wishes::default(), id)
 }
 
 /// Like [`why`], for the plan of [`plan_with`](crate::plan_with).
 #[doc(hidden)]
-pub fn why_with(s: &Situation, leader_zones: &[(KeyRange, String)], id: GroupId) -> Vec<String> {
+pub fn why_with(s: &Situation, wishes: Wishes<'_>, id: GroupId) -> Vec<String> {
     let Some(group) = s.groups.get(&id) else {
         let known = s.groups.len();
         return vec![format!("unknown group {id}; the number of groups is {known}")];
     };
-    let mut says = vec![wanted(s, id, group), has(s, id, group)];
+    let draft = draw(s, wishes);
+    let mut says = vec![wanted(&draft, id, group), has(s, id, group)];
     says.extend(holds(s, id));
     if s.options_of(group).is_none_or(|options| options.leader_zone.is_none())
-        && let Some(zone) = leaders::default_zones(s, leader_zones).get(&id)
+        && let Some(zone) = leaders::default_zones(s, wishes.leader_zones).get(&id)
     {
         says.push(format!("the default_leader of a database asks for a leader in zone {zone}"));
     }
     says.extend(silent(s, group));
-    let draft = draw(s, leader_zones);
     let mut fine = true;
     if let Some(notes) = draft.notes.get(&id) {
         let distinct: BTreeSet<&String> = notes.iter().collect();
@@ -45,11 +46,15 @@ pub fn why_with(s: &Situation, leader_zones: &[(KeyRange, String)], id: GroupId)
     says
 }
 
-fn wanted(s: &Situation, id: GroupId, group: &Group) -> String {
+fn wanted(draft: &Draft<'_>, id: GroupId, group: &Group) -> String {
+    let (s, voters) = (draft.s, draft.default_voters(id));
     match (&group.options, s.options_of(group)) {
         (Some(name), Some(options)) => format!("{id} uses placement {name}: {options}"),
         (Some(name), None) => {
             format!("{id} should use placement {name}, which does not exist: the default applies")
+        }
+        _ if voters > s.replicas => {
+            format!("{id} follows the widest placement: {voters} voters, in different zones")
         }
         _ => format!("{id} follows the default: {} voters, in different zones", s.replicas),
     }

@@ -214,3 +214,23 @@ fn a_new_zone_is_used() {
     let s = situation(&["a", "a", "b", "c"], &[group(&[1, 2, 3], 1)]);
     assert_eq!(change(&s).unwrap().0, set(&[1, 3, 4]));
 }
+
+#[test]
+fn the_root_group_follows_the_widest_placement_and_keeps_its_voters() {
+    let of = |count| options(&[("a", count, 2, 0)], None);
+    assert_eq!(
+        [0, 2, 3, 4, 5, 6, 9].map(|count| root_voters([of(1), of(count)].iter())),
+        [1, 1, 3, 3, 5, 5, 7]
+    );
+    let mut s =
+        situation(&["a", "b", "c", "a", "d", "e"], &[group(&[1, 2, 3], 2), group(&[4, 2, 3], 3)]);
+    for (root_voters, voters) in [(5, &[1, 2, 3, 5, 6][..]), (1, &[1, 2, 3])] {
+        let steps = plan_with(&s, Wishes { root_voters, ..Wishes::default() });
+        assert!(
+            changes(&steps)[&0].voters.iter().map(|node| node.0).eq(voters.iter().copied()),
+            "{steps:?}"
+        );
+        assert!(changes(&steps).get(&1).is_none_or(|members| members.voters.len() == 3));
+        s.groups.get_mut(&GroupId::ROOT).unwrap().members = changes(&steps)[&0].clone();
+    }
+}
