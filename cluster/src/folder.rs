@@ -256,6 +256,13 @@ pub(crate) fn save_time(folder: &Path, stored: &Stored) -> io::Result<()> {
     write_whole(folder, TIME, &serde_json::to_vec(stored)?)
 }
 
+/// The ceiling of cluster time in a server's folder, if it has an intact one (T11).
+pub fn ceiling_in(folder: &Path) -> Option<truetime::Timestamp> {
+    let stored: Stored = serde_json::from_slice(&read(folder, TIME).ok()??).ok()?;
+    let is_intact = stored.ceiling_ns > 0 && !stored.is_absurd();
+    is_intact.then(|| truetime::Timestamp::from_micros(stored.ceiling_ns / 1_000))
+}
+
 /// Removes the state of cluster time, once the universe has another clock.
 pub(crate) fn remove_time(folder: &Path) -> io::Result<()> {
     match fs::remove_file(folder.join(TIME)) {

@@ -92,6 +92,7 @@ mod users;
 pub mod internal {
     pub use crate::conditions::Condition;
     pub use crate::embedded::Embedded;
+    pub use crate::folder::ceiling_in;
     pub use crate::pace::PaceReport;
     pub use crate::program::{Extras, Handle, Program};
     pub use truetime::cluster::Overview;

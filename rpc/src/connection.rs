@@ -30,7 +30,7 @@
 
 use crate::calls::{Client, Procedure, fits};
 use crate::delays;
-use crate::dial::{Dialled, NotSent, Target, dial_for_calls};
+use crate::dial::{ConnectionState, Dialled, NotSent, Target, dial_for_calls};
 use crate::envelope::{MESSAGE_BYTES_MAX, SealError, open, seal, speaks};
 use crate::faults::Faults;
 use crate::hello::Versions;
@@ -46,6 +46,7 @@ use proto::level::{Encoded, TooNew};
 use proto::operation::{Call, NodeOperation, Readiness};
 use proto::request::Reply;
 use proto::round_trip::{FAR, RoundTrip};
+use proto::universe::UniverseMap;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use serde::de::DeserializeOwned;
@@ -120,6 +121,8 @@ struct Inner {
     /// This process's universe, once it is known.
     cluster: OnceLock<String>,
     trace_context: OnceLock<TraceContext>,
+    /// See [`Connections::vet_with`].
+    vet: OnceLock<Vet>,
     /// The runtime that serves the connections, if it is not that of the first caller.
     runtime: OnceLock<Handle>,
     faults: Arc<Faults>,
@@ -131,6 +134,9 @@ struct Inner {
     /// The origin of the times in [`Entry::round_trip`].
     created: Instant,
 }
+
+/// Decides by a server's map whether its groups may get requests.
+type Vet = Box<dyn Fn(&UniverseMap) -> Result<(), Error> + Send + Sync>;
 
 /// The levels that a call needs.
 #[derive(Clone, Copy)]
@@ -161,6 +167,8 @@ struct State {
     /// The newest level that the server can read, as announced on this connection, or 0 if unknown.
     /// Always 0 on the connection for large requests.
     speaks: u32,
+    /// The last connection whose server has passed [`Connections::vet_with`].
+    vetted: Option<ConnectionState>,
 }
 
 #[derive(Default)]
@@ -203,6 +211,7 @@ impl Connections {
             versions,
             cluster,
             trace_context,
+            vet: OnceLock::new(),
             runtime,
             faults,
             targets,
@@ -228,6 +237,16 @@ impl Connections {
     /// Restricts requests to servers in the given universe. The universe cannot be changed later.
     pub fn belong_to(&self, cluster: &str) {
         let _ = self.inner.cluster.set(cluster.to_owned());
+    }
+
+    /// Shows `vet` the server's map before the first request to a group on each connection. The server
+    /// may have restarted with other settings. Only the first call has an effect.
+    #[doc(hidden)]
+    pub fn vet_with(
+        &self,
+        vet: impl Fn(&UniverseMap) -> Result<(), Error> + Send + Sync + 'static,
+    ) {
+        let _ = self.inner.vet.set(Box::new(vet));
     }
 
     /// Serves all later connections on `runtime`. Otherwise each connection runs on the runtime of
@@ -391,6 +410,31 @@ impl Connections {
         Ok(level)
     }
 
+    /// Asks for the map on this connection. After a failure, the caller's request is still unsent.
+    async fn map_of(
+        &self,
+        dialled: &mut Dialled<Client>,
+        to: &Target,
+        until: Instant,
+    ) -> Result<Box<UniverseMap>, CallError> {
+        let unreachable =
+            |reason: &str| CallError::Unreachable { to: to.clone(), reason: reason.into() };
+        let question = self.inner.seal(&ControlRequest::Map).map_err(|why| unsent(to, why))?;
+        let Versions { min, max } = self.inner.versions;
+        let question = Envelope { version: self.speaks(to).clamp(min, max), ..question };
+        let answer = dialled.client.call(Procedure::Control, question, until).await;
+        let answer =
+            answer.map_err(|status| match call_error(to, &status, dialled.state.broken()) {
+                CallError::Lost { reason, .. } => unreachable(&reason),
+                error => error,
+            })?;
+        match open::<Result<ControlReply, Error>>(&answer, self.inner.versions) {
+            Ok(Ok(ControlReply::Map(map))) => Ok(map),
+            Ok(Err(error)) => Err(error.into()),
+            _ => Err(unreachable("it has sent no map")),
+        }
+    }
+
     /// Sends a request. If the connection was already closed or the server was stopping, the
     /// request was not executed. In that case, opens a new connection and tries once more.
     async fn deliver(
@@ -404,6 +448,19 @@ impl Connections {
         let entry = self.inner.entry(to, !fits(envelope));
         for _ in 0..2 {
             let mut dialled = self.inner.connected(&entry, to).await.map_err(unreachable)?;
+            if let (Procedure::Ask, Some(vet)) = (procedure, self.inner.vet.get())
+                && !entry.state.lock().vetted.as_ref().is_some_and(|of| of.is_same(&dialled.state))
+            {
+                match Box::pin(self.map_of(&mut dialled, to, until)).await {
+                    Ok(map) => vet(&map)?,
+                    Err(_) if dialled.state.broken().is_some() => {
+                        entry.remove(&dialled);
+                        continue;
+                    }
+                    Err(error) => return Err(error),
+                }
+                entry.state.lock().vetted = Some(dialled.state.clone());
+            }
             match dialled.client.call(procedure, envelope.clone(), until).await {
                 Ok(answer) => {
                     let small =

@@ -72,8 +72,8 @@ pub struct Order {
     #[arg(long, value_name = "NAME")]
     database: Option<String>,
     /// Back up the state at this timestamp, for example 2026-03-01T12:00:00Z or -10m [default: now].
-    #[arg(long, value_name = "TIMESTAMP", value_parser = timestamp, allow_hyphen_values = true)]
-    at: Option<Timestamp>,
+    #[arg(long, value_name = "TIMESTAMP", value_parser = Moment::parse, allow_hyphen_values = true)]
+    at: Option<Moment>,
     /// Write only the changes since this earlier backup of the same universe.
     #[arg(long, value_name = "DIR")]
     since: Option<Place>,
@@ -97,10 +97,34 @@ pub struct Order {
     encryption: Encryption,
 }
 
-pub(super) fn timestamp(words: &str) -> Result<Timestamp, String> {
-    let expected = || "write it with a time zone, for example 2026-03-01T12:00:00Z, or -10m".into();
-    let ago = words.strip_prefix('-').and_then(truetime::spec::parse_duration);
-    ago.map(|ago| now().minus(ago)).or_else(|| from_text(words)).ok_or_else(expected)
+/// A time on the command line.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[serde(transparent)]
+pub(super) struct Moment {
+    /// The time by this machine's clock.
+    pub at: Timestamp,
+    /// Whether it was given as a distance from now.
+    #[serde(skip)]
+    pub is_relative: bool,
+}
+
+impl Moment {
+    pub fn parse(words: &str) -> Result<Moment, String> {
+        let expected =
+            || "write it with a time zone, for example 2026-03-01T12:00:00Z, or -10m".to_owned();
+        let ago = words.strip_prefix('-').and_then(truetime::spec::parse_duration);
+        let at =
+            ago.map(|ago| now().minus(ago)).or_else(|| from_text(words)).ok_or_else(expected)?;
+        Ok(Moment { at, is_relative: ago.is_some() })
+    }
+
+    /// The timestamp in a universe. Cluster time may be far from this machine's clock (T14).
+    pub fn in_universe(self, client: &Client) -> Result<Timestamp, Exit> {
+        if !self.is_relative || !client.has_cluster_time() {
+            return Ok(self.at);
+        }
+        Ok(client.now().map_err(Exit::failed)?.earliest().minus(now().since(self.at)))
+    }
 }
 
 /// The time of this machine.
@@ -168,6 +192,10 @@ async fn write(
     report: Report<'_>,
 ) -> Result<String, String> {
     let Order { to, database, at, since, restart, .. } = order.clone();
+    let at = at
+        .map(|at| at.in_universe(client))
+        .transpose()
+        .map_err(|exit| exit.message().to_owned())?;
     let wanted = Wanted { universe, at, since: since.map(|place| place.0), restart };
     let output = Output {
         compresses: !order.no_compress,

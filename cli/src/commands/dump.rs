@@ -60,8 +60,8 @@ pub struct Arguments {
     csv: Option<PathBuf>,
     /// Write the schema and the rows of this time, such as 2026-03-01T12:00:00Z, or -10m for ten
     /// minutes ago. It must lie within the retention.
-    #[arg(long, value_name = "TIME", value_parser = super::backup::timestamp, allow_hyphen_values = true)]
-    at: Option<truetime::Timestamp>,
+    #[arg(long, value_name = "TIME", value_parser = super::backup::Moment::parse, allow_hyphen_values = true)]
+    at: Option<super::backup::Moment>,
 }
 
 /// Runs the command.
@@ -78,7 +78,8 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
 
 async fn dump(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
     let database = arguments.choice.open(opened).await?;
-    let mut snapshot = KeptSnapshot::begin(&database, arguments.at).await?;
+    let at = arguments.at.map(|at| at.in_universe(database.client())).transpose()?;
+    let mut snapshot = KeptSnapshot::begin(&database, at).await?;
     let written = interrupt::or_stopped(write(&database, &mut snapshot, arguments)).await;
     snapshot.release().await;
     written

@@ -6,7 +6,7 @@ mod table;
 mod users;
 
 use super::backup::place::{Encryption, Place};
-use super::backup::{per_second, refused, timestamp};
+use super::backup::{Moment, per_second, refused};
 use backup::internal::{open_at, restore_beside};
 use backup::{Chain, text};
 use clap::Args;
@@ -64,8 +64,8 @@ pub struct Arguments {
     #[arg(long, value_name = "DIR")]
     from: Place,
     /// Restore the state at this time, for example 2026-03-01T12:00:00Z or -10m [default: the newest].
-    #[arg(long, value_name = "TIMESTAMP", value_parser = timestamp, allow_hyphen_values = true)]
-    at: Option<Timestamp>,
+    #[arg(long, value_name = "TIMESTAMP", value_parser = Moment::parse, allow_hyphen_values = true)]
+    at: Option<Moment>,
     #[command(flatten)]
     encryption: Encryption,
     #[command(flatten)]
@@ -99,7 +99,7 @@ pub struct Arguments {
 /// This backup cannot be restored into this universe. The message includes a hint.
 pub async fn run(arguments: Arguments) -> Result<(), Exit> {
     let (store, from) = (arguments.encryption.store()?, arguments.from.checked()?);
-    let backup = open_at(&store, from, arguments.at).map_err(refused)?;
+    let backup = open_at(&store, from, wanted_time(&arguments).await?).map_err(refused)?;
     let name = arguments.database.as_deref().or(arguments.table.as_ref().map(|_| "main"));
     let chosen = name.map(|name| Chosen::find(&backup, name));
     let chosen = chosen.transpose()?;
@@ -253,6 +253,18 @@ async fn place_leaders(client: &Client, saved: &SavedDatabase) -> Result<(), sql
         Ok::<(), sql::Error>(())
     };
     client.run(place).await.map(drop)
+}
+
+/// The time of `--at`. A relative one counts from the time of the cluster that gets the rows.
+async fn wanted_time(arguments: &Arguments) -> Result<Option<Timestamp>, Exit> {
+    let Some(at) = arguments.at else { return Ok(None) };
+    if !at.is_relative || arguments.target.folder().is_some() {
+        return Ok(Some(at.at));
+    }
+    let opened = arguments.target.open_existing().await?;
+    let at = at.in_universe(opened.database().client());
+    opened.close();
+    at.map(Some)
 }
 
 /// Warns if the restored rows can have commit timestamps that this universe has not reached.

@@ -106,7 +106,10 @@ pub fn run(arguments: &Arguments) -> Result<(), Exit> {
         ))),
     };
     // Schema changes take effect after their commits, so the backup's time must be later.
-    let identity = (&folders.universe[..], now().max(*newest));
+    // A ceiling lies seconds above the last cluster time, which may be far from this machine's.
+    let ceiling =
+        arguments.data.iter().filter_map(|folder| cluster::internal::ceiling_in(folder)).max();
+    let identity = (&folders.universe[..], ceiling.unwrap_or_else(now).max(*newest));
     let manifest =
         write_salvaged((&*store, to), &catalog(), identity, read, accept).map_err(refused)?;
     let (rows, bytes) = (HumanCount(manifest.table_rows()), HumanBytes(manifest.bytes()));

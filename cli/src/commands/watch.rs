@@ -1,6 +1,6 @@
 //! `meridian watch`: prints a change stream.
 
-use super::backup::timestamp;
+use super::backup::Moment;
 use clap::Args;
 use client::Timestamp;
 use meridian_command::exit::Exit;
@@ -32,11 +32,11 @@ pub struct Arguments {
     #[command(flatten)]
     choice: DatabaseChoice,
     /// Begin with the first commit after this timestamp [default: now].
-    #[arg(long, value_name = "TIMESTAMP", value_parser = timestamp)]
-    after: Option<Timestamp>,
+    #[arg(long, value_name = "TIMESTAMP", value_parser = Moment::parse)]
+    after: Option<Moment>,
     /// End with the last commit at or before this timestamp.
-    #[arg(long, value_name = "TIMESTAMP", value_parser = timestamp)]
-    until: Option<Timestamp>,
+    #[arg(long, value_name = "TIMESTAMP", value_parser = Moment::parse)]
+    until: Option<Moment>,
 }
 
 /// Runs the command.
@@ -53,9 +53,10 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
 async fn print(opened: &Opened, arguments: &Arguments) -> Result<(), Exit> {
     let failed = |error: sql::Error| Exit::failed(error.render(""));
     let database = arguments.choice.open(opened).await?;
-    let mut builder =
-        database.watch(&arguments.stream).until(arguments.until.unwrap_or(Timestamp::MAX));
-    if let Some(after) = arguments.after {
+    let resolve = |at: Option<Moment>| at.map(|at| at.in_universe(database.client())).transpose();
+    let until = resolve(arguments.until)?.unwrap_or(Timestamp::MAX);
+    let mut builder = database.watch(&arguments.stream).until(until);
+    if let Some(after) = resolve(arguments.after)? {
         builder = builder.after(after);
     }
     let mut watch = builder.start().await.map_err(failed)?;

@@ -10,6 +10,7 @@ use super::wire::Wire;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use proto::control::{ControlReply, ControlRequest};
+use proto::universe::UniverseMap;
 use proto::{Error, NodeId};
 use rpc::{CallError, Target};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
@@ -26,15 +27,15 @@ pub(super) fn is_used(map: &MapCache) -> bool {
     has_cluster_time(&map.get())
 }
 
-/// Withdraws the bound of another clock if the universe changes to cluster time.
-pub(super) async fn watch_for_change(map: Arc<MapCache>, clock: TrueTime) {
-    while !is_used(&map) {
-        tokio::time::sleep(ASK_EVERY).await;
+/// Withdraws the bound of another clock if the universe has changed to cluster time. Reads at that
+/// clock's times could be stale.
+pub(super) fn refuse_change(map: &UniverseMap, clock: &TrueTime) -> Result<(), Error> {
+    const REASON: &str = "the servers now have cluster time; connect again";
+    if !has_cluster_time(map) {
+        return Ok(());
     }
-    clock.set_doubt(Some((
-        Status::Broken,
-        "the servers now have cluster time; connect again".into(),
-    )));
+    clock.set_doubt(Some((Status::Broken, REASON.into())));
+    Err(Error::ClockUnavailable { reason: REASON.into() })
 }
 
 struct Shared {

@@ -150,7 +150,7 @@ impl Cluster {
             }
         };
         if !cluster_time::is_used(&map) {
-            tasks.0.push(tokio::spawn(cluster_time::watch_for_change(map.clone(), clock.clone())));
+            wire.keep_own_time(clock.clone());
         }
         let wanted = Arc::new(Notify::new());
         let refresher = Refresher::new(wire.clone(), map.clone(), wanted.clone(), addresses);

@@ -10,6 +10,7 @@ use rpc::trace::TraceContext;
 use rpc::{CallError, Connections, Faults, Target};
 use std::sync::Arc;
 use std::time::Duration;
+use truetime::TrueTime;
 
 /// The maximum time that a server spends on a request. The router gives up earlier, which also
 /// cancels the request at the server.
@@ -28,6 +29,9 @@ pub(super) trait Wire: Send + Sync + 'static {
 
     /// Rejects all later responses that do not come from this universe.
     fn belong_to(&self, cluster: &str);
+
+    /// Refuses requests to servers that have changed to cluster time, and tells `clock` of that.
+    fn keep_own_time(&self, clock: TrueTime);
 
     /// Attaches the trace context to every request sent to a group ([`Connections::trace_with`]).
     fn trace_with(&self, context: TraceContext);
@@ -64,6 +68,10 @@ impl Wire for Grpc {
 
     fn belong_to(&self, cluster: &str) {
         self.0.belong_to(cluster);
+    }
+
+    fn keep_own_time(&self, clock: TrueTime) {
+        self.0.vet_with(move |map| super::cluster_time::refuse_change(map, &clock));
     }
 
     fn trace_with(&self, context: TraceContext) {

@@ -51,11 +51,25 @@ fn a_universe_changes_to_cluster_time_and_no_timestamp_goes_back() {
     sql(&cluster, "CREATE TABLE t (id INT64, stamp TIMESTAMP OPTIONS (allow_commit_timestamp = true)) PRIMARY KEY (id);
         INSERT t (id, stamp) VALUES (1, PENDING_COMMIT_TIMESTAMP());");
     cluster.command(&["admin", "raise-level"]).ok();
+    // This client runs only inside `block_on`, so it sleeps through the change.
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let addresses = cluster.addresses();
+    let addresses = Vec::from_iter(addresses.split(','));
+    let sleeper =
+        runtime.block_on(client::Cluster::connect(&addresses, Default::default())).unwrap();
+    let (mut session, count) = (sleeper.database().session(), "SELECT COUNT(*) FROM t");
+    assert!(runtime.block_on(session.execute(count)).is_ok());
     restart_all(&mut cluster, "cluster");
     cluster.until("n1 answers", |cluster| cluster.report(1).map(drop));
     let order = sql(&cluster, "INSERT t (id, stamp) VALUES (2, PENDING_COMMIT_TIMESTAMP());
         SELECT STRING_AGG(CAST(id AS STRING), '<' ORDER BY stamp) FROM t WHERE stamp < CURRENT_TIMESTAMP();");
     assert_eq!(order.lines().last(), Some("1<2"));
+    let read =
+        runtime.block_on(async { session.execute(count).await?.next_batch().await.map(drop) });
+    assert!(read.unwrap_err().to_string().contains("connect again"));
+    // At this machine's time, the table did not exist yet.
+    let dump = cluster.command(&["dump", "--at", "-1ms"]).ok();
+    assert!(dump.contains("CREATE TABLE t"), "{dump}");
     kept_by(&cluster, [1, 2, 3]);
     let status = cluster.command(&["admin", "status", "--check"]);
     let says = |words| status.stdout.contains(words);
