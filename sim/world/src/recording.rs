@@ -83,6 +83,15 @@ impl Recording {
         self.leads.push((true_ns, lead_ns));
     }
 
+    /// Each jump of cluster time: the absolute time of its first reading, and its length (T18).
+    pub fn jumps(&self) -> impl Iterator<Item = (u64, i64)> {
+        const JUMP_MIN_NS: i64 = 4_500_000_000;
+        let step = |pair: &[(u64, i64)]| {
+            (pair[1].0.saturating_add_signed(-pair[1].1), pair[1].1 - pair[0].1)
+        };
+        self.leads.windows(2).map(step).filter(|(_, by_ns)| *by_ns >= JUMP_MIN_NS)
+    }
+
     /// The absolute time at which true time has reached a timestamp.
     pub fn when(&self, at: Timestamp) -> u64 {
         let true_ns = at.micros().saturating_mul(1_000);

@@ -231,6 +231,10 @@ fn headline(scenario: &Scenario, outcome: &Outcome) -> String {
     if unbounded > 0 {
         sentences.push(format!("For a time, {unbounded} of the clocks had no bound."));
     }
+    sentences.extend(outcome.jumps.iter().map(|(at_ns, by_ns)| {
+        let [at, by] = [*at_ns, *by_ns].map(super::verdicts::time);
+        format!("At {at}, cluster time jumped forward by {by}.")
+    }));
     let evicted = outcome.clocks.iter().filter_map(|clock| {
         Some((
             clock.party,

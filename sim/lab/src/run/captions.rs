@@ -65,6 +65,11 @@ impl Evidence<'_> {
         })
     }
 
+    /// When cluster time has jumped, and how far.
+    pub(super) fn jumps(&self) -> impl Iterator<Item = (i64, i64)> {
+        self.recording.jumps().map(|(at_ns, by_ns)| (self.run.schedule.relative(at_ns), by_ns))
+    }
+
     pub(super) fn outage(&self, outage: &Range<i64>) -> String {
         let (scenario, schedule) = (self.run.scenario, &self.run.schedule);
         let events = schedule.events.lock();
@@ -91,7 +96,9 @@ impl Evidence<'_> {
         let is_down = |server: &&usize| {
             events.iter().any(|what| matches!(what, Happening::Crash(all) if all.contains(*server)))
         };
-        let why = if scenario
+        let why = if self.jumps().any(|(at_ns, _)| (outage.start..=outage.end).contains(&at_ns)) {
+            "The keepers fall silent until their answers have expired, and then jump to their wall clocks."
+        } else if scenario
             .groups
             .iter()
             .any(|group| 2 * group.iter().filter(is_down).count() >= group.len())

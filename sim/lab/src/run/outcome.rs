@@ -42,6 +42,8 @@ pub struct Outcome {
     /// When the workload ended.
     pub end_ns: i64,
     pub outages: Vec<Range<i64>>,
+    /// When cluster time has jumped, and how far.
+    pub jumps: Vec<(i64, i64)>,
     /// The mean commit wait, or 0 without commits.
     pub commit_wait_ms: f64,
     /// The clocks, the worst first.
@@ -142,12 +144,14 @@ impl Run<'_> {
             outages: &outages,
         };
         let exhibit = evidence.exhibit(end_ns);
+        let jumps = Vec::from_iter(evidence.jumps());
         let world = self.world.lock();
         // These rules of Paxos hold whatever the clocks say.
         let violated =
             ["agreement", "durability"].iter().find_map(|name| world.verdicts().found().get(name));
         Outcome {
             breakdown: breakdown.or(violated.map(|found| found.first.to_string())),
+            jumps,
             leader_changes: journal.leader_changes,
             events: self
                 .schedule

@@ -295,3 +295,17 @@ fn cluster_time_ignores_steps_of_wall_clocks_and_a_rolling_restart() {
     assert_eq!((outcome.failed(), outcome.all_anomalies(), outcome.clocks[0].miss_ms), (0, 0, 0.0));
     assert_eq!(outcome.clocks.iter().filter(|clock| clock.loss.is_some()).count(), 2);
 }
+
+#[test]
+fn cluster_time_jumps_to_wall_clocks_that_stay_ahead() {
+    let outcome = outcome(
+        "time = 'cluster'\nduration = '40s'\nworkload.pause = '1s'\nclocks.all.steps = [{ at = '1s', by = '60s' }]",
+    );
+    let seconds = Vec::from_iter(
+        outcome
+            .jumps
+            .iter()
+            .map(|(at_ns, by_ns)| [at_ns, by_ns].map(|ns| (ns + SECOND / 2) / SECOND)),
+    );
+    assert!(matches!(seconds[..], [[35..=37, 60]]) && outcome.all_anomalies() == 0, "{seconds:?}");
+}
