@@ -55,8 +55,9 @@ fn a_universe_changes_to_cluster_time_and_no_timestamp_goes_back() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let addresses = cluster.addresses();
     let addresses = Vec::from_iter(addresses.split(','));
-    let sleeper =
-        runtime.block_on(client::Cluster::connect(&addresses, Default::default())).unwrap();
+    let mut options = client::ConnectOptions::default();
+    options.clock = Some("simulated:offset=3600s,evict=off".parse().unwrap());
+    let sleeper = runtime.block_on(client::Cluster::connect(&addresses, options)).unwrap();
     let (mut session, count) = (sleeper.database().session(), "SELECT COUNT(*) FROM t");
     assert!(runtime.block_on(session.execute(count)).is_ok());
     restart_all(&mut cluster, "cluster");
@@ -66,7 +67,8 @@ fn a_universe_changes_to_cluster_time_and_no_timestamp_goes_back() {
     assert_eq!(order.lines().last(), Some("1<2"));
     let read =
         runtime.block_on(async { session.execute(count).await?.next_batch().await.map(drop) });
-    assert!(read.unwrap_err().to_string().contains("connect again"));
+    let error = read.unwrap_err().to_string();
+    assert!(error.contains("connect again"), "{error}");
     // At this machine's time, the table did not exist yet.
     let dump = cluster.command(&["dump", "--at", "-1ms"]).ok();
     assert!(dump.contains("CREATE TABLE t"), "{dump}");

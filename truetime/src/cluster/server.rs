@@ -403,9 +403,11 @@ impl ServerTime {
                 }
             )
         });
+        let sides =
+            Vec::from_iter(self.keepers().quorums().sides.iter().map(|of| names(of.iter())));
         format!(
             "it lacks recent answers from a majority of the keepers {}{}",
-            names(members.keys()),
+            sides.join(", and of "),
             String::from_iter(causes)
         )
     }

@@ -177,7 +177,8 @@ pub fn witness_behind_a_lag(seed: u64) -> Result<(), Violation> {
         act(&mut stage, |client| {
             async move { client.router().call(GroupId(1), change).await }.boxed()
         })?;
-        stage.world.run_for(5 * SECOND_US)?;
+        // The keepers of time follow in two steps (T15).
+        stage.world.run_for(if stage.world.has_cluster_time() { 10 } else { 5 } * SECOND_US)?;
     }
     stage.world.kill(lagging);
     let mut stored = 0;
