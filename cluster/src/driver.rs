@@ -308,7 +308,12 @@ async fn would_abort_large_work(root: &Root, situation: &Situation, step: &Step)
 /// Starts a step of the plan. If the step fails, it is planned again.
 pub(crate) fn start(root: &Arc<Root>, step: Step) {
     let Step { action, reason } = step;
-    tracing::info!(?action, reason, "placement");
+    if matches!(action, Action::Move { .. }) {
+        // `meridian admin report` withholds this target, because a key is a part of a row.
+        tracing::info!(target: "cluster::driver::keys", ?action, reason, "placement");
+    } else {
+        tracing::info!(?action, reason, "placement");
+    }
     let about = match &action {
         Action::Retire { .. } => None,
         Action::Members { group, .. }

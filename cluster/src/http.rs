@@ -192,13 +192,19 @@ fn health_page(well: bool, health: &Health) -> Response {
 
 async fn scrape(State(pages): State<Arc<Pages>>) -> Response {
     let Ok(_permit) = pages.scans.try_acquire() else { return busy() };
-    let observed = &pages.observed;
+    match metrics_of(&*pages.observed).await {
+        Ok(text) => respond(StatusCode::OK, "text/plain; version=0.0.4; charset=utf-8", text),
+        Err(text) => respond(StatusCode::SERVICE_UNAVAILABLE, "text/plain", text),
+    }
+}
+
+/// The page `/metrics`, or the reason why there is none.
+pub(crate) async fn metrics_of(observed: &dyn Observed) -> Result<String, String> {
     let reports = timeout(ANSWER_MAX, async {
         (observed.report().await, observed.groups().await, observed.more_metrics().await)
     });
     let Ok((report, groups, more)) = reports.await else {
-        let text = "the threads that own groups do not answer\n".to_owned();
-        return respond(StatusCode::SERVICE_UNAVAILABLE, "text/plain", text);
+        return Err("the threads that own groups do not answer\n".to_owned());
     };
     let mut text = metrics::render(&report, &groups, &observed.health(), observed.now());
     text += &more;
@@ -206,7 +212,7 @@ async fn scrape(State(pages): State<Arc<Pages>>) -> Response {
     if let Some((open, max)) = observed.connections() {
         text.push_str(&metrics::connections(open, max));
     }
-    respond(StatusCode::OK, "text/plain; version=0.0.4; charset=utf-8", text)
+    Ok(text)
 }
 
 fn busy() -> Response {

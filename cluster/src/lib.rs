@@ -78,6 +78,7 @@ mod pace;
 mod probes;
 mod program;
 mod relay;
+mod report;
 mod reserve;
 mod root;
 mod rows;
@@ -94,7 +95,7 @@ pub mod internal {
     pub use crate::embedded::Embedded;
     pub use crate::folder::ceiling_in;
     pub use crate::pace::PaceReport;
-    pub use crate::program::{Extras, Handle, Program};
+    pub use crate::program::{Extras, Handle, Program, ReportFiles};
     pub use truetime::cluster::Overview;
     pub use truetime::spec::ClusterSpec;
 }

@@ -40,6 +40,14 @@ pub struct Extras {
     pub caches: spanserver::storage::CacheLimits,
     /// Cluster time, which replaces the clock of the configuration.
     pub cluster_time: Option<truetime::spec::ClusterSpec>,
+    /// The program's part of the answer to [`Question::Report`].
+    pub report: Option<Arc<dyn ReportFiles>>,
+}
+
+/// The files that only the program knows, such as its settings. They hold no rows or secrets.
+pub trait ReportFiles: std::fmt::Debug + Send + Sync {
+    /// Their names and texts.
+    fn files(&self) -> Vec<(&'static str, String)>;
 }
 
 /// The parts of the program that answer through the server's ports.

@@ -70,6 +70,7 @@ pub(crate) struct Inner {
     pub reserve: Reserve,
     /// Why this node must end, or `None` while it is a member.
     pub expelled: watch::Sender<Option<String>>,
+    pub report_files: Option<Arc<dyn crate::program::ReportFiles>>,
     pub clock: Opened,
     zone: String,
     pub address: String,

@@ -158,6 +158,7 @@ impl Inner {
             }
             Question::Pace(nodes) => json!(self.pace(nodes).await),
             Question::SetLease(lease_ms) => self.set_lease(*lease_ms).await?.into(),
+            Question::Report => json!(self.report_files().await),
             Question::Conditions => json!(self.conditions()),
             Question::Verify(begins) => {
                 if *begins {

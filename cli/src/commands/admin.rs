@@ -9,6 +9,7 @@ mod groups;
 mod lease;
 mod nodes;
 mod replicas;
+mod report;
 #[cfg(test)]
 mod samples;
 mod status;
@@ -77,6 +78,9 @@ pub enum Command {
     /// Let every server verify the checksums of its files now.
     #[command(after_help = verify::AFTER_HELP)]
     Verify(verify::Arguments),
+    /// Write one archive for a request for help, without rows or secrets.
+    #[command(after_help = report::AFTER_HELP)]
+    Report(report::Arguments),
     /// Set the length of the leaders' leases.
     #[command(after_help = lease::AFTER_HELP)]
     Lease(lease::Arguments),
@@ -306,6 +310,7 @@ pub async fn run(command: Command) -> Result<(), Exit> {
         }
         Command::Compact(arguments) => compact::run(arguments).await,
         Command::Verify(arguments) => verify::run(arguments).await,
+        Command::Report(arguments) => report::run(arguments).await,
         Command::Lease(arguments) => lease::run(arguments).await,
         Command::RaiseLevel(cluster) => raise_level(&cluster).await,
         Command::Clock(arguments) => clock::run(arguments).await,
@@ -326,12 +331,18 @@ async fn raise_level(cluster: &Connect) -> Result<(), Exit> {
     Ok(writeln!(io::stdout(), "the universe has level {level}")?)
 }
 
-async fn show_status(arguments: StatusArguments) -> Result<(), Exit> {
-    let (connection, mut cluster) = connect(&arguments.cluster).await?;
+/// Connects, and gathers all that the status shows.
+async fn connect_for_status(cluster: &Connect) -> Result<(Connection, ClusterState), Exit> {
+    let (connection, mut cluster) = connect(cluster).await?;
     let ask = |node, question| connection.question(node, question).map(Result::ok);
     gather::add_warnings(&mut cluster, ask).await;
     let pace = |node, others| connection.question(node, Question::Pace(others)).map(Result::ok);
     gather::add_pace(&mut cluster, pace).await;
+    Ok((connection, cluster))
+}
+
+async fn show_status(arguments: StatusArguments) -> Result<(), Exit> {
+    let (_, cluster) = connect_for_status(&arguments.cluster).await?;
     let mut out = io::stdout();
     if arguments.json {
         writeln!(out, "{}", status::object(&cluster))?;

@@ -8,6 +8,7 @@
 mod fields;
 mod logs;
 mod print;
+mod report;
 mod settings;
 mod signals;
 mod sources;
@@ -92,7 +93,8 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         return print_config(&effective, &unknown_variables);
     }
     let settings = Settings::new(&effective)?;
-    let (_log, dropped_lines) = logs::start(&settings)?;
+    let report = report::Report::new(print::render(&effective));
+    let (_log, dropped_lines) = logs::start(&settings, report.clone())?;
     for warning in unknown_variables {
         tracing::warn!(target: LOG, "{warning}");
     }
@@ -113,6 +115,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         revoked: settings.tls_crl.clone(),
         disk_reserve: settings.disk_reserve,
         cluster_time: settings.cluster_time,
+        report: Some(std::sync::Arc::new(report)),
         dropped_lines,
         config: settings.config()?,
     };

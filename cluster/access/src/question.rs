@@ -42,6 +42,8 @@ pub enum Question {
     },
     /// Ends a session or its statement. `T` is [`Ended`].
     EndSession(Ending),
+    /// The server's files for `meridian admin report`. `T` is a map from their names to their texts.
+    Report,
 }
 
 /// A request to end a session, or its statement.
@@ -115,6 +117,7 @@ impl Question {
             | Question::Probe(..)
             | Question::Verify(_)
             | Question::Queries
+            | Question::Report
             | Question::CancelQuery(_)
             | Question::SetLease(_) => Rank::Admin,
         }

@@ -74,6 +74,8 @@ pub struct Options {
     pub disk_reserve: Option<u64>,
     /// Cluster time, which replaces the clock of `config`.
     pub cluster_time: Option<cluster::internal::ClusterSpec>,
+    /// The program's files for `meridian admin report`.
+    pub report: Option<Arc<dyn cluster::internal::ReportFiles>>,
     /// See [`DroppedLines`].
     pub dropped_lines: DroppedLines,
 }
@@ -121,6 +123,7 @@ async fn live(
         disk_reserve: options.disk_reserve,
         caches: options.caches,
         cluster_time: options.cluster_time,
+        report: options.report.clone(),
     };
     let server = tokio::select! {
         started = start_server(options.config.clone(), extras) => started?,

@@ -197,6 +197,7 @@ impl Start {
             probes,
             reserve: Reserve::of(self.folder.path(), self.extras.disk_reserve),
             expelled: watch::Sender::new(None),
+            report_files: self.extras.report.clone(),
             clock: self.clock.clone(),
             zone: self.config.zone.clone(),
             address: self.advertised.clone(),

@@ -39,5 +39,6 @@ mod network;
 mod overload;
 mod placement;
 mod recipes;
+mod report;
 mod scans;
 mod zones;

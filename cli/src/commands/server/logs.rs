@@ -11,6 +11,7 @@
 //!
 //! Log times come from the host's clock, not from the clock that the protocol uses (T1).
 
+use super::report::Report;
 use super::settings::{LogForm, Settings};
 use meridian_command::exit::Exit;
 use meridian_command::output::{escape, escape_json};
@@ -28,7 +29,9 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
+use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::registry::LookupSpan;
+use tracing_subscriber::util::SubscriberInitExt;
 
 /// The most lines that wait for the reader of standard error. Further ones are dropped (Y15).
 const QUEUED_LINES_MAX: usize = 8_192;
@@ -37,7 +40,7 @@ const QUEUED_LINES_MAX: usize = 8_192;
 ///
 /// # Errors
 /// The filter is invalid, or the log has already been started.
-pub fn start(settings: &Settings) -> Result<(WorkerGuard, DroppedLines), Exit> {
+pub fn start(settings: &Settings, report: Report) -> Result<(WorkerGuard, DroppedLines), Exit> {
     let queue = NonBlockingBuilder::default().buffered_lines_limit(QUEUED_LINES_MAX);
     let (writer, guard) = queue.thread_name("log").finish(io::stderr());
     let dropped = writer.error_counter();
@@ -49,6 +52,8 @@ pub fn start(settings: &Settings) -> Result<(WorkerGuard, DroppedLines), Exit> {
         .log_internal_errors(false) // reporting a failed write to standard error would panic
         .with_ansi(settings.log == LogForm::Text && io::stderr().is_terminal() && !is_colourless())
         .event_format(lines)
+        .finish()
+        .with(report)
         .try_init()
         .map_err(Exit::failed)?;
     std::panic::set_hook(Box::new(|panic| {
@@ -105,9 +110,7 @@ impl Lines {
             write!(writer, " {level:>5}")?;
         }
         write!(writer, " n{} {}:", self.node, event.metadata().target())?;
-        let mut fields = TextFields { writer: writer.by_ref(), result: Ok(()) };
-        event.record(&mut fields);
-        fields.result?;
+        write_fields(writer.by_ref(), event)?;
         writeln!(writer)
     }
 
@@ -130,6 +133,12 @@ impl Lines {
 }
 
 /// Writes the message, then the other fields with their names.
+pub fn write_fields(writer: Writer<'_>, event: &Event<'_>) -> fmt::Result {
+    let mut fields = TextFields { writer, result: Ok(()) };
+    event.record(&mut fields);
+    fields.result
+}
+
 struct TextFields<'w> {
     writer: Writer<'w>,
     result: fmt::Result,

@@ -129,6 +129,7 @@ impl Universe {
             revoked: None,
             disk_reserve: None,
             cluster_time: None,
+            report: None,
             dropped_lines: Arc::new(|| 0),
         };
         let ((stop, stopped), (line, lines)) = (oneshot::channel(), mpsc::unbounded_channel());
