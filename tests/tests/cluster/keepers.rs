@@ -55,8 +55,8 @@ fn a_universe_changes_to_cluster_time_and_no_timestamp_goes_back() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let addresses = cluster.addresses();
     let addresses = Vec::from_iter(addresses.split(','));
-    let mut options = client::ConnectOptions::default();
-    options.clock = Some("simulated:offset=3600s,evict=off".parse().unwrap());
+    let clock = Some("simulated:offset=3600s,evict=off".parse().unwrap());
+    let options = client::ConnectOptions { clock, ..Default::default() };
     let sleeper = runtime.block_on(client::Cluster::connect(&addresses, options)).unwrap();
     let (mut session, count) = (sleeper.database().session(), "SELECT COUNT(*) FROM t");
     assert!(runtime.block_on(session.execute(count)).is_ok());
