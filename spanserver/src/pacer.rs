@@ -5,7 +5,8 @@
 //!
 //! A renewal takes a round trip to count, and a commit over several groups needs most of another
 //! one within the lease. So votes last at least two round trips and a heartbeat.
-//! With cluster time, ε grows with the distance too, so they last 2ε more.
+//! With cluster time, ε grows with the distance too, so they last 4ε more: 2ε of a vote are
+//! uncertain, and a heartbeat is 2ε late.
 
 use crate::envelope::{Envelope, Pace};
 use crate::server::{BeatTaken, Message};
@@ -104,7 +105,7 @@ impl Pacer {
         self.lease_ms = self.base_ms;
         // An older leader would not count longer votes. They would only delay its successor.
         if self.peers.values().all(|peer| peer.pace.is_some()) {
-            let width_ms = if self.has_cluster_time { now.epsilon_us() / 500 } else { 0 };
+            let width_ms = if self.has_cluster_time { now.epsilon_us() / 250 } else { 0 };
             let needed_ms = 2 * self.round_trip_ms + width_ms + self.heartbeat_ms;
             self.lease_ms = self.base_ms.max(self.wanted_ms).max(needed_ms);
             self.longest_ms = self.longest_ms.max(self.lease_ms);

@@ -320,7 +320,7 @@ impl Server {
         self.pacer.wanted_ms = lease_ms;
     }
 
-    /// Says whether the clock is `cluster`. Votes then also cover 2ε.
+    /// Says whether the clock is `cluster`. Votes then also cover 4ε.
     #[doc(hidden)]
     pub fn set_cluster_time(&mut self, is_used: bool) {
         self.pacer.has_cluster_time = is_used;
