@@ -175,7 +175,10 @@ impl Folder {
             Ok(_) => "a number is near overflow".to_owned(),
             Err(error) => error.to_string(),
         };
-        Err(damaged(&self.path, format!("{TIME}: {reason}; remove it while the other servers run")))
+        Err(damaged(
+            &self.path,
+            format!("{TIME}: {reason}; remove it, and start this server while any others run"),
+        ))
     }
 
     /// The last saved copy of the map. A damaged copy is ignored, since the map can be fetched

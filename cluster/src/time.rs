@@ -26,6 +26,8 @@ use txn::client::ReadWrite;
 /// The status notes a greater distance from the wall range (T14), and warns of a far one (T19).
 const NEAR_UTC_US: u64 = 1_000_000;
 const FAR_FROM_UTC_US: u64 = 60_000_000;
+/// The log reports a greater step of the time.
+const JUMP_US_MIN: i128 = 2_000_000;
 /// Another clock must be this near. Groups elect no leaders until it has passed their votes.
 const LEAVE_WITHIN_S: u64 = 60;
 /// After a possible pause, readings wait this long for new answers (T22).
@@ -74,6 +76,30 @@ impl Clock for Provider {
 
     fn expiry_limit(&self) -> Option<Timestamp> {
         self.0.clock.expiry_limit()
+    }
+}
+
+/// Logs the jumps of the time, and those that a keeper gives up (T18).
+#[derive(Default)]
+struct JumpLog {
+    /// The time minus the oscillator, at the last reading.
+    offset_us: Option<i128>,
+    was_jumping: bool,
+}
+
+impl JumpLog {
+    fn look(&mut self, time: &Time) {
+        let is_jumping = time.clock.with(|state, _| state.is_jumping());
+        self.was_jumping |= is_jumping;
+        let Some(now) = time.clock.read().ok().map(|reading| reading.interval) else { return };
+        let offset_us = i128::from(now.latest().micros()) - i128::from(raw_ns() / 1_000);
+        let by_us = self.offset_us.replace(offset_us).map_or(0, |before| offset_us - before);
+        if by_us > JUMP_US_MIN + 2 * i128::from(now.epsilon_us()) {
+            tracing::warn!(seconds = (by_us / 1_000_000) as u64, "the time has jumped forward");
+            self.was_jumping = false;
+        } else if !is_jumping && std::mem::take(&mut self.was_jumping) {
+            tracing::info!("this keeper has ended its silence for a jump");
+        }
     }
 }
 
@@ -189,16 +215,18 @@ impl Time {
     pub async fn run(self: Arc<Self>, inner: Arc<Inner>) {
         let tick = async {
             let (mut logged, mut warned) = (BTreeSet::new(), Vec::new());
+            let mut jumps = JumpLog::default();
             loop {
                 self.tick(&inner);
+                jumps.look(&self);
                 let Overview { keepers, answering, .. } = self.overview();
                 if answering != logged {
                     tracing::info!(?answering, ?keepers, "other keepers of time answer now");
                     logged = answering;
                 }
                 let warnings = [self.distance_condition(), self.after_condition(inner.node.id())];
-                let warnings =
-                    Vec::from_iter(warnings.into_iter().flatten().filter(|of| !of.is_note));
+                let warnings = warnings.into_iter().flatten().filter(|of| !of.is_note);
+                let warnings = Vec::from_iter(warnings.chain(self.leap_condition()));
                 for Condition { message, hint, .. } in
                     warnings.iter().filter(|of| !warned.contains(*of))
                 {
@@ -271,6 +299,17 @@ impl Time {
         [self.distance_condition(), self.after_condition(node), self.list_condition(map)]
             .into_iter()
             .flatten()
+            .chain(self.leap_condition())
+    }
+
+    /// Notes the hour after a leap (T19). It also follows a long stop, so it fails no check.
+    fn leap_condition(&self) -> Option<Condition> {
+        let message = "the universe's time has leapt over a day, so nothing expires for an hour";
+        let hint =
+            "that is right after a long stop; if the date is wrong, correct the hosts' clocks now";
+        self.clock
+            .with(|state, _| state.delays_expiry())
+            .then(|| Condition::warning("utc", message.into(), hint).note_if(true))
     }
 
     /// Warns if the keepers differ from the voters. One more failure may then stop cluster time.

@@ -107,7 +107,7 @@ impl Cluster {
         let members = first.iter().map(|node| (*node, String::new())).collect();
         let keepers = Keepers { number: 1, members, ..Keepers::default() };
         let row = (keepers.clone(), crate::Timestamp::MIN);
-        let disk = Stored { ceiling_ns: 0, keepers };
+        let disk = Stored { keepers, ..Stored::default() };
         let trial = Trial { flaw, is_wild: true, is_hasty: true };
         let start = |node| server(node, node + 1, disk.clone(), trial, 0);
         let (keepers, disks) = ((1..=3).map(start).collect(), vec![disk; 3]);

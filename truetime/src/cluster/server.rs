@@ -23,6 +23,9 @@ pub struct Stored {
     pub ceiling_ns: u64,
     /// The list that the server names (T12).
     pub keepers: Keepers,
+    /// After a leap, nothing expires before this time (T19).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires_from_ns: Option<u64>,
 }
 
 impl Stored {
@@ -234,7 +237,7 @@ impl ServerTime {
             oscillator_ns: local_ns,
             run: self.run,
             after_ns: self.after_ns,
-            is_jumping: self.distance.jumps_since_ns.is_some(),
+            is_jumping: self.is_jumping(),
         }
     }
 

@@ -68,7 +68,7 @@ impl ServerTime {
         let own = self.course.map(|course| i128::from(course.at(local_ns)));
         let all = self.standing(own, local_ns);
         if let Some(time) = own.or(all.as_ref().map(|all| all.aim)) {
-            self.note_time(time, local_ns);
+            self.note_time(time);
         }
         let next = match own {
             Some(own) => self.continuation(own, all, local_ns),
@@ -77,7 +77,7 @@ impl ServerTime {
         };
         let Some((time, slew)) = next else { return };
         if own.is_none() {
-            self.note_time(time, local_ns);
+            self.note_time(time);
             self.end_jump();
         }
         self.course = Some(Course { since_ns: local_ns, time_ns: saturated(time), slew });
@@ -217,7 +217,8 @@ mod tests {
     fn restarted() -> Vec<ServerTime> {
         let members = (1..=3).map(|node| (node, String::new())).collect();
         let keepers = Keepers { number: 1, members, ..Keepers::default() };
-        let stored = Stored { ceiling_ns: WALL_NS + REACH_NS + RESERVE_NS, keepers };
+        let stored =
+            Stored { ceiling_ns: WALL_NS + REACH_NS + RESERVE_NS, keepers, expires_from_ns: None };
         let start = |node| ServerTime::new(node, node, stored.clone(), Trial::default(), 0);
         let mut all = Vec::from_iter((1..=3).map(start));
         run(&mut all, 0..10_000);
@@ -244,6 +245,30 @@ mod tests {
             let view = time.overview(10_000 * MS);
             assert!(view.answering.len() == 3 && view.ahead_us.unwrap().abs() < 1_000, "{view:?}");
         }
+    }
+
+    #[test]
+    fn after_a_leap_and_a_restart_expiry_waits_an_hour_and_then_follows_the_wall_clocks() {
+        const HOUR_MS: u64 = 3_600_000;
+        let keepers = restarted().remove(0).wanted.keepers;
+        let start = |stored| ServerTime::new(1, 1, stored, Trial::default(), 0);
+        let keepers = Keepers { members: [(1, String::new())].into(), ..keepers };
+        let mut all = [start(Stored { ceiling_ns: WALL_NS, keepers, expires_from_ns: None })];
+        all[0].level = crate::cluster::RANGE_LEVEL;
+        all[0].set_servers([(1, String::new())].into());
+        run(&mut all, 48 * HOUR_MS..48 * HOUR_MS + 10_000);
+        // The wall clock is right again.
+        all = [start(all[0].wanted.clone())];
+        all[0].level = crate::cluster::RANGE_LEVEL;
+        all[0].set_servers([(1, String::new())].into());
+        run(&mut all, 0..10_000);
+        assert!(
+            all[0].delays_expiry() && all[0].bounds(10_000 * MS).lasting(10_000 * MS, 0).is_ok()
+        );
+        assert_eq!(all[0].expiry_limit(10_000 * MS), crate::Timestamp::MIN);
+        run(&mut all, 10_000..HOUR_MS + 20_000);
+        let limit_ms = all[0].expiry_limit((HOUR_MS + 20_000) * MS).micros() / 1_000;
+        assert!(limit_ms.abs_diff(WALL_NS / MS + HOUR_MS + 20_000) < 1_000, "{limit_ms}");
     }
 
     #[test]

@@ -32,7 +32,6 @@ pub(super) struct Distance {
     barred_until_ns: u64,
     /// The last known time, at first the ceiling. It is 0 on a new disk.
     pub last_ns: u64,
-    expires_from_ns: u64,
 }
 
 /// What a rested keeper does about its jump.
@@ -149,11 +148,23 @@ impl ServerTime {
     }
 
     /// Delays expiry if the time has leapt. An operator then has an hour to notice a wrong date.
-    pub(super) fn note_time(&mut self, time: i128, local_ns: u64) {
-        let last_ns = std::mem::replace(&mut self.distance.last_ns, saturated(time));
-        if last_ns > 0 && time - i128::from(last_ns) > DAY_NS {
-            self.distance.expires_from_ns = local_ns + HOUR_NS;
+    pub(super) fn note_time(&mut self, time: i128) {
+        let time_ns = saturated(time);
+        let last_ns = std::mem::replace(&mut self.distance.last_ns, time_ns);
+        if last_ns > 0 && time - i128::from(last_ns) > DAY_NS && self.has_ranges() {
+            self.wanted.expires_from_ns = Some(time_ns.saturating_add(HOUR_NS));
         }
+        self.wanted.expires_from_ns.take_if(|from_ns| *from_ns <= time_ns);
+    }
+
+    /// Whether the time has leapt within the last hour.
+    pub fn delays_expiry(&self) -> bool {
+        self.wanted.expires_from_ns.is_some()
+    }
+
+    /// Whether this keeper is silent for a jump.
+    pub fn is_jumping(&self) -> bool {
+        self.distance.jumps_since_ns.is_some()
     }
 
     /// Nothing may expire by a later time than this (T19).
@@ -164,8 +175,7 @@ impl ServerTime {
             if !self.has_ranges() || self.trial.has(Flaw::TimeExpires) {
                 return (lead <= AHEAD_MAX_NS || self.has_ranges()).then_some(now);
             }
-            (local_ns >= self.distance.expires_from_ns)
-                .then(|| now.minus_micros(saturated(lead).div_ceil(1_000)))
+            (!self.delays_expiry()).then(|| now.minus_micros(saturated(lead).div_ceil(1_000)))
         };
         limit().unwrap_or(Timestamp::MIN)
     }

@@ -168,11 +168,10 @@ impl Alone {
         self.fleet.set_walls(error_ns);
         self.restart_all();
         self.watch(20)?;
+        self.restart_all();
+        self.watch(20)?;
         self.fleet.set_walls(0);
         self.recover()?;
-        // The delay of expiry ends with the process.
-        self.fleet.crash(NodeId(4));
-        self.fleet.start(NodeId(4));
         let before_ns = self.ahead_ns();
         self.watch(SECONDS)?;
         let shrinks_ns = if self.trip_ns < MS { SHRINKS_NS } else { -S };
