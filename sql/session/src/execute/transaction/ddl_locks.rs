@@ -84,6 +84,10 @@ pub(crate) fn needs(
     }
 }
 
+/// A statement frees its table locks while it waits for the turn, so another may take the turn first.
+/// After so many misses, it keeps them and queues.
+const MISSES_MAX: u32 = 3;
+
 /// The table locks of one statement, by the path of each table.
 #[derive(Default)]
 pub(crate) struct Held(BTreeMap<u32, TableMode>);
@@ -155,7 +159,7 @@ impl Transaction {
                 _ => Needs::Turn(Survey::default()),
             });
         }
-        let (mut since, mut held) = (self.txn.mark(), Held::default());
+        let (mut since, mut held, mut misses) = (self.txn.mark(), Held::default(), 0);
         loop {
             let mut catalog = schema.newest().await;
             if self.draft.is_some() {
@@ -168,6 +172,11 @@ impl Transaction {
             }
             if held.is_empty() || try_turn(schema, &self.txn).await? {
                 return Ok(needs);
+            }
+            misses += 1;
+            if misses > MISSES_MAX {
+                schema.take_turn(&self.txn).await?;
+                continue;
             }
             self.txn.free_since(since).await?;
             Box::pin(await_turn_with(connection.own_database(), connection, true)).await?;
