@@ -37,8 +37,9 @@ pub(crate) struct Disks {
 }
 
 impl Disks {
-    pub fn is_any_full(&self) -> bool {
-        !self.full.is_empty()
+    /// Whether a disk may lack the room for a request, even if it has its reserve free.
+    pub fn is_any_small(&self) -> bool {
+        !self.small.is_empty()
     }
 
     /// The space that a write takes.
@@ -78,7 +79,7 @@ impl World {
         self.disks.small.retain(|_, (_, until_ns)| *until_ns > now_ns);
         self.disks.busy.retain(|_, until_ns| *until_ns > now_ns);
         self.report_disks();
-        self.strikes.full_disks += u64::from(self.disks.is_any_full());
+        self.strikes.full_disks += u64::from(!self.disks.full.is_empty());
         self.strikes.busy_disks += u64::from(!self.disks.busy.is_empty());
         self.queue.retain(|_, action| !matches!(action, Action::LookAtDisks));
         if !self.disks.small.is_empty() || !self.disks.busy.is_empty() {

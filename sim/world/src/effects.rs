@@ -263,7 +263,7 @@ impl World {
                 (answer.id, Err(unavailable(&error)))
             }
         };
-        if matches!(answer, Err(Error::FailedPrecondition(_))) && self.disks.is_any_full() {
+        if matches!(answer, Err(Error::FailedPrecondition(_))) && self.disks.is_any_small() {
             self.strikes.refusals += 1;
         }
         if let (Some(lease_end), Ok(_)) = (lease_end, &answer) {

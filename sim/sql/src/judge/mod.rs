@@ -119,14 +119,29 @@ impl<'r> Judge<'r> {
             })
         };
         let replay = run(&attempt.statements, answers).or_else(|failure| {
-            // A failed statement frees its locks (G48), so an earlier state may explain its error.
-            if attempt.mode != Mode::RepeatableRead || self.check_errors(attempt).is_err() {
-                return Err(failure);
+            // A failed statement frees its locks, and so does a rollback to a savepoint (G48). An
+            // earlier state may explain their answers.
+            let is_undone = |index: usize| {
+                let is_border = |of: &&Statement| {
+                    matches!(of, Statement::Savepoint | Statement::RollBackToSavepoint)
+                };
+                let next = attempt.statements[index..].iter().find(is_border);
+                matches!(next, Some(Statement::RollBackToSavepoint))
+                    || answers.get(index).is_some_and(Result::is_err)
+            };
+            let (undone, kept): (Vec<_>, Vec<_>) =
+                (0..attempt.statements.len()).partition(|at| is_undone(*at));
+            match undone.last() {
+                Some(last)
+                    if attempt.mode == Mode::RepeatableRead
+                        && self.explain(attempt, *last).is_ok() => {}
+                _ => return Err(failure),
             }
-            let has_failed = |index: usize| answers.get(index).is_some_and(Result::is_err);
-            let others = attempt.statements.iter().enumerate().filter(|(at, _)| !has_failed(*at));
-            let statements = Vec::from_iter(others.map(|(_, statement)| statement.clone()));
-            run(&statements, &Vec::from_iter(answers.iter().filter(|of| of.is_ok()).cloned()))
+            let statements = Vec::from_iter(kept.iter().map(|at| attempt.statements[*at].clone()));
+            run(
+                &statements,
+                &Vec::from_iter(kept.iter().filter_map(|at| answers.get(*at).cloned())),
+            )
         });
         let Replay { newest, deleted, written, .. } =
             replay.map_err(|text| blame("model", "X1", attempt, &text))?;
@@ -184,6 +199,11 @@ impl<'r> Judge<'r> {
         let queries = answered.take_while(|statement| has_snapshot && statement.only_reads());
         let last_error = attempt.answers.iter().rposition(Result::is_err);
         let Some(last) = last_error.max(queries.count().checked_sub(1)) else { return Ok(()) };
+        self.explain(attempt, last)
+    }
+
+    /// Some state during an attempt must give its answers up to the statement `last`.
+    fn explain(&self, attempt: &Attempt, last: usize) -> Result<(), String> {
         let moments = self.moments(&attempt.window);
         let mut schemas =
             Vec::from_iter(moments.iter().map(|at| self.schema_at(*at, &attempt.window)));

@@ -108,7 +108,14 @@ pub(crate) fn run_in(
         bounds.finished(done, "to finish after the faults had ended")?;
     }
     let judge = Process::new(world, seed, options.clients + 1);
-    world.spawn(processes.judge(judge, notes.clone()));
+    let (client, judging) = (judge.client.clone(), processes.judge(judge, notes.clone()));
+    world.spawn(Box::pin(async move {
+        // With cluster time, a real program also waits for its first bound when it connects.
+        while client.now().is_err() {
+            client.pause(std::time::Duration::from_millis(10)).await;
+        }
+        judging.await;
+    }));
     let judged = world.run(bounds.finish_us)?;
     bounds.finished(judged, "to complete all jobs and read the final state")?;
     let Notes { committed, checked, violation } = std::mem::take(&mut *notes.lock());

@@ -158,6 +158,10 @@ impl Worker {
             let newer = Order::Start(self.options.levels.retain);
             self.machines.order(node, newer).await.expect("it reads every folder of the run");
         }
+        if self.options.is_calm() && crate::keepers::is_wanted() {
+            // An operator waits for `/readyz`, which a keeper reports only after its silence.
+            self.machines.port.sleep(truetime::cluster::SILENCE + Duration::from_millis(500)).await;
+        }
         self.notes.lock().replaced += 1;
     }
 
