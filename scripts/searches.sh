@@ -18,6 +18,7 @@ search() {
 
 search 100 sim all
 search 50 check queries
+search 20 check plans
 search 200 check schemas
 search 50 check statements
 search 50 check values

@@ -9,7 +9,7 @@
 //! | [`history`], [`certificates`] | files that a benchmark has recorded | the crate `history` |
 //! | [`indexes`] | a universe that is in use | the tables of the indexes |
 //! | [`database`] | the same | the schema |
-//! | [`queries`], [`schemas`], [`statements`], [`values`] | a range of seeds, in a temporary universe | `fuzz` |
+//! | [`queries`], [`plans`], [`schemas`], [`statements`], [`values`] | a range of seeds, in a temporary universe | `fuzz` |
 //! | [`round_trips`] | the same | the database that was copied |
 //!
 //! This crate is a part of the `meridian` command, and offers no API to programs.
@@ -21,6 +21,7 @@ pub mod certificates;
 pub mod database;
 pub mod history;
 pub mod indexes;
+pub mod plans;
 pub mod postgres;
 pub mod queries;
 pub mod replicas;

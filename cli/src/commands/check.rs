@@ -8,8 +8,8 @@ mod help;
 use super::sim::parse_seeds;
 use clap::Args;
 use meridian_check::{
-    certificates, database, history, indexes, postgres, queries, replicas, round_trips, schemas,
-    statements, values,
+    certificates, database, history, indexes, plans, postgres, queries, replicas, round_trips,
+    schemas, statements, values,
 };
 use meridian_command::exit::Exit;
 use meridian_command::target::{DatabaseChoice, Target};
@@ -40,6 +40,9 @@ pub enum Command {
     /// Compare the results of random statements with those of a naive evaluator.
     #[command(after_help = help::QUERIES)]
     Queries(QueriesArguments),
+    /// Compare the chosen plans of random statements with their other plans.
+    #[command(after_help = help::PLANS)]
+    Plans(PlansArguments),
     /// Compare random batches of schema statements with the same statements sent one by one.
     #[command(after_help = help::SCHEMAS)]
     Schemas(SeedsArguments),
@@ -142,6 +145,17 @@ pub struct QueriesArguments {
     postgres: Option<String>,
 }
 
+/// Arguments for `meridian check plans`.
+#[derive(Debug, Args)]
+pub struct PlansArguments {
+    /// Run the seeds from A up to, but not including, B.
+    #[arg(long, value_name = "A..B", default_value = "0..20", value_parser = parse_seeds)]
+    seeds: Range<u64>,
+    /// Print each slow plan beside the best one.
+    #[arg(long)]
+    slow: bool,
+}
+
 /// Runs the command.
 ///
 /// # Errors
@@ -162,6 +176,7 @@ pub fn run(command: Command) -> Result<(), Exit> {
             postgres::run(range.seeds, &url)
         }
         Command::Queries(arguments) => queries::run(arguments.range.seeds),
+        Command::Plans(PlansArguments { seeds, slow }) => plans::run(seeds, slow),
         Command::Schemas(arguments) => schemas::run(arguments.seeds),
         Command::Statements(arguments) => statements::run(arguments.seeds),
         Command::Values(arguments) => values::run(arguments.seeds),

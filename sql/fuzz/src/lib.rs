@@ -26,7 +26,8 @@
 //! mutated statements, and [`routes`] sends random values through the database.
 //!
 //! [`schemas`] compares batches of schema statements with the same statements sent one by one.
-//! `postgres` compares the other dialect with a real PostgreSQL.
+//! `postgres` compares the other dialect with a real PostgreSQL. `plans` compares the chosen plan
+//! of a statement with its other plans.
 
 mod calls;
 pub mod codings;
@@ -40,6 +41,8 @@ pub mod generate;
 mod leaked_internals;
 pub mod mutate;
 pub mod orders;
+#[doc(hidden)]
+pub mod plans;
 #[doc(hidden)]
 pub mod postgres;
 pub mod random;

@@ -138,6 +138,23 @@ Examples:
 
 The exit code is 1 when an answer is wrong, or when a form reads too many rows.";
 
+pub const PLANS: &str = "\
+Each seed fills three tables with skewed values in a temporary universe, and gives them composite,
+partial and expression indexes. It runs filters, pages, joins and changes with common, rare and
+absent parameters, and forces other plans on them. Two properties are checked:
+
+  - all plans give the same answer at each isolation level, also with missing or false samples
+  - the chosen plan reads at most 20 times the rows of the best one, plus 1,000
+
+`agreed` counts the plans with the right answer. `slow` counts the runs without the second property.
+
+Examples:
+  meridian check plans                         run the first 20 seeds
+  meridian check plans --seeds 42..43 --slow   repeat one seed, and print its slow plans
+
+The exit code is 1 when an answer is wrong, or when more than 1% of the runs on one table are slow,
+or 5% of those with joins.";
+
 pub const SCHEMAS: &str = "\
 Each seed fills three small tables in a temporary universe, and draws a batch of two to eight schema
 statements. The batch must end as its statements do one by one: with the same error, schema and

@@ -216,7 +216,7 @@ impl Planner {
             let joined = self.join_all(&group, goal)?;
             plans.push(self.filter(joined, &[late, last].concat())?);
         }
-        cheapest(plans, |plan| goal.rank_of(plan))
+        self.cheapest(plans, |plan| goal.rank_of(plan))
     }
 
     /// Adds the conditions that follow from the others (O5): `a = 1` from `a = b AND b = 1`.
@@ -267,7 +267,7 @@ impl Planner {
                 plans.push(self.greedy(group, index, start, goal)?);
             }
         }
-        cheapest(plans, |plan| goal.rank_of(plan))
+        self.cheapest(plans, |plan| goal.rank_of(plan))
     }
 
     /// Joins the other inputs to the first one, always the cheapest next.
@@ -306,7 +306,7 @@ impl Planner {
                     if looks_ahead { step.estimate.with_later_joins() } else { step.estimate };
                 goal.rank(estimate, step.sorted.prefix_of(goal.order))
             };
-            let (index, step) = cheapest(steps, rank)?;
+            let (index, step) = self.cheapest(steps, rank)?;
             plan = step;
             joined.extend(&group.inputs[index].columns);
             rest.retain(|remaining| *remaining != index);
@@ -336,10 +336,4 @@ fn demote(
             *copy = copy.hint();
         }
     }
-}
-
-/// The first of the plans with the lowest rank.
-pub(super) fn cheapest<T>(plans: Vec<T>, rank: impl Fn(&T) -> super::estimate::Rank) -> Result<T> {
-    let best = plans.into_iter().min_by(|left, right| rank(left).compare(&rank(right)));
-    best.ok_or_else(|| tables::Error::internal("the inputs of a join depend on each other"))
 }

@@ -6,7 +6,7 @@
 
 use super::condition::{Condition, split};
 use super::estimate::{Estimate, Goal, RUN};
-use super::join::{Input, cheapest};
+use super::join::Input;
 use super::node::{Dependent, Hashed, Node, Operator, Sorted};
 use super::{Planner, Rule};
 use crate::plants;
@@ -58,7 +58,7 @@ impl Planner {
             let hashed = self.hash_join(kind, left.clone(), right, on)?;
             let looked_up =
                 self.lookup_join(kind, left, lookup, right, on, Some(hashed.estimate.rows))?;
-            return cheapest(vec![looked_up, hashed], |plan| goal.rank_of(plan));
+            return self.cheapest(vec![looked_up, hashed], |plan| goal.rank_of(plan));
         }
         if !lookup.sorted.is_single() && !left.sorted.is_single() {
             let hashed = self.hash_join(kind, left.clone(), right, on)?;

@@ -17,12 +17,14 @@
 //! | `order` | plans sorts, limits and groups | O15 to O17 |
 //! | `window`, `ranks` | plan window functions | O3, O16 |
 //! | `estimate` | compares plans | O18, O19, O21 |
+//! | `choice` | takes the cheapest plan, or the one that the checker forces | O1 |
 //! | `statistics` | estimates rows from samples | O20 |
 //! | `compile` | turns expressions into code, and plans subqueries | O2, O13 |
 //! | `cheap` | lists the functions of short statements | Q11 |
 
 mod access;
 mod cheap;
+mod choice;
 mod compile;
 mod condition;
 mod derive;

@@ -78,11 +78,15 @@ pub struct Settings {
     pub batch_rows: usize,
     /// Makes each operator spill when it holds this many bytes, although memory is left (Q9).
     pub spill_bytes: Option<usize>,
+    /// Unless it is 0, the planner draws its choices from this seed.
+    pub forced: u32,
+    /// A run fails when its scans have read more rows.
+    pub rows_max: Option<usize>,
 }
 
 impl Default for Settings {
     fn default() -> Settings {
-        Settings { off: 0, batch_rows: 1_024, spill_bytes: None }
+        Settings { off: 0, batch_rows: 1_024, spill_bytes: None, forced: 0, rows_max: None }
     }
 }
 

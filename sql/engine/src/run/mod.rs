@@ -125,6 +125,8 @@ pub struct Run {
     /// Whether a key or the copy of a condition has failed, and so has admitted more rows (O3).
     has_deferred_error: AtomicBool,
     pace: pace::Pace,
+    /// The rows that scans have read, if the settings limit them.
+    scanned: AtomicUsize,
     /// The number of spans that have been locked in each table, by the table's id.
     locked: Mutex<BTreeMap<u32, usize>>,
     pub(crate) figures: Mutex<BTreeMap<usize, Figures>>,
@@ -183,6 +185,7 @@ impl Run {
             seeds: AtomicU64::new(0),
             has_deferred_error: AtomicBool::new(false),
             pace: pace::Pace::default(),
+            scanned: AtomicUsize::new(0),
             locked: Mutex::default(),
             figures: Mutex::default(),
         })

@@ -22,6 +22,7 @@ use proto::reduction::{Folded, Reduction};
 use proto::{Key, KeyRange, Page};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use tables::Result;
 use tables::catalog::Path;
 use tables::internal::RangeRead;
@@ -122,6 +123,16 @@ impl Run {
         })
     }
 
+    fn count_scanned(&self, rows: usize) -> Result<()> {
+        self.host.count_rows(rows);
+        match self.plan.settings.rows_max {
+            Some(most) if self.scanned.fetch_add(rows, Relaxed) + rows > most => {
+                Err(Error::new(ErrorKind::Limit, format!("the plan reads more than {most} rows")))
+            }
+            _ => Ok(()),
+        }
+    }
+
     pub(crate) async fn spans(
         &self,
         scan: &Scan,
@@ -219,7 +230,7 @@ impl<'r> Cursor<'r> {
         self.rows_memory.set(page_bytes + found.batch.size())?;
         self.seen_memory.set(self.seen.as_ref().map_or(0, BTreeSet::len) * ENTRY_BYTES)?;
         let rows = found.batch.len() + self.folded - folded_before;
-        run.host.count_rows(rows);
+        run.count_scanned(rows)?;
         run.record(node, |figures| figures.rows += found.batch.len());
         run.pause(rows + REQUEST_ROWS).await?;
         Ok(Some(found.batch))

@@ -84,6 +84,8 @@ pub struct Connection {
     former_role: Option<Arc<Database>>,
     /// The text that positions of errors refer to, and the characters before it.
     source: (Arc<str>, usize),
+    /// See [`vary`](Self::vary).
+    varied: Option<Box<engine::Settings>>,
 }
 
 impl Connection {
@@ -109,6 +111,7 @@ impl Connection {
             last_draft: None,
             former_role: None,
             source: ("".into(), 0),
+            varied: None,
         })
     }
 

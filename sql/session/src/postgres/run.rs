@@ -271,6 +271,8 @@ impl Connection {
             Some(Box::new(self.attached(parsed).ok_or_else(foreign)?))
         };
         let parsed = attached.as_deref().unwrap_or(parsed);
+        let varied = self.varied.as_ref().map(|settings| Box::new(parsed.varied(**settings)));
+        let parsed = varied.as_deref().unwrap_or(parsed);
         let writes = (parsed.is_dml() || parsed.needs_locks()).then(|| tag_of(parsed));
         // A locking query always gets a transaction (G47).
         let shares = parsed.locks_rows() && writes.is_none() && self.state.is_read_committed();

@@ -33,22 +33,42 @@ impl Connection {
     pub async fn ask_extended(&mut self, statements: &[&str]) -> Transcript {
         let mut client = Transcript::default();
         for (index, text) in statements.iter().enumerate() {
-            let [formats, results] = [Formats::default(), Formats::default()];
-            for request in [
-                Request::Parse { name: "", text: text.as_bytes(), types: Vec::new() },
-                Request::Bind { portal: "", statement: "", formats, values: Vec::new(), results },
-                Request::Describe(Target::Portal("")),
-                Request::Execute {
-                    portal: "",
-                    limit: None,
-                    is_last: index + 1 == statements.len(),
-                },
-            ] {
-                self.handle(request, &mut client).await;
-            }
+            self.send_extended(text, &[], index + 1 == statements.len(), &mut client).await;
         }
         self.handle(Request::Sync, &mut client).await;
         client
+    }
+
+    /// Sends one statement with the texts of its parameters.
+    pub async fn ask_with(&mut self, text: &str, values: &[String]) -> Transcript {
+        let mut client = Transcript::default();
+        self.send_extended(text, values, true, &mut client).await;
+        self.handle(Request::Sync, &mut client).await;
+        client
+    }
+
+    /// Plans the next statements with these settings, and lets their scans count all rows.
+    pub fn vary(&mut self, settings: Option<engine::Settings>) {
+        self.varied = settings.map(Box::new);
+    }
+
+    async fn send_extended(
+        &mut self,
+        text: &str,
+        values: &[String],
+        is_last: bool,
+        client: &mut Transcript,
+    ) {
+        let [formats, results] = [Formats::default(), Formats::default()];
+        let values = values.iter().map(|value| Some(value.as_bytes())).collect();
+        for request in [
+            Request::Parse { name: "", text: text.as_bytes(), types: Vec::new() },
+            Request::Bind { portal: "", statement: "", formats, values, results },
+            Request::Describe(Target::Portal("")),
+            Request::Execute { portal: "", limit: None, is_last },
+        ] {
+            self.handle(request, client).await;
+        }
     }
 }
 

@@ -236,6 +236,15 @@ impl Parsed {
         Parsed { settings, ..self.uncached() }
     }
 
+    /// Like [`measured`](Self::measured), with these settings. The usual ones keep their plans.
+    pub(crate) fn varied(&self, settings: Settings) -> Parsed {
+        if settings == self.settings {
+            self.measured()
+        } else {
+            self.with_settings(settings).measured()
+        }
+    }
+
     /// Returns the same query, with a result that keeps its plan.
     pub(crate) fn profiled(&self) -> Result<Parsed> {
         if self.kind() != StatementKind::Query {

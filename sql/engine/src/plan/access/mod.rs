@@ -126,6 +126,9 @@ impl Planner {
     ) -> Result<Candidate<'e>> {
         let mut candidates = self.candidates(scan, columns, conditions, goal)?;
         self.add_filter_estimate(scan, columns, conditions, &mut candidates)?;
+        if let Some(index) = self.forced_candidate(scan, candidates.len()) {
+            return Ok(candidates.swap_remove(index));
+        }
 
         let is_guess = |candidate: &Candidate<'_>| !candidate.sorted.is_single();
         let rank = |candidate: &Candidate<'_>| {
