@@ -271,7 +271,12 @@ impl Schema {
                 self.is_doubtful.store(true, Ordering::Release);
                 self.step(txn, tries, note, work).await
             };
-            let step = self.client.run(attempt).await;
+            // Without the turn, it may run for that key's holder, and no search for cycles sees its waits.
+            let step = if takes_turn {
+                self.client.run(attempt).await
+            } else {
+                self.client.run_as_oldest(attempt).await
+            };
             let renewed = self.renew().await;
             drop(closed.lock().take());
             let (step, receipt) = step?;

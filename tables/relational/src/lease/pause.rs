@@ -159,7 +159,8 @@ impl Commit {
             base.write_pause(&txn, from, plus(from, length));
             Ok::<_, Error>(Some([from, plus(from, length)]))
         };
-        let (pause, receipt) = schema.client.run(write).await?;
+        // No search for cycles sees this wait, so it must not wait for a transaction that pins the head.
+        let (pause, receipt) = schema.client.run_as_oldest(write).await?;
         Ok((receipt.timestamp, pause.ok_or_else(changed)?))
     }
 
