@@ -110,6 +110,14 @@ impl<'r> Judge<'r> {
                     // Like its rows, the definition of a view may be that of the snapshot.
                     let mut schema = self.schema_at(at, &attempt.window);
                     let then = self.schema_at(defined, &attempt.window).in_force;
+                    // An attempt that writes nothing commits whatever has become of its indexes.
+                    let old = Schema { in_force: then.clone(), changing: schema.changing.clone() };
+                    if let Ok(replay) = Replay::run(statements, answers, states, &old)
+                        && replay.written.is_empty()
+                        && replay.deleted.is_empty()
+                    {
+                        return Ok(replay);
+                    }
                     schema.in_force.remove(&Part::View);
                     schema.in_force.extend(then.get(&Part::View));
                     Replay::run(statements, answers, states, &schema)
