@@ -380,7 +380,8 @@ impl SchemaHook for SchemaPin {
 pub(super) fn of_kernel(error: Error) -> proto::Error {
     let message = error.message().to_owned();
     match error.kind() {
-        ErrorKind::Aborted => proto::Error::aborted(message),
+        // The unknown outcome is a helper's. The transaction itself has not begun to commit.
+        ErrorKind::Aborted | ErrorKind::OutcomeUnknown => proto::Error::aborted(message),
         ErrorKind::DeadlineExceeded => proto::Error::DeadlineExceeded(message),
         ErrorKind::Unavailable => proto::Error::ResourceExhausted(message),
         _ => proto::Error::FailedPrecondition(message),
