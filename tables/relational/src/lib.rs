@@ -78,7 +78,7 @@ pub mod write;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::audit::{Audit, audit};
-    pub use crate::batch::{RESULT_KEPT, is_idle, run, run_once};
+    pub use crate::batch::{RESULT_KEPT, Start, is_idle, run, run_once};
     pub use crate::capture::{Author, ChangeRecord, ChangedColumn};
     pub use crate::catalog::dump::{Broken, Dump};
     pub use crate::catalog::graph::{ElementTable, End, Graph, Label, Property};

@@ -17,6 +17,7 @@ use std::time::Duration;
 use tables::catalog::{Catalog, Dialect, Switch};
 use tables::change::Change;
 use tables::databases::{self, CopyProgress, Named, SavedDatabase};
+use tables::internal::{Start, run_once};
 use tables::lease::{FILL_ROWS, Raise, Schema, Settings};
 use tables::{Error, Prefix, Result};
 use truetime::Timestamp;
@@ -365,17 +366,17 @@ pub async fn run_batch_once(
         Ok(changes) if changes.is_empty() => {
             (Vec::from_iter(database.client.now().map(|now| now.latest())), Ok(()))
         }
-        Ok(changes) => tables::internal::run_once(schema, name, Some(&changes)).await,
+        Ok(changes) => run_once(schema, name, Start::With(&changes)).await,
         // A statement that has run may be invalid for the schema that it has made.
-        Err(error) => match finish_batch(database, name).await {
+        Err(error) => match run_once(schema, name, Start::NotNow).await {
             (commits, Ok(())) => (commits, Ok(())),
             _ => (Vec::new(), Err(error)),
         },
     }
 }
 
-/// Like [`run_batch_once`], but fails if no batch has this name.
+/// Like [`run_batch_once`], but fails if no batch has this name. None can then begin.
 #[doc(hidden)]
 pub async fn finish_batch(database: &Database, name: &str) -> (Vec<Timestamp>, Result<()>) {
-    tables::internal::run_once(&database.schema, name, None).await
+    run_once(&database.schema, name, Start::Never).await
 }

@@ -154,9 +154,9 @@ async fn a_batch_with_a_name_runs_once_and_is_forgotten_after_a_day() {
         "CREATE UNIQUE INDEX ByV ON t (v)",
         "ALTER TABLE t ADD COLUMN late INT64",
     ];
-    let statements = statements.map(str::to_owned);
-    assert!(finish_batch(&database, "m").await.1.is_err(), "no such batch has begun");
-    let statements = statements.map(|sql| Ddl::parse(&sql, Default::default()).expect("valid"));
+    let statements = statements.map(|sql| Ddl::parse(sql, Default::default()).expect("valid"));
+    assert!(finish_batch(&database, "late").await.1.is_err(), "no such batch has begun");
+    assert!(run_batch_once(&database, "late", &statements).await.1.is_err(), "nor does it later");
     let (commits, first) = run_batch_once(&database, "m", &statements).await;
     assert!(matches!(commits[..], [column, index] if column < index), "{commits:?}");
     let (again, second) = run_batch_once(&database, "m", &statements).await;

@@ -65,20 +65,31 @@ pub fn run<'a>(
     })
 }
 
+/// What [`run_once`] does if no batch has its name.
+#[derive(Clone, Copy, Debug)]
+pub enum Start<'s> {
+    /// It runs these statements.
+    With(&'s [Change]),
+    /// It fails.
+    NotNow,
+    /// It fails, and so does a call that is still on its way.
+    Never,
+}
+
 /// Like [`run`], for a batch that has a name. If the database has run a batch of that name within
 /// [`RESULT_KEPT`], its result is returned, after it has ended.
 ///
-/// Without `statements`, no new batch begins. Also returns the commit timestamp of each statement
-/// that has taken effect.
+/// Also returns the commit timestamp of each statement that has taken effect.
 pub fn run_once<'a>(
     schema: &'a Arc<Schema>,
     name: &'a str,
-    statements: Option<&'a [Change]>,
+    start: Start<'a>,
 ) -> BoxFuture<'a, (Vec<Timestamp>, Result<()>)> {
     Box::pin(async move {
-        let mut runner = match statements {
-            Some(statements) => Runner::new(schema, Some(name), statements),
-            None => {
+        let mut runner = match start {
+            Start::With(statements) => Runner::new(schema, Some(name), statements),
+            Start::Never => Runner::closing(schema, name),
+            Start::NotNow => {
                 let key = record::key(schema.prefix(), name);
                 Runner::resumed(schema, record::Unfinished { key, record: Default::default() })
             }

@@ -1,6 +1,6 @@
 //! One process's work on a batch: it commits the changes, and runs their jobs in between.
 
-use super::record::{self, AwaitedJob, Record, Unfinished};
+use super::record::{self, AwaitedJob, Failure, Record, Unfinished};
 use super::step::{Step, counted};
 use crate::catalog::Catalog;
 use crate::catalog::record::{LEVEL_5, LEVEL_6};
@@ -53,6 +53,14 @@ impl Runner {
             foreign: jobs::needed(&schema.last()),
             ..Runner::resumed(schema, Unfinished { key, record })
         }
+    }
+
+    /// Continues the batch with a name. If none has begun, it stores a failure, so that none begins later.
+    pub fn closing(schema: &Arc<Schema>, name: &str) -> Runner {
+        let mut runner = Runner::new(schema, Some(name), &[]);
+        runner.record.failure = Some(not_run());
+        runner.foreign.clear();
+        runner
     }
 
     /// Continues a stored batch.
@@ -145,8 +153,13 @@ impl Runner {
     pub fn failure(&self) -> Option<Error> {
         let failure = self.record.failure.clone()?;
         let own = self.refusal.as_ref().or(self.violation.as_ref());
-        let error = own.cloned().unwrap_or_else(|| Error::schema("")).without_position();
-        Some(failure.hint.into_iter().fold(error.with_message(failure.message), Error::with_hint))
+        let other = if failure == not_run() {
+            Error::new(ErrorKind::Aborted, "")
+        } else {
+            Error::schema("")
+        };
+        let error = own.cloned().unwrap_or(other);
+        Some(failure.into_error(error.without_position()))
     }
 
     /// Commits the next change.
@@ -222,10 +235,7 @@ impl Runner {
     fn stored_record(&self, locked: &Locked) -> Result<Option<Record>> {
         let found = locked.note.as_ref().map(Record::decode).transpose()?;
         match found.filter(|found| found.database == self.schema.name()) {
-            None if self.is_stored => {
-                Err(Error::schema("the statements have not run, or their result has expired")
-                    .with_hint("check the schema, and send them again"))
-            }
+            None if self.is_stored => Err(not_run().into_error(Error::schema(""))),
             found => Ok(found),
         }
     }
@@ -312,5 +322,17 @@ impl Runner {
         let index = self.record.waiting();
         let explain = move |error| counted(named(error, &statements, index), &statements, index);
         *current.lock() = Current { jobs: jobs.to_vec(), explain: Some(Arc::new(explain)) };
+    }
+}
+
+fn not_run() -> Failure {
+    let message = "the statements have not run, or their result has expired".into();
+    Failure { message, hint: Some("check the schema, and send them again".into()) }
+}
+
+impl Failure {
+    /// Gives an error the texts of this failure.
+    fn into_error(self, error: Error) -> Error {
+        self.hint.into_iter().fold(error.with_message(self.message), Error::with_hint)
     }
 }
