@@ -41,6 +41,7 @@ pub use plan::Plan;
 use cast::{Cast, unexplained};
 use client::{ClockSpec, SimulatedRun, SimulatedUniverse, Simulation, SimulationError, Universe};
 use drills::Journal;
+use futures::TryFutureExt;
 use futures::future::try_join;
 use judge::Judge;
 use judge::records::{Attempt, Ending, Records};
@@ -118,12 +119,16 @@ fn run_and_judge(plan: &Plan, trace: bool) -> Result<(Report, BTreeSet<Pair>), V
         .with_options(options.clone(), plan.sizes)
         .traced(trace)
         .time_limit(TIME_LIMIT);
+    let first = std::cell::OnceCell::new();
     let run = simulate(simulation, |universe| {
         if universe.with_world(|world| world.has_cluster_time()) {
             epsilon_us = CLUSTER_EPSILON_US;
         }
-        Box::pin(play(universe, plan, trace))
-    })?;
+        Box::pin(play(universe, plan, trace).inspect_err(|found| _ = first.set(found.clone())))
+    });
+    // After a violation, the universe may be unable to end.
+    let run =
+        run.map_err(|later| first.into_inner().filter(|_| later.rule == "P8").unwrap_or(later))?;
     let (records, mut journal, operator, met) = run.value?;
     let (committed, snapshots, unknown) = if plan.drill.is_some() {
         let (committed, snapshots) = journal.check()?;

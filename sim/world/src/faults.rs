@@ -472,7 +472,10 @@ impl World {
             // In a chain, every quorum may need the middle node, so that node must not be damaged.
             // Form the chain only if no node is damaged.
             // With cluster time, the ends of a longer chain reach no majority of the keepers.
-            Lasting::Chain if self.faults.damaged.is_empty() && self.keepers.is_none() => {
+            // The two voters of a group may be its ends.
+            Lasting::Chain
+                if self.faults.damaged.is_empty() && self.keepers.is_none() && !self.has_pair() =>
+            {
                 self.faults.lasting = self.chain(true).into_iter().collect();
             }
             Lasting::Chain => {}
@@ -482,5 +485,10 @@ impl World {
             self.network.cut(b, a);
         }
         well
+    }
+
+    fn has_pair(&self) -> bool {
+        let newest = |group| self.configurations(group).into_iter().max_by_key(|(at, _)| *at);
+        self.groups.iter().filter_map(|group| newest(*group)).any(|(_, of)| of.voters.len() == 2)
     }
 }

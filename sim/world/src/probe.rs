@@ -146,6 +146,9 @@ impl Probe {
             keys.iter().for_each(|key| txn.delete(key.clone()));
             txn.commit().await.map(drop)
         };
+        // A keeper may still be silent when another one is left out.
+        let bound = pin!(crate::keepers::await_bound(&self.client));
+        select(bound, pin!(self.client.pause(Duration::from_secs(10)))).await;
         let _ = attempt().await;
         attempt().await.map_err(|error| late(format!("without a fault or a conflict: {error}")))
     }

@@ -25,7 +25,7 @@ impl World {
 
     /// Returns the configurations that may be in force: the newest one that a running replica knows
     /// to be chosen, plus all newer ones in any log.
-    fn configurations(&self, group: GroupId) -> Vec<(Position, &Configuration)> {
+    pub(crate) fn configurations(&self, group: GroupId) -> Vec<(Position, &Configuration)> {
         let known = |replica: &Replica| replica.configuration().0.slot <= replica.slots().chosen;
         let chosen = self.replicas(group).filter(|(_, replica)| known(replica));
         let newest = chosen.map(|(_, replica)| replica.configuration().0).max();

@@ -68,7 +68,7 @@ impl<'r> Judge<'r> {
 
     /// The schema at a timestamp, for a call that ran in `window`.
     fn schema_at(&self, at: u64, window: &Window) -> Schema {
-        let mut schema = Schema { in_force: self.first_parts.clone(), changing: Parts::new() };
+        let mut schema = Schema { in_force: self.first_parts.clone(), ..Schema::default() };
         // The changes of one part are recorded in their order.
         for change in &self.records.changes {
             if change.at.is_some_and(|from| from <= at) {
@@ -107,17 +107,10 @@ impl<'r> Judge<'r> {
             any(self.views(attempt, at), |view| {
                 let states = [self.tables_at(view), self.tables_at(at)];
                 let replay = any([at, view], |defined| {
-                    // Like its rows, the definition of a view may be that of the snapshot.
+                    // Like its rows, the names that a query sees may be those of the snapshot.
                     let mut schema = self.schema_at(at, &attempt.window);
                     let then = self.schema_at(defined, &attempt.window).in_force;
-                    // An attempt that writes nothing commits whatever has become of its indexes.
-                    let old = Schema { in_force: then.clone(), changing: schema.changing.clone() };
-                    if let Ok(replay) = Replay::run(statements, answers, states, &old)
-                        && replay.written.is_empty()
-                        && replay.deleted.is_empty()
-                    {
-                        return Ok(replay);
-                    }
+                    schema.former = then.clone();
                     schema.in_force.remove(&Part::View);
                     schema.in_force.extend(then.get(&Part::View));
                     Replay::run(statements, answers, states, &schema)
@@ -258,7 +251,7 @@ impl<'r> Judge<'r> {
         if let Some(part) = parts.iter().find(|part| !part.offenders(tables).is_empty()) {
             return Err(wrong(format!("its rows break {part:?}")));
         }
-        let schema = Schema { in_force: parts.clone(), changing: Parts::new() };
+        let schema = Schema { in_force: parts.clone(), ..Schema::default() };
         answers.iter().try_for_each(|(statement, answer): &(Statement, _)| {
             compare(Some(answer), &statement.effect(tables, tables, &schema))
                 .map_err(|text| wrong(format!("{statement:?} {text}")))

@@ -61,10 +61,13 @@ pub enum Part {
 pub type Parts = BTreeSet<Part>;
 
 /// The schema under which a statement runs.
+#[derive(Default)]
 pub struct Schema {
     pub in_force: Parts,
     /// The parts that are being added or dropped. They may refuse, and do nothing else (J12).
     pub changing: Parts,
+    /// The parts of an earlier snapshot, which its queries can still name.
+    pub former: Parts,
 }
 
 /// Why a statement fails.
@@ -218,7 +221,7 @@ impl Statement {
         if let Statement::Through(part) = self
             && *part != Part::View
         {
-            let is_absent = !schema.in_force.contains(part);
+            let is_absent = !schema.in_force.contains(part) && !schema.former.contains(part);
             effect.fail_if(is_absent, Refusal::UnknownName);
             effect.refusals.extend(schema.changing.contains(part).then_some(Refusal::UnknownName));
         }
