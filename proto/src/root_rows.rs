@@ -14,6 +14,7 @@
 //! | `w` database:u32 | the zone of a database's leaders; older programs never read it | `txn::client` |
 //! | `i` | no row; the changes of a catalog lock it | `tables::lease` |
 //! | `v` number | an advisory lock; older programs never read it | `tables::lease` |
+//! | `x` table:u32 | the sample of a table; older programs never read it | `tables::samples` |
 //! | `ag` database:u32 user | what a user may do in a database (level 5) | `access` |
 //! | `au` name | a user (level 5) | `access` |
 //! | `ay` time:u64 id:u64 | a change of a schema; older programs never read it | `access` |
@@ -77,6 +78,9 @@ pub const TURN: &[u8] = b"i";
 /// An advisory lock, by its number (G26).
 #[doc(hidden)]
 pub const ADVISORY: &[u8] = b"v";
+/// The kind tag for rows that hold the sample of a table (K1).
+#[doc(hidden)]
+pub const SAMPLE: &[u8] = b"x";
 /// The kind tag for rows that name the zone of a database's leaders.
 #[doc(hidden)]
 pub const LEADER_ZONE: &[u8] = b"w";

@@ -49,6 +49,7 @@ const WRITERS: &[(&str, &str)] = &[
     ("tables/relational/src/verify.rs", "the entries of indexes, after a salvage"),
     ("tables/relational/src/salvaged.rs", "the counters of sequences, after a salvage"),
     ("sql/session/src/execute/operator.rs", "the schedules of backups"),
+    ("tables/relational/src/samples.rs", "the samples of tables"),
     ("backup/src/schedule.rs", "the progress of schedules"),
     ("backup/src/source.rs", "the mark of a backup"),
     ("cluster/access/src/apply.rs", "users, their grants and the record of their changes"),

@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | `Load`, `Truncate` | `loads` | a load is whole or absent, as its outcome and the truncations say. Copies and the change stream agree |
 //! | `Ticket` | `sequences` | no number comes twice |
+//! | `Analyze` | `samples` | sampling succeeds beside all other work, and changes no answer |
 //! | `Mark` | `partitioned` | a statement that has succeeded has changed all rows |
 //! | `Invoice`, `Archive` | `table_locks` | the holder of a table lock sees all earlier holders, and the table does not change |
 //! | `Plot` | `neighbours` | changes of different rows at READ COMMITTED do not wait for each other |
@@ -45,6 +46,8 @@ pub enum Chore {
     Truncate,
     /// Inserts a row whose key comes from a sequence.
     Ticket,
+    /// Samples all tables, and stores the samples.
+    Analyze,
     /// Raises a column with partitioned DML.
     Mark(i64),
     /// Inserts the highest number plus one, under a table lock.
@@ -110,6 +113,7 @@ impl Cast<'_> {
         let (checker, rule) = match chore {
             Chore::Load { .. } | Chore::Truncate => ("loads", "Z10"),
             Chore::Ticket => ("sequences", "C4"),
+            Chore::Analyze => ("samples", "K3"),
             Chore::Mark(_) => ("partitioned", "O1"),
             Chore::Invoice(_) | Chore::Archive(_) => ("table_locks", "G22"),
             Chore::Plot(..) => ("neighbours", "G23"),
@@ -160,6 +164,13 @@ impl Cast<'_> {
             }
             Chore::Truncate => "TRUNCATE TABLE loads".into(),
             Chore::Ticket => "INSERT INTO tickets (n) VALUES (1), (2)".into(),
+            Chore::Analyze => {
+                connection.value("ANALYZE").await?;
+                let pairs = connection
+                    .value("SELECT COUNT(*) FROM marks JOIN marks AS b USING (id)")
+                    .await?;
+                return expect(pairs == Some(6), "a join has other rows with samples");
+            }
             Chore::Mark(mark) => {
                 connection
                     .partitioned(&format!("UPDATE marks SET n = {mark} WHERE n < {mark}"))

@@ -138,6 +138,7 @@ impl Plan {
         if is_postgres {
             self.add_read_committed(rng);
         }
+        self.scatter_chores(rng, 2, 2, |_| Chore::Analyze);
     }
 
     fn add_read_committed(&mut self, rng: &mut SmallRng) {

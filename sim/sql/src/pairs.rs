@@ -118,6 +118,7 @@ fn features_of(work: &Work) -> Vec<&'static str> {
         Work::Chore(Chore::Load { .. }) => &["loads"],
         Work::Chore(Chore::Truncate) => &["TRUNCATE"],
         Work::Chore(Chore::Ticket) => &["sequences"],
+        Work::Chore(Chore::Analyze) => &["samples"],
         Work::Chore(Chore::Mark(_)) => &["partitioned DML"],
         Work::Chore(Chore::Invoice(_) | Chore::Archive(_)) => &["LOCK TABLE"],
         Work::Chore(Chore::Plot(..)) => &["neighbours"],

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 use tables::Result;
+use tables::catalog::Table;
 use tables::internal::RangeRead;
 use tables::{Error, ErrorKind};
 
@@ -88,6 +89,9 @@ pub trait Host: Send + Sync {
 
     /// Reports rows that a scan has read.
     fn count_rows(&self, rows: usize);
+
+    /// Reports that one scan has read so many rows of a table, where its plan has expected others.
+    fn compare_scan(&self, _table: &Table, _rows: usize, _expected: f64) {}
 
     /// Returns the result of each call, which is a list of arguments.
     fn answer<'a>(

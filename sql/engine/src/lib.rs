@@ -45,4 +45,4 @@ pub use file::FileTable;
 pub use host::Host;
 pub use plan::{Plan, Rule, Settings, Statistics};
 pub use run::{Figures, Inputs, Run};
-pub use sample::Sample;
+pub use sample::{Pages, Sample};

@@ -29,6 +29,7 @@
 //! batch         runs a list of statements as a series of changes and jobs
 //! migration     changes the schema inside a transaction
 //! databases     create, drop and list the databases of a universe
+//! samples       store what the planner knows about each table
 //! audit         compares rows and objects with the schema
 //! ```
 //!
@@ -66,6 +67,8 @@ pub mod migration;
 pub mod plants;
 pub mod read;
 mod salvaged;
+#[doc(hidden)]
+pub mod samples;
 mod search;
 pub mod sequence;
 mod spool;

@@ -333,6 +333,13 @@ impl Client {
         self.inner.clock.sleep(duration).await;
     }
 
+    /// Like [`pause`](Self::pause), but the future does not keep the client.
+    #[doc(hidden)]
+    pub fn pause_alone(&self, duration: Duration) -> impl Future<Output = ()> + Send + use<> {
+        let clock = self.inner.clock.clone();
+        async move { clock.sleep(duration).await }
+    }
+
     /// The settings of this client.
     #[doc(hidden)]
     pub fn config(&self) -> &ClientConfig {

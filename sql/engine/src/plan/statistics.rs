@@ -49,7 +49,7 @@ struct Origin {
     /// The first column of the scan, which identifies it.
     scan: Col,
     sample: Arc<Sample>,
-    position: usize,
+    column: (u32, tables::Type),
 }
 
 impl Knowledge {
@@ -58,18 +58,16 @@ impl Knowledge {
     }
 
     pub fn sample(&self, scan: &Scan) -> Option<&Arc<Sample>> {
-        self.statistics.samples.get(&scan.table.id()).filter(|sample| sample.fits(&scan.table))
+        self.statistics.samples.get(&scan.table.id())
     }
 
     /// Records where the columns of a scan come from.
     pub fn add_scan(&mut self, scan: &Scan) {
         let Some(sample) = self.sample(scan).cloned() else { return };
         for scanned in &scan.columns {
-            let scan = scan.columns[0].column;
-            self.origins.insert(
-                scanned.column,
-                Origin { scan, sample: sample.clone(), position: scanned.position },
-            );
+            let stored = &scan.table.columns()[scanned.position];
+            let (scan, column) = (scan.columns[0].column, (stored.id, stored.data_type));
+            self.origins.insert(scanned.column, Origin { scan, sample: sample.clone(), column });
         }
     }
 
@@ -82,13 +80,12 @@ impl Knowledge {
 
     /// The number of different values that stored columns have together, in their whole tables.
     pub fn distinct(&self, columns: impl IntoIterator<Item = Col>) -> Option<f64> {
-        let mut scans: BTreeMap<Col, (&Sample, BTreeSet<usize>)> = BTreeMap::new();
+        let mut scans: BTreeMap<Col, (&Sample, BTreeMap<u32, tables::Type>)> = BTreeMap::new();
         for column in columns {
-            let Origin { scan, sample, position } = self.origins.get(&column)?;
-            scans.entry(*scan).or_insert((sample, BTreeSet::new())).1.insert(*position);
+            let Origin { scan, sample, column } = self.origins.get(&column)?;
+            scans.entry(*scan).or_insert((sample, BTreeMap::new())).1.extend([*column]);
         }
-        let each = scans.into_values().map(|(sample, all)| sample.distinct(&Vec::from_iter(all)));
-        Some(each.product())
+        scans.into_values().map(|(sample, all)| sample.distinct(&Vec::from_iter(all))).product()
     }
 
     /// Like [`distinct`](Self::distinct), for expressions that may be anything.
@@ -138,9 +135,10 @@ impl Knowledge {
         condition.each_column(&mut |column| _ = columns.insert(column));
         let origins: Vec<&Origin> =
             columns.iter().filter_map(|column| self.origins.get(column)).collect();
-        let sampled = origins.iter().take(1).flat_map(|origin| origin.sample.sampled());
-        let given =
-            sampled.map(|row| origins.iter().map(|origin| row[origin.position].clone()).collect());
+        let values = origins.iter().map(|origin| origin.sample.values(origin.column));
+        let values = values.collect::<Option<Vec<_>>>().unwrap_or_default();
+        let rows = 0..values.first().map_or(0, |values| values.len());
+        let given = rows.map(|row| values.iter().map(|values| values[row].clone()).collect());
         let result = Col(u32::MAX);
         let rel = Rel::Given { columns: columns.into_iter().collect() };
         let rel = rel.map(vec![(result, condition.clone())]);

@@ -125,6 +125,7 @@ impl Run {
         );
         let most = most.unwrap_or(usize::MAX).min(PREFETCH_ROWS_MAX);
         cursor.keys = Some(Vec::new());
+        cursor.expected *= outers.len() as f64;
         let mut memory = self.reservation();
         let mut rows = Batch::new(node.columns.len());
         while let Some(batch) = cursor.next().await? {

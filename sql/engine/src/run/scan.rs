@@ -34,6 +34,8 @@ const SPANS_MAX: usize = 1_024;
 const KEY_BYTES: usize = 24;
 /// A request counts as the work of this many rows.
 const REQUEST_ROWS: usize = 64;
+/// A scan compares itself with its estimate once in so many rows (K3).
+const REPORT_ROWS: usize = 1_024;
 /// After a statement has locked this many spans of a table, it locks the whole table if the
 /// servers are below level 7. They lack Z5, and refuse more than 100,000 locks.
 const LOCKS_TO_ESCALATE: usize = 20_000;
@@ -78,6 +80,9 @@ pub(super) struct Cursor<'r> {
     seen: Option<BTreeSet<Key>>,
     /// The key in the path of each row so far, if the consumer asks for them.
     pub keys: Option<Vec<Key>>,
+    /// The rows that it has read, and those that the plan expects.
+    scanned: usize,
+    pub expected: f64,
     /// The memory of the current rows, and that of `seen`.
     rows_memory: Reservation<'r>,
     seen_memory: Reservation<'r>,
@@ -170,6 +175,8 @@ impl<'r> Cursor<'r> {
             ahead: None,
             seen: None,
             keys: None,
+            scanned: 0,
+            expected: source.node.estimate.read,
             rows_memory: source.run.reservation(),
             seen_memory: source.run.reservation(),
         }
@@ -231,6 +238,10 @@ impl<'r> Cursor<'r> {
         self.seen_memory.set(self.seen.as_ref().map_or(0, BTreeSet::len) * ENTRY_BYTES)?;
         let rows = found.batch.len() + self.folded - folded_before;
         run.count_scanned(rows)?;
+        self.scanned += rows;
+        if (self.scanned - rows) / REPORT_ROWS < self.scanned / REPORT_ROWS {
+            run.host.compare_scan(&scan.table, self.scanned, self.expected);
+        }
         run.record(node, |figures| figures.rows += found.batch.len());
         run.pause(rows + REQUEST_ROWS).await?;
         Ok(Some(found.batch))

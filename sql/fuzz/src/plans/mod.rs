@@ -142,6 +142,7 @@ impl Site {
         _ = databases.drop_database("plans").await;
         let database =
             databases.create_postgres("plans").await.map_err(|error| error.to_string())?;
+        database.fix_samples();
         let start = Start { process_id: 1, user: "postgres", is_admin: true, settings: &[] };
         let connection =
             Connection::new(database.clone(), &start).map_err(|error| error.to_string())?;

@@ -2,7 +2,7 @@
 
 use crate::database::{CATALOG, Database};
 use engine::tree::Tree;
-use engine::{Host, Inputs, Plan, Run, Sample, Settings, Statistics};
+use engine::{Host, Inputs, Pages, Plan, Run, Sample, Settings, Statistics};
 use futures::channel::mpsc;
 use futures::future::{self, BoxFuture};
 use futures::{StreamExt, TryStreamExt, executor};
@@ -150,7 +150,7 @@ impl Statement {
 pub fn statistics(database: &Database, mut rows: impl FnMut(f64) -> f64) -> Statistics {
     let host = Recorder { database: database.clone(), ..Recorder::default() };
     let samples = CATALOG.tables().map(|table| {
-        let sample = executor::block_on(Sample::read(&host, table)).unwrap();
+        let sample = executor::block_on(Sample::read(&host, table, 0, 0)).unwrap();
         let rows = rows(sample.rows());
         (table.id(), Arc::new(sample.with_rows(rows)))
     });
@@ -177,6 +177,16 @@ impl Recorder {
             usage.locks.extend(locked);
             Ok(answer)
         })
+    }
+}
+
+impl Pages for Recorder {
+    fn page<'a>(&'a self, read: &'a RangeRead) -> BoxFuture<'a, Result<Page>> {
+        self.read(read, Claim::SHARED.into())
+    }
+
+    fn cuts<'a>(&'a self, range: &'a KeyRange, parts: usize) -> BoxFuture<'a, Result<Vec<Key>>> {
+        self.split_points(range, parts)
     }
 }
 

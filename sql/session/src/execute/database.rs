@@ -4,10 +4,8 @@ use super::databases::Databases;
 use super::session::Session;
 use super::transaction::{Pins, ReadOnlyTransaction, Transaction};
 use crate::parser::{Ast, Dml, InsertSource, dml::is_default};
-use crate::query::NO_PARAMS;
 use crate::query::engine::Engine;
 use crate::query::parsed::Parsed;
-use crate::query::program::StatementContext;
 use crate::system::activity::Work;
 use access::Account;
 use futures::future::BoxFuture;
@@ -18,7 +16,6 @@ use tables::catalog::{Catalog, Dialect};
 use tables::databases::{MAIN, Named};
 use tables::internal::{Audit, Dump, audit};
 use tables::lease::{Schema, SchemaPin, SnapshotSchema};
-use tables::read::Reader;
 use tables::verify::{Verified, verify};
 use tables::write::Mutation;
 use tables::{Prefix, Result};
@@ -180,6 +177,13 @@ impl Database {
         self.engine.rows_read()
     }
 
+    /// From now on, only `ANALYZE` samples the universe's tables in this process. A test can then
+    /// count requests, and rely on its plans.
+    #[doc(hidden)]
+    pub fn fix_samples(&self) {
+        self.engine.activity.samples.is_fixed.store(true, std::sync::atomic::Ordering::Relaxed);
+    }
+
     /// The number of rows that statements in this process have changed, also without a commit.
     #[doc(hidden)]
     pub fn rows_changed(&self) -> u64 {
@@ -291,27 +295,8 @@ impl Database {
 
     /// Samples all tables (O20).
     pub(crate) async fn analyze(&self) -> Result<()> {
-        let catalog = self.catalog().await;
-        self.engine.samples.analyze(&self.for_sampling(&catalog)?).await
-    }
-
-    /// A new strong snapshot from which tables are sampled.
-    pub(super) fn for_sampling<'a>(
-        &'a self,
-        catalog: &'a Arc<Catalog>,
-    ) -> Result<StatementContext<'a>> {
-        Ok(StatementContext {
-            engine: &self.engine,
-            catalog,
-            schema: None,
-            reader: Reader::Snapshot(self.client.snapshot(TimestampBound::Strong)?),
-            verifies_reads: false,
-            params: &NO_PARAMS,
-            connection: None,
-            steps: &[],
-            is_measured: false,
-            has_low_priority: false,
-        })
+        let tables = self.catalog().await.tables().cloned().collect();
+        self.engine.activity.samples.analyze(&self.schema, tables).await
     }
 
     /// Compares all indexes with their tables at a single timestamp, skipping indexes that are

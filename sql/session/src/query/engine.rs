@@ -4,7 +4,6 @@ use super::ambient::Ambient;
 use super::ambient::Time;
 use super::memory::Memory;
 use super::parsed::Parsed;
-use super::statistics::Samples;
 use super::texts::Texts;
 use crate::system::activity::Activity;
 use parking_lot::Mutex;
@@ -39,7 +38,6 @@ pub(crate) struct Engine {
     pub(crate) memory: Arc<Memory>,
     /// For each grammar.
     parsed: [Mutex<Texts<Arc<Parsed>>>; 3],
-    pub(crate) samples: Samples,
     pub(crate) activity: Arc<Activity>,
     pub(crate) admission: Arc<super::admission::Admission>,
     /// The number of rows that queries have read from tables.
@@ -60,7 +58,6 @@ impl Engine {
             memory,
             admission: Arc::default(),
             parsed: std::array::from_fn(|_| Mutex::new(Texts::new())),
-            samples: Samples::default(),
             activity: Arc::default(),
             rows_read: Arc::default(),
             rows_changed: AtomicU64::new(0),

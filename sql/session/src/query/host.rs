@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 use tables::Result;
-use tables::catalog::Catalog;
+use tables::catalog::{Catalog, Table};
 use tables::internal::RangeRead;
 use tables::lease::Schema;
 use tables::read::Reader;
@@ -220,6 +220,10 @@ impl Host for Transactional {
 
     fn count_rows(&self, rows: usize) {
         self.rows_read.fetch_add(rows as u64, Relaxed);
+    }
+
+    fn compare_scan(&self, table: &Table, rows: usize, expected: f64) {
+        self.activity.samples.compare(self.catalog.prefix, table, rows as f64, expected);
     }
 
     fn answer<'a>(

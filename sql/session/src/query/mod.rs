@@ -7,7 +7,8 @@
 //! program     a bound and planned statement, and its runs
 //!   ├─ host      gives a run its transaction
 //!   └─ result    hands its rows to the caller; `profile` and `explain` show its plan
-//! statistics  samples of the tables, and the plans that use them
+//! samples     the samples of the tables, and their refresh
+//! statistics  the plans that use them
 //! stored      the expressions of a schema, and constants in commands
 //! uses        what the views and functions of a schema depend on
 //! ```
@@ -29,6 +30,7 @@ pub(crate) mod postgres;
 pub(crate) mod profile;
 pub(crate) mod program;
 pub mod result;
+pub(crate) mod samples;
 pub(crate) mod stack;
 mod statistics;
 pub(crate) mod stored;

@@ -42,7 +42,7 @@ pub(super) const TABLES: &[(&str, &str, Rows)] = &[
     ),
 ];
 
-/// The queries and transactions of this process, and the schemas of its open databases.
+/// The queries and transactions of this process, and the schemas and samples of its open databases.
 #[derive(Default)]
 pub(crate) struct Activity {
     running: Mutex<Running>,
@@ -51,6 +51,7 @@ pub(crate) struct Activity {
     pub(super) totals: Mutex<Totals>,
     /// Statements that take so long are logged.
     pub slow: std::sync::OnceLock<Duration>,
+    pub samples: Arc<crate::query::samples::Samples>,
     /// The schemas and the names of the open databases.
     schemas: Mutex<BTreeMap<Prefix, (Weak<Schema>, String)>>,
 }

@@ -26,6 +26,7 @@ pub(crate) mod postgres;
 mod privileges;
 mod relations;
 mod routines;
+mod samples;
 pub(crate) mod sizes;
 pub(crate) mod statements;
 mod streams;
@@ -71,6 +72,7 @@ enum Rows {
     Activity(fn(&Activity, Prefix) -> Vec<Row>),
     /// Rows that are built from data requested from the groups.
     Stored(Ask),
+    Sampled,
 }
 
 /// Asks the groups for the rows of a system table.
@@ -100,6 +102,7 @@ static TABLES: LazyLock<Vec<SystemTable>> = LazyLock::new(|| {
         jobs::TABLES,
         locks::TABLES,
         optimizer::TABLES,
+        samples::TABLES,
         sizes::TABLES,
         statements::TABLES,
     ];
@@ -175,6 +178,10 @@ pub(crate) async fn load(
             Rows::Stored(rows) => {
                 let schema = activity.schema(catalog.prefix).ok_or_else(closed)?;
                 rows(&schema, catalog).await?
+            }
+            Rows::Sampled => {
+                let schema = activity.schema(catalog.prefix).ok_or_else(closed)?;
+                samples::rows(&activity.samples, &schema, catalog).await?
             }
         };
         if (table.schema, table.name) == (INFORMATION_SCHEMA, "COLUMNS") {

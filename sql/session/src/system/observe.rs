@@ -8,6 +8,7 @@ use crate::query::Params;
 use crate::{Database, Databases};
 use futures::future::BoxFuture;
 use std::sync::Arc;
+use std::time::Duration;
 use tables::Result;
 use tables::catalog::Catalog;
 use tables::databases::Named;
@@ -66,10 +67,11 @@ impl Database {
             let catalog = self.schema.last();
             let table =
                 |job: &jobs::Progress| catalog.by_id(job.table).filter(|_| job.error.is_none());
-            let rows = |job: &jobs::Progress| self.engine.samples.rows(table(job)?);
-            if jobs.iter().any(|job| table(job).is_some() && rows(job).is_none()) {
-                self.analyze().await?;
+            let samples = &self.engine.activity.samples;
+            for table in Vec::from_iter(jobs.iter().filter_map(table)) {
+                samples.recount(&self.schema, table, Duration::from_hours(1)).await;
             }
+            let rows = |job: &jobs::Progress| samples.rows(catalog.prefix, table(job)?);
             Ok(jobs
                 .into_iter()
                 .map(|job| (rows(&job), job))

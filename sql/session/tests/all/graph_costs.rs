@@ -17,6 +17,7 @@ const SCHEMA: &str = "
 /// A graph whose towns are numbered from 1. A condition on `a` and `b` says which have a road.
 async fn towns(count: u32, roads: &str) -> (Arc<Groups>, Arc<Database>, Session) {
     let (groups, database) = database().await;
+    database.fix_samples();
     let mut session = database.session();
     let script = format!(
         "{SCHEMA}; INSERT towns (id) SELECT * FROM UNNEST(GENERATE_ARRAY(1, {count}));

@@ -39,6 +39,7 @@ mod parameters;
 mod partitioned_dml;
 mod placement;
 mod places;
+mod plans;
 #[cfg(feature = "plants")]
 mod plants;
 mod prepared_statements;
@@ -51,6 +52,7 @@ mod restored;
 mod roles;
 mod round_trips;
 mod salvaged;
+mod samples;
 mod scans;
 mod schema_expressions;
 mod schema_leases;

@@ -17,6 +17,7 @@ const ONE: &str = "SELECT v FROM t WHERE k = 1";
 /// Creates a table that is older than the staleness bound, and a session that uses that bound.
 async fn filled() -> (Arc<Groups>, Arc<Database>, Session) {
     let (groups, database) = database().await;
+    database.fix_samples();
     let mut session = database.session();
     run_script(&mut session, ROWS).await;
     groups.time.advance(2 * STALENESS);

@@ -49,6 +49,7 @@ impl Write for Log {
 #[tokio::test]
 async fn only_a_large_change_warns_when_it_runs_again() {
     let (groups, database) = database().await;
+    database.fix_samples();
     let mut session = database.session();
     session.execute("CREATE TABLE t (s STRING(MAX)) PRIMARY KEY (s)").await.expect("new");
     let insert = "INSERT INTO t (s) SELECT CAST(n AS STRING) || REPEAT('x', 1000)

@@ -21,6 +21,7 @@ const SCHEMA: &str = "
 
 async fn bank() -> (Arc<Groups>, Arc<Database>, Session) {
     let (groups, database) = database().await;
+    database.fix_samples();
     let mut session = database.session();
     run_script(&mut session, SCHEMA).await;
     groups.request_counts();

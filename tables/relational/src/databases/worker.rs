@@ -9,8 +9,8 @@ use crate::catalog::{Catalog, store};
 use crate::change::Draft;
 use crate::encoding::Prefix;
 use crate::jobs::{self, Job, claim};
-use crate::streams;
 use crate::{Error, Result};
+use crate::{samples, streams};
 use futures::future::BoxFuture;
 use proto::Key;
 use std::collections::BTreeMap;
@@ -132,8 +132,8 @@ impl Databases {
         self.obstacles.lock().clone()
     }
 
-    /// Applies the row deletion policies of all databases. An error in one database does not affect
-    /// the others.
+    /// Applies the row deletion policies of all databases, and deletes their old samples. An error
+    /// in one database does not affect the others.
     ///
     /// # Errors
     /// A catalog cannot be read, or rows cannot be deleted.
@@ -162,7 +162,7 @@ impl Databases {
             let now = self.client.expiry_time(self.client.now()?.earliest());
             self.schema(named).await?.trim_streams(now).await?;
         }
-        Ok(())
+        samples::expire(&self.client, timeline.last()).await
     }
 
     /// Deletes the rows of dropped databases, and of incomplete copies whose process has exited.

@@ -67,7 +67,9 @@ impl Planner {
         narrowing: &[&Expr],
     ) -> Option<f64> {
         let rows = self.table_rows(scan)?;
-        let distinct = self.known.sample(scan)?.distinct(&path.parts()[..key.fixed]);
+        let fixed = path.parts()[..key.fixed].iter().map(|part| &scan.table.columns()[*part]);
+        let fixed = fixed.map(|column| (column.id, column.data_type));
+        let distinct = self.known.sample(scan)?.distinct(&Vec::from_iter(fixed))?;
         let average = key.rows(if key.fixed == 0 { rows } else { rows / distinct }).min(rows);
         Some(match self.known.matching(narrowing).filter(|_| key.bounds.is_some()) {
             Some((count, sampled)) if count > 1.0 => rows * count / sampled,

@@ -5,6 +5,7 @@ use crate::parser::Name;
 use crate::query::result::{Command, ResultSet};
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::time::Duration;
 use tables::Result;
 use tables::internal::Change;
 use tables::jobs::{Kind, Progress};
@@ -55,7 +56,7 @@ impl Session {
         commits: &mut Vec<Timestamp>,
     ) -> Result<Made> {
         let schema = &self.database.schema;
-        let engine = &self.database.engine;
+        let samples = &self.database.engine.activity.samples;
         let Some(watcher) = &self.job_watcher else {
             return tables::internal::run(schema, changes, None, on_effect, commits).await;
         };
@@ -68,8 +69,7 @@ impl Session {
         let catalog = schema.last();
         let filled: Vec<_> = filled.filter_map(|name| catalog.table(name).ok()).collect();
         for table in filled {
-            let context = self.database.for_sampling(&catalog)?;
-            Box::pin(engine.samples.recent(&context, table)).await;
+            Box::pin(samples.recount(schema, table, Duration::from_secs(1))).await;
         }
         let on_progress = |progress: &Progress| {
             let catalog = schema.last();
@@ -79,7 +79,7 @@ impl Session {
                 kind: progress.kind,
                 element: progress.name.clone(),
                 rows: progress.rows,
-                total: table.and_then(|table| engine.samples.rows(table)),
+                total: table.and_then(|table| samples.rows(schema.prefix(), table)),
             })
         };
         tables::internal::run(schema, changes, Some(&on_progress), on_effect, commits).await

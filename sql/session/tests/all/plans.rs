@@ -1,0 +1,26 @@
+//! Runs some seeds of `meridian check plans`.
+
+use crate::fake_groups::database;
+use fuzz::plans::{self, Tally};
+
+/// The rows of the largest table.
+pub const ROWS: usize = 4_000;
+
+/// The failure of a seed's answers, if there is one.
+pub async fn wrong_answer(seed: u64) -> Option<String> {
+    let (_groups, main) = database().await;
+    plans::answers(main.databases(), seed, &mut Tally::default()).await.err()
+}
+
+pub async fn costs(seed: u64) -> Tally {
+    let ((_groups, main), mut tally) = (database().await, Tally::default());
+    let checked = plans::costs(main.databases(), (seed, ROWS), &mut tally).await;
+    checked.map_or_else(|failure| panic!("{failure}"), |()| tally)
+}
+
+#[tokio::test]
+async fn all_plans_of_a_statement_agree() {
+    wrong_answer(0).await.inspect(|failure| panic!("{failure}"));
+    let tally = costs(0).await;
+    assert!(tally.agreed > 0, "no other plan has run");
+}
