@@ -79,6 +79,14 @@ impl LockTable {
                         way => matches!(way, Availability::Free),
                     };
                     if needs_lock {
+                        // A senior that it has passed may now wound it.
+                        let is_spared =
+                            self.owners.get(&txn).is_some_and(|of| of.is_patient && !of.is_stalled);
+                        if !is_spared
+                            && self.seniors_waiting(rank.who, &span, claim).next().is_some()
+                        {
+                            turn.freed.push(span.clone());
+                        }
                         self.grant(txn, (span, claim), detail, turn);
                     }
                 }
