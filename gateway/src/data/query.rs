@@ -200,6 +200,10 @@ impl Statement {
         if mode == QueryMode::Profile {
             statement.parsed = Arc::new(statement.parsed.measured());
         }
+        if resume.is_some() {
+            let (_, estimates) = results::split_token(&request.resume_token);
+            statement.parsed = Arc::new(statement.parsed.with_estimates(estimates));
+        }
         let tags = Tags::of(request.request_options.as_ref());
         statement.parsed = tags.ranked(statement.parsed);
         Ok(Statement {
@@ -382,6 +386,10 @@ impl Pages for Plain<'_> {
     async fn next(&mut self) -> Result<Option<Vec<Row>>, Status> {
         self.0.next_batch().await.map_err(|error| failure::status(&error, Request::Sql))
     }
+
+    fn estimates(&self) -> &[u8] {
+        self.0.estimates.as_deref().unwrap_or_default()
+    }
 }
 
 /// The rows of a query in a read-write transaction: first the rows that were read ahead, then the
@@ -391,9 +399,14 @@ struct Locked<'q> {
     ready: Vec<Row>,
     /// The rest of the result. Other requests can use the transaction between pages.
     rest: Option<sql::ResultSet>,
+    estimates: Option<Arc<[u8]>>,
 }
 
 impl Pages for Locked<'_> {
+    fn estimates(&self) -> &[u8] {
+        self.estimates.as_deref().unwrap_or_default()
+    }
+
     async fn next(&mut self) -> Result<Option<Vec<Row>>, Status> {
         if !self.ready.is_empty() {
             return Ok(Some(std::mem::take(&mut self.ready)));
@@ -549,8 +562,9 @@ async fn query(
     let head = statement.head(&result, reply);
     let lines = statement.wants_plan().then(|| vec!["Statement under locks".to_owned()]);
     let profile = statement.wants_stats().then(|| plan::Profile::new(started, lines, &result));
+    let estimates = result.estimates.clone();
     let rest = (!first.is_all).then_some(result);
-    let mut rows = Locked { open, ready: first.rows, rest };
+    let mut rows = Locked { open, ready: first.rows, rest, estimates };
     output.rows(&statement.caller, head, &mut rows, start, profile).await
 }
 

@@ -5,6 +5,9 @@
 //! timestamp and skip the rows already sent. If the digest differs because the query has no fixed
 //! order, the request fails, so a client never sees a duplicate row or misses one.
 //!
+//! The order can depend on the plan, and that on samples. So the token also holds the planner's
+//! estimates, from which each server makes the same plan.
+//!
 //! A read-write transaction has no read timestamp. Its tokens have an [origin](Resume::origin)
 //! instead, and the transaction's id if the request has begun it.
 //!
@@ -47,6 +50,8 @@ const FIRST_BYTES: usize = 16 << 10;
 const CHUNK_BYTES_MIN: usize = 128;
 /// Maximum size, in bytes, of a result that is sent as a single message.
 const WHOLE_BYTES_MAX: usize = 10 << 20;
+/// The greatest length of the position in a token.
+const POSITION_BYTES_MAX: usize = 28 + ID_BYTES;
 /// How long a stream waits before it reports `UNAVAILABLE` to the client.
 const PAUSE: Duration = Duration::from_secs(1);
 /// How many messages are computed ahead of the client.
@@ -67,6 +72,22 @@ pub(crate) trait Pages: Send {
     /// # Errors
     /// Fails if the query fails.
     fn next(&mut self) -> impl Future<Output = Result<Option<Vec<Row>>, Status>> + Send;
+
+    /// What the plan of the rows depends on.
+    fn estimates(&self) -> &[u8] {
+        &[]
+    }
+}
+
+/// Divides a token into its position and its estimates. With estimates, zeros pad the position
+/// to its greatest length, and the last byte gives its own.
+pub(crate) fn split_token(token: &[u8]) -> (&[u8], &[u8]) {
+    let parts = || {
+        let (rest, [position]) =
+            token.split_last_chunk().filter(|_| token.len() > POSITION_BYTES_MAX)?;
+        Some((rest.get(..usize::from(*position))?, rest.get(POSITION_BYTES_MAX..)?))
+    };
+    parts().unwrap_or((token, &[]))
 }
 
 /// A client's position in a result.
@@ -117,7 +138,7 @@ impl Resume {
         if token.is_empty() {
             return Ok(None);
         }
-        let resume = Resume::decode(token);
+        let resume = Resume::decode(split_token(token).0);
         resume.map(Some).ok_or_else(|| failure::invalid("The resume token is invalid"))
     }
 
@@ -132,13 +153,19 @@ impl Resume {
         Some(Resume { at, rows, digest, database, begun })
     }
 
-    fn write(&self) -> Bytes {
+    fn write(&self, estimates: &[u8]) -> Bytes {
         let mut token = Vec::with_capacity(28);
         token.put_u64(self.at.micros());
         token.put_u64(self.rows);
         token.put_u64(self.digest);
         token.extend(self.begun.iter().flatten());
         token.put_slice(self.database.as_bytes());
+        if !estimates.is_empty() {
+            let length = token.len() as u8;
+            token.resize(POSITION_BYTES_MAX, 0);
+            token.put_slice(estimates);
+            token.put_u8(length);
+        }
         token.into()
     }
 }
@@ -193,7 +220,8 @@ pub(crate) async fn stream(
     start: Resume,
     profile: Option<Profile>,
 ) -> Result<(), Status> {
-    let mut packer = Packer::new(head, resume, start);
+    let mut packer =
+        Packer { estimates: rows.estimates().to_vec(), ..Packer::new(head, resume, start) };
     loop {
         let page = tokio::select! {
             biased;
@@ -322,6 +350,7 @@ struct Packer {
     /// For a resumed stream: the position up to which the client already has the rows.
     skip: Option<Resume>,
     digest: DefaultHasher,
+    estimates: Vec<u8>,
 }
 
 impl Packer {
@@ -339,6 +368,7 @@ impl Packer {
             position: Resume { begun, ..start },
             skip: resume,
             digest: DefaultHasher::new(),
+            estimates: Vec::new(),
         }
     }
 
@@ -389,7 +419,7 @@ impl Packer {
             metadata: self.metadata.take(),
             values: std::mem::take(&mut self.values),
             chunked_value: end.is_none(),
-            resume_token: end.map(|end| end.write()).unwrap_or_default(),
+            resume_token: end.map(|end| end.write(&self.estimates)).unwrap_or_default(),
             ..PartialResultSet::default()
         });
         (self.bytes, self.bytes_max) = (0, MESSAGE_BYTES);
@@ -503,6 +533,20 @@ mod tests {
             assert!(rest.iter().all(|message| message.metadata.is_none()));
             all.extend(rest);
             assert!(join(&all) == expected, "after message {index}");
+        }
+    }
+
+    #[test]
+    fn a_token_keeps_its_position_beside_estimates() {
+        for database in [Prefix::MAIN, Prefix::from_bits(1)] {
+            for begun in [None, Some([7; ID_BYTES])] {
+                let resume = Resume { begun, ..Resume::start(database, Timestamp::from_micros(9)) };
+                for estimates in [&[][..], &[1, 2, 3, 4]] {
+                    let token = resume.write(estimates);
+                    assert_eq!(Resume::read(&token).expect("valid"), Some(resume));
+                    assert_eq!(split_token(&token).1, estimates);
+                }
+            }
         }
     }
 

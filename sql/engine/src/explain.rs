@@ -77,9 +77,7 @@ impl Printer<'_> {
                 .saturating_sub(figures_of(below).busy.saturating_sub(figures_of(below).apart));
         }
         let (name, mut fields) = self.operator(node);
-        if self.run.plan.is_informed {
-            fields.push(format!("expected={:.0}", node.estimate.rows.ceil()));
-        }
+        fields.extend(self.estimates(node));
         self.steps.push(Step { depth, name, fields, figures });
         inputs.into_iter().for_each(|input| with_room(|| self.node(input, depth + 1)));
         for subplan in subplans {
@@ -101,6 +99,21 @@ impl Printer<'_> {
                 with_room(|| self.node(&subplan.node, depth + 2));
             }
         }
+    }
+
+    /// What a plan with samples expects of a node, and the age of a scan's sample.
+    fn estimates(&self, node: &Node) -> Vec<String> {
+        let samples = &self.run.plan.sampled_at;
+        let mut fields = Vec::from_iter(
+            (!samples.is_empty()).then(|| format!("estimate={:.0}", node.estimate.rows.ceil())),
+        );
+        if let Operator::Scan(scan) = &node.operator
+            && let Some(at) = samples.get(&scan.table.id())
+        {
+            let age_us = self.run.inputs.now.cast_unsigned().saturating_sub(*at);
+            fields.push(format!("sample_age={}s", age_us / 1_000_000));
+        }
+        fields
     }
 
     fn operator(&self, node: &Node) -> (&'static str, Vec<String>) {
@@ -158,6 +171,7 @@ impl Printer<'_> {
                 };
                 ("Recursion", Vec::from_iter(rule.map(str::to_owned)))
             }
+            Operator::Fallback { rows, .. } => ("Fallback", vec![format!("after={rows}")]),
             Operator::Union(_) => ("Union", vec![]),
         }
     }

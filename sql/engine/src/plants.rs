@@ -40,8 +40,16 @@ proto::faults! {
         WRONG_RANKS "wrong-ranks" "O16",
         /// A frame that moves keeps a row that has left it.
         FRAME_KEEPS_ROW "frame-keeps-row" "",
-        /// With statistics, `NOT EXISTS` becomes `NOT IN`, even if a value can be NULL.
+        /// `NOT EXISTS` becomes `NOT IN`, even if a value can be NULL.
         WRONG_STATISTICS "wrong-statistics" "O12",
+        /// Any bounded scan beats an open one, whatever they cost.
+        RULE_BEATS_COST "rule-beats-cost" "K6",
+        /// A plan that a limit should end has no second plan.
+        NO_FALLBACK "no-fallback" "K7",
+        /// The rows of the first plan precede those of the second.
+        FALLBACK_KEEPS_ROWS "fallback-keeps-rows" "K7",
+        /// The plan for the first parameters serves all others.
+        ONE_CLASS "one-class" "K8",
         /// A filter for `>=` rejects the bound itself.
         WRONG_FILTER "wrong-filter" "O25",
         /// A split point loses the rest of the range in which it lies.

@@ -173,6 +173,20 @@ impl ReadWrite {
         self.leave_snapshot(snapshot.timestamp()).await
     }
 
+    /// Whether the reads of queries see a snapshot, and so take only the locks that they ask for.
+    #[doc(hidden)]
+    pub fn has_snapshots(&self) -> bool {
+        let state = self.shared.state.lock();
+        state.isolated.is_some() || state.optimistic.is_some()
+    }
+
+    /// At READ COMMITTED, the snapshot that this handle shows, unless the attempt has writes to add.
+    #[doc(hidden)]
+    pub fn unwritten_snapshot(&self) -> Option<Snapshot> {
+        let is_plain = self.is_read_committed() && self.visible_writes() == 0;
+        self.statement.clone().filter(|_| is_plain && self.shared.state.lock().portions.is_empty())
+    }
+
     pub(super) fn statement_snapshot(&self) -> Option<Snapshot> {
         self.shared
             .state

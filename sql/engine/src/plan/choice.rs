@@ -1,7 +1,6 @@
 //! Chooses among alternatives: the cheapest, or for the checker the one that a seed names.
 
 use super::Planner;
-use super::estimate::Rank;
 use crate::tree::Scan;
 use tables::{Error, Result};
 
@@ -9,16 +8,12 @@ use tables::{Error, Result};
 const SEEDS_IN_TURN: u32 = 8;
 
 impl Planner {
-    /// The first of the plans with the lowest rank.
-    pub(super) fn cheapest<T>(
-        &mut self,
-        mut plans: Vec<T>,
-        rank: impl Fn(&T) -> Rank,
-    ) -> Result<T> {
+    /// The first of the plans with the lowest cost.
+    pub(super) fn cheapest<T>(&mut self, mut plans: Vec<T>, cost: impl Fn(&T) -> f64) -> Result<T> {
         if let Some(index) = self.draw(2 * plans.len()).filter(|index| *index < plans.len()) {
             return Ok(plans.swap_remove(index));
         }
-        let best = plans.into_iter().min_by(|left, right| rank(left).compare(&rank(right)));
+        let best = plans.into_iter().min_by(|left, right| cost(left).total_cmp(&cost(right)));
         best.ok_or_else(|| Error::internal("the inputs of a join depend on each other"))
     }
 

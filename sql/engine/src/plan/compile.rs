@@ -9,7 +9,7 @@ use crate::tree::{Col, Expr, ExprKind, Scan, ScanColumn, Subquery, SubqueryKind}
 use proto::filter::{TESTS_MAX, Test};
 use scalar::functions::casts::READ;
 use scalar::functions::operators::ARRAY;
-use scalar::{Datum, Type, Volatility};
+use scalar::{Type, Volatility};
 use std::sync::Arc;
 use tables::Result;
 use tables::catalog::Path;
@@ -150,6 +150,7 @@ impl Planner {
                     self.readings.insert(index, expr.clone());
                 }
                 self.is_volatile |= function.volatility == Volatility::Volatile;
+                self.has_request |= function.request.is_some();
                 self.has_costly_call |= !super::cheap::is_cheap(function);
                 function.volatility != Volatility::Volatile
             }
@@ -234,8 +235,8 @@ impl Planner {
     pub(super) fn elements(&mut self, array: &Expr) -> Result<Estimate> {
         Ok(Estimate::in_memory(match &array.kind {
             ExprKind::Subquery(subquery) => return Ok(self.subplan(subquery)?.node.estimate),
-            ExprKind::Literal(Datum::Array(elements)) => elements.len() as f64,
             ExprKind::Call(function, elements) if **function == ARRAY => elements.len() as f64,
+            _ if array.data_type.element().is_some() => self.known.count(array).unwrap_or(ELEMENTS),
             _ => ELEMENTS,
         }))
     }

@@ -1,32 +1,40 @@
-//! Compares plans (O18, O19).
+//! The cost of a plan, which is one number (K6).
 //!
-//! Without statistics, the sizes here only rank keys: a whole key beats a long prefix, which beats
-//! a short one, which beats a range. A wrong guess can cost any amount in a scan that is open at one
-//! end, so a plan with fewer such scans wins before costs count (O21). Only trusted statistics lift
-//! that rule.
+//! Without samples, the sizes here only rank keys: a whole key beats a long prefix, which beats a
+//! short one, which beats a range (O19).
 
 use super::node::Node;
 use super::restriction::Narrowing;
 use crate::tree::SortKey;
-use std::cmp::Ordering;
 
 const TABLE_ROWS: f64 = 1e6;
 /// The rows that share one, two, three or more leading parts of a key.
 const PREFIX_ROWS: [f64; 4] = [1_000.0, 100.0, 10.0, 5.0];
 /// The share of rows that a condition keeps, unless it is a key.
 const SELECTIVITY: f64 = 0.25;
-/// The costs of looking up the row of an index entry, and of hashing or sorting a row. Scanning a
-/// row costs 1.
-const LOOKUP: f64 = 3.0;
-const HOLDING: f64 = 0.5;
-/// With statistics: the costs of reading a key, of starting a range, and of passing a row on.
-const KEY: f64 = 8.0;
+/// The share of rows within no, one or two bounds that no sample can tell.
+pub(super) const WITHIN_BOUNDS: [f64; 3] = [1.0, 0.05, 0.005];
+/// The costs of reading a key, of starting a range, of passing a row on, and of hashing or sorting
+/// one. Scanning a row costs 1.
+pub(super) const KEY: f64 = 8.0;
 const RANGE: f64 = 14.0;
 const PASSING: f64 = 0.2;
-/// With statistics: the cost of starting a subquery or a lookup for one row.
-pub(super) const RUN: f64 = 4.0;
-/// With statistics: the share of rows within no, one or two bounds that no sample can tell.
-const WITHIN_BOUNDS: [f64; 3] = [1.0, 0.05, 0.005];
+const HOLDING: f64 = 0.5;
+/// The cost of starting a subquery or a lookup for one row.
+const RUN: f64 = 4.0;
+/// The cost of a request that the plan waits for.
+const REQUEST: f64 = 100.0;
+/// The least cost of a whole scan, because small tables grow.
+const WHOLE_MIN: f64 = 1_000.0;
+/// The cost of locking a row.
+const LOCKED_ROW: f64 = 4.0;
+/// The cost of locking an open range, which blocks inserts. Without a sample, it may hold anything.
+pub(super) const OPEN_LOCK: f64 = 1e4;
+pub(super) const UNKNOWN_OPEN_LOCK: f64 = 1e11;
+/// The rows that a filter keeps may all come late, so a limit saves up to this many times less (K7).
+const CAUTION: f64 = 10.0;
+/// At a snapshot, reading a range of this many rows costs less than a request of its own.
+pub(crate) const SHORT_RANGE_ROWS: f64 = 64.0;
 /// A plan is long if it has an open scan, and costs more than this.
 const LONG: f64 = 40_000.0;
 
@@ -36,37 +44,23 @@ pub(super) struct Goal<'g> {
     pub order: &'g [SortKey],
     /// About the number of rows after which it stops.
     pub limit: Option<f64>,
+    /// Whether another plan takes over if the wanted rows come late (K7).
+    pub has_fallback: bool,
 }
 
 impl Goal<'_> {
     /// All rows, in any order.
-    pub const ALL: Goal<'static> = Goal { order: &[], limit: None };
+    pub const ALL: Goal<'static> = Goal { order: &[], limit: None, has_fallback: false };
 
-    /// Ranks a plan whose rows are sorted by `sorted` keys of the goal.
-    pub fn rank(self, estimate: Estimate, sorted: usize) -> Rank {
-        let mut done =
-            if sorted < self.order.len() { estimate.held(sorted == 0) } else { estimate };
-        if let Some(limit) = self.limit {
-            done = done.limited(limit);
-        }
-        if done.is_trusted {
-            return Rank(0, 0, done.total + done.shared);
-        }
-        Rank(done.whole_scans, done.open_scans, done.total + done.shared)
+    /// The cost of a plan whose rows are sorted by `sorted` keys of the goal.
+    pub fn cost(self, estimate: Estimate, sorted: usize) -> f64 {
+        let all = if sorted < self.order.len() { estimate.held(sorted == 0) } else { estimate };
+        let done = all.limited(self);
+        done.total + done.shared
     }
 
-    pub fn rank_of(self, node: &Node) -> Rank {
-        self.rank(node.estimate, node.sorted.prefix_of(self.order))
-    }
-}
-
-/// The lower rank is the better plan.
-#[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
-pub(super) struct Rank(u32, u32, f64);
-
-impl Rank {
-    pub fn compare(&self, other: &Rank) -> Ordering {
-        self.partial_cmp(other).unwrap_or(Ordering::Equal)
+    pub fn cost_of(self, node: &Node) -> f64 {
+        self.cost(node.estimate, node.sorted.prefix_of(self.order))
     }
 }
 
@@ -81,6 +75,8 @@ pub(crate) struct Estimate {
     pub total: f64,
     /// The cost that all runs share, such as that of a spool. It is not part of `total`.
     pub shared: f64,
+    /// The part of `total` that the runs of one batch pay only once: the requests that they share.
+    pub batched: f64,
     /// The scans with neither a key nor a limit.
     pub whole_scans: u32,
     /// The scans whose keys are open at one end, or at both.
@@ -89,8 +85,6 @@ pub(crate) struct Estimate {
     pub leads_whole: bool,
     /// Whether a scan takes keys from outer columns.
     pub is_keyed: bool,
-    /// Whether only the cost counts, however many scans are open.
-    pub is_trusted: bool,
 }
 
 /// How a scan narrows its key.
@@ -146,24 +140,28 @@ impl Estimate {
         Estimate { rows, read: rows, total: rows * HOLDING, ..Estimate::default() }
     }
 
-    /// A scan that reads `rows`. With `has_lookups` they are index entries, each with a lookup.
+    /// A scan that reads `rows`. With `has_lookups` they are index entries, each with a lookup. A
+    /// locking scan has the cost of an `open_lock`.
     pub(super) fn of_scan(
         key: Narrowed,
         rows: f64,
         has_lookups: bool,
-        is_informed: bool,
+        open_lock: Option<f64>,
     ) -> Estimate {
-        let (span, lookup) = match (is_informed, key.bounds) {
-            (false, _) => (0.0, LOOKUP),
-            (true, None) => (KEY, KEY),
-            (true, Some(_)) => (RANGE, KEY),
-        };
+        let span = if key.bounds.is_some() { RANGE } else { KEY };
+        let (requests, lookup) = if has_lookups { (2.0 * REQUEST, KEY) } else { (REQUEST, 0.0) };
         let is_whole = (key.fixed, key.bounds) == (0, Some(0));
+        let is_open = key.fixed == 0 && matches!(key.bounds, Some(0 | 1));
+        let reading = rows * (1.0 + lookup + open_lock.map_or(0.0, |_| LOCKED_ROW));
         Estimate {
-            startup: span,
-            total: key.spans * span + rows + if has_lookups { rows * lookup } else { 0.0 },
+            startup: requests + span,
+            total: requests
+                + key.spans.max(1.0) * span
+                + if is_whole { reading.max(WHOLE_MIN) } else { reading },
+            shared: open_lock.filter(|_| is_open).unwrap_or(0.0),
+            batched: requests,
             whole_scans: is_whole.into(),
-            open_scans: (key.fixed == 0 && matches!(key.bounds, Some(0 | 1))).into(),
+            open_scans: is_open.into(),
             leads_whole: is_whole,
             ..Estimate::in_memory(rows)
         }
@@ -196,9 +194,11 @@ impl Estimate {
         }
     }
 
-    pub(super) fn limited(self, limit: f64) -> Estimate {
-        // The rows that a filter keeps may all come late.
-        let caution = (self.read / self.rows).clamp(1.0, 10.0);
+    /// The rows up to the goal's limit.
+    pub(super) fn limited(self, goal: Goal<'_>) -> Estimate {
+        let Some(limit) = goal.limit else { return self };
+        let caution =
+            if goal.has_fallback { 1.0 } else { (self.read / self.rows).clamp(1.0, CAUTION) };
         let share = (limit / self.rows * caution).min(1.0);
         let stops = self.leads_whole && limit < self.rows;
         Estimate {
@@ -211,11 +211,17 @@ impl Estimate {
         }
     }
 
+    /// The cost of running the node once for each of so many rows.
+    pub(super) fn repeated(self, rows: f64) -> f64 {
+        self.batched + rows * (RUN + self.total - self.batched)
+    }
+
     /// A join that runs `right` for each row.
     pub(super) fn looking_up(self, right: Estimate) -> Estimate {
         Estimate {
             rows: capped(self.rows * right.rows),
-            total: capped(self.total + self.rows.max(1.0) * right.total),
+            startup: self.startup + right.batched,
+            total: capped(self.total + right.repeated(self.rows.max(1.0))),
             shared: self.shared + right.shared,
             whole_scans: self.whole_scans + right.whole_scans,
             open_scans: self.open_scans + right.open_scans,
@@ -223,16 +229,7 @@ impl Estimate {
         }
     }
 
-    /// A join that hashes `right`, or that pairs all rows if it has no keys.
-    pub(super) fn hashing(self, right: Estimate, has_keys: bool) -> Estimate {
-        let rows =
-            if has_keys { self.rows.max(right.rows) } else { capped(self.rows * right.rows) };
-        // The table costs more than the probes do, so the smaller side is hashed.
-        let joined = Estimate { rows, total: capped(self.total + rows * HOLDING), ..self };
-        joined.after(right.held(true))
-    }
-
-    /// A join that hashes `right`, with statistics. `pairs` is the number of rows with equal keys.
+    /// A join that hashes `right`. `pairs` is the number of rows with equal keys.
     pub(super) fn joining(self, right: Estimate, pairs: f64) -> Estimate {
         let total = capped(self.total + (self.rows + pairs) * PASSING);
         Estimate { rows: capped(pairs), total, ..self }.after(right.held(true))
@@ -261,6 +258,7 @@ impl Estimate {
             rows: sum.rows + input.rows,
             read: sum.read + input.read,
             startup: sum.startup,
+            batched: sum.batched + input.batched,
             ..sum.after(input)
         };
         inputs.fold(Estimate::default(), add)

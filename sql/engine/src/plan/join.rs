@@ -210,13 +210,13 @@ impl Planner {
         // A subquery that runs for each row may see far fewer rows after the joins.
         let is_late =
             |condition: &Condition| !condition.is_hint() && runs_for_each_row(&condition.expr);
-        if self.trusts() && group.conditions.iter().any(is_late) && self.may_compare() {
+        if group.conditions.iter().any(is_late) && self.may_compare() {
             demote(&mut group.conditions, &last, is_late);
             let late = group.conditions.extract_if(.., |condition| is_late(condition)).collect();
             let joined = self.join_all(&group, goal)?;
             plans.push(self.filter(joined, &[late, last].concat())?);
         }
-        self.cheapest(plans, |plan| goal.rank_of(plan))
+        self.cheapest(plans, |plan| goal.cost_of(plan))
     }
 
     /// Adds the conditions that follow from the others (O5): `a = 1` from `a = b AND b = 1`.
@@ -231,16 +231,11 @@ impl Planner {
         }
         let hints = equivalences(conditions, columns);
         conditions.extend(hints);
-        if self.is_informed() {
-            let implied_for = |input: &Input<'_>| -> Vec<Condition> {
-                conditions
-                    .iter()
-                    .filter_map(|condition| implied(condition, &input.columns))
-                    .collect()
-            };
-            let copies: Vec<Condition> = inputs.iter().flat_map(implied_for).collect();
-            conditions.extend(copies);
-        }
+        let implied_for = |input: &Input<'_>| -> Vec<Condition> {
+            conditions.iter().filter_map(|condition| implied(condition, &input.columns)).collect()
+        };
+        let copies: Vec<Condition> = inputs.iter().flat_map(implied_for).collect();
+        conditions.extend(copies);
     }
 
     /// Searches greedily, once from each of the smallest inputs.
@@ -260,14 +255,14 @@ impl Planner {
         if starts.iter().any(is_last_round) {
             starts.retain(is_last_round);
         }
-        starts.sort_by(|left, right| goal.rank_of(&left.1).compare(&goal.rank_of(&right.1)));
+        starts.sort_by(|left, right| goal.cost_of(&left.1).total_cmp(&goal.cost_of(&right.1)));
         let mut plans = Vec::new();
         for (index, start) in starts.into_iter().take(STARTS_MAX) {
             if plans.is_empty() || self.may_compare() {
                 plans.push(self.greedy(group, index, start, goal)?);
             }
         }
-        self.cheapest(plans, |plan| goal.rank_of(plan))
+        self.cheapest(plans, |plan| goal.cost_of(plan))
     }
 
     /// Joins the other inputs to the first one, always the cheapest next.
@@ -283,7 +278,7 @@ impl Planner {
             (0..group.inputs.len()).filter(|index| *index != first).collect();
         let mut conditions = group.conditions.clone();
         while !rest.is_empty() {
-            if self.is_informed() && self.has(Rule::Equivalence) {
+            if self.has(Rule::Equivalence) {
                 shorten_chains(&mut conditions, &joined, |left, right| {
                     group.are_apart(left, right)
                 });
@@ -300,13 +295,13 @@ impl Planner {
                     }
                 }
             }
-            let looks_ahead = self.is_informed() && rest.len() > 1;
-            let rank = |(_, step): &(usize, Arc<Node>)| {
+            let looks_ahead = rest.len() > 1;
+            let cost = |(_, step): &(usize, Arc<Node>)| {
                 let estimate =
                     if looks_ahead { step.estimate.with_later_joins() } else { step.estimate };
-                goal.rank(estimate, step.sorted.prefix_of(goal.order))
+                goal.cost(estimate, step.sorted.prefix_of(goal.order))
             };
-            let (index, step) = self.cheapest(steps, rank)?;
+            let (index, step) = self.cheapest(steps, cost)?;
             plan = step;
             joined.extend(&group.inputs[index].columns);
             rest.retain(|remaining| *remaining != index);

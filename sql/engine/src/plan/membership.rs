@@ -12,7 +12,7 @@
 
 use super::condition::Condition;
 use super::derive::{Uncorrelated, uncorrelated};
-use super::estimate::{Estimate, RUN};
+use super::estimate::Estimate;
 use super::{Planner, Rule};
 use crate::plants;
 use crate::tree::{Col, Expr, ExprKind, Subquery, SubqueryKind};
@@ -23,32 +23,13 @@ use std::sync::Arc;
 use tables::Result;
 
 impl Planner {
-    /// Returns the conditions with lookups in place of `IN`, or `None` if none changes.
-    pub(super) fn with_lookups(
-        &mut self,
-        conditions: &[Condition],
-    ) -> Result<Option<Vec<Condition>>> {
-        let mut all: Option<Vec<Condition>> = None;
-        for (index, condition) in conditions.iter().enumerate() {
-            if let Some(lookup) = self.as_lookup(condition)? {
-                all.get_or_insert_with(|| conditions.to_vec())[index] = lookup;
-            }
-        }
-        Ok(all)
-    }
-
-    /// Returns each condition in its cheapest form for about `rows` rows.
+    /// Returns each condition in its cheapest form, if about `rows` rows reach its subqueries.
     pub(super) fn cheapest_forms(
         &mut self,
         conditions: &[Condition],
         rows: f64,
-        is_local: &dyn Fn(Col) -> bool,
     ) -> Result<Vec<Condition>> {
         let mut all = conditions.to_vec();
-        if !self.trusts() || !conditions.iter().any(|condition| condition.expr.has_subquery()) {
-            return Ok(all);
-        }
-        let rows = rows * self.selectivity(&without_subqueries(conditions), is_local)?;
         for condition in &mut all {
             let alternative = match self.as_lookup(condition)? {
                 None => self.as_set(condition),
@@ -66,7 +47,7 @@ impl Planner {
         Ok(all)
     }
 
-    /// Estimates a filter with statistics. Its subqueries run for the rows that the other
+    /// Estimates a filter. Its subqueries run for the rows that the other
     /// conditions keep.
     pub(super) fn estimate_filter(
         &mut self,
@@ -76,12 +57,18 @@ impl Planner {
     ) -> Result<Estimate> {
         let mut checked =
             Estimate { rows: input.rows * self.selectivity(conditions, is_local)?, ..input };
-        for condition in conditions {
-            if condition.expr.has_subquery() && !condition.is_hint() {
-                let rows =
-                    input.rows * self.selectivity(&without_subqueries(conditions), is_local)?;
-                checked = checked.with(self.cost_of(&condition.expr, rows)?);
-            }
+        let mut reaching = None;
+        for condition in conditions
+            .iter()
+            .filter(|condition| condition.expr.has_subquery() && !condition.is_hint())
+        {
+            let share = match reaching {
+                Some(share) => share,
+                None => {
+                    *reaching.insert(self.selectivity(&without_subqueries(conditions), is_local)?)
+                }
+            };
+            checked = checked.with(self.cost_of(&condition.expr, input.rows * share)?);
         }
         Ok(checked)
     }
@@ -98,7 +85,7 @@ impl Planner {
             if subquery.outer.is_empty() {
                 cost.shared += each.held(true).total;
             } else {
-                cost.total += rows * (RUN + each.total);
+                cost.total += each.repeated(rows);
             }
         }
         Ok(cost)
@@ -200,6 +187,6 @@ fn without_not(condition: &Expr) -> (&Expr, bool) {
     }
 }
 
-fn without_subqueries(conditions: &[Condition]) -> Vec<Condition> {
+pub(super) fn without_subqueries(conditions: &[Condition]) -> Vec<Condition> {
     conditions.iter().filter(|condition| !condition.expr.has_subquery()).cloned().collect()
 }

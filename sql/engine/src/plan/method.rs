@@ -1,11 +1,11 @@
 //! Chooses the method of one join (O10).
 //!
-//! A join looks the rows of its right side up if the left row supplies a key for them. Otherwise it
-//! hashes the right side. Both methods keep the order of the left rows. With statistics the cheaper
-//! method wins, and an inner join may also hash its left side.
+//! A join can look the rows of its right side up if the left row supplies a key for them, or it
+//! hashes the right side. Both methods keep the order of the left rows, and the cheaper one wins. An
+//! inner join may also hash its left side.
 
 use super::condition::{Condition, split};
-use super::estimate::{Estimate, Goal, RUN};
+use super::estimate::{Estimate, Goal};
 use super::join::Input;
 use super::node::{Dependent, Hashed, Node, Operator, Sorted};
 use super::{Planner, Rule};
@@ -15,9 +15,6 @@ use proto::plant::has_fault;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::Result;
-
-/// Without statistics, a lookup that reads more rows than this is worse than a hash table with keys.
-const LOOKUP_ROWS_MAX: f64 = 10_000.0;
 
 impl Planner {
     /// Joins a relation to a plan, by the better method.
@@ -54,19 +51,13 @@ impl Planner {
         if !expected.is_keyed || repeats_whole_scan {
             return self.hash_join(kind, left, right, on);
         }
-        if self.is_informed() {
-            let hashed = self.hash_join(kind, left.clone(), right, on)?;
-            let looked_up =
-                self.lookup_join(kind, left, lookup, right, on, Some(hashed.estimate.rows))?;
-            return self.cheapest(vec![looked_up, hashed], |plan| goal.rank_of(plan));
+        if !self.may_compare() {
+            return self.lookup_join(kind, left, lookup, right, on, None);
         }
-        if !lookup.sorted.is_single() && !left.sorted.is_single() {
-            let hashed = self.hash_join(kind, left.clone(), right, on)?;
-            if beats_lookup(&hashed, expected) {
-                return Ok(hashed);
-            }
-        }
-        self.lookup_join(kind, left, lookup, right, on, None)
+        let hashed = self.hash_join(kind, left.clone(), right, on)?;
+        let rows = self.known.has_samples().then_some(hashed.estimate.rows);
+        let looked_up = self.lookup_join(kind, left, lookup, right, on, rows)?;
+        self.cheapest(vec![looked_up, hashed], |plan| goal.cost_of(plan))
     }
 
     /// Plans the right side for one left row. If that is the only one, the goal is now its own.
@@ -111,10 +102,7 @@ impl Planner {
             let is_unique = left.sorted.is_unique && node.sorted.is_single();
             Sorted { is_unique, ..left.sorted.clone() }
         };
-        let start = if self.is_informed() { RUN } else { 0.0 };
-        let mut estimate = left
-            .estimate
-            .looking_up(Estimate { total: start + node.estimate.total, ..node.estimate });
+        let mut estimate = left.estimate.looking_up(node.estimate);
         estimate.rows = rows.unwrap_or(estimate.rows);
         if kind == JoinKind::Left {
             estimate.rows = estimate.rows.max(left.estimate.rows);
@@ -137,7 +125,7 @@ impl Planner {
         self.hash_nodes(kind, left, input, &shared)
     }
 
-    /// With statistics, joins the right side to a hash table of the left one, if that is smaller.
+    /// Joins the right side to a hash table of the left one, if samples show that to be smaller.
     pub(super) fn hash_left(
         &mut self,
         left: &Arc<Node>,
@@ -145,7 +133,7 @@ impl Planner {
         on: &[Condition],
     ) -> Result<Option<Arc<Node>>> {
         let is_lateral = right.outer.iter().any(|column| left.columns.contains(column));
-        if !self.is_informed() || is_lateral || right.is_volatile() {
+        if !self.known.has_samples() || is_lateral || right.is_volatile() {
             return Ok(None);
         }
         let (input, shared) = self.plan_independently(JoinKind::Inner, left, right, on)?;
@@ -226,7 +214,7 @@ impl Planner {
         keys
     }
 
-    /// Estimates a hash join. With statistics, one in `distinct` pairs of rows has equal keys.
+    /// Estimates a hash join. One in `distinct` pairs of rows has equal keys.
     fn estimate_hash_join(
         &mut self,
         kind: JoinKind,
@@ -234,14 +222,14 @@ impl Planner {
         build: &Node,
         keys: &HashKeys<'_>,
     ) -> Result<Estimate> {
-        if !self.is_informed() {
-            return Ok(probe.estimate.hashing(build.estimate, !keys.build.is_empty()));
-        }
-        let distinct_in = |side: &Node, keys: &[&Expr]| {
+        let mut distinct_in = |side: &Node, keys: &[&Expr]| {
             self.known.distinct_of(keys).unwrap_or(side.estimate.rows)
         };
-        let distinct =
+        let mut distinct =
             distinct_in(build, &keys.build).max(distinct_in(probe, &keys.probe)).max(1.0);
+        if !self.known.has_samples() && !keys.build.is_empty() {
+            distinct = build.estimate.rows.max(1.0); // each row finds one partner
+        }
         let pairs = probe.estimate.rows * build.estimate.rows / distinct;
         let joined = probe.estimate.joining(build.estimate, pairs);
         let is_local = |column| probe.columns.contains(&column) || build.columns.contains(&column);
@@ -266,13 +254,4 @@ struct HashKeys<'e> {
     build: Vec<&'e Expr>,
     probe: Vec<&'e Expr>,
     residual: Vec<Condition>,
-}
-
-/// Without statistics, whether a hash join is better than one lookup for each left row.
-///
-/// The key from the left row may narrow the scan no more than the constants do.
-fn beats_lookup(hash_join: &Node, lookup: Estimate) -> bool {
-    let Operator::HashJoin { right: build, .. } = &hash_join.operator else { return false };
-    lookup.total * 2.0 > build.input.estimate.total
-        || lookup.read > LOOKUP_ROWS_MAX && !build.keys.is_empty()
 }

@@ -1,4 +1,5 @@
-//! The planner, which turns a typed tree into a plan. It reads no tables and no parameter values.
+//! The planner, which turns a typed tree into a plan. It reads no tables, and sees parameters
+//! only by their classes.
 //!
 //! It walks down the tree once. It carries two things: the *conditions* that the rows must meet,
 //! and a *goal*, which is the order and the number of rows that the consumer wants. Each node passes
@@ -16,9 +17,11 @@
 //! | `join`, `method` | choose the order and the method of joins | O4, O10, O11 |
 //! | `order` | plans sorts, limits and groups | O15 to O17 |
 //! | `window`, `ranks` | plan window functions | O3, O16 |
-//! | `estimate` | compares plans | O18, O19, O21 |
+//! | `fallback` | gives a plan that a limit should end a second one | K7 |
+//! | `estimate` | gives each plan a cost | O19, K6 |
 //! | `choice` | takes the cheapest plan, or the one that the checker forces | O1 |
-//! | `statistics` | estimates rows from samples | O20 |
+//! | `selectivity` | estimates the rows that conditions keep | K5 |
+//! | `statistics` | asks the samples and the parameters | O20, K8 |
 //! | `compile` | turns expressions into code, and plans subqueries | O2, O13 |
 //! | `cheap` | lists the functions of short statements | Q11 |
 
@@ -28,7 +31,8 @@ mod choice;
 mod compile;
 mod condition;
 mod derive;
-mod estimate;
+pub(crate) mod estimate;
+mod fallback;
 mod join;
 mod membership;
 mod method;
@@ -37,6 +41,7 @@ mod order;
 mod prune;
 mod ranks;
 pub(crate) mod restriction;
+mod selectivity;
 mod settings;
 mod spool;
 mod statistics;
@@ -44,14 +49,15 @@ mod window;
 
 pub use prune::needed;
 pub use settings::{Rule, Settings};
-pub use statistics::Statistics;
+pub use statistics::{Insight, Statistics};
 
 use crate::tree::{Col, Expr, ExprKind, Recursion, Rel, Subquery, Tree};
+use crate::{Inputs, Sample};
 use condition::{Condition, split, split_at_projection};
 use estimate::{Estimate, Goal};
 use node::{Code, Node, Operator, Sorted, Subplan};
 use scalar::{Type, Zone};
-use statistics::Knowledge;
+use statistics::{Class, Knowledge};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tables::Result;
@@ -86,8 +92,12 @@ pub struct Plan {
     pub(crate) effects: BTreeSet<usize>,
     tables: Vec<Arc<Table>>,
     needs_statistics: bool,
-    /// Whether the estimates come from samples.
-    pub(crate) is_informed: bool,
+    /// The timestamp of each sample from which the estimates come, by the id of its table.
+    pub(crate) sampled_at: BTreeMap<u32, u64>,
+    classes: Vec<Class>,
+    answers: Arc<[u8]>,
+    has_open_scan: bool,
+    asks_for_locks: bool,
     has_subqueries: bool,
     is_short: bool,
     reads_single_key: bool,
@@ -119,7 +129,19 @@ impl Plan {
         let reads_single_key = matches!(only_row, Some(Operator::Scan(_)));
         Ok(Plan {
             outputs: tree.outputs.iter().cloned().map(output).collect::<Result<_>>()?,
-            is_informed: planner.is_informed(),
+            sampled_at: planner
+                .known
+                .statistics
+                .samples
+                .iter()
+                .map(|(id, of)| (*id, of.at()))
+                .collect(),
+            answers: planner.known.answers(),
+            classes: planner.known.classes,
+            has_open_scan: planner.has_open_scan,
+            asks_for_locks: planner.has_exclusive_scan
+                || planner.is_volatile
+                || planner.has_request,
             tables: planner.tables.into_values().collect(),
             needs_statistics: has_choice && !planner.has_exclusive_scan && is_long,
             is_short: !is_long && !planner.has_costly_call && planner.steps <= STEPS_OF_SHORT,
@@ -141,6 +163,28 @@ impl Plan {
     /// The tables that the plan reads.
     pub fn tables(&self) -> &[Arc<Table>] {
         &self.tables
+    }
+
+    /// Whether the planner would make this plan for a run with these inputs too (K8). The samples
+    /// must be those from which it was made.
+    pub fn fits(&self, samples: &BTreeMap<u32, Arc<Sample>>, inputs: &Inputs) -> bool {
+        self.classes.iter().all(|class| class.fits(samples, inputs))
+    }
+
+    /// All that the planner has learned from samples. With [`Statistics::answers`], it makes the
+    /// same plan again.
+    pub fn answers(&self) -> &Arc<[u8]> {
+        &self.answers
+    }
+
+    /// Whether a scan is open at one end, so that its locks would block inserts.
+    pub fn has_open_scan(&self) -> bool {
+        self.has_open_scan
+    }
+
+    /// Whether a run may lock rows or have another effect, even if its transaction reads a snapshot.
+    pub fn asks_for_locks(&self) -> bool {
+        self.asks_for_locks
     }
 
     /// Whether the plan is a query that may read much of a table, and another plan may be better.
@@ -206,15 +250,21 @@ struct Planner {
     previous_round: Option<Col>,
     is_volatile: bool,
     has_costly_call: bool,
+    /// Whether a function asks the host.
+    has_request: bool,
+    has_open_scan: bool,
     /// See [`Plan::effects`].
     effects: BTreeSet<usize>,
 }
 
 impl Planner {
-    fn new(tree: &Tree, settings: Settings, statistics: Statistics) -> Planner {
+    fn new(tree: &Tree, settings: Settings, mut statistics: Statistics) -> Planner {
+        if !settings.has(Rule::Statistics) {
+            statistics = Statistics { has_locks: statistics.has_locks, ..Statistics::default() };
+        }
         Planner {
             needed: prune::needed(tree),
-            known: Knowledge::new(statistics),
+            known: Knowledge::new(statistics, tree.zone.clone()),
             tables: BTreeMap::new(),
             has_choice: false,
             has_exclusive_scan: false,
@@ -231,6 +281,8 @@ impl Planner {
             previous_round: None,
             is_volatile: false,
             has_costly_call: false,
+            has_request: false,
+            has_open_scan: false,
             effects: BTreeSet::new(),
         }
     }
@@ -334,7 +386,6 @@ impl Planner {
     ) -> Arc<Node> {
         self.nodes += 1;
         let id = self.nodes;
-        let estimate = Estimate { is_trusted: self.trusts(), ..estimate };
         Arc::new_cyclic(|this| {
             let this = this.clone();
             let mut node = Node { id, this, height: 0, operator, columns, sorted, estimate };
@@ -402,18 +453,23 @@ impl Planner {
 
     /// Checks conditions on the rows of a node.
     fn filter(&mut self, input: Arc<Node>, conditions: &[Condition]) -> Result<Arc<Node>> {
-        if self.is_informed() {
-            let is_local = |column: Col| input.columns.contains(&column);
-            let conditions: Vec<_> =
-                conditions.iter().filter(|condition| !condition.is_hint()).cloned().collect();
-            let conditions = self.cheapest_forms(&conditions, input.estimate.rows, &is_local)?;
-            let estimate = self.estimate_filter(input.estimate, &conditions, &is_local)?;
-            return self.filter_estimated(input, &conditions, estimate);
+        let is_local = |column: Col| input.columns.contains(&column);
+        let mut conditions =
+            Vec::from_iter(conditions.iter().filter(|condition| !condition.is_hint()).cloned());
+        if conditions.iter().any(|condition| condition.expr.has_subquery()) {
+            let share =
+                self.selectivity(&membership::without_subqueries(&conditions), &is_local)?;
+            conditions = self.cheapest_forms(&conditions, input.estimate.rows * share)?;
         }
-        let estimate = input
-            .estimate
-            .filtered(conditions.iter().filter(|condition| !condition.is_hint()).count());
-        self.filter_estimated(input, conditions, estimate)
+        // A condition that cannot move has counted already, as a copy.
+        let is_new = |condition: &&Condition| {
+            !condition.can_fail
+                || condition.expr.has_subquery()
+                || condition.columns.iter().any(|column| self.known.scan_of(*column).is_none())
+        };
+        let counted = Vec::from_iter(conditions.iter().filter(is_new).cloned());
+        let estimate = self.estimate_filter(input.estimate, &counted, &is_local)?;
+        self.filter_estimated(input, &conditions, estimate)
     }
 
     /// Like [`filter`](Self::filter), with an estimate that the caller has made.
@@ -465,11 +521,9 @@ impl Planner {
         let sorted = input.sorted.clone();
         let has_effect = added.iter().any(|(_, expr)| expr.has_effect());
         let mut estimate = input.estimate;
-        if self.is_informed() {
-            for (column, value) in added {
-                self.known.add_computed(*column, value);
-                estimate = estimate.with(self.cost_of(value, estimate.rows)?);
-            }
+        for (column, value) in added {
+            self.known.add_computed(*column, value);
+            estimate = estimate.with(self.cost_of(value, estimate.rows)?);
         }
         let mapped = self.node(Operator::Map { input, values }, columns, sorted, estimate);
         self.effects.extend(has_effect.then_some(mapped.id));

@@ -91,6 +91,12 @@ pub(crate) enum Operator {
         offset: Option<Code>,
         limit: Option<Code>,
     },
+    /// Runs the second plan if the leading scan of the first needs more than `rows` rows (K7). Each
+    /// plan comes with the slots that it contributes.
+    Fallback {
+        plans: [(Arc<Node>, Vec<usize>); 2],
+        rows: usize,
+    },
     /// Each input with the slots that it contributes.
     Union(Vec<(Arc<Node>, Vec<usize>)>),
     Recursion(Recursion<Arc<Node>>),
@@ -336,6 +342,7 @@ impl Node {
             Operator::Recursion(recursion) => {
                 recursion.inputs.iter().map(|(input, _)| &**input).collect()
             }
+            Operator::Fallback { plans, .. } => plans.iter().map(|(plan, _)| &**plan).collect(),
             Operator::Union(inputs) => inputs.iter().map(|(input, _)| &**input).collect(),
         }
     }
@@ -363,6 +370,7 @@ impl Node {
             | Operator::LookupJoin { .. }
             | Operator::Sort(_)
             | Operator::Recursion(_)
+            | Operator::Fallback { .. }
             | Operator::Union(_) => {
                 vec![]
             }

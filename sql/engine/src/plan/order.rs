@@ -1,18 +1,18 @@
 //! Plans sorts, limits and groups, which all gain from rows that arrive in order (O15 to O17).
 
 use super::condition::{Condition, split};
-use super::estimate::{Estimate, Goal};
+use super::estimate::{Estimate, Goal, SHORT_RANGE_ROWS};
 use super::node::{Accumulation, Grouping, Node, Operator, Sort, Sorted};
 use super::{Planner, Rule};
 use crate::plants;
 use crate::tree::{AggregateCall, Col, Expr, ExprKind, Rel, SortKey};
 use proto::plant::has_fault;
+use scalar::Type;
 use scalar::aggregates::{MAX, MIN};
-use scalar::{Datum, Type};
 use std::sync::Arc;
 use tables::Result;
 
-/// The number of rows that a limit is taken for if it is a parameter.
+/// The number of rows that a limit is taken for if its class is unknown.
 const PAGE_ROWS: f64 = 20.0;
 /// The number of `MIN` and `MAX` calls that may each get their own read.
 const EXTREMES_MAX: usize = 4;
@@ -29,7 +29,7 @@ impl Planner {
         if offset.is_none() && limit.is_none() {
             // A volatile condition stays in its place, and sees the rows in their order (G50).
             let (above, below): (Vec<_>, _) = conditions.into_iter().partition(|of| of.is_volatile);
-            let input = self.plan(input, below, Goal { order: keys, limit: None })?;
+            let input = self.plan(input, below, Goal { order: keys, ..Goal::ALL })?;
             let sorted = self.sort(input, keys)?;
             return self.filter(sorted, &above);
         }
@@ -48,17 +48,39 @@ impl Planner {
         offset: Option<&Expr>,
         limit: Option<&Expr>,
     ) -> Result<Arc<Node>> {
-        let rows = limit.map(|limit| count(limit) + offset.map_or(0.0, count));
-        let input = match input {
-            Rel::Union { columns, inputs }
-                if offset.is_none() && conditions.is_empty() && self.has(Rule::Order) =>
-            {
-                self.first_rows_of_each(columns, inputs, keys, limit)?
-            }
-            _ => self.plan(input, conditions, Goal { order: keys, limit: rows })?,
-        };
-        let input = self.sort(input, keys)?;
-        let estimate = rows.map_or(input.estimate, |rows| input.estimate.limited(rows));
+        let mut count = |expr: &Expr| self.known.count(expr).unwrap_or(PAGE_ROWS);
+        let rows = limit.map(|limit| count(limit) + offset.map_or(0.0, &mut count));
+        let mut goal = Goal { order: keys, limit: rows, has_fallback: false };
+        if let Rel::Union { columns, inputs } = input
+            && offset.is_none()
+            && conditions.is_empty()
+            && self.has(Rule::Order)
+        {
+            let rows = self.first_rows_of_each(columns, inputs, keys, limit)?;
+            return self.limit(rows, goal, [offset, limit]);
+        }
+        goal.has_fallback = self.may_fall_back(input, &conditions, rows);
+        let ordered = self.plan(input, conditions.clone(), goal)?;
+        if goal.has_fallback {
+            return self.with_fallback(ordered, (input, conditions), goal, [offset, limit]);
+        }
+        self.limit(ordered, goal, [offset, limit])
+    }
+
+    /// Sorts rows for a goal, and cuts them.
+    pub(super) fn limit(
+        &mut self,
+        input: Arc<Node>,
+        goal: Goal<'_>,
+        [offset, limit]: [Option<&Expr>; 2],
+    ) -> Result<Arc<Node>> {
+        let input = self.sort(input, goal.order)?;
+        let mut estimate = input.estimate.limited(goal);
+        // Runs that may stop early share only the requests for a few rows (O13).
+        let most = if self.known.statistics.has_locks { 1.0 } else { SHORT_RANGE_ROWS };
+        if self.known.has_samples() && input.estimate.read > most {
+            estimate.batched = 0.0;
+        }
         let columns = input.columns.clone();
         let sorted = if limit == Some(&one()) {
             Sorted { is_unique: true, ..Sorted::default() }
@@ -134,7 +156,8 @@ impl Planner {
         let mut rows = self.plan(input, below, goal)?;
         if keys.is_empty()
             && let Some(extremes) = self.extremes(input, &calls)?
-            && Goal::ALL.rank_of(&extremes) < Goal::ALL.rank_of(&rows)
+            // Together, they lock no more than one open range.
+            && extremes.estimate.total + extremes.estimate.shared / (calls.len() as f64) < Goal::ALL.cost_of(&rows)
         {
             rows = extremes;
         }
@@ -157,7 +180,7 @@ impl Planner {
         };
         sorted.is_unique = keys.iter().all(is_settled);
         let estimate = input.estimate.held(leading == 0);
-        let values = self.known.distinct(keys.iter().copied()).filter(|_| self.is_informed());
+        let values = self.known.distinct(keys.iter().copied());
         let rows =
             if sorted.is_single() { 1.0 } else { estimate.rows.min(values.unwrap_or(f64::MAX)) };
         let estimate = Estimate { rows, ..estimate };
@@ -236,11 +259,6 @@ impl Planner {
 
 pub(super) fn one() -> Expr {
     Expr::literal(1, Type::Int64)
-}
-
-/// The number of rows that a limit or an offset stands for.
-fn count(expr: &Expr) -> f64 {
-    if let ExprKind::Literal(Datum::Int64(rows)) = expr.kind { rows as f64 } else { PAGE_ROWS }
 }
 
 fn with_slots(keys: &[SortKey], input: &Node) -> Result<Vec<(usize, SortKey)>> {

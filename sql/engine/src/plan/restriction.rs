@@ -3,6 +3,7 @@
 //! A restriction may admit more rows than the conditions do, because the scan checks them again
 //! (O8). So whatever this file does not understand becomes [`Restriction::None`].
 
+use super::selectivity::TRUTHS;
 use crate::tree::{Col, Expr, ExprKind, Scan};
 use scalar::Type;
 use scalar::functions::casts::CAST;
@@ -272,13 +273,8 @@ impl<'e> Restrictor<'e> {
 
     /// A BOOL column as a condition.
     fn is(&mut self, column: &Expr, value: bool) -> Option<Restriction> {
-        use scalar::Datum::Bool;
-        static VALUES: [Expr; 2] = [
-            Expr { kind: ExprKind::Literal(Bool(false)), data_type: Type::Bool },
-            Expr { kind: ExprKind::Literal(Bool(true)), data_type: Type::Bool },
-        ];
         let part = self.part(column)?;
-        Some(Restriction::Same { part, value: self.value(&VALUES[usize::from(value)])? })
+        Some(Restriction::Same { part, value: self.value(&TRUTHS[usize::from(value)])? })
     }
 
     fn compare(

@@ -58,29 +58,17 @@ impl Planner {
             .filter_map(|condition| condition.equality(is_local, |column| !is_local(column)));
         let (keys, probes): (Vec<&Expr>, Vec<&Expr>) = equalities.unzip();
         let columns = input.columns.clone();
-        let mut estimate = Estimate::in_memory(input.estimate.rows.sqrt()).after(input.estimate);
-        if self.is_informed() {
-            let values = self.known.distinct_of(&keys).unwrap_or(estimate.rows).max(1.0);
-            let bucket = Estimate::in_memory(input.estimate.rows / values);
-            let shared = estimate.shared + input.estimate.held(true).total;
-            estimate = Estimate {
-                rows: bucket.rows,
-                startup: 0.0,
-                total: bucket.total,
-                shared,
-                ..estimate
-            };
-        }
+        let all = input.estimate;
+        let values = self.known.distinct_of(&keys).unwrap_or(all.rows.sqrt()).max(1.0);
+        let bucket = Estimate::in_memory(all.rows / values);
+        let shared = all.shared + all.held(true).total;
+        let estimate = Estimate { startup: 0.0, total: bucket.total, shared, ..bucket.after(all) };
         let keys = self.compile_keys(keys, &input.columns)?;
         let table = Hashed { input, keys, probes: self.compile_keys(probes, &[])? };
         let operator = Operator::Spool { cell: self.new_cell(), table };
         let spool = self.node(operator, columns, Sorted::default(), estimate);
         let residual: &[Condition] = if has_fault(plants::WRONG_SPOOL) { &[] } else { &correlated };
-        // With statistics, the estimate has counted the equalities already.
-        if self.is_informed() {
-            self.filter_estimated(spool, residual, estimate)
-        } else {
-            self.filter(spool, residual)
-        }
+        // The estimate has counted the equalities already.
+        self.filter_estimated(spool, residual, estimate)
     }
 }

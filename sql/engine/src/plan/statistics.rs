@@ -1,222 +1,346 @@
-//! Estimates from samples: the share of rows that conditions keep, and the number of different
-//! values in columns (O20).
+//! All that the planner learns about tables and parameters, it learns as the answer to a question.
+//!
+//! An answer is one number. A plan follows from its tree and its answers, which gives two things:
+//!
+//! - An answer that depends on parameters or the time is rounded to a *class*. A plan serves each run
+//!   that has the same classes (K8).
+//! - The list of answers makes the same plan again, in a process that has other samples.
 
-use super::condition::Condition;
-use super::{Plan, Planner, Rule, Settings};
+use super::{Plan, Settings};
+use crate::plants;
+use crate::sample::Test;
 use crate::tree::{Col, Expr, ExprKind, Rel, Scan, Tree};
 use crate::{Inputs, Sample};
-use scalar::order::Comparison;
-use scalar::{Type, Volatility};
-use std::collections::{BTreeMap, BTreeSet};
-use std::rc::Rc;
+use proto::plant::has_fault;
+use scalar::{Datum, Type, Volatility, Zone};
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use tables::Result;
 use tables::Value;
 
-/// The shares of rows that a condition keeps if no sample tells: one on computed values, such as
-/// that of `HAVING`, one with a subquery, and any other.
-const SELECTIVITY_COMPUTED: f64 = 0.1;
-const SELECTIVITY_SUBQUERY: f64 = 0.5;
-const SELECTIVITY: f64 = 0.25;
-/// The most conditions of a statement that are evaluated on samples, and the most nodes of each.
+/// The most questions about one statement, and the most that evaluate a condition on a sample.
+const QUESTIONS_MAX: usize = 256;
 const EVALUATIONS_MAX: usize = 64;
-const CONDITION_SIZE_MAX: usize = 256;
+/// No limit of a statement counts the values that a condition computes for so many sampled rows.
+const EVALUATED_AT_ONCE: usize = 32;
+/// Fewer sampled rows say little about how several conditions depend on each other.
+const JOINT_ROWS_MIN: usize = 3;
 
-/// What the planner may know about the tables of a statement. The default is nothing (O19).
+type Samples = BTreeMap<u32, Arc<Sample>>;
+/// The id and the type of a stored column.
+type Stored = (u32, tables::Type);
+
+/// What the planner may know about a run. The default is nothing (O19).
 #[derive(Clone, Debug, Default)]
 pub struct Statistics {
     /// The samples by the ids of their tables.
     pub samples: BTreeMap<u32, Arc<Sample>>,
-    /// Whether the cheapest plan wins, even if it scans more tables than another. This is only for
-    /// long queries at a snapshot (O21).
-    pub are_trusted: bool,
+    /// How much of them it may use.
+    pub insight: Insight,
+    /// The parameters and the time, from which the classes follow.
+    pub inputs: Option<Inputs>,
+    /// Whether all scans take locks, and not only those of changes and of `FOR UPDATE` (K6).
+    pub has_locks: bool,
+    /// The [answers](Plan::answers) of an earlier plan. They replace the samples.
+    pub answers: Option<Arc<[u8]>>,
 }
 
-/// The statistics, and what the planner has derived from them.
-#[derive(Default)]
-pub(super) struct Knowledge {
-    pub statistics: Statistics,
-    origins: BTreeMap<Col, Origin>,
-    /// For each evaluated condition, whether each sampled row meets it.
-    evaluated: Vec<(Expr, Option<Matches>)>,
+/// How much the planner may learn from samples.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Insight {
+    /// Only the numbers of rows and of distinct values (K4).
+    Sizes,
+    /// Also the rows that pass comparisons.
+    #[default]
+    Comparisons,
+    /// Also those that pass any other condition with literals. That takes longer.
+    Conditions,
 }
 
-type Matches = Rc<[bool]>;
+/// A question about some expressions.
+#[derive(Clone, Debug, PartialEq)]
+enum Question {
+    /// The rows of a table.
+    Rows(u32),
+    /// The different values that some of its columns have together.
+    Distinct(u32, Vec<Stored>),
+    /// The share of its rows in which a column passes a test with each expression.
+    Share(u32, Stored, Vec<Test>),
+    /// The share of its rows that meet all expressions.
+    Evaluated(u32),
+    /// The value of an integer, or the length of an array.
+    Count,
+}
+
+/// An answer that another run may not have.
+#[derive(Debug)]
+pub(super) struct Class {
+    question: Question,
+    constants: Vec<Constant>,
+    answer: Option<f32>,
+}
+
+/// An expression that has one value in a run.
+#[derive(Debug)]
+enum Constant {
+    Literal(Datum),
+    Parameter(usize),
+    Computed(Arc<Plan>),
+}
 
 /// The stored column from which a column of the statement comes.
-#[derive(Clone)]
+#[derive(Clone, Copy)]
 struct Origin {
     /// The first column of the scan, which identifies it.
     scan: Col,
-    sample: Arc<Sample>,
-    column: (u32, tables::Type),
+    table: u32,
+    column: Stored,
+}
+
+/// The statistics, and the answers so far.
+pub(super) struct Knowledge {
+    pub statistics: Statistics,
+    zone: Option<Zone>,
+    origins: BTreeMap<Col, Origin>,
+    asked: Vec<(Question, Vec<Expr>, Option<f32>)>,
+    pub classes: Vec<Class>,
 }
 
 impl Knowledge {
-    pub fn new(statistics: Statistics) -> Knowledge {
-        Knowledge { statistics, ..Knowledge::default() }
+    pub fn new(statistics: Statistics, zone: Option<Zone>) -> Knowledge {
+        Knowledge {
+            statistics,
+            zone,
+            origins: BTreeMap::new(),
+            asked: Vec::new(),
+            classes: Vec::new(),
+        }
     }
 
-    pub fn sample(&self, scan: &Scan) -> Option<&Arc<Sample>> {
-        self.statistics.samples.get(&scan.table.id())
+    /// Whether there are samples, or the answers of some.
+    pub fn has_samples(&self) -> bool {
+        let Statistics { samples, answers, .. } = &self.statistics;
+        answers.as_ref().map_or(!samples.is_empty(), |answers| !answers.is_empty())
+    }
+
+    /// See [`Plan::answers`].
+    pub fn answers(&self) -> Arc<[u8]> {
+        self.asked.iter().flat_map(|(.., answer)| answer.unwrap_or(-1.0).to_le_bytes()).collect()
     }
 
     /// Records where the columns of a scan come from.
     pub fn add_scan(&mut self, scan: &Scan) {
-        let Some(sample) = self.sample(scan).cloned() else { return };
         for scanned in &scan.columns {
             let stored = &scan.table.columns()[scanned.position];
-            let (scan, column) = (scan.columns[0].column, (stored.id, stored.data_type));
-            self.origins.insert(scanned.column, Origin { scan, sample: sample.clone(), column });
+            let (first, column) = (scan.columns[0].column, (stored.id, stored.data_type));
+            self.origins
+                .insert(scanned.column, Origin { scan: first, table: scan.table.id(), column });
         }
     }
 
     /// Records that a column is computed. A copy keeps its origin.
     pub fn add_computed(&mut self, column: Col, value: &Expr) {
         if let Some(origin) = value.as_column().and_then(|source| self.origins.get(&source)) {
-            self.origins.insert(column, origin.clone());
+            self.origins.insert(column, *origin);
         }
+    }
+
+    /// The scan from which a column comes.
+    pub fn scan_of(&self, column: Col) -> Option<Col> {
+        self.origins.get(&column).map(|origin| origin.scan)
+    }
+
+    /// The number of rows in a scan's table.
+    pub fn rows(&mut self, scan: &Scan) -> Option<f64> {
+        self.ask(Question::Rows(scan.table.id()), &[]).map(|rows| rows.max(1.0))
     }
 
     /// The number of different values that stored columns have together, in their whole tables.
-    pub fn distinct(&self, columns: impl IntoIterator<Item = Col>) -> Option<f64> {
-        let mut scans: BTreeMap<Col, (&Sample, BTreeMap<u32, tables::Type>)> = BTreeMap::new();
+    pub fn distinct(&mut self, columns: impl IntoIterator<Item = Col>) -> Option<f64> {
+        let mut scans: BTreeMap<(Col, u32), BTreeMap<u32, tables::Type>> = BTreeMap::new();
         for column in columns {
-            let Origin { scan, sample, column } = self.origins.get(&column)?;
-            scans.entry(*scan).or_insert((sample, BTreeMap::new())).1.extend([*column]);
+            let Origin { scan, table, column } = *self.origins.get(&column)?;
+            scans.entry((scan, table)).or_default().extend([column]);
         }
-        scans.into_values().map(|(sample, all)| sample.distinct(&Vec::from_iter(all))).product()
+        let each = scans
+            .into_iter()
+            .map(|((_, table), all)| Question::Distinct(table, Vec::from_iter(all)));
+        each.map(|question| self.ask(question, &[]).map(|values| values.max(1.0))).product()
     }
 
     /// Like [`distinct`](Self::distinct), for expressions that may be anything.
-    pub fn distinct_of(&self, exprs: &[&Expr]) -> Option<f64> {
+    pub fn distinct_of(&mut self, exprs: &[&Expr]) -> Option<f64> {
         self.distinct(exprs.iter().map(|expr| expr.as_column()).collect::<Option<Vec<Col>>>()?)
     }
 
-    /// The number of sampled rows that meet all conditions, and that of all sampled rows. Returns
-    /// `None` unless the conditions can be evaluated on the sample of one scan.
-    pub fn matching(&mut self, conditions: &[&Expr]) -> Option<(f64, f64)> {
-        let each = conditions
-            .iter()
-            .map(|condition| self.matches(condition))
-            .collect::<Option<Vec<_>>>()?;
-        let rows = each.first()?.len();
-        let meets = |row: &usize| each.iter().all(|matches| matches.get(*row) == Some(&true));
-        Some(((0..rows).filter(meets).count() as f64, rows as f64))
+    /// The share of rows in which a column passes tests with constants.
+    pub fn share(&mut self, column: Col, tests: &[(Test, &Expr)]) -> Option<f64> {
+        let Origin { table, column, .. } = *self.origins.get(&column)?;
+        let (tests, values): (Vec<Test>, Vec<&Expr>) = tests.iter().copied().unzip();
+        self.ask(Question::Share(table, column, tests), &values).map(|share| share.min(1.0))
     }
 
-    /// The scan whose columns are the only ones in a condition.
-    fn scan_of(&self, condition: &Expr) -> Option<Col> {
-        let mut scans = BTreeSet::new();
-        condition.each_column(&mut |column| {
-            _ = scans.insert(self.origins.get(&column).map(|origin| origin.scan))
-        });
-        scans.pop_first().flatten().filter(|_| scans.is_empty())
+    /// The share of rows that meet conditions with literals, on the columns of one scan.
+    pub fn evaluated(&mut self, scan: Col, conditions: &[&Expr]) -> Option<f64> {
+        let table = self.origins.get(&scan)?.table;
+        self.ask(Question::Evaluated(table), conditions).map(|share| share.min(1.0))
     }
 
-    fn matches(&mut self, condition: &Expr) -> Option<Matches> {
-        let is_literal = !condition
-            .any(&|expr| matches!(expr.kind, ExprKind::Parameter(_) | ExprKind::Subquery(_)))
-            && condition.volatility() == Volatility::Immutable
-            && !condition.can_fail()
-            && condition.size() <= CONDITION_SIZE_MAX;
-        self.scan_of(condition).filter(|_| is_literal)?;
-        if let Some((_, known)) = self.evaluated.iter().find(|(expr, _)| expr == condition) {
-            return known.clone();
+    /// The value of a limit, or the length of an array.
+    pub fn count(&mut self, expr: &Expr) -> Option<f64> {
+        match &expr.kind {
+            ExprKind::Literal(value) => count(value),
+            _ if is_constant(expr) => self.ask(Question::Count, &[expr]),
+            _ => None,
         }
-        (self.evaluated.len() < EVALUATIONS_MAX).then_some(())?;
-        let matches = self.evaluate(condition).ok().filter(|rows| !rows.is_empty());
-        self.evaluated.push((condition.clone(), matches.clone()));
-        matches
     }
 
-    fn evaluate(&self, condition: &Expr) -> Result<Matches> {
-        let mut columns = BTreeSet::new();
-        condition.each_column(&mut |column| _ = columns.insert(column));
-        let origins: Vec<&Origin> =
-            columns.iter().filter_map(|column| self.origins.get(column)).collect();
-        let values = origins.iter().map(|origin| origin.sample.values(origin.column));
-        let values = values.collect::<Option<Vec<_>>>().unwrap_or_default();
-        let rows = 0..values.first().map_or(0, |values| values.len());
-        let given = rows.map(|row| values.iter().map(|values| values[row].clone()).collect());
-        let result = Col(u32::MAX);
-        let rel = Rel::Given { columns: columns.into_iter().collect() };
-        let rel = rel.map(vec![(result, condition.clone())]);
-        let tree = Tree { rel, outputs: vec![(result, Type::Bool)], names: Vec::new(), zone: None };
-        let plan = Arc::new(Plan::new(tree, Settings::default())?);
-        let rows = plan.evaluate(Inputs { given: given.collect(), ..Inputs::default() })?;
-        Ok(rows.iter().map(|row| row[..] == [Value::Bool(true)]).collect())
+    fn ask(&mut self, question: Question, exprs: &[&Expr]) -> Option<f64> {
+        self.has_samples().then_some(())?;
+        let is_same = |(own, of, _): &&(Question, Vec<Expr>, _)| {
+            *own == question && of.iter().eq(exprs.iter().copied())
+        };
+        if let Some((.., answer)) = self.asked.iter().find(is_same) {
+            return answer.map(f64::from);
+        }
+        (self.asked.len() < QUESTIONS_MAX).then_some(())?;
+        let answer = match &self.statistics.answers {
+            Some(all) => {
+                all.as_chunks().0.get(self.asked.len()).map(|bytes| f32::from_le_bytes(*bytes))
+            }
+            None => self.find(&question, exprs),
+        };
+        let answer = answer.filter(|answer| answer.is_finite() && *answer >= 0.0);
+        self.asked.push((question, exprs.iter().copied().cloned().collect(), answer));
+        answer.map(f64::from)
+    }
+
+    fn find(&mut self, question: &Question, exprs: &[&Expr]) -> Option<f32> {
+        let Statistics { samples, insight, inputs, .. } = &self.statistics;
+        match question {
+            Question::Share(..) if *insight < Insight::Comparisons => return None,
+            Question::Evaluated(table) => return self.evaluate(samples.get(table)?, exprs),
+            _ => {}
+        }
+        let constants = exprs.iter().map(|expr| Constant::of(expr, self.zone.as_ref()));
+        let constants = constants.collect::<Option<Vec<_>>>()?;
+        let mut class = Class { question: question.clone(), constants, answer: None };
+        if exprs.iter().all(|expr| is_literal(expr)) {
+            return class.exact(samples, &Inputs::default()).map(|answer| answer as f32);
+        }
+        let answer = class.of(samples, inputs.as_ref()?);
+        class.answer = answer;
+        self.classes.push(class);
+        answer
+    }
+
+    fn evaluate(&self, sample: &Sample, conditions: &[&Expr]) -> Option<f32> {
+        let done =
+            self.asked.iter().filter(|(of, ..)| matches!(of, Question::Evaluated(_))).count();
+        (self.statistics.insight == Insight::Conditions && done < EVALUATIONS_MAX).then_some(())?;
+        let condition = Expr::and(conditions.iter().copied().cloned());
+        let mut columns = BTreeMap::new();
+        condition.each_column(&mut |column| {
+            columns
+                .insert(column, self.origins.get(&column).and_then(|of| sample.values(of.column)));
+        });
+        let values = columns.values().copied().collect::<Option<Vec<&[Datum]>>>()?;
+        let rows = values.first()?.len();
+        let plan =
+            plan_of(Rel::Given { columns: columns.into_keys().collect() }, &condition, None)?;
+        let mut count = 0;
+        for first in (0..rows).step_by(EVALUATED_AT_ONCE) {
+            let some = first..rows.min(first + EVALUATED_AT_ONCE);
+            let given =
+                some.map(|row| values.iter().map(|all| all[row].clone()).collect()).collect();
+            let results = plan.evaluate(Inputs { given, ..Inputs::default() }).ok()?;
+            count += results.iter().filter(|row| row[..] == [Value::Bool(true)]).count();
+        }
+        (conditions.len() == 1 || count >= JOINT_ROWS_MIN)
+            .then(|| (count as f32).max(0.5) / rows as f32)
     }
 }
 
-impl Planner {
-    /// Whether estimates come from samples.
-    pub(super) fn is_informed(&self) -> bool {
-        !self.known.statistics.samples.is_empty() && self.has(Rule::Statistics)
+impl Class {
+    /// Whether a run has this answer too.
+    pub fn fits(&self, samples: &Samples, inputs: &Inputs) -> bool {
+        has_fault(plants::ONE_CLASS) || self.of(samples, inputs) == self.answer
     }
 
-    /// See [`Statistics::are_trusted`].
-    pub(super) fn trusts(&self) -> bool {
-        self.is_informed() && self.known.statistics.are_trusted
+    /// The answer for a run, rounded to a power of four.
+    fn of(&self, samples: &Samples, inputs: &Inputs) -> Option<f32> {
+        // A simulation must not depend on how a machine computes logarithms.
+        let bits = (self.exact(samples, inputs)? as f32).to_bits();
+        let exponent = (bits >> 23 | 1).min(253);
+        Some(if bits == 0 { 0.0 } else { f32::from_bits(exponent << 23) })
     }
 
-    /// The share of rows that meet the conditions. The rows have the columns of `is_local`.
-    pub(super) fn selectivity(
-        &mut self,
-        conditions: &[Condition],
-        is_local: &dyn Fn(Col) -> bool,
-    ) -> Result<f64> {
-        let mut share = 1.0;
-        let mut literal: BTreeMap<Col, Vec<&Expr>> = BTreeMap::new();
-        let mut fixed = Vec::new();
-        for condition in conditions.iter().filter(|condition| condition.expr.uses(is_local)) {
-            let expr = &*condition.expr;
-            let matching = self.known.matching(&[expr]);
-            let column = fixed_column(expr, is_local)
-                .filter(|column| self.known.origins.contains_key(column));
-            match (matching, column, self.known.scan_of(expr)) {
-                // A sample says little about a rare value.
-                (None | Some((..=1.0, _)), Some(column), _) => fixed.push(column),
-                (Some(_), _, Some(scan)) => literal.entry(scan).or_default().push(expr),
-                _ => share *= self.guessed_selectivity(condition)?,
+    fn exact(&self, samples: &Samples, inputs: &Inputs) -> Option<f64> {
+        let values = self.constants.iter().map(|constant| constant.value(inputs));
+        let values = values.collect::<Option<Vec<Datum>>>()?;
+        match &self.question {
+            Question::Rows(table) => Some(samples.get(table)?.rows()),
+            Question::Distinct(table, columns) => samples.get(table)?.distinct(columns),
+            Question::Share(table, column, tests) => {
+                samples.get(table)?.share(*column, tests, &values)
             }
+            Question::Evaluated(_) => None,
+            Question::Count => count(values.first()?),
         }
-        for conditions in literal.values() {
-            let mut share_of = |all: &[&Expr]| {
-                self.known.matching(all).map_or(SELECTIVITY, |(count, rows)| count.max(0.5) / rows)
-            };
-            let independent: f64 =
-                conditions.iter().map(|condition| share_of(&[condition])).product();
-            let together = share_of(conditions);
-            let is_rare = self.known.matching(conditions).is_some_and(|(count, _)| count == 0.0);
-            share *= if is_rare { together.min(independent) } else { together };
-        }
-        Ok(share / self.known.distinct(fixed).unwrap_or(1.0))
     }
+}
 
-    /// The share of rows that meet a condition that no sample can answer.
-    fn guessed_selectivity(&mut self, condition: &Condition) -> Result<f64> {
-        let is_computed =
-            !condition.columns.iter().any(|column| self.known.origins.contains_key(column));
-        // A condition that cannot move has counted already, as a copy.
-        let is_first = condition.may_move();
-        Ok(match &condition.expr.kind {
-            ExprKind::In(pair)
-                if is_first && let Some(values) = self.known.distinct_of(&[&pair[0]]) =>
-            {
-                (self.elements(&pair[1])?.rows / values).min(1.0)
-            }
-            _ if condition.is_hint() => 1.0,
-            _ if condition.expr.has_subquery() => SELECTIVITY_SUBQUERY,
-            _ if is_computed => SELECTIVITY_COMPUTED,
-            _ => SELECTIVITY,
+impl Constant {
+    fn of(expr: &Expr, zone: Option<&Zone>) -> Option<Constant> {
+        Some(match &expr.kind {
+            ExprKind::Literal(value) => Constant::Literal(value.clone()),
+            ExprKind::Parameter(index) => Constant::Parameter(*index),
+            _ => Constant::Computed(plan_of(Rel::unit(), expr, zone)?),
         })
     }
+
+    /// Returns `None` if it fails. The run then reports that, if it needs the value.
+    fn value(&self, inputs: &Inputs) -> Option<Datum> {
+        match self {
+            Constant::Literal(value) => Some(value.clone()),
+            Constant::Parameter(index) => inputs.parameters.get(*index).cloned(),
+            Constant::Computed(plan) => {
+                let Inputs { parameters, now, connection, .. } = inputs;
+                let (parameters, connection) = (parameters.clone(), connection.clone());
+                let rows = plan.evaluate(Inputs {
+                    parameters,
+                    now: *now,
+                    connection,
+                    ..Inputs::default()
+                });
+                rows.ok()?.first()?.first().map(Datum::from)
+            }
+        }
+    }
 }
 
-/// The column of the rows that a condition sets equal to a value from elsewhere.
-fn fixed_column(condition: &Expr, is_local: &dyn Fn(Col) -> bool) -> Option<Col> {
-    let ExprKind::Compare(Comparison::Equal, sides) = &condition.kind else { return None };
-    let pairs = [(&sides[0], &sides[1]), (&sides[1], &sides[0])];
-    pairs.into_iter().find_map(|(key, value)| key.as_column().filter(|_| !value.uses(is_local)))
+/// Plans an expression for each row of a relation without tables.
+fn plan_of(rel: Rel, expr: &Expr, zone: Option<&Zone>) -> Option<Arc<Plan>> {
+    let result: (Col, Type) = (Col(u32::MAX), expr.data_type.clone());
+    let rel = rel.map(vec![(result.0, expr.clone())]);
+    let tree = Tree { rel, outputs: vec![result], names: Vec::new(), zone: zone.cloned() };
+    Plan::new(tree, Settings::default()).ok().map(Arc::new)
+}
+
+fn count(value: &Datum) -> Option<f64> {
+    match value {
+        Datum::Int64(count @ 0..) => Some(*count as f64),
+        Datum::Array(elements) => Some(elements.len() as f64),
+        _ => None,
+    }
+}
+
+/// Whether an expression has one value in a run, which takes no table to compute.
+pub(super) fn is_constant(expr: &Expr) -> bool {
+    !expr.uses(|_| true) && !expr.has_subquery() && !expr.is_volatile()
+}
+
+/// Whether an expression is the same in all runs.
+pub(super) fn is_literal(expr: &Expr) -> bool {
+    !expr.any(&|part| matches!(part.kind, ExprKind::Parameter(_) | ExprKind::Subquery(_)))
+        && expr.volatility() == Volatility::Immutable
 }

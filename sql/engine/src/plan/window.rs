@@ -31,14 +31,14 @@ impl Planner {
             !condition.uses_any(&varying) && !tells_zeros_apart(&condition.expr)
         });
         let order = window.sort_keys();
-        let goal = Goal { order: &order, limit: None };
+        let goal = Goal { order: &order, ..Goal::ALL };
         let mut rows = self.plan(input, below.clone(), goal)?;
         if self.has(Rule::Ranks)
             && self.may_compare()
             && let Some(shortened) = ranks::shortened(input, &window, &above)
         {
             let fewer = self.plan(&shortened, below, goal)?;
-            rows = if goal.rank_of(&fewer) < goal.rank_of(&rows) { fewer } else { rows };
+            rows = if goal.cost_of(&fewer) < goal.cost_of(&rows) { fewer } else { rows };
         }
         let input = self.sort(rows, &order)?;
         let results = window.calls.iter().map(|(result, _)| result);

@@ -258,7 +258,7 @@ impl Run {
         outer: &Outer,
         prefetched: Option<Share>,
     ) -> Result<Datum> {
-        let mut batches = self.open(&subplan.node, outer, Start { demand: None, prefetched });
+        let mut batches = self.open(&subplan.node, outer, Start { prefetched, ..Start::default() });
         let mut memory = self.reservation();
         let mut values = Vec::new();
         while let Some(batch) = batches.try_next().await? {

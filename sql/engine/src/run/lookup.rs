@@ -9,6 +9,7 @@ use super::scan::{Cursor, Source};
 use super::spans::{merged, range_of};
 use super::{Batches, Outer, Run, Start};
 use crate::plan::Rule;
+use crate::plan::estimate::SHORT_RANGE_ROWS;
 use crate::plan::node::{Dependent, Grouping, Node, Operator, Scan, Sort};
 use crate::plants;
 use crate::tree::{Col, JoinKind};
@@ -26,8 +27,6 @@ use tables::Result;
 const PREFETCH_ROWS_MAX: usize = 32_768;
 /// Under a limit, the most rows that are read for each row that is demanded.
 const PREFETCH_PER_DEMAND: usize = 8;
-/// Reading a range of this many rows costs less than a request of its own.
-const SHORT_RANGE_ROWS: f64 = 64.0;
 
 type Outers = Vec<Vec<(Col, Datum)>>;
 
@@ -49,7 +48,7 @@ impl Run {
                 let outers = self.outers(right, &batch, outer).await?;
                 let mut shares = self.prefetch(&right.node, &outers, demand).await?.into_iter();
                 for (row, row_outer) in batch.rows().zip(&outers) {
-                    let start = Start { demand, prefetched: shares.next() };
+                    let start = Start { demand, prefetched: shares.next(), budget: None };
                     let mut rights = self.open(&right.node, row_outer, start);
                     let mut is_alone = kind == JoinKind::Left;
                     while let Some(partners) = rights.try_next().await? {
@@ -103,7 +102,11 @@ impl Run {
         outers: &Outers,
         demand: Option<usize>,
     ) -> Result<Vec<Share>> {
-        let Some((node, scan)) = leading_scan(plan) else { return Ok(Vec::new()) };
+        let Some((node, scan)) =
+            leading_scan(plan, self.host.is_locking() || self.plan.answers().is_empty())
+        else {
+            return Ok(Vec::new());
+        };
         let [access] = &scan.accesses[..] else { return Ok(Vec::new()) };
         if outers.len() < 2 || scan.repeats_rows() || !self.plan.settings.has(Rule::Prefetch) {
             return Ok(Vec::new());
@@ -153,7 +156,7 @@ fn leading_union(node: &Node) -> Option<&[(Arc<Node>, Vec<usize>)]> {
 /// The scan that every run of a plan reads first, and to its end. Under a limit a run may stop
 /// early, so only a single key is certain to be needed. A snapshot also reads ranges that its
 /// samples show to be short.
-fn leading_scan(node: &Node) -> Option<(&Node, &Scan)> {
+fn leading_scan(node: &Node, is_cautious: bool) -> Option<(&Node, &Scan)> {
     match &node.operator {
         Operator::Scan(scan) => Some((node, scan)),
         Operator::Filter { input, .. }
@@ -161,9 +164,9 @@ fn leading_scan(node: &Node) -> Option<(&Node, &Scan)> {
         | Operator::LookupJoin { left: input, .. }
         | Operator::Aggregate(Grouping { input, .. })
         | Operator::Window { input, .. }
-        | Operator::Sort(Sort { input, .. }) => leading_scan(input),
-        Operator::Limit { input, .. } => leading_scan(input).filter(|(node, scan)| {
-            scan.is_point() || node.estimate.is_trusted && node.estimate.read <= SHORT_RANGE_ROWS
+        | Operator::Sort(Sort { input, .. }) => leading_scan(input, is_cautious),
+        Operator::Limit { input, .. } => leading_scan(input, is_cautious).filter(|(node, scan)| {
+            scan.is_point() || !is_cautious && node.estimate.read <= SHORT_RANGE_ROWS
         }),
         _ => None,
     }

@@ -12,6 +12,7 @@
 //! | `filter`, `fold`, `parts` | let servers filter and fold a long scan, and run it on several tasks |
 //! | `lookup`, `hash` | join |
 //! | `group`, `state`, `sort` | aggregate and sort |
+//! | `fallback` | replaces a plan that reads too many rows |
 //! | `recursion` | repeats the step of `WITH RECURSIVE` |
 //! | `spill` | moves rows to a file and back |
 //! | `memory`, `pace` | count memory and work |
@@ -21,6 +22,7 @@
 mod batch;
 mod decode;
 mod evaluate;
+mod fallback;
 mod filter;
 mod fold;
 mod group;
@@ -152,6 +154,8 @@ struct Start {
     demand: Option<usize>,
     /// The rows of the leading scan, if the consumer has chosen them.
     prefetched: Option<Share>,
+    /// The rows that the leading scan may read.
+    budget: Option<Arc<fallback::Budget>>,
 }
 
 impl Plan {
@@ -189,6 +193,11 @@ impl Run {
             locked: Mutex::default(),
             figures: Mutex::default(),
         })
+    }
+
+    /// The plan that it runs.
+    pub fn plan(&self) -> &Plan {
+        &self.plan
     }
 
     /// Returns the result in pages. None is empty.
@@ -286,6 +295,7 @@ impl Run {
                 self.limit(input, [offset, limit], outer, start)
             }
             Operator::Recursion(recursion) => self.recursion(recursion, outer),
+            Operator::Fallback { plans, rows } => self.fallback(plans, *rows, outer),
             Operator::Union(inputs) => self.union(inputs, outer, start),
         }
     }
@@ -448,7 +458,7 @@ impl Run {
             // A sort below keeps only this many rows, so it must be the true limit.
             let demand = limit.map(|limit| limit.saturating_add(skipped));
             let mut batches = match &input.operator {
-                Operator::Sort(sort) => self.top(input, sort, outer, demand, start.prefetched),
+                Operator::Sort(sort) => self.top(input, sort, outer, Start { demand, ..start }),
                 _ => self.open(input, outer, Start { demand, ..start }),
             };
             while left > 0 {
@@ -476,11 +486,11 @@ impl Run {
         &'r self,
         inputs: &'r [(Arc<Node>, Vec<usize>)],
         outer: &'r Outer,
-        Start { demand, prefetched }: Start,
+        Start { demand, prefetched, .. }: Start,
     ) -> Batches<'r> {
         let mut shares = prefetched.map(|share| share.branches).unwrap_or_default().into_iter();
         Box::pin(stream::iter(inputs).flat_map(move |(input, slots)| {
-            let start = Start { demand, prefetched: shares.next().flatten() };
+            let start = Start { demand, prefetched: shares.next().flatten(), budget: None };
             self.open(input, outer, start).map_ok(|batch| batch.project(slots))
         }))
     }

@@ -82,7 +82,7 @@ impl From<Batch> for Share {
 
 impl From<Share> for Start {
     fn from(share: Share) -> Start {
-        Start { demand: None, prefetched: Some(share) }
+        Start { prefetched: Some(share), ..Start::default() }
     }
 }
 
@@ -115,7 +115,10 @@ impl Run {
         outer: &Outer,
         start: &Start,
     ) -> Option<Source<'r>> {
-        let is_whole = outer.is_empty() && start.demand.is_none() && start.prefetched.is_none();
+        let is_whole = outer.is_empty()
+            && start.demand.is_none()
+            && start.prefetched.is_none()
+            && start.budget.is_none();
         if !is_whole || self.host.is_locking() || self.plan.is_volatile {
             return None;
         }

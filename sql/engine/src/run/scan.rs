@@ -2,6 +2,7 @@
 
 use super::batch::Batch;
 use super::decode::Decoder;
+use super::fallback::Budget;
 use super::fold::{Folding, Group};
 use super::hash::ENTRY_BYTES;
 use super::memory::Reservation;
@@ -60,6 +61,8 @@ pub(super) struct Cursor<'r> {
     spans: VecDeque<Span>,
     /// The size of the next page if the consumer may stop early. It doubles (O17).
     demand: Option<usize>,
+    /// With one, the scan has no filter, which would hide the rows that it reads.
+    budget: Option<Arc<Budget>>,
     /// The page that is being decoded, and the number of its rows that are done.
     page: Option<(Page, usize)>,
     /// Whether a page has been full. Only such a scan has a filter, and reads ahead.
@@ -119,7 +122,8 @@ impl Run {
             let mut seen = (scan.repeats_rows() && !has_fault(plants::WRONG_INDEX_UNION)).then(BTreeSet::new);
             for access in &scan.accesses {
                 let spans = self.narrowed(source(access), access, outer).await?;
-                let mut cursor = Cursor { seen, ..Cursor::new(source(access), spans, start.demand) };
+                let budget = start.budget.clone();
+                let mut cursor = Cursor { seen, budget, ..Cursor::new(source(access), spans, start.demand) };
                 while let Some(batch) = cursor.next().await? {
                     yield batch;
                 }
@@ -163,6 +167,7 @@ impl<'r> Cursor<'r> {
             source,
             spans: spans.into(),
             demand,
+            budget: None,
             page: None,
             is_long: false,
             is_sparse: false,
@@ -209,6 +214,7 @@ impl<'r> Cursor<'r> {
         let source @ Source { run, node, scan, .. } = self.source;
         let rows = self.demand.unwrap_or(usize::MAX).clamp(1, run.batch_rows());
         self.demand = self.demand.map(|_| rows * 2);
+        let rows = self.budget.as_ref().map_or(Ok(rows), |budget| budget.left())?.min(rows);
         let mut found = Found { batch: Batch::new(scan.columns.len()), primary: Vec::new() };
         let folded_before = self.folded;
         let is_between_pages = self.page.is_none() && self.ahead.is_none();
@@ -238,6 +244,7 @@ impl<'r> Cursor<'r> {
         self.seen_memory.set(self.seen.as_ref().map_or(0, BTreeSet::len) * ENTRY_BYTES)?;
         let rows = found.batch.len() + self.folded - folded_before;
         run.count_scanned(rows)?;
+        self.budget.iter().for_each(|budget| budget.spend(rows));
         self.scanned += rows;
         if (self.scanned - rows) / REPORT_ROWS < self.scanned / REPORT_ROWS {
             run.host.compare_scan(&scan.table, self.scanned, self.expected);
@@ -299,7 +306,7 @@ impl<'r> Cursor<'r> {
             _ = futures::poll!(&mut ahead);
             self.ahead = Some(ahead);
         }
-        self.is_long |= page.resume.is_some();
+        self.is_long |= page.resume.is_some() && self.budget.is_none();
         Ok(page)
     }
 

@@ -2,7 +2,7 @@
 
 use super::batch::{Batch, size};
 use super::memory::Tally;
-use super::{Batches, Outer, Run, Share, Start};
+use super::{Batches, Outer, Run, Start};
 use crate::plan::node::{Node, Sort};
 use crate::tree::SortKey;
 use async_stream::try_stream;
@@ -65,16 +65,15 @@ impl Run {
         self.sorted(sort, outer, None, start)
     }
 
-    /// Opens a sort of which only the first `limit` rows will be taken.
+    /// Opens a sort of which only the demanded rows will be taken.
     pub(super) fn top<'r>(
         &'r self,
         node: &'r Node,
         sort: &'r Sort,
         outer: &'r Outer,
-        limit: Option<usize>,
-        prefetched: Option<Share>,
+        start: Start,
     ) -> Batches<'r> {
-        let batches = self.sorted(sort, outer, limit, Start { demand: limit, prefetched });
+        let batches = self.sorted(sort, outer, start.demand, start);
         if self.inputs.is_measured { self.measured(node, batches) } else { batches }
     }
 

@@ -3,17 +3,21 @@
 //! | file | job | rules |
 //! |---|---|---|
 //! | `gather` | reads a sample from a table | K2 |
+//! | `share` | estimates the rows that pass comparisons | K5 |
 //! | `stored` | turns it into one row, and back | K1 |
 
 mod gather;
+mod share;
 mod stored;
 
 pub use gather::Pages;
+pub(crate) use share::Test;
 
 use parking_lot::Mutex;
 use scalar::Datum;
 use scalar::order::write_key;
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 use tables::Type;
 use tables::catalog::{Column, Table};
 
@@ -43,6 +47,7 @@ struct Sampled {
     data_type: Type,
     /// The value of each row. A column that is omitted has none.
     values: Vec<Datum>,
+    order: OnceLock<share::Order>,
 }
 
 impl Sample {

@@ -69,7 +69,7 @@ impl Drawn {
         let sampled = |(position, column): (usize, &Column)| {
             let rows = rows.iter().take(if kept.contains(&position) { ROWS_MAX } else { 0 });
             let values = rows.map(|(_, row)| Datum::from(&row[position])).collect();
-            (column.id, Sampled { data_type: column.data_type, values })
+            (column.id, Sampled { data_type: column.data_type, values, order: Default::default() })
         };
         Ok(Sample {
             rows: self.rows,
@@ -145,7 +145,7 @@ impl Sample {
                 let is_whole = values.len() == blocks.len() && can_sample(column);
                 (values.is_empty() || is_whole && values.iter().all(fits)).then_some(())?;
                 let values = values.iter().map(Datum::from).collect();
-                columns.insert(column.id, Sampled { data_type, values });
+                columns.insert(column.id, Sampled { data_type, values, order: Default::default() });
             }
         }
         let (at, path) = (at.cast_unsigned(), u32::try_from(*path).ok()?);

@@ -2,7 +2,7 @@
 
 use crate::database::{CATALOG, Database};
 use engine::tree::Tree;
-use engine::{Host, Inputs, Pages, Plan, Run, Sample, Settings, Statistics};
+use engine::{Host, Inputs, Insight, Pages, Plan, Run, Sample, Settings, Statistics};
 use futures::channel::mpsc;
 use futures::future::{self, BoxFuture};
 use futures::{StreamExt, TryStreamExt, executor};
@@ -28,7 +28,7 @@ use truetime::Timestamp;
 pub struct Statement {
     tree: Tree,
     inputs: Inputs,
-    /// What the planner knows. A run under locks does not trust it.
+    /// What the planner knows.
     pub statistics: Statistics,
 }
 
@@ -139,8 +139,9 @@ impl Statement {
     }
 
     fn start(&self, settings: Settings, host: Recorder) -> Result<Arc<Run>> {
-        let are_trusted = self.statistics.are_trusted && !host.is_locking;
-        let statistics = Statistics { are_trusted, ..self.statistics.clone() };
+        let inputs = Some(self.inputs.clone());
+        let statistics =
+            Statistics { has_locks: host.is_locking, inputs, ..self.statistics.clone() };
         let plan = Plan::informed(&self.tree, settings, statistics)?;
         Ok(Run::new(Arc::new(plan), Box::new(host), self.inputs.clone()))
     }
@@ -154,7 +155,7 @@ pub fn statistics(database: &Database, mut rows: impl FnMut(f64) -> f64) -> Stat
         let rows = rows(sample.rows());
         (table.id(), Arc::new(sample.with_rows(rows)))
     });
-    Statistics { samples: samples.collect(), are_trusted: true }
+    Statistics { samples: samples.collect(), insight: Insight::Conditions, ..Statistics::default() }
 }
 
 impl Recorder {

@@ -832,11 +832,13 @@ async fn run_query(
     let program = parsed.query_program(catalog, params, context.is_locking())?;
     // Such a query is not worth listing among the active ones.
     if program.plan.has_one_row() {
-        return program.query(context, ()).await;
+        return program.query(context, None, ()).await;
     }
     let active = begin(engine, catalog, parsed, context.is_locking(), tag);
     let mut cancelled = active.cancelled();
-    let result = unless(&mut cancelled, Box::pin(program.query(context, active))).await?;
+    let result =
+        unless(&mut cancelled, Box::pin(program.query(context, parsed.estimates.as_ref(), active)))
+            .await?;
     Ok(result.until(cancelled))
 }
 

@@ -15,6 +15,7 @@ pub(crate) async fn explain(context: StatementContext<'_>, parsed: &Parsed) -> R
     // `FOR UPDATE` runs only under locks, so that is the plan to show.
     let program =
         parsed.query_program(context.catalog, context.params, context.is_locking() || !analyze)?;
+    let context = program.unlocked(context);
     let shows_locks = context.is_locking() || program.is_for_update;
     let names = parsed.examples(context.params);
     let run = program.start_explained(context).await?;

@@ -32,7 +32,7 @@ pub(crate) mod program;
 pub mod result;
 pub(crate) mod samples;
 pub(crate) mod stack;
-mod statistics;
+pub(crate) mod statistics;
 pub(crate) mod stored;
 mod texts;
 pub(crate) mod uses;

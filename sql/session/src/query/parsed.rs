@@ -62,6 +62,8 @@ pub struct Parsed {
     settings: Settings,
     /// The primary key range to which a partitioned change or query is restricted.
     pub(crate) within: Option<KeyRange>,
+    /// See [`with_estimates`](Self::with_estimates).
+    pub(crate) estimates: Option<Arc<[u8]>>,
     /// Set if the statement may read files.
     files: Option<Arc<dyn Files>>,
     /// Set if strings that look like columns are reported.
@@ -164,6 +166,7 @@ impl Parsed {
             has_low_priority: false,
             is_always_strict: false,
             within: None,
+            estimates: None,
             files: None,
             quotes: None,
             programs: Arc::default(),
@@ -176,6 +179,7 @@ impl Parsed {
             tree: self.tree.clone(),
             text: self.text.clone(),
             within: self.within.clone(),
+            estimates: self.estimates.clone(),
             files: self.files.clone(),
             quotes: self.quotes.clone(),
             declared: self.declared.clone(),
@@ -256,6 +260,16 @@ impl Parsed {
     /// Returns the same query or change, with a result that keeps its plan.
     pub fn measured(&self) -> Parsed {
         Parsed { is_profiled: true, programs: self.programs.clone(), ..self.uncached() }
+    }
+
+    /// Returns the same query with the plan of an earlier result, whatever the samples say now. Its
+    /// rows then come in the same order.
+    pub fn with_estimates(&self, estimates: &[u8]) -> Parsed {
+        Parsed {
+            estimates: Some(estimates.into()),
+            programs: self.programs.clone(),
+            ..self.uncached()
+        }
     }
 
     /// Returns the same statement with a low priority.

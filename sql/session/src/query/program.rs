@@ -6,7 +6,7 @@ use super::failures::from_panic;
 use super::host::Transactional;
 use super::profile::Profile;
 use super::result::{Command, ResultSet, RowStream};
-use super::statistics::Plans;
+use super::statistics::{Knowing, Plans};
 use crate::postgres::State;
 use crate::system::{self, wanted::Wanted};
 use engine::tree::Rel;
@@ -72,6 +72,12 @@ impl StatementContext<'_> {
     pub(crate) fn is_locking(&self) -> bool {
         matches!(self.reader, Reader::ReadWrite(..))
     }
+
+    /// Whether scans take locks that the statement has not asked for.
+    pub(super) fn locks_all_reads(&self) -> bool {
+        self.verifies_reads
+            || matches!(&self.reader, Reader::ReadWrite(txn, _) if !txn.has_snapshots())
+    }
 }
 
 impl Program {
@@ -133,39 +139,51 @@ impl Program {
         given: Vec<Vec<Datum>>,
         now: i64,
     ) -> Result<Arc<Run>> {
-        if context.is_measured {
-            self.privileges.check_counts(context.catalog, self.plan.tables())?;
+        let knowing = if self.hides_rows(&context)? { Knowing::Sizes } else { Knowing::Values };
+        self.start_knowing(knowing, context, given, now).await
+    }
+
+    /// Whether a view hides rows from the session. It then gets no figures of a run.
+    fn hides_rows(&self, context: &StatementContext<'_>) -> Result<bool> {
+        match self.privileges.check_counts(context.catalog, self.plan.tables()) {
+            Err(error) if context.is_measured => Err(error),
+            checked => Ok(checked.is_err()),
         }
-        let plan = match &self.others {
-            Some(others) => others.choose(&self.plan, &context).await?,
-            None => self.plan.clone(),
-        };
-        self.start_plan(plan, context, given, now).await
     }
 
     /// Prepares a run for `EXPLAIN`. Estimates come from samples of all rows, so a role from which
     /// a view hides rows sees the plan without statistics.
     pub(crate) async fn start_explained(&self, context: StatementContext<'_>) -> Result<Arc<Run>> {
-        let hides_rows = self.privileges.check_counts(context.catalog, self.plan.tables()).is_err();
-        if hides_rows && !context.is_measured {
-            let now = context.engine.ambient.now();
-            return self.start_plan(self.plan.clone(), context, Vec::new(), now).await;
-        }
-        self.start(context, Vec::new()).await
+        let knowing = if self.hides_rows(&context)? { Knowing::Nothing } else { Knowing::Values };
+        let now = context.engine.ambient.now();
+        self.start_knowing(knowing, context, Vec::new(), now).await
     }
 
-    async fn start_plan(
+    /// At READ COMMITTED, lets a plain query read its snapshot directly, until the first write (K6).
+    pub(crate) fn unlocked<'c>(&self, mut context: StatementContext<'c>) -> StatementContext<'c> {
+        let is_plain =
+            !self.plan.asks_for_locks() && !self.is_for_update && !context.verifies_reads;
+        if let Reader::ReadWrite(txn, _) = &context.reader
+            && let Some(snapshot) =
+                txn.unwritten_snapshot().filter(|_| is_plain && !context.catalog.is_draft())
+        {
+            context.reader = Reader::Snapshot(snapshot);
+        }
+        context
+    }
+
+    async fn start_knowing(
         &self,
-        plan: Arc<Plan>,
+        knowing: Knowing<'_>,
         context: StatementContext<'_>,
         given: Vec<Vec<Datum>>,
         now: i64,
     ) -> Result<Arc<Run>> {
         let StatementContext { engine, catalog, params, connection, is_measured, .. } = context;
-        if let Some(table) = plan
-            .tables()
-            .iter()
-            .find(|table| table.definition().materialized.is_some_and(|view| !view.is_populated))
+        if let Some(table) =
+            self.plan.tables().iter().find(|table| {
+                table.definition().materialized.is_some_and(|view| !view.is_populated)
+            })
         {
             return Err(tables::Error::schema(format!(
                 "materialized view \"{}\" has not been populated",
@@ -185,23 +203,37 @@ impl Program {
             .await?;
         }
         let connection = connection.map(|state| state.clone() as _);
-        let inputs = Inputs { given, system, connection, is_measured, ..inputs };
+        let inputs = Inputs { connection, ..inputs };
+        let plan = match &self.others {
+            Some(others) => {
+                Box::pin(others.choose(&self.plan, &context, (knowing, &inputs))).await?
+            }
+            None => self.plan.clone(),
+        };
         let host = Transactional::new(context, plan.has_subqueries());
-        Ok(Run::new(plan, Box::new(host), inputs))
+        Ok(Run::new(plan, Box::new(host), Inputs { given, system, is_measured, ..inputs }))
     }
 
     /// Runs a query. A short query finishes within this call, so it also locks and fails here.
+    /// With the `answers` of an earlier run, it has that run's plan.
     pub(crate) async fn query(
         &self,
         context: StatementContext<'_>,
+        answers: Option<&Arc<[u8]>>,
         held: impl Send + 'static,
     ) -> Result<ResultSet> {
-        let is_locking = context.is_locking();
-        let is_measured = context.is_measured;
-        let run = self.start(context, Vec::new()).await?;
+        let context = self.unlocked(context);
+        let (is_locking, is_measured) = (context.is_locking(), context.is_measured);
+        let own = if self.hides_rows(&context)? { Knowing::Sizes } else { Knowing::Values };
+        let now = context.engine.ambient.now();
+        let run = self
+            .start_knowing(answers.map_or(own, Knowing::Answers), context, Vec::new(), now)
+            .await?;
+        let answers = Some(run.plan().answers()).filter(|all| !all.is_empty()).cloned();
         let profile = is_measured.then(|| Profile::of_run(run.clone(), is_locking));
         let rows = begin(run).await?;
-        let result = ResultSet::of_query(Command::Select, self.fields(), rows.holding(held));
+        let mut result = ResultSet::of_query(Command::Select, self.fields(), rows.holding(held));
+        result.estimates = answers;
         Ok(result.of_program(self).with_profile(profile))
     }
 }

@@ -71,6 +71,9 @@ pub struct ResultSet {
     fields: Vec<Arc<[Field]>>,
     /// What the binder knows about the columns, if a program computes them.
     pub(crate) bound: Option<Arc<[bind::ResultColumn]>>,
+    /// What the plan of a query depends on. See [`Parsed::with_estimates`](super::parsed::Parsed).
+    #[doc(hidden)]
+    pub estimates: Option<Arc<[u8]>>,
     /// The position and type name of each column that has a protocol buffer type.
     protos: Vec<(usize, String)>,
     rows: RowStream,
@@ -88,6 +91,7 @@ impl ResultSet {
             receipt: None,
             fields: Vec::new(),
             bound: None,
+            estimates: None,
             protos: Vec::new(),
             rows,
             profile: None,

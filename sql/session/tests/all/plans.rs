@@ -1,10 +1,10 @@
-//! Runs some seeds of `meridian check plans`.
+//! Runs a seed of `meridian check plans`.
 
 use crate::fake_groups::database;
 use fuzz::plans::{self, Tally};
 
 /// The rows of the largest table.
-pub const ROWS: usize = 4_000;
+const ROWS: usize = 3_000;
 
 /// The failure of a seed's answers, if there is one.
 pub async fn wrong_answer(seed: u64) -> Option<String> {
@@ -19,8 +19,12 @@ pub async fn costs(seed: u64) -> Tally {
 }
 
 #[tokio::test]
-async fn all_plans_of_a_statement_agree() {
+async fn all_plans_of_a_statement_give_its_answer() {
     wrong_answer(0).await.inspect(|failure| panic!("{failure}"));
+}
+
+#[tokio::test]
+async fn the_chosen_plans_read_few_rows() {
     let tally = costs(0).await;
-    assert!(tally.agreed > 0, "no other plan has run");
+    assert!(tally.agreed > 0 && tally.is_good(), "{}", tally.examples.join("\n"));
 }

@@ -92,7 +92,7 @@ async fn no_plan_counts_the_rows_that_a_view_hides() {
         for (session, has_estimates) in [(&mut owner, true), (&mut s, false)] {
             let plan = result_text(session, &format!("EXPLAIN {sql}")).await;
             assert!(plan.contains("table=secrets"), "{plan}");
-            assert_eq!(plan.contains("expected="), has_estimates, "{plan}");
+            assert_eq!(plan.contains("estimate="), has_estimates, "{plan}");
         }
     }
     assert!(result_text(&mut s, "EXPLAIN ANALYZE SELECT id FROM staff").await.contains("rows=2"));

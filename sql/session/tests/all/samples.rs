@@ -82,6 +82,38 @@ async fn a_damaged_sample_counts_as_missing_or_changes_no_answer() {
 }
 
 #[tokio::test]
+async fn the_estimates_of_a_result_give_its_order_again_after_a_new_sample() {
+    let (_groups, database, _) = analyzed(2_000).await;
+    let parsed =
+        database.parse("SELECT id, note FROM t WHERE kind = @kind AND n > -210").expect("parses");
+    let params = sql::params(&[("kind", 2.into())]);
+    let run = async |session: &mut Session, parsed: &sql::internal::Parsed| {
+        let result = session.run_parsed(parsed, &params).await.expect("runs");
+        (
+            result.estimates.clone().expect("has samples"),
+            crate::fake_groups::text(result).await.expect("reads"),
+        )
+    };
+    let mut session = database.session();
+    let (estimates, first) = run(&mut session, &parsed).await;
+    run_script(
+        &mut session,
+        "UPDATE t SET kind = 2 WHERE id > 210; DELETE FROM t WHERE kind = 1; ANALYZE",
+    )
+    .await;
+    assert_eq!(
+        (&first[..], &run(&mut session, &parsed).await.1[..]),
+        ("100|x\n200|x", "200|x\n100|x")
+    );
+    for mut session in [session, restarted(&database).await] {
+        assert_eq!(
+            run(&mut session, &parsed.with_estimates(&estimates)).await,
+            (estimates.clone(), first.clone())
+        );
+    }
+}
+
+#[tokio::test]
 async fn a_wide_table_keeps_its_indexed_columns_within_the_size() {
     let (_groups, database, id) = analyzed(1_100).await;
     run_script(

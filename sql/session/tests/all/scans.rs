@@ -52,10 +52,10 @@ async fn a_transaction_locks_no_rows_to_plan() {
         "CREATE TABLE a (id INT64) PRIMARY KEY (id); CREATE TABLE b (id INT64) PRIMARY KEY (id); BEGIN",
     )
     .await;
-    let _ = (groups.request_counts(), groups.snapshot_requests());
     run_script(&mut s, "EXPLAIN SELECT * FROM a JOIN b USING (id)").await;
-    let (reads, scans, _) = groups.request_counts();
-    assert_eq!(reads + scans, groups.snapshot_requests().len() as u64);
+    groups.request_counts();
+    run_script(&mut s, "COMMIT").await;
+    assert_eq!(groups.request_counts().2, 0, "no group has locks of the transaction");
 }
 
 const QUERIES: &[&str] = &[

@@ -3,13 +3,23 @@
 use super::{Candidate, Read};
 use crate::plan::Planner;
 use crate::plan::condition::Condition;
-use crate::plan::estimate::{Estimate, Narrowed};
-use crate::plan::restriction::Narrowing;
+use crate::plan::estimate::{Estimate, Narrowed, OPEN_LOCK, UNKNOWN_OPEN_LOCK};
+use crate::plan::membership::without_subqueries;
+use crate::plan::selectivity::{TRUTHS, column_test, is_tested};
+use crate::sample::Test;
 use crate::tree::{Col, Expr, ExprKind, Scan, ScanColumn};
+use proto::request::LockMode;
 use scalar::Datum;
 use scalar::order::Comparison;
 use tables::Result;
 use tables::catalog::Path;
+
+/// The share of a table that a sparse index is taken to hold, if no sample tells.
+const SPARSE_SHARE: f64 = 0.05;
+/// The share of a table that has one prefix of a key, if its sample lacks those columns.
+const PREFIX_SHARE: f64 = 0.001;
+/// Without a sample, the key of a join is taken for this many times fewer rows than a constant.
+const JOIN_KEY_FACTOR: f64 = 100.0;
 
 impl Planner {
     /// Estimates a read, and counts the parts of the key that narrow it. Each predicate comes with
@@ -26,56 +36,112 @@ impl Planner {
         let narrowing = predicates.iter().filter(|(part, _)| *part < parts);
         let narrowing: Vec<&Expr> = narrowing.map(|(_, predicate)| *predicate).collect();
 
-        let mut rows = self.sampled_rows(scan, path, key, &narrowing).unwrap_or(key.guessed_rows());
+        let keyed = predicates.iter().filter(|(part, _)| *part < path.parts().len());
+        if self.is_void(scan, keyed.map(|(_, predicate)| *predicate).collect())? {
+            return Ok((
+                self.estimate_rows(
+                    scan,
+                    read,
+                    Narrowed { spans: 1.0, fixed: 1, bounds: None },
+                    1.0,
+                ),
+                parts,
+            ));
+        }
+        let mut rows = match self.known.rows(scan) {
+            Some(all) => self.sampled_rows(scan, (path, key), &narrowing, all)?,
+            None if key.fixed > 0 && has_outer_key(read, key.fixed) => {
+                (key.guessed_rows() / JOIN_KEY_FACTOR).max(key.spans)
+            }
+            None => key.guessed_rows(),
+        };
         if key.fixed + 1 == path.parts().len() {
             rows = rows.min(key.spans * integers_between(scan, path, &narrowing));
         }
-        let mut estimate = Estimate::of_scan(key, rows, read.has_lookups(), self.is_informed());
-        estimate.is_keyed = has_outer_key(read, parts);
-        Ok((estimate, parts))
+        if key.bounds.is_some() {
+            rows *= self.indexed_share(scan, read, parts);
+        }
+        Ok((self.estimate_rows(scan, read, key, rows.max(1.0)), parts))
+    }
+
+    /// Whether no row can meet the predicates of a key. Then it has no spans, whichever part they restrict.
+    fn is_void(&mut self, scan: &Scan, mut predicates: Vec<&Expr>) -> Result<bool> {
+        let is_local = |column: Col| scan.columns.iter().any(|scanned| scanned.column == column);
+        predicates.retain(|predicate| self.known.has_samples() && column_test(predicate).is_some());
+        Ok(self.share_of(&predicates, &is_local)? == 0.0)
+    }
+
+    /// Estimates a read of so many rows.
+    pub(super) fn estimate_rows(
+        &mut self,
+        scan: &Scan,
+        read: &Read<'_>,
+        key: Narrowed,
+        rows: f64,
+    ) -> Estimate {
+        let has_locks = self.known.statistics.has_locks
+            || scan.lock == LockMode::Exclusive
+            || scan.is_for_share;
+        let open_lock = if self.known.rows(scan).is_some() { OPEN_LOCK } else { UNKNOWN_OPEN_LOCK };
+        let estimate =
+            Estimate::of_scan(key, rows, read.has_lookups(), has_locks.then_some(open_lock));
+        Estimate { is_keyed: has_outer_key(read, key.parts()), ..estimate }
+    }
+
+    /// The share of rows that a sparse index holds. The first `parts` of its key have counted already.
+    fn indexed_share(&mut self, scan: &Scan, read: &Read<'_>, parts: usize) -> f64 {
+        let Some(index) = read.access_path.index(&scan.table) else { return 1.0 };
+        let is_filtered = |scanned: &&ScanColumn| {
+            index.required().contains(&scanned.position)
+                && !scan.table.columns()[scanned.position].has_no_null()
+                && !index.path().parts()[..parts].contains(&scanned.position)
+        };
+        let shares = scan.columns.iter().filter(is_filtered).map(|scanned| {
+            self.known.share(scanned.column, &[(Test::IsNull, &TRUTHS[0])]).unwrap_or(SPARSE_SHARE)
+        });
+        shares.fold(1.0, f64::min)
     }
 
     /// Finds how far a read narrows its key.
     ///
     /// For a key `(a, b, c)`, `a IN (1, 2) AND b > 0` has two spans, one fixed part and one bound.
-    fn narrowed_key(&mut self, scan: &Scan, read: &Read<'_>) -> Result<Narrowed> {
+    pub(super) fn narrowed_key(&mut self, scan: &Scan, read: &Read<'_>) -> Result<Narrowed> {
         let parts = read.access_path.path(&scan.table).parts().len();
         let lengths = read.values.iter().map(|value| Ok(self.elements(value)?.rows));
         let lengths = lengths.collect::<Result<Vec<f64>>>()?;
         let Some(restriction) = &read.restriction else {
             return Ok(Narrowed { spans: 1.0, fixed: parts, bounds: None });
         };
-        // A `NULL_FILTERED` index is worth as much as a lower bound: it lacks the rows with NULL.
-        let index = read.access_path.index(&scan.table);
-        let is_sparse = index.is_some_and(|index| index.definition().null_filtered);
-        let narrowing = |part: usize| {
-            let least = Narrowing::Bounds(is_sparse && part == 0, false);
-            restriction.narrowing(part, &lengths).and(least)
-        };
-        Ok(Narrowed::new((0..parts).map(narrowing)))
+        Ok(Narrowed::new((0..parts).map(|part| restriction.narrowing(part, &lengths))))
     }
 
-    /// The rows in the key spans, according to the sample of the table.
-    ///
-    /// If 30 of 1,000 sampled rows meet the predicates, so do 3% of the table. A single match says
-    /// little, so the number of distinct keys then decides.
+    /// The rows in the key spans, according to the sample of a table with `all` rows.
     fn sampled_rows(
         &mut self,
         scan: &Scan,
-        path: &Path,
-        key: Narrowed,
+        (path, key): (&Path, Narrowed),
         narrowing: &[&Expr],
-    ) -> Option<f64> {
-        let rows = self.table_rows(scan)?;
-        let fixed = path.parts()[..key.fixed].iter().map(|part| &scan.table.columns()[*part]);
-        let fixed = fixed.map(|column| (column.id, column.data_type));
-        let distinct = self.known.sample(scan)?.distinct(&Vec::from_iter(fixed))?;
-        let average = key.rows(if key.fixed == 0 { rows } else { rows / distinct }).min(rows);
-        Some(match self.known.matching(narrowing).filter(|_| key.bounds.is_some()) {
-            Some((count, sampled)) if count > 1.0 => rows * count / sampled,
-            Some((_, sampled)) => average.min(rows / sampled),
-            None => average,
-        })
+        all: f64,
+    ) -> Result<f64> {
+        if key.bounds.is_none() {
+            return Ok(key.spans.min(all));
+        }
+        let column_at =
+            |position: &usize| scan.columns.iter().find(|scanned| scanned.position == *position);
+        let is_local = |column: Col| scan.columns.iter().any(|scanned| scanned.column == column);
+        let rows = all * self.share_of(narrowing, &is_local)?;
+        if key.parts() == 0
+            || !narrowing.is_empty() && narrowing.iter().all(|predicate| is_tested(predicate))
+        {
+            return Ok(rows);
+        }
+        // The shape of the key says more than a guess about its conditions.
+        let fixed = path.parts()[..key.fixed]
+            .iter()
+            .map(|part| column_at(part).map(|scanned| scanned.column));
+        let values =
+            fixed.collect::<Option<Vec<Col>>>().and_then(|fixed| self.known.distinct(fixed));
+        Ok(rows.min(key.rows(all * values.map_or(PREFIX_SHARE, f64::recip))))
     }
 
     /// Gives each candidate the rows that pass the filter, and the cost of the filter's subqueries.
@@ -89,34 +155,33 @@ impl Planner {
         conditions: &[Condition],
         candidates: &mut [Candidate<'_>],
     ) -> Result<()> {
+        let is_local = |column: Col| columns.iter().any(|scanned| scanned.column == column);
+        let plain = without_subqueries(conditions);
+        let sampled = match self.known.rows(scan) {
+            Some(all) => Some((
+                all * self.selectivity(conditions, &is_local)?,
+                all * self.selectivity(&plain, &is_local)?,
+            )),
+            None => None,
+        };
         let least = |rows: &dyn Fn(&Candidate<'_>) -> f64| {
             candidates.iter().map(rows).fold(f64::INFINITY, f64::min)
         };
-        let filter = match self.table_rows(scan) {
-            Some(rows) => {
-                let is_local = |column: Col| columns.iter().any(|scanned| scanned.column == column);
-                let table = Estimate { rows, ..Estimate::default() };
-                let filter = self.estimate_filter(table, conditions, &is_local)?;
-                let rows = filter.rows.min(least(&|candidate| candidate.estimate.rows));
-                Estimate { rows, ..filter }
-            }
-            None => {
-                let rows =
-                    least(&|candidate| candidate.estimate.filtered(candidate.residual_count).rows);
-                Estimate { rows, ..Estimate::default() }
-            }
-        };
-        let is_trusted = self.trusts();
+        let read = least(&|candidate| candidate.estimate.read);
+        let guessed =
+            least(&|candidate| candidate.estimate.filtered(candidate.residual_count).rows);
+        let (rows, reaching) = sampled.unwrap_or((guessed, read));
+        let checked = conditions
+            .iter()
+            .filter(|condition| condition.expr.has_subquery() && !condition.is_hint());
         for Candidate { estimate, .. } in candidates {
-            *estimate = Estimate { rows: filter.rows, is_trusted, ..estimate.with(filter) };
+            for condition in checked.clone() {
+                *estimate =
+                    estimate.with(self.cost_of(&condition.expr, reaching.min(estimate.read))?);
+            }
+            estimate.rows = rows.min(read);
         }
         Ok(())
-    }
-
-    /// The number of rows in a scan's table, if a sample tells it.
-    pub(super) fn table_rows(&self, scan: &Scan) -> Option<f64> {
-        let sample = self.known.sample(scan).filter(|_| self.is_informed())?;
-        Some(sample.rows().max(1.0))
     }
 }
 

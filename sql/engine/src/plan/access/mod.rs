@@ -32,17 +32,17 @@ mod operator;
 
 use super::condition::Condition;
 use super::estimate::{Estimate, Goal};
+use super::membership::without_subqueries;
 use super::node::{AccessPath, Node, Sorted};
 use super::restriction::Restriction;
 use super::{Planner, Rule};
+use crate::plants;
 use crate::tree::{Col, Expr, Rel, Scan, ScanColumn};
+use proto::plant::has_fault;
 use proto::request::LockMode;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tables::Result;
-
-/// Under a limit, a scan is expected to check this many rows for each that it returns.
-const ROWS_PER_RESULT: f64 = 1_000.0;
 
 /// One alternative for reading a scan's rows.
 struct Candidate<'e> {
@@ -86,7 +86,8 @@ impl Planner {
 
         let best = self.cheapest_candidate(scan, &columns, conditions, goal)?;
         self.has_choice |= best.reads.iter().any(Read::has_lookups);
-        if self.scan_needs_spool(&best, &local, conditions) {
+        self.has_open_scan |= best.estimate.open_scans > 0;
+        if !best.estimate.is_keyed && self.needs_key(scan, conditions) {
             return self.spool(&Rel::Scan(scan.clone()), conditions);
         }
         self.build_scan(scan, &local, columns, conditions, best)
@@ -102,16 +103,31 @@ impl Planner {
         conditions: &[Condition],
         goal: Goal<'_>,
     ) -> Result<Option<Vec<Condition>>> {
-        if let Some(rows) = self.table_rows(scan).filter(|_| self.trusts()) {
-            let is_local = |column: Col| columns.iter().any(|scanned| scanned.column == column);
-            // A limit may stop the scan early.
-            let rows = goal.limit.map_or(rows, |limit| rows.min(limit * ROWS_PER_RESULT));
-            return self.cheapest_forms(conditions, rows, &is_local).map(Some);
+        if !conditions.iter().any(|condition| condition.expr.has_subquery() && !condition.is_hint())
+        {
+            return Ok(None);
         }
-        let Some(lookups) = self.with_lookups(conditions)? else { return Ok(None) };
-        // Lookups pay only if other conditions leave few rows.
-        let best = self.cheapest_candidate(scan, columns, &lookups, goal)?;
-        Ok((best.estimate.open_scans == 0).then_some(lookups))
+        let plain = without_subqueries(conditions);
+        let rows = self.cheapest_candidate(scan, columns, &plain, Goal::ALL)?.estimate.rows;
+        // The written form may supply keys, and a limit may stop the scan early.
+        let mut forms = vec![conditions.to_vec()];
+        for rows in goal.limit.map(|limit| limit.min(rows)).into_iter().chain([rows]) {
+            let form = self.cheapest_forms(conditions, rows)?;
+            let is_same =
+                |known: &Vec<Condition>| known.iter().zip(&form).all(|(a, b)| a.expr == b.expr);
+            if !forms.iter().any(is_same) {
+                forms.push(form);
+            }
+        }
+        if forms.len() == 1 {
+            return Ok(None);
+        }
+        let mut costed = Vec::new();
+        for form in forms {
+            let cost = self.cheapest_candidate(scan, columns, &form, goal)?.cost(goal);
+            costed.push((form, cost));
+        }
+        Ok(Some(self.cheapest(costed, |(_, cost)| *cost)?.0))
     }
 
     /// Returns the best candidate for the goal. Among equals the first wins.
@@ -131,11 +147,15 @@ impl Planner {
         }
 
         let is_guess = |candidate: &Candidate<'_>| !candidate.sorted.is_single();
-        let rank = |candidate: &Candidate<'_>| {
-            goal.rank(candidate.estimate, candidate.sorted.prefix_of(goal.order))
+        let needs_key = self.needs_key(scan, conditions);
+        let cost = |candidate: &Candidate<'_>| match candidate.estimate {
+            estimate if estimate.open_scans > 0 && has_fault(plants::RULE_BEATS_COST) => f64::MAX,
+            // A spool reads all its rows.
+            estimate if needs_key && !estimate.is_keyed => candidate.cost(Goal::ALL),
+            _ => candidate.cost(goal),
         };
         let best = candidates.into_iter().min_by(|left, right| {
-            is_guess(left).cmp(&is_guess(right)).then(rank(left).compare(&rank(right)))
+            is_guess(left).cmp(&is_guess(right)).then(cost(left).total_cmp(&cost(right)))
         });
         best.ok_or_else(|| tables::Error::internal("a table has no primary key"))
     }
@@ -172,27 +192,23 @@ impl Planner {
         Ok(candidates)
     }
 
-    /// Whether the scan would run for each outer row, although that row gives it no key (O14).
+    /// Whether the scan runs for each outer row. Unless that row gives it a key, it needs a spool (O14).
     ///
     /// For example, `EXISTS (SELECT 1 FROM posts WHERE title = u.name)` has no index to use.
-    fn scan_needs_spool(
-        &self,
-        best: &Candidate<'_>,
-        local: &BTreeSet<Col>,
-        conditions: &[Condition],
-    ) -> bool {
+    fn needs_key(&self, scan: &Scan, conditions: &[Condition]) -> bool {
+        let is_local = |column: &Col| scan.columns.iter().any(|scanned| scanned.column == *column);
         let is_correlated = |condition: &Condition| {
-            condition.columns.iter().any(|column| !local.contains(column))
-                && condition.uses_any(local)
+            condition.columns.iter().any(is_local) && !condition.columns.iter().all(is_local)
         };
-        self.is_repeated
-            && self.has(Rule::Spool)
-            && !best.estimate.is_keyed
-            && conditions.iter().any(is_correlated)
+        self.is_repeated && self.has(Rule::Spool) && conditions.iter().any(is_correlated)
     }
 }
 
 impl<'e> Candidate<'e> {
+    fn cost(&self, goal: Goal<'_>) -> f64 {
+        goal.cost(self.estimate, self.sorted.prefix_of(goal.order))
+    }
+
     /// A candidate whose rows have no known order.
     fn unordered(reads: Vec<Read<'e>>, estimate: Estimate) -> Candidate<'e> {
         let sorted = Sorted::default();

@@ -57,7 +57,7 @@ impl Planner {
             return Ok(self.node(operator, slots, best.sorted, best.estimate));
         }
 
-        let rows = if self.is_informed() { best.estimate.read } else { best.estimate.rows };
+        let rows = best.estimate.read;
         // A column may be fixed only in the rows that pass the filter.
         let input =
             self.node(operator, slots, Sorted::default(), Estimate { rows, ..best.estimate });

@@ -14,6 +14,9 @@ const DISJUNCTIONS_MAX: usize = 4;
 /// The number of other predicates that may narrow each branch.
 const COMMON_PREDICATES_MAX: usize = 8;
 
+/// The branches that read one path, and the rows that they read.
+type Branches<'e> = (Vec<&'e Expr>, f64);
+
 impl Planner {
     /// Reads each branch of an `OR` by its own best path. The first suitable `OR` is taken.
     ///
@@ -34,12 +37,13 @@ impl Planner {
             };
             let mut reads = Vec::new();
             let mut estimates = Vec::new();
-            for (position, branches) in groups {
+            for (position, (branches, rows)) in groups {
                 let read = read_branches(scan, paths[position], &branches, &common);
-                estimates.push(self.estimate_read(scan, &read, &[])?.0);
+                let key = self.narrowed_key(scan, &read)?;
+                estimates.push(self.estimate_rows(scan, &read, key, rows));
                 reads.push(read);
             }
-            let estimate = Estimate::of_union(estimates.into_iter());
+            let estimate = Estimate { batched: 0.0, ..Estimate::of_union(estimates.into_iter()) };
             return Ok(Some(Candidate::unordered(reads, estimate)));
         }
         Ok(None)
@@ -53,14 +57,16 @@ impl Planner {
         paths: &[AccessPath],
         branches: &'e [Expr],
         common: &[&'e Expr],
-    ) -> Result<Option<BTreeMap<usize, Vec<&'e Expr>>>> {
-        let mut groups: BTreeMap<usize, Vec<&Expr>> = BTreeMap::new();
+    ) -> Result<Option<BTreeMap<usize, Branches<'e>>>> {
+        let mut groups: BTreeMap<usize, Branches<'e>> = BTreeMap::new();
         for branch in branches {
             let predicates = [common, &[branch]].concat();
-            let Some(best) = self.best_keyed_path(scan, paths, &predicates)? else {
+            let Some((best, estimate)) = self.best_keyed_path(scan, paths, &predicates)? else {
                 return Ok(None);
             };
-            groups.entry(best).or_default().push(branch);
+            let (own, rows) = groups.entry(best).or_default();
+            own.push(branch);
+            *rows += estimate.read;
         }
         Ok((groups.len() > 1).then_some(groups))
     }
@@ -71,16 +77,14 @@ impl Planner {
         scan: &Scan,
         paths: &[AccessPath],
         predicates: &[&Expr],
-    ) -> Result<Option<usize>> {
-        let mut ranks = Vec::new();
+    ) -> Result<Option<(usize, Estimate)>> {
+        let mut keyed = Vec::new();
         for (position, access_path) in paths.iter().enumerate() {
             let estimate = self.path_candidate(scan, *access_path, predicates, Goal::ALL)?.estimate;
-            if estimate.whole_scans == 0 {
-                ranks.push((position, Goal::ALL.rank(estimate, 0)));
-            }
+            keyed.extend((estimate.whole_scans == 0).then_some((position, estimate)));
         }
-        let best = ranks.into_iter().min_by(|(_, left), (_, right)| left.compare(right));
-        Ok(best.map(|(position, _)| position))
+        let cost = |(_, estimate): &(usize, Estimate)| Goal::ALL.cost(*estimate, 0);
+        Ok(keyed.into_iter().min_by(|left, right| cost(left).total_cmp(&cost(right))))
     }
 }
 
