@@ -20,7 +20,7 @@ pub fn run(seeds: Range<u64>, shows_slow: bool) -> Result<(), Exit> {
             let mut checked = plans::answers(databases, seed, &mut tally).await;
             if checked.is_ok() {
                 let rows = ROWS[seed as usize % ROWS.len()];
-                checked = plans::costs(databases, (seed, rows), &mut tally).await;
+                checked = plans::costs(databases, (seed, rows), plans::COSTED, &mut tally).await;
             }
             tally.examples.drain(..).filter(|_| shows_slow).for_each(|slow| println!("{slow}"));
             let agreed = std::mem::take(&mut tally.agreed);

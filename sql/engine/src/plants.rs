@@ -50,6 +50,10 @@ proto::faults! {
         FALLBACK_KEEPS_ROWS "fallback-keeps-rows" "K7",
         /// The plan for the first parameters serves all others.
         ONE_CLASS "one-class" "K8",
+        /// Each partial index counts as having all wanted rows.
+        PREDICATE_IGNORED "predicate-ignored" "K10",
+        /// A plan with a partial index also serves parameters that fail its predicate.
+        CLASS_IGNORES_CONSTANT "class-ignores-constant" "K10",
         /// A filter for `>=` rejects the bound itself.
         WRONG_FILTER "wrong-filter" "O25",
         /// A split point loses the rest of the range in which it lies.

@@ -69,6 +69,8 @@ enum Question {
     Evaluated(u32),
     /// The value of an integer, or the length of an array.
     Count,
+    /// Whether a condition on constants is true. Unlike the others, this answer decides a result.
+    Holds,
 }
 
 /// An answer that another run may not have.
@@ -102,6 +104,8 @@ pub(super) struct Knowledge {
     zone: Option<Zone>,
     origins: BTreeMap<Col, Origin>,
     asked: Vec<(Question, Vec<Expr>, Option<f32>)>,
+    /// The results of [`holds`](Self::holds). No list of answers can replace them.
+    decided: Vec<(Expr, bool)>,
     pub classes: Vec<Class>,
 }
 
@@ -112,6 +116,7 @@ impl Knowledge {
             zone,
             origins: BTreeMap::new(),
             asked: Vec::new(),
+            decided: Vec::new(),
             classes: Vec::new(),
         }
     }
@@ -194,6 +199,17 @@ impl Knowledge {
         }
     }
 
+    /// Whether a condition on constants is true, in this run and in all that the plan [fits](Plan::fits).
+    pub fn holds(&mut self, condition: &Expr) -> bool {
+        let is_known = is_literal(condition) || self.statistics.inputs.is_some();
+        if let Some((_, holds)) = self.decided.iter().find(|(own, _)| own == condition) {
+            return *holds;
+        }
+        let holds = is_known && self.find(&Question::Holds, &[condition]) == Some(1.0);
+        self.decided.push((condition.clone(), holds));
+        holds
+    }
+
     fn ask(&mut self, question: Question, exprs: &[&Expr]) -> Option<f64> {
         self.has_samples().then_some(())?;
         let is_same = |(own, of, _): &&(Question, Vec<Expr>, _)| {
@@ -263,7 +279,12 @@ impl Knowledge {
 impl Class {
     /// Whether a run has this answer too.
     pub fn fits(&self, samples: &Samples, inputs: &Inputs) -> bool {
-        has_fault(plants::ONE_CLASS) || self.of(samples, inputs) == self.answer
+        let fault = if self.question == Question::Holds {
+            plants::CLASS_IGNORES_CONSTANT
+        } else {
+            plants::ONE_CLASS
+        };
+        has_fault(fault) || self.of(samples, inputs) == self.answer
     }
 
     /// The answer for a run, rounded to a power of four.
@@ -284,6 +305,7 @@ impl Class {
                 samples.get(table)?.share(*column, tests, &values)
             }
             Question::Evaluated(_) => None,
+            Question::Holds => Some(u8::from(values.first()?.is_true()).into()),
             Question::Count => count(values.first()?),
         }
     }

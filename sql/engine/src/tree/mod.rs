@@ -11,8 +11,8 @@ mod window;
 
 pub use expr::{Expr, ExprKind, Subquery, SubqueryKind};
 pub use rel::{
-    AggregateCall, Join, JoinHints, JoinKind, JoinMethod, Keep, Recursion, Rel, Scan, ScanColumn,
-    SortKey,
+    AggregateCall, Join, JoinHints, JoinKind, JoinMethod, Keep, Predicate, Recursion, Rel, Scan,
+    ScanColumn, SortKey,
 };
 pub use window::{Distance, Frame, FrameBound, Window, WindowCall, WindowFunction};
 

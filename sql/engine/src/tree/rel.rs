@@ -107,6 +107,17 @@ pub struct Scan {
     pub is_forced_loosely: bool,
     /// The only primary keys that the scan sees. Partitioned DML sets this.
     pub within: Option<KeyRange>,
+    /// The predicates of the partial indexes that the statement may use (K10).
+    pub predicates: Vec<Predicate>,
+}
+
+/// The condition under which a row has an entry in a partial index.
+#[derive(Clone, Debug)]
+pub struct Predicate {
+    /// The position of the hidden column that is NULL in all other rows.
+    pub position: usize,
+    /// The operands of its `AND`.
+    pub conjuncts: Vec<Expr>,
 }
 
 /// A column of a [`Scan`].

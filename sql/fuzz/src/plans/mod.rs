@@ -15,13 +15,15 @@ use sql::live::postgres::{Connection, Start, Transcript};
 use statement::Statement;
 use std::collections::BTreeSet;
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// The rows of each table in the check of answers. Smaller tables get no samples.
 const SMALL_ROWS: usize = 200;
-/// The statements per seed in the two checks.
+/// The statements per seed in the check of answers.
 const ANSWERED: usize = 12;
-const COSTED: usize = 24;
+/// The numbers of a seed's queries in the check of costs.
+pub const COSTED: Range<usize> = 0..24;
 /// A plan is slow if it reads more than this many times the rows of the best one, plus some.
 const FACTOR: u64 = 20;
 const EXTRA_ROWS: u64 = 1_000;
@@ -73,6 +75,8 @@ pub async fn answers(databases: &Arc<Databases>, seed: u64, tally: &mut Tally) -
     let random = &mut Random::new(seed);
     let sizes = schema::sizes(SMALL_ROWS, true);
     let mut site = Site::create(databases, seed, random).await?;
+    // Values within this predicate are as common as those outside it.
+    site.prepare("CREATE INDEX ON t2 (zone) WHERE zone = 1;\n".into()).await?;
     site.prepare(schema::fill(random, [SMALL_ROWS + 20; 3]).replace("'done'", "'open'")).await?;
     site.prepare("ANALYZE; DELETE FROM t0; DELETE FROM t1; DELETE FROM t2;\n".into()).await?;
     site.prepare(schema::fill(random, sizes)).await?;
@@ -99,13 +103,14 @@ pub async fn answers(databases: &Arc<Databases>, seed: u64, tally: &mut Tally) -
     site.remove().await
 }
 
-/// Counts the slow plans of one seed. The largest table has `rows` rows.
+/// Counts the slow plans among some queries of one seed. The largest table has `rows` rows.
 ///
 /// # Errors
 /// A statement fails, or two plans disagree.
 pub async fn costs(
     databases: &Arc<Databases>,
     (seed, rows): (u64, usize),
+    numbers: Range<usize>,
     tally: &mut Tally,
 ) -> Checked<()> {
     let random = &mut Random::new(seed);
@@ -114,9 +119,11 @@ pub async fn costs(
     site.prepare(schema::fill(random, sizes)).await?;
     site.prepare("ANALYZE;\n".into()).await?;
     let queries = std::iter::repeat_with(|| Statement::random(random, sizes));
-    for statement in queries.filter(|statement| statement.target.is_none()).take(COSTED) {
+    let queries = queries.filter(|statement| statement.target.is_none()).enumerate();
+    for (number, statement) in queries.take(numbers.end).skip(numbers.start) {
         for values in &statement.values {
-            site.weigh(&statement, values, tally).await?;
+            let slow = site.weigh(&statement, values, tally).await?;
+            tally.examples.extend(slow.map(|slow| format!("query {number} of {slow}")));
         }
     }
     site.remove().await
@@ -249,12 +256,13 @@ impl Site {
     }
 
     /// Runs the chosen plan of a query, and then the others until they have read as many rows.
+    /// Describes a slow plan.
     async fn weigh(
         &mut self,
         statement: &Statement,
         values: &[String],
         tally: &mut Tally,
-    ) -> Checked<()> {
+    ) -> Checked<Option<String>> {
         let (text, explain) = (&statement.text, format!("EXPLAIN {}", statement.text));
         self.ask(text, values, Settings::default()).await; // keeps the text
         let (answer, read) = self.measure(text, values, Settings::default()).await;
@@ -281,11 +289,11 @@ impl Site {
         }
         let kind = usize::from(statement.is_join);
         tally.runs[kind] += 1;
-        if read > FACTOR * best.0 + EXTRA_ROWS {
-            tally.slow[kind] += 1;
-            let what = self.describe(text, values, &format!("{read} rows are read"));
-            tally.examples.push(format!("{what}{chosen}\n  {} rows suffice{}", best.0, best.1));
+        if read <= FACTOR * best.0 + EXTRA_ROWS {
+            return Ok(None);
         }
-        Ok(())
+        tally.slow[kind] += 1;
+        let what = self.describe(text, values, &format!("{read} rows are read"));
+        Ok(Some(format!("{what}{chosen}\n  {} rows suffice{}", best.0, best.1)))
     }
 }

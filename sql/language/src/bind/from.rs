@@ -339,7 +339,7 @@ impl Binder<'_> {
                 .map(|read| (read.column, Type::of_column(&table.columns()[read.position])));
             self.dependencies.push((key.collect(), all.collect()));
         }
-        let scan = Scan {
+        let mut scan = Scan {
             table: table.clone(),
             columns,
             lock: if self.lock > Lock::Share { LockMode::Exclusive } else { LockMode::Shared },
@@ -349,10 +349,11 @@ impl Binder<'_> {
             forced: None,
             is_forced_loosely: false,
             within: None,
+            predicates: Vec::new(),
         };
         // What a view uses must not depend on indexes.
         if self.recorder.is_none() {
-            self.note_indexed_values(&scan, &names);
+            self.note_indexed_values(&mut scan, &names);
         }
         (scan, names)
     }

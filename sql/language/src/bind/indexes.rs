@@ -1,13 +1,23 @@
 //! Lets a condition use an index on an expression. The condition reads the hidden column that has
 //! the expression's values, and the planner treats that as any indexed column.
+//!
+//! The hidden columns of a partial index are NULL outside its predicate, which the scan gets (K10).
 
 use super::Binder;
 use super::scope::{Level, Named};
 use crate::googlesql::parse::expression::name_of;
-use engine::tree::{Expr, JoinKind, Rel, Scan};
+use engine::tree::{Expr, ExprKind, JoinKind, Predicate, Rel, Scan};
 use sqlparser::ast;
 use std::ops::ControlFlow;
 use tables::catalog::Column;
+
+/// An expression whose values a hidden column stores.
+pub(super) struct Indexed {
+    value: Expr,
+    stored: Expr,
+    /// The column has the value only in the rows that meet these conditions.
+    guards: Vec<Expr>,
+}
 
 /// The expression of a generated column.
 pub(super) fn formula(column: &Column) -> Option<ast::Expr> {
@@ -20,11 +30,14 @@ pub(super) fn formula(column: &Column) -> Option<ast::Expr> {
 
 /// Whether a setting, or strict mode, can give an expression of PostgreSQL's dialect another value
 /// than the stored one.
-fn depends_on_session(value: &Expr, text: &ast::Expr) -> bool {
+pub(crate) fn depends_on_session(value: &Expr, text: &ast::Expr) -> bool {
     use tables::postgres::BaseType as B;
     let mut value = value.clone();
     let mut open = vec![&mut value];
     while let Some(part) = open.pop() {
+        if matches!(&part.kind, ExprKind::IsNull(operand) if operand.as_column().is_some()) {
+            continue;
+        }
         let base = part.data_type.element().unwrap_or(&part.data_type).base();
         if matches!(base, Some(B::Bytea | B::Date | B::Interval | B::Timestamp | B::Timestamptz)) {
             return true;
@@ -44,7 +57,7 @@ fn depends_on_session(value: &Expr, text: &ast::Expr) -> bool {
 
 impl Binder<'_> {
     /// Notes the expressions that the indexes of a table have. `names` are the columns of its scan.
-    pub(super) fn note_indexed_values(&mut self, scan: &Scan, names: &[Named]) {
+    pub(super) fn note_indexed_values(&mut self, scan: &mut Scan, names: &[Named]) {
         for (read, named) in scan.columns.iter().zip(names) {
             let column = &scan.table.columns()[read.position];
             // A text means something else in another dialect.
@@ -69,28 +82,59 @@ impl Binder<'_> {
                     && value.uses(|_| true)
                     && (column.declared.is_none() || !depends_on_session(value, &text))
             };
-            let value = bound.ok().map(|(value, _)| value.expr).filter(is_usable);
-            self.indexed_values.extend(value.map(|value| (value, stored.clone())));
+            let Some(value) = bound.ok().map(|(value, _)| value.expr).filter(is_usable) else {
+                continue;
+            };
+            if let Some((conjuncts, inner)) = guarded(&value) {
+                if inner.uses(|_| true) {
+                    let (value, guards) = (inner.clone(), conjuncts.clone());
+                    self.indexed_values.push(Indexed { value, stored: stored.clone(), guards });
+                } else if matches!(&inner.kind, ExprKind::Literal(literal) if !literal.is_null()) {
+                    scan.predicates.push(Predicate { position: read.position, conjuncts });
+                }
+            }
+            self.indexed_values.push(Indexed { value, stored: stored.clone(), guards: Vec::new() });
         }
     }
 }
 
+/// The conjuncts of `p`, and `x`, in `CASE WHEN p THEN x END`.
+fn guarded(value: &Expr) -> Option<(Vec<Expr>, &Expr)> {
+    let ExprKind::Case(parts) = &value.kind else { return None };
+    let [predicate, inner, Expr { kind: ExprKind::Literal(other), .. }] = &parts[..] else {
+        return None;
+    };
+    (other.is_null() && inner.data_type == value.data_type)
+        .then(|| (predicate.clone().conjuncts(), inner))
+}
+
 /// Replaces each of the `values` by its column, in the conditions that see the rows of its scan.
-pub(super) fn read_stored(rel: &mut Rel, values: &[(Expr, Expr)]) {
+pub(super) fn read_stored(rel: &mut Rel, values: &[Indexed]) {
     match rel {
+        Rel::Scan(scan) => {
+            // The predicates must look like the conditions.
+            let plain = Vec::from_iter(values.iter().filter(|indexed| indexed.guards.is_empty()));
+            scan.predicates
+                .iter_mut()
+                .for_each(|predicate| replace(&mut predicate.conjuncts, &plain));
+        }
         Rel::Filter { input, conditions } => {
             read_stored(input, values);
-            replace_all(conditions, &[input], values);
+            let own = conditions.clone();
+            replace_all(conditions, (&[input], &own), values);
         }
         Rel::Join(join) => {
             read_stored(&mut join.left, values);
             read_stored(&mut join.right, values);
-            replace_all(&mut join.on, &[&join.left, &join.right], values);
+            let own = join.on.clone();
+            replace_all(&mut join.on, (&[&join.left, &join.right], &own), values);
         }
         Rel::Map { input, columns } => {
             read_stored(input, values);
             let whole = columns.iter_mut().map(|(_, value)| value);
-            whole.for_each(|value| replace_all(std::slice::from_mut(value), &[input], values));
+            whole.for_each(|value| {
+                replace_all(std::slice::from_mut(value), (&[input], &[]), values)
+            });
         }
         Rel::Aggregate { input, .. } | Rel::Window { input, .. } | Rel::Order { input, .. } => {
             read_stored(input, values)
@@ -100,13 +144,32 @@ pub(super) fn read_stored(rel: &mut Rel, values: &[(Expr, Expr)]) {
     }
 }
 
-fn replace_all(exprs: &mut [Expr], inputs: &[&Rel], values: &[(Expr, Expr)]) {
-    let is_visible = |(_, stored): &&(Expr, Expr)| inputs.iter().any(|rel| scans(rel, stored));
-    let visible = Vec::from_iter(values.iter().filter(is_visible));
-    let mut open = Vec::from_iter(exprs.iter_mut().filter(|_| !visible.is_empty()));
+/// The expressions count only in the rows of the inputs that meet the `conditions`.
+fn replace_all(exprs: &mut [Expr], (inputs, conditions): (&[&Rel], &[Expr]), values: &[Indexed]) {
+    let is_met = |guard: &Expr| {
+        let below = inputs.iter().filter_map(|rel| match rel {
+            Rel::Filter { conditions, .. } => Some(conditions),
+            _ => None,
+        });
+        below.flatten().chain(conditions).any(|condition| condition.is_like(guard))
+    };
+    let is_visible = |Indexed { stored, guards, .. }: &&Indexed| {
+        inputs.iter().any(|rel| scans(rel, stored)) && guards.iter().all(is_met)
+    };
+    replace(exprs, &Vec::from_iter(values.iter().filter(is_visible)));
+}
+
+fn replace(exprs: &mut [Expr], values: &[&Indexed]) {
+    // A guard must stay as it is, or it would rely on itself.
+    let is_guard =
+        |expr: &Expr| values.iter().flat_map(|of| &of.guards).any(|guard| guard.is_like(expr));
+    let mut open =
+        Vec::from_iter(exprs.iter_mut().filter(|expr| !values.is_empty() && !is_guard(expr)));
     while let Some(expr) = open.pop() {
-        match visible.iter().find(|(value, _)| value.is_like(expr)) {
-            Some((_, stored)) => *expr = stored.clone(),
+        // The column of a partial index comes first: its guards have made that index usable.
+        let alike = values.iter().filter(|indexed| indexed.value.is_like(expr));
+        match alike.min_by_key(|indexed| indexed.guards.is_empty()) {
+            Some(indexed) => *expr = indexed.stored.clone(),
             None => open.extend(expr.operands_mut()),
         }
     }

@@ -38,7 +38,7 @@ pub(crate) mod from;
 mod functions;
 pub(crate) mod graph;
 mod grouping_sets;
-mod indexes;
+pub(crate) mod indexes;
 pub(crate) mod items;
 mod join;
 mod nested;
@@ -227,7 +227,7 @@ pub(crate) struct Binder<'b> {
     /// The descriptors that these columns keep for the expressions of a schema, which see no bundle.
     pub(crate) pinned: Vec<String>,
     /// The expressions of indexes over the scans so far, each with the column that has its values.
-    indexed_values: Vec<(Expr, Expr)>,
+    indexed_values: Vec<indexes::Indexed>,
     graphs: graph::Graphs<'b>,
     places: quotes::Places,
     /// See [`proto_names`].

@@ -36,6 +36,7 @@ mod memory_limit;
 mod mutated_statements;
 mod negative_zero;
 mod parameters;
+mod partial_indexes;
 mod partitioned_dml;
 mod placement;
 mod places;

@@ -215,3 +215,27 @@ async fn copy_checks_its_rows_as_insert_does() {
     plant_in_thread(Some(tables::plants::LATE_CELL_UNCHECKED));
     assert_eq!(differences_of_copy().await, ["9000,'new   '", "2000,NULL"]);
 }
+
+#[tokio::test]
+async fn the_check_of_plans_catches_wrong_answers() {
+    use engine::plants::{CLASS_IGNORES_CONSTANT, FALLBACK_KEEPS_ROWS, PREDICATE_IGNORED};
+    for (fault, seed) in
+        [(FALLBACK_KEEPS_ROWS, 0), (PREDICATE_IGNORED, 0), (CLASS_IGNORES_CONSTANT, 3)]
+    {
+        plant_in_thread(Some(fault));
+        let failure = crate::plans::wrong_answer(seed).await;
+        plant_in_thread(None);
+        println!("{}", failure.unwrap_or_else(|| panic!("seed {seed} misses {fault:?}")));
+    }
+}
+
+#[tokio::test]
+async fn the_check_of_plans_catches_slow_plans() {
+    use engine::plants::{NO_FALLBACK, ONE_CLASS, RULE_BEATS_COST};
+    for (fault, seed, query) in [(RULE_BEATS_COST, 0, 2), (ONE_CLASS, 0, 0), (NO_FALLBACK, 4, 9)] {
+        plant_in_thread(Some(fault));
+        let tally = crate::plans::costs(seed, query..query + 1).await;
+        plant_in_thread(None);
+        assert!(!tally.is_good(), "query {query} of seed {seed} misses {fault:?}");
+    }
+}

@@ -241,7 +241,11 @@ impl Schema {
     }
 
     /// Raises the universe's level before rows that need it are written.
-    pub(crate) async fn raise(&self, level: u32) -> Result<()> {
+    ///
+    /// # Errors
+    /// A program that uses the universe is too old.
+    #[doc(hidden)]
+    pub async fn raise(&self, level: u32) -> Result<()> {
         (self.settings.raise)(level).await
     }
 

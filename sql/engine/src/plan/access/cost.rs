@@ -33,7 +33,12 @@ impl Planner {
         let path = read.access_path.path(&scan.table);
         let key = self.narrowed_key(scan, read)?;
         let parts = key.parts();
-        let narrowing = predicates.iter().filter(|(part, _)| *part < parts);
+        // `IS NOT NULL` counts as no bound, but a sample knows what it omits.
+        let omits_null = |(part, predicate): &(usize, &Expr)| {
+            *part == key.fixed && matches!(column_test(predicate), Some((_, Test::IsNull, _)))
+        };
+        let skips_null = self.known.has_samples() && predicates.iter().any(omits_null);
+        let narrowing = predicates.iter().filter(|of| of.0 < parts || skips_null && omits_null(of));
         let narrowing: Vec<&Expr> = narrowing.map(|(_, predicate)| *predicate).collect();
 
         let keyed = predicates.iter().filter(|(part, _)| *part < path.parts().len());
@@ -59,7 +64,7 @@ impl Planner {
             rows = rows.min(key.spans * integers_between(scan, path, &narrowing));
         }
         if key.bounds.is_some() {
-            rows *= self.indexed_share(scan, read, parts);
+            rows *= self.indexed_share(scan, read, if skips_null { key.fixed + 1 } else { parts });
         }
         Ok((self.estimate_rows(scan, read, key, rows.max(1.0)), parts))
     }

@@ -5,7 +5,7 @@
 //!
 //! | step | file | in the example |
 //! |---|---|---|
-//! | list the paths that hold all wanted rows | `paths` | the primary key and the index |
+//! | list the paths that hold all wanted rows | `paths`, `partial` | the primary key and the index |
 //! | turn the conditions into key spans | `spans` | the whole table; the entries of author 7 |
 //! | estimate the rows in the spans | `cost` | all rows; a few |
 //! | find the order of the rows | `ordering` | by `id`; by `created` |
@@ -17,6 +17,8 @@
 //! Key spans may hold more rows than the conditions keep. The residual filter removes them (O8).
 
 mod paths;
+
+mod partial;
 
 mod spans;
 

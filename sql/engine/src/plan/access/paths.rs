@@ -14,12 +14,20 @@ impl Planner {
     ///
     /// With `@{FORCE_INDEX = by_author}`, that index is the only path.
     pub(super) fn usable_paths(
-        &self,
+        &mut self,
         scan: &Scan,
         columns: &[ScanColumn],
         conditions: &[Condition],
     ) -> Result<Vec<AccessPath>> {
-        let constraints = not_null_constraints(scan, columns, conditions);
+        let mut constraints = not_null_constraints(scan, columns, conditions);
+        for predicate in &scan.predicates {
+            if self.implies(conditions, predicate) {
+                constraints.insert(
+                    predicate.position,
+                    Constraint { not_null: true, ..Constraint::default() },
+                );
+            }
+        }
         let positions: Vec<usize> = columns.iter().map(|scanned| scanned.position).collect();
         let path_named = |name: &str| index_path(scan, &constraints, &positions, name);
         let readable = scan.table.indexes().iter().filter(|index| index.is_readable());
@@ -28,7 +36,7 @@ impl Planner {
         if let Some(forced) = &scan.forced {
             let exists = names.iter().any(|name| name.eq_ignore_ascii_case(forced));
             match path_named(forced) {
-                Err(_) if scan.is_forced_loosely && exists => {}
+                Err(_) if exists && (scan.is_forced_loosely || is_partial(scan, forced)) => {}
                 access_path => return Ok(vec![access_path?]),
             }
         }
@@ -75,6 +83,18 @@ fn index_path(
         }
         access_path => access_path,
     })
+}
+
+/// Whether an index has a hidden column for its predicate.
+fn is_partial(scan: &Scan, name: &str) -> bool {
+    let named = scan
+        .table
+        .indexes()
+        .iter()
+        .filter(|index| unqualified_name(index).eq_ignore_ascii_case(name));
+    named
+        .flat_map(TableIndex::required)
+        .any(|position| scan.table.columns()[*position].serves_index)
 }
 
 /// The name of an index without its schema: `by_author` for `blog.by_author`.

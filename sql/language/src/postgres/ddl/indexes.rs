@@ -1,6 +1,7 @@
 //! Indexes on expressions and partial indexes, which hidden generated columns serve (G34).
 
 use super::{Planner, altered, check_exact, differs_in_case};
+use crate::bind::indexes::depends_on_session;
 use crate::postgres::bind::over_columns;
 use crate::postgres::parse::TypeName;
 use crate::postgres::{PUBLIC, find};
@@ -30,6 +31,37 @@ fn type_of(columns: &[Column], text: &str) -> Result<TypeName> {
     let declared = declared
         .ok_or_else(|| Error::unsupported("an index on an array or a row is not supported"))?;
     Ok(TypeName { declared, is_array: false, own: None })
+}
+
+/// Whether all writers compute a predicate alike, and before their commit (K9).
+fn can_omit_rows(table: &Table, predicate: &str) -> bool {
+    let unstamped =
+        Vec::from_iter(table.columns().iter().filter(|of| !of.commit_timestamp).cloned());
+    let text = crate::postgres::parse::expression(predicate);
+    over_columns(&unstamped, predicate)
+        .is_ok_and(|bound| text.is_ok_and(|text| !depends_on_session(&bound, &text)))
+}
+
+/// Lets the ordinary partial indexes of some changes hold all rows, as they must below level 7.
+/// Returns whether there were any.
+pub fn keep_all_rows(changes: &mut Vec<Change>) -> bool {
+    let mut hidden = Vec::new();
+    for change in changes.iter_mut() {
+        if let Change::CreateIndex(index) = change
+            && !index.unique
+            && let [name] = &index.not_null[..]
+            && name.starts_with('$')
+            && index.storing.last() == Some(name)
+        {
+            index.storing.pop();
+            hidden.push((index.table.clone(), index.not_null.remove(0)));
+        }
+    }
+    changes.retain(|change| {
+        !matches!(change, Change::AlterTable { name, change: TableChange::AddColumn { column, .. }, .. }
+            if column.serves_index && hidden.iter().any(|(table, own)| table == name && *own == column.name))
+    });
+    !hidden.is_empty()
 }
 
 /// Refuses a type for a column that would give the expression of an index another one.
@@ -90,7 +122,8 @@ impl Planner<'_> {
             }
         }
         type_of(table.columns(), &guarded("true"))?;
-        if index.unique && shape.predicate.is_some() && index.not_null.is_empty() {
+        let is_needed = |predicate: &String| index.unique || can_omit_rows(table, predicate);
+        if shape.predicate.as_ref().is_some_and(is_needed) && index.not_null.is_empty() {
             index.not_null.push(self.add_hidden(table, "", guarded("true"))?);
             index.storing.extend(index.not_null.clone());
         }

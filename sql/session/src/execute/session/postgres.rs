@@ -102,9 +102,10 @@ impl Session {
                 ddl::plan_in(parsed.zone(), ddl, catalog, path, schema.formulas())
             })
         };
-        // No stored row can refuse a removal or a grant.
+        // No stored row can refuse a removal or a grant. A partial index is built online.
+        let is_partial = matches!(ddl, Ddl::CreateIndex(index) if !index.unique && index.clauses.shape.iter().flat_map(|shape| &shape.parts).all(|part| part.expression.is_none()));
         let is_atomic = |changes: &[Change]| {
-            changes.len() > 1 && !matches!(ddl, Ddl::Drop { .. } | Ddl::Grant(_))
+            changes.len() > 1 && !is_partial && !matches!(ddl, Ddl::Drop { .. } | Ddl::Grant(_))
                 || changes.iter().any(Change::needs_transaction)
         };
         let wanted = |catalog: &Arc<Catalog>| match needs(ddl, parsed, catalog, &schema) {
@@ -123,7 +124,8 @@ impl Session {
             let statement = CreateTableAs { table, query: query.clone() };
             return self.create_table_as(&statement, columns, *has_data, parsed, params).await;
         }
-        let ddl::Plan { changes, notices, objection } = plan(&catalog)?;
+        let ddl::Plan { mut changes, notices, objection } = plan(&catalog)?;
+        crate::execute::ddl::fit_to_level(&schema, &mut changes).await;
         if is_atomic(&changes) {
             locks.release();
             return self.define_atomically(parsed, params).await;
