@@ -160,7 +160,8 @@ fn columns_of_index(table: &Table, index: &TableIndex) -> Vec<Row> {
         *row.last_mut()? = table.expression_of(part.column).map(|text| format!("({text})")).into();
         Some(row)
     });
-    let stored = definition.storing.iter().filter_map(|id| column(*id));
+    let stored =
+        definition.storing.iter().filter_map(|id| column(*id)).filter(|of| !of.serves_index);
     key.chain(stored.map(|column| column_row(names, column, None, false))).collect()
 }
 

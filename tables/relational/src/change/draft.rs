@@ -387,7 +387,7 @@ impl<'c> Draft<'c> {
 
     /// Whether a table was created by this list of statements.
     pub(super) fn is_new(&self, id: u32) -> bool {
-        id >= self.first_id
+        (self.first_id..self.next_id).contains(&id)
     }
 
     /// Returns the current definitions of all tables.

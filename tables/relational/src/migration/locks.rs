@@ -37,8 +37,9 @@ impl Survey {
         for change in changes {
             draft.apply_checked(change, formulas)?;
             self.add_locks(catalog, &draft, change);
+            // A later change may fail only because this draft runs no jobs.
+            self.tables.extend(draft.touched());
         }
-        self.tables.extend(draft.touched());
         self.has_effect |= !draft.is_empty() || draft.has_notes();
         Ok(())
     }
