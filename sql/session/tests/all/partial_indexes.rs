@@ -4,7 +4,8 @@ use crate::fake_groups::{Groups, database};
 use sql::postgres::{Connection, Start};
 use std::sync::Arc;
 
-const JOBS: &str = "CREATE TABLE jobs (id int PRIMARY KEY, state text, at timestamptz, name text);
+const JOBS: &str =
+    "CREATE TABLE jobs (id smallint PRIMARY KEY, state varchar(9), at timestamptz, name text);
     INSERT INTO jobs SELECT n, CASE WHEN n > 297 THEN 'new' ELSE 'done' END, NULL, 'N' || n
     FROM generate_series(1, 300) AS n";
 
@@ -57,6 +58,11 @@ async fn an_index_serves_only_conditions_that_imply_its_predicate() {
             "1",
             true,
         ),
+        ("(name) WHERE state IN ('new', 'old')", "state IN ('old', $1)", &["new"], "3", true),
+        ("(name) WHERE state IN ('new', 'old')", "state IN ('new', 'done')", &[], "300", false),
+        ("(name) WHERE id > 290", "id >= $1", &["291"], "10", true),
+        ("(name) WHERE id > 290", "id >= $1", &["290"], "11", false),
+        ("(name) WHERE id > 290", "id < 295", &[], "294", false),
         ("(lower(name)) WHERE state = 'new'", "lower(name) = 'n1'", &[], "1", false),
         (
             "(name) WHERE at IS NULL AND state = 'new'",
@@ -89,4 +95,25 @@ async fn an_index_has_entries_only_for_its_rows() {
 async fn an_index_whose_predicate_depends_on_the_session_holds_all_rows() {
     let (groups, _connection) = jobs("(name) WHERE at > '2020-01-01'").await;
     assert!(groups.rows() > 600);
+}
+
+#[tokio::test]
+async fn an_index_of_a_temporary_table_gets_its_earlier_rows() {
+    let (_groups, mut connection) = jobs("(name) WHERE id = 1").await;
+    for (index, filter) in
+        [("(name) WHERE id > 1", "name = 'N2' AND id > 1"), ("((id + 0))", "id + 0 = 2")]
+    {
+        let create = format!("CREATE INDEX own ON copy {index}");
+        for text in
+            ["BEGIN", "CREATE TEMP TABLE copy ON COMMIT DROP AS SELECT * FROM jobs", &create]
+        {
+            ask(&mut connection, text, &[]).await;
+        }
+        let query = format!("SELECT id FROM copy /*@ FORCE_INDEX = own */ WHERE {filter}");
+        assert_eq!(ask(&mut connection, &query, &[]).await, "2", "{index}");
+        ask(&mut connection, "COMMIT", &[]).await;
+    }
+    let columns =
+        "SELECT column_name FROM information_schema.index_columns WHERE index_name = 'part'";
+    assert_eq!(ask(&mut connection, columns, &[]).await, "name");
 }

@@ -7,9 +7,13 @@ use crate::plants;
 use crate::sample::Test;
 use crate::tree::{Col, Expr, ExprKind, Predicate};
 use proto::plant::has_fault;
-use scalar::Volatility;
 use scalar::functions::casts::READ;
+use scalar::functions::operators::ARRAY;
 use scalar::order::Comparison;
+use scalar::{Datum, Volatility};
+
+/// A longer list implies only itself.
+const LIST_MAX: usize = 16;
 
 impl Planner {
     /// Whether each row that meets the conditions meets the predicate.
@@ -22,20 +26,50 @@ impl Planner {
             })
     }
 
-    /// Whether a condition gives a column one value, and that meets a comparison of the column.
+    /// Whether a conjunct holds for all values that a condition leaves to its column.
     ///
     /// `state = $1` implies `state IN ('new', 'open')` in the runs in which `$1` is one of those.
     fn value_meets(&mut self, condition: &Expr, conjunct: &Expr) -> bool {
-        let Some((column, Test::Compare(Comparison::Equal), value)) = column_test(condition) else {
-            return false;
+        let Some((column, values)) = deciding_values(condition, conjunct) else { return false };
+        let mut meets = |value: &Expr| {
+            let mut conjunct = conjunct.clone();
+            is_fixed(value)
+                && substitute(&mut conjunct, column, value)
+                && self.known.holds(&conjunct)
         };
-        let mut conjunct = conjunct.clone();
-        is_fixed(value)
-            && is_tested(&conjunct)
-            && conjunct.uses(|used| used == column)
-            && substitute(&mut conjunct, column, value)
-            && self.known.holds(&conjunct)
+        is_tested(conjunct) && conjunct.uses(|used| used == column) && values.iter().all(&mut meets)
     }
+}
+
+/// The column of a condition, and the values for which a conjunct must hold: those of an equality or
+/// a short list, or a bound in the conjunct's own direction.
+fn deciding_values(condition: &Expr, conjunct: &Expr) -> Option<(Col, Vec<Expr>)> {
+    let (column, test, value) = column_test(condition)?;
+    let is_upper = |test: Test| match test {
+        Test::Compare(Comparison::Less | Comparison::LessOrEqual) => Some(true),
+        Test::Compare(Comparison::Greater | Comparison::GreaterOrEqual) => Some(false),
+        _ => None,
+    };
+    let values = match (test, &value.kind) {
+        (Test::In, ExprKind::Call(function, all)) if **function == ARRAY => all.to_vec(),
+        (Test::In, ExprKind::Literal(Datum::Array(all))) => {
+            let element = value.data_type.element()?;
+            all.iter()
+                .take(LIST_MAX + 1)
+                .map(|one| Expr::literal(one.clone(), element.clone()))
+                .collect()
+        }
+        (Test::Compare(Comparison::Equal), _) => vec![value.clone()],
+        // Of a row, `column_test` gives only the first field.
+        _ if condition.operands().iter().chain(conjunct.operands()).any(is_call) => return None,
+        _ if is_upper(test)? == is_upper(column_test(conjunct)?.1)? => vec![value.clone()],
+        _ => return None,
+    };
+    Some((column, values)).filter(|(_, values)| values.len() <= LIST_MAX)
+}
+
+fn is_call(expr: &Expr) -> bool {
+    matches!(expr.kind, ExprKind::Call(..)) && expr.uses(|_| true)
 }
 
 /// Whether a condition says the same as a conjunct, or rejects the NULL that the conjunct rejects.
@@ -69,7 +103,8 @@ fn is_fixed(value: &Expr) -> bool {
 fn substitute(expr: &mut Expr, column: Col, value: &Expr) -> bool {
     match expr.kind {
         ExprKind::Column(own) => {
-            let fits = own == column && expr.data_type == value.data_type;
+            let fits =
+                own == column && expr.data_type.represented() == value.data_type.represented();
             *expr = value.clone();
             fits
         }
