@@ -58,7 +58,9 @@ async fn database(received: Arc<AtomicUsize>) -> Arc<Database> {
     let config = ClientConfig { attempt_ms: 15_000, operation_ms: 120_000, ..Default::default() };
     let (network, clock) = (Counting { inner, received }, TokioClock::new(clock));
     let client = Client::over(Arc::new(network), Arc::new(clock), placement, config);
-    Database::open(client).await.expect("it opens")
+    let database = Database::open(client).await.expect("it opens");
+    database.live().fix_samples(); // a sampler would receive rows too
+    database
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -78,6 +80,7 @@ async fn a_server_sends_totals_first_rows_and_only_the_needed_columns() {
         ))
         .await;
     }
+    run("ANALYZE").await;
     // The first page of a scan arrives whole.
     for (sql, expected, percent) in [
         ("SELECT COUNT(body), MAX(score) FROM t", "40000 39999", 5),
@@ -86,7 +89,6 @@ async fn a_server_sends_totals_first_rows_and_only_the_needed_columns() {
         ("SELECT COUNT(*) FROM t WHERE body LIKE '%39999.%'", "1", 5),
         ("SELECT COUNT(DISTINCT score) FROM t", "40000", 25),
     ] {
-        run(sql).await; // the planner reads its samples
         received.store(0, Ordering::Relaxed);
         assert_eq!(run(sql).await, expected);
         let bytes = received.load(Ordering::Relaxed);
