@@ -34,7 +34,7 @@ const CHANGED_ROWS_MAX: usize = 16;
 #[derive(Default)]
 pub(super) struct Isolated {
     /// The first read through a viewing handle takes the snapshot.
-    snapshot: Option<Snapshot>,
+    pub(super) snapshot: Option<Snapshot>,
     /// The keys that have not changed since the snapshot, each with its writer's lock.
     verified: BTreeMap<Key, Claim>,
     /// The other keys that the attempt has written.
@@ -226,7 +226,10 @@ impl ReadWrite {
     }
 
     pub(super) fn strong_snapshot(&self) -> Result<Snapshot, Error> {
-        Snapshot::choose(self.shared.inner.clone(), TimestampBound::Strong, &self.shared.options)
+        let super::read_write::Shared { inner, options, trips, .. } = &*self.shared;
+        let snapshot = Snapshot::choose(inner.clone(), TimestampBound::Strong, options)?;
+        trips.get().map(|trips| snapshot.count_trips(trips.clone()));
+        Ok(snapshot)
     }
 
     /// Reads stored rows without locks, as a hint for what to lock.

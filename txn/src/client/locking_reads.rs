@@ -253,7 +253,9 @@ impl ReadWrite {
         };
         let may_wait = !matches!(operation, Operation::Release(..));
         let call = self.shared.inner.router.call_within(group, operation, held, limits);
+        let trip = self.shared.trips.get().map(|trips| trips.begin());
         let answer = if may_wait { self.await_locks(group, call).await } else { call.await };
+        trip.into_iter().for_each(super::Trips::end);
         let mut state = self.shared.state.lock();
         state.is_unanswered =
             matches!(answer, Err(Error::DeadlineExceeded(_) | Error::ClockUnavailable { .. }));

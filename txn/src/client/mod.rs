@@ -57,6 +57,7 @@ mod runs;
 mod spill;
 mod table_locks;
 mod token;
+mod trips;
 
 pub use crate::released::transport::Transport;
 pub use buffer::Savepoint;
@@ -73,6 +74,8 @@ pub use read_write::ReadWrite;
 #[doc(hidden)]
 pub use router::{Direction, Replicas};
 pub use token::SessionToken;
+#[doc(hidden)]
+pub use trips::Trips;
 #[doc(hidden)]
 pub use {batch::turn, bounds::CommitLease, bounds::SchemaHook};
 pub(crate) use {commit::Attempt, options::Limits};

@@ -21,7 +21,7 @@
 use super::batch::{Batches, KEYS_MAX, Values, counted};
 use super::options::{Limits, TransactionOptions};
 use super::ranges::{Plan, Source};
-use super::{Direction, Inner, SessionToken};
+use super::{Direction, Inner, SessionToken, Trips};
 use crate::direct::Sought;
 use crate::plants;
 use futures::future::BoxFuture;
@@ -84,6 +84,7 @@ struct Shared {
     batches: Batches<GroupId>,
     /// The replicas that the caller has chosen.
     direction: OnceLock<Box<Direction>>,
+    trips: OnceLock<Arc<Trips>>,
 }
 
 /// For each group, the keys to read there and the index of each key in the caller's list.
@@ -112,6 +113,7 @@ impl Snapshot {
             turn: futures::lock::Mutex::new(()),
             batches: Batches::default(),
             direction: OnceLock::new(),
+            trips: OnceLock::new(),
         };
         Ok(Snapshot { shared: Arc::new(shared), gathers: true })
     }
@@ -126,6 +128,12 @@ impl Snapshot {
     #[doc(hidden)]
     pub fn direct(&self, direction: Direction) {
         self.shared.direction.get_or_init(|| Box::new(direction));
+    }
+
+    /// Counts the later requests, and returns their counter. Only the first call sets it.
+    #[doc(hidden)]
+    pub fn count_trips(&self, trips: Arc<Trips>) -> Arc<Trips> {
+        self.shared.trips.get_or_init(|| trips).clone()
     }
 
     /// The timestamp used for all reads, if it is fixed.
@@ -174,8 +182,9 @@ impl Snapshot {
     }
 
     fn try_read(&self, what: Sought<'_>) -> Option<Found> {
-        let Shared { inner, limits, direction, .. } = &*self.shared;
+        let Shared { inner, limits, direction, trips, .. } = &*self.shared;
         if direction.get().is_some()
+            || trips.get().is_some()
             || limits.deadline.is_some() && limits.is_over(inner.clock.now().ok()?)
         {
             return None;
@@ -506,9 +515,13 @@ impl Shared {
         strong_at: Option<Timestamp>,
     ) -> BoxFuture<'_, Result<Option<Reply>, Error>> {
         let (router, limits) = (&self.inner.router, self.limits);
-        match self.direction.get() {
+        let call: BoxFuture<'_, _> = match self.direction.get() {
             None => Box::pin(router.call_replicas(group, body, strong_at, limits)),
             Some(chosen) => Box::pin(router.call_directed(group, body, strong_at, chosen, limits)),
+        };
+        match self.trips.get().map(|trips| trips.begin()) {
+            Some(trip) => Box::pin(futures::FutureExt::inspect(call, move |_| Trips::end(trip))),
+            None => call,
         }
     }
 

@@ -26,7 +26,7 @@ use proto::operation::Operation;
 use proto::request::{Age, LockMode};
 use proto::{Ballot, Error, GroupId, Key, KeyRange, TxnId};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use truetime::Timestamp;
 
@@ -68,6 +68,7 @@ pub(super) struct Shared {
     pub state: Mutex<State>,
     /// The batches that are still open to reads, keyed by group and claim.
     pub(super) batches: Batches<(GroupId, Claim)>,
+    pub(super) trips: OnceLock<Arc<super::Trips>>,
 }
 
 #[derive(Default)]
@@ -177,7 +178,17 @@ impl ReadWrite {
         let age = age.unwrap_or_else(|| Age { start: start(), first: txn });
         let state = Mutex::new(State { spilled: Spilled::new(inner.sizes), ..State::default() });
         let batches = Batches::default();
-        let shared = Shared { inner, txn, age, options, limits, is_first, state, batches };
+        let shared = Shared {
+            inner,
+            txn,
+            age,
+            options,
+            limits,
+            is_first,
+            state,
+            batches,
+            trips: OnceLock::new(),
+        };
         let attempt = ReadWrite::of(Arc::new(shared));
         observer.inspect(|observer| (observer.begun)(&attempt));
         attempt
@@ -229,6 +240,20 @@ impl ReadWrite {
         !state.portions.is_empty()
             && table_id(&range.start).is_none_or(|id| state.touched.contains(&id))
             || state.own_in(range, false, usize::MAX).next().is_some()
+    }
+
+    /// Counts the later reads, also those of its snapshots, and returns their counter.
+    #[doc(hidden)]
+    pub fn count_trips(&self) -> Arc<super::Trips> {
+        let trips = self.shared.trips.get_or_init(Arc::default);
+        let state = self.shared.state.lock();
+        let own = state.isolated.iter().flat_map(|isolated| &isolated.snapshot);
+        for snapshot in
+            own.chain(state.optimistic.iter().flat_map(|optimistic| &optimistic.snapshot))
+        {
+            snapshot.count_trips(trips.clone());
+        }
+        trips.clone()
     }
 
     /// The id of this attempt.

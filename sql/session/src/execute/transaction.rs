@@ -478,12 +478,13 @@ impl Transaction {
         let Some(change) = parsed.explained_change() else {
             return self.change(Statement { parsed, catalog, params }, None).await;
         };
-        let change = change.measured();
+        let (change, waits) =
+            (change.measured(), explain::Waits::begin(&self.reader(LockMode::Shared)));
         let result =
             Box::pin(self.change(Statement { parsed: &change, catalog, params }, None)).await?;
         let first = format!("{}, rows={}", heading(&change, catalog), result.affected.unwrap_or(0));
         let below = result.profile().map(|profile| profile.lines()).unwrap_or_default();
-        Ok(explain::result_of([vec![first], below].concat()))
+        Ok(explain::result_of([vec![first], below, vec![waits.line()]].concat()))
     }
 
     /// `earlier` has the arguments of [`Change::after`], if the change is a later part of a statement.

@@ -22,7 +22,6 @@ pub(crate) fn of_steps(steps: Vec<Step>, depth: usize, is_measured: bool) -> Vec
 
 /// `waited` is the time in requests, which under locks includes the waits for them.
 fn figures(of: &Figures) -> Vec<String> {
-    let milliseconds = |time: Duration| format!("{:.2}ms", time.as_secs_f64() * 1e3);
     let mut fields = vec![format!("rows={}", of.rows), format!("time={}", milliseconds(of.busy))];
     if of.requests > 0 {
         fields.extend([
@@ -31,6 +30,10 @@ fn figures(of: &Figures) -> Vec<String> {
         ]);
     }
     fields
+}
+
+pub(super) fn milliseconds(time: Duration) -> String {
+    format!("{:.2}ms", time.as_secs_f64() * 1e3)
 }
 
 fn wrap(lines: &mut Vec<String>, depth: usize, name: &str, fields: &[String]) {

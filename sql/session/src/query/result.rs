@@ -133,6 +133,17 @@ impl ResultSet {
         self.bound.as_ref()?.get(column)?.field.declared
     }
 
+    /// Adds a last row.
+    pub(crate) fn append(&mut self, row: Option<Row>) {
+        match &mut self.rows {
+            RowStream::Ready(rows) => rows.extend(row),
+            RowStream::Pages(pages) => {
+                let first = std::mem::replace(pages, futures::stream::empty().boxed());
+                *pages = first.chain(futures::stream::iter(row.map(|row| Ok(vec![row])))).boxed();
+            }
+        }
+    }
+
     pub(crate) fn of_program(self, program: &Program) -> ResultSet {
         ResultSet { bound: Some(program.columns.clone()), ..self }
     }

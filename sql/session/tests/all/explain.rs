@@ -109,3 +109,20 @@ async fn limits_stay_where_they_are() {
     let counts = "SELECT id, COUNT(*) OVER () FROM players ORDER BY id LIMIT 2";
     assert_eq!(result_text(&mut s, counts).await, "1|5\n2|5");
 }
+
+#[tokio::test]
+async fn analyze_counts_the_requests_that_follow_each_other() {
+    let (_groups, database) = database().await;
+    database.fix_samples();
+    let mut s = database.session();
+    run_script(&mut s, SCHEMA).await;
+    run_script(&mut s, "INSERT INTO Types (Id, S) VALUES (1, 'AA'), (2, 'UA'); BEGIN").await;
+    for (query, trips) in [
+        ("SELECT S FROM Types WHERE Id = 3", 1),
+        ("SELECT Name FROM Types JOIN Airlines ON Carrier = S WHERE Id = 1", 2),
+    ] {
+        let plan = result_text(&mut s, &format!("EXPLAIN ANALYZE {query}")).await;
+        assert!(plan.contains(&format!("\nTotal: round_trips={trips}, lock_wait=")), "{plan}");
+    }
+    run_script(&mut s, "COMMIT").await;
+}

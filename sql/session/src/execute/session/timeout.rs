@@ -110,7 +110,11 @@ impl Session {
             }
             async move { txn.run_to_end(parsed, params).await }.boxed()
         };
-        let (result, receipt) = self.commit_within(timer, &work).await?;
+        let (mut result, receipt) = self.commit_within(timer, &work).await?;
+        if result.command == crate::query::result::Command::Explain {
+            result
+                .append(crate::query::explain::commit_line(&receipt).map(|line| vec![line.into()]));
+        }
         Ok(result.committed(receipt))
     }
 
