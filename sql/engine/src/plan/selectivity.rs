@@ -9,7 +9,7 @@ use crate::tree::{Col, Expr, ExprKind};
 use scalar::functions::operators::{LIKE, STARTS_WITH, STRUCT};
 use scalar::order::Comparison;
 use scalar::{Datum, Type};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use tables::Result;
 
 /// The shares of rows that a condition keeps if no sample tells: one on computed values, such as
@@ -153,7 +153,10 @@ impl Planner {
         {
             return Ok(share);
         }
-        let is_open = self.known.has_samples() && is_tested(condition);
+        // What a condition on several tables implies for each of them has counted already (O5).
+        let mut scans = BTreeSet::new();
+        condition.each_column(&mut |column| _ = scans.insert(self.known.scan_of(column)));
+        let is_open = self.known.has_samples() && scans.len() == 1 && is_tested(condition);
         Ok(match &condition.kind {
             ExprKind::And(all) if is_open => self.share_of(&Vec::from_iter(all), is_local)?,
             ExprKind::Or(all) if is_open => {
