@@ -176,12 +176,14 @@ impl Samples {
         {
             return slot.clone();
         }
+        // A program that ends soon would gain nothing from a task.
+        let resumes_us = now_us(schema) + SMALL_AGE_US;
         let (all, schema, table) = (Arc::downgrade(self), Arc::downgrade(schema), table.id());
         let slot = Arc::new(Slot {
             all,
             schema,
             table,
-            state: Mutex::default(),
+            state: State { resumes_us, ..State::default() }.into(),
             turn: Default::default(),
         });
         slots.insert(key, slot.clone());
