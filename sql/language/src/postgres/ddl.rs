@@ -17,8 +17,6 @@ mod foreign_keys;
 use super::restate::qualified;
 use super::{PUBLIC, find, full_name, object, relation};
 use super::{enum_type, sequence};
-pub use indexes::keep_all_rows;
-
 use crate::postgres::parse::{Ddl, ObjectClass};
 use crate::syntax::dml::Name;
 use crate::syntax::with_nanos;

@@ -366,10 +366,7 @@ pub async fn run_batch_once(
         Ok(changes) if changes.is_empty() => {
             (Vec::from_iter(database.client.now().map(|now| now.latest())), Ok(()))
         }
-        Ok(mut changes) => {
-            ddl::fit_to_level(schema, &mut changes).await;
-            run_once(schema, name, Start::With(&changes)).await
-        }
+        Ok(changes) => run_once(schema, name, Start::With(&changes)).await,
         // A statement that has run may be invalid for the schema that it has made.
         Err(error) => match run_once(schema, name, Start::NotNow).await {
             (commits, Ok(())) => (commits, Ok(())),

@@ -174,16 +174,3 @@ pub(super) fn changes(
     }
     Ok(changes)
 }
-
-/// Gives partial indexes their older form, if the universe cannot have level 7 (K9).
-pub(crate) async fn fit_to_level(schema: &tables::lease::Schema, changes: &mut Vec<Change>) {
-    if changes
-        .iter()
-        .any(|change| matches!(change, Change::CreateIndex(index) if !index.not_null.is_empty()))
-    {
-        let mut older = changes.clone();
-        if language::postgres::ddl::keep_all_rows(&mut older) && schema.raise(7).await.is_err() {
-            *changes = older;
-        }
-    }
-}

@@ -241,11 +241,7 @@ impl Schema {
     }
 
     /// Raises the universe's level before rows that need it are written.
-    ///
-    /// # Errors
-    /// A program that uses the universe is too old.
-    #[doc(hidden)]
-    pub async fn raise(&self, level: u32) -> Result<()> {
+    pub(crate) async fn raise(&self, level: u32) -> Result<()> {
         (self.settings.raise)(level).await
     }
 

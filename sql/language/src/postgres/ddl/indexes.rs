@@ -42,28 +42,6 @@ fn can_omit_rows(table: &Table, predicate: &str) -> bool {
         .is_ok_and(|bound| text.is_ok_and(|text| !depends_on_session(&bound, &text)))
 }
 
-/// Lets the ordinary partial indexes of some changes hold all rows, as they must below level 7.
-/// Returns whether there were any.
-pub fn keep_all_rows(changes: &mut Vec<Change>) -> bool {
-    let mut hidden = Vec::new();
-    for change in changes.iter_mut() {
-        if let Change::CreateIndex(index) = change
-            && !index.unique
-            && let [name] = &index.not_null[..]
-            && name.starts_with('$')
-            && index.storing.last() == Some(name)
-        {
-            index.storing.pop();
-            hidden.push((index.table.clone(), index.not_null.remove(0)));
-        }
-    }
-    changes.retain(|change| {
-        !matches!(change, Change::AlterTable { name, change: TableChange::AddColumn { column, .. }, .. }
-            if column.serves_index && hidden.iter().any(|(table, own)| table == name && *own == column.name))
-    });
-    !hidden.is_empty()
-}
-
 /// Refuses a type for a column that would give the expression of an index another one.
 pub(super) fn check_types_kept(table: &Table, id: u32, new: &ColumnDefinition) -> Result<()> {
     let mut columns = table.columns().to_vec();

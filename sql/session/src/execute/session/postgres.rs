@@ -103,7 +103,7 @@ impl Session {
             })
         };
         // No stored row can refuse a removal or a grant. A partial index is built online.
-        let is_partial = matches!(ddl, Ddl::CreateIndex(index) if !index.unique && index.clauses.shape.iter().flat_map(|shape| &shape.parts).all(|part| part.expression.is_none()));
+        let is_partial = matches!(ddl, Ddl::CreateIndex(index) if is_ordinary(index));
         let is_atomic = |changes: &[Change]| {
             changes.len() > 1 && !is_partial && !matches!(ddl, Ddl::Drop { .. } | Ddl::Grant(_))
                 || changes.iter().any(Change::needs_transaction)
@@ -124,8 +124,7 @@ impl Session {
             let statement = CreateTableAs { table, query: query.clone() };
             return self.create_table_as(&statement, columns, *has_data, parsed, params).await;
         }
-        let ddl::Plan { mut changes, notices, objection } = plan(&catalog)?;
-        crate::execute::ddl::fit_to_level(&schema, &mut changes).await;
+        let ddl::Plan { changes, notices, objection } = plan(&catalog)?;
         if is_atomic(&changes) {
             locks.release();
             return self.define_atomically(parsed, params).await;
@@ -309,4 +308,10 @@ pub(crate) fn in_block() -> Error {
     SqlState::ActiveSqlTransaction
         .error("this statement cannot run inside a transaction block")
         .with_hint("Run the statement by itself, in autocommit mode.")
+}
+
+/// Whether an index is neither unique nor on an expression.
+fn is_ordinary(index: &tables::change::CreateIndex) -> bool {
+    let mut parts = index.clauses.shape.iter().flat_map(|shape| &shape.parts);
+    !index.unique && parts.all(|part| part.expression.is_none())
 }

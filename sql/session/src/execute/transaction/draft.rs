@@ -309,7 +309,7 @@ impl Definer<'_> {
         let zone = parsed.zone().map(scalar::Zone::name);
         let mut command = Command::Alter;
         for step in ddl.steps() {
-            let mut plan = crate::query::stack::parsing(|| {
+            let plan = crate::query::stack::parsing(|| {
                 ddl::plan_in(
                     parsed.zone(),
                     &step,
@@ -320,7 +320,6 @@ impl Definer<'_> {
             })?;
             plan.objection.filter(|_| parsed.connection().is_some()).map_or(Ok(()), Err)?;
             notices.extend(plan.notices);
-            crate::execute::ddl::fit_to_level(transaction.pin().schema(), &mut plan.changes).await;
             for change in &plan.changes {
                 transaction.apply(change, zone).await?;
                 command = Command::of(change);
