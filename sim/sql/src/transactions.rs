@@ -118,11 +118,16 @@ impl Cast<'_> {
         Ok(())
     }
 
-    /// Looks up the commits of each attempt in the logs. Only one actor of a process writes.
+    /// Looks up the commits of each attempt in the logs. Only one actor of a process writes, besides
+    /// its sampler.
     pub fn find_commits(&self) {
         let commits = self.universe.with_world(|world| world.commits());
+        let samples = proto::root_rows::key(proto::root_rows::SAMPLE, b"");
+        let samples = self.database.schema.prefix().key(&samples);
         for (attempt, ids) in self.records.borrow_mut().attempts.iter_mut().zip(self.ids.take()) {
-            let writing = commits.range(ids).filter(|(_, (_, writes))| !writes.is_empty());
+            let writing = commits.range(ids).filter(|(_, (_, writes))| {
+                writes.iter().any(|write| !write.key.starts_with(&samples))
+            });
             attempt.logged = writing.map(|(_, (at, _))| at.micros()).collect();
         }
     }
