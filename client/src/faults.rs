@@ -6,7 +6,7 @@ use proto::layout::ROOT_PREFIX;
 use proto::operation::{Call, Commit, Operation};
 use proto::request::{Found, Outcome, Receipt, Reply, ReplyBody};
 use proto::universe::Descriptor;
-use proto::{Error, GroupId, NodeId, TxnId};
+use proto::{Error, GroupId, NodeId, TxnId, root_rows};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -81,7 +81,7 @@ impl Faults {
     fn of(&self, operation: &Operation) -> Option<(TxnId, Fault)> {
         match operation {
             Operation::Commit(Commit { txn, writes, .. }) => {
-                if writes.rows.iter().all(|write| write.key.starts_with(&ROOT_PREFIX)) {
+                if writes.rows.iter().all(|write| is_internal(&write.key)) {
                     return None;
                 }
                 let Requests { next, begun } = &mut *self.requests.lock();
@@ -112,6 +112,12 @@ impl Faults {
             next.push_front(fault);
         }
     }
+}
+
+/// Whether a key is in the root group, or holds a sample, which a background task writes at any time.
+fn is_internal(key: &[u8]) -> bool {
+    let samples = sql::live::Prefix::of(key).key(&root_rows::key(root_rows::SAMPLE, b""));
+    key.starts_with(&ROOT_PREFIX) || key.starts_with(&samples)
 }
 
 /// A transport wrapper that injects the requested faults.

@@ -173,6 +173,17 @@ async fn commits_fail_on_request_in_an_embedded_universe() {
     fail_commits(universe.database(), universe.faults()).await.expect("the other commits succeed");
 }
 
+#[tokio::test]
+async fn a_stored_sample_takes_no_requested_fault() {
+    let universe = Universe::temporary().await.expect("it opens");
+    let db = universe.databases().create("other", &[]).await.expect("it is new");
+    open(&db).await.expect("it is filled");
+    universe.faults().lose_next_outcome();
+    db.session().execute("ANALYZE").await.expect("it samples");
+    let unknown = add(&db, 11, &Cell::new(0)).await.expect_err("the outcome is lost");
+    assert_eq!(unknown.kind, ErrorKind::OutcomeUnknown, "{unknown}");
+}
+
 #[test]
 fn commits_fail_on_request_in_a_simulated_universe() {
     let run = Universe::simulated(5).run(|universe| async move {
