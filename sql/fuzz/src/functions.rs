@@ -136,12 +136,12 @@ impl Calls {
                 || self.template.texts.iter().any(|text| text.contains("AS NUMERIC"))
                 // `DIV` takes no float, so it makes such a literal a NUMERIC too.
                 || *of == Type::Float64 && self.template.texts[0].starts_with("DIV(");
-        // `INTERVAL 1.5 HOUR` and `INTERVAL '5' HOUR` are literals as a whole, without an argument.
+        // `INTERVAL 1.5 HOUR` and `INTERVAL ('5') HOUR` are literals as a whole, without an argument.
         let is_count = self.template.texts[index].trim_end().ends_with("INTERVAL");
         if matches!(of, Type::Int64 | Type::Float64) && has_other && !value.is_null() {
             format!("({text} * 1)")
         } else if is_count && *of != Type::Int64 {
-            format!("({text})")
+            format!("COALESCE({text})")
         } else {
             text
         }
@@ -444,7 +444,7 @@ mod tests {
             calls.single(0)[0].1.clone()
         };
         let interval = with_literals("JUSTIFY_INTERVAL(", vec![Value::Float64(1.5)]);
-        assert_eq!(interval, "SELECT JUSTIFY_INTERVAL(INTERVAL (1.5) HOUR)");
+        assert_eq!(interval, "SELECT JUSTIFY_INTERVAL(INTERVAL COALESCE(1.5) HOUR)");
         let quotient = with_literals("DIV(-", vec![Value::Int64(7), Value::Float64(1.5)]);
         assert_eq!(quotient, "SELECT DIV(-7, (1.5 * 1))");
     }
