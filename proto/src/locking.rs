@@ -1,4 +1,4 @@
-//! The terms with which sessions of the PostgreSQL port lock as PostgreSQL does (G45, G47, G48, G49).
+//! The terms with which sessions of the PostgreSQL port lock as PostgreSQL does (G45, G47, G48, G49, K14).
 //!
 //! They change no stored data, so only the leader needs their level. An older leader gets the
 //! request without them, and keeps each lock until the attempt ends.
@@ -33,6 +33,15 @@ pub enum Aim {
     Insert,
     /// All rows of a table, for one of the strong [modes](TableMode).
     Table,
+    /// One key, if it has a row. An answer without a row is only a hint (K14).
+    Present,
+}
+
+impl Aim {
+    /// Whether the leader itself may free the request's locks. No other request relies on them.
+    pub fn is_conditional(self) -> bool {
+        matches!(self, Aim::Insert | Aim::Present)
+    }
 }
 
 /// Frees the locks and ends the waits of some requests (G48). The leader then refuses all requests

@@ -524,6 +524,16 @@ impl Selection {
         })
     }
 
+    /// The first key of a read without terms.
+    #[doc(hidden)]
+    pub fn first_key(&self) -> Option<&Key> {
+        match self {
+            Selection::Plain(ReadSet::Keys(keys)) => keys.first(),
+            Selection::Plain(ReadSet::Range { range, .. }) => Some(&range.start),
+            _ => None,
+        }
+    }
+
     fn level(&self) -> u32 {
         match self {
             Selection::Plain(read_set) => level_of(read_set),

@@ -115,6 +115,8 @@ proto::faults! {
         GRANT_WITHOUT_TIME "grant-without-time" "G44",
         /// At READ COMMITTED, a statement uses a row that has changed since its snapshot.
         STATEMENT_NOT_REPEATED "statement-not-repeated" "G22",
+        /// A statement by key believes a leader that has found no row without a lock.
+        MISS_TRUSTED "miss-trusted" "K14",
     }
     Schedules {
         /// A patient transaction never wounds another one, so a deadlock lasts.

@@ -9,7 +9,7 @@ use access::{CancelKey, Listener, Visit};
 use bytes::{BufMut, BytesMut};
 use futures::future::BoxFuture;
 use rpc::Socket;
-use sql::postgres::{Client, Connection, Reply, Report, Request, Start, Status};
+use sql::postgres::{CHANGES_AT_ONCE, Client, Connection, Reply, Report, Request, Start, Status};
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -35,6 +35,8 @@ const OUTPUT_BYTES: usize = 32 << 10;
 
 /// The most messages that are looked through for a `Sync`.
 const LOOK_AHEAD: usize = 16;
+/// The messages of a pipeline that are looked through for changes. Each has at most four.
+const PIPELINE_MESSAGES: usize = 4 * CHANGES_AT_ONCE;
 
 pub(crate) async fn connection(port: Arc<PostgresPort>, socket: Socket) {
     let phase = port.phase.subscribe();
@@ -206,6 +208,9 @@ impl Wire<'_> {
             let Some(message) = self.taken.pop_front() else { continue };
             let Message { kind, ref body, .. } = message;
             let is_last = kind == b'E' && self.is_before_sync().await?;
+            if kind == b'E' && !is_last {
+                self.take_arrived().await;
+            }
             let request = match kind {
                 b'X' => return Ok(()),
                 _ if self.inbox.reason.get().is_some_and(|reason| *reason == lost()) => {
@@ -283,6 +288,16 @@ impl Wire<'_> {
         }
     }
 
+    /// Takes further messages of a pipeline, without waiting for any.
+    async fn take_arrived(&mut self) {
+        while self.taken.len() < PIPELINE_MESSAGES
+            && let Poll::Ready(Ok(messages)) =
+                poll_fn(|context| Poll::Ready(self.inbox.poll_take(context))).await
+        {
+            self.taken.extend(messages);
+        }
+    }
+
     async fn flush(&mut self) -> Result<()> {
         if self.output.is_empty() {
             return Ok(());
@@ -326,6 +341,15 @@ impl Client for Wire<'_> {
 
     fn pace(&mut self) -> Option<BoxFuture<'_, Result<()>>> {
         (self.output.len() >= OUTPUT_BYTES).then(|| Box::pin(self.flush()) as _)
+    }
+
+    fn arrived(&self) -> Vec<Request<'_>> {
+        // A client that has asked for a flush may still want to see a result first.
+        let messages = self.taken.iter().take_while(|message| b"PBDEC".contains(&message.kind));
+        messages
+            .take(PIPELINE_MESSAGES)
+            .map(|of| decode::request(of.kind, &of.body, false))
+            .collect()
     }
 
     fn copied(&mut self) -> BoxFuture<'_, Result<Option<Vec<u8>>>> {

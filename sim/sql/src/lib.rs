@@ -26,6 +26,8 @@ mod fronts;
 mod judge;
 mod pairs;
 mod plan;
+#[cfg(test)]
+mod round_trips;
 mod scripts;
 mod setup;
 mod store;

@@ -112,6 +112,7 @@ fn the_checkers_catch_the_faults_of_migrations() {
     let _turn = TURN.lock();
     let faults = [
         (txn::plants::STATEMENT_NOT_REPEATED, "conservation"),
+        (txn::plants::MISS_TRUSTED, "history"),
         (sql::plants::NO_VICTIM, "deadlock"),
         (txn::plants::GRANT_WITHOUT_TIME, "grants"),
         (tables::plants::LAPSED_HOLDER_COMMITS, "holders"),

@@ -30,6 +30,25 @@ fn answer(waiter: &mut Wire) -> String {
 }
 
 #[test]
+fn a_waiting_batch_has_no_lock_of_a_later_statement() {
+    let emulator = Emulator::start();
+    let [mut holder, mut batch, mut watcher] = connect(&emulator);
+    holder.rows("BEGIN; UPDATE t SET a = 1 WHERE id = 1");
+    let changes = "UPDATE t SET a = 9 WHERE id = 7; UPDATE t SET a = a + 10 WHERE id = 1;
+        UPDATE t SET a = a + 10 WHERE id = 2; INSERT INTO t VALUES (3, 0)";
+    block(&mut batch, &mut watcher, changes);
+    holder.rows("UPDATE t SET a = 2 WHERE id = 2; INSERT INTO t VALUES (3, 3), (7, 7)");
+    holder.rows("DELETE FROM t WHERE id = 3; COMMIT");
+    assert_eq!(answer(&mut batch), "UPDATE 0; UPDATE 1; UPDATE 1; INSERT 0 1; ready I");
+    assert_eq!(watcher.rows("SELECT a FROM t ORDER BY id"), ["11", "12", "0", "7"]);
+
+    // A change that finds no row locks none, and waits for no insert.
+    batch.rows("BEGIN; UPDATE t SET a = 0 WHERE id = 8; DELETE FROM t WHERE id = 9");
+    holder.rows("BEGIN; INSERT INTO t VALUES (8, 0), (9, 0)");
+    assert_eq!(batch.run("UPDATE t SET a = 0 WHERE id = 8"), "UPDATE 0; ready T");
+}
+
+#[test]
 fn an_older_writer_waits_and_a_deadlock_has_one_victim() {
     let emulator = Emulator::start();
     let [mut older, mut younger, mut watcher] = connect(&emulator);

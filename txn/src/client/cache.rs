@@ -73,19 +73,25 @@ impl Cache {
 }
 
 impl ReadWrite {
-    /// Locks keys, and reads their rows into the cache (W10).
+    /// Locks keys, and reads their rows into the cache (W10). Returns the keys that have no row.
     ///
     /// # Errors
     /// The read fails.
     #[doc(hidden)]
-    pub async fn read_ahead(&self, keys: Vec<Key>, need: Need) -> Result<(), Error> {
+    pub async fn read_ahead(&self, keys: Vec<Key>, need: Need) -> Result<Vec<Key>, Error> {
         if has_fault(plants::PREFETCH_UNLOCKED) {
             let rows = Box::pin(self.strong_snapshot()?.get_many(&keys)).await?;
             let cache = &mut self.shared.state.lock().cache;
             keys.into_iter().zip(rows).for_each(|(key, row)| cache.put(key, need.claim, row));
-            return Ok(());
+            return Ok(Vec::new());
         }
-        self.claiming(need).get_many(&keys, need.claim.mode()).await.map(drop)
+        let reader = ReadWrite { may_wait: !self.is_eager(), ..self.claiming(need) };
+        let rows = reader.get_many(&keys, need.claim.mode()).await?;
+        Ok(keys
+            .into_iter()
+            .zip(rows)
+            .filter_map(|(key, row)| row.is_none().then_some(key))
+            .collect())
     }
 }
 

@@ -8,7 +8,7 @@
 //! | any other, such as the check of a constraint | newest | yes | no |
 //!
 //! At READ COMMITTED, each statement has its own snapshot, and a changed key fails only the
-//! statement (G22).
+//! statement (G22). Some statements leave it (`newest.rs`).
 
 use super::Conflict;
 use super::batch::Values;
@@ -44,9 +44,29 @@ pub(super) struct Isolated {
     is_eager: bool,
     /// The rows that have made the current statement run again. Its writer's locks keep them as they are.
     changed: BTreeMap<Key, (Claim, Versioned)>,
+    basis: Basis,
+}
+
+/// The rows on which the running statement at READ COMMITTED bases its changes (K14).
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Basis {
+    #[default]
+    Snapshot,
+    /// The snapshot, unless the statement chooses otherwise.
+    Open,
+    Newest,
 }
 
 impl State {
+    pub fn basis(&self) -> Basis {
+        self.isolated.as_ref().map_or(Basis::Snapshot, |isolated| isolated.basis)
+    }
+
+    pub fn set_basis(&mut self, basis: Basis) {
+        let isolated = self.isolated.iter_mut().filter(|isolated| isolated.is_read_committed);
+        isolated.for_each(|isolated| isolated.basis = basis);
+    }
+
     pub fn is_read_committed(&self) -> bool {
         self.isolated.as_ref().is_some_and(|isolated| isolated.is_read_committed)
     }
@@ -213,13 +233,16 @@ impl ReadWrite {
         if let Some(optimistic) = &mut state.optimistic {
             return self.optimistic_view(optimistic);
         }
-        let Some(Isolated { snapshot, .. }) = &mut state.isolated else { return Ok(View::Newest) };
+        let Some(Isolated { snapshot, basis, .. }) = &mut state.isolated else {
+            return Ok(View::Newest);
+        };
         if self.is_viewing && snapshot.is_none() && self.statement.is_none() {
             *snapshot = Some(self.strong_snapshot()?);
         }
         let need = self.need(mode);
         Ok(match self.statement.clone().or_else(|| snapshot.clone()) {
             Some(snapshot) if self.is_viewing && !need.is_asked_for() => View::Snapshot(snapshot),
+            Some(_) if *basis == Basis::Newest || self.aim.0 == Aim::Present => View::Newest,
             Some(snapshot) if self.is_viewing || need.is_change => View::Unchanged(snapshot),
             _ => View::Newest,
         })

@@ -2,14 +2,14 @@
 
 use super::Inner;
 use super::batch::{KEYS_MAX, Values, counted};
-use super::isolation::View;
+use super::isolation::{Basis, View};
 use super::options::Limits;
 use super::read_only::unexpected;
 use super::read_write::ReadWrite;
 use crate::plants;
 use futures::future::BoxFuture;
 use futures::future::try_join_all;
-use proto::claim::Claim;
+use proto::claim::{Claim, Need};
 use proto::keys::Value;
 use proto::locking::Aim;
 use proto::operation::{Operation, Read, Selection, unsupported};
@@ -76,7 +76,12 @@ impl ReadWrite {
             let may_repeat =
                 matches!(view, View::Newest) && (self.deadline().is_none() || !self.is_late());
             let is_optimistic = {
-                let state = self.open_state()?;
+                let mut state = self.open_state()?;
+                if may_repeat && need.is_asked_for() && self.aim.0 == Aim::Rows {
+                    keys.iter().take(1).for_each(|key| state.note_asked(key));
+                }
+                // An eager attempt leaves no claim to its commit (G25).
+                let need = Need { is_change: need.is_change && !state.is_eager(), ..need };
                 let cache = may_repeat.then_some(&state.cache);
                 for (index, key) in keys.iter().enumerate() {
                     let own = state.own(key, self.visible)?;
@@ -172,7 +177,9 @@ impl ReadWrite {
             other => return Err(unexpected(&other)),
         };
         let cache = &mut self.shared.state.lock().cache;
-        let is_locked = |(_, found): &(_, &Option<_>)| found.is_none() || self.aim.0 != Aim::Insert;
+        let is_locked = |(_, found): &(_, &Option<_>)| {
+            self.aim.0 != if found.is_some() { Aim::Insert } else { Aim::Present }
+        };
         for ((key, claim), found) in cached.into_iter().zip(&values).filter(is_locked) {
             cache.put(key, claim, found.as_ref().map(|(_, value)| value.clone()));
         }
@@ -183,7 +190,9 @@ impl ReadWrite {
     #[doc(hidden)]
     pub fn keeps_rows(&self) -> bool {
         let state = self.shared.state.lock();
-        state.isolated.is_none() && !state.reads_optimistically() && state.cache.has_room()
+        (state.isolated.is_none() || state.basis() == Basis::Newest)
+            && !state.reads_optimistically()
+            && state.cache.has_room()
     }
 
     pub(super) async fn read(
@@ -206,7 +215,7 @@ impl ReadWrite {
     ) -> Result<Option<ReplyBody>, Error> {
         let (txn, age, claim) = (self.id(), self.age(), self.need(mode).claim);
         if self.need(mode).is_asked_for() && self.aim.0 == Aim::Rows {
-            self.note_asked(&what);
+            what.first_key().into_iter().for_each(|key| self.shared.state.lock().note_asked(key));
         }
         let (manner, mut what) = (self.manner(), Some(what));
         loop {

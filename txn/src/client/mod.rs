@@ -36,6 +36,7 @@ mod locks_first;
 mod mover;
 #[doc(hidden)]
 pub mod network;
+mod newest;
 mod notes;
 mod observed;
 mod optimistic;

@@ -166,7 +166,11 @@ impl ReadWrite {
     }
 
     fn met(&self, conflict: Conflict, error: Error) -> Error {
-        self.shared.state.lock().patience.conflict = Some(conflict);
+        let met = &mut self.shared.state.lock().patience.conflict;
+        // Another request of the statement may have found that it must run again (K12).
+        if (*met, conflict) != (Some(Conflict::Outdated), Conflict::Busy) {
+            *met = Some(conflict);
+        }
         error
     }
 

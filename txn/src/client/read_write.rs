@@ -53,7 +53,7 @@ pub struct ReadWrite {
     pub(super) may_wait: bool,
     /// Whether reads through this handle wait for others that may share their request.
     pub(super) gathers: bool,
-    /// What reads through this handle lock, and the number of an insert.
+    /// What reads through this handle lock, and the number of a conditional request.
     pub(super) aim: (Aim, u32),
 }
 

@@ -17,7 +17,7 @@ pub struct Mark(pub(super) u32);
 pub(super) struct Numbers {
     /// The number of the next requests, if they need one.
     current: u32,
-    /// Before the first mark, only inserts have numbers. Other requests then cost what they did.
+    /// Before the first mark, only conditional requests have numbers. Other requests then cost what they did.
     has_mark: bool,
     /// The leaders refuse numbers from 1 to this one.
     freed_upto: u32,
@@ -58,7 +58,7 @@ impl State {
             // The request could rely on a lock that the release still frees.
             return Err(self.note_abort(Error::aborted("a release of its locks has no answer")));
         }
-        let number = if aim == Aim::Insert { number } else { self.numbers.next() };
+        let number = if aim.is_conditional() { number } else { self.numbers.next() };
         if number > 0 {
             let sent = self.numbers.sent.entry(group).or_default();
             *sent = number.max(*sent);
@@ -81,10 +81,14 @@ impl ReadWrite {
     /// Returns a handle for one read of keys that should have no rows. Below SERIALIZABLE at the
     /// PostgreSQL port, it locks only those that have none (G47).
     #[must_use]
-    pub fn inserting(mut self) -> ReadWrite {
+    pub fn inserting(self) -> ReadWrite {
+        self.aiming(Aim::Insert)
+    }
+
+    pub(super) fn aiming(mut self, aim: Aim) -> ReadWrite {
         let mut state = self.shared.state.lock();
         if state.is_eager() {
-            self.aim = (Aim::Insert, state.numbers.advance());
+            self.aim = (aim, state.numbers.advance());
             state.numbers.advance();
         }
         drop(state);

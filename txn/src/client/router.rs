@@ -391,9 +391,14 @@ impl Router {
 
     /// Whether no node is known to lack requests without a wait.
     pub(crate) fn can_try(&self) -> bool {
+        self.all_read(proto::staging::LEVEL)
+    }
+
+    /// Whether no node is known to lack the terms of a level.
+    pub(crate) fn all_read(&self, wanted: u32) -> bool {
         let is_old = |node| {
             let level = self.transport.level(node);
-            level > 0 && (level < proto::staging::LEVEL || !self.transport.accepts_terms(node))
+            level > 0 && (level < wanted || !self.transport.accepts_terms(node))
         };
         !self.nodes().into_iter().any(is_old)
     }

@@ -2,12 +2,21 @@
 
 use super::ReadWrite;
 use super::patience::Conflict;
+use super::read_write::State;
 use proto::keys::key_after;
 use proto::locking::{Aim, Part, TableMode};
-use proto::operation::Selection;
-use proto::request::ReadSet;
 use proto::retired::table_of;
 use proto::{Error, Key, KeyRange};
+
+impl State {
+    /// Notes the table of a read with a lock such as `FOR UPDATE`.
+    pub(super) fn note_asked(&mut self, key: &Key) {
+        if let Some(table) = table_of(key).filter(|_| self.is_eager()) {
+            let number = self.numbers.next();
+            self.numbers.statement_tables.entry(Key::copy_from_slice(table)).or_insert(number);
+        }
+    }
+}
 
 #[doc(hidden)]
 impl ReadWrite {
@@ -67,21 +76,6 @@ impl ReadWrite {
         let numbers = &mut self.shared.state.lock().numbers;
         let number = numbers.next();
         numbers.tables.entry(range.start.clone()).or_insert(number);
-    }
-
-    /// Notes the table of a read with a lock such as `FOR UPDATE`.
-    pub(super) fn note_asked(&self, what: &Selection) {
-        let (mut state, key) = match what {
-            Selection::Plain(ReadSet::Keys(keys)) => (self.shared.state.lock(), keys.first()),
-            Selection::Plain(ReadSet::Range { range, .. }) => {
-                (self.shared.state.lock(), Some(&range.start))
-            }
-            _ => return,
-        };
-        if let Some(table) = key.filter(|_| state.is_eager()).and_then(|key| table_of(key)) {
-            let number = state.numbers.next();
-            state.numbers.statement_tables.entry(Key::copy_from_slice(table)).or_insert(number);
-        }
     }
 
     /// Ends a run of a statement. If its result counts, so do the locks that it has asked for (G31).

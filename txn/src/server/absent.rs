@@ -81,7 +81,7 @@ impl Leader<'_> {
         }
         let Some(then) = self.leading.waiting.remove(&(txn, ticket)) else { return }; // it was aborted
         if let Then::Read(read) = then {
-            return self.inserted_read(now, (txn, tag), read, found, out);
+            return self.examined(now, (txn, tag), read, found, out);
         }
         if let Then::Store(storing) = &then
             && self.leading.roles.active(txn).is_none()

@@ -6,6 +6,8 @@
 //!                                     └────────┘
 //! ```
 //! An absent key gets the request's claim. For a key with a row, the leader only reads its existence.
+//!
+//! A request for a present row is the opposite (K14). It omits the first read if the lock is free.
 
 use super::locks::Changes;
 use super::locks::escalation::table_of;
@@ -15,6 +17,7 @@ use super::{Effects, Leader, Purpose, ReadJob, ReadTag, Then, tickets_of};
 use crate::plants;
 use proto::claim::Claim;
 use proto::locking::{Aim, Part, Release};
+use proto::operation::Manner;
 use proto::plant::has_fault;
 use proto::request::{Found, ReadSet, ReplyBody};
 use proto::{Error, Key, Span, TxnId};
@@ -59,17 +62,20 @@ impl TableTimes {
 }
 
 impl LockedRead {
-    /// The keys, if the read is for an insert.
-    pub(super) fn inserted(&self) -> Option<&[Key]> {
-        match &self.what {
-            Wanted::Plain(ReadSet::Keys(keys)) if self.detail.aim == Aim::Insert => Some(keys),
+    /// The keys, if their rows decide what the request locks.
+    pub(super) fn examined(&self) -> Option<&[Key]> {
+        let Wanted::Plain(ReadSet::Keys(keys)) = &self.what else { return None };
+        match self.detail.aim {
+            Aim::Insert => Some(keys),
+            Aim::Present if keys.len() == 1 => Some(keys),
             _ => None,
         }
     }
 
     /// The locks to request.
     pub(super) fn claims(&self) -> Vec<(Span, Claim)> {
-        let has_row = |index: usize| self.has_rows.as_ref().is_some_and(|all| all[index]);
+        let found = self.has_rows.as_ref().filter(|_| self.detail.aim == Aim::Insert);
+        let has_row = |index: usize| found.is_some_and(|all| all[index]);
         let existence = self.claim.witnessing();
         let claim = |(index, span)| (span, if has_row(index) { existence } else { self.claim });
         self.what.spans().into_iter().enumerate().map(claim).collect()
@@ -117,10 +123,31 @@ impl Leader<'_> {
         self.after_locks(now, changes, out);
     }
 
-    /// Reads the keys of an insert. The request waits under a ticket, like one that waits for locks.
-    pub(super) fn read_inserted(&mut self, txn: TxnId, read: LockedRead, out: &mut Effects) {
+    /// Begins a request whose keys are [examined](LockedRead::examined).
+    pub(super) fn on_examined(
+        &mut self,
+        now: Interval,
+        txn: TxnId,
+        read: LockedRead,
+        out: &mut Effects,
+    ) {
+        if read.detail.aim == Aim::Present {
+            let (manner, has_rows) = (Manner::NoWait, Some(vec![true]));
+            let hopeful = LockedRead { manner, has_rows, ..read.clone() };
+            if self.request_locks(now, txn, hopeful, out).is_ok() {
+                return;
+            }
+        }
+        match self.may_lock(&read.what) {
+            Ok(()) => self.examine(txn, read, out),
+            Err(error) => out.reply.push((read.id, Err(error))),
+        }
+    }
+
+    /// Reads the keys. The request waits under a ticket, like one that waits for locks.
+    pub(super) fn examine(&mut self, txn: TxnId, read: LockedRead, out: &mut Effects) {
         let unapplied = self.unapplied_in(|| read.what.spans());
-        let what = ReadSet::Keys(read.inserted().unwrap_or_default().to_vec());
+        let what = ReadSet::Keys(read.examined().unwrap_or_default().to_vec());
         self.leading.ticket += 1;
         self.leading.waiting.insert((txn, self.leading.ticket), Then::Read(read));
         let tag = ReadTag {
@@ -134,8 +161,8 @@ impl Leader<'_> {
         out.read.push(ReadJob { tag, what, unapplied });
     }
 
-    /// Continues an insert once its keys are read.
-    pub(super) fn inserted_read(
+    /// Continues a request once its keys are read.
+    pub(super) fn examined(
         &mut self,
         now: Interval,
         (txn, tag): (TxnId, ReadTag),
@@ -143,25 +170,28 @@ impl Leader<'_> {
         found: &Found,
         out: &mut Effects,
     ) {
-        let (Found::Values(values), Some(keys)) = (found, read.inserted()) else { return };
+        let (Found::Values(values), Some(keys)) = (found, read.examined()) else { return };
         if values.len() != keys.len() {
             // A check may omit keys. The request then locks all of them, as any read does.
             (read.detail.aim, read.has_rows) = (Aim::Rows, None);
             return self.lock_read(now, txn, read, out);
         }
         let has_rows = Vec::from_iter(values.iter().map(Option::is_some));
-        let Some(expected) = &read.has_rows else {
+        let (is_locked, wants_row) = (read.has_rows.is_some(), read.detail.aim == Aim::Present);
+        if !is_locked && (!wants_row || has_rows[0]) {
             read.has_rows = Some(has_rows);
             return self.lock_read(now, txn, read, out);
-        };
+        }
         if tag.tablet != self.reads.tablet() || !now.before(self.leading.lease_end) {
             return out.reply.push((read.id, Err(Error::NotLeader { hint: None })));
         }
-        if let Err(error) = self.touch(now, txn, true) {
+        if let Err(error) = self.touch(now, txn, is_locked || read.holds_locks) {
             return out.reply.push((read.id, Err(error)));
         }
+        let expected = read.has_rows.as_deref().filter(|_| !wants_row).unwrap_or(&has_rows);
         let has_vanished = expected.iter().zip(&has_rows).any(|(was, is)| *was && !is);
-        let unused = keys.iter().enumerate().filter(|(at, _)| expected[*at] || has_rows[*at]);
+        let is_unused = |at: usize| is_locked && (expected[at] || has_rows[at]) != wants_row;
+        let unused = keys.iter().enumerate().filter(|(at, _)| is_unused(*at));
         let unused = Vec::from_iter(unused.map(|(_, key)| key.clone()));
         if !unused.is_empty() && !has_fault(plants::FOUND_KEY_LOCKED) {
             let (first, last) = (read.detail.number, read.detail.number);

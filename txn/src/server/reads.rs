@@ -82,7 +82,7 @@ pub(crate) struct LockedRead {
     pub claim: Claim,
     pub manner: Manner,
     pub detail: Detail,
-    /// For each key of an insert, whether the last read has found a row.
+    /// For each examined key, whether the last read has found a row.
     pub has_rows: Option<Vec<bool>>,
     pub deadline: Timestamp,
     /// The result of the probe. Only a planted fault keeps it.
@@ -397,10 +397,7 @@ impl Leader<'_> {
                 let probing = self.may_lock(&read.what).map(|()| self.probe(txn, read, ranges));
                 out.reply.extend(probing.err().map(|error| (id, Err(error))));
             }
-            _ if read.inserted().is_some() => match self.may_lock(&read.what) {
-                Ok(()) => self.read_inserted(txn, read, out),
-                Err(error) => out.reply.push((read.id, Err(error))),
-            },
+            _ if read.examined().is_some() => self.on_examined(now, txn, read, out),
             _ => self.lock_read(now, txn, read, out),
         }
     }
@@ -413,19 +410,27 @@ impl Leader<'_> {
         read: LockedRead,
         out: &mut Effects,
     ) {
-        let (LockedRead { id, age, holds_locks, detail, .. }, spans) = (&read, read.claims());
-        let (id, age, holds_locks, number) = (*id, *age, *holds_locks, detail.number);
-        let locked = self
-            .may_lock(&read.what)
-            .and_then(|()| self.touch(now, txn, holds_locks))
-            .and_then(|()| match self.leading.roles.active(txn) {
-                Some(active) if (1..=active.freed_upto).contains(&number) => Err(freed()),
-                _ => Ok(()),
-            })
-            .and_then(|()| self.lock(now, txn, age, spans, Then::Read(read), out));
-        if let Err(error) = locked {
+        let id = read.id;
+        if let Err(error) = self.request_locks(now, txn, read, out) {
             out.reply.push((id, Err(error)));
         }
+    }
+
+    /// Like [`lock_read`](Self::lock_read), but leaves a refusal to the caller.
+    pub(super) fn request_locks(
+        &mut self,
+        now: Interval,
+        txn: TxnId,
+        read: LockedRead,
+        out: &mut Effects,
+    ) -> Result<(), Error> {
+        self.may_lock(&read.what)?;
+        self.touch(now, txn, read.holds_locks)?;
+        let freed_upto = self.leading.roles.active(txn).map_or(0, |active| active.freed_upto);
+        if (1..=freed_upto).contains(&read.detail.number) {
+            return Err(freed());
+        }
+        self.lock(now, txn, read.age, read.claims(), Then::Read(read), out)
     }
 
     /// If `read` is a retry of a read that is still waiting for locks, it replaces that read,
@@ -484,8 +489,8 @@ impl Leader<'_> {
             out.reply.push((read.id, Ok(ReplyBody::SafeTime(self.grant_time()))));
             return Ok(());
         }
-        if read.inserted().is_some() {
-            self.read_inserted(txn, read, out);
+        if read.examined().is_some() {
+            self.examine(txn, read, out);
             return Ok(());
         }
         // Read the newest versions. While the transaction holds the locks, no newer version can be

@@ -58,6 +58,8 @@ pub struct Request {
 pub enum Kind {
     /// With `reads`, the client computes the balances from `SELECT … FOR UPDATE`.
     Transfer { source: u8, target: u8, reads: bool },
+    /// Sends both changes of a transfer and its row together (K13).
+    Batch { source: u8, target: u8 },
     /// Takes a job with `SKIP LOCKED`.
     Claim,
     /// Counts the earlier turns under an advisory lock. An outage lets that lock lapse.
@@ -76,7 +78,7 @@ impl Kind {
     /// Its names in [`pairs`](crate::pairs).
     pub fn features(self) -> &'static [&'static str] {
         match self {
-            Kind::Transfer { .. } | Kind::Claim => &["READ COMMITTED"],
+            Kind::Transfer { .. } | Kind::Batch { .. } | Kind::Claim => &["READ COMMITTED"],
             Kind::Schedule(_) => &["READ COMMITTED", "LOCK TABLE"],
             Kind::Turn { .. } => &["READ COMMITTED", "advisory locks"],
             Kind::Migration { .. } => &["READ COMMITTED", "DDL in transactions"],
@@ -88,7 +90,8 @@ impl Kind {
 impl Request {
     pub fn draw(rng: &mut SmallRng, id: usize) -> Request {
         let kind = match rng.random_range(0..28) {
-            0..7 => Kind::Transfer {
+            0..2 => Kind::Batch { source: rng.random_range(0..4), target: rng.random_range(0..4) },
+            2..7 => Kind::Transfer {
                 source: rng.random_range(0..4),
                 target: rng.random_range(0..4),
                 reads: rng.random(),
@@ -118,6 +121,9 @@ impl Cast<'_> {
                 Err(Stop::Unknown(_)) => Ok(None),
                 ended => ended.map(Some),
             };
+            if matches!(outcome, Ok(Some(true))) {
+                self.find_own_row(&mut client, id).await;
+            }
             client.close().await;
             outcome
         };
@@ -143,6 +149,8 @@ impl Cast<'_> {
         let last = match kind {
             Kind::Transfer { source, target, reads } => {
                 for (account, amount) in [(source, -1), (target, 1)] {
+                    // With a second condition, a statement reads its snapshot first (K14).
+                    let account = format!("{account}{}", ["", " AND balance < 1000"][id % 2]);
                     let balance = if reads {
                         client
                             .value(&format!(
@@ -156,6 +164,13 @@ impl Cast<'_> {
                     client.ask(&[&format!("UPDATE accounts SET balance = {balance} + {amount} WHERE id = {account}")]).await?;
                 }
                 note("source, target", &format!("{source}, {target}"))
+            }
+            Kind::Batch { source, target } => {
+                let change = |account, amount| {
+                    format!("UPDATE accounts SET balance = balance + {amount} WHERE id = {account}")
+                };
+                let own = note("source, target", &format!("{source}, {target}"));
+                [change(source, -1), change(target, 1), own].join("; ")
             }
             Kind::Claim => {
                 let job = client.value("SELECT id FROM jobs WHERE worker IS NULL ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED").await?;
@@ -211,6 +226,14 @@ impl Cast<'_> {
         }
     }
 
+    /// The group of `done` may not know yet that the transaction has committed (K14).
+    async fn find_own_row(&self, client: &mut Client, id: usize) {
+        let found = client.value(&format!("SELECT id FROM done WHERE id = {id} FOR SHARE")).await;
+        if found.is_ok_and(|found| found == "NULL") {
+            self.journal.borrow_mut().missed.push(id);
+        }
+    }
+
     async fn rows(&self, database: &Arc<Database>, query: &str) -> Result<Vec<String>, Violation> {
         let ask = async || Client::connect(database, SIMPLE)?.ask(&[query]).await;
         let rows = self.persist(query, ask).await?.rows.into_iter();
@@ -255,6 +278,10 @@ impl Cast<'_> {
         }
         let stored = self.rows(database, &through("_BASE_TABLE")).await?;
         self.journal.borrow().grants.check(&stored)?;
+        if let Some(id) = self.journal.borrow().missed.first() {
+            let text = format!("a statement after the commit of {id} has not found its row");
+            return Err(Violation::new("history", "K14", text));
+        }
         let outcomes = &self.journal.borrow().outcomes;
         match outcomes
             .iter()

@@ -56,6 +56,8 @@ pub struct Journal {
     /// The id of each transaction of `migrations`, and whether it has committed.
     outcomes: Vec<(usize, bool)>,
     grants: schedules::Grants,
+    /// The committed transactions whose rows a later statement has not found.
+    missed: Vec<usize>,
     /// The number of its queries that have checked an invariant.
     checks: usize,
     /// The number of commits whose outcome was learned later.

@@ -56,6 +56,7 @@ use crate::{Inputs, Sample};
 use condition::{Condition, split, split_at_projection};
 use estimate::{Estimate, Goal};
 use node::{Code, Node, Operator, Sorted, Subplan};
+use proto::claim::Need;
 use scalar::{Type, Zone};
 use statistics::{Class, Knowledge};
 use std::collections::{BTreeMap, BTreeSet};
@@ -102,6 +103,7 @@ pub struct Plan {
     is_short: bool,
     reads_single_key: bool,
     has_one_row: bool,
+    lock_of_only_row: Option<Need>,
 }
 
 impl Plan {
@@ -147,6 +149,7 @@ impl Plan {
             is_short: !is_long && !planner.has_costly_call && planner.steps <= STEPS_OF_SHORT,
             has_subqueries: !planner.subplans.is_empty(),
             reads_single_key,
+            lock_of_only_row: root.lock_of_only_row(None),
             has_one_row: reads_single_key
                 || only_row.is_some() && !planner.is_volatile && !planner.has_costly_call,
             root,
@@ -211,6 +214,11 @@ impl Plan {
     /// Whether the plan reads a single key, or computes one row cheaply and without a table.
     pub fn has_one_row(&self) -> bool {
         self.has_one_row
+    }
+
+    /// The lock of a change or a locking query whose only condition is one primary key (K14).
+    pub fn lock_of_only_row(&self) -> Option<Need> {
+        self.lock_of_only_row
     }
 
     /// Whether the plan reads at most one key, which no row decides, and a run has no other effect.

@@ -11,10 +11,11 @@ use proto::plant::has_fault;
 use proto::request::LockMode;
 use scalar::aggregates::Aggregate;
 use scalar::order::Comparison;
-use scalar::{Datum, Function, Type};
+use scalar::{Datum, Function, IfLocked, Request, Type};
 use std::sync::{Arc, Weak};
 use tables::Error;
 use tables::Result;
+use tables::catalog::claims::RowLock;
 use tables::catalog::{Path, Table};
 
 /// The primary key or an index, as the source of a scan's rows. `AccessPath` is its released name.
@@ -408,7 +409,7 @@ impl Node {
     }
 
     /// The read of one key, or the one row of values, from which the whole result comes.
-    pub(super) fn source_of_only_row(&self) -> Option<&Operator> {
+    pub(crate) fn source_of_only_row(&self) -> Option<&Operator> {
         match &self.operator {
             _ if !self.subplans().is_empty() => None,
             source @ Operator::Scan(scan) => scan.is_point().then_some(source),
@@ -416,6 +417,30 @@ impl Node {
             Operator::Filter { input, .. }
             | Operator::Map { input, .. }
             | Operator::Limit { input, .. } => input.source_of_only_row(),
+            _ => None,
+        }
+    }
+
+    /// The lock on the row of one primary key, if the statement is certain to take it when that row
+    /// exists, and reads no other (K14).
+    pub(super) fn lock_of_only_row(&self, asked: Option<RowLock>) -> Option<Need> {
+        match &self.operator {
+            _ if !self.subplans().is_empty() => None,
+            Operator::Scan(scan) => {
+                let path = scan.accesses.first()?.access_path.path(&scan.table);
+                let is_by_key = scan.is_point() && path.id() == scan.table.path().id();
+                let own = scan.is_target.then(|| scan.need_of_keys(path));
+                asked.map(|strength| scan.table.row_lock(strength)).or(own).filter(|_| is_by_key)
+            }
+            Operator::Map { input, .. }
+            | Operator::Limit {
+                input,
+                offset: None,
+                limit: Some(Code::Literal(Datum::Int64(1..))),
+            } => input.lock_of_only_row(asked),
+            Operator::Filter { input, condition } if asked.is_none() => {
+                input.lock_of_only_row(Some(condition.awaited_lock()?))
+            }
             _ => None,
         }
     }
@@ -464,6 +489,18 @@ impl Scan {
 }
 
 impl Code {
+    /// The strength, if the condition only locks a row and waits for that.
+    fn awaited_lock(&self) -> Option<RowLock> {
+        match self {
+            Code::All(all) if all.len() == 1 => all[0].awaited_lock(),
+            Code::Call(call) if call.function.request == Some(Request::LockRow(IfLocked::Wait)) => {
+                let Code::Literal(strength) = call.arguments.get(1)? else { return None };
+                RowLock::ALL.get(strength.int().ok()? as usize).copied()
+            }
+            _ => None,
+        }
+    }
+
     pub fn operands(&self) -> &[Code] {
         match self {
             Code::Slot(..) | Code::Outer(_) | Code::Parameter(_) | Code::Literal(_) => &[],

@@ -200,6 +200,15 @@ impl Run {
         &self.plan
     }
 
+    /// The key of [`Plan::lock_of_only_row`], if the run would read it.
+    pub async fn only_key(&self) -> Option<proto::Key> {
+        let Some(Operator::Scan(scan)) = self.plan.root.source_of_only_row() else { return None };
+        match &self.spans(scan, scan.accesses.first()?, &[]).await.ok()?[..] {
+            [proto::Span::Key(key)] => Some(key.clone()),
+            _ => None,
+        }
+    }
+
     /// Returns the result in pages. None is empty.
     pub fn rows(self: Arc<Run>) -> BoxStream<'static, Result<Vec<Row>>> {
         Box::pin(try_stream! {

@@ -224,6 +224,13 @@ impl<'c> Change<'c> {
         pages(run).try_concat().await
     }
 
+    /// A statement that returns rows of other tables must stay with its snapshot (K14).
+    fn check_basis(&self, returned: Option<&Returned>) {
+        if returned.is_some_and(|returned| !returned.program.plan.tables().is_empty()) {
+            self.txn.keep_snapshot();
+        }
+    }
+
     /// Begins a search.
     async fn found(&self, search: &Program) -> Result<Found<'_>> {
         let run = search.start(self.context(self.parsed.is_profiled), Vec::new()).await?;
@@ -271,6 +278,13 @@ impl<'c> Change<'c> {
             }
         }
         let search = self.statement().inserted(insert, table, &columns)?;
+        self.check_basis(returned.as_ref());
+        // The checks of other conflicts leave the keys with rows unlocked (G47).
+        if resolution.as_ref().is_some_and(|resolution| !resolution.needs_only_its_rows()) {
+            self.txn.keep_snapshot();
+        } else if search.plan.tables().is_empty() {
+            self.txn.read_newest();
+        }
         let mut found = self.found(&search).await?;
         if let InsertSource::Values(given) = &insert.source {
             let rows = found.all().await?;
@@ -362,6 +376,7 @@ impl<'c> Change<'c> {
         let Assigned { set, reset, values } = assigned;
         let returned =
             Returned::new(self.statement(), table, alias, update.returning.as_ref(), "UPDATE")?;
+        self.check_basis(returned.as_ref());
         let mut found = self.found(&search).await?;
         let mut writer = self.writer();
         if returned.is_some() {
@@ -464,6 +479,7 @@ impl<'c> Change<'c> {
         let (search, needed) = self.statement().deleted(delete, table)?;
         let returned =
             Returned::new(self.statement(), table, alias, delete.returning.as_ref(), "DELETE")?;
+        self.check_basis(returned.as_ref());
         let width = table.columns().len();
         let mut found = self.found(&search).await?;
         let (mut returned, mut count) = (returned.map(|clause| clause.collect(self)), 0);

@@ -83,6 +83,11 @@ pub trait Client: Send {
     /// Delivers the replies, and returns the next bytes of a `COPY`, or `None` after the last ones.
     /// It must be safe to drop the future.
     fn copied(&mut self) -> BoxFuture<'_, Result<Option<Vec<u8>>>>;
+
+    /// The first requests that follow the running one, as far as they have arrived (K13).
+    fn arrived(&self) -> Vec<Request<'_>> {
+        Vec::new()
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

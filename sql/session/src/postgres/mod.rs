@@ -5,6 +5,7 @@
 //! messages     the requests and the replies
 //! statements   prepared statements and portals
 //! run          executes a portal, and sends its rows
+//! pipeline     finds the changes whose keys are read together
 //! blocks       implicit and explicit transactions, and the state after an error
 //! copy         COPY and its three formats
 //! settings     SET and SHOW; `state` shares them with the functions of a statement
@@ -16,6 +17,7 @@ mod blocks;
 mod copy;
 mod messages;
 mod omissions;
+mod pipeline;
 mod report;
 mod run;
 mod settings;
@@ -25,6 +27,8 @@ mod transcript;
 
 pub use language::postgres::{functions, returns_rows};
 pub use messages::{Client, Column, Formats, Reply, Request, Status, Target};
+#[doc(hidden)]
+pub use pipeline::CHANGES_AT_ONCE;
 pub use report::Report;
 pub use settings::isolation_level;
 pub(crate) use settings::stored_setting;
@@ -86,6 +90,7 @@ pub struct Connection {
     source: (Arc<str>, usize),
     /// See [`vary`](Self::vary).
     varied: Option<Box<engine::Settings>>,
+    pipeline: pipeline::Pipeline,
 }
 
 impl Connection {
@@ -112,6 +117,7 @@ impl Connection {
             former_role: None,
             source: ("".into(), 0),
             varied: None,
+            pipeline: Default::default(),
         })
     }
 
@@ -219,6 +225,9 @@ impl Connection {
             }
             Request::Describe(target) => self.describe(target, client).await?,
             Request::Execute { portal, limit, is_last } => {
+                if self.begins_pipeline(portal) && !is_last {
+                    Box::pin(self.look_at_requests(client.arrived())).await;
+                }
                 Box::pin(self.execute(portal, limit, is_last, client)).await?
             }
             Request::Close(target) => {
@@ -249,9 +258,10 @@ impl Connection {
             client.send(Reply::Empty);
         }
         let count = all.len();
-        for (index, (parsed, before)) in all.into_iter().enumerate() {
-            self.source = (parsed.text.clone(), before);
-            self.run_simple(&parsed, index + 1 == count, client).await?;
+        for (index, (parsed, before)) in all.iter().enumerate() {
+            self.source = (parsed.text.clone(), *before);
+            self.look_at_script(parsed, all[index + 1..].iter().map(|(later, _)| later));
+            self.run_simple(parsed, index + 1 == count, client).await?;
         }
         Ok(())
     }
@@ -303,7 +313,7 @@ impl Connection {
             client.send(Reply::Setting(name, &value));
         }
         (self.is_ready, self.skips, self.has_defined) = (true, false, false);
-        self.last_draft = None;
+        (self.last_draft, self.pipeline) = Default::default();
         self.state.presence.rest(match self.status() {
             Status::Idle => Doing::Idle,
             Status::InTransaction => Doing::InTransaction,

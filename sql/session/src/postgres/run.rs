@@ -300,7 +300,23 @@ impl Connection {
             let count = within(timer, Box::pin(database.run_partitioned(parsed, params))).await?;
             return Ok(ResultSet::changed(result::Command::Update, count));
         }
+        if !self.pipeline.next.is_empty() {
+            Box::pin(self.read_ahead((parsed, params), timer)).await?;
+        }
         self.session.data_within(timer, parsed, params).await
+    }
+
+    /// Reads the keys of a change, and of those that follow it (K13).
+    async fn read_ahead(&mut self, first: (&Parsed, &Params), timer: &Timer) -> Result<()> {
+        let mut next = std::mem::take(&mut self.pipeline.next);
+        for (parsed, _) in &mut next {
+            if !self.is_attached(parsed) {
+                *parsed = self.attached(parsed).map_or(parsed.clone(), Arc::new);
+            }
+        }
+        let all =
+            [first].into_iter().chain(next.iter().map(|(parsed, params)| (&**parsed, params)));
+        within(timer, Box::pin(self.session.read_ahead(&Vec::from_iter(all)))).await
     }
 
     async fn run(

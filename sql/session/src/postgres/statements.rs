@@ -255,6 +255,14 @@ impl Connection {
         text: &str,
         oids: Vec<u32>,
     ) -> Result<()> {
+        if name.is_empty() {
+            self.statements.remove(name);
+        }
+        let types = self.declared_types(oids).await?;
+        self.prepare_as(name, text, types).await
+    }
+
+    pub(super) async fn declared_types(&mut self, oids: Vec<u32>) -> Result<Vec<Option<Type>>> {
         let catalog = if oids.iter().any(|oid| *oid >= FIRST_OID) {
             Some(self.session.catalog().await)
         } else {
@@ -266,10 +274,7 @@ impl Connection {
                 || Error::unsupported(format!("the type with OID {oid} is not supported")),
             ),
         };
-        if name.is_empty() {
-            self.statements.remove(name);
-        }
-        self.prepare_as(name, text, oids.into_iter().map(declared).collect::<Result<_>>()?).await
+        oids.into_iter().map(declared).collect()
     }
 
     pub(super) async fn prepare_as(
@@ -454,15 +459,25 @@ impl Connection {
         }
         formats.check(given, "parameters")?;
         statement.columns.iter().try_for_each(|columns| results.check(columns.len(), "columns"))?;
-        let params = self.reading(|context| {
+        let params = self.parameters(&statement, formats, values)?;
+        self.add_portal(portal, self.portal(statement, params, results))
+    }
+
+    /// Reads the values of a `Bind`.
+    pub(super) fn parameters(
+        &self,
+        statement: &Statement,
+        formats: &Formats,
+        values: &[Option<&[u8]>],
+    ) -> Result<Params> {
+        self.reading(|context| {
             let mut params = Params::new();
             for (index, (bytes, of)) in values.iter().zip(&statement.parameters).enumerate() {
                 let read = |bytes| read_value(bytes, formats.is_binary(index), of, context);
                 params.insert(parameter_name(index), bytes.map_or(Ok(Value::Null), read)?);
             }
-            Ok::<_, Error>(params)
-        })?;
-        self.add_portal(portal, self.portal(statement, params, results))
+            Ok(params)
+        })
     }
 
     /// Gives the values of `EXECUTE` to a statement.

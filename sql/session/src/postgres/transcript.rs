@@ -19,6 +19,8 @@ pub struct Transcript {
     pub error: Option<Report>,
     /// The data for a `COPY`.
     input: Option<Vec<u8>>,
+    /// The statements of the batch that follow the running one.
+    later: Vec<String>,
 }
 
 impl Connection {
@@ -33,6 +35,7 @@ impl Connection {
     pub async fn ask_extended(&mut self, statements: &[&str]) -> Transcript {
         let mut client = Transcript::default();
         for (index, text) in statements.iter().enumerate() {
+            client.later = statements[index + 1..].iter().map(|text| (*text).to_owned()).collect();
             self.send_extended(text, &[], index + 1 == statements.len(), &mut client).await;
         }
         self.handle(Request::Sync, &mut client).await;
@@ -59,17 +62,21 @@ impl Connection {
         is_last: bool,
         client: &mut Transcript,
     ) {
-        let [formats, results] = [Formats::default(), Formats::default()];
-        let values = values.iter().map(|value| Some(value.as_bytes())).collect();
-        for request in [
-            Request::Parse { name: "", text: text.as_bytes(), types: Vec::new() },
-            Request::Bind { portal: "", statement: "", formats, values, results },
-            Request::Describe(Target::Portal("")),
-            Request::Execute { portal: "", limit: None, is_last },
-        ] {
+        for request in requests(text, values, is_last) {
             self.handle(request, client).await;
         }
     }
+}
+
+fn requests<'r>(text: &'r str, values: &'r [String], is_last: bool) -> [Request<'r>; 4] {
+    let [formats, results] = [Formats::default(), Formats::default()];
+    let values = values.iter().map(|value| Some(value.as_bytes())).collect();
+    [
+        Request::Parse { name: "", text: text.as_bytes(), types: Vec::new() },
+        Request::Bind { portal: "", statement: "", formats, values, results },
+        Request::Describe(Target::Portal("")),
+        Request::Execute { portal: "", limit: None, is_last },
+    ]
 }
 
 fn values(row: &[u8]) -> Vec<Option<String>> {
@@ -102,5 +109,9 @@ impl Client for Transcript {
 
     fn copied(&mut self) -> BoxFuture<'_, Result<Option<Vec<u8>>>> {
         Box::pin(ready(Ok(self.input.take())))
+    }
+
+    fn arrived(&self) -> Vec<Request<'_>> {
+        self.later.iter().flat_map(|text| requests(text, &[], false)).collect()
     }
 }

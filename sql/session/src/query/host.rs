@@ -9,8 +9,8 @@ use crate::query::memory::Share;
 use crate::query::place::leave_connection;
 use crate::query::program::StatementContext;
 use crate::system::activity::Activity;
-use engine::Host;
 use engine::sorter::Disk;
+use engine::{Host, Plan};
 use futures::future::{BoxFuture, try_join_all};
 use parking_lot::Mutex;
 use proto::claim::Need;
@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 use tables::Result;
-use tables::catalog::{Catalog, Table};
+use tables::catalog::{Access, Catalog, Table};
 use tables::internal::RangeRead;
 use tables::lease::Schema;
 use tables::read::Reader;
@@ -50,11 +50,13 @@ pub(super) struct Transactional {
     connection: Option<Arc<State>>,
     /// The rows that `SKIP LOCKED` has dropped.
     skipped: Mutex<BTreeSet<Key>>,
+    /// See [`Plan::lock_of_only_row`].
+    only_lock: Option<Need>,
 }
 
 impl Transactional {
-    /// `gathers_reads` says whether other reads of the run may join a read's request.
-    pub(super) fn new(context: StatementContext<'_>, gathers_reads: bool) -> Transactional {
+    pub(super) fn new(context: StatementContext<'_>, plan: &Plan) -> Transactional {
+        let gathers_reads = plan.has_subqueries();
         let StatementContext {
             engine,
             catalog,
@@ -75,7 +77,12 @@ impl Transactional {
             Reader::ReadWrite(txn, _) if txn.has_touched(|_| true) => Priority::Inherited,
             _ => Priority::Low,
         };
+        // A role that may not lock the row fails later, with its own error.
+        let may_lock = |need: &Need| {
+            !need.is_asked_for() || catalog.check(&plan.tables()[0], Access::Update(&[])).is_ok()
+        };
         Transactional {
+            only_lock: plan.lock_of_only_row().filter(may_lock),
             ticket: engine.admission.ticket(matches!(reader, Reader::ReadWrite(..)), priority),
             reader,
             verifies_reads,
@@ -104,6 +111,17 @@ impl Transactional {
         }
     }
 
+    /// Reads the statement's only row under the lock that it would take later (K14).
+    async fn lock_first(&self, keys: &[Key]) -> Result<Option<Option<Value>>> {
+        let (Reader::ReadWrite(txn, _), Some(need), [key]) = (&self.reader, self.only_lock, keys)
+        else {
+            return Ok(None);
+        };
+        self.rest();
+        let row = txn.lock_present(key, need).await?;
+        Ok((row.is_some() || txn.trusts_miss()).then_some(row))
+    }
+
     /// Locks the rows that the transaction has written. A read serves them from its buffer, although
     /// their writes may have a weaker lock than the query asks for (G25).
     async fn strengthen(&self, keys: &[Key], need: Need) -> Result<()> {
@@ -123,7 +141,10 @@ impl Host for Transactional {
             if need.is_asked_for() {
                 self.strengthen(keys, need).await?;
             }
-            let values = self.reader(need).get_many(keys).await?;
+            let values = match self.lock_first(keys).await? {
+                Some(row) => vec![row],
+                None => self.reader(need).get_many(keys).await?,
+            };
             if values.iter().flatten().map(Value::len).sum::<usize>() > SHORT_READ_BYTES {
                 leave_connection().await;
             }

@@ -210,7 +210,7 @@ impl Program {
             }
             None => self.plan.clone(),
         };
-        let host = Transactional::new(context, plan.has_subqueries());
+        let host = Transactional::new(context, &plan);
         Ok(Run::new(plan, Box::new(host), Inputs { given, system, is_measured, ..inputs }))
     }
 

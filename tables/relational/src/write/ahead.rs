@@ -10,7 +10,9 @@
 use super::references::{referenced_key, values_of};
 use super::stamped;
 use super::writer::{InsertKind, needs_old_rows};
-use crate::catalog::{Access, Catalog, Path, Table};
+use crate::catalog::claims::RowLock::KeyShare;
+use crate::catalog::clauses::Deferral::NotDeferrable;
+use crate::catalog::{Access, Catalog, Path, Table, TableIndex};
 use crate::error::Result;
 use crate::plants;
 use crate::value::{Row, Value};
@@ -18,7 +20,8 @@ use futures::future::try_join_all;
 use proto::Key;
 use proto::claim::{Claim, Columns, Need};
 use proto::plant::has_fault;
-use std::collections::BTreeMap;
+use proto::request::LockMode;
+use std::collections::{BTreeMap, BTreeSet};
 use txn::client::ReadWrite;
 
 /// The most rows to read ahead for. A larger change spreads its round trips over enough rows.
@@ -33,12 +36,20 @@ pub struct Ahead<'t> {
     catalog: &'t Catalog,
     /// The lock for each key, or `None` if the changes write the key without reading it.
     keys: BTreeMap<Key, Option<Need>>,
+    /// Those that a statement searches for. An eager transaction locks them only if they have rows,
+    /// and the keys of other writes only if they have none (G47).
+    searched: BTreeSet<Key>,
 }
 
 impl<'t> Ahead<'t> {
     /// Begins a list of keys. Returns `None` if the transaction would not keep their rows.
     pub fn new(txn: &'t ReadWrite, catalog: &'t Catalog) -> Option<Ahead<'t>> {
-        txn.keeps_rows().then(|| Ahead { txn, catalog, keys: BTreeMap::new() })
+        txn.keeps_rows().then(|| Ahead {
+            txn,
+            catalog,
+            keys: BTreeMap::new(),
+            searched: BTreeSet::new(),
+        })
     }
 
     /// Adds the keys for an insert with values for `columns`. Returns `None` if it is going to fail.
@@ -100,6 +111,14 @@ impl<'t> Ahead<'t> {
         Some(())
     }
 
+    /// Adds the only key that the search of a change reads.
+    pub fn search(&mut self, table: &Table, key: Key, need: Need) {
+        if self.keys.get(&key).is_none_or(|known| known.is_some_and(|of| !is_writer(&of))) {
+            self.searched.insert(key.clone());
+            self.written(table, table.path(), key, Some(need));
+        }
+    }
+
     /// Adds the keys for a row that must not exist yet. Its unknown columns are NULL.
     pub(super) fn new_row(
         &mut self,
@@ -111,7 +130,9 @@ impl<'t> Ahead<'t> {
         let is_read = !self.txn.assumes_new_keys();
         self.parent(table, key);
         self.row(table, key.clone(), is_read.then_some(Columns::ALL));
-        for index in table.indexes().iter().filter(|of| of.definition().unique && of.is_public()) {
+        // An eager transaction locks each entry before the statement ends (G23).
+        let is_locked = |index: &&TableIndex| index.definition().unique || self.txn.is_eager();
+        for index in table.indexes().iter().filter(|index| index.is_public()).filter(is_locked) {
             if index.path().parts().iter().copied().all(is_known) {
                 let entries = index.entries(table.columns(), &table.as_stored(row));
                 for (key, _) in entries.into_iter().flatten() {
@@ -131,7 +152,16 @@ impl<'t> Ahead<'t> {
                 && let Some(to) = self.catalog.by_id(constraint.table)
                 && let Ok((path, key)) = referenced_key(to, constraint, &values)
             {
-                self.existing(path, key);
+                let is_of_row = path == to.path().id();
+                let may_wait = table.definition().conduct(constraint).deferral != NotDeferrable;
+                match (self.txn.is_of_port(), self.txn.is_eager()) {
+                    // Such a reference locks later, or its row first (G47).
+                    (_, true) if may_wait || !is_of_row => {}
+                    (true, _) if is_of_row => {
+                        self.keys.entry(key).or_insert(Some(to.row_lock(KeyShare).claim.into()));
+                    }
+                    _ => self.existing(path, key),
+                }
             }
         }
     }
@@ -168,29 +198,42 @@ impl<'t> Ahead<'t> {
     pub async fn read(self) -> Result<()> {
         let keys = Vec::from_iter(self.keys.iter().filter_map(|(key, need)| Some((key, (*need)?))));
         let (first, rest) = keys.split_at(keys.len().min(FIRST_KEYS));
-        self.read_together(first).await?;
-        if self.txn.keeps_rows() { self.read_together(rest).await } else { Ok(()) }
+        let reads = async {
+            let mut unused = self.read_together(first).await?;
+            if self.txn.keeps_rows() {
+                unused.extend(self.read_together(rest).await?);
+            }
+            Ok(unused)
+        };
+        Ok(self.txn.tentatively(reads).await?)
     }
 
-    async fn read_together(&self, keys: &[(&Key, Need)]) -> Result<()> {
-        let mut by_need: BTreeMap<(Claim, bool), Vec<Key>> = BTreeMap::new();
-        for &(key, Need { claim, is_change }) in keys {
-            by_need.entry((claim, is_change)).or_default().push(key.clone());
+    /// Returns the searched keys that have no row.
+    async fn read_together(&self, keys: &[(&Key, Need)]) -> Result<Vec<Key>, proto::Error> {
+        let mut by_need: BTreeMap<(Claim, bool, bool), Vec<Key>> = BTreeMap::new();
+        let is_eager = self.txn.is_eager();
+        for &(key, need) in keys {
+            let is_new = is_eager && is_writer(&need) && !self.searched.contains(key);
+            by_need.entry((need.claim, need.is_change, is_new)).or_default().push(key.clone());
         }
-        let mut reads = Vec::new();
-        for ((claim, is_change), keys) in by_need {
-            reads.push(self.txn.read_ahead(keys, Need { claim, is_change }));
-        }
-        try_join_all(reads).await?;
-        Ok(())
+        let read = |((claim, is_change, is_new), keys)| async move {
+            let reader = if is_new { self.txn.clone().inserting() } else { self.txn.clone() };
+            reader.read_ahead(keys, Need { claim, is_change }).await
+        };
+        let absent = try_join_all(by_need.into_iter().map(read)).await?.into_iter().flatten();
+        Ok(absent.filter(|key| self.searched.contains(key)).collect())
     }
 }
 
+fn is_writer(need: &Need) -> bool {
+    need.claim.mode() == LockMode::Exclusive
+}
+
 /// Whether a new row needs more reads than that of its own key.
-pub(super) fn has_further_checks(catalog: &Catalog, table: &Table) -> bool {
+pub(super) fn has_further_checks(txn: &ReadWrite, catalog: &Catalog, table: &Table) -> bool {
     catalog.parent(table).is_some()
         || !table.definition().foreign_keys.is_empty()
-        || table.indexes().iter().any(|index| index.definition().unique)
+        || table.indexes().iter().any(|index| index.definition().unique || txn.is_eager())
 }
 
 /// Returns a row with these values if they are valid, and its key if they include all of that.

@@ -417,7 +417,7 @@ impl<'t> Writer<'t> {
     async fn insert_new(&mut self, table: &Arc<Table>, rows: Vec<Keyed>) -> Result<u64> {
         check_distinct(table, &rows)?;
         if rows.len() <= ahead::ROWS_MAX
-            && ahead::has_further_checks(self.catalog, table)
+            && ahead::has_further_checks(self.txn, self.catalog, table)
             && let Some(mut ahead) = self.ahead()
         {
             rows.iter().for_each(|(key, row)| ahead.new_row(table, key, row, &|_| true));

@@ -5,8 +5,8 @@
 //!
 //! ## Why a release frees nothing that is still needed
 //! A request relies on an earlier claim only if no release can free that claim alone. An interval
-//! always reaches to the newest request, so that holds for each smaller number. The keys of an
-//! insert are the exception, and no other request relies on them.
+//! always reaches to the newest request, so that holds for each smaller number. Conditional
+//! requests are the exception, and no other request relies on them.
 
 use super::escalation::{bytes_of, table_of};
 use super::grant_order::Turn;
@@ -42,7 +42,7 @@ impl Grants {
     /// Whether a request may rely on the attempt's lock on a span, which covers its claim.
     pub fn lasts_for(&self, span: impl FnOnce() -> Span, claim: &Claim, request: Detail) -> bool {
         let lasts = |grant: &Grant| {
-            let is_earlier = grant.number < request.number && grant.aim != Aim::Insert;
+            let is_earlier = grant.number < request.number && !grant.aim.is_conditional();
             grant.claim.covers(claim) && (is_earlier || [0, request.number].contains(&grant.number))
         };
         self.by_span.is_empty()

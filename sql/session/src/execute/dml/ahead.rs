@@ -1,16 +1,18 @@
-//! Reads the keys of a batch of statements before the first one runs (W10).
+//! Reads the keys of a batch of statements before the first one runs (W10, K13).
 
 use super::Change;
-use super::columns::assigned;
 use super::search::Statement;
 use crate::execute::transaction::Transaction;
 use crate::parser::dml::is_default;
 use crate::parser::{Ast, Dml, Insert, InsertSource};
 use crate::query::Params;
 use crate::query::parsed::Parsed;
+use crate::query::program::Program;
 use futures::future::{BoxFuture, join, join_all};
+use std::sync::Arc;
 use tables::catalog::Access;
 use tables::write::Ahead;
+use txn::client::Conflict;
 
 impl Transaction {
     /// Locks and reads the rows that these statements name by their keys, in one round trip. An
@@ -21,27 +23,33 @@ impl Transaction {
         statements: &'a [(&'a Parsed, &'a Params)],
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
+            let is_read_committed = self.txn.is_read_committed();
+            if is_read_committed && self.txn.begin_statement(false).await.is_err() {
+                return;
+            }
+            let _newest = self.txn.allow_newest();
+            self.txn.read_newest();
             let Ok(pin) = self.enter().await else { return };
             let catalog = pin.catalog();
             let Some(mut ahead) = Ahead::new(&self.txn, catalog) else { return };
             let mut searches = Vec::new();
-            for &(parsed, params) in statements {
-                let statement = Statement { parsed, catalog, params };
-                let change = Change::new(self, statement);
-                match parsed.statement() {
-                    Ast::Dml(Dml::Insert(insert), _) => {
-                        let Some(()) = change.add_keys(insert, &mut ahead).await else { break };
-                    }
-                    Ast::Dml(dml, _) => searches.push(change.search_ahead(dml)),
-                    _ => break,
-                }
+            for &(parsed, params) in statements.iter().take_while(|(of, _)| !of.has_steps()) {
+                let change = Change::new(self, Statement { parsed, catalog, params });
+                let added = match parsed.statement() {
+                    Ast::Dml(Dml::Insert(insert), _) => change.add_keys(insert, &mut ahead).await,
+                    Ast::Dml(..) => change.add_search(&mut ahead, &mut searches).await,
+                    _ => None,
+                };
+                let Some(()) = added else { break };
             }
+            let searches = searches.iter().map(|(change, search)| change.found(search));
             let _ = join(ahead.read(), join_all(searches)).await;
+            self.txn.has_met(Conflict::Busy); // the statement waits again
         })
     }
 }
 
-impl Change<'_> {
+impl<'c> Change<'c> {
     /// Adds the keys of an `INSERT`, if its values are the same each time. Returns `None` if it is
     /// going to fail.
     async fn add_keys(&self, insert: &Insert, ahead: &mut Ahead<'_>) -> Option<()> {
@@ -59,23 +67,22 @@ impl Change<'_> {
         rows.iter().try_for_each(|row| ahead.insert(table, &columns, row, insert.kind))
     }
 
-    /// Runs the search of an `UPDATE` or `DELETE` by key.
-    async fn search_ahead(self, dml: &Dml) -> Option<()> {
-        let search = match dml {
-            Dml::Insert(_) => return None,
-            Dml::Update(update) => {
-                let table = self.statement().find(&update.table, Access::Update(&[])).ok()?;
-                self.statement()
-                    .updated(update, table, &assigned(self.parsed, update, table).ok()?)
-                    .ok()?
+    /// Adds the key of an `UPDATE` or `DELETE`. A search through a unique index must run instead.
+    async fn add_search(
+        self,
+        ahead: &mut Ahead<'_>,
+        searches: &mut Vec<(Change<'c>, Arc<Program>)>,
+    ) -> Option<()> {
+        let (table, search) = self.statement().table_and_search().ok()?;
+        match search.plan.lock_of_only_row() {
+            Some(need) if search.plan.can_run_ahead() => {
+                let run = search.start(self.context(false), Vec::new()).await.ok()?;
+                run.only_key().await.into_iter().for_each(|key| ahead.search(table, key, need));
             }
-            Dml::Delete(delete) => {
-                let table = self.statement().find(&delete.table, Access::Delete).ok()?;
-                self.statement().deleted(delete, table).ok()?.0
+            None if search.plan.can_run_ahead() && !self.txn.is_of_port() => {
+                searches.push((self, search));
             }
-        };
-        if search.plan.can_run_ahead() {
-            self.found(&search).await.ok()?;
+            _ => {}
         }
         Some(())
     }

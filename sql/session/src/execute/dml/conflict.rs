@@ -123,6 +123,16 @@ impl Resolution {
         Ok(Resolution::Update { key, set, filter })
     }
 
+    /// Whether it updates by the primary key, and reads no further rows.
+    pub(super) fn needs_only_its_rows(&self) -> bool {
+        let Resolution::Update { key: None, set, filter } = self else { return false };
+        let computed = set.iter().filter_map(|(_, source)| match source {
+            Source::Computed(program) => Some(program),
+            Source::Default | Source::Excluded(_) => None,
+        });
+        computed.chain(filter).all(|program| program.plan.tables().is_empty())
+    }
+
     /// The programs of the condition and of the computed values.
     pub(super) fn into_programs(self) -> Vec<Arc<Program>> {
         let Resolution::Update { set, filter, .. } = self else { return Vec::new() };

@@ -87,6 +87,15 @@ impl Session {
         }
     }
 
+    /// Calls [`Transaction::read_ahead`](crate::execute::Transaction::read_ahead) in an open transaction.
+    pub(crate) async fn read_ahead(&mut self, changes: &[(&Parsed, &Params)]) -> Result<()> {
+        self.start_transaction().await?;
+        if let State::ReadWrite(transaction, _) = &self.state {
+            transaction.read_ahead(changes).await;
+        }
+        Ok(())
+    }
+
     /// Marks the open transaction as failed if a result says that it was aborted.
     pub(super) async fn fail_on_abort<T>(&mut self, result: Result<T>) -> Result<T> {
         let error = match result {

@@ -37,6 +37,7 @@ impl Transaction {
                 continue;
             }
             let undo = Undo::new(&self.txn);
+            let _newest = (!parsed.has_steps()).then(|| self.txn.allow_newest());
             let result = match self.run_under(pin.catalog(), parsed, params).await {
                 Ok(result) if parsed.locks_rows() => {
                     Box::pin(result.gathered(self.engine.memory.share())).await
