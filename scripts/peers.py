@@ -25,6 +25,7 @@ import sys
 import tempfile
 import textwrap
 import time
+import urllib.parse
 import urllib.request
 from collections.abc import Callable
 from functools import partial
@@ -69,7 +70,9 @@ PGBENCH_ROWS = [
     *((f"`pgbench`, {level.upper()}, 16 clients, three servers", (level, 16), ("PostgreSQL", level, 16))
       for level in ("read committed", "serializable")),
 ]
-README_ROWS = [PGBENCH_ROWS[0], PGBENCH_ROWS[1], ROWS[6], ROWS[8], ROWS[9], ROWS[13], ROWS[2], SQLITE_ROWS[0]]
+TPCH_ROW = ("TPC-H's usual texts, through the port", ("usual TPC-H", 1), ("PostgreSQL", "usual TPC-H", 1))
+ROWS.append(TPCH_ROW)
+README_ROWS = [PGBENCH_ROWS[0], PGBENCH_ROWS[1], ROWS[6], ROWS[8], ROWS[9], TPCH_ROW, ROWS[2], SQLITE_ROWS[0]]
 QUERY_RUNS = 3
 PGBENCH_SCALE = 10
 TPCC_CLIENTS = (1, 8)
@@ -92,6 +95,8 @@ POSTGRES_SETTINGS = {"shared_buffers": "1GB", "work_mem": "64MB", "max_wal_size"
 CACHE = ["--cache-mib", 1024]
 # With the default, serializable transactions soon lock whole tables, and abort without a conflict.
 POSTGRES_SERIALIZABLE = {"max_pred_locks_per_transaction": 1024}
+# A serializable scan of a small table locks all of it. Whether PostgreSQL scans depends on the last ANALYZE.
+NO_SCANS = "enable_seqscan=off"
 POSTGRES_TABLES = f"""
 CREATE TABLE bench_reads (id bigint PRIMARY KEY, value text NOT NULL);
 INSERT INTO bench_reads SELECT id, repeat('v', {VALUE_BYTES}) FROM generate_series(0, {ROWS_READ - 1}) AS id;
@@ -319,10 +324,11 @@ class Postgres:
         ready = [self.bin / "pg_isready", "-q", "-h", "127.0.0.1", "-p", str(self.ports[number])]
         servers.wait(name, lambda: subprocess.run(ready).returncode == 0)
 
-    def flags(self):
+    def flags(self, is_serializable=False):
         """The flags with which `meridian bench` measures this server."""
         pid = (self.home / "p0" / "postmaster.pid").read_text().split()[0]
-        return ["--postgres", f"postgres://bench@127.0.0.1:{self.ports[0]}/postgres", "--server-pid", pid]
+        options = "?options=" + urllib.parse.quote(f"-c {NO_SCANS}") if is_serializable else ""
+        return ["--postgres", f"postgres://bench@127.0.0.1:{self.ports[0]}/postgres{options}", "--server-pid", pid]
 
     def psql(self, database):
         return [self.bin / "psql", "-h", "127.0.0.1", "-p", self.ports[0], "-U", "bench", "-d", database,
@@ -426,6 +432,30 @@ def compare_queries(speeds, postgres):
     return sorted(different)
 
 
+def compare_usual_texts(servers: Servers, speeds: Speeds, postgres: Postgres) -> list[str]:
+    """Runs TPC-H's usual texts through both ports, and returns the names of those with different answers."""
+    options, found = speeds.options, speeds.folder / "answers.jsonl"
+    address = f"127.0.0.1:{free_ports(1)[0]}"
+    log = servers.start("usual", [options.meridian, "emulator", "--host-port=127.0.0.1:0", "--rest-port=0", *CACHE,
+                                  "--data", servers.folder / "usual", "--pg-listen", address])
+    servers.wait("usual", lambda: "emulator running" in log.read_text())
+    urls = {"Meridian": f"postgres://bench@{address}/postgres", "PostgreSQL": postgres.flags()[1]}
+    answers: dict[str, list[str]] = {}
+
+    def once(program: str, url: str) -> None:
+        results = speeds.results("tpch", "--postgres", url, "--scale", options.scale, "--answers", found,
+                                 "--runs", 1 if speeds.is_warming else QUERY_RUNS)
+        times = {f"usual {one['work']}": one["p50_ms"] for one in results if one["work"].startswith("tpch ")}
+        for name, took in (times | {"usual TPC-H": sum(times.values())}).items():
+            speeds.add(program, name, 1, 1000 / took, took)
+        answers[program] = found.read_text().splitlines()
+
+    speeds.in_turn(*(partial(once, program, url) for program, url in urls.items()))
+    servers.stop(1)
+    pairs = zip(answers["Meridian"], answers["PostgreSQL"], strict=True)
+    return [f"usual {json.loads(ours)['query']}" for ours, theirs in pairs if ours != theirs]
+
+
 def statement(database, name):
     text = pathlib.Path(f"cli/bench/src/queries/{database}.sql").read_text()
     return re.search(rf"^-- {name}: .*?\n(.*?);$", text, re.M | re.S)[1]
@@ -472,8 +502,9 @@ def side_by_side(speeds, postgres, *workload):
     """Runs all rounds of a workload on both sides. Returns a function that formats a row of the table."""
     universe, ours, theirs = speeds.folder / "embedded", [], []
     workload = [*workload, "--seconds", speeds.options.seconds]
+    flags = postgres.flags(is_serializable=workload[0] == "tpcc")
     speeds.in_turn(lambda: ours.extend(speeds.results(*workload, *CACHE, "--data", universe)),
-                   lambda: theirs.extend(speeds.results(*workload, *postgres.flags())), warms=False)
+                   lambda: theirs.extend(speeds.results(*workload, *flags)), warms=False)
     shutil.rmtree(universe)
 
     def cell(results, field, work, clients):
@@ -516,7 +547,8 @@ def pgbench(speeds: Speeds, work: str, urls: dict[str, str]) -> None:
     os.sync()  # or the kernel writes the loaded pages during some round
 
     def once(name: str, url: str, level: str) -> None:
-        environment = os.environ | {"PGOPTIONS": "-c default_transaction_isolation=" + level.replace(" ", "\\ ")}
+        plans = f" -c {NO_SCANS}" if (name, level) == ("PostgreSQL", "serializable") else ""
+        environment = os.environ | {"PGOPTIONS": "-c default_transaction_isolation=" + level.replace(" ", "\\ ") + plans}
         granted = run([psql, "-XAt", "-c", "SHOW transaction_isolation", url], env=environment).strip()
         if granted != level:
             sys.exit(f"peers: {name} runs {level} as {granted}")
@@ -633,7 +665,8 @@ def versions(options):
         f"- Meridian {run([options.meridian, '--version']).split()[1]}: three servers with default settings. "
         f"One server, and a folder that the client opens (also for the queries), have `{CACHE[0]} {CACHE[1]}`.",
         f"- etcd {etcd}: three servers with default settings.",
-        f"- PostgreSQL {postgres}: {settings}. A commit waits for one of two standbys.",
+        f"- PostgreSQL {postgres}: {settings}. Serializable work has `{NO_SCANS}`. "
+        "A commit waits for one of two standbys.",
         "- SQLite: `journal_mode = WAL`, `synchronous = FULL`, and a thread with a cache of 1 GiB for each client.",
         "- With replicas, the workload derived from TPC-C has 4 warehouses of full size, and is serializable in both.",
         "- For the queries, both databases have an index on `lineitem (l_partkey, l_suppkey)`.",
@@ -685,12 +718,12 @@ def measure(servers, options):
                    partial(postgres.import_flights, speeds, files))
     say("transactions derived from TPC-C, with replicas")
     speeds.in_turn(speeds.side("Meridian", "tpcc", *TPCC_REPLICATED, "--connect", cluster),
-                   speeds.side("PostgreSQL", "tpcc", *TPCC_REPLICATED, *postgres.flags()))
+                   speeds.side("PostgreSQL", "tpcc", *TPCC_REPLICATED, *postgres.flags(is_serializable=True)))
     servers.stop(4)  # Meridian and etcd
     if options.only_writes:
         return [*table(WRITE_ROWS, speeds), "", *about]
     say("queries")
-    different = compare_queries(speeds, postgres)
+    different = compare_queries(speeds, postgres) + compare_usual_texts(servers, speeds, postgres)
     servers.stop()
 
     lines = [*table(PGBENCH_ROWS + ROWS, speeds), ""]
@@ -719,7 +752,8 @@ def measure(servers, options):
 def measure_queries(servers, options):
     """Runs only the queries, and returns a line for each."""
     speeds = Speeds(options, servers.folder)
-    different = compare_queries(speeds, Postgres(servers, options, "postgres"))
+    postgres = Postgres(servers, options, "postgres")
+    different = compare_queries(speeds, postgres) + compare_usual_texts(servers, speeds, postgres)
     lines = [f"{'query':22} {'Meridian ms':>12} {'PostgreSQL ms':>14} {'ratio':>6}"]
     for program, name, _ in speeds.all:
         if program == "PostgreSQL":

@@ -1,4 +1,4 @@
-//! The terms with which sessions of the PostgreSQL port lock as PostgreSQL does (G45, G47, G48, G49, K14).
+//! The terms with which sessions of the PostgreSQL port lock as PostgreSQL does (G45, G47, G48, G49, K14, K15).
 //!
 //! They change no stored data, so only the leader needs their level. An older leader gets the
 //! request without them, and keeps each lock until the attempt ends.
@@ -35,6 +35,10 @@ pub enum Aim {
     Table,
     /// One key, if it has a row. An answer without a row is only a hint (K14).
     Present,
+    /// So many values of the counter in one key (K15). The reply has the first one instead of the row.
+    /// If the leader has taken them from its block, an empty value follows, and the attempt has ended.
+    /// Otherwise the attempt has the lock, and what it adds beyond its values becomes the next block.
+    Draw(u32),
 }
 
 impl Aim {

@@ -117,6 +117,8 @@ proto::faults! {
         STATEMENT_NOT_REPEATED "statement-not-repeated" "G22",
         /// A statement by key believes a leader that has found no row without a lock.
         MISS_TRUSTED "miss-trusted" "K14",
+        /// A leader hands out the numbers of its block after another write of the counter.
+        BLOCK_SURVIVES_WRITE "block-survives-write" "K15",
     }
     Schedules {
         /// A patient transaction never wounds another one, so a deadlock lasts.

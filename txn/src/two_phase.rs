@@ -95,6 +95,7 @@ impl Leader<'_> {
         }
         assert!(self.is_sound(txn, s), "X7: {txn} cannot commit at {s}");
         self.leading.locks.make_immune(txn);
+        self.leading.blocks.note_commit(txn, s);
         let record = self.leading.roles.pass_on(txn, Role::Proposed).record(now, s);
         out.propose.push(Command::Commit(record));
     }

@@ -52,6 +52,9 @@ pub enum Command {
     /// Run analytical queries over flights and over the tables of TPC-H.
     #[command(after_help = help::QUERIES)]
     Queries(queries::Arguments),
+    /// Run the usual texts of TPC-H's queries on a server with PostgreSQL's protocol (unstable).
+    #[command(after_help = help::TPCH)]
+    Tpch(queries::usual::Arguments),
     /// Read and write keys of an etcd cluster, to compare it with this database.
     #[command(after_help = help::ETCD)]
     Etcd(peers::etcd::Arguments),
@@ -84,6 +87,7 @@ pub fn run(command: Command) -> LocalBoxFuture<'static, Result<(), Exit>> {
             Command::Sustain(arguments) => sustain::run(arguments).await,
             Command::Tpcc(arguments) => tpcc::run(arguments).await,
             Command::Queries(arguments) => queries::run(arguments).await,
+            Command::Tpch(arguments) => queries::usual::run(arguments).await,
             Command::Etcd(arguments) => peers::etcd::run(arguments).await,
             Command::Spanner(arguments) => peers::spanner::run(arguments).await,
             Command::Endure(arguments) => endure::run(arguments).await,

@@ -238,6 +238,18 @@ Examples:
   meridian bench queries --data ./universe examples/flights --scale 1 --answers answers.jsonl
   meridian bench queries --connect db1:7100 examples/flights --results new.jsonl --compare old.jsonl";
 
+pub const TPCH: &str = "\
+The server is Meridian's PostgreSQL port, or PostgreSQL. Both get the same tables, types, index and
+texts, with the parameters by which the specification validates its queries. Answers and times are
+derived from TPC-H, and are not comparable with published TPC-H results.
+
+The tables are in a schema such as `bench_tpch_0_1`, which stays. Later runs use it again.
+
+The exit code is 1 when a query fails. The other queries run nevertheless.
+
+Examples:
+  meridian bench tpch --postgres postgres://bench@127.0.0.1:5432/postgres --answers answers.jsonl";
+
 pub const ETCD: &str = "\
 The lines can be compared with those of `meridian bench read` and `meridian bench write`, which have
 the same loads. The calls go to the servers in turn. The keys begin with `bench/`, and stay.

@@ -22,6 +22,9 @@ const CASES: &[(&str, &[&str], u128)] = &[
     (COMMITTED, &["TABLE teams_1 FOR UPDATE", "UPDATE teams SET n = 2 WHERE id = 1"], 1),
     (COMMITTED, &["INSERT INTO teams VALUES (1) ON CONFLICT (id) DO UPDATE SET n = 5"], 2),
     (COMMITTED, &["UPDATE teams SET n = 1 WHERE id = 99"], 2),
+    (COMMITTED, &["SELECT nextval('notes_id_seq')"], 1),
+    (COMMITTED, &["SELECT 1 AS region, 2 AS short_description"], 0),
+    (COMMITTED, &["SELECT pg_advisory_lock(1)", "SELECT pg_advisory_unlock(1)"], 2),
     (COMMITTED, &[PIPELINE], 1),
     (SERIALIZABLE, &[PIPELINE], 1),
 ];

@@ -113,6 +113,8 @@ fn the_checkers_catch_the_faults_of_migrations() {
     let faults = [
         (txn::plants::STATEMENT_NOT_REPEATED, "conservation"),
         (txn::plants::MISS_TRUSTED, "history"),
+        (txn::plants::BLOCK_SURVIVES_WRITE, "serials"),
+        (tables::plants::LATE_RELEASE, "holders"),
         (sql::plants::NO_VICTIM, "deadlock"),
         (txn::plants::GRANT_WITHOUT_TIME, "grants"),
         (tables::plants::LAPSED_HOLDER_COMMITS, "holders"),

@@ -127,7 +127,10 @@ impl Printer<'_> {
             Operator::Values(rows) => ("Values", vec![format!("count={}", rows.len())]),
             Operator::Given => ("Given", vec![]),
             Operator::File { table, .. } => ("FileScan", vec![format!("file={}", table.name())]),
-            Operator::System { name, .. } => ("SystemScan", vec![format!("table={name}")]),
+            Operator::System { name, key, .. } => {
+                let key = key.iter().map(|(_, value)| format!("key={}", self.code(value)));
+                ("SystemScan", [format!("table={name}")].into_iter().chain(key).collect())
+            }
             Operator::Window { window, .. } => ("Window", self.window(window)),
             Operator::Unnest(array) => ("Unnest", vec![self.code(array)]),
             Operator::Filter { condition, .. } => ("Filter", vec![self.code(condition)]),

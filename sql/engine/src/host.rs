@@ -103,6 +103,15 @@ pub trait Host: Send + Sync {
     }
 }
 
+/// The rows of a system table, for one run.
+pub trait SystemRows: Send + Sync + std::fmt::Debug {
+    /// All rows.
+    fn all(&self) -> Arc<[Vec<Datum>]>;
+
+    /// The rows that have one of these values at a position, in the same order.
+    fn find(&self, position: usize, values: &[Datum]) -> Arc<[Vec<Datum>]>;
+}
+
 /// The host of expressions over rows that the caller already has.
 #[derive(Default)]
 pub(crate) struct NoTables {

@@ -42,7 +42,7 @@ pub mod tree;
 
 pub use explain::{Step, key_text};
 pub use file::FileTable;
-pub use host::Host;
+pub use host::{Host, SystemRows};
 pub use plan::{Insight, Plan, Rule, Settings, Statistics};
 pub use run::{Figures, Inputs, Run};
 pub use sample::{Pages, Sample};

@@ -1,6 +1,7 @@
 //! The values of expressions, and their conversion to and from stored values.
 
 use crate::functions::legacy::arrow::nested_text;
+use crate::postgres::Fixed;
 use crate::types::{Type, describe};
 use crate::{Interval, Timestamp};
 use smol_str::SmolStr;
@@ -29,6 +30,11 @@ pub enum Datum {
     Interval(Interval),
     Uuid([u8; 16]),
     Time(i64),
+    /// A `numeric` that fits. `Decimal` holds only the others.
+    Fixed {
+        units: i128,
+        scale: u16,
+    },
     // The variants that own memory come last, so that one comparison drops any other.
     String(SmolStr),
     Json(SmolStr),
@@ -97,6 +103,9 @@ impl Datum {
             Datum::Json(text) => Value::Json(text.as_str().to_owned()),
             Datum::Uuid(bytes) => Value::Uuid(*bytes),
             Datum::Time(micros) => Value::Time(*micros),
+            Datum::Fixed { .. } => {
+                Fixed::of(self).map_or(Value::Null, |of| Decimal::from(of).into())
+            }
             Datum::Decimal(number) => Value::Decimal(number.clone()),
             Datum::Array(elements) => {
                 let of = of.element().unwrap_or(of);
@@ -143,7 +152,7 @@ impl From<&Value> for Datum {
             Value::Json(text) => Datum::Json(text.into()),
             Value::Uuid(bytes) => Datum::Uuid(*bytes),
             Value::Time(micros) => Datum::Time(*micros),
-            Value::Decimal(number) => Datum::Decimal(number.clone()),
+            Value::Decimal(number) => number.into(),
             Value::Array(elements) => Datum::Array(elements.iter().map(Datum::from).collect()),
             Value::Struct(of) => Datum::Struct(of.values.iter().map(Datum::from).collect()),
         }
@@ -157,6 +166,7 @@ impl From<Cell<'_>> for Datum {
             Cell::String(text) => Datum::String(text.into()),
             Cell::Json(text) => Datum::Json(text.into()),
             Cell::Bytes(bytes) => Datum::Bytes(bytes.into()),
+            Cell::Decimal(stored) if let Some(number) = Fixed::decode(stored) => number.into(),
             Cell::Array(elements) => Datum::Array(elements.iter().map(Datum::from).collect()),
             other => Datum::from(&other.to_value()),
         }
@@ -174,7 +184,7 @@ macro_rules! datum_from {
 }
 
 datum_from!(bool => Bool, i64 => Int64, f32 => Float32, f64 => Float64, &str => String, String => String,
-    &[u8] => Bytes, Vec<u8> => Bytes, Vec<Datum> => Array, Interval => Interval, Timestamp => Timestamp, Decimal => Decimal);
+    &[u8] => Bytes, Vec<u8> => Bytes, Vec<Datum> => Array, Interval => Interval, Timestamp => Timestamp);
 
 impl<T: Into<Datum>> From<Option<T>> for Datum {
     fn from(value: Option<T>) -> Datum {

@@ -193,7 +193,7 @@ fn content_bytes(of: &Datum) -> usize {
         | Datum::Timestamp(_)
         | Datum::Time(_) => 8,
         Datum::Decimal(number) => number.size(),
-        Datum::Numeric(_) | Datum::Uuid(_) | Datum::Interval(_) => 16,
+        Datum::Numeric(_) | Datum::Fixed { .. } | Datum::Uuid(_) | Datum::Interval(_) => 16,
     }
 }
 

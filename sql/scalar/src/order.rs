@@ -7,6 +7,7 @@
 //! | `-0.0` | equals `0.0` | equals `0.0` |
 
 use crate::Datum;
+use crate::postgres::Fixed;
 use std::cmp::Ordering;
 use tables::json::{Json, Numbers};
 use tables::postgres::{Decimal, Jsonb};
@@ -92,7 +93,7 @@ pub fn compare(left: &Datum, right: &Datum) -> Ordering {
     use Datum as D;
     match (left, right) {
         (D::Int64(a), D::Int64(b)) | (D::Time(a), D::Time(b)) => a.cmp(b),
-        (D::Decimal(a), D::Decimal(b)) => a.compare(b),
+        (D::Fixed { .. } | D::Decimal(_), D::Fixed { .. } | D::Decimal(_)) => numbers(left, right),
         (D::String(a), D::String(b)) => a.as_str().cmp(b.as_str()),
         (D::Json(a), D::Json(b)) => document_key(a).cmp(&document_key(b)),
         (D::Bool(a), D::Bool(b)) => a.cmp(b),
@@ -112,6 +113,13 @@ pub fn compare(left: &Datum, right: &Datum) -> Ordering {
     }
 }
 
+#[inline]
+fn numbers(left: &Datum, right: &Datum) -> Ordering {
+    let small = Fixed::of(left).zip(Fixed::of(right)).and_then(|(left, right)| left.compare(right));
+    let large = || Some(left.decimal().ok()?.compare(&*right.decimal().ok()?));
+    small.or_else(large).unwrap_or(Ordering::Equal)
+}
+
 /// Appends the key of a value. Keys of one type sort as [`compare`] does, and none is a prefix of
 /// another. The first byte is 0 for NULL, and 1 otherwise.
 pub fn write_key(key: &mut Vec<u8>, value: &Datum) {
@@ -120,6 +128,7 @@ pub fn write_key(key: &mut Vec<u8>, value: &Datum) {
         Datum::Null => {}
         Datum::Bool(value) => key.push(u8::from(*value)),
         Datum::Int64(int) | Datum::Time(int) => write_int(key, *int),
+        Datum::Fixed { .. } => write_bytes(key, &Fixed::of(value).unwrap_or_default().key()),
         Datum::Decimal(number) => write_bytes(key, &number.key()),
         Datum::Timestamp(at) => {
             write_int(key, at.micros);

@@ -55,6 +55,14 @@ impl Zone {
         Some(Zone { name: name.into(), clocks, spelling: Spelling::default() })
     }
 
+    /// The most days between its dates and those of UTC. PostgreSQL allows offsets of a week.
+    pub fn days_from_utc(&self) -> i64 {
+        match self.clocks {
+            Clocks::Fixed(seconds) => i64::from(seconds.abs() / 86_400) + 1,
+            Clocks::Named(_) => 1,
+        }
+    }
+
     /// The name.
     pub fn name(&self) -> &str {
         &self.name

@@ -63,6 +63,8 @@ proto::faults! {
     Migrations {
         /// A session commits after the lease of its advisory lock has ended.
         LAPSED_HOLDER_COMMITS "lapsed-holder-commits" "G26",
+        /// A session deletes the row of an advisory lock after its lease has ended.
+        LATE_RELEASE "late-release" "K16",
         /// A schema lease reaches into a pause.
         PAUSE_IGNORED "pause-ignored" "G28",
         /// An index that a transaction creates lacks the rows of that transaction.

@@ -9,7 +9,8 @@
 //!
 //! An ascending sequence hands out the values themselves. Its gaps are visible, so its blocks start
 //! small, and grow with the number of values that the process has used. In PostgreSQL's dialect,
-//! processes that share a universe keep no blocks of such a sequence (G15).
+//! processes that share a universe keep no blocks of such a sequence (G15). The leader of its counter
+//! keeps one for all of them (K15).
 
 use crate::catalog::Object;
 use crate::catalog::clauses::Counting;
@@ -19,7 +20,6 @@ use crate::catalog::{Catalog, Dialect, Sequence};
 use crate::lease::{Schema, changed};
 use crate::{Error, ErrorKind, Result};
 use futures::future::BoxFuture;
-use proto::request::LockMode;
 use proto::{Key, codec};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -30,6 +30,10 @@ use txn::client::{ReadWrite, Snapshot, TimestampBound};
 const QUEUED_MAX: std::time::Duration = std::time::Duration::from_secs(1);
 /// Number of counter values that a process takes from a sequence at a time, unless it needs more.
 const BLOCK: u64 = 1_000;
+/// The numbers that the leader of a counter reserves beyond a draw, as many as PostgreSQL logs.
+const LEADER_SPARE: u64 = 32;
+/// It does so only while so many are left for each, because a new leader skips them.
+const LEFT_PER_SPARE: u64 = 100;
 /// A block of an ascending sequence has one value for this many that the process has reserved before.
 const USED_PER_SPARE: u64 = 16;
 /// The maximum number of consecutive counter values that a `SKIP RANGE` may reject. Bit reversal
@@ -148,7 +152,13 @@ impl Schema {
                     Some(values) => values,
                     None if is_ordered => {
                         self.complete_restart(id, catalog.since).await?;
-                        let reserve = |size| async move { Ok(self.take_block(id, size).await?.0) };
+                        let spare = &|next: u64| {
+                            let spare = LEADER_SPARE.saturating_mul(step);
+                            let left = (counting.greatest() as u64).saturating_sub(next);
+                            let fits = spare <= left / LEFT_PER_SPARE;
+                            if fits && self.is_shared() { spare } else { 0 }
+                        };
+                        let reserve = |size| async move { Ok(self.take(id, size, spare).await?.0) };
                         self.draws
                             .draw(id, expected, self.client().pause(QUEUED_MAX), reserve)
                             .await?
@@ -200,7 +210,16 @@ impl Schema {
         if let Some(unused) = self.blocks().take(id, 0).filter(|_| !self.is_shared()) {
             return Ok(unused.start);
         }
-        let row = self.read_unlocked(&[counter_key(self.prefix(), id)]).await?.pop().flatten();
+        let (key, object) = (counter_key(self.prefix(), id), catalog.objects.by_id(id));
+        // A session may not be allowed to lock, and DDL may hold the lock. No number is above the
+        // stored value.
+        if self.is_shared()
+            && object.is_some_and(|object| object.ascends)
+            && let Ok(Some(next)) = Box::pin(self.client().next_drawn(&key, QUEUED_MAX)).await
+        {
+            return Ok(next);
+        }
+        let row = self.read_unlocked(&[key]).await?.pop().flatten();
         codec::decode(&row.ok_or_else(changed)?).map_err(|_| damaged())
     }
 
@@ -250,19 +269,19 @@ impl Schema {
     }
 
     pub(crate) async fn take_block(&self, id: u32, values: u64) -> Result<(Range<u64>, Timestamp)> {
+        self.take(id, values, &|_| 0).await
+    }
+
+    async fn take(
+        &self,
+        id: u32,
+        values: u64,
+        spare: &(dyn Fn(u64) -> u64 + Sync),
+    ) -> Result<(Range<u64>, Timestamp)> {
         let key = &counter_key(self.prefix(), id);
-        let take = |txn: ReadWrite| async move {
-            let found = txn.get_many(std::slice::from_ref(key), LockMode::Exclusive).await?;
-            let Some(row) = found.into_iter().flatten().next() else {
-                return Ok(None);
-            };
-            let block = advance(&mut codec::decode(&row).map_err(|_| damaged())?, values)?;
-            txn.put(key.clone(), codec::encode(&block.end).into());
-            Ok::<_, Error>(Some(block))
-        };
-        match self.client().run(take).await? {
-            (Some(block), receipt) => Ok((block, receipt.timestamp)),
-            (None, _) => {
+        match self.client().draw(key, (values, COUNTER_MAX), spare).await? {
+            Some((mut first, at)) => Ok((advance(&mut first, values)?, at)),
+            None => {
                 let snapshot = self.client().snapshot(TimestampBound::Strong)?;
                 let exists = self.fresh_at(&snapshot).await?.objects.by_id(id).is_some();
                 Err(if exists { damaged() } else { changed() })

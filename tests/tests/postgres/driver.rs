@@ -72,11 +72,15 @@ async fn two_servers_lose_no_update_and_one_can_restart() {
         }
     };
     tokio::join!(work(&mut first), work(&mut second));
-    for expected in 2..100 {
-        let client = if expected % 3 == 0 { &first } else { &second };
+    let mut ids = vec![1];
+    for turn in 2..100 {
+        let client = if turn % 3 == 0 { &first } else { &second };
         let row = client.query_one("INSERT INTO counter DEFAULT VALUES RETURNING id", &[]).await;
-        assert_eq!(row.expect("a row").get::<_, i32>(0), expected, "G15");
+        ids.push(row.expect("a row").get::<_, i32>(0));
     }
+    // Each new leader leaves a gap (K15), and a young cluster still spreads its leaders.
+    let gaps = ids.windows(2).filter(|pair| pair[1] != pair[0] + 1).count();
+    assert!(ids.is_sorted_by(|one, next| one < next) && gaps < 10, "G15: {ids:?}");
     first.batch_execute("CREATE TABLE log (n int)").await.expect("a table");
     for (client, n) in
         [(&first, "generate_series(-1000, -1)"), (&first, "1"), (&second, "2"), (&first, "3")]

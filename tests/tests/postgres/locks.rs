@@ -42,6 +42,17 @@ fn a_waiting_batch_has_no_lock_of_a_later_statement() {
     assert_eq!(answer(&mut batch), "UPDATE 0; UPDATE 1; UPDATE 1; INSERT 0 1; ready I");
     assert_eq!(watcher.rows("SELECT a FROM t ORDER BY id"), ["11", "12", "0", "7"]);
 
+    // The first statement has no key to read ahead, so it is the one that waits.
+    holder.rows("BEGIN; UPDATE t SET a = 1 WHERE id = 1");
+    let changes = "UPDATE t SET a = a + 1 WHERE id = 3; UPDATE t SET a = a + 10 WHERE id < 2;
+        UPDATE t SET a = a + 10 WHERE id = 2";
+    block(&mut batch, &mut watcher, changes);
+    holder.rows("UPDATE t SET a = 2 WHERE id = 2");
+    assert_eq!(watcher.rows("SELECT id FROM t WHERE id > 2 FOR UPDATE SKIP LOCKED"), ["7"]);
+    holder.rows("COMMIT");
+    assert_eq!(answer(&mut batch), "UPDATE 1; UPDATE 1; UPDATE 1; ready I");
+    assert_eq!(watcher.rows("SELECT a FROM t ORDER BY id"), ["11", "12", "1", "7"]);
+
     // A change that finds no row locks none, and waits for no insert.
     batch.rows("BEGIN; UPDATE t SET a = 0 WHERE id = 8; DELETE FROM t WHERE id = 9");
     holder.rows("BEGIN; INSERT INTO t VALUES (8, 0), (9, 0)");

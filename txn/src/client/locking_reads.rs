@@ -80,6 +80,7 @@ impl ReadWrite {
                 if may_repeat && need.is_asked_for() && self.aim.0 == Aim::Rows {
                     keys.iter().take(1).for_each(|key| state.note_asked(key));
                 }
+                state.early_locks.note_keys(keys);
                 // An eager attempt leaves no claim to its commit (G25).
                 let need = Need { is_change: need.is_change && !state.is_eager(), ..need };
                 let cache = may_repeat.then_some(&state.cache);
@@ -248,6 +249,7 @@ impl ReadWrite {
             state.asked.insert(group);
             let held = state.locked.get(&group).copied();
             let operation = operation(held.is_some());
+            operation.selection().into_iter().for_each(|of| state.early_locks.note_request(of));
             match operation.selection() {
                 Some(Selection::Plain(ReadSet::Keys(keys))) => {
                     keys.iter().for_each(|key| state.touch(key))

@@ -1,10 +1,10 @@
-//! Statements at READ COMMITTED that need no snapshot (K13, K14).
+//! Statements at READ COMMITTED that need no snapshot (K14).
 //!
 //! A statement that reads only the rows that it locks can take their newest versions. It then needs
 //! no second read to compare them with its snapshot, and never runs again for them.
 
+use super::ReadWrite;
 use super::isolation::Basis;
-use super::{Conflict, ReadWrite};
 use crate::plants;
 use proto::claim::{Columns, Need};
 use proto::locking::{self, Aim};
@@ -67,30 +67,5 @@ impl ReadWrite {
     /// Whether a miss of [`lock_present`](Self::lock_present) counts. Only a planted fault says so.
     pub fn trusts_miss(&self) -> bool {
         has_fault(plants::MISS_TRUSTED) && self.shared.state.lock().basis() != Basis::Snapshot
-    }
-
-    /// Awaits reads whose locks come earlier than the statements would take them. In an
-    /// [eager](Self::is_eager) attempt they must not wait, and one refusal frees them all. So they
-    /// cause no deadlock (K13). They return the keys that no statement would lock.
-    ///
-    /// # Errors
-    /// A read or the release fails.
-    pub async fn tentatively(
-        &self,
-        reads: impl Future<Output = Result<Vec<Key>, Error>>,
-    ) -> Result<(), Error> {
-        if !self.is_eager() {
-            return reads.await.map(drop);
-        }
-        let since = self.mark();
-        match reads.await {
-            Ok(unused) if unused.is_empty() => Ok(()),
-            Ok(unused) => self.free_keys_since(since, unused).await,
-            Err(error) if error.is_aborted() => Err(error),
-            Err(_) => {
-                self.has_met(Conflict::Busy);
-                self.free_since(since).await
-            }
-        }
     }
 }

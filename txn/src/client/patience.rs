@@ -181,9 +181,10 @@ impl ReadWrite {
         call: impl Future<Output = Result<T, Error>> + Unpin,
     ) -> Result<T, Error> {
         let (limit, is_spared, arbiter, is_timed) = {
-            let Patience { manner, limit, has_tried, arbiter, stopwatch, .. } =
-                &self.shared.state.lock().patience;
-            (*limit, *has_tried || *manner == Manner::Patient, arbiter.clone(), stopwatch.is_some())
+            let state = self.shared.state.lock();
+            let Patience { manner, limit, has_tried, arbiter, stopwatch, .. } = &state.patience;
+            let limit = state.early_locks.limit(*limit);
+            (limit, *has_tried || *manner == Manner::Patient, arbiter.clone(), stopwatch.is_some())
         };
         let _timed = is_timed.then(|| Timed(self)).inspect(|timed| timed.change(1));
         if !self.may_wait {
@@ -270,6 +271,7 @@ impl ReadWrite {
     async fn time_out(&self, group: GroupId, limit: Option<Duration>) -> Error {
         let Some(limit) = limit else { return pending().await };
         self.still_waiting(group, limit).await;
+        self.shared.state.lock().early_locks.has_waited = true;
         self.met(Conflict::Busy, Error::DeadlineExceeded("the lock was not free in time".into()))
     }
 

@@ -19,6 +19,7 @@
 //! cannot tell the client that nothing is prepared.
 
 use super::batch::{Batches, KEYS_MAX, Values, counted};
+use super::followers::Followers;
 use super::options::{Limits, TransactionOptions};
 use super::ranges::{Plan, Source};
 use super::{Direction, Inner, SessionToken, Trips};
@@ -85,6 +86,7 @@ struct Shared {
     /// The replicas that the caller has chosen.
     direction: OnceLock<Box<Direction>>,
     trips: OnceLock<Arc<Trips>>,
+    followers: OnceLock<Box<Followers>>,
 }
 
 /// For each group, the keys to read there and the index of each key in the caller's list.
@@ -114,6 +116,7 @@ impl Snapshot {
             batches: Batches::default(),
             direction: OnceLock::new(),
             trips: OnceLock::new(),
+            followers: OnceLock::new(),
         };
         Ok(Snapshot { shared: Arc::new(shared), gathers: true })
     }
@@ -128,6 +131,15 @@ impl Snapshot {
     #[doc(hidden)]
     pub fn direct(&self, direction: Direction) {
         self.shared.direction.get_or_init(|| Box::new(direction));
+    }
+
+    /// Announces reads of these ranges (R17). Only the first call that finds followers has an effect.
+    #[doc(hidden)]
+    pub fn expect(&self, ranges: impl Iterator<Item = KeyRange>) {
+        let Shared { inner, is_strong, at_least, followers, .. } = &*self.shared;
+        if *is_strong && let Some(found) = Followers::find(inner, ranges, *at_least) {
+            followers.get_or_init(|| Box::new(found));
+        }
     }
 
     /// Counts the later requests, and returns their counter. Only the first call sets it.
@@ -515,9 +527,12 @@ impl Shared {
         strong_at: Option<Timestamp>,
     ) -> BoxFuture<'_, Result<Option<Reply>, Error>> {
         let (router, limits) = (&self.inner.router, self.limits);
-        let call: BoxFuture<'_, _> = match self.direction.get() {
-            None => Box::pin(router.call_replicas(group, body, strong_at, limits)),
-            Some(chosen) => Box::pin(router.call_directed(group, body, strong_at, chosen, limits)),
+        let call: BoxFuture<'_, _> = match (self.direction.get(), self.followers.get()) {
+            (None, None) => Box::pin(router.call_replicas(group, body, strong_at, limits)),
+            (None, Some(followers)) => Box::pin(followers.call(router, group, body, limits)),
+            (Some(chosen), _) => {
+                Box::pin(router.call_directed(group, body, strong_at, chosen, limits))
+            }
         };
         match self.trips.get().map(|trips| trips.begin()) {
             Some(trip) => Box::pin(futures::FutureExt::inspect(call, move |_| Trips::end(trip))),

@@ -89,6 +89,7 @@ pub(super) struct State {
     pub bounds: Bounds,
     pub patience: Patience,
     pub numbers: Numbers,
+    pub early_locks: super::early_locks::EarlyLocks,
     /// The keys whose writes the commit leaves out.
     pub discarded: Option<KeyRange>,
     /// The undo log for savepoints. It lists every change to `writes`, oldest first, as the key and

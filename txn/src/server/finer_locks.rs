@@ -67,7 +67,7 @@ impl LockedRead {
         let Wanted::Plain(ReadSet::Keys(keys)) = &self.what else { return None };
         match self.detail.aim {
             Aim::Insert => Some(keys),
-            Aim::Present if keys.len() == 1 => Some(keys),
+            Aim::Present | Aim::Draw(_) if keys.len() == 1 => Some(keys),
             _ => None,
         }
     }
@@ -90,6 +90,10 @@ impl Leader<'_> {
     /// No earlier holder of a lock in this group has committed above this timestamp (G44).
     pub(super) fn grant_time(&self) -> Timestamp {
         self.leading.s_max.max(self.replicated.applied_at)
+    }
+
+    pub(super) fn reported_grant_time(&self) -> Timestamp {
+        if has_fault(plants::GRANT_WITHOUT_TIME) { Timestamp::MIN } else { self.grant_time() }
     }
 
     pub(super) fn on_release(
@@ -131,6 +135,14 @@ impl Leader<'_> {
         read: LockedRead,
         out: &mut Effects,
     ) {
+        if let Aim::Draw(_) = read.detail.aim {
+            return self.lock_read(
+                now,
+                txn,
+                LockedRead { has_rows: Some(vec![true]), ..read },
+                out,
+            );
+        }
         if read.detail.aim == Aim::Present {
             let (manner, has_rows) = (Manner::NoWait, Some(vec![true]));
             let hopeful = LockedRead { manner, has_rows, ..read.clone() };
@@ -188,6 +200,9 @@ impl Leader<'_> {
         if let Err(error) = self.touch(now, txn, is_locked || read.holds_locks) {
             return out.reply.push((read.id, Err(error)));
         }
+        if let Aim::Draw(count) = read.detail.aim {
+            return self.drawn(now, (txn, count), &read, values[0].clone(), out);
+        }
         let expected = read.has_rows.as_deref().filter(|_| !wants_row).unwrap_or(&has_rows);
         let has_vanished = expected.iter().zip(&has_rows).any(|(was, is)| *was && !is);
         let is_unused = |at: usize| is_locked && (expected[at] || has_rows[at]) != wants_row;
@@ -208,7 +223,7 @@ impl Leader<'_> {
         }
         out.reply.push((
             read.id,
-            Ok(ReplyBody::Read { found: found.clone(), ahead: self.grant_time() }),
+            Ok(ReplyBody::Read { found: found.clone(), ahead: self.reported_grant_time() }),
         ));
     }
 }

@@ -96,6 +96,7 @@ pub(crate) struct Leading {
     /// Whether the locks of the server exceed their budget (Z23).
     pub are_locks_scarce: bool,
     pub table_times: super::finer_locks::TableTimes,
+    pub blocks: super::blocks::Blocks,
     pub ticket: Ticket,
     pub staging: Staging,
     /// The next step of each lock request. It runs after the locks are granted, the portions that it

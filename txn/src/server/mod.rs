@@ -13,6 +13,7 @@
 
 mod absent;
 mod apply;
+mod blocks;
 mod calls;
 mod config;
 mod coordinator;

@@ -501,10 +501,8 @@ impl Leader<'_> {
         let tablet = self.reads.tablet;
         let mut unapplied = self.unapplied_in(|| what.spans());
         let mut ahead = unapplied.iter().map(|newer| newer.at).max().unwrap_or_default();
-        if matches!(read.manner, Manner::Patient | Manner::NoWait)
-            && !has_fault(plants::GRANT_WITHOUT_TIME)
-        {
-            ahead = ahead.max(self.grant_time()); // G44
+        if matches!(read.manner, Manner::Patient | Manner::NoWait) {
+            ahead = ahead.max(self.reported_grant_time()); // G44
         }
         if let Some(found) = read.stale {
             out.reply.push((id, Ok(ReplyBody::Read { found, ahead })));

@@ -7,7 +7,7 @@
 
 mod connection;
 mod meridian;
-mod postgres;
+pub mod postgres;
 
 use super::failed;
 use super::load::each;

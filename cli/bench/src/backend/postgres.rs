@@ -26,12 +26,12 @@ const TYPES: [(&str, &str); 3] =
 pub struct Server(Arc<Config>);
 
 impl Server {
-    pub(super) fn parse(url: &str) -> Result<Server, Exit> {
+    pub(crate) fn parse(url: &str) -> Result<Server, Exit> {
         let invalid = |error| Exit::Usage(format!("--postgres: {}", describe(&error)));
         Ok(Server(Arc::new(url.parse().map_err(invalid)?)))
     }
 
-    async fn connect(&self) -> Result<Client, client::Error> {
+    pub(crate) async fn connect(&self) -> Result<Client, client::Error> {
         let (client, socket) = self.0.connect(NoTls).await.map_err(refused)?;
         // The task ends when the client is dropped. If the socket fails, the client's calls fail.
         tokio::spawn(socket);
@@ -191,7 +191,7 @@ fn decode(row: &tokio_postgres::Row) -> Result<Row, client::Error> {
     (0..row.len()).map(value).collect()
 }
 
-fn refused(error: tokio_postgres::Error) -> client::Error {
+pub(crate) fn refused(error: tokio_postgres::Error) -> client::Error {
     let conflicts = [SqlState::T_R_SERIALIZATION_FAILURE, SqlState::T_R_DEADLOCK_DETECTED];
     let is_conflict = error.code().is_some_and(|code| conflicts.contains(code));
     let kind = if is_conflict { ErrorKind::Aborted } else { ErrorKind::Internal };

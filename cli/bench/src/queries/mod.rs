@@ -7,6 +7,7 @@
 
 mod flights;
 mod tpch;
+pub mod usual;
 
 use super::failed;
 use super::results::{Files, Measurement, Results};
@@ -94,7 +95,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
 }
 
 async fn measure(databases: &Arc<Databases>, arguments: &Arguments) -> Result<(), Exit> {
-    let mut report = Report::begin(arguments)?;
+    let mut report = Report::begin(&arguments.files, arguments.answers.as_ref())?;
     let mut sets = Vec::new();
     for set in [flights::set(&arguments.flights)?, tpch::set(arguments.scale)] {
         let database = match existing(databases, &set).await? {
@@ -186,13 +187,13 @@ struct Report<'a> {
 }
 
 impl<'a> Report<'a> {
-    fn begin(arguments: &'a Arguments) -> Result<Report<'a>, Exit> {
+    fn begin(files: &'a Files, answers: Option<&PathBuf>) -> Result<Report<'a>, Exit> {
         let create = |path: &PathBuf| {
             let file = File::create(path).map(BufWriter::new);
             file.map_err(|error| Exit::failed(format!("--answers {}: {error}", path.display())))
         };
-        let answers = arguments.answers.as_ref().map(create).transpose()?;
-        let results = Results::begin(&arguments.files)?;
+        let answers = answers.map(create).transpose()?;
+        let results = Results::begin(files)?;
         Ok(Report { results, answers, total: 0.0, failures: 0 })
     }
 

@@ -12,13 +12,13 @@ use tpchgen::generators::{
     PartSuppGenerator, RegionGenerator, SupplierGenerator,
 };
 
-const SCHEMA: &str = include_str!("tpch-schema.sql");
+pub const SCHEMA: &str = include_str!("tpch-schema.sql");
 pub const QUERIES: &str = include_str!("tpch.sql");
 
 /// A TPC-H table.
 #[derive(Clone, Copy)]
-struct Table {
-    name: &'static str,
+pub struct Table {
+    pub name: &'static str,
     /// The number of rows at scale factor 1, or 0 if the table always has the same few rows. For
     /// `lineitem`, this counts orders, which have one to seven rows each. For `partsupp`, it counts
     /// parts, which have four rows each.
@@ -28,7 +28,7 @@ struct Table {
     generate: fn(f64, i32, i32) -> Vec<String>,
 }
 
-const TABLES: [Table; 8] = [
+pub const TABLES: [Table; 8] = [
     table("region", 0.0, |scale, part, of| lines(RegionGenerator::new(scale, part, of))),
     table("nation", 0.0, |scale, part, of| lines(NationGenerator::new(scale, part, of))),
     table("supplier", 1e4, |scale, part, of| lines(SupplierGenerator::new(scale, part, of))),
@@ -49,6 +49,17 @@ const fn table(
     generate: fn(f64, i32, i32) -> Vec<String>,
 ) -> Table {
     Table { name, objects, generate }
+}
+
+/// The parts of a table for `COPY` have this many `Table::objects`.
+const COPIED: f64 = 5_000.0;
+
+impl Table {
+    /// Generates the lines of each part.
+    pub fn parts(self, scale: f64) -> impl Iterator<Item = Vec<String>> {
+        let parts = (self.objects * scale / COPIED).ceil().max(1.0) as i32;
+        (1..=parts).map(move |part| (self.generate)(scale, part, parts))
+    }
 }
 
 /// The rows as text, with a `|` after each cell.

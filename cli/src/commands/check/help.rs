@@ -141,10 +141,11 @@ The exit code is 1 when an answer is wrong, or when a form reads too many rows."
 pub const PLANS: &str = "\
 Each seed fills three tables with skewed values in a temporary universe, and gives them composite,
 partial and expression indexes. It runs filters, pages, joins and changes with common, rare and
-absent parameters, and forces other plans on them. Two properties are checked:
+absent parameters, and forces other plans on them. Three properties are checked:
 
   - all plans give the same answer at each isolation level, also with missing or false samples
   - the chosen plan reads at most 20 times the rows of the best one, plus 1,000
+  - a statement on 100 rows takes at most twice the round trips of one on 10 rows
 
 `agreed` counts the plans with the right answer. `slow` counts the runs without the second property.
 
@@ -152,8 +153,8 @@ Examples:
   meridian check plans                         run the first 20 seeds
   meridian check plans --seeds 42..43 --slow   repeat one seed, and print its slow plans
 
-The exit code is 1 when an answer is wrong, or when more than 1% of the runs on one table are slow,
-or 5% of those with joins.";
+The exit code is 1 when an answer is wrong, when round trips grow, or when more than 1% of the runs on
+one table are slow, or 5% of those with joins.";
 
 pub const SCHEMAS: &str = "\
 Each seed fills three small tables in a temporary universe, and draws a batch of two to eight schema

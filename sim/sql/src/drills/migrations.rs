@@ -23,6 +23,7 @@ pub const SCHEMA: &[&str] = &[
     "CREATE TABLE accounts (id bigint PRIMARY KEY, balance bigint NOT NULL)",
     "CREATE TABLE jobs (id bigint PRIMARY KEY, worker bigint)",
     "CREATE TABLE done (id bigint PRIMARY KEY, source bigint, target bigint, job bigint, turn bigint, version bigint)",
+    "CREATE SEQUENCE serials",
     "INSERT INTO accounts SELECT generate_series(0, 3), 0",
     "INSERT INTO jobs SELECT generate_series(0, 29)",
 ];
@@ -68,6 +69,8 @@ pub enum Kind {
     Migration { rewrites: bool, fails: bool },
     /// Takes the [locks](super::schedules) that this seed draws.
     Schedule(u64),
+    /// Draws [numbers](super::serials).
+    Numbers { sets: bool },
     /// Only adds its row, at the level SERIALIZABLE.
     Serializable,
     /// Checks an invariant.
@@ -79,6 +82,7 @@ impl Kind {
     pub fn features(self) -> &'static [&'static str] {
         match self {
             Kind::Transfer { .. } | Kind::Batch { .. } | Kind::Claim => &["READ COMMITTED"],
+            Kind::Numbers { .. } => &["READ COMMITTED"],
             Kind::Schedule(_) => &["READ COMMITTED", "LOCK TABLE"],
             Kind::Turn { .. } => &["READ COMMITTED", "advisory locks"],
             Kind::Migration { .. } => &["READ COMMITTED", "DDL in transactions"],
@@ -89,7 +93,7 @@ impl Kind {
 
 impl Request {
     pub fn draw(rng: &mut SmallRng, id: usize) -> Request {
-        let kind = match rng.random_range(0..28) {
+        let kind = match rng.random_range(0..32) {
             0..2 => Kind::Batch { source: rng.random_range(0..4), target: rng.random_range(0..4) },
             2..7 => Kind::Transfer {
                 source: rng.random_range(0..4),
@@ -101,6 +105,7 @@ impl Request {
             14..16 => Kind::Migration { rewrites: rng.random(), fails: rng.random_bool(0.3) },
             16..18 => Kind::Serializable,
             18..26 => Kind::Schedule(rng.random()),
+            26..30 => Kind::Numbers { sets: rng.random_bool(0.25) },
             _ => Kind::Check(rng.random_range(0..INVARIANTS.len())),
         };
         Request { id, kind, pause: Duration::from_millis(pick(rng, &[0, 10, 100])) }
@@ -117,6 +122,7 @@ impl Cast<'_> {
         let id = request.id;
         let attempt = async || {
             let mut client = Client::connect(&process.database, SIMPLE)?;
+            let may_lapse = matches!(request.kind, Kind::Turn { has_outage: true, .. });
             let outcome = match self.run_request(&mut client, &mut request).await {
                 Err(Stop::Unknown(_)) => Ok(None),
                 ended => ended.map(Some),
@@ -124,7 +130,11 @@ impl Cast<'_> {
             if matches!(outcome, Ok(Some(true))) {
                 self.find_own_row(&mut client, id).await;
             }
-            client.close().await;
+            if may_lapse {
+                self.close_beside_holder(client, &process.database).await?;
+            } else {
+                client.close().await;
+            }
             outcome
         };
         let work = pin!(self.survive(task, &process, self.persist(&subject, attempt)));
@@ -213,6 +223,10 @@ impl Cast<'_> {
                 self.take_locks(client, id, seed, pause).await?;
                 note("job", "NULL")
             }
+            Kind::Numbers { sets } => {
+                self.draw_numbers(client, sets, pause).await?;
+                note("job", "NULL")
+            }
             Kind::Serializable | Kind::Check(_) => {
                 format!("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; {}", note("job", "NULL"))
             }
@@ -224,6 +238,23 @@ impl Cast<'_> {
             }
             ended => ended.map(|_| true),
         }
+    }
+
+    /// Closes a session that may have lost its advisory lock. The next holder must keep it (K16).
+    async fn close_beside_holder(&self, old: Client, database: &Arc<Database>) -> Result<(), Stop> {
+        let takes = async |client: &mut Client| {
+            client.value("SELECT pg_try_advisory_lock(1)").await.is_ok_and(|taken| taken == "t")
+        };
+        let mut holder = Client::connect(database, SIMPLE)?;
+        let mut rival = Client::connect(database, SIMPLE)?;
+        let holds = takes(&mut holder).await;
+        old.close().await;
+        if holds && takes(&mut rival).await && holder.ask(&["SELECT 1"]).await.is_ok() {
+            self.journal.borrow_mut().has_two_holders = true;
+        }
+        holder.close().await;
+        rival.close().await;
+        Ok(())
     }
 
     /// The group of `done` may not know yet that the transaction has committed (K14).
@@ -278,9 +309,13 @@ impl Cast<'_> {
         }
         let stored = self.rows(database, &through("_BASE_TABLE")).await?;
         self.journal.borrow().grants.check(&stored)?;
+        self.journal.borrow().serials.check()?;
         if let Some(id) = self.journal.borrow().missed.first() {
             let text = format!("a statement after the commit of {id} has not found its row");
             return Err(Violation::new("history", "K14", text));
+        }
+        if self.journal.borrow().has_two_holders {
+            return Err(Violation::new("holders", "K16", "two sessions held one advisory lock"));
         }
         let outcomes = &self.journal.borrow().outcomes;
         match outcomes

@@ -16,6 +16,7 @@ mod migrations;
 mod model;
 mod replica;
 mod schedules;
+mod serials;
 mod statements;
 mod streams;
 mod upserts;
@@ -56,8 +57,10 @@ pub struct Journal {
     /// The id of each transaction of `migrations`, and whether it has committed.
     outcomes: Vec<(usize, bool)>,
     grants: schedules::Grants,
+    serials: serials::Serials,
     /// The committed transactions whose rows a later statement has not found.
     missed: Vec<usize>,
+    has_two_holders: bool,
     /// The number of its queries that have checked an invariant.
     checks: usize,
     /// The number of commits whose outcome was learned later.

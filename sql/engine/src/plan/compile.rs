@@ -104,6 +104,9 @@ impl Planner {
         if let Some((_, comparison, value)) = condition.comparison() {
             return Ok(Some(Check::Compare(comparison, constant(value)?)));
         }
+        if let Some((comparison, value)) = condition.date_bound() {
+            return Ok(Some(Check::Day(comparison, constant(value)?)));
+        }
         if let Some(pattern) = condition.pattern() {
             return Ok(Some(Check::Like(constant(pattern)?)));
         }

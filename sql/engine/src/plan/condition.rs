@@ -5,6 +5,7 @@
 //! row by key, and `name LIKE @p` should remove rows before a join. So a *copy* travels down, which
 //! keeps each row for which it fails.
 
+use super::restriction::narrower;
 use crate::tree::{Col, Expr, ExprKind};
 use scalar::Type;
 use scalar::functions::operators::LIKE;
@@ -140,6 +141,20 @@ impl Condition {
         let is_constant = !value.uses(|_| true) && !value.has_subquery() && !self.is_volatile;
         Some((column.as_column()?, comparison, value))
             .filter(|_| is_constant && column.data_type.has_order())
+    }
+
+    /// The operator and the constant, if the condition compares a DATE column with a timestamp.
+    pub fn date_bound(&self) -> Option<(Comparison, &Expr)> {
+        let ExprKind::Compare(comparison, sides) = &self.expr.kind else { return None };
+        let is_date = |side: &Expr| {
+            narrower(side)
+                .is_some_and(|own| own.as_column().is_some() && own.data_type == Type::Date)
+        };
+        let both =
+            [(&sides[0], *comparison, &sides[1]), (&sides[1], comparison.swapped(), &sides[0])];
+        let (_, comparison, value) = both.into_iter().find(|(side, ..)| is_date(side))?;
+        let is_constant = !value.uses(|_| true) && !value.has_subquery() && !self.is_volatile;
+        is_constant.then_some((comparison, value))
     }
 
     /// The pattern, if the condition is `column LIKE constant`.

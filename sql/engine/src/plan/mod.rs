@@ -45,6 +45,7 @@ mod selectivity;
 mod settings;
 mod spool;
 mod statistics;
+mod system;
 mod window;
 
 pub use prune::needed;
@@ -71,8 +72,6 @@ const STEPS_TO_COMPARE: usize = 5_000;
 const STEPS_MAX: usize = 500_000;
 /// A short statement is planned in at most this many steps.
 const STEPS_OF_SHORT: usize = 1_000;
-/// The number of rows that a system table is taken for.
-const SYSTEM_ROWS: usize = 1_000;
 
 /// How a statement runs. A plan is immutable, and serves any number of runs at once (Q5).
 #[derive(Debug)]
@@ -353,9 +352,8 @@ impl Planner {
                 let file = self.source(operator, columns, table.rows());
                 self.filter(file, &conditions)
             }
-            Rel::System { name, index, columns } => {
-                let system = self.system(name, *index, columns);
-                self.filter(system, &conditions)
+            Rel::System { name, index, columns, keys } => {
+                self.system((name, *index), (columns, keys), &conditions)
             }
             Rel::Unnest { array, element, offset } => {
                 let operator = Operator::Unnest(self.compile(array, &[])?);
@@ -422,12 +420,6 @@ impl Planner {
     /// The columns that the statement uses, and their positions.
     fn needed_among(&self, columns: &[Col]) -> (Vec<usize>, Vec<Col>) {
         columns.iter().enumerate().filter(|(_, column)| self.needed.contains(column)).unzip()
-    }
-
-    fn system(&mut self, name: &str, index: usize, columns: &[Col]) -> Arc<Node> {
-        let (positions, columns) = self.needed_among(columns);
-        let operator = Operator::System { name: name.to_owned(), index, positions };
-        self.source(operator, columns, SYSTEM_ROWS)
     }
 
     /// Plans a definer's view. A condition that can fail only supplies keys to it (O3).

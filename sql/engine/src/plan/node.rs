@@ -47,6 +47,8 @@ pub(crate) enum Operator {
         name: String,
         index: usize,
         positions: Vec<usize>,
+        /// The position of a column, and its value or an array of values.
+        key: Option<(usize, Code)>,
     },
     /// The same for a file.
     File {
@@ -141,6 +143,8 @@ pub(crate) struct ColumnTest {
 pub(crate) enum Check {
     /// Compares the column to a constant, or for equality to the elements of an array.
     Compare(Comparison, Code),
+    /// Compares a DATE column to a constant timestamp.
+    Day(Comparison, Code),
     /// The column matches a constant pattern.
     Like(Code),
     /// The column is not NULL, so any value passes this test.
@@ -206,6 +210,14 @@ pub(crate) struct Sort {
     pub keys: Vec<(usize, SortKey)>,
     /// The number of leading keys by which the input is sorted already.
     pub presorted: usize,
+}
+
+impl Sort {
+    /// The rows after which it may stop reading. One more row shows that the rows with equal
+    /// presorted keys have ended.
+    pub fn demand_below(&self, demand: Option<usize>) -> Option<usize> {
+        demand.filter(|_| self.presorted > 0).map(|rows| rows.saturating_add(1))
+    }
 }
 
 /// The plan of a subquery.
@@ -364,8 +376,8 @@ impl Node {
                 grouping.calls.iter().flat_map(|call| &call.arguments).collect()
             }
             Operator::Limit { offset, limit, .. } => offset.iter().chain(limit).collect(),
+            Operator::System { key, .. } => key.iter().map(|(_, value)| value).collect(),
             Operator::Given
-            | Operator::System { .. }
             | Operator::File { .. }
             | Operator::Window { .. }
             | Operator::LookupJoin { .. }

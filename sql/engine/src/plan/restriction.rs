@@ -5,10 +5,10 @@
 
 use super::selectivity::TRUTHS;
 use crate::tree::{Col, Expr, ExprKind, Scan};
-use scalar::Type;
 use scalar::functions::casts::CAST;
 use scalar::functions::operators::{IS_NOT_DISTINCT, LIKE, STARTS_WITH, STRUCT};
 use scalar::order::Comparison;
+use scalar::{Type, postgres};
 use std::collections::BTreeMap;
 use tables::catalog::Path;
 
@@ -313,15 +313,7 @@ impl<'e> Restrictor<'e> {
 
     /// Like [`part`](Self::part), but sees through a conversion that keeps the order.
     fn widened(&self, expr: &Expr) -> Option<usize> {
-        let ExprKind::Call(function, arguments) = &expr.kind else { return self.part(expr) };
-        let keeps_order = **function == CAST
-            && matches!(
-                (&arguments[0].data_type, &expr.data_type),
-                (Type::Int64 | Type::Numeric | Type::Float32, Type::Float64)
-                    | (Type::Int64, Type::Numeric)
-                    | (Type::Date, Type::Timestamp)
-            );
-        if keeps_order { self.part(&arguments[0]) } else { None }
+        self.part(narrower(expr).unwrap_or(expr))
     }
 
     /// Whether an expression can be computed before the scan starts.
@@ -335,6 +327,22 @@ impl<'e> Restrictor<'e> {
             self.values.len() - 1
         })
     }
+}
+
+/// The operand of a conversion that keeps the order.
+pub(super) fn narrower(expr: &Expr) -> Option<&Expr> {
+    let ExprKind::Call(function, arguments) = &expr.kind else { return None };
+    let types = (&arguments.first()?.data_type, &expr.data_type);
+    let keeps_order = match types {
+        (Type::Date, to) if **function == postgres::casts::CAST => {
+            to.stored() == tables::Type::Timestamp
+        }
+        (Type::Int64 | Type::Numeric | Type::Float32, Type::Float64)
+        | (Type::Int64, Type::Numeric)
+        | (Type::Date, Type::Timestamp) => **function == CAST,
+        _ => false,
+    };
+    arguments.first().filter(|_| keeps_order)
 }
 
 /// The fields of a row such as `(a, b)`.

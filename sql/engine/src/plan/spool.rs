@@ -3,6 +3,7 @@
 use super::condition::{Condition, split};
 use super::estimate::{Estimate, Goal};
 use super::node::{Hashed, Node, Operator, Sorted};
+use super::system::key_among;
 use super::{Planner, Rule};
 use crate::plants;
 use crate::tree::{Col, Expr, Rel};
@@ -18,6 +19,12 @@ impl Planner {
             return false;
         }
         let passing: &[Col] = match rel {
+            Rel::System { columns, keys, .. }
+                if key_among(conditions, columns, keys)
+                    .is_some_and(|(_, of)| of.uses(|_| true)) =>
+            {
+                return false;
+            }
             Rel::System { .. } | Rel::File { .. } | Rel::Values { .. } | Rel::Unnest { .. } => &[],
             Rel::Map { input, .. } if matches!(**input, Rel::Unnest { .. }) => &[],
             Rel::Order { limit: Some(_), .. } | Rel::Recursion(_) => &[],

@@ -44,6 +44,11 @@ impl Batch {
         (0..self.len).map(|index| self.row(index))
     }
 
+    /// A copy of some rows.
+    pub fn part(&self, rows: std::ops::Range<usize>) -> Batch {
+        Batch::of(self.width, rows.map(|index| self.row(index).iter().cloned()))
+    }
+
     pub fn into_values(self) -> Vec<Datum> {
         self.values
     }

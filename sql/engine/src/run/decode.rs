@@ -4,6 +4,7 @@ use super::batch::Batch;
 use crate::plan::node::Scan;
 use scalar::Datum;
 use scalar::Timestamp;
+use scalar::postgres::Fixed;
 use tables::Result;
 use tables::catalog::{Column, Path};
 use tables::encoding::key::{decode_part_as, plain_bytes, plain_integer};
@@ -103,6 +104,7 @@ fn put<'c>(slot: &mut Datum, cell: Cell<'_>, column: impl Fn() -> &'c Column) {
         Cell::Int64(int) => *slot = Datum::Int64(int),
         Cell::Float64(float) => *slot = Datum::Float64(float),
         Cell::Numeric(units) => *slot = Datum::Numeric(units),
+        Cell::Decimal(stored) if let Some(number) = Fixed::decode(stored) => *slot = number.into(),
         Cell::Date(days) => *slot = Datum::Date(days),
         Cell::String(text) if matches!(column().data_type, Type::String(_)) => *slot = text.into(),
         cell => *slot = normal(cell.into(), column()),

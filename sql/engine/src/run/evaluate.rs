@@ -573,7 +573,8 @@ fn write_identity(key: &mut Vec<u8>, value: &Datum) {
             Datum::Interval(interval) => {
                 key.extend([interval.months, interval.days].map(i32::to_be_bytes).concat())
             }
-            Datum::Decimal(number) => key.extend(number.to_string().len().to_be_bytes()),
+            Datum::Fixed { scale, .. } => key.extend(u32::from(*scale).to_be_bytes()),
+            Datum::Decimal(number) => key.extend(number.scale().to_be_bytes()),
             Datum::Json(text) => key.extend(text.bytes().chain([0])),
             Datum::Array(parts) | Datum::Struct(parts) => open.extend(parts.iter()),
             _ => {}

@@ -1,12 +1,13 @@
 //! Turns the conditions of a scan into a filter, with which servers leave rows out (O25).
 
 use super::Run;
+use super::spans::days_around;
 use crate::plan::node::{Check, ColumnTest, Scan};
 use crate::plants;
 use proto::filter::{Filter, TESTS_MAX, Test};
 use proto::plant::has_fault;
-use scalar::Datum;
 use scalar::order::Comparison;
+use scalar::{Datum, Zone};
 use tables::Result;
 
 /// A longer text is not sent to the servers.
@@ -25,6 +26,9 @@ impl Run {
                 _ if self.host.is_locking() || self.inputs.is_measured => None,
                 Check::Compare(comparison, value) => {
                     test(*comparison, &self.constant(value, &[]).await?)
+                }
+                Check::Day(comparison, value) => {
+                    days(*comparison, &self.constant(value, &[]).await?, self.plan.zone.as_ref())
                 }
                 Check::Like(pattern) => substring(&self.constant(pattern, &[]).await?),
                 Check::Any(test) => Some((test.clone(), true)),
@@ -56,6 +60,19 @@ fn test(comparison: Comparison, value: &Datum) -> Option<Made> {
         Comparison::Equal | Comparison::NotEqual => return None,
     };
     Some((test, true))
+}
+
+/// Admits the dates that can meet a comparison with a timestamp (O8).
+fn days(comparison: Comparison, value: &Datum, zone: Option<&Zone>) -> Option<Made> {
+    let Datum::Timestamp(at) = value else { return None };
+    let [first, last] = days_around(*at, zone).map(i128::from);
+    let test = match comparison {
+        Comparison::Less | Comparison::LessOrEqual => Test::Between(i128::MIN, last),
+        Comparison::Greater | Comparison::GreaterOrEqual => Test::Between(first, i128::MAX),
+        Comparison::Equal => Test::Between(first, last),
+        Comparison::NotEqual => return None,
+    };
+    Some((test, false))
 }
 
 /// Tests for the longest literal piece of a pattern that has no escapes.

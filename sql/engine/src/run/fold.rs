@@ -248,6 +248,20 @@ impl Source<'_> {
             && !matches!(self.access_path, AccessPath::Rows(_))
     }
 
+    /// Whether even the first page should be cut to the scan's columns (R13).
+    pub(super) fn omits_large_values(&self) -> bool {
+        use tables::Type::{Array, Bytes, Json, String};
+        let is_omitted = |at: usize| self.scan.columns.iter().all(|read| read.position != at);
+        let mut columns = self.scan.table.columns().iter().enumerate();
+        !self.run.host.is_locking()
+            && self.access_path.index(&self.scan.table).is_none()
+            && columns.any(|(at, column)| {
+                matches!(column.data_type, String(None) | Bytes(None) | Json | Array(_))
+                    && self.path().places()[at].is_none()
+                    && is_omitted(at)
+            })
+    }
+
     /// The reduction for the scan's pages. The filter does not fully check the conditions on the
     /// slots in `inexact`.
     pub(super) fn reduction(

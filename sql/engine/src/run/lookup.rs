@@ -1,7 +1,8 @@
 //! Runs one plan for many rows: the right side of a lookup join, or a subquery (O10, O13).
 //!
 //! The runs would each send their own requests. So the spans of their leading scan are read
-//! together first, and each run then starts from its share of those rows.
+//! together first, and each run then starts from its share of those rows. If a limit may end the runs
+//! early, their first pages are read at the same time instead (K11).
 
 use super::batch::Batch;
 use super::parts::Share;
@@ -18,7 +19,9 @@ use futures::TryStreamExt;
 use proto::Key;
 use proto::keys::Span;
 use proto::plant::has_fault;
+use proto::request::LockMode;
 use scalar::Datum;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tables::Result;
 
@@ -27,6 +30,8 @@ use tables::Result;
 const PREFETCH_ROWS_MAX: usize = 32_768;
 /// Under a limit, the most rows that are read for each row that is demanded.
 const PREFETCH_PER_DEMAND: usize = 8;
+/// The most runs whose first pages are read at the same time.
+const PAGES_AT_ONCE: usize = 128;
 
 type Outers = Vec<Vec<(Col, Datum)>>;
 
@@ -48,7 +53,7 @@ impl Run {
                 let outers = self.outers(right, &batch, outer).await?;
                 let mut shares = self.prefetch(&right.node, &outers, demand).await?.into_iter();
                 for (row, row_outer) in batch.rows().zip(&outers) {
-                    let start = Start { demand, prefetched: shares.next(), budget: None };
+                    let start = Start { demand, prefetched: shares.next(), ..Start::default() };
                     let mut rights = self.open(&right.node, row_outer, start);
                     let mut is_alone = kind == JoinKind::Left;
                     while let Some(partners) = rights.try_next().await? {
@@ -105,7 +110,7 @@ impl Run {
         let Some((node, scan)) =
             leading_scan(plan, self.host.is_locking() || self.plan.answers().is_empty())
         else {
-            return Ok(Vec::new());
+            return Box::pin(self.prefetch_pages(plan, outers)).await;
         };
         let [access] = &scan.accesses[..] else { return Ok(Vec::new()) };
         if outers.len() < 2 || scan.repeats_rows() || !self.plan.settings.has(Rule::Prefetch) {
@@ -140,6 +145,82 @@ impl Run {
         }
         Ok(shares(&rows, cursor.keys.unwrap_or_default(), &each, node, scan).unwrap_or_default())
     }
+
+    /// Reads the page with which each run would begin. The runs beyond the result read their own.
+    async fn prefetch_pages(&self, plan: &Node, outers: &Outers) -> Result<Vec<Share>> {
+        let is_wanted = outers.len() > 1 && self.plan.settings.has(Rule::Prefetch);
+        let Some((node, scan)) = limited_scan(plan).filter(|_| is_wanted && !self.plan.is_volatile)
+        else {
+            return Ok(Vec::new());
+        };
+        let access = &scan.accesses[0];
+        let source = Source { run: self, node, scan, access_path: access.access_path };
+        let (mut shares, mut memory, mut rows) = (Vec::new(), self.reservation(), 0);
+        for outers in outers.chunks(PAGES_AT_ONCE) {
+            // A leader would take the second of two equal requests for a retry.
+            let (mut known, mut cursors, mut places) = (BTreeMap::new(), Vec::new(), Vec::new());
+            for outer in outers {
+                let Some(demand) = self.first_demand(plan, outer).await else { return Ok(shares) };
+                let spans = self.spans(scan, access, outer).await?;
+                rows += demand.unwrap_or(usize::MAX).min(self.batch_rows()) + spans.len();
+                if rows > PREFETCH_ROWS_MAX {
+                    break;
+                }
+                places.push((!spans.is_empty()).then(|| {
+                    *known.entry(spans).or_insert_with_key(|spans| {
+                        cursors.push(Cursor::new(source, spans.clone(), demand));
+                        cursors.len() - 1
+                    })
+                }));
+            }
+            let pages = Cursor::first_pages(cursors).await?;
+            for place in places {
+                let share: Share = place.map(|place| pages[place].clone()).unwrap_or_default();
+                memory.grow(share.rows.as_ref().map_or(0, Batch::size))?;
+                shares.push(share);
+            }
+            if rows > PREFETCH_ROWS_MAX || self.host.is_short_of_memory() {
+                break;
+            }
+        }
+        Ok(shares)
+    }
+
+    /// The demand with which a run opens its [`limited_scan`]. Returns `None` if it opens none.
+    async fn first_demand(&self, mut node: &Node, outer: &Outer) -> Option<Option<usize>> {
+        let mut demand = None;
+        loop {
+            match &node.operator {
+                Operator::Scan(_) => return Some(demand),
+                Operator::Limit { offset, limit, .. } => {
+                    let skipped = self.count("OFFSET", offset, outer).await.ok()?.unwrap_or(0);
+                    demand = match self.count("LIMIT", limit, outer).await.ok()? {
+                        Some(0) => return None,
+                        limit => limit.map(|limit| limit.saturating_add(skipped)),
+                    };
+                }
+                Operator::Sort(sort) => demand = sort.demand_below(demand),
+                _ => {}
+            }
+            node = node.inputs().first()?;
+        }
+    }
+}
+
+/// The scan with which every run of a plan begins, unless it locks exclusively.
+fn limited_scan(node: &Node) -> Option<(&Node, &Scan)> {
+    match &node.operator {
+        Operator::Scan(scan) => {
+            let is_plain = scan.lock == LockMode::Shared && !scan.is_for_share;
+            (is_plain && !scan.repeats_rows()).then_some((node, scan))
+        }
+        Operator::Filter { input, .. }
+        | Operator::Map { input, .. }
+        | Operator::LookupJoin { left: input, .. }
+        | Operator::Sort(Sort { input, .. })
+        | Operator::Limit { input, .. } => limited_scan(input),
+        _ => None,
+    }
 }
 
 /// The inputs of the union that every run of a plan reads first.
@@ -165,6 +246,11 @@ fn leading_scan(node: &Node, is_cautious: bool) -> Option<(&Node, &Scan)> {
         | Operator::Aggregate(Grouping { input, .. })
         | Operator::Window { input, .. }
         | Operator::Sort(Sort { input, .. }) => leading_scan(input, is_cautious),
+        Operator::Limit { input, .. }
+            if matches!(input.operator, Operator::Sort(Sort { presorted: 0, .. })) =>
+        {
+            leading_scan(input, is_cautious)
+        }
         Operator::Limit { input, .. } => leading_scan(input, is_cautious).filter(|(node, scan)| {
             scan.is_point() || !is_cautious && node.estimate.read <= SHORT_RANGE_ROWS
         }),

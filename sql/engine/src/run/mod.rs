@@ -45,7 +45,7 @@ mod terms;
 mod verify;
 mod window;
 
-use crate::host::{Host, NoTables};
+use crate::host::{Host, NoTables, SystemRows};
 use crate::plan::Plan;
 use crate::plan::node::{Code, Node, Operator};
 use crate::tree::Col;
@@ -66,6 +66,8 @@ use tables::{Error, Row};
 
 /// A page of the result ends with the row that reaches this size (Q5).
 const PAGE_BYTES: usize = 1 << 20;
+/// The most rows whose locks `SKIP LOCKED` tries at once.
+const TRIES_AT_ONCE: usize = 128;
 
 type Batches<'r> = BoxStream<'r, Result<Batch>>;
 
@@ -80,7 +82,7 @@ pub struct Inputs {
     /// The rows of [`Rel::Given`](crate::tree::Rel::Given).
     pub given: Vec<Vec<Datum>>,
     /// The rows of each [`Rel::System`](crate::tree::Rel::System).
-    pub system: Vec<Vec<Vec<Datum>>>,
+    pub system: Vec<Arc<dyn SystemRows>>,
     /// The time at which the statement began, in microseconds since 1970.
     pub now: i64,
     /// The connection of a client of PostgreSQL, if the statement comes from one.
@@ -152,6 +154,8 @@ struct Cell {
 struct Start {
     /// The number of rows after which the consumer may stop (O17).
     demand: Option<usize>,
+    /// Whether it certainly takes that many, or else all. Only filters and maps learn that (K12).
+    takes_all: bool,
     /// The rows of the leading scan, if the consumer has chosen them.
     prefetched: Option<Share>,
     /// The rows that the leading scan may read.
@@ -215,7 +219,8 @@ impl Run {
             if !self.plan.readings.is_empty() {
                 Box::pin(self.constants(&self.plan.readings, &[])).await?;
             }
-            let mut batches = self.open(&self.plan.root, &[], Start::default());
+            let start = Start { takes_all: true, ..Start::default() };
+            let mut batches = self.open(&self.plan.root, &[], start);
             let mut memory = self.reservation();
             while let Some(batch) = batches.try_next().await? {
                 let mut rows = batch.rows().peekable();
@@ -256,7 +261,8 @@ impl Run {
         self.plan.outputs.iter().map(|(slot, data_type)| row[*slot].to_value(data_type)).collect()
     }
 
-    fn open<'r>(&'r self, node: &'r Node, outer: &'r Outer, start: Start) -> Batches<'r> {
+    fn open<'r>(&'r self, node: &'r Node, outer: &'r Outer, mut start: Start) -> Batches<'r> {
+        start.takes_all &= matches!(node.operator, Operator::Filter { .. } | Operator::Map { .. });
         let batches = stack::guarded(node, || match self.divisible(node, outer, &start) {
             Some(source) => self.gather(node, source, None),
             None => self.operate(node, outer, start),
@@ -271,10 +277,14 @@ impl Run {
             Operator::Values(rows) => self.values(rows, node.columns.len(), outer),
             Operator::Given => self.given(node.columns.len()),
             Operator::File { table, positions } => self.file(&**table, positions),
-            Operator::System { index, positions, .. } => self.system(*index, positions),
+            Operator::System { index, positions, key, .. } => {
+                self.system(*index, positions, key, outer)
+            }
             Operator::Unnest(array) => self.unnest(array, outer),
             Operator::Filter { input, condition } if requests::tries_locks(condition) => {
-                self.filter_singly(condition, self.open(input, outer, start), outer)
+                let is_joint = start.takes_all && requests::skips_rows(condition);
+                let wanted = if is_joint { start.demand.unwrap_or(usize::MAX) } else { 0 };
+                self.filter_sparingly(condition, wanted, self.open(input, outer, start), outer)
             }
             Operator::Filter { input, condition } => {
                 let filter = move |batch| self.filter(condition, batch, outer);
@@ -360,10 +370,27 @@ impl Run {
         Box::pin(stream::iter(self.inputs.given.chunks(self.batch_rows()).map(batch)))
     }
 
-    fn system<'r>(&'r self, index: usize, positions: &'r [usize]) -> Batches<'r> {
+    fn system<'r>(
+        &'r self,
+        index: usize,
+        positions: &'r [usize],
+        key: &'r Option<(usize, Code)>,
+        outer: &'r Outer,
+    ) -> Batches<'r> {
         Box::pin(try_stream! {
             let missing = || Error::internal("a system table was not loaded");
-            for rows in self.inputs.system.get(index).ok_or_else(missing)?.chunks(self.batch_rows()) {
+            let table = self.inputs.system.get(index).ok_or_else(missing)?;
+            let mut sought = None;
+            if let Some((position, code)) = key {
+                let value = [self.constant(code, outer).await?];
+                sought = (!evaluate::has_failed(&value)).then_some((*position, value));
+            }
+            let all = match &sought {
+                Some((position, [Datum::Array(values)])) => table.find(*position, values),
+                Some((position, value)) => table.find(*position, value),
+                None => table.all(),
+            };
+            for rows in all.chunks(self.batch_rows()) {
                 self.pause(rows.len()).await?;
                 let rows = rows.iter().map(|row| positions.iter().map(|position| row[*position].clone()));
                 yield Batch::of(positions.len(), rows);
@@ -398,17 +425,22 @@ impl Run {
         })
     }
 
-    fn filter_singly<'r>(
+    /// Tries the locks of as many rows at once as are still `wanted`, and then of single ones (K12).
+    fn filter_sparingly<'r>(
         &'r self,
         condition: &'r Code,
+        mut wanted: usize,
         mut batches: Batches<'r>,
         outer: &'r Outer,
     ) -> Batches<'r> {
         Box::pin(try_stream! {
             while let Some(batch) = batches.try_next().await? {
-                for index in 0..batch.len() {
-                    let row = batch.row(index).to_vec();
-                    yield self.filter(condition, Batch::from_values(row.len(), 1, row), outer).await?;
+                let mut done = 0;
+                while done < batch.len() {
+                    let end = batch.len().min(done + wanted.clamp(1, TRIES_AT_ONCE));
+                    let passed = self.filter(condition, batch.part(done..end), outer).await?;
+                    (done, wanted) = (end, wanted.saturating_sub(passed.len()));
+                    yield passed;
                 }
             }
         })
@@ -427,10 +459,7 @@ impl Run {
                 let mut done = 0;
                 while done < batch.len() {
                     let count = demand.clamp(1, batch.len() - done);
-                    let mut part = Batch::new(batch.row(0).len());
-                    for index in done..done + count {
-                        part.push(batch.row(index).iter().cloned());
-                    }
+                    let part = batch.part(done..done + count);
                     (done, demand) = (done + count, demand.saturating_sub(count));
                     yield part;
                 }
@@ -466,9 +495,10 @@ impl Run {
             let mut left = limit.unwrap_or(usize::MAX);
             // A sort below keeps only this many rows, so it must be the true limit.
             let demand = limit.map(|limit| limit.saturating_add(skipped));
+            let takes_all = start.demand.is_none(); // G50
             let mut batches = match &input.operator {
                 Operator::Sort(sort) => self.top(input, sort, outer, Start { demand, ..start }),
-                _ => self.open(input, outer, Start { demand, ..start }),
+                _ => self.open(input, outer, Start { demand, takes_all, ..start }),
             };
             while left > 0 {
                 let Some(mut batch) = batches.try_next().await? else { break };
@@ -499,7 +529,7 @@ impl Run {
     ) -> Batches<'r> {
         let mut shares = prefetched.map(|share| share.branches).unwrap_or_default().into_iter();
         Box::pin(stream::iter(inputs).flat_map(move |(input, slots)| {
-            let start = Start { demand, prefetched: shares.next().flatten(), budget: None };
+            let start = Start { demand, prefetched: shares.next().flatten(), ..Start::default() };
             self.open(input, outer, start).map_ok(|batch| batch.project(slots))
         }))
     }

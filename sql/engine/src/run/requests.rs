@@ -40,8 +40,10 @@ impl Requests {
         {
             return Some(self.answers.entry(own).or_insert(number.clone()).clone());
         }
-        self.first.get_or_insert(request);
-        self.is_in_order |= matches!(request, Request::SetValue | Request::CurrentValue);
+        let first = *self.first.get_or_insert(request);
+        let is_advisory = |of| matches!(of, Request::AdvisoryLock { .. } | Request::AdvisoryUnlock);
+        self.is_in_order |= matches!(request, Request::SetValue | Request::CurrentValue)
+            || request != first && is_advisory(request);
         self.open.entry(request).or_default().extend([(own, arguments)]);
         None
     }
@@ -74,6 +76,15 @@ pub(super) fn tries_locks(condition: &Code) -> bool {
             Some(Request::LockRow(IfLocked::Skip) | Request::AdvisoryLock { .. })
         ),
         Code::And(all) | Code::All(all) => all.iter().any(tries_locks),
+        _ => false,
+    }
+}
+
+/// Whether it is the condition of `SKIP LOCKED`.
+pub(super) fn skips_rows(condition: &Code) -> bool {
+    match condition {
+        Code::Call(call) => call.function.request == Some(Request::LockRow(IfLocked::Skip)),
+        Code::And(all) | Code::All(all) => all.iter().all(skips_rows),
         _ => false,
     }
 }

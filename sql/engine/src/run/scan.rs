@@ -12,7 +12,7 @@ use super::{Batches, Outer, Run, Start};
 use crate::plan::node::{Access, AccessPath, Node, Scan};
 use crate::plants;
 use async_stream::try_stream;
-use futures::future::{BoxFuture, MaybeDone, maybe_done};
+use futures::future::{BoxFuture, MaybeDone, maybe_done, try_join_all};
 use futures::{StreamExt, stream};
 use proto::claim::Claim;
 use proto::filter::Filter;
@@ -110,7 +110,9 @@ impl Run {
             if spans.is_empty() {
                 return rows.boxed();
             }
-            let mut cursor = Cursor::of_share(source(&scan.accesses[0]), spans, folding);
+            let demand = start.demand.map(|rows| rows.saturating_mul(2));
+            let mut cursor =
+                Cursor { demand, ..Cursor::of_share(source(&scan.accesses[0]), spans, folding) };
             let rest = try_stream! {
                 while let Some(batch) = cursor.next().await? {
                     yield batch;
@@ -153,7 +155,8 @@ impl Run {
         {
             return Ok(Vec::new());
         }
-        let mut spans = spans(scan, access, &self.constants(&access.values, outer).await?);
+        let values = self.constants(&access.values, outer).await?;
+        let mut spans = spans(scan, access, &values, self.plan.zone.as_ref());
         if has_fault(plants::SPAN_UNLOCKED) && self.host.is_locking() && spans.len() > 1 {
             spans.pop();
         }
@@ -211,12 +214,48 @@ impl<'r> Cursor<'r> {
         if self.is_done() {
             return Ok(None);
         }
-        let source @ Source { run, node, scan, .. } = self.source;
+        let mut found = self.read().await?;
+        if !found.primary.is_empty() {
+            let rows = self.source.get(self.source.scan.table.path(), &found.primary).await?;
+            self.source.add_rows(&mut found, rows)?;
+        }
+        self.finish(found).await.map(Some)
+    }
+
+    /// Reads the first page of several runs of one scan. Each has its own request, and so locks only
+    /// its own page (K11). No two may have the same spans.
+    pub async fn first_pages(mut cursors: Vec<Cursor<'r>>) -> Result<Vec<Share>> {
+        let Some(source) = cursors.first().map(|cursor| cursor.source) else {
+            return Ok(Vec::new());
+        };
+        let mut all = try_join_all(cursors.iter_mut().map(Cursor::read)).await?;
+        let keys = Vec::from_iter(all.iter().flat_map(|found| found.primary.iter().cloned()));
+        if !keys.is_empty() {
+            let mut rows = source.get(source.scan.table.path(), &keys).await?.into_iter();
+            for found in &mut all {
+                let own = rows.by_ref().take(found.primary.len()).collect();
+                source.add_rows(found, own)?;
+            }
+        }
+        let mut shares = Vec::with_capacity(all.len());
+        for (mut cursor, found) in cursors.into_iter().zip(all) {
+            let mut rows = cursor.finish(found).await?;
+            while cursor.page.is_some() {
+                cursor.next().await?.into_iter().for_each(|rest| rows.append(rest));
+            }
+            shares.push(Share { spans: cursor.into_spans(), ..rows.into() });
+        }
+        Ok(shares)
+    }
+
+    /// Reads the next rows, or the entries that name them.
+    async fn read(&mut self) -> Result<Found> {
+        let source @ Source { run, scan, .. } = self.source;
         let rows = self.demand.unwrap_or(usize::MAX).clamp(1, run.batch_rows());
         self.demand = self.demand.map(|_| rows * 2);
         let rows = self.budget.as_ref().map_or(Ok(rows), |budget| budget.left())?.min(rows);
-        let mut found = Found { batch: Batch::new(scan.columns.len()), primary: Vec::new() };
-        let folded_before = self.folded;
+        let (batch, folded_before) = (Batch::new(scan.columns.len()), self.folded);
+        let mut found = Found { batch, primary: Vec::new(), folded_before };
         let is_between_pages = self.page.is_none() && self.ahead.is_none();
         if is_between_pages && let Some(keys) = self.take_points(rows) {
             let values = source.get(source.path(), &keys).await?;
@@ -236,13 +275,16 @@ impl<'r> Cursor<'r> {
             self.accept(stored.map(|row| (row.key, row.value)), &mut found)?;
             self.page = (end < page.rows.len()).then_some((page, end));
         }
-        if !found.primary.is_empty() {
-            source.look_up(&mut found).await?;
-        }
+        Ok(found)
+    }
+
+    /// Counts the rows and their memory.
+    async fn finish(&mut self, found: Found) -> Result<Batch> {
+        let Source { run, node, scan, .. } = self.source;
         let page_bytes = self.page.as_ref().map_or(0, |(page, _)| page.rows.bytes());
         self.rows_memory.set(page_bytes + found.batch.size())?;
         self.seen_memory.set(self.seen.as_ref().map_or(0, BTreeSet::len) * ENTRY_BYTES)?;
-        let rows = found.batch.len() + self.folded - folded_before;
+        let rows = found.batch.len() + self.folded - found.folded_before;
         run.count_scanned(rows)?;
         self.budget.iter().for_each(|budget| budget.spend(rows));
         self.scanned += rows;
@@ -251,7 +293,7 @@ impl<'r> Cursor<'r> {
         }
         run.record(node, |figures| figures.rows += found.batch.len());
         run.pause(rows + REQUEST_ROWS).await?;
-        Ok(Some(found.batch))
+        Ok(found.batch)
     }
 
     /// Takes the next spans if they are all single keys.
@@ -319,7 +361,8 @@ impl<'r> Cursor<'r> {
             if self.streams() {
                 self.reduction = source.reduction(self.folding.as_deref(), &inexact);
             }
-        } else if self.arrived >= BATCHES_PER_PAGE * run.batch_rows() && self.folded < self.arrived
+        } else if self.scanned == 0 && self.reduction.is_none() && source.omits_large_values()
+            || self.arrived >= BATCHES_PER_PAGE * run.batch_rows() && self.folded < self.arrived
         {
             self.reduction = source.reduction(None, &[]);
         }
@@ -497,10 +540,9 @@ impl<'r> Source<'r> {
         answer
     }
 
-    /// Reads the rows of index entries.
-    async fn look_up(&self, found: &mut Found) -> Result<()> {
+    /// Decodes the rows of index entries.
+    fn add_rows(&self, found: &mut Found, values: Vec<Option<proto::Value>>) -> Result<()> {
         let table = &self.scan.table;
-        let values = self.get(table.path(), &found.primary).await?;
         let decoder = self.decoder(table.path());
         let mut parts = Vec::new();
         found.batch.reserve(values.len());
@@ -531,4 +573,5 @@ struct Found {
     batch: Batch,
     /// The primary keys of the rows that are still to be read.
     primary: Vec<Key>,
+    folded_before: usize,
 }

@@ -84,8 +84,7 @@ impl Run {
         limit: Option<usize>,
         start: Start,
     ) -> Batches<'r> {
-        // One more row shows that the rows with equal presorted keys have ended.
-        let demand = start.demand.filter(|_| sort.presorted > 0).map(|rows| rows.saturating_add(1));
+        let demand = sort.demand_below(start.demand);
         let (start, limit) = (Start { demand, ..start }, limit.unwrap_or(usize::MAX));
         let mut batches = match self.first_below(sort, limit, outer, &start) {
             Some((source, folding)) => self.gather(&sort.input, source, Some(folding)),

@@ -20,7 +20,7 @@ use proto::{Key, KeyRange};
 use scalar::functions::operators::like_prefix;
 
 use scalar::order::{Comparison, compare};
-use scalar::{Datum, Type};
+use scalar::{Datum, Type, Zone};
 use std::cmp::Ordering;
 use tables::Value;
 use tables::catalog::{Column, Path};
@@ -45,7 +45,12 @@ struct Interval {
 type Boxed = Vec<(usize, Interval)>;
 
 /// Returns the spans of an access, in ascending order and disjoint.
-pub(crate) fn spans(scan: &Scan, access: &Access, values: &[Datum]) -> Vec<Span> {
+pub(crate) fn spans(
+    scan: &Scan,
+    access: &Access,
+    values: &[Datum],
+    zone: Option<&Zone>,
+) -> Vec<Span> {
     let path = access.access_path.path(&scan.table);
     let mut spans: Vec<Span> = match &access.restriction {
         _ if has_failed(values) => span(path, &Boxed::new()).into_iter().collect(),
@@ -54,7 +59,8 @@ pub(crate) fn spans(scan: &Scan, access: &Access, values: &[Datum]) -> Vec<Span>
             point(path, &values.iter().map(stored).collect::<Vec<Value>>()).into_iter().collect()
         }
         Some(restriction) => {
-            let boxes = Parts { path, columns: scan.table.columns(), values }.boxes(restriction);
+            let boxes =
+                Parts { path, columns: scan.table.columns(), values, zone }.boxes(restriction);
             boxes.iter().filter_map(|boxed| span(path, boxed)).collect()
         }
     };
@@ -191,6 +197,7 @@ struct Parts<'p> {
     path: &'p Path,
     columns: &'p [Column],
     values: &'p [Datum],
+    zone: Option<&'p Zone>,
 }
 
 impl Parts<'_> {
@@ -260,7 +267,7 @@ impl Parts<'_> {
             return None;
         }
         let is_included = !matches!(comparison, Comparison::Less | Comparison::Greater);
-        let (low, high) = match enclosing(value, self.column(part)) {
+        let (low, high) = match enclosing(value, self.column(part), self.zone) {
             Some([low, high]) => (
                 low.map(|bound| (bound, !has_fault(plants::WRONG_SPANS))),
                 high.map(|bound| (bound, true)),
@@ -289,7 +296,7 @@ fn and(known: Vec<Boxed>, more: &[Boxed]) -> Vec<Boxed> {
 
 /// For a value of a wider type than its column: two values of the column that enclose all those
 /// that convert to it (O8). `None` stands for no bound.
-fn enclosing(value: &Datum, column: &Column) -> Option<[Option<Datum>; 2]> {
+fn enclosing(value: &Datum, column: &Column, zone: Option<&Zone>) -> Option<[Option<Datum>; 2]> {
     let ints = |low: i128, high: i128| {
         [low, high]
             .map(|int| Some(Datum::Int64(int.clamp(i64::MIN.into(), i64::MAX.into()) as i64)))
@@ -318,15 +325,20 @@ fn enclosing(value: &Datum, column: &Column) -> Option<[Option<Datum>; 2]> {
             [float - slack, float + slack]
                 .map(|bound| numeric::from_float(bound).map(Datum::Numeric))
         }
-        // The start of a day depends on the time zone.
-        (Datum::Timestamp(at), tables::Type::Date) => [-1, 1].map(|days| {
-            i32::try_from(at.micros.div_euclid(DAY_MICROS) + days).ok().map(Datum::Date)
-        }),
+        (Datum::Timestamp(at), tables::Type::Date) => {
+            days_around(*at, zone).map(|days| i32::try_from(days).ok().map(Datum::Date))
+        }
         (Datum::Timestamp(at), tables::Type::Timestamp) if at.nanos != 0 && !column.has_nanos => {
             [at.micros, at.micros + 1].map(|micros| Some(Datum::from_micros(micros)))
         }
         _ => return None,
     })
+}
+
+/// The first and the last day that can begin at an instant. That depends on the time zone.
+pub(super) fn days_around(at: scalar::Timestamp, zone: Option<&Zone>) -> [i64; 2] {
+    let most = zone.map_or(1, Zone::days_from_utc);
+    [-most, most].map(|days| at.micros.div_euclid(DAY_MICROS) + days)
 }
 
 /// The values that begin with a prefix, or with the fixed start of a pattern.

@@ -138,6 +138,7 @@ pub(super) fn encode(out: &mut Vec<u8>, value: &Datum) {
         Datum::Timestamp(time) => put(8, &time.micros.to_le_bytes(), &time.nanos.to_le_bytes()),
         Datum::Interval(value) => put(9, &value.encode(), &[]),
         Datum::Time(micros) => put(16, &micros.to_le_bytes(), &[]),
+        Datum::Fixed { units, scale } => put(18, &units.to_le_bytes(), &scale.to_le_bytes()),
         Datum::Decimal(number) => {
             let bytes = number.encode();
             put(17, &count(bytes.len()), &bytes);
@@ -181,6 +182,10 @@ impl<'b> Decoder<'b> {
             }),
             9 => Datum::Interval(Interval::decode(&self.take::<20>()?)?),
             16 => Datum::Time(i64::from_le_bytes(self.take()?)),
+            18 => Datum::Fixed {
+                units: i128::from_le_bytes(self.take()?),
+                scale: u16::from_le_bytes(self.take()?),
+            },
             17 => tables::postgres::Decimal::decode(self.bytes()?).into(),
             10 => Datum::Uuid(self.take()?),
             11 => Datum::String(str::from_utf8(self.bytes()?).ok()?.into()),

@@ -38,12 +38,12 @@ impl Run {
             let rarest = rarest(source, each.collect()).await?;
             values[at] = choices[rarest].clone();
         }
-        Ok(spans(source.scan, access, &values))
+        Ok(spans(source.scan, access, &values, self.plan.zone.as_ref()))
     }
 }
 
 fn spans_of(scan: &Scan, access: &Access, terms: &Datum) -> Vec<Span> {
-    spans(scan, access, &vec![terms.clone(); access.values.len()])
+    spans(scan, access, &vec![terms.clone(); access.values.len()], None)
 }
 
 async fn rarest(source: Source<'_>, choices: Vec<Vec<Span>>) -> Result<usize> {

@@ -220,6 +220,7 @@ fn number(value: &Datum) -> Option<f64> {
         Datum::Float32(float) => (*float).into(),
         Datum::Float64(float) => *float,
         Datum::Numeric(units) => *units as f64,
+        Datum::Fixed { .. } => scalar::postgres::Fixed::of(value)?.estimate(),
         Datum::Date(days) => (*days).into(),
         Datum::Timestamp(time) => time.micros as f64,
         _ => return None,

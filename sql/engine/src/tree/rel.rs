@@ -20,8 +20,8 @@ pub enum Rel {
     /// Rows that the caller supplies, such as those of `THEN RETURN`.
     Given { columns: Vec<Col> },
     /// The rows of the system table at `index` in [`Inputs::system`](crate::Inputs::system). Each
-    /// of its columns has a counterpart.
-    System { name: String, index: usize, columns: Vec<Col> },
+    /// of its columns has a counterpart. It can look rows up by those among `keys`.
+    System { name: String, index: usize, columns: Vec<Col>, keys: Vec<Col> },
     /// The rows of a file. Each of its columns has a counterpart.
     File { table: Arc<dyn crate::FileTable>, columns: Vec<Col> },
     /// A row for each element of an array, with its position from 0.

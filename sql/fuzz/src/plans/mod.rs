@@ -4,12 +4,17 @@
 //! |---|---|---|
 //! | [`answers`] | 200 rows; fresh, false or no samples | each plan gives the rows of the planner without rules, at each isolation level |
 //! | [`costs`] | large; fresh samples | all plans agree, and the chosen one reads about as few rows as the best |
+//! | [`trips`] | 200 rows | ten times the rows take at most twice the round trips |
 
 mod schema;
 mod statement;
+mod trips;
+
+pub use engine::{Rule, Settings};
+pub use trips::trips;
 
 use super::random::Random;
-use engine::{Rule, Settings};
+
 use sql::live::execute::{Database, Databases};
 use sql::live::postgres::{Connection, Start, Transcript};
 use statement::Statement;
@@ -151,8 +156,12 @@ impl Site {
             databases.create_postgres("plans").await.map_err(|error| error.to_string())?;
         database.fix_samples();
         let start = Start { process_id: 1, user: "postgres", is_admin: true, settings: &[] };
-        let connection =
-            Connection::new(database.clone(), &start).map_err(|error| error.to_string())?;
+        let connect =
+            || Connection::new(database.clone(), &start).map_err(|error| error.to_string());
+        // Without a default, the port grants no READ COMMITTED (G21).
+        let default = "ALTER DATABASE plans SET default_transaction_isolation = serializable";
+        connect()?.ask(default, "").await;
+        let connection = connect()?;
         let mut site = Site { database, connection, seed, script: String::new() };
         site.prepare(schema::create(random)).await.map(|()| site)
     }
@@ -168,6 +177,12 @@ impl Site {
             self.require(line).await?;
         }
         Ok(())
+    }
+
+    async fn begin(&mut self, level: &str) -> Checked<()> {
+        let begin = format!("BEGIN ISOLATION LEVEL {level}; SHOW transaction_isolation");
+        let is_granted = self.require(&begin).await? == [[Some(level.to_lowercase())]];
+        if is_granted { Ok(()) } else { Err(format!("the port does not grant {level}")) }
     }
 
     async fn require(&mut self, text: &str) -> Checked<Rows> {
@@ -207,7 +222,7 @@ impl Site {
     ) -> Checked<Rows> {
         let level = if level.is_empty() && statement.target.is_some() { LEVELS[1] } else { level };
         if !level.is_empty() {
-            self.require(&format!("BEGIN ISOLATION LEVEL {level}")).await?;
+            self.begin(level).await?;
         }
         let answer = self.ask(&statement.text, values, settings).await;
         let mut rows = self.rows(answer, &statement.text, values)?;

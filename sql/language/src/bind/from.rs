@@ -23,6 +23,20 @@ use tables::internal::meant;
 use tables::postgres::SqlState;
 use tables::{Code, Error};
 
+/// The columns of system tables that name an element of the schema.
+const SYSTEM_KEYS: [&str; 10] = [
+    "TABLE_NAME",
+    "oid",
+    "relname",
+    "attrelid",
+    "adrelid",
+    "conrelid",
+    "indrelid",
+    "indexrelid",
+    "objoid",
+    "seqrelid",
+];
+
 /// The deepest nesting of views.
 const VIEW_DEPTH_MAX: usize = 20;
 
@@ -290,9 +304,11 @@ impl Binder<'_> {
             };
             Ok(Named { is_hidden: definition.hidden, ..Named::new(alias, &name, value) })
         });
+        let keys = declared.iter().zip(&columns).filter(|(of, _)| SYSTEM_KEYS.contains(&&*of.name));
+        let keys = keys.map(|(_, column)| *column).collect();
         Ok(Source {
             names: names.collect::<Result<_>>()?,
-            rel: Rel::System { name, index, columns },
+            rel: Rel::System { name, index, columns, keys },
         })
     }
 

@@ -145,7 +145,7 @@ impl Binder<'_> {
         let outputs = Vec::from_iter(outputs.iter().map(renumbered));
         let columns = outputs.iter().map(|output| output.column).collect();
         Ok(Relation {
-            rel: Rel::System { name: name.to_owned(), index, columns },
+            rel: Rel::System { name: name.to_owned(), index, columns, keys: Vec::new() },
             outputs,
             is_value: false,
         })

@@ -15,7 +15,6 @@ use proto::page::RowRef;
 use proto::page_builder::PageBuilder;
 use proto::request::LockMode;
 use proto::{GroupId, Key, KeyRange, Page, Value};
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::task::Poll;
 use std::time::Duration;
@@ -50,8 +49,8 @@ pub struct Usage {
 struct Recorder {
     database: Database,
     is_locking: bool,
-    /// Whether a request is under way.
-    is_waiting: AtomicBool,
+    /// What the requests that are under way lock.
+    waiting: Mutex<Vec<Vec<(KeyRange, LockMode)>>>,
     usage: Arc<Mutex<Usage>>,
     /// Takes the tasks of the run. They work on its thread, which has the planted fault.
     tasks: Option<mpsc::UnboundedSender<BoxFuture<'static, ()>>>,
@@ -168,10 +167,11 @@ impl Recorder {
     ) -> BoxFuture<'_, Result<T>> {
         let locked: Vec<_> = locked.into_iter().map(|range| (range, need.claim.mode())).collect();
         Box::pin(async move {
-            let has_company = self.is_waiting.swap(true, Relaxed);
-            assert!(!(has_company && self.is_locking), "locking reads must take turns");
+            let is_repeated = self.waiting.lock().unwrap().contains(&locked);
+            assert!(!(is_repeated && self.is_locking), "two reads at once lock the same keys");
+            self.waiting.lock().unwrap().push(locked.clone());
             pause().await;
-            self.is_waiting.store(false, Relaxed);
+            self.waiting.lock().unwrap().retain(|other| *other != locked);
             let mut usage = self.usage.lock().unwrap();
             usage.rows += rows;
             usage.requests += 1;

@@ -2,7 +2,7 @@
 
 use super::signature::{Row, aggregate};
 use super::time::arithmetic;
-use super::{decimals, invalid_parameter, json, numbers, order};
+use super::{Fixed, decimals, invalid_parameter, json, numbers, order};
 use crate::aggregates::{
     ARRAY_AGG, Accumulator, Aggregate, BIT_AND, BIT_OR, BIT_XOR, CORR, COUNT, COVAR_POP,
     COVAR_SAMP, LOGICAL_AND, LOGICAL_OR, MAX, MIN, SUM,
@@ -188,8 +188,8 @@ fn same<T: Accumulator>(state: &dyn Accumulator) -> Result<&T> {
 /// The sums of integers or of `numeric` values.
 struct Exact {
     count: i128,
-    /// The sum of the integers.
-    whole: i128,
+    /// The two parts of the sum. The second takes what does not fit the first.
+    small: Fixed,
     sum: Decimal,
     squares: Option<Decimal>,
     /// The number of values without which the result is NULL.
@@ -201,7 +201,7 @@ impl Exact {
     fn new(has_squares: bool, finish: fn(&Exact) -> Result<Decimal>) -> Exact {
         Exact {
             count: 0,
-            whole: 0,
+            small: 0.into(),
             sum: 0.into(),
             squares: has_squares.then(|| 0.into()),
             least: 1,
@@ -213,8 +213,17 @@ impl Exact {
         Exact { least: 2, ..self }
     }
 
+    #[inline]
+    fn add_small(&mut self, number: Fixed) -> Result<()> {
+        match self.small.add(number) {
+            Some(sum) => self.small = sum,
+            None => (self.sum, self.small) = (self.total()?, number),
+        }
+        Ok(())
+    }
+
     fn total(&self) -> Result<Decimal> {
-        decimals::add(&self.sum, &self.whole.into())
+        decimals::add(&self.sum, &self.small.into())
     }
 
     fn variance(&self, lost: i128) -> Result<Decimal> {
@@ -240,20 +249,24 @@ impl Accumulator for Exact {
     fn add(&mut self, arguments: &[Datum]) -> Result<usize> {
         self.count += 1;
         match &arguments[0] {
-            Datum::Int64(int) => self.whole += i128::from(*int),
-            other => self.sum = decimals::add(&self.sum, other.decimal()?)?,
+            Datum::Int64(int) => self.add_small(i128::from(*int).into())?,
+            other if let Some(number) = Fixed::of(other) => self.add_small(number)?,
+            other => self.sum = decimals::add(&self.sum, &*other.decimal()?)?,
         }
         if let Some(squares) = &mut self.squares {
             let number = super::casts::number(&arguments[0], tables::postgres::BaseType::Numeric)?;
-            *squares =
-                decimals::add(squares, &decimals::multiply(number.decimal()?, number.decimal()?)?)?;
+            *squares = decimals::add(
+                squares,
+                &decimals::multiply(&*number.decimal()?, &*number.decimal()?)?,
+            )?;
         }
         Ok(0)
     }
 
     fn merge(&mut self, later: &dyn Accumulator) -> Result<usize> {
         let later: &Exact = same(later)?;
-        (self.count, self.whole) = (self.count + later.count, self.whole + later.whole);
+        self.count += later.count;
+        self.add_small(later.small)?;
         self.sum = decimals::add(&self.sum, &later.sum)?;
         if let Some((squares, more)) = self.squares.as_mut().zip(later.squares.as_ref()) {
             *squares = decimals::add(squares, more)?;

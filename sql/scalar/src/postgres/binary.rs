@@ -193,7 +193,7 @@ fn write(to: &mut Vec<u8>, value: &Datum, data_type: &Type) -> Result<()> {
         (Datum::Bool(truth), _) => to.push(u8::from(*truth)),
         (Datum::Float32(float), _) => to.extend(float.to_be_bytes()),
         (Datum::Float64(float), _) => to.extend(float.to_be_bytes()),
-        (Datum::Decimal(number), _) => write_numeric(to, number),
+        (Datum::Fixed { .. } | Datum::Decimal(_), _) => write_numeric(to, &*value.decimal()?),
         (Datum::Numeric(_), _) => write_numeric(to, &Decimal::parse(&value.to_string())?),
         (Datum::Bytes(bytes), _) => to.extend(bytes.iter()),
         (Datum::Uuid(bytes), _) => to.extend(bytes),

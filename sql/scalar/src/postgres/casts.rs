@@ -1,7 +1,7 @@
 //! The conversions between types (G6).
 
 use super::time::{self, DAY};
-use super::{name_of, text};
+use super::{Fixed, name_of, text};
 use crate::functions::unchecked;
 use crate::{Context, Datum, Function, Interval, Type};
 use tables::Result;
@@ -121,7 +121,8 @@ pub static FIT: Function = Function::new("FIT", |call, values| {
 pub fn fit(value: &Datum, declared: Declared, may_cut: bool) -> Result<Datum> {
     Ok(match value {
         Datum::String(text) => declared.fit_text(text, may_cut)?.into(),
-        Datum::Decimal(number) => declared.fit_number(number)?.into(),
+        _ if let Some(fitted) = Fixed::of(value).and_then(|of| of.fit(declared)) => fitted.into(),
+        Datum::Fixed { .. } | Datum::Decimal(_) => declared.fit_number(&*value.decimal()?)?.into(),
         Datum::Time(micros) => Datum::Time(declared.fit_micros(*micros)),
         Datum::Timestamp(at) if *value != Datum::PENDING_COMMIT_TIMESTAMP => {
             time::timestamp(declared.fit_micros(at.micros - EPOCH_MICROS) + EPOCH_MICROS)?
@@ -186,7 +187,11 @@ pub fn cast(value: &Datum, from: &Type, to: &Type, context: &Context<'_>) -> Res
         (Datum::Time(micros), Some(B::Interval)) => Interval::exact(0, 0, *micros).into(),
         (Datum::Interval(span), Some(B::Time)) => Datum::Time(span.micros().rem_euclid(DAY)),
         (
-            Datum::Int64(_) | Datum::Float32(_) | Datum::Float64(_) | Datum::Decimal(_),
+            Datum::Int64(_)
+            | Datum::Float32(_)
+            | Datum::Float64(_)
+            | Datum::Fixed { .. }
+            | Datum::Decimal(_),
             Some(base),
         ) => number(value, base)?,
         _ => value.clone(),
@@ -207,6 +212,17 @@ fn from_document(value: &Datum, to: BaseType, context: &Context<'_>) -> Result<D
     }
 }
 
+fn from_decimal(number: &Decimal, to: BaseType) -> Result<Datum> {
+    Ok(match to {
+        BaseType::Float4 => text::read_float::<f32>(&number.to_string(), &to.into())?.into(),
+        BaseType::Float8 => text::read_float::<f64>(&number.to_string(), &to.into())?.into(),
+        _ if *number == Decimal::NaN => {
+            return Err(SqlState::FeatureNotSupported.error("cannot convert NaN to an integer"));
+        }
+        _ => to.check_int(number.to_int().ok_or_else(|| to.out_of_range())?)?.into(),
+    })
+}
+
 /// Converts between the types of numbers.
 pub(super) fn number(value: &Datum, to: BaseType) -> Result<Datum> {
     use BaseType as B;
@@ -214,21 +230,10 @@ pub(super) fn number(value: &Datum, to: BaseType) -> Result<Datum> {
         (Datum::Int64(int), B::Bool) => (*int != 0).into(),
         (Datum::Int64(int), B::Float4) => (*int as f32).into(),
         (Datum::Int64(int), B::Float8) => (*int as f64).into(),
-        (Datum::Int64(int), B::Numeric) => Decimal::from(i128::from(*int)).into(),
+        (Datum::Int64(int), B::Numeric) => Fixed::from(i128::from(*int)).into(),
         (Datum::Int64(int), _) => to.check_int(*int)?.into(),
-        (Datum::Decimal(_), B::Numeric) => value.clone(),
-        (Datum::Decimal(number), B::Float4) => {
-            text::read_float::<f32>(&number.to_string(), &to.into())?.into()
-        }
-        (Datum::Decimal(number), B::Float8) => {
-            text::read_float::<f64>(&number.to_string(), &to.into())?.into()
-        }
-        (Datum::Decimal(number), _) if **number == Decimal::NaN => {
-            return Err(SqlState::FeatureNotSupported.error("cannot convert NaN to an integer"));
-        }
-        (Datum::Decimal(number), _) => {
-            to.check_int(number.to_int().ok_or_else(|| to.out_of_range())?)?.into()
-        }
+        (Datum::Fixed { .. } | Datum::Decimal(_), B::Numeric) => value.clone(),
+        (Datum::Fixed { .. } | Datum::Decimal(_), _) => from_decimal(&*value.decimal()?, to)?,
         (Datum::Float32(float), B::Numeric) => shortened(&format!("{float:.5e}"))?.into(),
         (_, B::Numeric) => shortened(&format!("{:.14e}", value.double()?))?.into(),
         (_, B::Float4) => super::numbers::narrowed(value.double()?)?.into(),

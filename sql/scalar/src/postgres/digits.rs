@@ -6,7 +6,7 @@ use tables::{Error, Result};
 
 pub(super) static ROWS: &[Row] = &[
     strict("to_char", "numeric text > text", |_, a| {
-        Ok(to_char(a[0].decimal()?, pieces(a[1].text()?)?)?.into())
+        Ok(to_char(&*a[0].decimal()?, pieces(a[1].text()?)?)?.into())
     }),
     sql("to_char", "T text > text for int4 int8", "to_char(a1::numeric, a2)"),
     strict("to_char", "float4 text > text", |_, a| {

@@ -16,6 +16,7 @@ pub mod casts;
 mod catalog;
 mod decimals;
 mod digits;
+mod fixed;
 pub mod json;
 mod labels;
 pub mod locks;
@@ -29,10 +30,12 @@ pub mod strings;
 pub mod text;
 pub mod time;
 
+pub use fixed::Fixed;
 pub use session::Connection;
 
 use crate::functions::unchecked;
 use crate::{Datum, Interval, Type};
+use std::borrow::Cow;
 use tables::postgres::{BaseType, Decimal, RawJson, SqlState};
 use tables::{Error, Result};
 
@@ -90,8 +93,15 @@ fn check_size(bytes: usize) -> Result<()> {
 }
 
 impl Datum {
-    fn decimal(&self) -> Result<&Decimal> {
-        if let Datum::Decimal(number) = self { Ok(number) } else { Err(unchecked()) }
+    /// A `numeric` of either form.
+    ///
+    /// # Errors
+    /// The value has another type.
+    pub fn decimal(&self) -> Result<Cow<'_, Decimal>> {
+        match self {
+            Datum::Decimal(number) => Ok(Cow::Borrowed(number)),
+            other => Ok(Cow::Owned(Fixed::of(other).ok_or_else(unchecked)?.into())),
+        }
     }
 
     /// A float of either width.

@@ -2,9 +2,10 @@
 
 use super::decimals::{self, mapped, no_logarithm, no_power};
 use super::signature::{Row, sql, strict, varying};
-use super::{casts, division_by_zero, invalid_parameter};
+use super::{Fixed, casts, division_by_zero, invalid_parameter};
 use crate::{Call, Datum, Function, Type, Volatility};
 use num_traits::Signed;
+use std::borrow::Cow;
 use tables::postgres::{BaseType, Decimal, Rounding, SqlState};
 use tables::{Error, Result};
 
@@ -76,9 +77,9 @@ pub(super) static ROWS: &[Row] = &[
     varying("random", "> float8", Volatility::Volatile, |c, _| {
         Ok(((c.context.random() >> 11) as f64 / (1_u64 << 53) as f64).into())
     }),
-    strict("+", NUMERICS, |_, a| both(a, decimals::add)),
-    strict("-", NUMERICS, |_, a| both(a, decimals::subtract)),
-    strict("*", NUMERICS, |_, a| both(a, decimals::multiply)),
+    strict("+", NUMERICS, |_, a| quickly(a, Fixed::add, decimals::add)),
+    strict("-", NUMERICS, |_, a| quickly(a, Fixed::subtract, decimals::subtract)),
+    strict("*", NUMERICS, |_, a| quickly(a, Fixed::multiply, decimals::multiply)),
     strict("/", NUMERICS, |_, a| both(a, decimals::divide)),
     strict("% mod", NUMERICS, |_, a| both(a, decimals::remainder)),
     strict("div", NUMERICS, |_, a| {
@@ -86,12 +87,12 @@ pub(super) static ROWS: &[Row] = &[
     }),
     strict("^ power pow", NUMERICS, |_, a| both(a, decimals::power)),
     strict("log", NUMERICS, |_, a| both(a, decimals::log)),
-    strict("log log10", NUMERIC, |_, a| Ok(decimals::log(&10.into(), a[0].decimal()?)?.into())),
-    strict("ln", NUMERIC, |_, a| Ok(decimals::ln(a[0].decimal()?)?.into())),
-    strict("exp", NUMERIC, |_, a| Ok(decimals::exp(a[0].decimal()?)?.into())),
-    strict("sqrt", NUMERIC, |_, a| Ok(decimals::sqrt(a[0].decimal()?)?.into())),
-    strict("-", NUMERIC, |_, a| Ok(mapped(a[0].decimal()?, |units| -units).into())),
-    strict("@ abs", NUMERIC, |_, a| Ok(mapped(a[0].decimal()?, Signed::abs).into())),
+    strict("log log10", NUMERIC, |_, a| Ok(decimals::log(&10.into(), &*a[0].decimal()?)?.into())),
+    strict("ln", NUMERIC, |_, a| Ok(decimals::ln(&*a[0].decimal()?)?.into())),
+    strict("exp", NUMERIC, |_, a| Ok(decimals::exp(&*a[0].decimal()?)?.into())),
+    strict("sqrt", NUMERIC, |_, a| Ok(decimals::sqrt(&*a[0].decimal()?)?.into())),
+    strict("-", NUMERIC, |_, a| Ok(mapped(&*a[0].decimal()?, |units| -units).into())),
+    strict("@ abs", NUMERIC, |_, a| Ok(mapped(&*a[0].decimal()?, Signed::abs).into())),
     strict("sign", NUMERIC, |_, a| {
         let sign = a[0]
             .decimal()?
@@ -200,7 +201,23 @@ fn angle(values: &[Datum], function: fn(f64) -> f64) -> Result<Datum> {
 }
 
 fn both(values: &[Datum], function: fn(&Decimal, &Decimal) -> Result<Decimal>) -> Result<Datum> {
-    Ok(function(values[0].decimal()?, values[1].decimal()?)?.into())
+    Ok(function(&*values[0].decimal()?, &*values[1].decimal()?)?.into())
+}
+
+/// Like [`both`], but `small` does the work if it can.
+#[inline]
+fn quickly(
+    values: &[Datum],
+    small: impl Fn(Fixed, Fixed) -> Option<Fixed>,
+    large: fn(&Decimal, &Decimal) -> Result<Decimal>,
+) -> Result<Datum> {
+    match Fixed::of(&values[0])
+        .zip(Fixed::of(&values[1]))
+        .and_then(|(left, right)| small(left, right))
+    {
+        Some(result) => Ok(result.into()),
+        None => both(values, large),
+    }
 }
 
 fn rounded(values: &[Datum], rounding: Rounding) -> Result<Datum> {
@@ -228,7 +245,7 @@ fn width_bucket(_: &Call<'_>, values: &[Datum]) -> Result<Datum> {
             let [value, low, high] =
                 [0, 1, 2].map(|index| casts::number(&values[index], BaseType::Numeric));
             let (value, low, high) = (value?, low?, high?);
-            let from_low = |to: &Datum| decimals::subtract(to.decimal()?, low.decimal()?);
+            let from_low = |to: &Datum| decimals::subtract(&*to.decimal()?, &*low.decimal()?);
             let scaled = decimals::multiply(&from_low(&value)?, &i128::from(count).into())?;
             decimals::quotient(&scaled, &from_low(&high)?, 0, Rounding::Floor)?
                 .to_int()
@@ -276,8 +293,8 @@ pub static SERIES_PIECES: [Function; 2] = [
 
 fn decimal_series(_: &Call<'_>, values: &[Datum]) -> Result<Datum> {
     let (zero, one) = (Decimal::from(0), Decimal::from(1));
-    let (mut next, last) = (values[0].decimal()?.clone(), values[1].decimal()?);
-    let step = values.get(2).map_or(Ok(&one), Datum::decimal)?;
+    let (mut next, last) = (values[0].decimal()?.into_owned(), &*values[1].decimal()?);
+    let step = &*values.get(2).map_or(Ok(Cow::Owned(one)), Datum::decimal)?;
     if [&next, last, step].contains(&&Decimal::NaN) {
         return Err(invalid_parameter("a bound or the step of a series cannot be NaN"));
     }

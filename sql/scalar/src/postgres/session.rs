@@ -130,8 +130,9 @@ pub(super) static ROWS: &[Row] = &[
     sql(
         "to_regclass",
         "text > regclass",
-        "(SELECT oid::regclass FROM pg_catalog.pg_class WHERE normalized_name(a1) IN (qualified, quote_ident(current_database()) || '.' || qualified) \
-        OR quote_ident(relname) = normalized_name(a1) AND pg_table_is_visible(oid) LIMIT 1)",
+        "(SELECT oid::regclass FROM pg_catalog.pg_class WHERE relname = unqualified_name(a1) \
+        AND (normalized_name(a1) IN (qualified, quote_ident(current_database()) || '.' || qualified) \
+        OR quote_ident(relname) = normalized_name(a1) AND pg_table_is_visible(oid)) LIMIT 1)",
     ),
     sql(
         "to_regnamespace",
@@ -144,6 +145,7 @@ pub(super) static ROWS: &[Row] = &[
         "(SELECT oid::regtype FROM pg_catalog.pg_type WHERE lower(replace(a1, '\"', '')) IN (typname, 'pg_catalog.' || typname, format_type(oid, NULL)) AND oid < 16384 \
          OR normalized_name(a1) IN (qualified, shown, typnamespace::regnamespace || '.' || quote_ident(typname)) OR (lower(a1), typname::text) IN (('int', 'int4'), ('decimal', 'numeric'), ('float', 'float8')) LIMIT 1)",
     ),
+    strict("unqualified_name", "text > text", |_, a| Ok(name_parts(a[0].text()?).pop().into())),
     strict("normalized_name", "text > text", |_, a| {
         Ok(Vec::from_iter(
             name_parts(a[0].text()?).iter().map(|part| super::strings::quote_ident(part)),

@@ -169,6 +169,7 @@ pub fn write(to: &mut String, value: &Datum, data_type: &Type, zone: Option<&Zon
         (Datum::Bool(truth), _) => put(&if *truth { 't' } else { 'f' }),
         (Datum::Float32(float), _) => put(&float_text(&format!("{float:e}"), 6)),
         (Datum::Float64(float), _) => put(&float_text(&format!("{float:e}"), 15)),
+        (Datum::Fixed { .. }, _) => put(&super::Fixed::of(value).unwrap_or_default()),
         (Datum::Decimal(number), _) => put(number),
         (Datum::Bytes(bytes), _) if zone.is_some_and(|zone| zone.spelling.escapes_bytes) => {
             bytes.iter().try_for_each(|byte| match byte {

@@ -37,8 +37,9 @@ impl Pipeline {
     }
 }
 
+/// A wait for an advisory lock would not free the locks of later statements.
 fn is_change(parsed: &Parsed) -> bool {
-    parsed.is_dml() && !parsed.has_steps()
+    parsed.is_dml() && !parsed.has_steps() && !parsed.has_system_name()
 }
 
 impl Connection {

@@ -72,6 +72,9 @@ impl Transactional {
             Reader::Snapshot(snapshot) if !gathers_reads => Reader::Snapshot(snapshot.alone()),
             reader => reader,
         };
+        if let (Reader::Snapshot(snapshot), tables @ [_, _, ..]) = (&reader, plan.tables()) {
+            snapshot.expect(tables.iter().map(|table| table.range()));
+        }
         let priority = match &reader {
             _ if !has_low_priority => Priority::High,
             Reader::ReadWrite(txn, _) if txn.has_touched(|_| true) => Priority::Inherited,

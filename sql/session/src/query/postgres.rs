@@ -152,6 +152,11 @@ impl Parsed {
         self.postgres.as_ref().is_some_and(|postgres| !postgres.facts.steps.is_empty())
     }
 
+    /// Whether the statement has a name that only `pg_catalog` has.
+    pub(crate) fn has_system_name(&self) -> bool {
+        self.postgres.as_ref().is_some_and(|postgres| postgres.facts.is_of_driver)
+    }
+
     /// Returns the parts of `WITH` that run before the statement, with their names (G7).
     pub(crate) fn steps(&self) -> Vec<(&str, Parsed)> {
         let steps = self.postgres.iter().flat_map(|postgres| &postgres.facts.steps[..]);

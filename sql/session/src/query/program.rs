@@ -8,7 +8,7 @@ use super::profile::Profile;
 use super::result::{Command, ResultSet, RowStream};
 use super::statistics::{Knowing, Plans};
 use crate::postgres::State;
-use crate::system::{self, wanted::Wanted};
+use crate::system;
 use engine::tree::Rel;
 use engine::{Inputs, Plan, Run, Settings, Statistics};
 use futures::StreamExt;
@@ -42,7 +42,6 @@ pub(crate) struct Program {
     pub(crate) parameters: Vec<(usize, scalar::Type)>,
     /// See [`Bound::system`].
     pub(crate) system: Vec<[String; 2]>,
-    wanted: Wanted,
     /// The positions in a given row that the plan uses.
     pub(crate) used: Vec<usize>,
     /// The table whose ranges divide the result, if there is one.
@@ -85,7 +84,6 @@ impl Program {
         let Bound { mut tree, columns, privileges, is_for_update, searches_unhinted, system } =
             bound;
         let parameters = parameter_uses(&tree.rel);
-        let wanted = if system.is_empty() { Wanted::default() } else { Wanted::of(&tree.rel) };
         let divisible = tree.rel.driving_scan().map(|scan| scan.table.clone());
         let (mut gathers_rows, mut scanned) = (false, std::collections::BTreeSet::new());
         tree.rel.each(&mut |rel| {
@@ -105,7 +103,6 @@ impl Program {
             searches_unhinted,
             parameters,
             system,
-            wanted,
             used,
             divisible,
             gathers_rows,
@@ -194,7 +191,6 @@ impl Program {
         if !self.system.is_empty() {
             system = Box::pin(system::load(
                 &self.system,
-                (&self.wanted, &inputs.parameters),
                 catalog,
                 &engine.activity,
                 connection,

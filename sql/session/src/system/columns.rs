@@ -58,7 +58,7 @@ fn columns(catalog: &Catalog) -> Vec<Row> {
 }
 
 /// Returns the `COLUMNS` rows for views.
-pub(super) fn of_views(catalog: &Catalog) -> Vec<Row> {
+pub(super) fn of_views(catalog: &Catalog, is_wanted: &dyn Fn(&str) -> bool) -> Vec<Row> {
     // The columns of a view depend neither on the session's rights nor on strict mode.
     let mut unlimited = catalog.clone().with_strict(false);
     unlimited.rights = None;
@@ -68,7 +68,7 @@ pub(super) fn of_views(catalog: &Catalog) -> Vec<Row> {
         program.map(|program| program.fields())
     };
     let mut rows = Vec::new();
-    for object in catalog.objects.iter() {
+    for object in catalog.objects.iter().filter(|object| is_wanted(&object.name)) {
         // A later schema change can invalidate a view. Skip such a view, so that it does not fail
         // the whole `COLUMNS` query. Querying the view itself reports the error.
         let Some(Ok(fields)) = object.view().map(describe) else { continue };

@@ -20,6 +20,7 @@ mod indexes;
 mod intervals;
 mod jobs;
 pub(crate) mod locks;
+mod lookup;
 pub(crate) mod observe;
 mod optimizer;
 pub(crate) mod postgres;
@@ -31,14 +32,15 @@ pub(crate) mod sizes;
 pub(crate) mod statements;
 mod streams;
 mod unmeasured;
-pub(crate) mod wanted;
 
 use crate::parser::{INFORMATION_SCHEMA, SPANNER_SYS, is_system_schema};
 use crate::postgres::State;
 use activity::Activity;
+use engine::SystemRows;
 use futures::future::BoxFuture;
 use language::postgres::{CATALOG, STEPS};
 use language::syntax::walk;
+use lookup::{Lookup, Wanted, wants};
 use scalar::Datum;
 use sqlparser::ast::{ObjectName, Query};
 use std::ops::ControlFlow;
@@ -47,6 +49,10 @@ use tables::Result;
 use tables::catalog::{Catalog, Column};
 use tables::lease::Schema;
 use tables::{Error, ErrorKind, Prefix, Row, nearest};
+
+/// The tables of `INFORMATION_SCHEMA` in which each row belongs to one table, and the position of its name.
+const BY_TABLE: [&str; 5] = ["COLUMNS", "COLUMN_OPTIONS", "INDEXES", "INDEX_COLUMNS", "TABLES"];
+const TABLE_NAME: usize = 2;
 
 /// The declaration of an `INFORMATION_SCHEMA` table.
 struct Declaration {
@@ -141,38 +147,38 @@ pub(crate) fn columns(schema: &str, name: &str) -> Result<&'static [Column]> {
 /// Fails if a group does not respond, or with `PermissionDenied`.
 pub(crate) async fn load(
     named: &[[String; 2]],
-    (wanted, parameters): (&wanted::Wanted, &[Datum]),
-    catalog: &Catalog,
-    activity: &Activity,
+    catalog: &Arc<Catalog>,
+    activity: &Arc<Activity>,
     connection: Option<&Arc<State>>,
     steps: &[(&str, Vec<Row>)],
-) -> Result<Vec<Vec<Vec<Datum>>>> {
+) -> Result<Vec<Arc<dyn SystemRows>>> {
     let mut loaded = Vec::with_capacity(named.len());
     let closed = || Error::internal("the database of this query is not open");
-    for (index, [schema, name]) in named.iter().enumerate() {
-        let only = wanted.names(index, parameters);
+    for [schema, name] in named {
         if schema == STEPS {
             let (_, rows) = steps.iter().find(|(own, _)| own == name).ok_or_else(|| {
                 Error::unsupported(
                     "a change of rows in WITH needs an ordinary read-write transaction",
                 )
             })?;
-            loaded.push(rows.iter().map(|row| row.iter().map(Datum::from).collect()).collect());
+            loaded.push(Lookup::of(
+                rows.iter().map(|row| row.iter().map(Datum::from).collect()).collect(),
+            ));
             continue;
         }
         if schema.eq_ignore_ascii_case(CATALOG) {
-            loaded.push(
-                postgres::load(&name.to_lowercase(), only, catalog, activity, connection).await?,
-            );
+            loaded.push(postgres::load(&name.to_lowercase(), catalog, activity, connection).await?);
             continue;
         }
         let table = find(schema, name)?;
         privileges::check(table, catalog)?;
         let mut rows = match table.rows {
-            Rows::Schema(rows) if let Some(only) = &only => rows(
-                &catalog
-                    .listing(|table| only.iter().any(|name| name == in_schema(table.name())[1])),
-            ),
+            Rows::Schema(rows) if BY_TABLE.contains(&table.name) => {
+                let catalog = catalog.clone();
+                let build = move |wanted: Option<&Wanted>| table.of_tables(rows, &catalog, wanted);
+                loaded.push(Lookup::lazy(vec![TABLE_NAME], Box::new(build)));
+                continue;
+            }
             Rows::Schema(rows) => rows(catalog),
             Rows::Activity(rows) => rows(activity, catalog.prefix),
             Rows::Stored(rows) => {
@@ -184,15 +190,12 @@ pub(crate) async fn load(
                 samples::rows(&activity.samples, &schema, catalog).await?
             }
         };
-        if (table.schema, table.name) == (INFORMATION_SCHEMA, "COLUMNS") {
-            rows.extend(columns::of_views(catalog));
-        }
         if (table.schema, table.name) == (INFORMATION_SCHEMA, "DATABASE_OPTIONS") {
             let schema = activity.schema(catalog.prefix).ok_or_else(closed)?;
             rows.extend(database::retention(&schema).await?);
         }
         let visible = privileges::visible(table, rows, catalog);
-        loaded.push(visible.iter().map(|row| table.complete(row)).collect());
+        loaded.push(Lookup::of(visible.iter().map(|row| table.complete(row)).collect()));
     }
     Ok(loaded)
 }
@@ -218,6 +221,22 @@ fn find(schema: &str, name: &str) -> Result<&'static SystemTable> {
 impl SystemTable {
     fn new(schema: &'static str, name: &'static str, columns: &str, rows: Rows) -> SystemTable {
         SystemTable { schema, name, columns: declaration::parse(columns), rows }
+    }
+
+    /// Builds the rows of one of [`BY_TABLE`].
+    fn of_tables(
+        &self,
+        build: fn(&Catalog) -> Vec<Row>,
+        catalog: &Catalog,
+        wanted: Option<&Wanted>,
+    ) -> Vec<Vec<Datum>> {
+        let is_wanted = |name: &str| wants(wanted, 0, name);
+        let listed = wanted.map(|_| catalog.listing(|table| is_wanted(table.name())));
+        let mut rows = build(listed.as_ref().unwrap_or(catalog));
+        if self.name == "COLUMNS" {
+            rows.extend(columns::of_views(catalog, &is_wanted));
+        }
+        privileges::visible(self, rows, catalog).iter().map(|row| self.complete(row)).collect()
     }
 
     /// Converts a row, and adds NULL for each column that it omits.

@@ -10,6 +10,7 @@ mod access_paths;
 mod bad_input;
 mod cached_plans;
 mod change_streams;
+mod cliffs;
 mod column_names;
 mod commit_size_limit;
 mod commit_timestamps;

@@ -10,6 +10,8 @@ use super::{
 };
 use crate::internal::options_text;
 use crate::value::{Declared, Type};
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
 /// The function that reads a change stream has this name in the schema `spanner`, and then the stream's.
 pub const STREAM_FUNCTION: &str = "read_json_";
@@ -29,9 +31,10 @@ pub const KEYWORDS: &str = "all analyse analyze and any array as asc asymmetric 
 
 /// A name as a statement must write it.
 pub fn quote_ident(name: &str) -> String {
+    static ALL: LazyLock<BTreeSet<&str>> = LazyLock::new(|| KEYWORDS.split_whitespace().collect());
     let is_plain = name.starts_with(|char: char| char.is_ascii_lowercase() || char == '_')
         && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'))
-        && !KEYWORDS.split_whitespace().any(|keyword| keyword == name);
+        && !ALL.contains(name);
     if is_plain { name.to_owned() } else { format!("\"{}\"", name.replace('"', "\"\"")) }
 }
 

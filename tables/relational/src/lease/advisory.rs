@@ -3,6 +3,8 @@
 //! An ordinary lock cannot serve, because a wound or a new leader would give it a second holder.
 //! Each commit of the session precedes the end of all its leases. The next holder takes a row only
 //! after that end, or after a release. So two holders never commit at the same time.
+//!
+//! Usually neither a take nor a release reads the row (K16).
 
 use super::{Schema, plus};
 use crate::error::{Error, Result, SqlState};
@@ -59,6 +61,8 @@ struct State {
     committing: Timestamp,
     /// The latest bound of an earlier commit with an unknown outcome.
     doubtful: Timestamp,
+    /// The keys that a release with an unknown outcome may still delete, and until when.
+    releasing: BTreeMap<Key, Timestamp>,
 }
 
 /// The advisory locks of one session. A lock has one number of 64 bits, or two of 32.
@@ -101,7 +105,7 @@ impl AdvisoryLocks {
                 held.level = held.level.or(level);
                 return Ok(true);
             }
-            if self.take(&key).await? {
+            if self.take(&key, pause == POLLS[0]).await? {
                 continue;
             }
             if !waits {
@@ -112,14 +116,27 @@ impl AdvisoryLocks {
         }
     }
 
-    async fn take(self: &Arc<Self>, key: &Key) -> Result<bool> {
+    async fn take(self: &Arc<Self>, key: &Key, is_first: bool) -> Result<bool> {
         if self.state.lock().held.len() >= LOCKS_MAX {
             return Err(SqlState::ProgramLimitExceeded
                 .error(format!("a session can hold {LOCKS_MAX} advisory locks")));
         }
         let (client, holder) = (&self.schema.client, self.holder);
+        let now = client.now()?;
+        self.state.lock().releasing.retain(|_, until| !now.after(*until));
+        if self.state.lock().releasing.contains_key(key) {
+            return Ok(false);
+        }
         let take = |txn: ReadWrite| async move {
-            let found = txn.get(key).await?.map(|row| Lease::decode(&row)).transpose()?;
+            if is_first {
+                txn.assume_new_keys();
+            }
+            let found = if txn.assumes_new_keys() {
+                txn.read_new(std::slice::from_ref(key)).await?.remove(0)
+            } else {
+                txn.get(key).await?
+            };
+            let found = found.map(|row| Lease::decode(&row)).transpose()?;
             let now = client.now()?;
             if found.as_ref().is_some_and(|lease| lease.holder != holder && !now.after(lease.until))
             {
@@ -198,44 +215,57 @@ impl AdvisoryLocks {
 
     /// Deletes the rows that have no use after `change`. A row that stays lapses.
     async fn release(&self, change: impl Fn(&mut Held)) {
-        let (keys, doubtful) = {
+        let (unused, doubtful) = {
             let state = &mut *self.state.lock();
             state.held.values_mut().for_each(change);
             let unused =
                 state.held.extract_if(.., |_, held| held.count == 0 && held.level.is_none());
-            (Vec::from_iter(unused.map(|(key, _)| key)), state.doubtful.max(state.committing))
+            let unused = Vec::from_iter(unused.map(|(key, held)| (key, held.until)));
+            (unused, state.doubtful.max(state.committing))
         };
-        if !keys.is_empty() && self.schema.client.now().is_ok_and(|now| now.after(doubtful)) {
-            let _ = Box::pin(self.rewrite(&keys, None)).await;
+        if !unused.is_empty() && self.schema.client.now().is_ok_and(|now| now.after(doubtful)) {
+            Box::pin(self.delete(&unused)).await;
         }
     }
 
-    /// Extends or deletes those rows that still name this session, and returns their keys.
-    async fn rewrite(&self, keys: &[Key], until: Option<Timestamp>) -> Result<Vec<Key>> {
-        let rewrite = |txn: ReadWrite| async move {
+    /// Deletes rows without reading them. Each is this session's own until its lease ends.
+    async fn delete(&self, leases: &[(Key, Timestamp)]) {
+        let client = &self.schema.client;
+        self.state.lock().releasing.extend(leases.iter().cloned());
+        let delete = |txn: ReadWrite| async move {
+            let (now, is_fenced) = (client.now()?, !has_fault(plants::LATE_RELEASE));
+            let own = leases.iter().filter(|(_, until)| now.before(*until) || !is_fenced);
+            own.clone().for_each(|(key, _)| txn.delete(key.clone()));
+            let end = own.map(|(_, until)| *until).min().filter(|_| is_fenced);
+            end.into_iter().for_each(|end| txn.commit_before(end));
+            Ok(())
+        };
+        if !matches!(client.run(delete).await, Err(proto::Error::OutcomeUnknown { .. })) {
+            let releasing = &mut self.state.lock().releasing;
+            leases.iter().for_each(|(key, _)| _ = releasing.remove(key));
+        }
+    }
+
+    /// Extends those rows that still name this session, and returns their keys.
+    async fn extend(&self, keys: &[Key], until: Timestamp) -> Result<Vec<Key>> {
+        let extend = |txn: ReadWrite| async move {
             let mut own = Vec::new();
             for (key, row) in keys.iter().zip(txn.get_many(keys, LockMode::Exclusive).await?) {
                 let found = row.map(|row| Lease::decode(&row)).transpose()?;
-                let Some(lease) = found.filter(|lease| lease.holder == self.holder) else {
-                    continue;
-                };
-                match until {
-                    Some(until) => {
-                        Lease { until: until.max(lease.until), ..lease }.write(&txn, key)
-                    }
-                    None => txn.delete(key.clone()),
+                if let Some(lease) = found.filter(|lease| lease.holder == self.holder) {
+                    Lease { until: until.max(lease.until), ..lease }.write(&txn, key);
+                    own.push(key.clone());
                 }
-                own.push(key.clone());
             }
             Ok::<_, Error>(own)
         };
-        Ok(self.schema.client.run(rewrite).await?.0)
+        Ok(self.schema.client.run(extend).await?.0)
     }
 
     async fn renew(&self) -> Result<()> {
         let keys = Vec::from_iter(self.state.lock().held.keys().cloned());
         let until = plus(self.schema.client.now()?.latest(), LEASE);
-        for key in self.rewrite(&keys, Some(until)).await? {
+        for key in self.extend(&keys, until).await? {
             self.state.lock().held.entry(key).and_modify(|held| held.until = held.until.max(until));
         }
         Ok(())

@@ -1,7 +1,7 @@
 //! PostgreSQL's `numeric`: a decimal number of any size that keeps its scale.
 
 use crate::error::{Error, Result, SqlState};
-use num_bigint::{BigInt, Sign};
+use num_bigint::BigInt;
 use num_integer::Integer;
 use num_traits::{Signed, ToPrimitive, Zero};
 use serde::{Deserialize, Serialize};
@@ -187,14 +187,41 @@ impl Decimal {
     /// Bytes that sort as the values do. They lack the scale (G9).
     pub fn key(&self) -> Vec<u8> {
         let Some((units, scale)) = self.parts() else { return vec![NOT_A_NUMBER] };
-        if units.is_zero() {
+        Decimal::key_of(units.is_negative(), &units.magnitude().to_string(), scale)
+    }
+
+    /// The [`key`](Self::key) of the number with these digits.
+    #[doc(hidden)]
+    pub fn key_of(is_negative: bool, digits: &str, scale: u32) -> Vec<u8> {
+        let significant = digits.trim_end_matches('0').as_bytes();
+        if significant.is_empty() {
             return vec![ZERO];
         }
-        let digits = units.magnitude().to_string();
         let exponent = (digits.len() as i32 - scale as i32) ^ i32::MIN;
-        let bytes = [&exponent.to_be_bytes(), digits.trim_end_matches('0').as_bytes(), b"."];
-        let (class, inversion) = if units.is_negative() { (NEGATIVE, 0xff) } else { (POSITIVE, 0) };
-        [class].into_iter().chain(bytes.concat().iter().map(|byte| byte ^ inversion)).collect()
+        let (class, inversion) = if is_negative { (NEGATIVE, 0xff) } else { (POSITIVE, 0) };
+        let mut key = Vec::with_capacity(significant.len() + 6);
+        key.push(class);
+        for part in [&exponent.to_be_bytes(), significant, b"."] {
+            key.extend(part.iter().map(|byte| byte ^ inversion));
+        }
+        key
+    }
+
+    /// Shows the number with these digits.
+    ///
+    /// # Errors
+    /// Those of the formatter.
+    #[doc(hidden)]
+    pub fn write_digits(
+        f: &mut fmt::Formatter<'_>,
+        is_negative: bool,
+        digits: &str,
+        scale: usize,
+    ) -> fmt::Result {
+        let (whole, fraction) = digits.split_at(digits.len().saturating_sub(scale));
+        f.write_str(if is_negative { "-" } else { "" })?;
+        f.write_str(if whole.is_empty() { "0" } else { whole })?;
+        if scale == 0 { Ok(()) } else { write!(f, ".{fraction:0>scale$}") }
     }
 
     /// The inverse of [`key`](Self::key), with the least scale.
@@ -258,11 +285,12 @@ impl TryFrom<String> for Decimal {
 impl fmt::Display for Decimal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Some((units, scale)) = self.parts() else { return f.write_str("NaN") };
-        let digits = units.magnitude().to_string();
-        let digits = "0".repeat((scale as usize + 1).saturating_sub(digits.len())) + &digits;
-        let (whole, fraction) = digits.split_at(digits.len() - scale as usize);
-        let sign = if units.sign() == Sign::Minus { "-" } else { "" };
-        write!(f, "{sign}{whole}{}{fraction}", if scale > 0 { "." } else { "" })
+        Decimal::write_digits(
+            f,
+            units.is_negative(),
+            &units.magnitude().to_string(),
+            scale as usize,
+        )
     }
 }
 

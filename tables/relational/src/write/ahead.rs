@@ -196,7 +196,20 @@ impl<'t> Ahead<'t> {
     /// # Errors
     /// A read fails.
     pub async fn read(self) -> Result<()> {
+        self.read_for(false).await
+    }
+
+    /// Like [`read`](Self::read), for several statements.
+    ///
+    /// # Errors
+    /// A read fails.
+    pub async fn read_for_batch(self) -> Result<()> {
+        self.read_for(true).await
+    }
+
+    async fn read_for(self, is_batch: bool) -> Result<()> {
         let keys = Vec::from_iter(self.keys.iter().filter_map(|(key, need)| Some((key, (*need)?))));
+        let later = is_batch.then(|| keys.iter().map(|(key, _)| (*key).clone()).collect());
         let (first, rest) = keys.split_at(keys.len().min(FIRST_KEYS));
         let reads = async {
             let mut unused = self.read_together(first).await?;
@@ -205,7 +218,7 @@ impl<'t> Ahead<'t> {
             }
             Ok(unused)
         };
-        Ok(self.txn.tentatively(reads).await?)
+        Ok(self.txn.tentatively(reads, later).await?)
     }
 
     /// Returns the searched keys that have no row.

@@ -31,6 +31,7 @@ use spilled::{Gone, Spilled};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use txn::client::ReadWrite;
+use txn::sizes::Sizes;
 
 /// The maximum number of referring rows to read at a time.
 const PAGE_ROWS: u32 = 1_024;
@@ -98,6 +99,12 @@ impl Released {
     /// Whether the rows that refer to the key are deleted too.
     pub fn cascades(&self) -> bool {
         self.is_deleted && self.action == Action::Cascade
+    }
+
+    /// Whether no row can refer to both keys, and both delete their rows (K11).
+    pub fn cascades_beside(&self, next: &Released) -> bool {
+        let is_same_key = self.foreign_key().id == next.foreign_key().id;
+        is_same_key && self.key < next.key && self.cascades() && next.cascades()
     }
 
     /// Drops the rows that an index has found, although an action has given them another key.
@@ -339,7 +346,7 @@ impl References {
         {
             return Ok(());
         }
-        match referring(txn, gone, &mut None).await {
+        match referring(txn, gone, &mut None, 1).await {
             Err(error)
                 if error.kind() == ErrorKind::ForeignKey && gone.action == Action::NoAction =>
             {
@@ -407,7 +414,8 @@ async fn share_keys(
 /// Finds and locks the rows that refer to a removed key, for its action. If the
 /// foreign key does not allow that, finding such a row is an error.
 ///
-/// Returns about a page of rows from `resume` on, and sets `resume` if more may follow.
+/// Returns about a page of rows from `resume` on, and sets `resume` if more may follow. So many
+/// `searches` run at once, and share the memory of a change that is not large.
 ///
 /// # Errors
 /// `ForeignKey`.
@@ -415,7 +423,11 @@ pub(super) async fn referring(
     txn: &ReadWrite,
     gone: &Released,
     resume: &mut Option<Key>,
+    searches: usize,
 ) -> Result<Vec<Row>> {
+    let Sizes { portion_keys, large_portions, .. } = txn.sizes();
+    let most = portion_keys.min((portion_keys * large_portions).div_ceil(searches));
+    let page_rows = if searches > 1 { PAGE_ROWS.min(most as u32) } else { PAGE_ROWS };
     let start = resume.take();
     let found = txn.get_many(std::slice::from_ref(&gone.key), LockMode::Shared).await?;
     if (gone.action == Action::NoAction || gone.cascades())
@@ -435,11 +447,11 @@ pub(super) async fn referring(
     for (group, piece) in txn.pieces_of(&range) {
         let mut rest = Some(piece.clone());
         while let Some(part) = rest.take() {
-            if keys.len() >= txn.sizes().portion_keys {
+            if keys.len() >= most {
                 *resume = resume.take().into_iter().chain([part.start]).min();
                 break;
             }
-            let page = txn.scan_page(group, &part, PAGE_ROWS, mode).await?;
+            let page = txn.scan_page(group, &part, page_rows, mode).await?;
             for row in page.rows.iter() {
                 // Keys that the path cannot decode belong to rows of interleaved tables.
                 let Some(row) = path.decode(from.columns(), row.key, row.value)? else {

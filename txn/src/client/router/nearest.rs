@@ -82,8 +82,26 @@ impl Router {
     /// Tries a group's nearest replica first, then the others, and at last the leader. Use this only
     /// for requests that any replica can serve and that are safe to resend. `strong_at` is the
     /// timestamp of a strong read. Skips replicas that are too old for the terms.
-    pub(crate) async fn call_replicas(
+    pub(crate) fn call_replicas(
         &self,
+        group: GroupId,
+        operation: Operation,
+        strong_at: Option<Timestamp>,
+        limits: Limits,
+    ) -> impl Future<Output = Served> {
+        self.call_first(None, group, operation, strong_at, limits)
+    }
+
+    /// The replica of a group in this process, unless it leads.
+    pub(crate) fn local_follower(&self, group: GroupId) -> Option<NodeId> {
+        let leader = self.known_leader(group)?;
+        self.transport.local().filter(|own| *own != leader && self.replicas(group).contains(own))
+    }
+
+    /// Like [`call_replicas`](Self::call_replicas), but begins with the `preferred` replica.
+    pub(crate) async fn call_first(
+        &self,
+        preferred: Option<NodeId>,
         group: GroupId,
         operation: Operation,
         strong_at: Option<Timestamp>,
@@ -94,7 +112,7 @@ impl Router {
         let nodes = self.replicas(group);
         let leader = self.known_leader(group);
         let is_recent = strong_at.is_some_and(|at| now.latest().since(at) < TOLD_EVERY);
-        let near = leader.and_then(|leader| self.much_nearer(leader, &nodes));
+        let near = preferred.or_else(|| self.much_nearer(leader?, &nodes));
         let first = near.or_else(|| if is_recent { leader } else { self.neighbour(&nodes) });
         let rest = {
             let mut distances = self.distances.lock();

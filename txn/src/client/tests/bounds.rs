@@ -4,8 +4,9 @@ use super::world::{DAWN_US, EPSILON_US, World};
 use crate::client::{Client, ClientClock, SessionToken, Snapshot, TimestampBound};
 use bytes::Bytes;
 use futures::future::join_all;
+use proto::keys::key_after;
 use proto::request::{Body, ReadAt};
-use proto::{Error, Key, NodeId};
+use proto::{Error, Key, KeyRange, NodeId};
 use std::time::Duration;
 use truetime::Timestamp;
 
@@ -487,4 +488,29 @@ fn a_commit_without_writes_returns_after_its_timestamp() {
             assert!(client.now().expect("a clock").after(timestamp), "reads: {reads}");
         }
     });
+}
+
+#[test]
+fn the_local_followers_of_expected_groups_are_asked_together() {
+    let world = World::new(0, 3, 2);
+    world.prefer(3);
+    let (client, inner) = (world.client(1), world.clone());
+    let keys = [world.key(1, 0), world.key(2, 0)];
+    let arrivals = world.run(async move {
+        let strong = || client.snapshot(TimestampBound::Strong).expect("a clock");
+        strong().get_many(&keys).await.expect("learns the leaders");
+        let snapshot = strong();
+        snapshot
+            .expect(keys.iter().map(|key| KeyRange { start: key.clone(), end: key_after(key) }));
+        let mut arrivals = Vec::new();
+        for key in &keys {
+            inner.arrivals();
+            snapshot.get(key).await.expect("reads");
+            arrivals.push(asked(&inner));
+        }
+        arrivals
+    });
+    assert_eq!(arrivals[0].len(), 2);
+    assert!(arrivals.iter().flatten().all(|(node, ..)| *node == 3), "{arrivals:?}");
+    assert_eq!(arrivals[1], [(3, 2, "at")]);
 }

@@ -103,7 +103,7 @@ impl Hash for Locks {
         self.manners.iter().for_each(|manner| (*manner as u8).hash(hasher));
         (self.left.requests, self.left.extras, self.left.releases, &self.wrong).hash(hasher);
         for Needed { txn, aim, lock: (span, claim), .. } in &self.needed {
-            (txn, *aim as u8, lock(span, claim)).hash(hasher);
+            (txn, std::mem::discriminant(aim), lock(span, claim)).hash(hasher);
         }
         for (txn, owner) in &self.table.owners {
             let Owner { immune, is_idle, is_patient, is_stalled, held, tickets, .. } = owner;

@@ -126,7 +126,7 @@ impl<'p> Partition<'p> {
         let is_valid = match value {
             Datum::Int64(int) => *int >= 0,
             Datum::Float64(float) => *float >= 0.0,
-            Datum::Numeric(units) => *units >= 0,
+            Datum::Numeric(units) | Datum::Fixed { units, .. } => *units >= 0,
             Datum::Decimal(number) => number.parts().is_some() && number.compare(&0.into()).is_ge(),
             Datum::Interval(_) => compare(value, &Datum::Interval(Default::default())).is_ge(),
             _ => false,

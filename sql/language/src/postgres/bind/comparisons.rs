@@ -217,7 +217,38 @@ impl Binder<'_> {
         })
     }
 
+    /// Binds `(a, b) IN ((1, 2), (3, 4))` as a search in a set, if all rows are compared alike.
+    fn among_rows(&mut self, value: &Operand, list: &[Operand]) -> Result<Option<Expr>> {
+        let is_row = |operand: &Operand| {
+            matches!((&operand.form, &operand.expr.data_type), (Form::Parts(_), Type::Struct(_)))
+        };
+        // A volatile field would be computed for each row of the list.
+        if list.len() < 2 || !is_row(value) || !list.iter().all(is_row) || value.expr.is_volatile()
+        {
+            return Ok(None);
+        }
+        // An earlier match hides the error of a later row.
+        if list.iter().any(|item| item.expr.uses(|_| true) || item.expr.has_subquery()) {
+            return Ok(None);
+        }
+        let (mut sought, mut rows) = (None, Vec::with_capacity(list.len()));
+        for item in list {
+            let [own, row] = self.comparable(Comparison::Equal, value.clone(), item.clone())?;
+            if *sought.get_or_insert_with(|| own.clone()) != own {
+                return Ok(None);
+            }
+            rows.push(row);
+        }
+        Ok(sought.map(|own| {
+            let rows = construct(rows, own.data_type.clone().array());
+            own.is_in(rows)
+        }))
+    }
+
     pub(super) fn in_list(&mut self, value: Operand, mut list: Vec<Operand>) -> Result<Expr> {
+        if let Some(membership) = self.among_rows(&value, &list)? {
+            return Ok(membership);
+        }
         let types = [vec![given(&value)], all_given(&list)].concat();
         let common = common_type(&types, "IN").ok().filter(|common| {
             common.base().is_some() && types.iter().flatten().all(|own| is_implicit(own, common))

@@ -453,14 +453,12 @@ impl<'t> Parser<'t> {
             return Err(self.unexpected());
         }
         let Token { text, span, .. } = self.take();
-        self.facts.is_of_driver |=
+        let is_of_driver =
             text.starts_with("pg_") || text.starts_with("to_reg") || is_among(OF_DRIVERS, &text);
-        self.facts.reads_catalog |= text.starts_with("pg_")
-            || text.starts_with("to_reg")
-            || text.starts_with("reg")
-            || text.ends_with("_schema")
-            || text.ends_with("_description")
-            || text == "current_schemas";
+        let is_advisory = text.starts_with("pg_advisory_") || text.starts_with("pg_try_advisory_");
+        self.facts.is_of_driver |= is_of_driver;
+        self.facts.reads_catalog |=
+            is_of_driver && !is_advisory || is_among("current_schema current_schemas", &text);
         Ok(Ident { value: text, quote_style: Some('"'), span })
     }
 

@@ -275,6 +275,7 @@ fn size(of: &Datum) -> usize {
         | Datum::Float64(_)
         | Datum::Timestamp(_)
         | Datum::Time(_) => 8,
+        Datum::Fixed { .. } => 24,
         Datum::Decimal(number) => 8 + number.size(),
         Datum::Numeric(_) | Datum::Uuid(_) | Datum::Interval(_) => 16,
         Datum::String(text) | Datum::Json(text) => 8 + text.len(),

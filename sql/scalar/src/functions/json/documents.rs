@@ -196,7 +196,7 @@ pub(crate) fn json_of(value: &Datum, of: &Type, wide_as_text: bool) -> Result<Js
             Json::String(format!("{text}Z"))
         }
         Datum::Json(_) => read(value)?,
-        Datum::Decimal(_) | Datum::Time(_) => Json::String(value.to_string()),
+        Datum::Fixed { .. } | Datum::Decimal(_) | Datum::Time(_) => Json::String(value.to_string()),
         Datum::Array(elements) => {
             let element = of.element().unwrap_or(of);
             let elements = elements.iter().map(|value| json_of(value, element, wide_as_text));

@@ -19,7 +19,7 @@ const LAST_YEARS: RangeInclusive<i32> = 2088..=2099;
 pub enum Clocks {
     /// By the rules of the time zone database.
     Named(chrono_tz::Tz),
-    /// Always by this number of seconds, which is less than a day.
+    /// Always by this number of seconds. In GoogleSQL it is less than a day.
     Fixed(i32),
 }
 

@@ -43,7 +43,7 @@ impl Transaction {
                 let Some(()) = added else { break };
             }
             let searches = searches.iter().map(|(change, search)| change.found(search));
-            let _ = join(ahead.read(), join_all(searches)).await;
+            let _ = join(ahead.read_for_batch(), join_all(searches)).await;
             self.txn.has_met(Conflict::Busy); // the statement waits again
         })
     }

@@ -36,6 +36,8 @@ impl Transaction {
                 pin.schema().client().passed(pin.catalog().since).await?;
                 continue;
             }
+            let hurried =
+                (parsed.is_dml() && !parsed.has_steps()).then(|| self.txn.hurry()).flatten();
             let undo = Undo::new(&self.txn);
             let _newest = (!parsed.has_steps()).then(|| self.txn.allow_newest());
             let result = match self.run_under(pin.catalog(), parsed, params).await {
@@ -44,6 +46,11 @@ impl Transaction {
                 }
                 other => other,
             };
+            if let Some(hurried) = hurried.filter(|of| result.is_err() && of.has_waited()) {
+                drop(undo);
+                Box::pin(hurried.make_way()).await?;
+                continue;
+            }
             // The statement may have waited for the locks of a migration.
             if result.is_err() && self.txn.has_met(Conflict::Outdated)
                 || locks && pin.check().await.is_err()

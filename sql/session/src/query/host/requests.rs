@@ -4,6 +4,7 @@ use super::Transactional;
 use crate::postgres::State;
 use crate::sessions::waits::Look;
 use engine::Host;
+use futures::future::join_all;
 use scalar::{Datum, IfLocked, Request, Type};
 use std::collections::{BTreeMap, BTreeSet};
 use tables::catalog::Object;
@@ -28,6 +29,11 @@ impl Transactional {
                     "the new keys must be read first",
                 ));
             }
+        }
+        if request == Request::LockRow(IfLocked::Skip) {
+            // Each row has its own request, which waits for nothing (K12).
+            let tries = calls.chunks(1).map(|call| self.lock_rows(call, IfLocked::Skip));
+            return join_all(tries).await.into_iter().map(|tried| Ok(tried?.into())).collect();
         }
         let mut answers = Vec::with_capacity(calls.len());
         let blockers = match request {

@@ -16,9 +16,11 @@ mod server;
 pub(crate) use constraints::key_name;
 
 use super::activity::Activity;
+use super::lookup::{Lookup, Sought, Wanted, wants};
 use crate::execute::dml::columns::is_listed;
 use crate::postgres::State;
 use crate::sessions::waits::Look;
+use engine::SystemRows;
 use language::postgres::PUBLIC;
 use language::postgres::parse::type_name;
 use scalar::postgres::strings::quote_ident;
@@ -33,6 +35,18 @@ const FIRST_OID: i64 = scalar::postgres::FIRST_OID as i64;
 /// The OID of the one role that owns everything.
 const OWNER: i64 = 10;
 
+/// The columns that have the OID or the name of the element from which their row is built.
+const KEYS: [(&str, &[&str]); 8] = [
+    ("pg_attrdef", &["adrelid"]),
+    ("pg_attribute", &["attrelid"]),
+    ("pg_class", &["oid", "relname"]),
+    ("pg_constraint", &["oid", "conrelid"]),
+    ("pg_description", &["objoid"]),
+    ("pg_index", &["indexrelid", "indrelid"]),
+    ("pg_sequence", &["seqrelid"]),
+    ("pg_type", &["oid"]),
+];
+
 type Rows = Vec<Vec<Datum>>;
 /// A table's name, its columns, and the function that builds its rows.
 type Declaration = (&'static str, &'static str, fn(&Source<'_>) -> Rows);
@@ -43,8 +57,8 @@ struct Source<'s> {
     connection: Option<&'s State>,
     /// The names and the locales of the databases. Outside the port, a statement sees only its own.
     databases: Vec<(String, &'static str)>,
-    /// The names of the relations that the statement asks about, if they are known.
-    only: Option<Vec<String>>,
+    /// The elements that a lookup asks for.
+    wanted: Option<&'s Wanted>,
     /// The schemas that a printed name can omit.
     path: Vec<String>,
     activity: &'s Activity,
@@ -134,12 +148,25 @@ pub(super) fn columns(name: &str) -> Result<&'static [Column]> {
 
 pub(super) async fn load(
     name: &str,
-    only: Option<Vec<String>>,
-    catalog: &Catalog,
-    activity: &Activity,
+    catalog: &Arc<Catalog>,
+    activity: &Arc<Activity>,
     connection: Option<&Arc<State>>,
-) -> Result<Rows> {
+) -> Result<Arc<dyn SystemRows>> {
     let table = find(name)?;
+    let path = connection.map_or_else(|| vec![PUBLIC.to_owned()], |state| state.search_path());
+    if let Some((_, keys)) = KEYS.iter().find(|(own, _)| *own == name) {
+        let is_key = |at: &usize| keys.contains(&&*table.columns[*at].name);
+        let (catalog, activity, state) = (catalog.clone(), activity.clone(), connection.cloned());
+        let build = move |wanted: Option<&Wanted>| {
+            let (catalog, activity, connection) = (&*catalog, &*activity, state.as_deref());
+            let (databases, look, path) = (Vec::new(), Look::default(), path.clone());
+            table.build(&Source { catalog, connection, databases, wanted, path, activity, look })
+        };
+        return Ok(Lookup::lazy(
+            (0..table.columns.len()).filter(is_key).collect(),
+            Box::new(build),
+        ));
+    }
     let is_activity = activity::TABLES.iter().any(|(own, ..)| *own == name);
     let look = match (connection, &catalog.rights) {
         _ if !is_activity => Look::default(),
@@ -161,29 +188,22 @@ pub(super) async fn load(
         }
         _ => Vec::from_iter(activity.name(catalog.prefix).map(|name| (name, locale(catalog)))),
     };
-    let complete = |given: Vec<Datum>| {
-        debug_assert_eq!(
-            given.len(),
-            table.constants.iter().filter(|constant| constant.is_none()).count(),
-            "{name}"
-        );
-        let mut given = given.into_iter();
-        table
-            .constants
-            .iter()
-            .map(|constant| constant.clone().or_else(|| given.next()).unwrap_or(Datum::Null))
-            .collect()
-    };
-    let source = Source {
-        catalog,
-        connection: connection.map(|state| &**state),
-        databases,
-        activity,
-        look,
-        only,
-        path: connection.map_or_else(|| vec![PUBLIC.to_owned()], |state| state.search_path()),
-    };
-    Ok((table.rows)(&source).into_iter().map(complete).collect())
+    let connection = connection.map(|state| &**state);
+    let source = Source { catalog, connection, databases, activity, look, wanted: None, path };
+    Ok(Lookup::of(table.build(&source)))
+}
+
+impl SystemTable {
+    fn build(&self, source: &Source<'_>) -> Rows {
+        let complete = |given: Vec<Datum>| {
+            let open = self.constants.iter().filter(|constant| constant.is_none());
+            debug_assert_eq!(given.len(), open.count(), "{}", self.name);
+            let mut given = given.into_iter();
+            let value = |constant: &Option<Datum>| constant.clone().or_else(|| given.next());
+            self.constants.iter().map(value).map(Option::unwrap_or_default).collect()
+        };
+        (self.rows)(source).into_iter().map(complete).collect()
+    }
 }
 
 impl Source<'_> {
@@ -196,10 +216,17 @@ impl Source<'_> {
     }
 
     fn tables(&self) -> impl Iterator<Item = &Arc<Table>> {
-        let is_wanted = |table: &Table| {
-            self.only.as_ref().is_none_or(|only| only.iter().any(|name| may_own(table, name)))
-        };
-        self.catalog.tables().filter(move |table| is_wanted(table) && self.knows(table.id(), None))
+        self.catalog
+            .tables()
+            .filter(move |table| self.wants_table(table) && self.knows(table.id(), None))
+    }
+
+    fn wants(&self, oid: i64, name: &str) -> bool {
+        wants(self.wanted, oid, name)
+    }
+
+    fn wants_table(&self, table: &Table) -> bool {
+        self.wanted.is_none_or(|wanted| wanted.iter().any(|sought| may_own(table, sought)))
     }
 
     /// A name without quotes, and without its schema if the search path has that.
@@ -236,12 +263,27 @@ pub(crate) fn column_number(table: &Table, position: usize) -> i64 {
     }
 }
 
-/// Whether a relation may be this table, or one of its indexes or sequences.
-fn may_own(table: &Table, name: &str) -> bool {
+/// Whether an element may be this table, or one of its indexes or constraints.
+fn may_own(table: &Table, sought: &Sought) -> bool {
     let definition = table.definition();
-    let indexes = definition.indexes.iter().map(|index| &index.name);
-    let mut names = indexes.chain(&definition.key_name).chain([&definition.name]);
-    name.ends_with("_seq") || name.ends_with("_pkey") || names.any(|own| short(own) == name)
+    match sought {
+        Sought::Name(name) => {
+            let indexes = definition.indexes.iter().map(|index| &index.name);
+            let mut names = indexes.chain(&definition.key_name).chain([&definition.name]);
+            names.any(|own| own.ends_with(name))
+                || name.ends_with("_pkey") && key_name(table) == *name
+        }
+        Sought::Oid(number) => {
+            let (key, constraint) = (constraints::KEY_OIDS, constraints::CONSTRAINT_OIDS);
+            let indexes = definition.indexes.iter().map(|index| index.id);
+            let checks = definition.checks.iter().map(|check| check.id);
+            let keys = definition.foreign_keys.iter().map(|key| key.id);
+            let mut ids = indexes.chain(checks).chain(keys).chain([table.id()]);
+            ids.any(|id| {
+                [0, key, constraint, key + constraint].map(|more| oid(id) + more).contains(number)
+            })
+        }
+    }
 }
 
 /// The setting `lc_ctype` of a database.

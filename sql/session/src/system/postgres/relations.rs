@@ -2,7 +2,8 @@
 
 use super::constraints::indexes;
 use super::{
-    Declaration, Rows, Source, TABLES as SYSTEM, column_number, oid, qualified, row, server, short,
+    Declaration, Rows, Sought, Source, SystemTable, TABLES as SYSTEM, column_number, oid,
+    qualified, row, server, short,
 };
 use crate::execute::dml::columns::is_listed;
 use crate::query::{NO_PARAMS, stack, stored, uses};
@@ -54,12 +55,23 @@ const DEFAULT_OIDS: i64 = 1 << 31;
 impl Source<'_> {
     pub(super) fn views(&self) -> impl Iterator<Item = &Object> {
         self.catalog.objects.iter().filter(|object| {
-            object.view().is_some() && !object.is_unnamed() && self.knows(object.id, None)
+            object.view().is_some()
+                && !object.is_unnamed()
+                && self.wants(oid(object.id), &object.name)
+                && self.knows(object.id, None)
         })
     }
 
     pub(super) fn sequences(&self) -> impl Iterator<Item = NamedSequence<'_>> {
-        self.catalog.named_sequences().filter(|sequence| {
+        // A name that is not stored has to be made first, and then has this part.
+        let may_be_made = self
+            .wanted
+            .into_iter()
+            .flatten()
+            .any(|of| matches!(of, Sought::Name(name) if name.contains("_seq")));
+        let objects = self.catalog.objects.iter();
+        let wanted = objects.filter(move |of| may_be_made || self.wants(oid(of.id), &of.name));
+        wanted.filter_map(|object| self.catalog.named_sequence(object)).filter(|sequence| {
             self.knows(sequence.object.id, None)
                 || sequence
                     .owner
@@ -88,7 +100,9 @@ impl Source<'_> {
                 .filter(|(_, column)| has_default(column))
                 .map(move |(position, _)| (table, position))
         };
-        (DEFAULT_OIDS..).zip(self.tables().map(|table| &**table).flat_map(own))
+        let known = self.catalog.tables().filter(|table| self.knows(table.id(), None));
+        let all = (DEFAULT_OIDS..).zip(known.map(|table| &**table).flat_map(own));
+        all.filter(|(_, (table, _))| self.wants_table(table))
     }
 
     pub(super) fn columns<'t>(
@@ -272,14 +286,14 @@ fn classes(source: &Source<'_>) -> Rows {
             Class { oid: oid(object.id), name: &name, kind: "S", ..Class::default() }.row(source),
         );
     }
-    let tables = SYSTEM.iter().map(|table| (format!("{CATALOG}.{}", table.name), "r"));
-    for (index, (name, kind)) in
-        tables.chain(catalog_views().map(|name| (name.to_owned(), "v"))).enumerate()
-    {
-        rows.push(
-            Class { oid: system_oid(short(&name), index), name: &name, kind, ..Class::default() }
-                .row(source),
-        );
+    let views = catalog_views().map(|name| (name, "v"));
+    let all = SYSTEM.iter().map(|table| (table.name, "r")).chain(views);
+    for (index, (name, kind)) in all.enumerate() {
+        let oid = system_oid(short(name), index);
+        if source.wants(oid, name) {
+            let name = if kind == "r" { format!("{CATALOG}.{name}") } else { name.to_owned() };
+            rows.push(Class { oid, name: &name, kind, ..Class::default() }.row(source));
+        }
     }
     rows
 }
@@ -362,7 +376,9 @@ fn attributes(source: &Source<'_>) -> Rows {
             rows.push(attribute(oid(view.id), number, &column, false));
         }
     }
-    for (index, table) in SYSTEM.iter().enumerate() {
+    let is_wanted =
+        |(index, table): &(usize, &SystemTable)| source.wants(system_oid(table.name, *index), "");
+    for (index, table) in SYSTEM.iter().enumerate().filter(is_wanted) {
         let columns = table.columns.iter().filter(|column| is_listed(column)).zip(1..);
         rows.extend(columns.map(|(column, number)| {
             attribute(system_oid(table.name, index), number, column, false)

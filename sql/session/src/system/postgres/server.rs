@@ -246,6 +246,7 @@ fn types(source: &Source<'_>) -> Rows {
     let rows = |listed: Listed<'_>| {
         [Some(listed.row(source, false)), (listed.oids[1] != 0).then(|| listed.row(source, true))]
     };
+    all.retain(|listed| listed.oids.iter().any(|oid| source.wants((*oid).into(), "")));
     all.into_iter().flat_map(rows).flatten().collect()
 }
 

@@ -212,7 +212,7 @@ impl Note {
         let checked = if self.is_new && from.definition().unproven.contains(&keys[constraint].id) {
             Box::pin(check_written(txn, gone)).await
         } else {
-            referring(txn, &gone, &mut None).await.map(drop)
+            referring(txn, &gone, &mut None, 1).await.map(drop)
         };
         checked.map_err(|error| match error.kind() {
             ErrorKind::ForeignKey if self.is_new => {
@@ -236,7 +236,7 @@ async fn check_written(txn: &ReadWrite, gone: Released) -> Result<()> {
     let gone = Released { action: Action::Cascade, is_deleted: true, ..gone };
     let (from, mut resume) = (&gone.from, None);
     loop {
-        for row in referring(txn, &gone, &mut resume).await? {
+        for row in referring(txn, &gone, &mut resume, 1).await? {
             if txn.written(&from.encode_key(&row)?).is_some() {
                 return Err(unknown(from, gone.constraint, &from.key_values(&row), &gone.values));
             }

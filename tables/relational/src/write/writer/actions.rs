@@ -27,8 +27,8 @@ impl Writer<'_> {
         let aside = (self.written.take(), self.updates.take(), self.suspects.take());
         let mut resume = None;
         loop {
-            let rows =
-                gone.still_referring(self.catalog, referring(reader, &gone, &mut resume).await?)?;
+            let rows = gone
+                .still_referring(self.catalog, referring(reader, &gone, &mut resume, 1).await?)?;
             self.references.is_acting = true;
             self.act_on(&gone, rows).await?;
             self.references.is_acting = false;

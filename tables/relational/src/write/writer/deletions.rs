@@ -6,7 +6,7 @@ use super::super::stamped;
 use super::Writer;
 use crate::catalog::{Access, Table};
 use crate::error::Result;
-use crate::write::references::References;
+use crate::write::references::{References, Released};
 use crate::{Row, capture, plants};
 use futures::future::try_join_all;
 use proto::Key;
@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The number of rows for which children or referring rows are searched concurrently.
-const PARENTS_AT_ONCE: usize = 32;
+const PARENTS_AT_ONCE: usize = 64;
 
 impl Writer<'_> {
     /// Deletes the rows with these keys, and all rows interleaved in them. Returns the number of
@@ -120,24 +120,46 @@ impl Writer<'_> {
     pub(super) async fn remove_referring(&mut self) -> Result<()> {
         let mut cascading = self.references.take_cascades(self.txn)?;
         while let Some(portion) = cascading.portion(self.catalog).await? {
-            for gone in portion {
-                if !gone.cascades() {
-                    Box::pin(self.change_referring(self.txn, gone)).await?;
+            let mut portion = portion.into_iter().peekable();
+            while let Some(first) = portion.next() {
+                if !first.cascades() {
+                    // Such an action changes what the later searches find.
+                    Box::pin(self.change_referring(self.txn, first)).await?;
                     continue;
                 }
-                self.references.begin_cascade(&gone);
-                let mut resume = None;
-                loop {
-                    let rows = referring(self.txn, &gone, &mut resume).await?;
-                    let rows = gone.still_referring(self.catalog, rows)?;
-                    self.entries.count_deleted(rows.len());
-                    self.remove(&gone.from, rows).await?;
-                    if resume.is_none() {
-                        break;
-                    }
+                let mut some = vec![first];
+                while some.len() < PARENTS_AT_ONCE
+                    && let Some(next) =
+                        portion.next_if(|next| some[some.len() - 1].cascades_beside(next))
+                {
+                    some.push(next);
                 }
-                self.references.end_cascade(&gone)?;
+                self.cascade_from(&some).await?;
             }
+        }
+        Ok(())
+    }
+
+    /// Reads the first referring rows of all keys together, and then deletes key by key (K11).
+    async fn cascade_from(&mut self, all: &[Released]) -> Result<()> {
+        let txn = self.txn;
+        let first_page = |gone| async move {
+            let mut resume = None;
+            referring(txn, gone, &mut resume, all.len()).await.map(|rows| (rows, resume))
+        };
+        let first_pages = try_join_all(all.iter().map(first_page)).await?;
+        for (gone, (mut rows, mut resume)) in all.iter().zip(first_pages) {
+            self.references.begin_cascade(gone);
+            loop {
+                let found = gone.still_referring(self.catalog, rows)?;
+                self.entries.count_deleted(found.len());
+                self.remove(&gone.from, found).await?;
+                if resume.is_none() {
+                    break;
+                }
+                rows = referring(txn, gone, &mut resume, 1).await?;
+            }
+            self.references.end_cascade(gone)?;
         }
         Ok(())
     }
