@@ -34,6 +34,7 @@ const KNOWN: &[(&str, u64)] = &[
     ("prefetch-unlocked", 8),
     ("pause-ignored", 12),
     ("no-victim", 9),
+    ("late-release", 20),
     ("statement-not-repeated", 7),
     ("client-too-narrow", 7),
     ("old-key-id-written", 11),

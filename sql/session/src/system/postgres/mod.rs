@@ -59,6 +59,8 @@ struct Source<'s> {
     databases: Vec<(String, &'static str)>,
     /// The elements that a lookup asks for.
     wanted: Option<&'s Wanted>,
+    /// The id of a table, if its OID is all that is wanted.
+    only: Option<u32>,
     /// The schemas that a printed name can omit.
     path: Vec<String>,
     activity: &'s Activity,
@@ -160,7 +162,17 @@ pub(super) async fn load(
         let build = move |wanted: Option<&Wanted>| {
             let (catalog, activity, connection) = (&*catalog, &*activity, state.as_deref());
             let (databases, look, path) = (Vec::new(), Look::default(), path.clone());
-            table.build(&Source { catalog, connection, databases, wanted, path, activity, look })
+            let only = wanted.and_then(|wanted| only_table(catalog, wanted));
+            table.build(&Source {
+                catalog,
+                connection,
+                databases,
+                wanted,
+                only,
+                path,
+                activity,
+                look,
+            })
         };
         return Ok(Lookup::lazy(
             (0..table.columns.len()).filter(is_key).collect(),
@@ -189,7 +201,8 @@ pub(super) async fn load(
         _ => Vec::from_iter(activity.name(catalog.prefix).map(|name| (name, locale(catalog)))),
     };
     let connection = connection.map(|state| &**state);
-    let source = Source { catalog, connection, databases, activity, look, wanted: None, path };
+    let source =
+        Source { catalog, connection, databases, activity, look, wanted: None, only: None, path };
     Ok(Lookup::of(table.build(&source)))
 }
 
@@ -226,7 +239,10 @@ impl Source<'_> {
     }
 
     fn wants_table(&self, table: &Table) -> bool {
-        self.wanted.is_none_or(|wanted| wanted.iter().any(|sought| may_own(table, sought)))
+        match (self.only, self.wanted) {
+            (Some(id), _) => table.id() == id,
+            (_, wanted) => wanted.is_none_or(|all| all.iter().any(|of| may_own(table, of))),
+        }
     }
 
     /// A name without quotes, and without its schema if the search path has that.
@@ -261,6 +277,13 @@ pub(crate) fn column_number(table: &Table, position: usize) -> i64 {
     } else {
         0
     }
+}
+
+fn only_table(catalog: &Catalog, wanted: &Wanted) -> Option<u32> {
+    let Sought::Oid(number) = wanted.iter().next().filter(|_| wanted.len() == 1)? else {
+        return None;
+    };
+    Some(catalog.by_id(u32::try_from(number.checked_sub(FIRST_OID)?).ok()?)?.id())
 }
 
 /// Whether an element may be this table, or one of its indexes or constraints.
