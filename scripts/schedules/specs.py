@@ -28,6 +28,7 @@ KNOWN: dict[str, str] = {
     "alter-table-1": "VALIDATE CONSTRAINT stops writers",
     "alter-table-2": "SHARE ROW EXCLUSIVE stops FOR UPDATE",
     "deadlock-simple": "the deadlock is found after deadlock_timeout, not at once",
+    "eval-plan-qual-resjunk": "EXPLAIN shows another plan",
     "insert-conflict-do-update-3": "the whole statement runs again",
     "lock-update-delete": "the whole statement runs again",
     "sequence-ddl": "nextval takes no table lock",
