@@ -581,6 +581,8 @@ def compare_pgbench(servers: Servers, speeds: Speeds) -> list[str]:
         log = servers.start(work, [options.meridian, *command, "--data", servers.folder / work, "--pg-listen", address])
         servers.wait(work, lambda log=log, ready=ready: ready in log.read_text())
         urls = {"Meridian": f"postgres://bench@{address}/postgres", "PostgreSQL": postgres.flags()[1]}
+        probe = [postgres.bin / "psql", "-X", urls["Meridian"], "-c", "SELECT 1"]
+        servers.wait(work, lambda probe=probe: subprocess.run(probe, capture_output=True, check=False).returncode == 0)
         # Without a default of its own, the database would run READ COMMITTED as serializable.
         run([postgres.bin / "psql", "-X", urls["Meridian"], "-c",
              "ALTER DATABASE postgres SET default_transaction_isolation = 'read committed'"])
