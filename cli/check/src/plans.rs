@@ -24,7 +24,11 @@ pub fn run(seeds: Range<u64>, shows_slow: bool) -> Result<(), Exit> {
                 let rows = ROWS[seed as usize % ROWS.len()];
                 checked = plans::costs(databases, (seed, rows), plans::COSTED, &mut tally).await;
             }
-            checked = checked.and_then(|()| trips(seed, Settings::default()));
+            if checked.is_ok() {
+                // A simulation has its own runtime, which cannot start on a thread of this one.
+                let counted = tokio::task::spawn_blocking(move || trips(seed, Settings::default()));
+                checked = counted.await.unwrap_or_else(|error| Err(error.to_string()));
+            }
             tally.examples.drain(..).filter(|_| shows_slow).for_each(|slow| println!("{slow}"));
             let agreed = std::mem::take(&mut tally.agreed);
             Ok(checked.map(|()| Summary { seeds: 1, agreed, ..Summary::default() }))

@@ -9,6 +9,7 @@ mod backup;
 mod bad_input;
 mod bench;
 mod certificates;
+mod checkers;
 mod clock;
 mod connect;
 mod console;
