@@ -209,7 +209,7 @@ impl Simulation {
             retention_ms: description.retention_s * 1_000,
             ..Options::program(description.replicas, description.groups)
         });
-        let world = ProgramWorld::new(self.seed, options, &self.universe.clocks);
+        let world = ProgramWorld::new(self.seed, options, &self.universe.clocks.specs());
         let mut world = world.map_err(OpenError::Invalid)?;
         world.set_sizes(self.sizes);
         if self.is_traced {

@@ -19,7 +19,7 @@ use std::time::Duration;
 use tables::convert::Release;
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
-use truetime::spec::{ClockChange, ClockSpec, ClockSpecs};
+use truetime::spec::{ClockChange, ClockChoices, ClockSpec, ClockSpecs};
 use truetime::{Timestamp, TrueTime};
 use txn::client::network::Network;
 use txn::client::{Client, ClientConfig, SharedLayout};
@@ -43,7 +43,7 @@ pub struct Builder {
     pub(crate) replicas: Option<u32>,
     groups: Option<u32>,
     retention: Option<Duration>,
-    pub(crate) clocks: ClockSpecs,
+    pub(crate) clocks: ClockChoices,
     clock_faults_allowed: bool,
     clock_wait: Option<Duration>,
     on_wait: Option<fn(&str)>,
@@ -74,26 +74,32 @@ impl Builder {
     /// clock, ε 50 µs). Each node opens its own instance of the clock, and the clients share
     /// another one.
     pub fn clock(mut self, spec: ClockSpec) -> Builder {
-        self.clocks.all = spec;
+        self.clocks.all = spec.into();
         self
     }
 
     /// Sets the clock of one node.
     pub fn node_clock(mut self, node: NodeId, spec: ClockSpec) -> Builder {
-        self.clocks.nodes.insert(node.0, spec);
+        self.clocks.nodes.insert(node.0, spec.into());
         self
     }
 
     /// Sets the clock used by the clients, and by every other part of the process that is not a
     /// node.
     pub fn client_clock(mut self, spec: ClockSpec) -> Builder {
-        self.clocks.client = Some(spec);
+        self.clocks.client = Some(spec.into());
         self
     }
 
     /// Sets all clocks at once.
-    pub fn clocks(mut self, specs: ClockSpecs) -> Builder {
-        self.clocks = specs;
+    pub fn clocks(self, specs: ClockSpecs) -> Builder {
+        self.clock_choices(specs.into())
+    }
+
+    /// Like [`clocks`](Self::clocks), with all settings of `--clock`.
+    #[doc(hidden)]
+    pub fn clock_choices(mut self, choices: ClockChoices) -> Builder {
+        self.clocks = choices;
         self
     }
 
@@ -241,8 +247,11 @@ impl Universe {
             let what = "n1/CURRENT is missing; put the lost files back, or restore a backup".into();
             return Err(OpenError::Damaged { folder: path.to_owned(), what });
         }
-        let clocks =
-            Clocks::open(&builder.clocks, description.replicas, builder.clock_faults_allowed)?;
+        let clocks = Clocks::of_choices(
+            &builder.clocks,
+            description.replicas,
+            builder.clock_faults_allowed,
+        )?;
         let limit = builder.clock_wait.unwrap_or(CLOCK_WAIT_DEFAULT);
         clocks.wait(limit, builder.on_wait).await?;
         let folders = (1..=description.replicas).map(|node| folder.node(node)).collect();

@@ -65,6 +65,7 @@ impl Inner {
         let mut all = self.peer_conditions();
         all.extend(self.disk_conditions());
         all.extend(self.certificate_condition());
+        all.extend(self.masters_condition());
         all.extend(crate::driver::root_condition(&self.root));
         if let Some(time) = &self.root.time {
             all.extend(time.conditions(self.node.id(), &self.map_cache.get()));
@@ -92,6 +93,14 @@ impl Inner {
 
     fn has_expired(&self) -> bool {
         self.certificate().0.is_some_and(|end| end < SystemTime::now())
+    }
+
+    fn masters_condition(&self) -> Option<Condition> {
+        self.clock.clock.spans_masters().then(|| {
+            let me = self.node.id();
+            let message = format!("the time masters of {me} disagree, so its bound spans them");
+            Condition::warning("clock", message, "repair the masters before ε reaches its limit")
+        })
     }
 
     fn peer_conditions(&self) -> Vec<Condition> {

@@ -40,6 +40,8 @@ pub struct Extras {
     pub caches: spanserver::storage::CacheLimits,
     /// Cluster time, which replaces the clock of the configuration.
     pub cluster_time: Option<truetime::spec::ClusterSpec>,
+    /// The setting `span` of a clock that follows time masters (T4).
+    pub spans_masters: bool,
     /// The program's part of the answer to [`Question::Report`].
     pub report: Option<Arc<dyn ReportFiles>>,
 }

@@ -90,6 +90,12 @@ pub trait Clock: Send + Sync {
         Sources::default()
     }
 
+    /// Whether the bound spans time masters that have no majority (T4).
+    #[doc(hidden)]
+    fn spans_masters(&self) -> bool {
+        false
+    }
+
     /// With cluster time, nothing may expire by a later time than this (T19). Other clocks have none.
     #[doc(hidden)]
     fn expiry_limit(&self) -> Option<crate::Timestamp> {
@@ -153,7 +159,7 @@ impl fmt::Display for Verdict {
         f.pad(match self {
             Verdict::Accepted => "accepted",
             Verdict::Rejected => "rejected: contradicts the majority",
-            Verdict::NoMajority => "not used: no majority agrees",
+            Verdict::NoMajority => "no majority agrees",
             Verdict::Unsynchronized => "not used: the master has no time",
             Verdict::Silent => "silent",
             Verdict::Unknown => "not polled yet",

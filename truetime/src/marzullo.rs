@@ -58,6 +58,15 @@ pub fn agree(masters: &[Option<Synchronization>]) -> Option<Agreement> {
     Some(Agreement { time: Synchronization::new(local_ns, earliest_ns, latest_ns), accepted })
 }
 
+/// The smallest interval that contains absolute time if at most half of all `masters` lie. It spans
+/// both camps of masters that have no majority. Returns `None` if the answers prove nothing.
+pub(crate) fn span(masters: &[Option<Synchronization>]) -> Option<Synchronization> {
+    let local_ns = masters.iter().flatten().next()?.local_ns;
+    let honest_least = masters.iter().flatten().count().checked_sub(masters.len() / 2);
+    let parts = covered(masters, honest_least.filter(|count| *count > 0)?);
+    Some(Synchronization::new(local_ns, parts.first()?.0, parts.last()?.1))
+}
+
 /// Returns the first and last instant of each period covered by at least `quorum` intervals, in
 /// ascending order.
 fn covered(masters: &[Option<Synchronization>], quorum: usize) -> Vec<(u64, u64)> {
@@ -154,6 +163,17 @@ mod tests {
         assert!(earliest <= 10 && 10 <= latest);
     }
 
+    #[test]
+    fn a_span_covers_both_camps_and_needs_more_than_half_of_the_answers() {
+        let ends = |masters: &[_]| span(masters).map(|it| (it.earliest_ns, it.latest_ns));
+        let [early, late] =
+            [[interval(1, 5), interval(2, 6)], [interval(30, 35), interval(31, 36)]];
+        assert_eq!(ends(&[early[0], early[1], late[0], late[1]]), Some((2, 35)));
+        assert_eq!(ends(&[early[0], None, late[0], late[1]]), Some((1, 36)));
+        assert_eq!(ends(&[early[0], None, None, late[1]]), None);
+        assert_eq!(ends(&[early[0], late[0], interval(50, 51)]), None);
+    }
+
     fn any_masters() -> impl Strategy<Value = Vec<Option<Synchronization>>> {
         let one = (0u64..60, 0u64..12).prop_map(|(from, width)| interval(from, from + width));
         proptest::collection::vec(prop_oneof![5 => one, 1 => Just(None)], 0..9)
@@ -185,6 +205,25 @@ mod tests {
                     prop_assert_eq!(accepted, majority.iter().any(covers));
                 }
             }
+        }
+
+        /// T1: while at most half of the masters lie, a span contains absolute time.
+        #[test]
+        fn a_span_never_excludes_the_truth_while_half_are_honest(
+            truth in 100u64..200,
+            honest in proptest::collection::vec((0u64..50, 0u64..50, 0u8..4), 1..6),
+            lies in proptest::collection::vec((0u64..400, 0u64..100, 0u8..4), 0..6),
+        ) {
+            let lies = lies.iter().take(honest.len()).map(|(from, width, silent)| {
+                interval(*from, from + width).filter(|_| *silent > 0)
+            });
+            let honest = honest.iter().map(|(before, after, silent)| {
+                interval(truth - before, truth + after).filter(|_| *silent > 0)
+            });
+            let masters = Vec::from_iter(honest.chain(lies));
+            let has_enough = masters.iter().flatten().count() > masters.len() / 2;
+            let contains = span(&masters).map(|it| (it.earliest_ns..=it.latest_ns).contains(&truth));
+            prop_assert_eq!(contains, has_enough.then_some(true));
         }
 
         /// T1: as long as more than half of the masters are honest, the agreement contains absolute

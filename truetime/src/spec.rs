@@ -3,7 +3,7 @@
 //! ```text
 //! local[:epsilon=µs]
 //! simulated[:offset=µs,drift=µs/s,epsilon=µs,lie=µs,hasty,evict=on|off,applied=µs/s,check=ms]
-//! masters:HOST:PORT,HOST:PORT,…[,poll=s,drift=µs/s,key-file=PATH,evict=on|off]
+//! masters:HOST:PORT,HOST:PORT,…[,poll=s,drift=µs/s,key-file=PATH,evict=on|off,span=on|off]
 //! system
 //! clockbound[:path=PATH]
 //! ```
@@ -15,9 +15,12 @@
 //!
 //! [`SimulatedSpec`] describes the settings of a simulated clock.
 
+mod choice;
 mod parse;
 #[cfg(test)]
 mod tests;
+
+pub use choice::{ClockChoice, ClockChoices};
 
 use crate::providers::{Drift, LOCAL_EPSILON_US, Skew};
 use std::collections::BTreeMap;
@@ -208,7 +211,10 @@ impl ClockSpecs {
     /// # Errors
     /// Returns the first error, with its position.
     pub fn parse<T: AsRef<str>>(texts: &[T]) -> Result<ClockSpecs, SpecError> {
-        parse::specs(texts.iter().map(AsRef::as_ref))
+        let choices = ClockChoices::parse(texts)?;
+        let spanning =
+            texts.iter().find(|text| ClockChoices::parse(&[text]).is_ok_and(|it| it.spans()));
+        spanning.map_or(Ok(choices.specs()), |text| Err(parse::without_span(text.as_ref())))
     }
 
     /// Returns the clock for `node`.
@@ -331,7 +337,8 @@ impl FromStr for ClockSpec {
     type Err = SpecError;
 
     fn from_str(text: &str) -> Result<ClockSpec, SpecError> {
-        parse::spec(text, 0)
+        let ClockChoice { spec, spans } = text.parse()?;
+        if spans { Err(parse::without_span(text)) } else { Ok(spec) }
     }
 }
 

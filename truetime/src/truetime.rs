@@ -159,6 +159,12 @@ impl TrueTime {
         self.inner.clock.sources()
     }
 
+    /// See [`Clock::spans_masters`].
+    #[doc(hidden)]
+    pub fn spans_masters(&self) -> bool {
+        self.inner.clock.spans_masters()
+    }
+
     /// See [`Clock::expiry_limit`].
     #[doc(hidden)]
     pub fn expiry_limit(&self) -> Option<Timestamp> {

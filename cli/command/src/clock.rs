@@ -5,6 +5,7 @@ pub mod show;
 use crate::exit::Exit;
 use clap::Args;
 use client::{Builder, ClockSpec, ClockSpecs};
+use truetime::spec::ClockChoices;
 
 /// The `--clock` flag.
 #[derive(Debug, Default, Args)]
@@ -23,7 +24,8 @@ repeated. A plain number has the unit given below; 250us, 5ms, 30s and 2min name
   local[:epsilon=50]      host clock with a constant ε (µs); correct for nodes on one host [default]
   masters:HOST:PORT,…     time masters (`meridian timemaster`), polled by this process:
                             poll=30 (interval, s), drift=200 (error of the local oscillator, µs/s),
-                            key-file=PATH, evict=on|off
+                            key-file=PATH, evict=on|off, span=off (on: without a majority, take a
+                            bound that spans the masters that disagree)
   system                  kernel clock and its error bound, as set by chronyd (with rtcsync) or ntpd
   clockbound[:path=…]     AWS ClockBound daemon of this host
   simulated[:…]           host clock with errors added on purpose:
@@ -46,8 +48,8 @@ impl Clocks {
     ///
     /// # Errors
     /// A `--clock` value is not a valid clock specification.
-    pub fn specs(&self) -> Result<ClockSpecs, Exit> {
-        ClockSpecs::parse(&self.clock).map_err(|error| Exit::Usage(format!("--clock: {error}")))
+    pub fn choices(&self) -> Result<ClockChoices, Exit> {
+        ClockChoices::parse(&self.clock).map_err(|error| Exit::Usage(format!("--clock: {error}")))
     }
 
     /// Whether the flag is present.
@@ -62,8 +64,8 @@ impl Clocks {
     /// # Errors
     /// A `--clock` value is not a valid clock specification.
     pub fn apply(&self, builder: Builder) -> Result<Builder, Exit> {
-        let specs = self.specs()?;
-        for (whose, spec) in named(&specs) {
+        let choices = self.choices()?;
+        for (whose, spec) in named(&choices.specs()) {
             if let ClockSpec::Simulated(spec) = spec
                 && !spec.is_honest()
                 && !spec.evict
@@ -75,7 +77,7 @@ impl Clocks {
             }
         }
         let on_wait = |text: &str| eprintln!("meridian: {text}");
-        Ok(builder.clocks(specs).on_wait(on_wait))
+        Ok(builder.clock_choices(choices).on_wait(on_wait))
     }
 }
 

@@ -9,8 +9,7 @@ use crate::exit::Exit;
 use crate::shadow::Shadow;
 use clap::{ArgGroup, Args};
 use client::{
-    Builder, Cluster, ConnectOptions, ControlReply, ControlRequest, GroupStatus, NodeReport,
-    Security, Universe,
+    Builder, Cluster, ControlReply, ControlRequest, GroupStatus, NodeReport, Security, Universe,
 };
 use futures::future::join_all;
 use proto::NodeId;
@@ -220,16 +219,15 @@ impl Target {
 /// The connection fails, or a flag is wrong. The message includes the error's hint, if there is
 /// one.
 pub async fn connect(addresses: &[String], tls: &Tls, clocks: &Clocks) -> Result<Opened, Exit> {
-    let specs = clocks.specs()?;
-    if let Some(node) = specs.nodes.keys().next() {
+    let choices = clocks.choices()?;
+    if let Some(node) = choices.nodes.keys().next() {
         return Err(Exit::Usage(format!(
             "--clock n{node}=…: a server sets its clock when it starts; with --connect, set only \
              the clock of this client: --clock SPEC"
         )));
     }
-    let clock = clocks.is_given().then(|| specs.of_client().clone());
-    let options = ConnectOptions { security: tls.security()?, clock };
-    match Cluster::connect(addresses, options).await {
+    let clock = clocks.is_given().then(|| choices.of_client().clone());
+    match Cluster::connect_with(addresses, tls.security()?, clock).await {
         Ok(cluster) => Ok(Opened::Servers(Arc::new(cluster))),
         Err(error) => {
             let hint = error.hint().map_or(String::new(), |hint| format!("\nHint: {hint}"));

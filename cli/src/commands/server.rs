@@ -115,6 +115,7 @@ pub async fn run(arguments: Arguments) -> Result<(), Exit> {
         revoked: settings.tls_crl.clone(),
         disk_reserve: settings.disk_reserve,
         cluster_time: settings.cluster_time,
+        spans_masters: settings.spans_masters,
         report: Some(std::sync::Arc::new(report)),
         dropped_lines,
         config: settings.config()?,

@@ -6,8 +6,9 @@ use crate::{Cluster, Error, Pending};
 use std::sync::Arc;
 #[cfg(feature = "embedded")]
 use {
-    crate::{Builder, ClockSpecs, Connection, OpenError},
+    crate::{Builder, Connection, OpenError},
     std::time::Duration,
+    truetime::spec::ClockChoices,
 };
 
 /// The settings of a universe, from [`Db::builder`].
@@ -113,9 +114,9 @@ impl DbBuilder {
     }
 
     pub(super) fn into_servers(self) -> Result<Builder, Error> {
-        let clocks = ClockSpecs::parse(&self.clocks);
+        let clocks = ClockChoices::parse(&self.clocks);
         let clocks = clocks.map_err(|error| OpenError::Invalid(error.to_string()))?;
-        Ok(self.servers.unwrap_or_default().clocks(clocks))
+        Ok(self.servers.unwrap_or_default().clock_choices(clocks))
     }
 
     async fn embed(self, address: &str) -> Result<Db, Error> {

@@ -44,8 +44,8 @@ use tables::convert::Release;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use transport::{Refresher, Remote};
-use truetime::providers::{HostTime, Nodes, NodesConfig, SharedHostTime, open};
-use truetime::spec::ClockSpec;
+use truetime::providers::{HostTime, Nodes, NodesConfig, SharedHostTime, open_choice};
+use truetime::spec::{ClockChoice, ClockSpec};
 use truetime::{ClockError, Reading, Sources, TrueTime};
 use txn::client::{Client, ClientConfig, SharedLayout};
 use wire::Wire;
@@ -106,13 +106,23 @@ impl Cluster {
         addresses: &[A],
         options: ConnectOptions,
     ) -> Result<Cluster, ConnectError> {
+        Cluster::connect_with(addresses, options.security, options.clock.map(Into::into)).await
+    }
+
+    /// Like [`connect`](Self::connect), with all settings of `--clock`.
+    #[doc(hidden)]
+    pub async fn connect_with<A: AsRef<str>>(
+        addresses: &[A],
+        security: Security,
+        clock: Option<ClockChoice>,
+    ) -> Result<Cluster, ConnectError> {
         let addresses = addresses.iter().map(|address| address.as_ref().trim().to_owned());
         let addresses = check_addresses(addresses.collect())?;
-        let wire = || Arc::new(wire::Grpc::new(options.security.clone())) as Arc<dyn Wire>;
-        let cluster = Cluster::connect_over(wire, addresses, options.clock).await?;
-        let servers = users::servers(cluster.control.map.clone(), options.security.clone());
+        let wire = || Arc::new(wire::Grpc::new(security.clone())) as Arc<dyn Wire>;
+        let cluster = Cluster::connect_over(wire, addresses, clock).await?;
+        let servers = users::servers(cluster.control.map.clone(), security.clone());
         cluster.databases().live().set_server_service(servers);
-        let users = users::service(cluster.control.map.clone(), options.security);
+        let users = users::service(cluster.control.map.clone(), security);
         cluster.databases().live().set_user_service(users);
         Ok(cluster)
     }
@@ -120,7 +130,7 @@ impl Cluster {
     async fn connect_over(
         new_wire: impl Fn() -> Arc<dyn Wire>,
         addresses: Vec<String>,
-        clock: Option<ClockSpec>,
+        clock: Option<ClockChoice>,
     ) -> Result<Cluster, ConnectError> {
         let wire = new_wire();
         let map = Arc::new(MapCache::new(first_map(&wire, &addresses).await?));
@@ -139,7 +149,7 @@ impl Cluster {
             None if cluster_time::is_used(&map) => {
                 cluster_time::start(new_wire(), map.clone()).await?
             }
-            Some(spec) => own_clock(&spec, &mut host).await?,
+            Some(choice) => own_clock(&choice, &mut host).await?,
             None => {
                 let clock = Nodes::new(NodesConfig::default());
                 let mut updater =
@@ -361,11 +371,11 @@ async fn next_answer<T: 'static>(
 
 /// Opens the clock that the user has chosen, and waits for its bound.
 async fn own_clock(
-    spec: &ClockSpec,
+    choice: &ClockChoice,
     shared: &mut Option<SharedHostTime>,
 ) -> Result<TrueTime, ConnectError> {
     let mut host = HostTime::new();
-    if matches!(spec, ClockSpec::Local { .. } | ClockSpec::Simulated(_)) {
+    if matches!(choice.spec, ClockSpec::Local { .. } | ClockSpec::Simulated(_)) {
         // These clocks read the wall clock once, and then add the elapsed time. The wall clock may
         // be adjusted after one process starts and before the next, so all processes on this host
         // share one reading.
@@ -375,7 +385,7 @@ async fn own_clock(
         host = joined.host();
         *shared = Some(joined);
     }
-    let clock = open(spec, host).map_err(ConnectError::Clock)?.clock;
+    let clock = open_choice(choice, host).map_err(ConnectError::Clock)?.clock;
     let began = Instant::now();
     loop {
         match clock.read() {

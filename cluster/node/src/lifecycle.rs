@@ -74,6 +74,8 @@ pub struct Options {
     pub disk_reserve: Option<u64>,
     /// Cluster time, which replaces the clock of `config`.
     pub cluster_time: Option<cluster::internal::ClusterSpec>,
+    /// The setting `span` of a clock that follows time masters (T4).
+    pub spans_masters: bool,
     /// The program's files for `meridian admin report`.
     pub report: Option<Arc<dyn cluster::internal::ReportFiles>>,
     /// See [`DroppedLines`].
@@ -123,6 +125,7 @@ async fn live(
         disk_reserve: options.disk_reserve,
         caches: options.caches,
         cluster_time: options.cluster_time,
+        spans_masters: options.spans_masters,
         report: options.report.clone(),
     };
     let server = tokio::select! {

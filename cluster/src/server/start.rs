@@ -74,7 +74,7 @@ pub(super) async fn start(
     }
     let reserve = Reserve::of(&config.data, extras.disk_reserve);
     let is_full = reserve.look() < reserve.bytes;
-    adopt::if_embedded(&config, versions.max).await?;
+    adopt::if_embedded(&config, extras.spans_masters, versions.max).await?;
     let folder = Folder::lock(&config.data, me, versions.max)?;
     let time =
         extras.cluster_time.map(|spec| Time::open(spec, &folder).map(Arc::new)).transpose()?;
@@ -83,7 +83,7 @@ pub(super) async fn start(
             None,
             Opened { clock: truetime::TrueTime::new(Provider(time.clone())), simulated: None },
         ),
-        None => open_clock(&config.clock)?,
+        None => open_clock(&config.clock, extras.spans_masters)?,
     };
     let (listener, address, pages) = open_ports(&config).await?;
     // Cluster time gets its bound from the probes, which start later.

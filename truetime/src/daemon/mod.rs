@@ -38,6 +38,9 @@
 //! However, their new time contradicts the node's current bound, so the clock is first marked
 //! broken and only later follows the wrong masters. This gives the operator time to react.
 //!
+//! **Two camps.** Two of four masters are no majority, however little the camps differ. With the
+//! setting `span`, such a round counts as an agreement on an interval that holds both camps.
+//!
 //! **No averaging.** The new bound is either the masters' agreement or the previous bound widened
 //! by drift. Both are valid, so the daemon picks the one that will be narrower at the next poll.
 
@@ -45,12 +48,12 @@ mod rate;
 mod round;
 
 pub use rate::Rate;
-pub use round::{Answer, Ask};
+pub use round::{Answer, Ask, Vote};
 
 use crate::bound::{Bound, Known, Synchronization};
 use crate::clock::{MasterSeen, Sources, Status, Verdict};
 use crate::internal::SmallRng;
-use crate::marzullo::agree;
+use crate::marzullo::{agree, span};
 use rand::{Rng, SeedableRng};
 use rate::Meter;
 use round::Round;
@@ -148,8 +151,11 @@ pub struct Output {
 #[derive(Clone, Debug)]
 pub struct Daemon {
     config: DaemonConfig,
+    /// Whether a round without a majority takes the span of the answers.
+    spans: bool,
     rng: SmallRng,
     round: Option<Round>,
+    vote: Option<Vote>,
     /// The local time at which the next round starts, and the delay after that round.
     next_ns: u64,
     pause_ns: u64,
@@ -184,7 +190,9 @@ impl Daemon {
         };
         Daemon {
             rng: SmallRng::seed_from_u64(config.seed),
+            spans: false,
             round: None,
+            vote: None,
             next_ns: 0,
             pause_ns: PAUSE_FIRST_NS.min(config.poll_ns),
             failed: false,
@@ -197,6 +205,26 @@ impl Daemon {
             answered_ns: vec![None; config.masters.len()],
             config,
         }
+    }
+
+    /// Lets a round without a majority take the interval that spans the masters' camps.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn spanning(self, spans: bool) -> Daemon {
+        Daemon { spans, ..self }
+    }
+
+    /// Changes the interval between rounds and the applied drift rate, from the next round on.
+    #[doc(hidden)]
+    pub fn tune(&mut self, poll_ns: u64, drift_ppm: u32) {
+        (self.config.poll_ns, self.config.drift_ppm) = (poll_ns.clamp(1, TIME_MAX_NS), drift_ppm);
+        self.meter.measure_over(MEASURED_NS.max(GOOD_POLLS * self.config.poll_ns));
+    }
+
+    /// The last round that has ended.
+    #[doc(hidden)]
+    pub fn vote(&self) -> Option<&Vote> {
+        self.vote.as_ref()
     }
 
     /// Processes the answers that arrived before local time `local_ns`.
@@ -228,6 +256,7 @@ impl Daemon {
             // Keep the random number generator so that new requests get new ids. That way, a late
             // answer to an old request cannot match a new one.
             rng: self.rng.clone(),
+            spans: self.spans,
             bound: Bound::none(reason),
             seen: std::mem::take(&mut self.seen),
             answered_ns: std::mem::take(&mut self.answered_ns),
@@ -291,7 +320,14 @@ impl Daemon {
             &times,
             agreement.as_ref().map(|agreement| &agreement.accepted[..]),
         );
-        let Some(agreement) = agreement else {
+        let (has_majority, agreed) = match agreement {
+            Some(agreement) => (true, Some(agreement.time)),
+            None => (false, span(&times).filter(|_| self.spans)),
+        };
+        let verdicts = self.seen.iter().map(|seen| seen.verdict);
+        let answers = times.into_iter().zip(verdicts).collect();
+        self.vote = Some(Vote { ended_ns: local_ns, answers, agreed, has_majority });
+        let Some(agreed) = agreed else {
             // T4: without an agreement, the old bound keeps growing. Poll again soon, with
             // back-off.
             if !std::mem::replace(&mut self.failed, true) {
@@ -301,7 +337,7 @@ impl Daemon {
         };
         self.failed = false;
         let was_broken = self.is_broken();
-        let bound = match self.find_fault(agreement.time) {
+        let bound = match self.find_fault(agreed) {
             Some((reason, proof_ns)) => {
                 self.good_rounds = 0;
                 let on_trial_ns = proof_ns.max(GOOD_POLLS * self.config.poll_ns);
@@ -312,7 +348,7 @@ impl Daemon {
             None if was_broken => {
                 self.good_rounds += 1;
                 let good = self.good_rounds >= GOOD_ROUNDS && at_ns >= self.good_at_ns;
-                if good { self.choose_bound(agreement.time, drift_ppm) } else { None }
+                if good { self.choose_bound(agreed, drift_ppm) } else { None }
             }
             None => {
                 if self.meter.rate().is_none() {
@@ -320,7 +356,7 @@ impl Daemon {
                     // because measuring the rate takes a second agreement.
                     self.pause_ns = PAUSE_FIRST_NS.min(self.config.poll_ns);
                 }
-                self.choose_bound(agreement.time, drift_ppm)
+                self.choose_bound(agreed, drift_ppm)
             }
         };
         if let Some(bound) = bound {

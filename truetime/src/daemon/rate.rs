@@ -70,6 +70,10 @@ impl Meter {
         Meter { kept: VecDeque::new(), span_ns }
     }
 
+    pub fn measure_over(&mut self, span_ns: u64) {
+        self.span_ns = span_ns;
+    }
+
     /// Adds an agreement and checks the clock's rate since each earlier one. If the rate definitely
     /// exceeded `applied_ppm`, returns the rate and the shortest period that proves it, in
     /// nanoseconds.

@@ -1,6 +1,7 @@
 //! One polling round, with its requests and the best answer from each master.
 
 use super::MasterKind;
+use crate::Verdict;
 use crate::bound::{Synchronization, drift_ns};
 use rand::Rng;
 
@@ -28,6 +29,26 @@ pub struct Answer {
     /// The earliest and latest time that the master reported, in nanoseconds since the epoch.
     /// `None` if the master does not know the time.
     pub content: Option<(u64, u64)>,
+}
+
+/// How a round has ended. All its intervals refer to one local time.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub struct Vote {
+    /// The local time of its end.
+    pub ended_ns: u64,
+    /// Each master's interval, with the round trip added.
+    pub answers: Vec<(Option<Synchronization>, Verdict)>,
+    /// The interval that the daemon has believed.
+    pub agreed: Option<Synchronization>,
+    pub has_majority: bool,
+}
+
+impl Vote {
+    /// Whether the daemon has believed the span of masters that disagree.
+    pub fn is_span(&self) -> bool {
+        self.agreed.is_some() && !self.has_majority
+    }
 }
 
 /// The best answer from one master in this round; see [`Round::add`].

@@ -512,3 +512,19 @@ fn an_interrupted_clock_is_measured_anew() {
     bench.run(5, Bench::assert_honest);
     assert!(bench.reading().is_ok(), "two agreements, a second apart");
 }
+
+#[test]
+fn only_a_span_keeps_the_bound_between_two_camps() {
+    for spans in [false, true] {
+        let mut bench = Bench::new(&[HONEST; 4], |config| config.epsilon_max_ns = 40 * MS);
+        bench.daemon = bench.daemon.spanning(spans);
+        bench.run(60, Bench::assert_honest);
+        bench.masters[2..].fill(Master { off_ns: -30_000_000, ..HONEST });
+        bench.run(300, Bench::assert_honest);
+        assert_eq!(bench.verdicts(), [Verdict::NoMajority; 4]);
+        assert_eq!([bench.reading().is_ok(), bench.daemon.vote().unwrap().is_span()], [spans; 2]);
+        bench.masters[2..].fill(Master { off_ns: -100_000_000, ..HONEST });
+        bench.run(300, Bench::assert_honest);
+        assert_eq!(bench.reading(), Err(Status::Unsynchronized), "the limit on ε still applies");
+    }
+}

@@ -4,7 +4,7 @@ use super::machine::Mark;
 use super::steered::{Oscillator, Steered};
 use super::vm_clock::VM_CLOCK_PATH;
 use super::worker::Worker;
-use crate::daemon::{Answer, Ask, Daemon, DaemonConfig};
+use crate::daemon::{Answer, Ask, Daemon, DaemonConfig, Vote};
 use crate::key::Key;
 use crate::wire::{self, Content, DATAGRAM_BYTES, Request};
 use crate::{Clock, ClockError, Reading, Sources};
@@ -69,6 +69,10 @@ impl Masters {
     /// secret key. Also fails if a socket or thread cannot be created. An unresolvable name is not
     /// an error, because the lookup is retried.
     pub fn start(config: MastersConfig) -> io::Result<Masters> {
+        Masters::start_spanning(config, false)
+    }
+
+    pub(super) fn start_spanning(config: MastersConfig, spans: bool) -> io::Result<Masters> {
         let MastersConfig { daemon, key, oscillator, vm_clock } = config;
         let names = daemon.masters.clone();
         if names.is_empty() {
@@ -101,7 +105,7 @@ impl Masters {
             LOOK_UP_EVERY
         };
         let steered = Steered::with_vm_clock(NAME, oscillator, &vm_clock);
-        let daemon = Arc::new(Mutex::new(Daemon::new(daemon)));
+        let daemon = Arc::new(Mutex::new(Daemon::new(daemon).spanning(spans)));
         let mut poller = Poller {
             steered: steered.clone(),
             mark: steered.mark(),
@@ -138,6 +142,14 @@ impl Clock for Masters {
     fn sources(&self) -> Sources {
         lock(&self.daemon).sources(self.steered.oscillator().now_ns())
     }
+
+    fn spans_masters(&self) -> bool {
+        is_spanning(&self.daemon)
+    }
+}
+
+fn is_spanning(daemon: &Mutex<Daemon>) -> bool {
+    lock(daemon).vote().is_some_and(Vote::is_span)
 }
 
 /// The state of the polling thread.
@@ -169,7 +181,13 @@ impl Poller {
         let local_ns = self.steered.oscillator().now_ns();
         if !self.answers.is_empty() || local_ns >= self.wake_at_ns {
             let answers = std::mem::take(&mut self.answers);
+            let was_spanning = is_spanning(&self.daemon);
             let out = lock(&self.daemon).step(local_ns, answers);
+            if !was_spanning && is_spanning(&self.daemon) {
+                tracing::warn!(
+                    "no majority of the time masters agrees; the bound spans their camps"
+                );
+            }
             self.wake_at_ns = out.wake_at_ns;
             self.ask(&out.ask);
             if let Some(bound) = out.bound {

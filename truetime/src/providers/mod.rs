@@ -58,7 +58,7 @@ pub use masters::{Masters, MastersConfig};
 #[cfg(not(target_family = "wasm"))]
 pub use nodes::{Asked, Nodes, NodesConfig};
 #[cfg(not(target_family = "wasm"))]
-pub use open::{OpenClockError, Opened, open};
+pub use open::{OpenClockError, Opened, open, open_choice};
 #[cfg(not(target_family = "wasm"))]
 pub use steered::{Oscillator, Steered};
 #[cfg(not(target_family = "wasm"))]

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::daemon::DaemonConfig;
 use crate::key::Key;
-use crate::spec::{Adjustment, ClockSpec, SimulatedSpec};
+use crate::spec::{Adjustment, ClockChoice, ClockSpec, SimulatedSpec};
 use crate::{Clock, TrueTime};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -40,6 +40,13 @@ pub struct OpenClockError {
 /// # Errors
 /// Fails if the provider cannot start, for example because the key file is missing.
 pub fn open(spec: &ClockSpec, host: HostTime) -> Result<Opened, OpenClockError> {
+    open_choice(&spec.clone().into(), host)
+}
+
+/// Like [`open`], with all settings of `--clock`.
+#[doc(hidden)]
+pub fn open_choice(choice: &ClockChoice, host: HostTime) -> Result<Opened, OpenClockError> {
+    let spec = &choice.spec;
     let lacks = |reason: &dyn fmt::Display| OpenClockError {
         provider: spec.provider(),
         reason: reason.to_string(),
@@ -65,7 +72,7 @@ pub fn open(spec: &ClockSpec, host: HostTime) -> Result<Opened, OpenClockError> 
                 evict: masters.evict,
                 ..DaemonConfig::new(masters.addresses.clone(), seed)
             };
-            let masters = Masters::start(MastersConfig::new(daemon, key));
+            let masters = Masters::start_spanning(MastersConfig::new(daemon, key), choice.spans);
             Ok(Opened::real(masters.map_err(|error| lacks(&error))?))
         }
         ClockSpec::System => {
@@ -177,6 +184,24 @@ mod tests {
             crate::providers::rest(std::time::Duration::from_millis(1));
         }
         assert_eq!(without.clock.read().unwrap_err().status, Status::Unsynchronized);
+    }
+
+    #[test]
+    fn a_span_gives_a_bound_between_two_masters() {
+        use crate::daemon::MasterKind;
+        use crate::providers::{Master, MasterConfig};
+        let [one, other] = [0, 30_000].map(|offset_us| {
+            let mut config = MasterConfig::new(MasterKind::Gps);
+            config.faults.lie_offset_us = offset_us;
+            Master::start(config).unwrap()
+        });
+        let text = format!("masters:{},{},poll=1,span=on", one.address(), other.address());
+        assert!(text.parse::<ClockSpec>().unwrap_err().message.contains("`span`"));
+        let clock = open_choice(&text.parse().unwrap(), HostTime::new()).unwrap().clock;
+        while clock.read().is_err() {
+            crate::providers::rest(std::time::Duration::from_millis(1));
+        }
+        assert!(clock.spans_masters() && clock.now().unwrap().epsilon_us() >= 15_000);
     }
 
     #[test]

@@ -2,7 +2,8 @@
 
 use super::ClusterSpec;
 use super::{
-    Adjustment, ClockChange, ClockSpec, ClockSpecs, MastersSpec, SimulatedSpec, SpecError,
+    Adjustment, ClockChange, ClockChoice, ClockChoices, ClockSpec, MastersSpec, SimulatedSpec,
+    SpecError,
 };
 use crate::cluster::PROVIDER;
 use crate::duration::{UNITS, parse_nanoseconds};
@@ -22,17 +23,17 @@ const MS: u64 = 1_000_000;
 const S: u64 = 1_000_000_000;
 
 /// Parses the values of all `--clock` flags.
-pub fn specs<'t>(texts: impl Iterator<Item = &'t str>) -> Result<ClockSpecs, SpecError> {
-    let mut specs = ClockSpecs::default();
+pub fn choices<'t>(texts: impl Iterator<Item = &'t str>) -> Result<ClockChoices, SpecError> {
+    let mut specs = ClockChoices::default();
     let mut all = None;
     for text in texts {
         let name_end = text.find('=').filter(|at| !text[..*at].contains(':'));
         let Some(name_end) = name_end else {
-            set(&mut all, spec(text, 0)?, text, "all nodes")?;
+            set(&mut all, choice(text, 0)?, text, "all nodes")?;
             continue;
         };
         let name = &text[..name_end];
-        let parsed = spec(text, name_end + 1)?;
+        let parsed = choice(text, name_end + 1)?;
         let number = name.strip_prefix('n').and_then(|digits| digits.parse().ok());
         match (name, number) {
             ("client", _) => set(&mut specs.client, parsed, text, "the clients")?,
@@ -52,8 +53,8 @@ pub fn specs<'t>(texts: impl Iterator<Item = &'t str>) -> Result<ClockSpecs, Spe
 }
 
 fn set(
-    index: &mut Option<ClockSpec>,
-    spec: ClockSpec,
+    index: &mut Option<ClockChoice>,
+    spec: ClockChoice,
     text: &str,
     whose: &str,
 ) -> Result<(), SpecError> {
@@ -63,13 +64,19 @@ fn set(
     }
 }
 
+/// The error of a released parser for a setting that its result cannot hold.
+pub fn without_span(text: &str) -> SpecError {
+    let hint = "pass this clock to --clock, or to `DbBuilder::clock`";
+    error("a `ClockSpec` cannot hold `span`".into(), text, 0, Some(hint.into()))
+}
+
 /// Parses the clock that starts at byte `start` of `text`.
-pub fn spec(text: &str, start: usize) -> Result<ClockSpec, SpecError> {
+pub fn choice(text: &str, start: usize) -> Result<ClockChoice, SpecError> {
     let provider_end = text[start..].find(':').map_or(text.len(), |at| start + at);
     let provider = &text[start..provider_end];
     let settings_at = (provider_end + 1).min(text.len());
     let settings = |keys| Settings::new(text, settings_at, ',', keys);
-    match provider {
+    let spec = match provider {
         "local" => {
             let mut settings = settings(&["epsilon"])?;
             let epsilon_us = settings.size("epsilon", US)?.unwrap_or(LOCAL_EPSILON_US);
@@ -79,8 +86,12 @@ pub fn spec(text: &str, start: usize) -> Result<ClockSpec, SpecError> {
             "offset", "drift", "epsilon", "lie", "hasty", "evict", "applied", "check",
         ])?)
         .map(ClockSpec::Simulated),
-        "masters" => masters(settings(&["poll", "drift", "key-file", "evict"])?, text, settings_at)
-            .map(ClockSpec::Masters),
+        "masters" => {
+            let mut settings = settings(&["poll", "drift", "key-file", "evict", "span"])?;
+            let spans = settings.switch("span")?.unwrap_or(false);
+            let spec = ClockSpec::Masters(masters(settings, text, settings_at)?);
+            return Ok(ClockChoice { spec, spans });
+        }
         "system" => {
             settings(&[])?;
             Ok(ClockSpec::System)
@@ -107,7 +118,8 @@ pub fn spec(text: &str, start: usize) -> Result<ClockSpec, SpecError> {
             );
             Err(error(format!("unknown clock `{provider}`"), text, start, Some(hint)))
         }
-    }
+    };
+    spec.map(ClockChoice::from)
 }
 
 pub fn cluster(text: &str) -> Result<Option<ClusterSpec>, SpecError> {

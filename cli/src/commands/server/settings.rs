@@ -10,7 +10,7 @@ use spanserver::storage::CacheLimits;
 use std::path::PathBuf;
 use std::time::Duration;
 use tracing_subscriber::EnvFilter;
-use truetime::spec::{ClockSpec, ClusterSpec, parse_duration};
+use truetime::spec::{ClockChoice, ClockSpec, ClusterSpec, parse_duration};
 
 /// The log format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +43,8 @@ pub struct Settings {
     pub clock: ClockSpec,
     /// It replaces `clock`.
     pub cluster_time: Option<ClusterSpec>,
+    /// The setting `span` of a clock that follows time masters (T4).
+    pub spans_masters: bool,
     pub tls_cert: Option<PathBuf>,
     pub tls_key: Option<PathBuf>,
     pub tls_ca: Option<PathBuf>,
@@ -85,6 +87,10 @@ impl Settings {
         let cluster_time = parser.required("clock", |text| {
             ClusterSpec::parse(text).map_err(|error| error.to_string())
         })?;
+        let choice = match cluster_time {
+            Some(_) => ClockChoice::default(),
+            None => parser.required("clock", clock)?,
+        };
         let settings = Settings {
             node: parser.required("node", node)?,
             advertise: parser.optional("advertise", reachable)?,
@@ -102,11 +108,8 @@ impl Settings {
             ),
             disk_reserve: parser
                 .optional("disk-reserve-mib", |text| Ok(number(text, 0..=1 << 40)? << 20))?,
-            clock: if cluster_time.is_some() {
-                ClockSpec::default()
-            } else {
-                parser.required("clock", clock)?
-            },
+            clock: choice.spec,
+            spans_masters: choice.spans,
             cluster_time,
             tls_cert: parser.optional("tls-cert", path)?,
             tls_key: parser.optional("tls-key", path)?,
@@ -341,7 +344,7 @@ fn zone(text: &str) -> Result<String, String> {
     Ok(text.to_owned())
 }
 
-fn clock(text: &str) -> Result<ClockSpec, String> {
+fn clock(text: &str) -> Result<ClockChoice, String> {
     text.parse().map_err(|error: truetime::spec::SpecError| error.to_string())
 }
 

@@ -128,6 +128,7 @@ impl Universe {
             access_log: None,
             revoked: None,
             disk_reserve: None,
+            spans_masters: false,
             cluster_time: None,
             report: None,
             dropped_lines: Arc::new(|| 0),
