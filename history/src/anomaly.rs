@@ -12,7 +12,7 @@ pub enum Anomaly {
     /// Two transactions read the same version of a key and both wrote the key. The second overwrote
     /// a value that it had not seen.
     LostUpdate,
-    /// Two transactions (or three in a cycle) wrote different keys. Each read a key before the next
+    /// Two transactions (or more in a cycle) wrote different keys. Each read a key before the next
     /// transaction wrote that key, so each based its write on an outdated value.
     WriteSkew,
     /// A read missed a write that had been acknowledged, or seen by another read, before the read

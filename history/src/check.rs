@@ -87,6 +87,7 @@ impl Checker {
             fit: &fit,
             guessed: &guessed,
             readers: Default::default(),
+            dependencies: Default::default(),
         };
         let mut classified: Vec<Classified> = suspects
             .all

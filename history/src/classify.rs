@@ -1,10 +1,12 @@
 //! Classifies the anomaly of each faulty transaction.
 //!
 //! Every faulty transaction is labelled with the most specific anomaly that applies. The candidates
-//! are tested in this order: reads of values that never existed; lost updates and write skew, which
-//! involve two or three transactions; inconsistent snapshots; real-time violations; and other wrong
-//! timestamps.
+//! are tested in this order: reads of values that never existed; lost updates and write skew among
+//! two or three transactions; inconsistent snapshots; real-time violations; write skew in a longer
+//! cycle; and other wrong timestamps.
 
+use crate::cycle::Edge;
+use crate::dependencies::Dependencies;
 use crate::real_time::{Late, Stale};
 use crate::table::{NONE, Read, Table, TransactionState};
 use crate::unknown::Bounds;
@@ -19,7 +21,7 @@ const KEYS_MAX: usize = 32;
 const READERS_MAX: usize = 256;
 
 /// The transactions that show an anomaly, and their roles. `culprit` is a row in the table.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Classified {
     pub anomaly: Anomaly,
     /// The transaction that is at fault according to the timestamps. Each transaction is the
@@ -30,7 +32,7 @@ pub(crate) struct Classified {
 
 /// The roles of transactions in an anomaly. Each number identifies a row, a key or an attempt in
 /// the table.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum Evidence {
     /// `reader` read an uncommitted value, written by the attempt `writer`.
     Dirty { reader: u32, writer: u32, key: u32 },
@@ -45,6 +47,9 @@ pub(crate) enum Evidence {
     Skew { one: u32, two: u32, three: Option<u32>, key: u32, other_key: u32 },
     /// `two` missed `one`'s write to `key`. `reader` saw `one`, but missed `two`'s write to `other_key`.
     ObservedSkew { one: u32, two: u32, reader: u32, key: u32, other_key: u32 },
+    /// Any other cycle in which two transactions missed a write: each row, and why it precedes the
+    /// next.
+    Ring(Vec<(u32, Edge)>),
     /// `reader` saw `newer` on `newer_key` but missed `older` on `older_key`. `witness` saw `older`
     /// but missed `newer`.
     Fork {
@@ -93,6 +98,7 @@ pub(crate) struct Classifier<'t> {
     pub guessed: &'t BTreeMap<u32, Bounds>,
     /// The read-only rows that have read from each row. Only a faulty history needs them.
     pub readers: OnceCell<BTreeMap<u32, Vec<u32>>>,
+    pub dependencies: OnceCell<Dependencies>,
 }
 
 /// The reads of one transaction, compared with all versions.
@@ -133,6 +139,7 @@ impl Classifier<'_> {
         let found = found.or_else(|| self.skew(row, &view, stale).filter(|_| must_see_all));
         let found = found.or_else(|| self.fork(row, &view));
         let found = found.or_else(|| stale.map(|stale| self.stale(stale)));
+        let found = found.or_else(|| must_see_all.then(|| self.ring(row, &view))?);
         let found = found.or_else(|| self.missed(row, &view).filter(|_| must_see_all));
         let found = found.or_else(|| late.map(|late| self.late(late)));
         found.or_else(|| self.future(row, &view)).map(classified)
@@ -280,6 +287,22 @@ impl Classifier<'_> {
                 other_key,
             });
             Some((Anomaly::WriteSkew, evidence.or_else(observed)?))
+        })
+    }
+
+    /// Finds write skew in a cycle of any length.
+    fn ring(&self, row: u32, view: &View) -> Option<(Anomaly, Evidence)> {
+        if self.table.read_only(row) {
+            return None;
+        }
+        let missed = view.follows.iter().filter(|(.., next)| self.precedes(*next, row));
+        missed.take(KEYS_MAX).find_map(|(key, _, next)| {
+            let graph =
+                self.dependencies.get_or_init(|| Dependencies::new(self.table, self.versions));
+            let mut steps = graph.path(next.row, row)?;
+            let is_skew = steps.iter().any(|(_, edge)| matches!(edge, Edge::Missed(_)));
+            steps.push((row, Edge::Missed(Some(*key))));
+            is_skew.then_some((Anomaly::WriteSkew, Evidence::Ring(steps)))
         })
     }
 

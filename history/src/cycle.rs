@@ -31,8 +31,8 @@ impl fmt::Display for Cycle {
 }
 
 /// Why one transaction precedes the next. A number is a key in the table.
-#[derive(Clone, Copy)]
-enum Edge {
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Edge {
     /// The next one read its write.
     ReadBy(Option<u32>),
     /// It read a version that the next one replaced.
@@ -46,9 +46,19 @@ enum Edge {
     NotAppended(u32),
 }
 
+impl Edge {
+    pub fn key(self) -> Option<u32> {
+        match self {
+            Edge::ReadBy(key) | Edge::Missed(key) => key,
+            Edge::OverwrittenBy(key) | Edge::Uncommitted(key) | Edge::NotAppended(key) => Some(key),
+            Edge::EndedBefore | Edge::Timestamp => None,
+        }
+    }
+}
+
 impl StoryWriter<'_> {
     /// Returns the cycle that the evidence proves. `name` gives the short name of a row.
-    pub fn cycle(&self, evidence: Evidence, name: &dyn Fn(u32) -> String) -> Cycle {
+    pub fn cycle(&self, evidence: &Evidence, name: &dyn Fn(u32) -> String) -> Cycle {
         let steps = self.steps(evidence);
         let name = |row| if row == NONE { "T?".to_owned() } else { name(row) };
         let next = steps.iter().cycle().skip(1);
@@ -57,9 +67,10 @@ impl StoryWriter<'_> {
         Cycle { steps: steps.collect() }
     }
 
-    fn steps(&self, evidence: Evidence) -> Vec<(u32, Edge)> {
+    fn steps(&self, evidence: &Evidence) -> Vec<(u32, Edge)> {
         use Edge::{EndedBefore, Missed, ReadBy, Timestamp};
-        match evidence {
+        match *evidence {
+            Evidence::Ring(ref steps) => steps.clone(),
             Evidence::Dirty { reader, writer, key } => {
                 vec![
                     (self.table.author(writer), ReadBy(Some(key))),

@@ -92,7 +92,7 @@ impl StoryWriter<'_> {
         let zero_ns = began.unwrap_or_default();
         let actors = roles.rows.iter().map(|row| self.actor(&name(*row), *row, &roles, zero_ns));
         let story = Story { anomaly: classified.anomaly, headline, actors: actors.collect(), why };
-        (story, self.cycle(classified.evidence, &name))
+        (story, self.cycle(&classified.evidence, &name))
     }
 
     /// Returns the story's transactions in name order (T1, T2 and so on), and the relevant keys.
@@ -107,6 +107,10 @@ impl StoryWriter<'_> {
             Roles { rows: seen, keys }
         };
         match *evidence {
+            Evidence::Ring(ref steps) => Roles {
+                rows: steps.iter().map(|(row, _)| *row).collect(),
+                keys: steps.iter().filter_map(|(_, edge)| edge.key()).collect(),
+            },
             Evidence::Dirty { reader, writer, key } => {
                 roles(vec![Some(self.table.author(writer)), Some(reader)], vec![key])
             }

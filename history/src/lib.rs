@@ -36,6 +36,7 @@ pub mod certificates;
 mod check;
 mod classify;
 mod cycle;
+mod dependencies;
 mod explanation;
 pub mod file;
 pub mod lines;

@@ -59,6 +59,18 @@ impl StoryWriter<'_> {
                 )
             }
             Evidence::Skew { .. } => self.describe_skew(classified, name),
+            Evidence::Ring(ref steps) => {
+                let cycle = self.cycle(&classified.evidence, name);
+                let reasons = cycle.edges().map(|(from, _, why)| format!("{from} {why}"));
+                (
+                    format!(
+                        "{} is in a cycle of {} transactions",
+                        id(classified.culprit),
+                        steps.len()
+                    ),
+                    format!("{}: no serial order fits.", Vec::from_iter(reasons).join("; ")),
+                )
+            }
             Evidence::Fork { .. } => self.describe_fork(classified, name),
             Evidence::Missed { .. } => self.describe_missed(classified, name),
             Evidence::Late { .. } => self.describe_late(classified, name),
@@ -256,8 +268,8 @@ impl StoryWriter<'_> {
             ),
         };
         let end = match classified.anomaly {
-            crate::Anomaly::LostWrite => " No transaction ever saw it.",
-            _ => "",
+            crate::Anomaly::LostWrite => format!(" No transaction ever saw the write of {m}."),
+            _ => String::new(),
         };
         (headline, format!("{message}.{end}"))
     }

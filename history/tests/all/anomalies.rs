@@ -20,6 +20,12 @@ const EXPECTED: &[Expected] = &[
     ("lost-update-of-an-unknown", Anomaly::LostUpdate, &["t2.1"], &["t1.1", "t2.1"]),
     ("write-skew", Anomaly::WriteSkew, &["t2.1"], &["t1.1", "t2.1"]),
     ("write-skew-of-three", Anomaly::WriteSkew, &["t2.1", "t3.1"], &["t1.1", "t2.1", "t3.1"]),
+    (
+        "write-skew-of-five",
+        Anomaly::WriteSkew,
+        &["t5.1"],
+        &["t1.1", "t2.1", "t3.1", "t4.1", "t5.1"],
+    ),
     ("stale-read", Anomaly::StaleRead, &["t3.1"], &["t1.1", "t3.1"]),
     ("stale-read-of-a-reader", Anomaly::StaleRead, &["t3.1"], &["t1.1", "t3.1", "t2.1"]),
     ("stale-read-in-a-session", Anomaly::StaleRead, &["t1.2"], &["t1.1", "t1.2"]),
